@@ -238,13 +238,15 @@ void Store::restore(Slot slot, Mode mode, std::uint64_t token, std::uint32_t sin
   add_by_token<&LockRecord::in_session>(sessions_[locks_[slot].session].granted, slot);
 }
 
-// Orphans come last in the list of a session.
+// Orphans come last in the list of a session. That of a resource is in the order of tokens alone.
 template <Links LockRecord::*links>
 void Store::add_by_token(List& granted, Slot slot) {
   const auto& locks = std::as_const(locks_);
   const std::uint64_t token = locks[slot].token;
   Slot before = granted.last;
-  while (before != kNoSlot && (locks[before].token > token || locks[before].orphan)) {
+  const bool orphans_last = links == &LockRecord::in_session || MUTANT("publish_before_orphans");
+  while (before != kNoSlot &&
+         (locks[before].token > token || (orphans_last && locks[before].orphan))) {
     before = (locks[before].*links).previous;
   }
   const Slot next = before == kNoSlot ? granted.first : (locks[before].*links).next;

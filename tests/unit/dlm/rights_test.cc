@@ -65,6 +65,22 @@ TEST_CASE("a release leaves a right that covers what was held, unless somebody i
   CHECK(effects.back().lock == lock(3, 1));
 }
 
+TEST_CASE("a table loads in which a hold was published beside an orphan") {
+  Table table;
+  Effects effects;
+  acquire(table, want(lock(1, 1), "a", Mode::pr, base::lock_flag::persistent));
+  REQUIRE(table.release_some(SessionId{1}, Ending::closed, 10, effects));
+  acquire(table, want(lock(2, 1), "a", Mode::pr));
+  const LockName right = right_in(leave(table, lock(2, 1)));
+  publish(table, right, {hold(lock(2, 2), right, 1, Mode::pr)});
+  REQUIRE(table.locks() == 2);
+  base::Buffer image;
+  base::ByteWriter out(image);
+  table.serialize(out);
+  const auto loaded = Table::deserialize(image);
+  CHECK((loaded && loaded->digest() == table.digest()));
+}
+
 TEST_CASE("nodes may have rights side by side to what they read, and a writer takes all back") {
   Table table;
   acquire(table, want(lock(1, 1), "a", Mode::pr));
