@@ -27,6 +27,24 @@ std::span<const GroupKey> group_keys(Bytes bytes) {
   return {reinterpret_cast<const GroupKey*>(bytes.data()), bytes.size() / sizeof(GroupKey)};
 }
 
+// Most messages fit, and would otherwise be moved each time that they have doubled.
+ByteWriter::ByteWriter(Buffer& out) : out_(out) {
+  constexpr std::size_t kUsualBytes = 120;
+  if (out_.capacity() == 0) out_.reserve(kUsualBytes);
+}
+
+template <std::size_t kWidth>
+[[gnu::flatten]] void ByteWriter::little_endian(std::uint64_t v) {
+  if constexpr (std::endian::native == std::endian::big) v = __builtin_bswap64(v);
+  const std::size_t at = out_.size();
+  out_.resize(at + kWidth);
+  std::memcpy(out_.data() + at, &v, kWidth);
+}
+
+template void ByteWriter::little_endian<2>(std::uint64_t);
+template void ByteWriter::little_endian<4>(std::uint64_t);
+template void ByteWriter::little_endian<8>(std::uint64_t);
+
 void ByteWriter::bytes16(Bytes v) {
   CHECK(v.size() <= std::numeric_limits<std::uint16_t>::max());
   u16(static_cast<std::uint16_t>(v.size()));

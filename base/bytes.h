@@ -3,8 +3,10 @@
 #pragma once
 
 #include <array>
+#include <bit>
 #include <cstddef>
 #include <cstdint>
+#include <cstring>
 #include <span>
 #include <string>
 #include <string_view>
@@ -29,7 +31,7 @@ std::span<const GroupKey> group_keys(Bytes bytes);
 // Appends to a buffer that it borrows.
 class ByteWriter {
  public:
-  explicit ByteWriter(Buffer& out) : out_(out) {}
+  explicit ByteWriter(Buffer& out);
 
   void u8(std::uint8_t v) { out_.push_back(static_cast<std::byte>(v)); }
   void u16(std::uint16_t v) { little_endian<2>(v); }
@@ -48,15 +50,9 @@ class ByteWriter {
   std::size_t size() const { return out_.size(); }
 
  private:
-  // In the header, as the reader's: every field of every message goes through it.
+  // Every field of every message goes through it: one call, and one copy of a known size.
   template <std::size_t kWidth>
-  void little_endian(std::uint64_t v) {
-    std::array<std::byte, kWidth> encoded;
-    for (std::size_t i = 0; i < kWidth; ++i) {
-      encoded[i] = static_cast<std::byte>((v >> (8 * i)) & 0xff);
-    }
-    out_.insert(out_.end(), encoded.begin(), encoded.end());
-  }
+  void little_endian(std::uint64_t v);
 
   Buffer& out_;
 };
@@ -106,9 +102,8 @@ class ByteReader {
       return 0;
     }
     std::uint64_t v = 0;
-    for (std::size_t i = 0; i < kWidth; ++i) {
-      v |= static_cast<std::uint64_t>(std::to_integer<unsigned>(in_[i])) << (8 * i);
-    }
+    std::memcpy(&v, in_.data(), kWidth);
+    if constexpr (std::endian::native == std::endian::big) v = __builtin_bswap64(v);
     in_ = in_.subspan(kWidth);
     return v;
   }

@@ -9,7 +9,7 @@
 namespace base {
 
 // A bijection that spreads every bit over the whole word.
-constexpr std::uint64_t mix(std::uint64_t v) {
+[[gnu::always_inline]] constexpr std::uint64_t mix(std::uint64_t v) {
   v ^= v >> 32;
   v *= 0xd6e8feb86659fd93u;
   v ^= v >> 32;
@@ -18,7 +18,7 @@ constexpr std::uint64_t mix(std::uint64_t v) {
   return v;
 }
 
-constexpr std::uint64_t mix(std::uint64_t seed, std::uint64_t v) {
+[[gnu::always_inline]] constexpr std::uint64_t mix(std::uint64_t seed, std::uint64_t v) {
   return mix(seed * 0x9e3779b97f4a7c15u + mix(v + 0x9e3779b97f4a7c15u));
 }
 

@@ -32,10 +32,9 @@ std::uint64_t Random::u64() {
 std::uint64_t Random::below(std::uint64_t bound) {
   CHECK(bound > 0);
   // Draws above the last whole multiple of the bound would favour small answers.
-  const std::uint64_t uneven = (0 - bound) % bound;
   for (;;) {
     const std::uint64_t drawn = u64();
-    if (drawn >= uneven) return drawn % bound;
+    if (drawn >= bound || drawn >= (0 - bound) % bound) return drawn % bound;
   }
 }
 

@@ -25,6 +25,9 @@ if(CMAKE_UNITY_BUILD AND CMAKE_CXX_COMPILER_ID STREQUAL GNU)
   add_compile_options($<$<COMPILE_LANGUAGE:CXX>:-Wno-subobject-linkage>)  # Takes it for a header.
 endif()
 
+# Nobody replaces a function of ours at run time. Without this g++ inlines none in position-independent code.
+add_compile_options($<$<COMPILE_LANG_AND_ID:CXX,GNU>:-fno-semantic-interposition>)
+
 add_library(ringlock_warnings INTERFACE)
 # A request is its header and what it asks for, written as one list: without braces of their own.
 option(RINGLOCK_STRICT "Warnings are errors; other compilers have other ones" ${PROJECT_IS_TOP_LEVEL})
