@@ -142,12 +142,7 @@ void Member::speak(Instant now, Operational& state) {
     state.linger_until.reset();
     ring_->discard();
     Allowance left = allowance(*ring_, TokenPass{}, numbers);
-    for (Buffer& packet : number_waiting(numbers, left, state)) {
-      send_to_ring(*ring_, std::move(packet));
-    }
-    ring_->acknowledged[ring_->self_index] = ring_->store.received();
-    state.answers.asked(now.boot, state.asking, ring_->stable());
-    deliver_regular(*ring_, ring_->stable());
+    number_and_send(now, numbers, left, state);
   }
   hand_floor_on(state);
   await_token(now, state);

@@ -169,28 +169,33 @@ void Member::handle_timeout(Instant now) {
   drain_loopback(now);
 }
 
-base::Result<void, MulticastError> Member::multicast(Instant now, Service service,
-                                                     base::Bytes payload) {
-  now_ = now;
+base::Result<void, MulticastError> Member::queue(Service service, base::Bytes payload) {
   if (std::holds_alternative<Left>(state_)) return base::error(MulticastError::left);
   if (payload.size() > kMessageBytesMax) return base::error(MulticastError::too_long);
   if (!send_queue_.push(service, payload)) return base::error(MulticastError::try_again);
+  return {};
+}
+
+void Member::send_queued(Instant now) {
+  if (send_queue_.empty()) return;
+  now_ = now;
   if (auto* state = std::get_if<Operational>(&state_)) {
-    if (state->held) {
+    if (state->held && may_go_solo(now, *state)) {
+      go_solo(now, *state);
+    } else if (state->held) {
       release(now, *state);
     } else if (state->speaking) {
       speak(now, *state);
     } else if (may_be_apart(*state)) {
       if (!state->asked_for) wake_holder(now, *state);
       await_token(now, *state);
-    } else if (may_be_held(*state)) {
+    } else if (interrupts_solo(*state) || may_be_held(*state)) {
       if (!state->wake_sent) wake_holder(now, *state);
     } else {
       await_token(now, *state);
     }
   }
   drain_loopback(now);
-  return {};
 }
 
 void Member::set_datagram_bytes_max(std::size_t bytes) {

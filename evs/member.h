@@ -28,7 +28,8 @@ class Member {
 
   void handle_datagram(Instant now, base::NodeId from, base::Bytes datagram);
   void handle_timeout(Instant now);
-  base::Result<void, MulticastError> multicast(Instant now, Service service, base::Bytes payload);
+  base::Result<void, MulticastError> queue(Service service, base::Bytes payload);
+  void send_queued(Instant now);
   void leave(Instant now);
 
   void set_datagram_bytes_max(std::size_t bytes);
@@ -104,6 +105,8 @@ class Member {
   void visit(Instant now, Operational& state, TokenMessage token);
   void release(Instant now, Operational& state);
   std::vector<Buffer> number_waiting(TokenMessage& token, Allowance& left, Operational& state);
+  std::uint32_t number_and_send(Instant now, TokenMessage& token, Allowance& left,
+                                Operational& state);
   std::size_t tail_of(std::size_t batch) const;
   bool may_hold(const Operational& state) const;
   void send_presence(Instant now, Operational& state);
@@ -128,6 +131,14 @@ class Member {
   void on_floor(Instant now, const FloorMessage& message, Operational& state);
   void on_floor_wanted(Instant now, base::NodeId from, const FloorWantedMessage& message,
                        Operational& state);
+
+  // solo.cc
+  bool is_small(std::size_t bytes) const;
+  void count_solo(Operational& state, std::size_t sender, std::size_t bytes) const;
+  Duration solo_time() const;
+  bool may_go_solo(Instant now, const Operational& state) const;
+  void go_solo(Instant now, Operational& state);
+  bool interrupts_solo(Operational& state) const;
 
   // delivery.cc
   void on_acknowledgement(Instant now, base::NodeId from,

@@ -22,7 +22,15 @@ void Node::handle_timeout(Instant now) {
 }
 base::Result<void, MulticastError> Node::multicast(Instant now, Service service,
                                                    base::Bytes payload) {
-  return impl_->multicast(now, service, payload);
+  const auto queued = queue(service, payload);
+  if (queued) send_queued(now);
+  return queued;
+}
+base::Result<void, MulticastError> Node::queue(Service service, base::Bytes payload) {
+  return impl_->queue(service, payload);
+}
+void Node::send_queued(Instant now) {
+  impl_->send_queued(now);
 }
 void Node::leave(Instant now) {
   impl_->leave(now);

@@ -58,6 +58,11 @@ class Node {
   // included. It is numbered in the regular configuration that stands when the token comes by.
   base::Result<void, MulticastError> multicast(Instant now, Service service, base::Bytes payload);
 
+  // The two halves of multicast(), so that several messages share a packet. send_queued() has to
+  // follow before any other input.
+  base::Result<void, MulticastError> queue(Service service, base::Bytes payload);
+  void send_queued(Instant now);
+
   // Leaves the ring for good: tells the others, then falls silent. Queued messages are dropped.
   void leave(Instant now);
 

@@ -50,6 +50,7 @@ void Member::visit(Instant now, Operational& state, TokenMessage token) {
   state.others.answered_by_token(ring_->stable());
   state.held = std::move(token);
   state.hold_until = now.boot + (MUTANT("token_rests_too_long") ? 5 : 1) * config_.token_hold_max;
+  if (may_go_solo(now, state)) return go_solo(now, state);
   if (!may_hold(state)) {
     release(now, state);
     return;
@@ -173,6 +174,7 @@ std::vector<Buffer> Member::number_waiting(TokenMessage& token, Allowance& left,
   std::vector<Buffer> batch;
   while (left.may_number() && !send_queue_.empty()) {
     PackedPayload packed = send_queue_.pack(payload_max);
+    count_solo(state, ring_->self_index, packed.payload.size());
     left.numbered();
     ++token.rotation_packets;
     safe = safe || packed.safe;
@@ -198,6 +200,17 @@ std::vector<Buffer> Member::number_waiting(TokenMessage& token, Allowance& left,
   return batch;
 }
 
+// Without passing the token on. How many packets it were.
+std::uint32_t Member::number_and_send(Instant now, TokenMessage& token, Allowance& left,
+                                      Operational& state) {
+  std::vector<Buffer> batch = number_waiting(token, left, state);
+  for (Buffer& packet : batch) send_to_ring(*ring_, std::move(packet));
+  ring_->acknowledged[ring_->self_index] = ring_->store.received();
+  state.answers.asked(now.boot, state.asking, ring_->stable());
+  deliver_regular(*ring_, ring_->stable());
+  return static_cast<std::uint32_t>(batch.size());
+}
+
 void Member::on_packet(Instant now, base::NodeId from, PacketMessage packet, Operational& state) {
   if (packet.ring != ring_->id || packet.sender >= ring_->size()) return;
   token_has_arrived(state.pass, packet.sequence);
@@ -206,6 +219,7 @@ void Member::on_packet(Instant now, base::NodeId from, PacketMessage packet, Ope
     ++statistics_.datagrams_malformed;
     return;
   }
+  const std::size_t bytes = packet.payload.size();
   const auto inserted = ring_->store.insert(
       packet.sequence,
       Packet{packet.sender, packet.safe, packet.exchange, std::move(packet.payload)});
@@ -221,6 +235,7 @@ void Member::on_packet(Instant now, base::NodeId from, PacketMessage packet, Ope
     ++statistics_.packets_duplicate;
     return;
   }
+  count_solo(state, packet.sender, bytes);
   // Something happens on this ring: it is not idle, and the token will come by itself.
   state.idle = false;
   state.wake_at.reset();

@@ -32,6 +32,7 @@ std::optional<EnterError> ProcessGroups::enter(ReceiverId receiver, const Proces
     return EnterError::too_many;
   }
   own_.emplace(process.place, Own{receiver, false, false});
+  if (MUTANT("process_hears_before_its_view")) entered_.join(receiver, std::span(&group, 1));
   wanted_.push_back({ProcessEnters{process}});
   return std::nullopt;
 }
@@ -179,6 +180,7 @@ void ProcessGroups::take_out_lost() {
       if (!stays) left.push_back(process_of(member.first, member.second.name));
       return !stays;
     });
+    if (MUTANT("lost_processes_untold")) left.clear();
     if (!left.empty()) tell(group, ViewCause::node_lost, std::move(left), {});
     at = at->second.empty() ? groups_.erase(at) : std::next(at);
   }

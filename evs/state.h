@@ -83,7 +83,7 @@ struct Allowance {
 struct Operational {
   TokenPass pass;
 
-  // The token while it is here: during a visit, or while an idle ring rests.
+  // The token while it is here: during a visit or a solo, or while an idle ring rests.
   std::optional<TokenMessage> held;
   Deadline hold_until;
   bool woken = false;          // Somebody has work; do not hold.
@@ -107,6 +107,11 @@ struct Operational {
   bool asked_for = false;  // This member has asked for the floor, and not had it since.
   Deadline linger_until;   // The floor stays that long: what it was wanted for may come any moment.
   MemberMask wanted = 0;   // Who has asked for the floor and not had it since.
+
+  // Who sent the last packets, and how many small ones in a row (evs/solo.cc).
+  std::size_t last_sender = 0;
+  std::uint32_t in_a_row = 0;
+  Duration last_packet_at{};
 
   Deadline presence_at;
   RotationTimes rotation;

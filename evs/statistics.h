@@ -34,6 +34,7 @@ struct Statistics {
   std::uint64_t obligations_outside_transitional = 0;
   std::uint64_t installs = 0;
   std::uint64_t failures_to_receive = 0;
+  std::uint64_t packets_solo = 0;  // Sent while the token stayed here.
 };
 
 }  // namespace evs

@@ -48,7 +48,7 @@ def complaints(document):
 
 # ---- Tables of rules ----
 
-RULES = 17  # Of the ring.
+RULES = 18  # Of the ring.
 FOR_PEOPLE = ["42"]  # Safety rules that no program can keep: what people have to do.
 
 

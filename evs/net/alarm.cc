@@ -7,6 +7,7 @@
 #include <cerrno>
 #include <chrono>
 #include <cstdint>
+#include <utility>
 
 #include "base/check.h"
 #include "evs/net/close.h"
@@ -27,6 +28,7 @@ Alarm::Alarm(uv_loop_t& loop, int timer) : timer_(timer), poll_(new uv_poll_t) {
           std::uint64_t times = 0;
           // It may have been set anew since it was seen to be due.
           if (read(self.timer_, &times, sizeof times) != sizeof times) return;
+          if (std::exchange(self.armed_, std::nullopt) != self.due_) return self.set(self.due_);
           self.due_.reset();
           self.call_();
         }) == 0);
@@ -37,16 +39,17 @@ Alarm::~Alarm() {
   close(timer_);
 }
 
+// Most deadlines move on long before they come. The timer stays then, and is set anew when it
+// fires.
 void Alarm::set(const std::optional<base::Duration>& due) {
-  if (due == due_) return;
   due_ = due;
+  if (!due || (armed_ && *armed_ <= *due)) return;
+  armed_ = due;
+  // All zero would disarm it.
+  const auto at = std::max(*due, base::Duration(1));
+  const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(at);
   itimerspec spec{};
-  if (due) {
-    // All zero would disarm it.
-    const auto at = std::max(*due, base::Duration(1));
-    const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(at);
-    spec.it_value = {seconds.count(), (at - seconds).count()};
-  }
+  spec.it_value = {seconds.count(), (at - seconds).count()};
   CHECK(timerfd_settime(timer_, TFD_TIMER_ABSTIME, &spec, nullptr) == 0);
 }
 

@@ -33,6 +33,7 @@ class Alarm {
   int timer_;
   uv_poll_t* poll_;  // The loop's once it is being closed.
   std::optional<base::Duration> due_;
+  std::optional<base::Duration> armed_;  // When the timer fires: not after `due_`.
   std::function<void()> call_;
 };
 

@@ -90,12 +90,26 @@ Member::~Member() {
 }
 
 base::Result<void, MulticastError> Member::multicast(Service service, base::Bytes payload) {
+  const auto queued = queue(service, payload);
+  if (queued) send_queued();
+  return queued;
+}
+
+// If it neither delivers anything nor makes room that somebody may wait for, no turn is needed.
+void Member::send_queued() {
+  const std::uint64_t delivered = node_.statistics().messages_delivered;
+  const bool crowded =
+      node_.send_room() + node_.config().datagram_bytes_max < node_.config().send_queue_bytes_max;
   now_ = base::read_clocks();
-  auto result = node_.multicast(now_, service, payload);
+  node_.send_queued(now_);
   transmit();
-  unsettled_ = true;
+  unsettled_ = unsettled_ || crowded || node_.statistics().messages_delivered != delivered;
   if (!in_turn_) wait();
-  return result;
+}
+
+void Member::shed_memory() {
+  CHECK(!in_turn_);
+  for (const std::shared_ptr<Ear>& ear : links_->ears()) ear->socket->shed_memory();
 }
 
 void Member::leave() {

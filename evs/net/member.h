@@ -109,7 +109,14 @@ class Member {
 
   // As evs::Node has them.
   base::Result<void, MulticastError> multicast(Service service, base::Bytes payload);
+  base::Result<void, MulticastError> queue(Service service, base::Bytes payload) {
+    return node_.queue(service, payload);
+  }
+  void send_queued();
   void leave();
+
+  // Frees buffers that a burst has filled. Not from within a call of the listener.
+  void shed_memory();
 
   // From now on these keys open, and their key in use seals. The ring does not notice, as long as
   // each member has the key that another one seals with. Refused, and nothing changed, if the key

@@ -14,29 +14,34 @@ base::Buffer& SendQueue::push(NodeMask to) {
   return waiting.datagram;
 }
 
-// Node by node, so that what goes to one stands together and can be sent as bundles.
+// Node by node, so that what goes to one stands together and can be sent as bundles. A few
+// datagrams go to all nodes by one call.
 void SendQueue::flush() {
-  for (std::size_t node = 0; node < nodes_.size() && !empty(); ++node) {
+  if (empty()) return;
+  std::array<UdpSocket::Outgoing, UdpSocket::kBatch> batch;
+  std::array<std::pair<Waiting*, NodeMask>, UdpSocket::kBatch> from;
+  std::size_t size = 0;
+  const auto send = [&] {
+    const std::size_t settled = socket_->send(std::span(batch).first(size));
+    for (const auto& [waiting, bit] : std::span(from).first(settled)) waiting->to &= ~bit;
+    return settled == std::exchange(size, 0);
+  };
+  for (std::size_t node = 0; node < nodes_.size(); ++node) {
     const NodeMask bit = NodeMask{1} << node;
-    std::size_t begin = 0;
-    while (begin < count_) {
-      std::array<UdpSocket::Outgoing, UdpSocket::kBatch> batch;
-      std::array<std::size_t, UdpSocket::kBatch> from;
-      std::size_t size = 0;
-      for (; begin < count_ && size < batch.size(); ++begin) {
-        if ((at(begin).to & bit) == 0) continue;
-        if (at(begin).to_group ? !group_ : !nodes_[node].is_known()) {
-          at(begin).to &= ~bit;
-          continue;
-        }
-        from[size] = begin;
-        batch[size++] = {at(begin).to_group ? &*group_ : &nodes_[node], at(begin).datagram};
+    if (size + count_ > batch.size() && !send()) return pop_settled();
+    for (std::size_t i = 0; i < count_; ++i) {
+      Waiting& waiting = at(i);
+      if ((waiting.to & bit) == 0) continue;
+      if (waiting.to_group ? !group_ : !nodes_[node].is_known()) {
+        waiting.to &= ~bit;
+        continue;
       }
-      const std::size_t settled = socket_->send(std::span(batch).first(size));
-      for (std::size_t i = 0; i < settled; ++i) at(from[i]).to &= ~bit;
-      if (settled < size) return pop_settled();
+      from[size] = {&waiting, bit};
+      batch[size++] = {waiting.to_group ? &*group_ : &nodes_[node], waiting.datagram};
+      if (size == batch.size() && !send()) return pop_settled();
     }
   }
+  send();
   pop_settled();
 }
 
@@ -54,6 +59,7 @@ void SendQueue::pop_settled() {
     first_ = (first_ + 1) % kDatagramsMax;
     --count_;
   }
+  if (empty()) first_ = 0;  // These buffers are in the cache.
 }
 
 }  // namespace evs::net

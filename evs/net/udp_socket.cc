@@ -4,6 +4,7 @@
 #include <net/if.h>
 #include <netinet/in.h>
 #include <netinet/udp.h>
+#include <sys/mman.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -129,6 +130,7 @@ struct UdpSocket::Batch {
   std::array<Control, kBatch> controls{};
   std::array<sockaddr_in6, kBatch> sources{};
   std::vector<base::Bytes> received;
+  std::size_t spent = kBatch;  // So many headers have to be set before the next call.
 };
 
 base::Result<std::unique_ptr<UdpSocket>, std::string> UdpSocket::open(const Address& local,
@@ -231,8 +233,15 @@ void UdpSocket::use_offload() {
   bundles_ = true;
 }
 
+void UdpSocket::shed_memory() {
+  const auto page = static_cast<std::size_t>(sysconf(_SC_PAGESIZE));
+  void* begin = batch_->bytes.get();
+  std::size_t size = kBatch * kSlotBytes;
+  if (std::align(page, page, begin, size)) madvise(begin, size / page * page, MADV_DONTNEED);
+}
+
 std::span<const base::Bytes> UdpSocket::receive() {
-  for (std::size_t i = 0; i < kBatch; ++i) {
+  for (std::size_t i = 0; i < batch_->spent; ++i) {
     batch_->places[i] = {batch_->bytes.get() + i * kSlotBytes, kSlotBytes};
     msghdr& header = batch_->headers[i].msg_hdr;
     header = {};
@@ -248,6 +257,7 @@ std::span<const base::Bytes> UdpSocket::receive() {
     count = recvmmsg(fd_, batch_->headers.data(), kBatch, 0, nullptr);
   } while (count < 0 && errno == EINTR);
   batch_->received.clear();
+  batch_->spent = static_cast<std::size_t>(std::max(count, 0));
   more_ = count == static_cast<int>(kBatch);
   if (count < 0 && errno != EAGAIN) ++receive_errors_;
   for (int i = 0; i < count; ++i) {

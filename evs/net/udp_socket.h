@@ -61,6 +61,9 @@ class UdpSocket {
   // From now on bundles are sent and received, as far as the kernel knows them.
   void use_offload();
 
+  // Gives back the pages that datagrams were received into. What receive() has answered is void.
+  void shed_memory();
+
   // What has arrived, up to kBatch datagrams or bundles of them, borrowed until the next call.
   // Empty if there is none.
   std::span<const base::Bytes> receive();

@@ -323,5 +323,67 @@ TEST_CASE("random losses, and a ring that is quiet now and then, leave one order
   }
 }
 
+// Node 2 sends each message when the one before is delivered there.
+void send_alone(TestRing& ring, Service service, int messages) {
+  for (int i = 0; i < messages; ++i) {
+    const std::uint64_t before = ring.node(2).statistics().messages_delivered;
+    REQUIRE(ring.multicast(2, service, "alone"));
+    REQUIRE(ring.run_until([&] { return ring.node(2).statistics().messages_delivered > before; }));
+  }
+}
+
+TEST_CASE("who sends alone waits for few rotations, and the token still turns [rule 18]") {
+  TestRing ring(3);
+  form(ring);
+  send_alone(ring, Service::safe, 20);
+  const std::uint64_t before = ring.node(1).statistics().tokens_accepted;
+  send_alone(ring, Service::safe, 100);
+  const std::uint64_t rotations = ring.node(1).statistics().tokens_accepted - before;
+  CHECK(rotations >= 10);
+  CHECK(rotations <= 25);
+}
+
+TEST_CASE("another member gets the token from a lone sender at once [rule 18]") {
+  for (const Service service : {Service::agreed, Service::safe}) {
+    for (int before = 20; before < 40; ++before) {
+      CAPTURE(before);
+      TestRing ring(3);
+      form(ring);
+      send_alone(ring, service, before);
+      ring.run_for(TestRing::kLatency);
+      REQUIRE(ring.multicast(1, Service::agreed, "other"));
+      CHECK(ring.run_until([&] { return ring.delivered(1, "other"); }, 4 * TestRing::kLatency));
+    }
+  }
+}
+
+TEST_CASE("what a lone sender loses is sent again [rule 18]") {
+  for (const Service service : {Service::agreed, Service::safe}) {
+    TestRing ring(3);
+    form(ring);
+    base::Random random(5);
+    ring.fate = [&](Number, Number, const Message&) {
+      return random.chance(1, 50) ? Fate::drop : Fate::deliver;
+    };
+    const std::uint64_t installs = ring.node(1).statistics().installs;
+    send_alone(ring, service, 300);
+    ring.run_for(milliseconds(50));
+    CHECK(ring.node(2).statistics().packets_solo > 0);
+    CHECK(ring.node(1).statistics().installs == installs);
+    for (const Number number : numbers(ring)) CHECK(ring.texts(number).size() == 300);
+  }
+}
+
+TEST_CASE("messages that are queued together leave in one packet") {
+  TestRing ring(3);
+  form(ring);
+  (void)safe_latency(ring, 2);
+  const std::uint64_t before = ring.node(2).statistics().packets_sent;
+  for (int i = 0; i < 5; ++i) REQUIRE(ring.node(2).queue(Service::safe, base::bytes_of("first")));
+  REQUIRE(ring.multicast(2, Service::safe, "last"));
+  REQUIRE(ring.run_until([&] { return delivered_by_all(ring, "last"); }));
+  CHECK(ring.node(2).statistics().packets_sent == before + 1);
+}
+
 }  // namespace
 }  // namespace evs

@@ -200,6 +200,14 @@ TEST_CASE_FIXTURE(Fixture, "what is due already comes at once, from the loop") {
   CHECK(loop.run_until([&] { return calls > 1; }));
 }
 
+TEST_CASE_FIXTURE(Fixture, "a time that is put off comes, and not before it is due") {
+  alarm->set(base::read_clocks().boot);
+  const Duration due = base::read_clocks().boot + microseconds(5000);
+  alarm->set(due);
+  CHECK(loop.run_until([&] { return calls > 0; }));
+  CHECK(called >= due);
+}
+
 TEST_CASE_FIXTURE(Fixture, "a time that is set anew takes the place of the one before") {
   alarm->set(base::read_clocks().boot);
   alarm->set(base::read_clocks().boot + hours(1));
