@@ -44,6 +44,7 @@ bool Table::fits(const LockRecord& lock, Mode mode) const {
 std::optional<Mode> Table::grantable_to_newcomer(Slot slot, Mode mode, LockFlags flags,
                                                  std::uint16_t slots) const {
   if (slot == kNoSlot || (flags & expedite)) return mode;
+  if (MUTANT("right_is_no_obstacle") && is_yielded(slot, mode)) return mode;
   const ResourceRecord& resource = store_.resources()[slot];
   const QueuesRecord* queues = store_.queues_of(resource);
   const bool at_head = (flags & head_of_queue) && queues && queues->converting.empty() &&

@@ -393,4 +393,13 @@ base::Result<Table, LoadError> Table::deserialize(Bytes bytes, const Limits& lim
   return loader.finish();
 }
 
+void Table::shed_memory() {
+  const auto& locks = store_.locks();
+  if (4 * locks.size() >= locks.slots() || locks.size() > kShedLocksMax || locks.frozen()) return;
+  base::Buffer image;
+  base::ByteWriter out(image);
+  serialize(out);
+  if (auto fresh = deserialize(image, limits_)) store_ = std::move(fresh->store_);
+}
+
 }  // namespace dlm

@@ -193,6 +193,11 @@ class Table {
   // Bytes of memory in use.
   std::size_t memory() const { return store_.memory(); }
 
+  // Builds the table anew if three quarters of its locks are gone, and at most so many are left: it
+  // is done in one go. Views become void; nothing else changes.
+  static constexpr std::size_t kShedLocksMax = 16'384;
+  void shed_memory();
+
  private:
   // What the rules say to a lock that wants a mode.
   enum class Verdict : std::uint8_t {

@@ -88,6 +88,7 @@ ringlock_library(lockd_shell
     shell/disk/record_writer.cc
     shell/disk/ring_log_file.cc
     shell/dlm_tree.cc
+    shell/idle_memory.cc
     shell/init.cc
     shell/log/event_log.cc
     shell/log/evs_trace.cc

@@ -160,6 +160,9 @@ class Daemon {
   // Payloads of the ring that were nobody's: each is a bug somewhere.
   std::uint64_t foreign_payloads() const { return foreign_payloads_; }
 
+  // Frees what a table that was larger has left behind. Nobody can see a difference.
+  void shed_memory() { replica_.shed_memory(); }
+
   // For tests and simulation. `body` is ordered as if a client had asked for it.
   void order(Instant now, const Command::Body& body) {
     static_cast<void>(replica_.submit(now, body));

@@ -342,7 +342,9 @@ void Clients::advance(Instant now) {
   const bool serving = may_tell(now);
   if (serving) tell_rights(now);
   // Who asks for a right is not heard without a lease.
-  if (!serving && replica_.table() != nullptr) rights_.publish_all(now);
+  if (!serving && replica_.table() != nullptr && !MUTANT("right_used_without_lease")) {
+    rights_.publish_all(now);
+  }
   if (serving != told_serving_) {
     told_serving_ = serving;
     answers_.tell_states(now);

@@ -229,6 +229,7 @@ const InstanceNews* Instances::on_delivery(const evs::Delivery& delivery, base::
   for (const auto* receivers : {&joined, &entered}) {
     for (const evs::ReceiverId to : *receivers) news.to.push_back(ConnectionId{base::value(to)});
   }
+  if (MUTANT("one_process_of_a_node_hears")) news.to.resize(1);
   if (!joined.empty() && !entered.empty()) {
     std::sort(news.to.begin(), news.to.end());
     news.to.erase(std::unique(news.to.begin(), news.to.end()), news.to.end());

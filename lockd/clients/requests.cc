@@ -241,7 +241,7 @@ void Requests::on(Instant now, ConnectionId id, const protocol::Acquire& acquire
   if (is_vain_try(*slot, acquire.request, acquire.flags)) {
     return answers_.answer(now, *slot, acquire.request, protocol::Answer::not_quorate);
   }
-  if (!answers_.may_tell(now)) {
+  if (!answers_.may_tell(now) && !MUTANT("right_used_without_lease")) {
     rights_.publish(now, acquire.lockspace, acquire.resource);
   } else if (const auto outcome = rights_.acquire(now, *slot, acquire)) {
     LockTimes::ask(now, *slot, acquire.request, 1);
@@ -258,7 +258,9 @@ void Requests::on(Instant now, ConnectionId id, const protocol::Release& release
     return answers_.answer(now, *slot, release.request, protocol::Answer::invalid);
   }
   const base::LockFlags writes = base::lock_flag::value_block | base::lock_flag::invalidate_value;
-  if ((release.flags & writes) != 0) rights_.publish(now, slot->id, release.lock);
+  if ((release.flags & writes) != 0 && !MUTANT("value_written_under_right")) {
+    rights_.publish(now, slot->id, release.lock);
+  }
   if (const auto released = rights_.release(now, *slot, release)) {
     const Status status = released->reply.status;
     if (status == Status::released) times_.release(now, *slot, release.lock);

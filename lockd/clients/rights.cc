@@ -323,9 +323,10 @@ std::optional<Rights::Outcome> Rights::poll_outcome() {
   const State* table = replica_.table();
   while (outcomes_.empty() && !leaving_.empty() && table != nullptr) {
     const Leaving& leaving = leaving_.front();
-    if (table->find_lock(leaving.house, leaving.name)) return std::nullopt;
+    const bool under_way = table->find_lock(leaving.house, leaving.name).has_value();
+    if (under_way && !MUTANT("kept_told_before_publish")) return std::nullopt;
     for (const Hold& hold : leaving.holds) {
-      const bool kept = table->find_lock(hold.session, hold.lock).has_value();
+      const bool kept = under_way || table->find_lock(hold.session, hold.lock).has_value();
       statistics_.lost += kept ? 0 : 1;
       outcomes_.push_back({hold.session, hold.lock, kept || MUTANT("publish_outcome_unseen")});
     }

@@ -45,7 +45,9 @@ base::Result<Choice, NoChoice> choose(const ReplicaConfig& config, const evs::Co
 
 bool is_enough(const ReplicaConfig& config, const Choice& choice, const Exchanges& exchanges,
                const std::vector<Processor>& written) {
-  if (choice.basis == nullptr) return votes_in_list(config, written) >= config.majority();
+  if (choice.basis == nullptr || MUTANT("file_has_a_say")) {
+    return votes_in_list(config, written) >= config.majority();
+  }
   const std::vector<Disk> disks = disks_of(exchanges, written);
   if (choice.basis->by_all && !MUTANT("majority_founds")) {
     const std::vector<Member>& members = choice.basis->set->members;

@@ -70,6 +70,9 @@ class Replica::Impl {
   OwnCluster own_cluster() const;
   void handle_notice(Instant now, const Notice& notice);
   const std::optional<std::string>& stop_reason() const { return stop_reason_; }
+  void shed_memory() {
+    if (table_) table_->state.shed_memory();
+  }
   void check_invariants() const;
 
  private:

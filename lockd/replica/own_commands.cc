@@ -59,6 +59,7 @@ std::optional<base::Buffer> OwnCommands::next(const RingId& ring, Format format,
     if (only_lives && !own.concerns_life) {
       continue;
     }
+    if (MUTANT("resent_in_reverse") && own.sent_before && number != *unsent_.rbegin()) continue;
     base::Buffer message =
         encode_ordered(ring, number, format < own.older_below ? own.older : own.command);
     if (message.size() > room) {

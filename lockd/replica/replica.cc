@@ -377,6 +377,10 @@ void Replica::set_observer(ReplicaObserver* observer) {
   impl_->set_observer(observer);
 }
 
+void Replica::shed_memory() {
+  impl_->shed_memory();
+}
+
 void Replica::check_invariants() const {
   impl_->check_invariants();
 }

@@ -260,6 +260,9 @@ class Replica {
   // Borrowed; null while nobody watches, which costs nothing.
   void set_watcher(TableWatcher* watcher);
 
+  // See dlm::Table::shed_memory().
+  void shed_memory();
+
   // For tests and simulation. The observer is borrowed; null for none.
   void set_observer(ReplicaObserver* observer);
   void check_invariants() const;

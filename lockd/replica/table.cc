@@ -95,6 +95,10 @@ void Replica::Impl::on(Instant now, const Processor& origin, Ordered&& m) {
     note_applied(*delivering_, table_->state, effects);
     if (watcher_ != nullptr) watcher_->applied(m.command, table_->state, effects);
     take_effects(now, std::move(effects), origin == self_ ? m.number : 0);
+    if (MUTANT("publish_done_in_transition") && origin == self_ &&
+        std::holds_alternative<Publish>(m.command.body)) {
+      own_.settle(m.number);
+    }
   } else if (staging_) {
     if (!log_in_staging()) {
       // Following costs more than loading again: from a later place in the order [safety rule 54].

@@ -340,6 +340,7 @@ void Service::before_waiting() {
   steward_->attend(now);
   advice_->attend(now);
   write_events();
+  shed_memory(now);
   obey();
   if (daemon_->failure() || (stopping_ && daemon_->may_leave(now))) return end();
 
@@ -379,12 +380,22 @@ void Service::pump(Instant now) {
   const evs::Node& node = member_->node();
   daemon_->handle_evidence(
       now, node.state() == evs::NodeState::operational ? &node.evidence() : nullptr);
+  bool any = false;
   while (const auto message = daemon_->poll_multicast(node.send_room())) {
     if (trace_ != nullptr) trace_->gave(message->service, message->payload);
-    const auto queued = member_->multicast(message->service, message->payload);
+    const auto queued = member_->queue(message->service, message->payload);
     // It had room, and it leaves only when this is over.
     CHECK(queued.has_value());
+    any = true;
   }
+  if (any) member_->send_queued();
+}
+
+void Service::shed_memory(Instant now) {
+  if (!memory_.is_due(now.boot, [] { return base::read_clock(CLOCK_THREAD_CPUTIME_ID); })) return;
+  daemon_->shed_memory();
+  member_->shed_memory();
+  memory_.give_back();
 }
 
 void Service::flush() {

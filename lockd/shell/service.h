@@ -21,6 +21,7 @@
 #include "lockd/shell/disk/record_writer.h"
 #include "lockd/shell/disk/ring_log_file.h"
 #include "lockd/shell/dlm_tree.h"
+#include "lockd/shell/idle_memory.h"
 #include "lockd/shell/log/advice_log.h"
 #include "lockd/shell/log/evs_trace.h"
 #include "lockd/shell/log/log.h"
@@ -84,6 +85,7 @@ class Service : private evs::net::Member::Listener, private ClientServer::Listen
   void obey();
   void watch_clocks(Instant now);
   void pump(Instant now);
+  void shed_memory(Instant now);
   void flush();
   void write_events();
   void write_record();
@@ -101,6 +103,7 @@ class Service : private evs::net::Member::Listener, private ClientServer::Listen
   std::optional<RingAddresses> addresses_;
   std::unique_ptr<evs::net::Member> member_;
   ClockWatch clock_watch_;
+  IdleMemory memory_;
   std::optional<RingLogFile> ring_log_;  // Reads what the member has recorded.
   std::unique_ptr<Daemon> daemon_;
   std::optional<RingSteward> steward_;

@@ -87,7 +87,8 @@ void State::apply_departures(const RingId& ring, std::span<const Departure> depa
       const Session& session = *sessions_.find(id);
       effects.push_back(BecameOrphan{departure.processor, *session.mark()});
       if (session.house()) strand_rights(id, effects);
-      if (MUTANT("state_departure_frees_at_once")) {
+      if (MUTANT("state_departure_frees_at_once") ||
+          (MUTANT("right_freed_at_departure") && session.house())) {
         end_session(session, SessionEnded::Reason::expired, dlm::Ending::node_gone, effects);
       }
     }

@@ -212,6 +212,8 @@ class State {
   class Writer;
   class Loader;
 
+  void shed_memory() { locks_.shed_memory(); }
+
   // The image in one go; reading it back gives an equal digest and equal behaviour ever after.
   void serialize(base::Buffer& out) const;
   static std::optional<State> deserialize(base::Bytes bytes, const StateLimits& limits = {});

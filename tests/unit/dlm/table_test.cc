@@ -424,6 +424,29 @@ TEST_CASE("a million locks, each on a resource of its own, take well under 300 b
   CHECK(table.memory() == full);
 }
 
+TEST_CASE("a table that has become small gives its memory back, and stays the same") {
+  Table table;
+  Effects effects;
+  for (std::uint64_t i = 0; i < 20'000; ++i) {
+    table.acquire(want(lock(i % 100 == 0 ? 1 : 2, 1 + i), name_of(i), Mode::ex), effects);
+  }
+  table.acquire(want(lock(3, 1), name_of(0), Mode::ex), effects);
+  while (!table.release_some(SessionId{2}, Ending::node_gone, 1000, effects)) effects.clear();
+  const std::size_t full = table.memory();
+  const std::uint64_t digest = table.digest();
+  {
+    const Table being_sent = table.freeze();
+    table.shed_memory();
+    CHECK(table.memory() == full);
+  }
+  table.shed_memory();
+  CHECK(table.memory() < full / 10);
+  CHECK(table.digest() == digest);
+  CHECK(table.find(in_default(name_of(0)))->waiters == 1);
+  table.release({lock(1, 1), Token{1}, 0, std::nullopt}, effects);
+  CHECK(table.find(in_default(name_of(0)))->waiters == 0);
+}
+
 TEST_CASE("a hundred thousand requests on one resource take less than 150 bytes each") {
   Table table;
   const std::size_t empty = table.memory();

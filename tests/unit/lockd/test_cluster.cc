@@ -219,6 +219,18 @@ void Cluster::break_ring(std::size_t index) {
   settle();
 }
 
+void Cluster::break_ring_while_sending(std::size_t index) {
+  Node& node = nodes_[index];
+  std::vector<evs::Delivery> sent;
+  while (const auto message = node.daemon->poll_multicast(evs::Config().send_queue_bytes_max)) {
+    sent.push_back({node.self, node.ring->id, ++sequences_[node.ring->id], 0, message->service,
+                    message->payload});
+  }
+  CHECK(!sent.empty());
+  break_ring(index);
+  for (const evs::Delivery& delivery : sent) node.daemon->handle_event(now, delivery);
+}
+
 Client& Cluster::connect(std::size_t node, std::uint32_t uid, std::uint8_t process) {
   return connect(node, Peer{uid, uid, 4711}, process);
 }
@@ -264,7 +276,7 @@ bool Cluster::turn(std::size_t index) {
     node.evidence = {node.ring->id, now, now, true};
   }
   node.daemon->handle_evidence(now, node.operational ? &node.evidence : nullptr);
-  while (node.operational) {
+  while (node.operational && !unheard.contains(index)) {
     const auto message = node.daemon->poll_multicast(evs::Config().send_queue_bytes_max);
     if (!message) break;
     busy = true;

@@ -105,6 +105,10 @@ class Cluster {
   // The node's ring breaks without another one: it is alone in a transitional configuration.
   void break_ring(std::size_t node);
 
+  // The same, after the ring has taken what the node wants to send. Only the node itself delivers
+  // it, in the transitional configuration.
+  void break_ring_while_sending(std::size_t node);
+
   // A client of a node. It lives as long as the cluster.
   Client& connect(std::size_t node, std::uint32_t uid = 1000, std::uint8_t process = 1);
 
@@ -130,6 +134,9 @@ class Cluster {
 
   // What the ring delivers to these nodes lies there until they go on.
   std::set<std::size_t> standing_still;
+
+  // The ring takes no message from these nodes.
+  std::set<std::size_t> unheard;
 
   Instant now{1000s, 900s};
   std::vector<DaemonEvent> events;

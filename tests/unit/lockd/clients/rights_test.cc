@@ -309,6 +309,64 @@ TEST_CASE("who comes back in time keeps what was held under a right") {
   rig.give(client, held);
 }
 
+TEST_CASE("nothing is granted under a right when the lease is over") {
+  Rig rig;
+  Client& client = rig.open(0, 1);
+  rig.earn(client, "a");
+  rig.cluster.token_moves = false;
+  rig.cluster.pass(rig.cluster.config().lease);
+  CHECK_FALSE(client.answer(client.acquire("a")).has_value());
+}
+
+TEST_CASE("a value that is written under a right reaches all nodes") {
+  Rig rig;
+  Client& client = rig.open(0, 1);
+  Client& reader = rig.open(1, 2);
+  protocol::Acquire keeps_value;
+  keeps_value.request = reader.last_request = base::RequestId{1};
+  keeps_value.mode = protocol::Mode::nl;
+  keeps_value.lockspace = "default";
+  keeps_value.resource = "a";
+  reader.send(keeps_value);
+  rig.earn(client, "a");
+  const Rig::Lock held = rig.take(client, "a");
+  REQUIRE(held.under_right);
+  const dlm::ValueBlock value{std::byte{7}};
+  const base::RequestId writes{base::value(client.last_request) + 1};
+  client.send(protocol::Release{writes, client.acknowledged, rig.cluster.now, held.request,
+                                held.token, base::lock_flag::value_block, value});
+  CHECK(client.answer(writes).value().answer == Answer::released);
+  const auto resource = rig.table(2).locks().find({base::bytes_of("default"), base::bytes_of("a")});
+  CHECK((resource && resource->value && *resource->value == value));
+}
+
+TEST_CASE("a PUBLISH counts when a majority has it, and is sent again until then") {
+  Rig rig;
+  Client& client = rig.open(0, 1);
+  rig.earn(client, "a");
+  const Rig::Lock held = rig.take(client, "a");
+  REQUIRE(held.under_right);
+  rig.cluster.unheard = {0};
+  rig.cluster.pass(50ms);
+  CHECK_FALSE(client.next<protocol::HoldSettled>().has_value());
+  std::size_t locks = 1;
+  SUBCASE("a minority has applied it") {
+    rig.cluster.break_ring_while_sending(0);
+    rig.cluster.form({1, 2});
+  }
+  SUBCASE("it is lost with the ring, and so is the release behind it") {
+    client.release(held.request, held.token);
+    while (rig.cluster.daemon(0).poll_multicast(evs::kMessageBytesMax)) {
+    }
+    locks = 0;
+  }
+  rig.cluster.unheard.clear();
+  rig.cluster.form_all();
+  rig.cluster.pass(100ms);
+  CHECK(rig.table(1).counts().locks == locks);
+  CHECK(rig.table(1).counts().rights == 0);
+}
+
 TEST_CASE("a right that ended alone takes its locks along, and the client hears that first") {
   Rig rig;
   Client& client = rig.open(0, 1);

@@ -10,6 +10,7 @@
 
 #include "lockd/replica/config.h"
 #include "lockd/shell/disk/record_file.h"
+#include "lockd/shell/idle_memory.h"
 #include "lockd/shell/init.h"
 #include "lockd/shell/ring/name_resolver.h"
 #include "lockd/shell/start_check.h"
@@ -233,6 +234,23 @@ TEST_CASE_FIXTURE(Loop, "a name has its number after a moment, and a number at o
   const auto now = NameResolver::look_up(base::Address{"localhost", 7});
   REQUIRE(now.has_value());
   CHECK(*now == "127.0.0.1:7");
+}
+
+TEST_CASE("memory is given back once after the start and after work, when the daemon rests") {
+  IdleMemory memory;
+  base::Duration now{};
+  base::Duration used{};
+  const auto is_due_after = [&](base::Duration work) {
+    now += IdleMemory::kPeriod;
+    used += work;
+    return memory.is_due(now, [&] { return used; });
+  };
+  CHECK_FALSE(is_due_after({}));
+  CHECK(is_due_after({}));
+  CHECK_FALSE(is_due_after({}));
+  CHECK_FALSE(is_due_after(IdleMemory::kPeriod / 2));
+  CHECK(is_due_after({}));
+  CHECK_FALSE(is_due_after({}));
 }
 
 }  // namespace
