@@ -193,6 +193,7 @@ class Client {
   bool joined_ = false;
   bool winding_down_ = false;
   bool letting_go_ = false;
+  std::uint64_t own_name_ = random_.below(2);  // Of the lock that it has nearly for itself.
 };
 
 }  // namespace sim

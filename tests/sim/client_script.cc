@@ -193,6 +193,14 @@ void Client::begin(Duration now) {
   Request request;
   if (traffic_.own && random_.chance(4, 5)) {
     request.resource = "of " + std::to_string(machine_);
+    if (traffic_.alone && random_.chance(15, 16)) {
+      request.resource += "." + std::to_string(own_name_);
+      const auto is_it = [&](const auto& one) { return one.second.resource == request.resource; };
+      if (std::ranges::any_of(requests_, is_it)) return;
+    }
+    // Now and then it is that of a client elsewhere.
+    if (traffic_.alone && random_.chance(1, 24))
+      request.resource = "of 0." + std::to_string(random_.below(2));
     request.mode = random_.chance(2, 3) ? dlm::Mode::ex : dlm::Mode::pr;
     return begin_one(now, request, random_.chance(1, 8));
   }

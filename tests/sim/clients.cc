@@ -10,7 +10,7 @@ namespace sim {
 using std::chrono::microseconds;
 
 std::unique_ptr<Client> World::new_client(std::size_t index) {
-  const std::size_t machine = index % serving();
+  const std::size_t machine = options_.lone_sender && index < 5 ? 0 : index % serving();
   auto client =
       std::make_unique<Client>(machine, machines_[machine]->clock(), random_.fork(), lock_checker_,
                                resources_, options_.traffic, ++clients_made_);

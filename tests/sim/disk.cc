@@ -38,13 +38,14 @@ void Disk::open(std::size_t machine, std::uint32_t number) {
   write(*found);
 }
 
-std::optional<lockd::Record> Disk::record() const {
-  std::optional<lockd::Record> found = lockd::choose_record(first_);
+const std::optional<lockd::Record>& Disk::record() const {
+  if (found_) return found_;
+  found_ = lockd::choose_record(first_);
   std::optional<lockd::SetRecord> second = lockd::choose_set_record(second_);
-  if (second && (!found || second->record.generation > found->generation)) {
-    found = std::move(second->record);
+  if (second && (!found_ || second->record.generation > found_->generation)) {
+    found_ = std::move(second->record);
   }
-  return found;
+  return found_;
 }
 
 void Disk::write(const lockd::Record& record) {
@@ -69,6 +70,7 @@ void Disk::put(const lockd::Record& record, std::size_t of_thousand) {
                          (sets ? lockd::kSetRecordSlotBytes : lockd::kRecordSlotBytes);
   std::copy_n(slot.begin(), slot.size() * of_thousand / kWhole,
               (sets ? second_ : first_).begin() + static_cast<std::ptrdiff_t>(at));
+  found_.reset();
 }
 
 }  // namespace sim

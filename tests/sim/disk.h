@@ -22,7 +22,7 @@ class Disk {
   void open(std::size_t machine, std::uint32_t number);
 
   // The record that counts, as a daemon finds it.
-  std::optional<lockd::Record> record() const;
+  const std::optional<lockd::Record>& record() const;
 
   // All of it is there, or, after a power failure, all, a part or nothing of it.
   void write(const lockd::Record& record);
@@ -31,8 +31,9 @@ class Disk {
  private:
   void put(const lockd::Record& record, std::size_t of_thousand);
 
-  base::Buffer first_;   // While the cluster uses the first format.
-  base::Buffer second_;  // From the second one on.
+  base::Buffer first_;                          // While the cluster uses the first format.
+  base::Buffer second_;                         // From the second one on.
+  mutable std::optional<lockd::Record> found_;  // In them, since the last write.
 };
 
 // What all simulated machines have in common.

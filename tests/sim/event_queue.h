@@ -82,9 +82,9 @@ class EventQueue {
   }
 
  private:
-  static bool later(const Occurrence& a, const Occurrence& b) {
+  static constexpr auto later = [](const Occurrence& a, const Occurrence& b) {
     return a.at != b.at ? a.at > b.at : a.order > b.order;
-  }
+  };
 
   std::vector<Occurrence> heap_;
   std::uint64_t next_order_ = 0;

@@ -33,6 +33,17 @@ void World::strike(std::size_t node) {
   }
 }
 
+// Right after a grant of which the other nodes know nothing.
+void World::strike_under_right(std::size_t node) {
+  Machine& machine = *machines_[node];
+  const std::uint64_t granted = machine.daemon().rights().granted;
+  if (granted <= std::exchange(machine.grants_seen, granted)) return;
+  if (options_.faultless || !random_.chance(1, 6)) return;
+  coverage_.add("fault.under_right");
+  if (random_.chance(1, 3)) return strike(node);
+  pause(node, random_.between(options_.lease, 3 * options_.lease));
+}
+
 void World::crash_some() {
   const auto up = running();
   if (up.empty()) return;
@@ -73,7 +84,10 @@ void World::crash(std::size_t node) {
     coverage_.add("fault.disk_loss");
     machines_[node]->new_disk(lockd::RecordRole::amnesiac);
   }
-  if (options_.change_every > Duration(0) && !healed_) change_disk(node);
+  if (options_.change_every > Duration(0) && !healed_) {
+    change_disk(node);
+    change_file(node);
+  }
   went_down(node);
 }
 

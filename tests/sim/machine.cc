@@ -46,6 +46,8 @@ evs::Config ring_config(std::size_t index, const RunOptions& options) {
   }
   // Some members are told later than others; here one is not told at all.
   config.floor_moves = options.floor_moves && (options.seed + index) % 8 != 0;
+  // A solo lasts half of it, and simulated senders are slow.
+  if (options.lone_sender) config.token_retransmit = milliseconds(30);
   if (options.small_windows) {
     config.personal_window = 2;
     config.rotation_window = 5;
@@ -60,18 +62,16 @@ evs::Config ring_config(std::size_t index, const RunOptions& options) {
 
 // Short leases and few tokens, so that waits run out and ranges end within a run.
 lockd::ReplicaConfig replica_config(std::size_t index, const RunOptions& options,
-                                    lockd::Format reads) {
+                                    lockd::Format reads, std::vector<lockd::ReplicaNode> listed) {
   lockd::ReplicaConfig config;
   config.cluster = kCluster;
   config.self = node_id(index);
   config.reads = reads;
-  for (std::size_t i = 0; i < options.nodes; ++i) {
-    config.nodes.push_back({node_id(i), 1, options.witness && i + 1 == options.nodes});
-  }
+  config.nodes = std::move(listed);
   config.lease = options.lease;
   config.lease_margin = options.lease_margin;
   config.clock_drift_ppm = std::max<std::uint32_t>(options.drift_ppm, 1);
-  config.digest_interval = 8;
+  config.digest_interval = options.lone_sender ? 64 : 8;
   config.token_range = 64;
   config.chunk_bytes = 256;
   config.hold_off = std::chrono::seconds(2);
@@ -84,9 +84,8 @@ lockd::ReplicaConfig replica_config(std::size_t index, const RunOptions& options
 // Machine i is bit i, whatever the nodes are that a ring member knows.
 evs::NodeMask machines_of(evs::NodeMask to, const std::vector<base::NodeId>& nodes) {
   evs::NodeMask machines = 0;
-  for (const base::NodeId node : nodes) {
-    if ((to & evs::mask_of(nodes, node)) != 0)
-      machines |= evs::NodeMask{1} << (base::value(node) - 1);
+  for (std::size_t i = 0; i < nodes.size(); ++i) {
+    machines |= (to >> i & 1) << (base::value(nodes[i]) - 1);
   }
   return machines;
 }
@@ -95,6 +94,14 @@ evs::NodeMask machines_of(evs::NodeMask to, const std::vector<base::NodeId>& nod
 
 base::NodeId node_id(std::size_t index) {
   return base::NodeId{static_cast<std::uint32_t>(index + 1)};
+}
+
+std::vector<lockd::ReplicaNode> all_listed(const RunOptions& options) {
+  std::vector<lockd::ReplicaNode> listed;
+  for (std::size_t i = 0; i < options.nodes; ++i) {
+    listed.push_back({node_id(i), 1, options.witness && i + 1 == options.nodes});
+  }
+  return listed;
 }
 
 Machine::Life::Life(const evs::Config& config, base::Random& random, Instant now,
@@ -115,6 +122,8 @@ Machine::Machine(std::size_t index, const RunOptions& options, base::Random rand
       seal_checker_(seal_checker),
       observer_(observer),
       config_(ring_config(index, options)),
+      machines_(config_.nodes),
+      listed_(all_listed(options)),
       disk_(index, ++disks_, lockd::RecordRole::voter),
       reads_(options.sets && !options.updates ? lockd::kNewestFormat : lockd::kFormatOfLists) {}
 
@@ -127,7 +136,7 @@ void Machine::start(Duration true_time) {
   if (options_.with_daemons()) {
     disk_.open(index_, ++disks_);
     lockd::DaemonConfig config =
-        lockd::DaemonConfig::from(replica_config(index_, options_, reads_));
+        lockd::DaemonConfig::from(replica_config(index_, options_, reads_, listed_));
     // In some runs a right is given early, and kept for long.
     lockd::RightsConfig& rights = config.sessions.rights;
     rights.uses.least = options_.seed % 5 == 0 ? 2 : 1;
@@ -184,6 +193,20 @@ void Machine::new_disk(lockd::RecordRole role) {
   disk_ = Disk(index_, ++disks_, role);
 }
 
+void Machine::was_active(std::uint64_t epoch, const lockd::MemberSetPtr& set) {
+  lockd::Record record = *disk_.record();
+  ++record.generation;
+  record.set = set;
+  record.last_active = {epoch, set->founded};
+  disk_.write(record);
+}
+
+void Machine::list(std::vector<lockd::ReplicaNode> listed) {
+  listed_ = std::move(listed);
+  config_.nodes.clear();
+  for (const lockd::ReplicaNode& node : listed_) config_.nodes.push_back(node.id);
+}
+
 void Machine::hear(Duration true_time, base::Bytes notice) {
   const Instant now = clock_.at(true_time);
   life_->daemon->handle_notice(now, *lockd::decode_notice(notice));
@@ -211,6 +234,7 @@ void Machine::handle_timeout(Duration true_time) {
   const Instant now = clock_.at(true_time);
   life_->node.handle_timeout(now);
   if (life_->daemon) life_->daemon->handle_timeout(now);
+  if (life_->daemon && random_.chance(1, 64)) life_->daemon->shed_memory();
   drain(now);
 }
 
@@ -292,13 +316,11 @@ bool Machine::follow_members(Instant now) {
 }
 
 void Machine::send(evs::net::RecordType type, evs::NodeMask to, base::Bytes text) {
-  std::vector<base::NodeId> machines;
-  for (std::size_t i = 0; i < options_.nodes; ++i) machines.push_back(node_id(i));
   const bool offered = type == evs::net::RecordType::ring &&
-                       life_->opener.opener().may_seal_as_offered(text, machines, to);
+                       life_->opener.opener().may_seal_as_offered(text, machines_, to);
   life_->sealer.seal(type, text, sealed_, offered);
-  for (std::size_t i = 0; i < machines.size() && offered; ++i) {
-    if ((to >> i & 1) != 0) seal_checker_.sealed_as_offered(life_->salt, machines[i], text);
+  for (std::size_t i = 0; i < machines_.size() && offered; ++i) {
+    if ((to >> i & 1) != 0) seal_checker_.sealed_as_offered(life_->salt, machines_[i], text);
   }
   observer_.on_transmit(index_, to, sealed_);
 }
@@ -325,9 +347,10 @@ void Machine::drain_into_daemon(Instant now) {
     again = false;
     while (auto message = daemon.poll_multicast(life_->node.send_room())) {
       observer_.on_multicast(index_, message->service, message->payload);
-      CHECK(life_->node.multicast(now, message->service, message->payload).has_value());
+      CHECK(life_->node.queue(message->service, message->payload).has_value());
       again = true;
     }
+    if (again) life_->node.send_queued(now);
     // What was decided in this ring is told before the node leaves it.
     hand_out(daemon);
     again = follow_members(now) || again;

@@ -51,6 +51,10 @@ class Machine : private evs::TraceSink {
   void swap_disk(Disk& other) { std::swap(disk_, other); }
   const Disk& disk() const { return disk_; }
 
+  // While down: the record knows of this epoch; the configuration lists these nodes.
+  void was_active(std::uint64_t epoch, const lockd::MemberSetPtr& set);
+  void list(std::vector<lockd::ReplicaNode> listed);
+
   // While down: another version of the daemon.
   void update(lockd::Format reads) { reads_ = reads; }
   lockd::Format reads() const { return reads_; }
@@ -84,9 +88,11 @@ class Machine : private evs::TraceSink {
   std::optional<Duration> next_timeout() const;
 
   bool paused = false;
+  std::uint64_t grants_seen = 0;  // Under rights, when the world looked last.
 
   // Deadlines set before this number are void.
   std::uint64_t timer_number = 0;
+  std::pair<std::uint64_t, Duration> timer;  // The number and the time of the last one.
 
  private:
   struct Life {
@@ -114,6 +120,8 @@ class Machine : private evs::TraceSink {
   SealChecker& seal_checker_;
   MachineObserver& observer_;
   evs::Config config_;
+  std::vector<base::NodeId> machines_;  // All that there are.
+  std::vector<lockd::ReplicaNode> listed_;
   std::uint32_t disks_ = 0;  // That it ever had.
   Disk disk_;
   lockd::Format reads_;
@@ -125,5 +133,8 @@ class Machine : private evs::TraceSink {
 
 // Node ids of the simulated cluster: machine 0 is node 1.
 base::NodeId node_id(std::size_t index);
+
+// What a correct configuration lists.
+std::vector<lockd::ReplicaNode> all_listed(const RunOptions& options);
 
 }  // namespace sim

@@ -36,15 +36,7 @@ void World::found_before() {
     member.witness = options_.witness && i + 1 == machines_.size();
     set->members.push_back(member);
   }
-  for (auto& machine : machines_) {
-    lockd::Record record = *machine->disk().record();
-    ++record.generation;
-    record.set = set;
-    record.last_active = {1, set->founded};
-    Disk disk = machine->disk();
-    disk.write(record);
-    machine->swap_disk(disk);
-  }
+  for (auto& machine : machines_) machine->was_active(1, set);
 }
 
 void World::begin_members() {
@@ -110,7 +102,7 @@ void World::crash_for_disk() {
   const std::vector<std::size_t> up = running();
   if (up.empty()) return;
   const auto removed = std::ranges::find_if(up, [&](std::size_t node) {
-    const auto record = machines_[node]->disk().record();
+    const auto& record = machines_[node]->disk().record();
     return record && record->role == lockd::RecordRole::removed;
   });
   crash(removed != up.end() ? *removed : up[random_.below(up.size())]);
@@ -133,15 +125,15 @@ void World::change_members() {
 bool World::may_lose_disk(std::size_t node) const {
   std::vector<lockd::Disk> left;
   for (std::size_t i = 0; i < machines_.size(); ++i) {
-    const auto record = machines_[i]->disk().record();
+    const auto& record = machines_[i]->disk().record();
     if (i != node && record && record->role != lockd::RecordRole::removed) {
       left.push_back({node_id(i), record->store});
     }
   }
   bool known = false;
   for (const auto& machine : machines_) {
-    const auto record = machine->disk().record();
-    if (!record) continue;
+    const auto& record = machine->disk().record();
+    if (!record || is_foreign(*record)) continue;
     known = known || record->set != nullptr;
     if (record->set && !is_majority(*record->set, left)) return false;
     for (const lockd::Attempt& attempt : record->attempts) {
@@ -194,8 +186,12 @@ void World::put_members_right() {
     Machine& machine = *machines_[i];
     if (!machine.running()) return;
     const bool old = machine.reads() < lockd::kNewestFormat;
-    const auto record = machine.disk().record();
-    if (!old && record && record->role != lockd::RecordRole::removed) continue;
+    const auto& record = machine.disk().record();
+    if (!old && record && record->role != lockd::RecordRole::removed && !is_foreign(*record)) {
+      continue;
+    }
+    if (record && record->role == lockd::RecordRole::removed)
+      coverage_.add("members.disk_after_removal");
     crash(i);
     machine.update(lockd::kNewestFormat);
     if (!old) machine.new_disk(lockd::RecordRole::amnesiac);

@@ -30,6 +30,14 @@ bool leaves_by_force(base::Bytes payload) {
   return leave && leave->force;
 }
 
+// Any table may be the one that a newcomer gets.
+bool loads_again(const lockd::State& state) {
+  base::Buffer image;
+  state.serialize(image);
+  const auto loaded = lockd::State::deserialize(image);
+  return loaded && loaded->digest() == state.digest();
+}
+
 LockspaceSeen seen_in_table(const std::string& name, const lockd::Lockspace& lockspace) {
   LockspaceSeen seen{name, lockspace.generation, lockspace.gone.empty(), {}, {}};
   for (const auto& member : lockspace.members) {
@@ -176,6 +184,9 @@ void World::applied(const lockd::Epoch& epoch, const evs::Delivery& delivery,
   told.configuration = configuration.id;
   told.command = digest_of(delivery.payload);
   told.state = state.digest();
+  if (told.by == told.sender && told.command % 31 == 0 && !loads_again(state)) {
+    violations_.push_back({"E11", "the image of a table does not load to that table"});
+  }
   if (trace_) {
     say(acting_, "applied " + std::to_string(delivery.sequence) + "/" +
                      std::to_string(delivery.index) + " state " + std::to_string(told.state));

@@ -1,13 +1,11 @@
 // Judges process groups by what their members were told. It knows nothing of how views are made.
 //
-//   P1    The first that a process hears of a group is a view which it alone joins; after a view
-//   that
-//         it leaves it hears nothing more.
+//   P1    The first that a process hears of a group is a view which it alone joins. After a view
+//         that it leaves it hears nothing more.
 //   P2    Each view is the one before it, without who left and with who joined.
 //   P3    A message comes from somebody who is in the view that stands.
 //   P4    Who goes from one view to the next with others has heard the same between them, in the
-//   same
-//         order.
+//         same order.
 //   P5    At rest the view is of all who are in the group, and nobody else. Each has heard what it
 //         sent, then and when it leaves.
 #pragma once

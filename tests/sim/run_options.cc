@@ -91,6 +91,7 @@ std::string text_of(const Traffic& traffic) {
   text += traffic.force ? " force" : "";
   text += traffic.time_outs ? " time-outs" : "";
   text += traffic.own ? " own" : "";
+  text += traffic.alone ? " alone" : "";
   text += traffic.slots ? " slots" : "";
   return text;
 }
@@ -164,6 +165,12 @@ RunOptions RunOptions::from_seed(std::uint64_t seed) {
   o.traffic.own = o.sets && random.chance(3, 4);
   o.floor_moves = random.chance(1, 2);
   o.traffic.slots = o.sets && random.chance(1, 2);
+  // In the first format the files decide, and have to be equal.
+  o.wrong_files = o.change_every > Duration(0) && !o.updates && random.chance(2, 3);
+  o.traffic.alone = o.traffic.own && random.chance(1, 2);
+  if (o.traffic.alone) o.faulty_time = std::max(o.faulty_time, 3 * o.lease);  // Rights expire.
+  o.lone_sender = !o.faultless && o.nodes <= 5 && random.chance(1, 10);
+  if (o.lone_sender) o.message_every = std::min<Duration>(o.message_every, milliseconds(4));
   draw_agents(o);
   draw_processes(o);
   return o;
@@ -210,6 +217,7 @@ std::string RunOptions::to_string() const {
     text += lease_margin > Duration(0) ? " margin" : "";
     text += updates ? " updates" : sets ? " sets" : "";
     if (change_every > Duration(0)) text += " change_ms=" + ms(change_every);
+    text += wrong_files ? " wrong-files" : "";
     text += processes ? " processes" : "";
     if (agents > 0) text += " agents=" + std::to_string(agents);
     text += text_of(traffic);
@@ -226,6 +234,7 @@ std::string RunOptions::to_string() const {
                                       : "";
   text += multicast ? " multicast" : "";
   text += floor_moves ? " floor-moves" : "";
+  text += lone_sender ? " lone-sender" : "";
   text += adjacency ? " adjacency" : "";
   if (flap_every > Duration(0)) text += " flap_ms=" + ms(flap_every);
   text += core ? " core" : "";

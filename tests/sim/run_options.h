@@ -32,7 +32,8 @@ struct Traffic {
   bool force = false;         // What waits is released by force.
   bool time_outs = false;     // Who has waited too long asks again, at once.
   bool own = false;           // Mostly one that a machine has for itself, and for a moment.
-  bool slots = false;         // Semaphores, also within transactions.
+  bool alone = false;  // With `own`: each client has such a lock, and asks for one at a time.
+  bool slots = false;  // Semaphores, also within transactions.
 
   bool plain() const {
     return !modes && !values && !cached && !transactions && !several && !orphans && !lockspaces &&
@@ -72,7 +73,8 @@ struct RunOptions {
   bool core = false;                  // At the end some nodes do not heal: the others come to rest.
   bool numbers_near_32_bits = false;  // Packets and rings are counted from just below 2^32.
   bool floor_moves = false;           // At most nodes; see evs::Config.
-  bool multicast = false;             // What is for several nodes reaches all, the sender too.
+  bool lone_sender = false;  // Nearly all is sent by one machine, which keeps the token for it.
+  bool multicast = false;    // What is for several nodes reaches all, the sender too.
 
   Clocks clocks = Clocks::drift;
 
@@ -96,6 +98,7 @@ struct RunOptions {
   bool sets = false;
   bool updates = false;
   Duration change_every{};
+  bool wrong_files = false;  // They also put wrong files on machines.
 
   // Machines outside the ring, with half of the clients.
   std::size_t agents = 0;

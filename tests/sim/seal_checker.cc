@@ -66,9 +66,7 @@ Fingerprint fingerprint_of(base::Bytes header, base::Bytes sealed) {
 
 // What a header says is fixed by its life and counter, if it is genuine.
 Fingerprint identity_of(const RecordHeader& header) {
-  base::Buffer encoded;
-  encode(header, encoded);
-  return Hasher().add(encoded).fingerprint();
+  return Hasher().add(header.salt).add(std::as_bytes(std::span(&header.counter, 1))).fingerprint();
 }
 
 std::string name_of(const RecordHeader& header) {
@@ -107,14 +105,14 @@ bool SealChecker::FakeAead::open(const Secret& key, const Nonce& nonce, base::By
 void SealChecker::on_sealed(const Secret& key, const Nonce& nonce, base::Bytes header,
                             base::Bytes sealed) {
   ++sealed_count_;
-  if (!nonces_.insert(Hasher().add(key.view()).add(nonce).fingerprint()).second) {
+  if (!nonces_.insert(Hasher().add(key.view()).add(nonce).fingerprint())) {
     report("a nonce was used twice under one key");
   }
   datagrams_.insert(fingerprint_of(header, sealed));
 
-  base::Buffer whole(header.begin(), header.end());
-  whole.insert(whole.end(), sealed.begin(), sealed.end());
-  const auto decoded = evs::net::decode_header(whole);
+  whole_.assign(header.begin(), header.end());
+  whole_.insert(whole_.end(), sealed.begin(), sealed.end());
+  const auto decoded = evs::net::decode_header(whole_);
   if (!decoded || decoded->type != RecordType::challenge) return;
   // The fake cipher leaves the text in the clear.
   const auto handshake =
@@ -153,7 +151,7 @@ base::Result<std::optional<Opened>, Refusal> CheckedOpener::open(base::Instant n
   const auto opened = opener_.open(now, datagram);
   const auto header = evs::net::decode_header(datagram);
   if (!header) {
-    if (opened) checker_.report("node " + base::to_string(self_) + " accepted no datagram at all");
+    if (opened) checker_.report(who() + " accepted no datagram at all");
     return opened;
   }
   if (opened) {
@@ -171,15 +169,14 @@ base::Result<std::optional<Opened>, Refusal> CheckedOpener::open(base::Instant n
 }
 
 void CheckedOpener::on_accepted(const RecordHeader& header, base::Bytes datagram) {
-  const std::string who = "node " + base::to_string(self_);
   if (!checker_.genuine(fingerprint_of(datagram.first(evs::net::kHeaderBytes),
                                        datagram.subspan(evs::net::kHeaderBytes)))) {
-    checker_.report(who + " accepted a forged " + name_of(header));
+    checker_.report(who() + " accepted a forged " + name_of(header));
   }
   Life& life = lives_[header.sender];
   if (life.salt != header.salt) {
     if (!checker_.alive_at_challenge(header.salt, header.sender, salt_)) {
-      checker_.report(who + " accepted " + name_of(header) +
+      checker_.report(who() + " accepted " + name_of(header) +
                       " of a life that was over when it was challenged, or never challenged");
     }
     life = {header.salt, header.counter, 0};
@@ -187,21 +184,20 @@ void CheckedOpener::on_accepted(const RecordHeader& header, base::Bytes datagram
   }
   life.highest = std::max(life.highest, header.counter);
   // A ring message is brought, and counted below.
-  if (header.type != RecordType::ring && !accepted_.insert(identity_of(header)).second) {
-    checker_.report(who + " accepted a replayed " + name_of(header));
+  if (header.type != RecordType::ring && !accepted_.insert(identity_of(header))) {
+    checker_.report(who() + " accepted a replayed " + name_of(header));
   }
 }
 
 // It may be an earlier one than the datagram that was opened.
 void CheckedOpener::on_brought(const Opened& opened) {
-  const std::string who = "node " + base::to_string(self_);
   Life& life = lives_[opened.header.sender];
   if (opened.header.salt != life.salt) {
-    checker_.report(who + " brought " + name_of(opened.header) + " of another life");
+    checker_.report(who() + " brought " + name_of(opened.header) + " of another life");
   }
   life.highest = std::max(life.highest, opened.header.counter);
-  if (!accepted_.insert(identity_of(opened.header)).second) {
-    checker_.report(who + " accepted a replayed " + name_of(opened.header));
+  if (!accepted_.insert(identity_of(opened.header))) {
+    checker_.report(who() + " accepted a replayed " + name_of(opened.header));
   }
 }
 
@@ -212,8 +208,7 @@ void CheckedOpener::on_replayed(const Fingerprint& datagram, const RecordHeader&
   const Life& life = lives_[header.sender];
   if (life.salt == header.salt && header.counter <= life.first) return;
   if (life.salt == header.salt && header.counter + ReplayWindow::kWidth <= life.highest) return;
-  checker_.report("node " + base::to_string(self_) + " took the genuine " + name_of(header) +
-                  " for a replay");
+  checker_.report(who() + " took the genuine " + name_of(header) + " for a replay");
 }
 
 }  // namespace sim

@@ -16,7 +16,6 @@
 #include <set>
 #include <span>
 #include <string>
-#include <unordered_set>
 #include <utility>
 
 #include "base/bytes.h"
@@ -26,24 +25,9 @@
 #include "evs/net/aead.h"
 #include "evs/net/opener.h"
 #include "evs/net/record.h"
+#include "tests/sim/fingerprints.h"
 
 namespace sim {
-
-// Two independent hashes of some bytes. Equal bytes have equal ones; unequal bytes have different
-// ones but once in 2^128.
-struct Fingerprint {
-  std::uint64_t a = 0;
-  std::uint64_t b = 0;
-
-  friend bool operator==(const Fingerprint&, const Fingerprint&) = default;
-};
-
-struct FingerprintHash {
-  std::size_t operator()(const Fingerprint& f) const { return static_cast<std::size_t>(f.a); }
-};
-
-using Fingerprints =
-    std::unordered_set<Fingerprint, FingerprintHash>;  // Asked, never walked through.
 
 class SealChecker {
  public:
@@ -101,6 +85,7 @@ class SealChecker {
   FakeAead aead_;
   Fingerprints nonces_;     // Of (key, nonce).
   Fingerprints datagrams_;  // Of header and sealed text.
+  base::Buffer whole_;      // The last datagram that was sealed.
 
   // Times are counts of what was sealed before.
   std::uint64_t sealed_count_ = 0;
@@ -140,6 +125,7 @@ class CheckedOpener {
     std::uint64_t highest = 0;  // The highest counter accepted.
   };
 
+  std::string who() const { return "node " + base::to_string(self_); }
   void on_accepted(const evs::net::RecordHeader& header, base::Bytes datagram);
   void on_brought(const evs::net::Opened& opened);
   void on_replayed(const Fingerprint& datagram, const evs::net::RecordHeader& header);

@@ -2,8 +2,12 @@
 """Runs the simulator as a test: many seeds without a violation and with everything rare seen, the same bytes for
 the same seed, exit codes as documented, and planted bugs found by a judge.
 
-usage: sim_test.py PATH-OF-RINGLOCK-SIM seeds COUNT | barriers COUNT | replay | usage | canaries | mutants | all-mutants | loss
+usage: sim_test.py PATH-OF-RINGLOCK-SIM seeds SEEDS | barriers SEEDS | replay | usage | canaries | mutants | all-mutants | loss
+
+SEEDS is a count, or FIRST-LAST.
 """
+import collections
+import os
 import statistics
 import subprocess
 import sys
@@ -19,7 +23,7 @@ NAMED_COUNTERS = [
     "ring.delivered_transitional", "ring.delivered_beyond_gap", "ring.recoveries_failed",
     "ring.recoveries_with_obligation", "ring.obligations_outside_transitional",
     "ring.failures_forced", "ring.strangers_barred", "ring.acknowledgements_sent", "ring.safe_by_acknowledgement",
-    "ring.floors_left", "ring.floors_handed_on",
+    "ring.floors_left", "ring.floors_handed_on", "ring.packets_solo",
     "ring.packets_retransmitted", "ring.token_retransmissions", "ring.safe_delivered_regular",
     "seal.replays_refused", "seal.unproved_refused", "seal.forgeries_refused", "seal.as_offered",
     "replica.activations", "replica.activations_in_transition", "replica.cold_starts",
@@ -29,12 +33,17 @@ NAMED_COUNTERS = [
     "client.grants", "client.losses", "client.conversions", "client.conversion_deadlocks", "client.adoptions",
     "client.blocks", "client.lockspace_changes", "locks.deadlocks",
     "rights.given", "rights.lent", "rights.granted_under", "rights.asked_back", "rights.published_lasting", "rights.published_needed",
-    "rights.unused", "rights.doubted",
-    "fault.farewell", "clocks.at_bound", "clocks.one_far", "clocks.astray",
+    "rights.unused", "rights.doubted", "rights.locks_lost",
+    "files.old", "files.half_edited", "files.foreign", "files.foreign_record",
+    "fault.farewell", "fault.under_right", "clocks.at_bound", "clocks.one_far", "clocks.astray",
     "members.added", "members.removed", "members.replaced", "members.weighed", "members.refused",
     "members.changes_in_force", "members.disk_lost", "members.old_disk_back", "members.disk_after_removal",
     "members.updated", "undisturbed.healed", "undisturbed.from_the_start",
 ]
+# These kinds have to be met in each block of seeds, the others in the whole run.
+IN_EACH_BLOCK = ("fault.", "members.", "files.", "rights.given", "rights.lent", "rights.granted", "rights.asked",
+                 "rights.published", "rights.unused", "rights.doubted")
+BLOCK = 1000
 BARRIER_COUNTERS = [
     "barriers.released", "barriers.participant_died", "barriers.timed_out", "barriers.cancelled", "barriers.deleted",
     "barriers.left", "barriers.broken_inside", "barriers.withdrawn", "barriers.refused_or_lost",
@@ -45,7 +54,14 @@ SAMPLE_MUTANTS = [
     "safe_when_received_here", "before_gap_only_from_deliver", "gap_ignored", "seal_no_replay_window",
     "barrier_released_early", "state_barrier_death_untold",
     "dlm_token_repeats", "dlm_grant_incompatible", "state_departure_frees_at_once", "wait_two_percent_short",
+    "file_has_a_say", "right_is_no_obstacle",
 ]
+
+# For each rule of the judge of process groups a bug that it has to report by this rule.
+PROCESS_MUTANTS = {
+    "P1": "process_hears_before_its_view", "P2": "lost_processes_untold", "P3": "messages_before_views",
+    "P4": "one_process_of_a_node_hears", "P5": "processes_end_in_silence",
+}
 
 # Bugs that each run has to report, by the judge that they are for: one that does not has stopped judging. The
 # workloads, and what is to be said.
@@ -67,22 +83,39 @@ def fail(message, output=""):
     sys.exit(f"sim_test: {message}")
 
 
-def seeds(program, count, wanted, *options):
-    result = run([program, "--seeds", f"1-{count}", "--jobs", "2", *options])
+def run_block(program, first, last, options):
+    """What these seeds have met."""
+    result = run([program, "--seeds", f"{first}-{last}", "--jobs", str(len(os.sched_getaffinity(0))), *options])
     if result.returncode != 0:
         fail("a seed failed; the command that repeats it stands above", result.stdout[-4000:])
-    seen = {}
-    for line in result.stdout.splitlines():
-        if line.startswith("sometimes "):
-            name, times = line.removeprefix("sometimes ").split("=")
-            seen[name] = int(times)
-    print(result.stdout)
+    *lines, summary = result.stdout.splitlines()
+    if not summary.startswith(f"seeds={last - first + 1} violations=0 "):
+        fail("the last line is not the summary", result.stdout[-4000:])
+    print(f"{first}-{last}: {summary}", flush=True)
+    counted = (line.removeprefix("sometimes ").split("=") for line in lines if line.startswith("sometimes "))
+    return collections.Counter({name: int(times) for name, times in counted})
+
+
+def require_met(wanted, seen, first, last):
+    if missing := [name for name in wanted if seen[name] == 0]:
+        fail(f"never happened in the seeds {first}-{last}: " + ", ".join(missing))
+
+
+def seeds(program, which, wanted, *options):
+    first, last = map(int, which.split("-")) if "-" in which else (1, int(which))
+    seen = collections.Counter()
+    for begin in range(first, last + 1, BLOCK):
+        end = min(begin + BLOCK - 1, last)
+        in_block = run_block(program, begin, end, options)
+        if end - begin + 1 == BLOCK:
+            require_met([name for name in wanted if name.startswith(IN_EACH_BLOCK)], in_block, begin, end)
+        seen += in_block
+    for name, times in sorted(seen.items()):
+        print(f"sometimes {name}={times}")
     # A short run, as under sanitizers, can not be asked to have met everything.
-    missing = [name for name in wanted if seen.get(name, 0) == 0]
-    if missing and count >= 400:
-        fail("never happened: " + ", ".join(missing))
-    if not result.stdout.splitlines()[-1].startswith(f"seeds={count} violations=0 "):
-        fail("the last line is not the summary")
+    if last - first + 1 >= 400:
+        require_met(wanted, seen, first, last)
+    print(f"RESULT seeds={last - first + 1} violations=0")
 
 
 def replay(program):
@@ -123,13 +156,15 @@ def canaries(program):
 
 def mutants(program):
     listed = listed_mutants(program)
-    for name in SAMPLE_MUTANTS:
+    for rule, name in [*(("", name) for name in SAMPLE_MUTANTS), *PROCESS_MUTANTS.items()]:
         if name not in listed:
             fail(f"{name} is not listed")
         count, output = seeds_to_find(program, name)
         if count is None:
             fail(f"the planted bug {name} was not found", output[-2000:])
-        print(name, count)
+        if rule and f": {rule}: " not in output:
+            fail(f"the planted bug {name} was not reported by {rule}", output[-2000:])
+        print(name, count, rule)
 
 
 def all_mutants(program):
@@ -169,9 +204,9 @@ def loss(program):
 if __name__ == "__main__":
     program, what = sys.argv[1:3]
     if what == "seeds":
-        seeds(program, int(sys.argv[3]), NAMED_COUNTERS + BARRIER_COUNTERS)
+        seeds(program, sys.argv[3], NAMED_COUNTERS + BARRIER_COUNTERS)
     elif what == "barriers":
-        seeds(program, int(sys.argv[3]), BARRIER_COUNTERS, "--workload", "barriers")
+        seeds(program, sys.argv[3], BARRIER_COUNTERS, "--workload", "barriers")
     else:
         {"replay": replay, "usage": usage, "canaries": canaries, "mutants": mutants,
          "all-mutants": all_mutants, "loss": loss}[what](program)

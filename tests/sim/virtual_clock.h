@@ -67,18 +67,12 @@ class VirtualClock {
     Duration when(Duration shown) const {
       const Duration local = shown - offset;
       if (local <= Duration(0)) return Duration(0);
-      const auto guess = Duration(static_cast<std::int64_t>(
-          static_cast<double>(local.count()) / (1.0 + static_cast<double>(ppm) / 1e6)));
-      Duration before = guess;  // A time at which it does not yet show so much.
-      while (before > Duration(0) && scaled(before) >= local) before -= Duration(1000);
-      Duration after = guess;
-      while (scaled(after) < local) after += Duration(1000);
-      if (scaled(before) >= local) return before;
-      while (after - before > Duration(1)) {
-        const Duration middle = before + (after - before) / 2;
-        (scaled(middle) < local ? before : after) = middle;
-      }
-      return after;
+      // The guess is off by a few nanoseconds.
+      auto time = Duration(static_cast<std::int64_t>(static_cast<double>(local.count()) /
+                                                     (1.0 + static_cast<double>(ppm) / 1e6)));
+      while (scaled(time) >= local) --time;
+      while (scaled(time) < local) ++time;
+      return time;
     }
     // To the nanosecond: what is rounded before it is scaled makes a slow clock step back.
     Duration scaled(Duration d) const {

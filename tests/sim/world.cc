@@ -166,6 +166,8 @@ RunResult World::run() {
 }
 
 void World::collect_coverage() {
+  if (options_.sets) coverage_.add("runs.with_rights");
+  if (options_.change_every > Duration(0)) coverage_.add("runs.with_member_changes");
   if (options_.nodes > 8) coverage_.add("size.over_8");
   if (options_.nodes > 24) coverage_.add("size.over_24");
   if (options_.clocks == Clocks::at_bound) coverage_.add("clocks.at_bound");
@@ -191,6 +193,7 @@ void World::collect_coverage() {
     coverage_.add("ring.strangers_barred", s.strangers_barred);
     coverage_.add("ring.acknowledgements_sent", s.acknowledgements_sent);
     coverage_.add("ring.safe_by_acknowledgement", s.safe_by_acknowledgement);
+    coverage_.add("ring.packets_solo", s.packets_solo);
     coverage_.add("ring.floors_left", s.floors_left);
     coverage_.add("ring.floors_handed_on", s.floors_handed_on);
     const auto& opener = machine->opener();
@@ -422,20 +425,21 @@ void World::after_machine(std::size_t node) {
       random_.chance(1, temptation)) {
     strike(node);
   }
+  if (machine.running() && options_.sets && !healed_) strike_under_right(node);
   if (machine.running() && machine.leaving() && !machine.paused) leave(node);
   if (!machine.running() || machine.paused) return;
   const auto deadline = machine.next_timeout();
-  ++machine.timer_number;
-  if (deadline) {
-    queue_.push(std::max(*deadline, now_ + Duration(1)), Happening::timer, node,
-                machine.timer_number);
-  }
+  const Duration at = deadline ? std::max(*deadline, now_ + Duration(1)) : Duration::max();
+  if (machine.timer == std::pair(machine.timer_number, at)) return;
+  machine.timer = {++machine.timer_number, at};
+  if (deadline) queue_.push(at, Happening::timer, node, machine.timer_number);
 }
 
 void World::multicast() {
   const auto up = running();
   if (up.empty()) return;
-  const std::size_t node = up[random_.below(up.size())];
+  const bool lone = options_.lone_sender && random_.chance(31, 32);
+  const std::size_t node = up[lone ? 0 : random_.below(up.size())];
   Machine& machine = *machines_[node];
   if (machine.paused) return;
   constexpr evs::Service kServices[] = {evs::Service::safe, evs::Service::safe,

@@ -31,6 +31,9 @@ namespace sim {
 // The property that a run breaks which reaches its time limit.
 inline constexpr const char* kRest = "rest";
 
+// Whether it is the record of another cluster.
+bool is_foreign(const lockd::Record& record);
+
 struct RunResult {
   std::vector<Violation> violations;
   Duration simulated{};
@@ -54,6 +57,7 @@ class World : public MachineObserver {
 
   // Faults: faults.cc.
   void strike(std::size_t node);
+  void strike_under_right(std::size_t node);
   void crash_some();
   void crash_all();
   void crash(std::size_t node);
@@ -81,6 +85,10 @@ class World : public MachineObserver {
   bool may_lose_disk(std::size_t node) const;
   std::optional<std::size_t> where_members_can_change();
   bool wish(std::size_t at, lockd::MemberWish wish);
+
+  // Wrong files: files.cc.
+  void change_file(std::size_t node);
+  void bring_foreign_disk(std::size_t node, const std::vector<lockd::ReplicaNode>& listed);
 
   // Clients: clients.cc.
   std::unique_ptr<Client> new_client(std::size_t client);
