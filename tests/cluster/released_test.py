@@ -3,7 +3,8 @@
 programs take locks on all of them (docs/testing.md, "Older versions").
 
   released_test.py [released | update | TEST...]        today's programs are those of RINGLOCK_BUILD, else of build/;
-                                                        the older ones are looked for in RINGLOCK_RELEASED/COMMIT
+                                                        the older ones are looked for in RINGLOCK_RELEASED/COMMIT,
+                                                        else in released/COMMIT of the build folder
 """
 
 import contextlib
@@ -23,7 +24,7 @@ from bad_input_harness import LOCKCTL, check, wait_until
 from members_harness import TODAY, Load, Version, site
 
 SAMPLES = os.path.join(h.BUILD, "tests", "cluster", "released")
-PROGRAMS = os.environ.get("RINGLOCK_RELEASED")
+PROGRAMS = os.environ.get("RINGLOCK_RELEASED") or os.path.join(h.BUILD, "released")
 
 # The last fencing token of each stored cluster.
 LAST_TOKEN = {"08ab684": 4294967302, "392f7d5": 3145730, "6117cbc": 3145730, "e05dc84": 3145730}
@@ -128,15 +129,17 @@ def a_stored_fence_remembers():
             library.lock_fence_close(fence)
 
 
+def versions_of(commits):
+    for commit in commits:
+        if os.path.exists(os.path.join(PROGRAMS, commit)):
+            yield Version(commit, os.path.join(PROGRAMS, commit))
+        else:
+            print(f"NOT RUN with {commit}: its programs are not in {PROGRAMS}")
+
+
 def old_and_new_work_in_one_ring():
-    if not PROGRAMS:
-        print("NOT RUN old_and_new_work_in_one_ring: RINGLOCK_RELEASED does not say where older programs are")
-        return
-    for commit in LAST_TOKEN:
-        if not os.path.exists(os.path.join(PROGRAMS, commit)):
-            print(f"NOT RUN old_and_new_work_in_one_ring with {commit}: it is not in {PROGRAMS}")
-            continue
-        old = Version(commit, os.path.join(PROGRAMS, commit))
+    for old in versions_of(LAST_TOKEN):
+        commit = old.name
         for versions in ([old, old, TODAY], [old, TODAY, TODAY], [TODAY] * 3):
             names = ", ".join(version.name for version in versions)
             with stored_cluster(commit, versions) as paths:
@@ -159,14 +162,6 @@ def old_and_new_work_in_one_ring():
 WITHOUT_MEMBER_SETS = ["08ab684"]  # Versions whose members are a list in a file.
 
 
-def versions_without_member_sets():
-    if not PROGRAMS:
-        print("NOT RUN: RINGLOCK_RELEASED does not say where older programs are")
-        return
-    for commit in WITHOUT_MEMBER_SETS:
-        yield Version(commit, os.path.join(PROGRAMS, commit))
-
-
 def restart(cluster, load, node, version):
     with load.fault("update"):
         cluster.stop(node)
@@ -181,7 +176,7 @@ def await_format(cluster, node):
 
 
 def node_by_node_and_one_back():
-    for old in versions_without_member_sets():
+    for old in versions_of(WITHOUT_MEMBER_SETS):
         with site() as cluster:
             cluster.version.update({1: old, 2: old, 3: old})
             cluster.found([1, 2, 3], fresh=False)
@@ -206,7 +201,7 @@ def node_by_node_and_one_back():
 
 
 def one_machine_is_dead_for_good():
-    for old in versions_without_member_sets():
+    for old in versions_of(WITHOUT_MEMBER_SETS):
         with site() as cluster:
             cluster.version.update({1: old, 2: old, 3: old})
             cluster.found([1, 2, 3], fresh=False)
