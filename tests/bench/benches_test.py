@@ -21,6 +21,7 @@ BUILD = os.environ.get("RINGLOCK_BUILD") or os.path.join(ROOT, "build")
 sys.path[:0] = [os.path.join(ROOT, "tools"), os.path.join(ROOT, "tools", "drill"), HERE]
 
 import held_locks  # noqa: E402
+from nodes import wait_until  # noqa: E402
 from peer_runs import Goal, at_most, best, first_after, judge, kind_of_files, longest, medians, parse  # noqa: E402
 
 
@@ -169,11 +170,25 @@ def measures_held_locks():
     check(found.expire_seconds > found.waits["kill_holder"] / 1000, f"free before a new configuration: {found}")
 
 
+def memory_comes_back():
+    """Sanitizers have an allocator of their own, which keeps it."""
+    with open(os.path.join(BUILD, "CMakeCache.txt"), encoding="utf-8") as cache:
+        if "RINGLOCK_SANITIZE:STRING=\n" not in cache.read():
+            return
+    with held_locks.Cluster(BUILD, 100_000, None) as cluster:
+        holder = cluster.load("hold", cluster.nodes.address(held_locks.HOLDS), cluster.locks, held_locks.SESSIONS)
+        holder.wait_for("held", held_locks.TAKE_SECONDS)
+        holder.kill()
+        of_locks_alone = 150 * cluster.locks
+        wait_until(lambda: max(held_locks.resident(cluster.nodes).values()) < of_locks_alone, "the return of the memory")
+
+
 def locks_vs_peers():
     asks_of_who_asks_wrongly()
     says_who_is_missing()
     measures_cycles()
     measures_held_locks()
+    memory_comes_back()
 
 
 # ---- tests/bench/barriers_vs_zookeeper ----

@@ -23,11 +23,13 @@ class DirectRinglock(RinglockNodes):
     """With the default profile."""
     locks = ""
 
+    def listen(self):
+        return {node: f"127.0.0.1:{port}" for node, port in zip(self.ids, free_ports(len(self.ids)))}
+
     def prepare(self):
         subprocess.run([os.path.join(self.build, "tools", "lockctl"), "keygen", os.path.join(self.folder, "key")],
                        check=True)
-        peers = "".join(f'[[node]]\nid = {node}\naddresses = ["127.0.0.1:{port}"]\n'
-                        for node, port in zip(self.ids, free_ports(len(self.ids))))
+        peers = "".join(f'[[node]]\nid = {node}\naddresses = ["{address}"]\n' for node, address in self.listen().items())
         cluster = uuid.uuid4()
         for node in self.ids:
             with open(self.config(node), "w", encoding="utf-8") as file:

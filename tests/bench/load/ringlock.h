@@ -33,7 +33,8 @@ inline void dispatch_in(Loop& loop, lock_client* client, const int& noted_error)
   };
   loop.watch(lock_fd(client), dispatch);
   loop.ask_timeout([client, dispatch] {
-    if (lock_timeout_ms(client) == 0) dispatch();
+    if (const int left = lock_timeout_ms(client); left != 0) return left;
+    dispatch();
     return lock_timeout_ms(client);
   });
 }
