@@ -33,6 +33,15 @@ constexpr evs::TraceEvent kMembershipEvents[] = {
     evs::TraceEvent::enter_recovery,       evs::TraceEvent::recovered,
     evs::TraceEvent::install_transitional, evs::TraceEvent::token_lost};
 
+// Persistent locks of processes that have ended.
+std::size_t left_behind(const lockd::State& table) {
+  std::size_t locks = 0;
+  for (const auto& [id, session] : table.sessions()) {
+    if (session.bequeathed()) locks += table.locks().count_of(id);
+  }
+  return locks;
+}
+
 }  // namespace
 
 World::World(const RunOptions& options, bool trace)
@@ -522,6 +531,10 @@ bool World::at_rest() const {
   if (!whole() || !members_right_ || format_rises()) return false;
   const std::vector<std::size_t> resting = this->resting();
   const evs::Node& first = machines_[resting.front()]->node();
+  // What dead processes have left stays until a client drops it, and all may be outside the core.
+  const auto is_in_core = [this](const auto& client) { return core_[client->server]; };
+  const bool nobody_tidies =
+      whole_for_ >= kSettledLooks && std::ranges::none_of(clients_, is_in_core);
   for (std::size_t i : resting) {
     const auto& machine = machines_[i];
     if (machine->node().send_room() != first.send_room()) return false;
@@ -531,7 +544,9 @@ bool World::at_rest() const {
     const lockd::ReplicaStatus status = machine->daemon().status(machine->clock().at(now_));
     if (status.cold || status.orphans > 0) return false;
     const lockd::State& table = *machine->daemon().replica().table();
-    if (table.counts().locks > 0 || table.counts().outcomes > 0) return false;
+    if (table.counts().locks > (nobody_tidies ? left_behind(table) : 0) ||
+        table.counts().outcomes > 0)
+      return false;
     if (!table.barriers().open_steps().empty()) return false;
   }
   for (const auto& client : clients_) {
