@@ -125,7 +125,7 @@ void Daemon::handle_evidence(Instant now, const evs::TokenEvidence* evidence) {
   replica_.handle_evidence(now, evidence);
   // First what was lost, then what may be promised [safety rule 7].
   clients_.review(now);
-  while (clients_.may_tell(now)) {
+  while (clients_.may_tell(now) && replica_.tokens_reserved()) {
     const std::optional<Effect> effect = replica_.poll_effect();
     if (!effect) break;
     clients_.tell(now, *effect);

@@ -12,7 +12,7 @@
 //     daemon.handle_evidence(now, node.state() == operational ? &node.evidence() : nullptr);
 //     bool sent = false;
 //     while (auto message = daemon.poll_multicast(node.send_room())) {
-//       node.multicast(now, message->service, message->payload);
+//       node.queue(message->service, message->payload);  // And after all: node.send_queued(now).
 //       sent = true;
 //     }
 //     if (!sent) break;                  // A ring of one delivers at once.

@@ -349,7 +349,7 @@ void Clients::advance(Instant now) {
     told_serving_ = serving;
     answers_.tell_states(now);
   }
-  if (!serving || !std::exchange(recheck_waiting_, false)) return;
+  if (!serving || !replica_.tokens_reserved() || !std::exchange(recheck_waiting_, false)) return;
   slots_.for_each([&](SessionSlot& slot) {
     if (slot.phase != SessionSlot::Phase::attached) return;
     requests_.tell_waiting(now, slot);

@@ -75,6 +75,11 @@ Duration Replica::Impl::lease_left(Instant now, SessionId session, Generation ge
 
 // ---- Tokens
 
+bool Replica::Impl::tokens_reserved() const {
+  if (MUTANT("table_told_above_ceiling")) return true;
+  return follows() && table_->state.next_token() <= active_->token_ceiling + 1;
+}
+
 void Replica::Impl::on(Instant, const Processor&, Raise&& m) {
   if (!active_ || m.token_ceiling <= std::max(active_->raise_to, active_->token_ceiling)) {
     return;

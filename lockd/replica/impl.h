@@ -48,6 +48,7 @@ class Replica::Impl {
   std::optional<base::Buffer> poll_multicast(std::size_t room);
   std::optional<RecordWrite> poll_record_write();
   std::optional<Effect> poll_effect();
+  bool tokens_reserved() const;
   std::optional<Duration> next_timeout() const;
 
   void set_watcher(TableWatcher* watcher) { watcher_ = watcher; }

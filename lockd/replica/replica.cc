@@ -309,6 +309,9 @@ std::optional<RecordWrite> Replica::poll_record_write() {
 std::optional<Effect> Replica::poll_effect() {
   return impl_->poll_effect();
 }
+bool Replica::tokens_reserved() const {
+  return impl_->tokens_reserved();
+}
 std::optional<Duration> Replica::next_timeout() const {
   return impl_->next_timeout();
 }

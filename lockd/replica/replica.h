@@ -193,6 +193,10 @@ class Replica {
   // events.
   std::optional<Effect> poll_effect();
 
+  // Whether a majority has reserved all tokens that table() shows. It can be ahead of the outcomes,
+  // so nobody may be answered from it until then.
+  bool tokens_reserved() const;
+
   // When handle_timeout() is wanted, on the boot clock; none if nothing is awaited.
   std::optional<base::Duration> next_timeout() const;
 

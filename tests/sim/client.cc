@@ -132,7 +132,7 @@ void Client::granted(Duration now, const liblock::Granted& granted) {
   if ((request.flags & base::lock_flag::adopt_orphan) != 0) ++adoptions;
   last_event = "granted " + request.resource;
   request.granted = true;
-  request.token = granted.token;
+  request.token = last_token = granted.token;
   request.mode = granted.mode;
   request.number = number_in(granted.value);
   const Duration most = traffic_.own && random_.chance(5, 6) ? milliseconds(12) : milliseconds(200);

@@ -104,6 +104,7 @@ class Client {
   std::uint64_t blocks = 0;
   std::uint64_t lockspace_changes = 0;
   std::string last_event;  // For the trace.
+  base::Token last_token{};
 
   // Bookkeeping of the world's.
   std::size_t server;                // The machine whose daemon it talks to, or did last.

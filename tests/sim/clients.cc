@@ -57,6 +57,9 @@ void World::to_client(const Occurrence& occurrence) {
 void World::after_client(std::size_t index) {
   Client& client = *clients_[index];
   client.take_events(now_);
+  if (base::value(client.last_token) > highest_ceiling_) {
+    violations_.push_back({"TM", "a client was told a token that no disk has reserved"});
+  }
   if (trace_ && !client.last_event.empty()) {
     say(client.machine(), "client " + std::to_string(index) + " " + client.last_event);
     client.last_event.clear();

@@ -209,6 +209,7 @@ constexpr Mutant kRareMutants[] = {
     {"kept_told_before_publish", "safety rule 67: a lock is called kept before it is in the table"},
     {"publish_done_in_transition",
      "safety rule 65: a PUBLISH that a minority applied is not sent again"},
+    {"table_told_above_ceiling", "TM: an answer from the table has a token that is not reserved"},
     {"publish_before_orphans", "a table with a published hold beside an orphan does not load"},
     {"resent_in_reverse", "safety rule 65: a RELEASE overtakes a PUBLISH that is sent again"},
     {"solo_without_end", "rule 18: who goes on sending keeps the token for ever"},

@@ -290,6 +290,7 @@ void World::to_machine(const Occurrence& occurrence) {
       break;
     case Happening::record_written:
       machine.record_written(now_, occurrence.number);
+      highest_ceiling_ = std::max(highest_ceiling_, machine.disk().record()->token_ceiling);
       break;
     case Happening::link_bytes:
     case Happening::link_ends:

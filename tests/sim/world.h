@@ -187,7 +187,8 @@ class World : public MachineObserver {
   std::map<std::uint64_t, std::uint64_t> link_of_;  // Of a connection.
   std::uint64_t links_made_ = 0;
   std::map<dlm::LockName, std::string> lock_resources_;
-  std::set<base::SessionId> houses_;  // In whose names nodes have rights.
+  std::set<base::SessionId> houses_;   // In whose names nodes have rights.
+  std::uint64_t highest_ceiling_ = 0;  // Of tokens, that was ever on a disk.
   std::uint64_t clients_made_ = 0;
   Duration now_{};
   std::size_t acting_ = 0;  // The machine that is handling an input.

@@ -108,7 +108,8 @@ void Client::take(base::Bytes bytes) {
 
 // ---- Cluster ----
 
-Cluster::Cluster(std::size_t nodes, bool witness_last, Format reads) {
+Cluster::Cluster(std::size_t nodes, bool witness_last, Format reads, std::uint64_t token_range) {
+  config_.token_range = token_range;
   config_.reads = reads;
   for (std::size_t i = 0; i < nodes; ++i) {
     config_.nodes.push_back(
@@ -288,7 +289,7 @@ bool Cluster::turn(std::size_t index) {
       }
     }
   }
-  if (auto write = node.daemon->poll_record_write()) {
+  if (auto write = disks_write ? node.daemon->poll_record_write() : std::nullopt) {
     busy = true;
     node.record = write->record;
     node.daemon->handle_record_written(now, write->id, true);

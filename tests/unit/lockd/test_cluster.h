@@ -89,7 +89,8 @@ class Cluster {
   std::size_t more_counters = 0;  // So many that grow with the cluster.
   std::map<ConnectionId, std::shared_ptr<protocol::LentPlaces>> places;
 
-  explicit Cluster(std::size_t nodes, bool witness_last = false, Format reads = kFormatOfLists);
+  explicit Cluster(std::size_t nodes, bool witness_last = false, Format reads = kFormatOfLists,
+                   std::uint64_t token_range = ReplicaConfig().token_range);
 
   // Starts a node's daemon, anew if it ran: with the record that it wrote last and another
   // incarnation.
@@ -134,6 +135,9 @@ class Cluster {
 
   // What the ring delivers to these nodes lies there until they go on.
   std::set<std::size_t> standing_still;
+
+  // Records are written while this is true.
+  bool disks_write = true;
 
   // The ring takes no message from these nodes.
   std::set<std::size_t> unheard;

@@ -13,9 +13,10 @@ namespace {
 using protocol::Answer;
 
 struct Rig {
-  Cluster cluster{3, false, kNewestFormat};
+  Cluster cluster;
 
-  Rig() {
+  explicit Rig(std::uint64_t token_range = ReplicaConfig().token_range)
+      : cluster(3, false, kNewestFormat, token_range) {
     cluster.form_all();
     cluster.pass(5s);
     REQUIRE(table(0).has(kFormatOfRights));
@@ -316,6 +317,31 @@ TEST_CASE("nothing is granted under a right when the lease is over") {
   rig.cluster.token_moves = false;
   rig.cluster.pass(rig.cluster.config().lease);
   CHECK_FALSE(client.answer(client.acquire("a")).has_value());
+}
+
+TEST_CASE("an answer from the table waits until its token is reserved") {
+  Rig rig(dlm::kTokensOfRight / 2);
+  Client& holder = rig.open(0, 1);
+  Client& waiter = rig.open(0, 2);
+  rig.earn(holder, "a", 1);
+  const Rig::Lock earns_right = rig.take(holder, "a");
+  const Rig::Lock wanted = rig.take(holder, "b");
+  const base::RequestId wait = waiter.acquire("b");
+  REQUIRE(waiter.answer(wait).value().answer == Answer::queued);
+
+  // The request comes again. Behind it a right uses up all tokens, and the lock becomes free.
+  rig.cluster.disks_write = false;
+  rig.cluster.unheard = {0};
+  waiter.acknowledged = std::exchange(waiter.last_request, {});
+  waiter.acquire("b");
+  holder.release(earns_right.request, earns_right.token);
+  holder.release(wanted.request, wanted.token);
+  rig.cluster.unheard.clear();
+  rig.cluster.pass(50ms);
+  CHECK_FALSE(waiter.answer(wait).has_value());
+  rig.cluster.disks_write = true;
+  rig.cluster.settle();
+  CHECK(waiter.answer(wait).value().answer == Answer::granted);
 }
 
 TEST_CASE("a value that is written under a right reaches all nodes") {
