@@ -287,7 +287,7 @@ class LockChecker::Impl {
   std::optional<LockName> believer_against(LockName name, TrueTime at);
   void note_token(const Lock& lock, Mode mode, Token token);
   const Right* right_of(Token token) const;
-  void right(const Applied& applied, const OrderedEffect& ordered);
+  std::size_t right(const Applied& applied, const OrderedEffect& ordered);
   void compare_told(TrueTime at, LockName name, const Told& told);
   void believe(TrueTime at, LockName name, unsigned modes);
   void begin_epoch(TrueTime at, Epoch& epoch);

@@ -104,8 +104,7 @@ void LockChecker::Impl::apply_in_order(const Applied& applied) {
   for (const OrderedEffect& ordered : by_token(applied.effects)) {
     const dlm::Effect& effect = ordered.effect;
     if (ordered.of_right) {
-      right(applied, ordered);
-      touched.push_back(resource_of(ordered.resource));
+      touched.push_back(right(applied, ordered));
       continue;
     }
     const bool converts =
@@ -147,17 +146,22 @@ void LockChecker::Impl::apply_in_order(const Applied& applied) {
 }
 
 // Given with the end of a lock that nobody waits for, beside what others hold, and given back.
-void LockChecker::Impl::right(const Applied& applied, const OrderedEffect& ordered) {
+// Answers its resource. Tables that went different ways can have rights of one name to different
+// resources, so that of a known right is taken from the order.
+std::size_t LockChecker::Impl::right(const Applied& applied, const OrderedEffect& ordered) {
   const dlm::Effect& effect = ordered.effect;
-  const std::size_t on = resource_of(ordered.resource);
+  const auto is_it = [&](const Right& right) { return right.name == effect.lock; };
+  std::size_t on = resource_of(ordered.resource);
+  for (std::size_t i = 0; i < resources_.size(); ++i) {
+    if (std::ranges::any_of(resources_[i].rights, is_it)) on = i;
+  }
   Resource& resource = resources_[on];
   if (effect.kind == dlm::Effect::Kind::released) {
     published_.insert(effect.token);
-    std::erase_if(resource.rights, [&](const Right& right) { return right.name == effect.lock; });
+    std::erase_if(resource.rights, is_it);
     forget_if_empty(resource);
-    return;
   }
-  if (effect.kind != dlm::Effect::Kind::granted) return;
+  if (effect.kind != dlm::Effect::Kind::granted) return on;
   const auto wrong = [&](const std::string& what) {
     report("ME", text(applied.at) + "a right to " + ordered.resource + " with " +
                      text(effect.token) + " is given by " + text(applied.place) + " " + what);
@@ -169,6 +173,7 @@ void LockChecker::Impl::right(const Applied& applied, const OrderedEffect& order
   rights_.emplace(effect.token, right);
   highest_ordered_ =
       std::max(highest_ordered_, Token{base::value(effect.token) + ordered.tokens - 1});
+  return on;
 }
 
 // By a node of an epoch that nobody inherited: a cold start was waited out for the sake of such

@@ -134,6 +134,9 @@ bool World::may_lose_disk(std::size_t node) const {
   for (const auto& machine : machines_) {
     const auto& record = machine->disk().record();
     if (!record || is_foreign(*record)) continue;
+    // A set that is wanted may be on its way to a disk.
+    const auto wanted = machine->running() ? machine->daemon().replica().members().wanted : nullptr;
+    if (wanted && !is_majority(*wanted, left)) return false;
     known = known || record->set != nullptr;
     if (record->set && !is_majority(*record->set, left)) return false;
     for (const lockd::Attempt& attempt : record->attempts) {
