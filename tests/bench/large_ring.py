@@ -9,6 +9,7 @@ change under load, no lock was lost, no promise was broken, and locks were grant
 import argparse
 import contextlib
 import os
+import shutil
 import sys
 import tempfile
 import time
@@ -88,8 +89,9 @@ def main():
     if not interfaces.enter():
         print("large_ring: this user can have no network namespaces; run it as root", file=sys.stderr)
         return SKIPPED
-    with tempfile.TemporaryDirectory(prefix="ringlock-large-") as folder, \
-            Machines(build, folder, options.nodes, "default", options.seed) as nodes:
+    folder = tempfile.mkdtemp(prefix="ringlock-large-")
+    print(f"Logs and histories are in {folder}. They stay if the run fails.", flush=True)
+    with Machines(build, folder, options.nodes, "default", options.seed) as nodes:
         nodes.members.end()  # Nobody changes the members here.
         before = nodes.installs()
         verdict = endure(nodes, 60 * options.minutes, options.seed)
@@ -102,7 +104,10 @@ def main():
     print(f"RESULT nodes={options.nodes} minutes={options.minutes:g} granted={counted['granted']} locks_lost={counted['lost']} "
           f"violations={counted['violations']} configuration_changes={changes} megabytes={megabytes:.1f} "
           f"seconds_to_next_grant={pause:.2f}")
-    return 0 if verdict.ok and counted["granted"] and not counted["lost"] and not changes and pause < 1 else 1
+    if not verdict.ok or not counted["granted"] or counted["lost"] or changes or pause >= 1:
+        return 1
+    shutil.rmtree(folder)
+    return 0
 
 
 if __name__ == "__main__":
