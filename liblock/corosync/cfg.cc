@@ -15,6 +15,7 @@
 #include <span>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "liblock/api/clocks.h"
 #include "liblock/corosync/nodes.h"
@@ -98,6 +99,7 @@ class Cfg : public NodesHandle {
   std::uint64_t to_answer_ = 0;   // The last question that this handle was asked.
   std::uint64_t asks_ = 0;        // The question of its own that is open.
   std::map<std::uint32_t, bool> answers_;
+  std::vector<std::uint32_t> in_view_;  // The listeners, as the last view had them.
 };
 
 // The address that a host has now.
@@ -154,7 +156,9 @@ cs_error_t Cfg::listen() {
     }
     as += kNext;
   }
-  return CS_OK;
+  // Who asks finds the listeners in the group, and this one is there with its view.
+  return wait(lock,
+              [this] { return listens_as_ == 0 || std::ranges::count(in_view_, listens_as_) > 0; });
 }
 
 cs_error_t Cfg::stop_listening() {
@@ -164,6 +168,10 @@ cs_error_t Cfg::stop_listening() {
 }
 
 void Cfg::hear(liblock::EvsEvent&& event) {
+  if (const auto* view = std::get_if<protocol::EvsView>(&event)) {
+    in_view_.clear();
+    for (const protocol::EvsProcess& one : view->members) in_view_.push_back(one.pid);
+  }
   const auto* kept = std::get_if<liblock::KeptDelivery>(&event);
   if (kept == nullptr || kept->view().sender != machine_.self()) return;
   const std::optional<Ballot> ballot = Ballot::read(kept->view().payload);

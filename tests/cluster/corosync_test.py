@@ -12,6 +12,7 @@ import os
 import queue
 import select
 import shutil
+import signal
 import socket
 import struct
 import subprocess
@@ -584,6 +585,7 @@ def a_program_ends_daemons():
 
         # Who listens is asked, but for the one who asks. A second handle counts too.
         listener.ask("f, g = Cfg(yes=0), Cfg(yes=1)")
+        os.kill(cluster.pid(2), signal.SIGKILL)  # The ring stands still: who begins to listen now counts all the same.
         listener.expect("(f.trackstart(0), f.trackstart(0), g.trackstart(0))", [OK] * 3)
         one.expect("f.trackstart(0)", OK)
         listener.begin("watch(f, g)")
