@@ -26,7 +26,9 @@ if(CMAKE_UNITY_BUILD AND CMAKE_CXX_COMPILER_ID STREQUAL GNU)
 endif()
 
 # Nobody replaces a function of ours at run time. Without this g++ inlines none in position-independent code.
-add_compile_options($<$<COMPILE_LANG_AND_ID:CXX,GNU>:-fno-semantic-interposition>)
+if(NOT RINGLOCK_SANITIZE)
+  add_compile_options($<$<COMPILE_LANG_AND_ID:CXX,GNU>:-fno-semantic-interposition>)
+endif()
 
 add_library(ringlock_warnings INTERFACE)
 # A request is its header and what it asks for, written as one list: without braces of their own.
