@@ -88,6 +88,15 @@ void Neighbours::correct(const OwnCluster& own, std::vector<base::NodeId>& nodes
     if (better->done && better->founded == own.founded && !MUTANT("removed_is_waited_for")) {
       std::erase_if(nodes, [&](base::NodeId node) { return !better->names(node); });
     }
+    // The file beside an empty record may list a node that was removed. The members do not hear
+    // that one, and could not form a ring with who lets it in [safety rule 43].
+    if (own.epoch == 0 && !MUTANT("new_disk_follows_its_file")) {
+      std::erase_if(nodes, [&](base::NodeId node) {
+        return std::none_of(heard_.begin(), heard_.end(), [&](const auto& one) {
+          return one.second.notice.founded.sequence != 0 && one.second.notice.names(node);
+        });
+      });
+    }
     for (const Notice::Contact& contact : better->members) nodes.push_back(contact.node);
   }
   if (!own.settled && own.founded.sequence != 0) {

@@ -146,6 +146,8 @@ TEST_CASE_FIXTURE(Fixture, "who belongs to none yet believes the cluster that it
   CHECK(corrected({NodeId{1}, NodeId{3}}) == Nodes{NodeId{3}});
   neighbours.hear(now, notice_of(1, 4, {NodeId{1}, NodeId{2}, NodeId{3}}));
   CHECK(corrected({NodeId{1}, NodeId{3}}) == Nodes{NodeId{1}, NodeId{2}, NodeId{3}});
+  // Its own file lists a node that the cluster has removed.
+  CHECK(corrected({NodeId{3}, NodeId{4}}) == Nodes{NodeId{1}, NodeId{2}, NodeId{3}});
 }
 
 TEST_CASE_FIXTURE(
