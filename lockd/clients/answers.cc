@@ -31,6 +31,11 @@ protocol::LeaseNote Answers::note(Instant now, SessionSlot& slot) {
   return note;
 }
 
+bool Answers::has_ended(const SessionSlot& slot) const {
+  const Session* session = replica_.table()->find(slot.id);
+  return session == nullptr || session->ended();
+}
+
 void Answers::answer(Instant now, SessionSlot& slot, const Reply& outcome, protocol::Answer answer,
                      std::string_view advice) {
   if (!slot.connection) return;
@@ -39,6 +44,8 @@ void Answers::answer(Instant now, SessionSlot& slot, const Reply& outcome, proto
   reply.answer = answer;
   reply.notes = outcome.notes;
   if (answer == protocol::Answer::granted) {
+    // The table can be ahead of what is being told. The client hears next that its session is over.
+    if (has_ended(slot) && !MUTANT("ended_session_is_granted")) return;
     reply.mode = outcome.mode;
     reply.token = MUTANT("canary_locks") ? Token{base::value(outcome.token) + 1} : outcome.token;
     if (!MUTANT("sessions_value_not_told")) reply.value = outcome.value;

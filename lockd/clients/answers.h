@@ -38,6 +38,8 @@ class Answers {
   void tell_states(Instant now);
 
  private:
+  bool has_ended(const SessionSlot& slot) const;
+
   const SessionsConfig& config_;
   Replica& replica_;
   Connections& connections_;

@@ -93,10 +93,7 @@ void LockChecker::Impl::told(TrueTime at, const Processor& by, LockName name, bo
     report("NPG", text(at) + text(name) + " was told by " + base::to_string(by) +
                       ", which is not in a regular configuration of an active primary");
   }
-  // Of a session that was ended by force a grant may be told that came before, without a lease.
-  if (!lease_live && !sessions_[name.session].forced) {
-    report("NPG", text(at) + text(name) + " was told with an expired lease");
-  }
+  if (!lease_live) report("NPG", text(at) + text(name) + " was told with an expired lease");
 }
 
 LockChecker::LockChecker(std::size_t nodes, bool clocks_hold)

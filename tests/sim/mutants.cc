@@ -274,6 +274,8 @@ constexpr Mutant kRareMutants[] = {
      "safety rule 10: who is cut off after it has resumed a session loses its locks at once"},
     {"who_has_moved_is_told",
      "safety rule 7: a slow daemon grants locks to who has gone on elsewhere"},
+    {"ended_session_is_granted",
+     "safety rule 7: a slow daemon grants locks to a session that has ended"},
     {"strangers_are_let_in", "safety rule 44: a node of another cluster may be in the ring"},
     {"format_rises_without_the_absent",
      "safety rule 45: the format rises without those who are away"},

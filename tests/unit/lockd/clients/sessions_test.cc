@@ -180,6 +180,10 @@ TEST_CASE("a daemon that was slow tells a client no grant that has gone on elsew
   Client& elsewhere = cluster.connect(1, 1000, 2);
   elsewhere.resume(welcome);
   CHECK(elsewhere.next<protocol::Welcome>().has_value());
+  SUBCASE("and is still there") {}
+  SUBCASE("and has ended there") {
+    elsewhere.hang_up();
+  }
   cluster.standing_still.clear();
   cluster.settle();
   CHECK_FALSE(waits.answer(wait).has_value());
