@@ -79,6 +79,9 @@ TEST_CASE("the checksum is the Castagnoli one, by its published check values") {
   CHECK(base::crc32c(base::bytes_of("123456789")) == 0xe3069283);
   const base::Buffer zeros(32);
   CHECK(base::crc32c(zeros) == 0x8a9136aa);
+  base::Buffer rising;
+  for (int i = 0; i < 32; ++i) rising.push_back(static_cast<std::byte>(i));
+  CHECK(base::crc32c(rising) == 0x46dd794e);
 }
 
 TEST_CASE("a seed always means the same draws") {
