@@ -2,8 +2,9 @@
 // which they were put in.
 #pragma once
 
-#include <algorithm>
 #include <cstdint>
+#include <functional>
+#include <queue>
 #include <utility>
 #include <vector>
 
@@ -56,7 +57,6 @@ enum class Happening : std::uint8_t {
 
 struct Occurrence {
   Duration at{};
-  std::uint64_t order = 0;
   Happening what{};
   std::size_t node = 0;
   std::uint64_t number = 0;
@@ -67,27 +67,41 @@ class EventQueue {
  public:
   void push(Duration at, Happening what, std::size_t node, std::uint64_t number = 0,
             base::Buffer bytes = {}) {
-    heap_.push_back({at, next_order_++, what, node, number, std::move(bytes)});
-    std::push_heap(heap_.begin(), heap_.end(), later);
+    if (free_.empty()) {
+      free_.push_back(static_cast<std::uint32_t>(places_.size()));
+      places_.emplace_back();
+    }
+    const std::uint32_t place = free_.back();
+    free_.pop_back();
+    places_[place] = {at, what, node, number, std::move(bytes)};
+    heap_.push({at, next_order_++, place});
   }
 
   bool empty() const { return heap_.empty(); }
-  Duration next_at() const { return heap_.front().at; }
+  Duration next_at() const { return heap_.top().at; }
 
   Occurrence pop() {
-    std::pop_heap(heap_.begin(), heap_.end(), later);
-    Occurrence next = std::move(heap_.back());
-    heap_.pop_back();
-    return next;
+    free_.push_back(heap_.top().place);
+    heap_.pop();
+    return std::move(places_[free_.back()]);
   }
 
  private:
-  static constexpr auto later = [](const Occurrence& a, const Occurrence& b) {
-    return a.at != b.at ? a.at > b.at : a.order > b.order;
+  // The heap moves these, which are a quarter of the size of an occurrence.
+  struct Turn {
+    Duration at;
+    std::uint32_t order;
+    std::uint32_t place;
+
+    bool operator>(const Turn& other) const {
+      return at != other.at ? at > other.at : order > other.order;
+    }
   };
 
-  std::vector<Occurrence> heap_;
-  std::uint64_t next_order_ = 0;
+  std::priority_queue<Turn, std::vector<Turn>, std::greater<>> heap_;
+  std::vector<Occurrence> places_;
+  std::vector<std::uint32_t> free_;
+  std::uint32_t next_order_ = 0;  // A run has some millions of occurrences at most.
 };
 
 }  // namespace sim
