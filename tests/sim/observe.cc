@@ -120,6 +120,7 @@ void World::on_record_write(std::size_t node, std::uint64_t id) {
   if (options_.slow_disks && (options_.sluggish_disks || random_.chance(1, 3))) {
     takes = random_.between(milliseconds(5), milliseconds(1500));
   }
+  disks_idle_from_ = std::max(disks_idle_from_, now_ + takes);
   queue_.push(now_ + takes, Happening::record_written, node, id);
 }
 
@@ -190,6 +191,10 @@ void World::applied(const lockd::Epoch& epoch, const evs::Delivery& delivery,
   if (trace_) {
     say(acting_, "applied " + std::to_string(delivery.sequence) + "/" +
                      std::to_string(delivery.index) + " state " + std::to_string(told.state));
+  }
+  // A house whose id no disk had reserved is forgotten by a cold start, and a client may get it.
+  for (const lockd::Effect& effect : effects) {
+    if (const auto* opened = std::get_if<lockd::Opened>(&effect)) houses_.erase(opened->session);
   }
   houses_.insert(state.houses().begin(), state.houses().end());
   for (const dlm::Effect& change : state.changes()) {

@@ -129,7 +129,10 @@ RunResult World::run() {
         rested = true;
         break;
       }
-      const bool settled = restful == 0 && !options_.core && whole_for_ >= kSettledLooks;
+      // Each grant may have to wait until a sluggish disk has reserved its token.
+      const bool writing = look_at < disks_idle_from_ + 4 * kRestStep;
+      const bool settled =
+          restful == 0 && !options_.core && whole_for_ >= kSettledLooks && !writing;
       const Duration bound = options_.core ? kCoreRestBound : kRestBound;
       if (settled || look_at > options_.faulty_time + bound) break;
       look_at += kRestStep;

@@ -189,6 +189,7 @@ class World : public MachineObserver {
   std::map<dlm::LockName, std::string> lock_resources_;
   std::set<base::SessionId> houses_;   // In whose names nodes have rights.
   std::uint64_t highest_ceiling_ = 0;  // Of tokens, that was ever on a disk.
+  Duration disks_idle_from_{};         // When the last write that was begun is durable.
   std::uint64_t clients_made_ = 0;
   Duration now_{};
   std::size_t acting_ = 0;  // The machine that is handling an input.
