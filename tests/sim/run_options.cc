@@ -106,10 +106,7 @@ void take_faults_away(RunOptions& o) {
   if (o.clocks == Clocks::astray) o.clocks = Clocks::drift;
 }
 
-}  // namespace
-
-RunOptions RunOptions::from_seed(std::uint64_t seed) {
-  base::Random random(seed ^ 0x72696e676c6f636bu);
+RunOptions draw(std::uint64_t seed, base::Random& random) {
   RunOptions o;
   o.seed = seed;
   o.nodes = random.chance(1, 12) ? random.between(std::uint64_t{1}, std::uint64_t{8})
@@ -176,19 +173,45 @@ RunOptions RunOptions::from_seed(std::uint64_t seed) {
   return o;
 }
 
-void RunOptions::set_workload(Workload other) {
+void set_workload(RunOptions& o, Workload other) {
   if (other == Workload::barriers) {
-    if (barrier_clients == 0) barrier_clients = clients + 1;
-    clients = 0;
-    nodes = std::min(nodes, kNodesWithDaemonsMax);
+    if (o.barrier_clients == 0) o.barrier_clients = o.clients + 1;
+    o.clients = 0;
+    o.nodes = std::min(o.nodes, kNodesWithDaemonsMax);
   }
-  workload = other;
-  if (!with_daemons()) {
-    sets = updates = false;
-    change_every = Duration(0);
-    agents = 0;
-    processes = false;
+  o.workload = other;
+  if (!o.with_daemons()) {
+    o.sets = o.updates = false;
+    o.change_every = Duration(0);
+    o.agents = 0;
+    o.processes = false;
   }
+}
+
+}  // namespace
+
+const std::map<std::string, Workload>& workloads() {
+  static const std::map<std::string, Workload> by_name = {{"ring", Workload::ring},
+                                                          {"cluster", Workload::cluster},
+                                                          {"barriers", Workload::barriers},
+                                                          {"members", Workload::members}};
+  return by_name;
+}
+
+std::string to_string(Workload workload) {
+  return std::ranges::find_if(workloads(), [&](const auto& one) { return one.second == workload; })
+      ->first;
+}
+
+RunOptions RunOptions::from_seed(std::uint64_t seed, std::optional<Workload> workload) {
+  base::Random random(seed ^ 0x72696e676c6f636bu);
+  RunOptions o = draw(seed, random);
+  // To draw again keeps the rules by which options go together.
+  while (workload == Workload::members && !(o.change_every > Duration(0) && o.traffic.own)) {
+    o = draw(seed, random);
+  }
+  if (workload) set_workload(o, *workload);
+  return o;
 }
 
 std::string RunOptions::to_string() const {
@@ -196,9 +219,7 @@ std::string RunOptions::to_string() const {
     return std::to_string(std::chrono::duration<double, std::milli>(d).count()).substr(0, 6);
   };
   std::string text = "seed=" + std::to_string(seed);
-  text += workload == Workload::ring      ? " workload=ring"
-          : workload == Workload::cluster ? " workload=cluster"
-                                          : " workload=barriers";
+  text += " workload=" + sim::to_string(workload);
   text += " nodes=" + std::to_string(nodes);
   text += " faulty_ms=" + ms(faulty_time);
   text += " loss=" + std::to_string(loss) + " duplication=" + std::to_string(duplication);

@@ -5,6 +5,8 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
+#include <optional>
 #include <string>
 
 #include "base/time.h"
@@ -16,7 +18,12 @@ enum class Workload : std::uint8_t {
   ring,      // Ring members alone, multicasting.
   cluster,   // Whole daemons, with clients that take locks; in some runs others are at barriers.
   barriers,  // Whole daemons, with clients at barriers alone.
+  members,   // As `cluster`, but each run changes members and has locks that earn rights.
 };
+
+// By the names that people type.
+const std::map<std::string, Workload>& workloads();
+std::string to_string(Workload workload);
 
 // What clients do beside taking locks in PR and EX and giving them back; each in some runs only.
 struct Traffic {
@@ -114,10 +121,8 @@ struct RunOptions {
   // Our own reasoning is checked too; switched off where a planted bug is to be found by a judge.
   bool check_invariants = true;
 
-  static RunOptions from_seed(std::uint64_t seed);
-
-  // Another one than the seed has drawn.
-  void set_workload(Workload other);
+  // Without a workload the seed draws one.
+  static RunOptions from_seed(std::uint64_t seed, std::optional<Workload> workload);
 
   bool with_daemons() const { return workload != Workload::ring; }
   std::string to_string() const;

@@ -22,8 +22,7 @@ void print_coverage(const sim::Coverage& coverage) {
 }
 
 int replay(std::uint64_t seed, const sim::RunnerOptions& runner, bool trace) {
-  sim::RunOptions options = sim::RunOptions::from_seed(seed);
-  if (runner.workload) options.set_workload(*runner.workload);
+  sim::RunOptions options = sim::RunOptions::from_seed(seed, runner.workload);
   options.check_invariants = !runner.judged_only;
   const sim::RunResult result = sim::World(options, trace).run();
   std::printf("%s\n", options.to_string().c_str());
@@ -43,9 +42,10 @@ int run_many(sim::SeedRange range, const sim::RunnerOptions& options, const std:
   if (summary.failed) {
     std::printf("seed %llu: %s\n", static_cast<unsigned long long>(*summary.failed),
                 summary.what.c_str());
-    std::printf("repeat with: ringlock-sim --seed %llu --trace%s%s\n",
-                static_cast<unsigned long long>(*summary.failed),
-                mutant.empty() ? "" : " --mutant ", mutant.c_str());
+    std::string command = "ringlock-sim --seed " + std::to_string(*summary.failed) + " --trace";
+    if (options.workload) command += " --workload " + sim::to_string(*options.workload);
+    if (!mutant.empty()) command += " --mutant " + mutant;
+    std::printf("repeat with: %s\n", command.c_str());
   }
   if (summary.crashes > 0) {
     std::printf("crashes=%llu\n", static_cast<unsigned long long>(summary.crashes));
@@ -89,8 +89,8 @@ int main(int argc, char** argv) {
   app.add_option("--seeds", seeds, "Run the seeds A-B")->excludes(one);
   app.add_flag("--trace", trace, "With --seed: print what happens");
   app.add_option("--jobs", options.jobs, "Worker processes")->check(CLI::Range(1u, 64u));
-  app.add_option("--workload", workload_name, "ring, cluster or barriers; else as the seed draws")
-      ->check(CLI::IsMember({"ring", "cluster", "barriers"}));
+  app.add_option("--workload", workload_name, "Run this one, whatever the seed draws")
+      ->check(CLI::IsMember(sim::workloads()));
   app.add_option("--mutant", mutant, "Switch a planted bug in; with --seeds, 1-2000 unless given");
   app.add_flag("--list-mutants", list, "Name the planted bugs");
   sim::LossOptions loss;
@@ -149,11 +149,7 @@ int main(int argc, char** argv) {
     }
     return kClean;
   }
-  if (!workload_name.empty()) {
-    options.workload = workload_name == "ring"      ? sim::Workload::ring
-                       : workload_name == "cluster" ? sim::Workload::cluster
-                                                    : sim::Workload::barriers;
-  }
+  if (!workload_name.empty()) options.workload = sim::workloads().at(workload_name);
   if (!mutant.empty()) {
     bool known = false;
     for (const sim::Mutant& m : sim::mutants()) known |= m.name == mutant;

@@ -2,7 +2,8 @@
 """Runs the simulator as a test: many seeds without a violation and with everything rare seen, the same bytes for
 the same seed, exit codes as documented, and planted bugs found by a judge.
 
-usage: sim_test.py PATH-OF-RINGLOCK-SIM seeds SEEDS | barriers SEEDS | replay | usage | canaries | mutants | all-mutants | loss
+usage: sim_test.py PATH-OF-RINGLOCK-SIM seeds SEEDS | members SEEDS | barriers SEEDS | replay | usage | canaries
+                                        | mutants | all-mutants | loss
 
 SEEDS is a count, or FIRST-LAST.
 """
@@ -44,6 +45,9 @@ NAMED_COUNTERS = [
 IN_EACH_BLOCK = ("fault.", "members.", "files.", "rights.given", "rights.lent", "rights.granted", "rights.asked",
                  "rights.published", "rights.unused", "rights.doubted")
 BLOCK = 1000
+# Where members change, all nodes heal in the end, and disks are lost as `members.disk_lost`.
+MEMBER_COUNTERS = [name for name in NAMED_COUNTERS if name.startswith(("fault.", "members.", "files.", "rights."))
+                   and name not in ("fault.core", "fault.disk_loss")]
 BARRIER_COUNTERS = [
     "barriers.released", "barriers.participant_died", "barriers.timed_out", "barriers.cancelled", "barriers.deleted",
     "barriers.left", "barriers.broken_inside", "barriers.withdrawn", "barriers.refused_or_lost",
@@ -134,6 +138,16 @@ def usage(program):
             fail(f"{arguments} is not answered with exit code 2")
 
 
+def repeats(program):
+    """The command that a failure prints has to fail in the same way."""
+    for workload in ("ring", "members"):
+        found = run([program, "--seeds", "1-20", "--workload", workload, "--mutant", "canary_ring"]).stdout
+        command = found.split("repeat with: ringlock-sim ")[1].splitlines()[0]
+        again = run([program, *command.split()])
+        if again.returncode != 1 or f" workload={workload} " not in again.stdout:
+            fail(f"this does not repeat the failure: {command}", again.stdout[-2000:])
+
+
 def listed_mutants(program):
     return [line.split(" ")[0] for line in run([program, "--list-mutants"]).stdout.splitlines()]
 
@@ -147,6 +161,7 @@ def seeds_to_find(program, name):
 
 
 def canaries(program):
+    repeats(program)
     for name, workload, property_name in CANARIES:
         for seed in CANARY_SEEDS:
             result = run([program, "--seed", str(seed), "--workload", workload, "--mutant", name])
@@ -205,6 +220,8 @@ if __name__ == "__main__":
     program, what = sys.argv[1:3]
     if what == "seeds":
         seeds(program, sys.argv[3], NAMED_COUNTERS + BARRIER_COUNTERS)
+    elif what == "members":
+        seeds(program, sys.argv[3], MEMBER_COUNTERS, "--workload", "members")
     elif what == "barriers":
         seeds(program, sys.argv[3], BARRIER_COUNTERS, "--workload", "barriers")
     else:
