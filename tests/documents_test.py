@@ -73,11 +73,11 @@ def names(cell):
 
 
 def code(root, *folders):
-    """All there is in the .cc files of these folders."""
+    """All there is in the sources and headers of these folders."""
     texts = []
     for folder in folders:
         for place, _, files in os.walk(os.path.join(root, folder)):
-            texts += [read(place, file) for file in sorted(files) if file.endswith(".cc")]
+            texts += [read(place, file) for file in sorted(files) if file.endswith((".cc", ".h"))]
     return "".join(texts)
 
 
@@ -134,7 +134,7 @@ def has_test(root, test):
 def wrong_of_locks(root):
     """Of docs/safety.md: its table names tests and planted bugs."""
     page = read(root, "docs", "safety.md")
-    planted = Mutants(root, "evs", "lockd", "dlm", "liblock")
+    planted = Mutants(root, "base", "evs", "lockd", "dlm", "liblock")
     traced = set()
     for claim, tests, mutants in rows(page, "Each claim, and the test that would fail", 3):
         traced.update(re.findall(r"^\d+", claim))

@@ -12,6 +12,7 @@
 #include <memory>
 
 #include "base/bytes.h"
+#include "base/mutant.h"
 
 namespace base {
 
@@ -28,7 +29,7 @@ inline std::shared_ptr<void> map_shared_page(int descriptor) {
   }
   void* memory = mmap(nullptr, kSharedPageBytes, PROT_READ | PROT_WRITE, MAP_SHARED, descriptor, 0);
   if (memory == MAP_FAILED) return nullptr;
-  madvise(memory, kSharedPageBytes, MADV_DONTFORK);
+  if (!MUTANT("loan_follows_fork")) madvise(memory, kSharedPageBytes, MADV_DONTFORK);
   return {memory, [](void* mapped) { munmap(mapped, kSharedPageBytes); }};
 }
 

@@ -78,7 +78,7 @@ void ClientMachine::handle_connected(Instant now) {
 void ClientMachine::handle_disconnected(Instant now) {
   begin(now);
   const bool connected = connection_.end();
-  locks_.lose_under_rights();
+  if (!MUTANT("client_gives_rights_up_late")) locks_.lose_under_rights();
   lent_.on_disconnected();
   common_.requests.on_disconnected();
   grants_.on_disconnected();
@@ -90,6 +90,7 @@ void ClientMachine::handle_disconnected(Instant now) {
 void ClientMachine::handle_bytes(Instant now, base::Bytes bytes) {
   begin(now);
   if (!connection_.talking() || common_.closing) return;
+  if (MUTANT("client_gives_rights_up_late") && !open()) locks_.lose_under_rights();
   connection_.append(bytes);
   while (const auto response = connection_.next()) {
     std::visit([this](const auto& message) { on(message); }, *response);

@@ -133,7 +133,7 @@ std::optional<Rights::Released> Rights::release(Instant now, SessionSlot& slot,
 base::LockFlags Rights::wish(Instant now, const SessionSlot& slot, RequestId lock) {
   const State* table = replica_.table();
   if (!config_.wanted || ended_ || !slot.takes_rights || table == nullptr ||
-      !table->has(kFormatOfRights)) {
+      !(table->has(kFormatOfRights) || MUTANT("right_asked_of_old_nodes"))) {
     return 0;
   }
   const std::optional<dlm::LockView> view = table->find_lock(slot.id, lock);

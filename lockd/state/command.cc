@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/fields.h"
+#include "base/mutant.h"
 
 namespace lockd {
 namespace {
@@ -151,6 +152,7 @@ std::optional<OlderForm> older_form(const Command::Body& body) {
   }
   const auto* release = std::get_if<Release>(&body);
   if (release != nullptr && (release->flags & base::lock_flag::keep) != 0) {
+    if (MUTANT("right_asked_of_old_nodes")) return std::nullopt;
     Release plain = *release;
     plain.flags &= ~(base::lock_flag::keep | base::lock_flag::busy);
     return OlderForm{kFormatOfRights, plain};

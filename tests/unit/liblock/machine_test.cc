@@ -1,6 +1,9 @@
+#include <sys/wait.h>
+
 #include <string>
 #include <vector>
 
+#include "base/os/shared_page.h"
 #include "tests/unit/liblock/machine_wire.h"
 
 using namespace liblock_test;
@@ -373,6 +376,20 @@ TEST_CASE("a lent lock that its daemon has taken back is released like any other
   CHECK_FALSE(wire.take().has_value());
   wire.lend(2);
   CHECK(wire.take().has_value());
+}
+
+TEST_CASE("a child of fork does not have the page of lent locks [safety rule 70]") {
+  const int descriptor = base::make_shared_page();
+  const std::shared_ptr<void> page = base::map_shared_page(descriptor);
+  ::close(descriptor);
+  REQUIRE(page != nullptr);
+  const auto is_mapped = [&] { return ::msync(page.get(), base::kSharedPageBytes, MS_ASYNC) == 0; };
+  const pid_t child = ::fork();
+  if (child == 0) ::_exit(is_mapped() ? 1 : 0);
+  int status = 0;
+  REQUIRE(::waitpid(child, &status, 0) == child);
+  CHECK(status == 0);
+  CHECK(is_mapped());
 }
 
 TEST_CASE("what was lent is gone with the connection [safety rule 70]") {

@@ -143,6 +143,18 @@ TEST_CASE("what one node uses again and again it grants without a word to the ot
   CHECK(rig.rights(0).given >= 2);
 }
 
+TEST_CASE("no node asks for a right while the format of the cluster is older") {
+  for (const Format format : {kFormatOfLists, kFormatOfShares}) {
+    Cluster cluster(3, false, format);
+    cluster.form_all();
+    cluster.pass(5s);
+    Client& client = cluster.open(0, 0, 1);
+    client.send(protocol::UnderRights{});
+    Rig::earn(client, "a", 10);
+    CHECK(cluster.daemon(0).rights().given == 0);
+  }
+}
+
 TEST_CASE("who asks at another node waits for a turn of the ring, and then for the holder") {
   Rig rig;
   Client& client = rig.open(0, 1);
