@@ -16,6 +16,7 @@ import re
 import shutil
 import socket
 import subprocess
+import sys
 import tempfile
 
 import bad_input_harness as h
@@ -221,6 +222,8 @@ def one_machine_is_dead_for_good():
 
 
 if __name__ == "__main__":
+    if sys.argv[1:] == ["update"] and not list(versions_of(WITHOUT_MEMBER_SETS)):
+        sys.exit(77)  # Skipped.
     machines.enter()
     h.main({"released": [a_stored_cluster_goes_on, what_an_older_client_says_is_understood, a_stored_fence_remembers,
                          old_and_new_work_in_one_ring],
