@@ -359,6 +359,13 @@ void learn_name(MemberSet& set, base::NodeId node, const std::string& told) {
   if (!taken && bytes_of(set) + told.size() <= kMemberSetBytesMax) member->name = told;
 }
 
+bool may_change_by_itself(const Membership& membership) {
+  const MemberSet& set = *membership.in_force;
+  const auto reads_more = [&](const auto& one) { return one.second > set.format; };
+  return std::ranges::any_of(set.members, &Member::joining) ||
+         std::ranges::any_of(membership.reads, reads_more);
+}
+
 std::optional<MemberSet> next_by_itself(const Membership& membership, std::span<const Disk> holders,
                                         std::span<const Disk> here) {
   MemberSet next = successor_of(*membership.in_force);

@@ -64,6 +64,9 @@ std::string address_clash(const MemberWish& wish, const MemberSet& set);
 // is no room.
 void learn_name(MemberSet& set, base::NodeId node, const std::string& told);
 
+// False if next_by_itself() has nothing, whoever is here. Quick enough to ask after each command.
+bool may_change_by_itself(const Membership& membership);
+
 // What no person needs to ask for: a vote for a member that has joined and holds the table, or a
 // higher format that all members can read. None if there is nothing to do, or not now. Its id is to
 // be drawn.

@@ -266,7 +266,7 @@ bool Replica::Impl::wants_another_ring() const {
 void Replica::Impl::change_by_itself() {
   const Membership* membership = table_->state.membership();
   if (membership == nullptr || membership->wanted != nullptr || active_->change_sent ||
-      !active_->done || *active_->holders.begin() != self_) {
+      !active_->done || *active_->holders.begin() != self_ || !may_change_by_itself(*membership)) {
     return;
   }
   const std::vector<Disk> here = members().disks;
