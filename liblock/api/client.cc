@@ -178,11 +178,15 @@ lock_health_state Client::health(const lock_grant& grant) {
 }
 
 std::optional<Duration> Client::timeout() {
-  Call lock(*this);
+  Lock lock(mutex_);
+  const Instant now = read_clocks();
+  machine_.begin_call(now);
+  machine_.end_call(now);
+  note_turn();
   if (!due_.empty()) return Duration::zero();
   const std::optional<Duration> next = machine_.next_timeout();
   if (!next) return std::nullopt;
-  return std::max(*next - read_clocks().boot, Duration::zero());
+  return std::max(*next - now.boot, Duration::zero());
 }
 
 lock_client_state Client::state() {
