@@ -96,6 +96,7 @@ ringlock_library(lockd_shell
     shell/log/log.cc
     shell/ring/name_resolver.cc
     shell/ring/ring_addresses.cc
+    shell/ring/ring_counters.cc
     shell/ring/ring_member.cc
     shell/ring/ring_steward.cc
     shell/service.cc

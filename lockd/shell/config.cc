@@ -304,6 +304,7 @@ class ConfigReader {
   void read_network(TableReader table) {
     config_.datagram_bytes = table.number("datagram_bytes", 512, 60'000, kDatagramBytes);
     config_.offload = table.flag("offload", true);
+    config_.busy_polling = table.flag("busy_polling", true);
     pending_.push_back(std::move(table));
   }
 

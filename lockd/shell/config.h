@@ -71,6 +71,7 @@ struct Config {
   // Of a datagram before it is sealed; and whether the kernel is to take several at once.
   std::size_t datagram_bytes = 0;
   bool offload = true;
+  bool busy_polling = true;
 
   LogLevel log_level = LogLevel::info;
   LogFormat log_format = LogFormat::text;

@@ -15,6 +15,7 @@
 #include "lockd/daemon.h"
 #include "lockd/replica/clock_watch.h"
 #include "lockd/shell/agent_listener.h"
+#include "lockd/shell/busy_polling.h"
 #include "lockd/shell/client_server.h"
 #include "lockd/shell/config.h"
 #include "lockd/shell/disk/record_store.h"
@@ -82,6 +83,7 @@ class Service : private evs::net::Member::Listener, private ClientServer::Listen
   void on_writable(ConnectionId connection) override;
 
   void before_waiting();
+  void poll_for_input();
   void obey();
   void watch_clocks(Instant now);
   void pump(Instant now);
@@ -104,6 +106,7 @@ class Service : private evs::net::Member::Listener, private ClientServer::Listen
   std::unique_ptr<evs::net::Member> member_;
   ClockWatch clock_watch_;
   IdleMemory memory_;
+  BusyPolling polling_;
   std::optional<RingLogFile> ring_log_;  // Reads what the member has recorded.
   std::unique_ptr<Daemon> daemon_;
   std::optional<RingSteward> steward_;

@@ -1,0 +1,75 @@
+// Decides when the daemon looks for its next input for a moment, and does not go to sleep. A lock
+// wakes four processes one after the other, and to wake one takes longer than its work. The caller
+// has the clock and the sockets.
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "base/time.h"
+
+namespace lockd {
+
+class BusyPolling {
+ public:
+  // The daemon polls for so long at most.
+  static constexpr base::Duration kWindow = std::chrono::microseconds(200);
+
+  // It begins after so many turns in a row that were quick: with time to wake up, twice the window.
+  static constexpr int kQuickTurns = 8;
+
+  // If so many clients speak in one turn, their requests share packets better while it sleeps.
+  static constexpr int kCrowd = 4;
+  static constexpr base::Duration kPauseForCrowd = std::chrono::milliseconds(10);
+
+  // A daemon that sleeps gets the processor from a busy program at once. One that polls has to wait
+  // for its turn. Such waits may add up to kWaitsAtOnce, and then to one part in kShare of the
+  // time.
+  static constexpr base::Duration kLongWait = std::chrono::milliseconds(1);
+  static constexpr base::Duration kWaitsAtOnce = std::chrono::milliseconds(8);
+  static constexpr int kShare = 50;
+  static constexpr base::Duration kPauseMax = std::chrono::seconds(10);
+
+  // A client has said something in this turn of the loop.
+  void count_client() { ++clients_; }
+
+  // Ends a turn. Returns when `has_input()` is true, or when the daemon should sleep. `yield()`
+  // lets other programs run, and `clock()` tells the time.
+  template <typename Clock, typename HasInput, typename Yield>
+  void poll(const Clock& clock, const HasInput& has_input, const Yield& yield) {
+    base::Duration now = clock();
+    if (!is_worth_it(now)) return;
+    const base::Duration end = now + kWindow;
+    while (!has_input()) {
+      if (now >= end) {
+        quick_turns_ /= 4;
+        return;
+      }
+      yield();
+      const base::Duration before = std::exchange(now, clock());
+      if (now - before >= kLongWait) count_wait(now, now - before);
+    }
+  }
+
+ private:
+  bool is_worth_it(base::Duration now) {
+    const bool quick = now - std::exchange(turn_ended_, now) < 2 * kWindow;
+    quick_turns_ = quick ? std::min(quick_turns_ + 1, 4 * kQuickTurns) : quick_turns_ / 2;
+    if (std::exchange(clients_, 0) >= kCrowd) crowded_until_ = now + kPauseForCrowd;
+    return quick_turns_ >= kQuickTurns && now >= crowded_until_ &&
+           waits_paid_at_ - now < kShare * kWaitsAtOnce;
+  }
+
+  void count_wait(base::Duration now, base::Duration wait) {
+    waits_paid_at_ = std::max(waits_paid_at_, now) + std::min(kShare * wait, kPauseMax);
+  }
+
+  base::Duration turn_ended_{};
+  base::Duration crowded_until_{};
+  base::Duration waits_paid_at_{};  // From then on the long waits so far are within their share.
+  int quick_turns_ = 0;
+  int clients_ = 0;
+};
+
+}  // namespace lockd
