@@ -6,7 +6,6 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <chrono>
 #include <csignal>
 #include <cstring>
 #include <optional>
@@ -60,9 +59,7 @@ struct Server::Connection {
 Server::Server(const ServerOptions& options, const std::vector<Node>& nodes)
     : options_(options), state_(nodes, options.seed), buffer_(kDatagramBytesMax) {
   uv_loop_init(&loop_);
-  uv_timer_init(&loop_, &timer_);
   uv_pipe_init(&loop_, &control_, 0);
-  timer_.data = this;
   control_.data = this;
   for (auto& signal : signals_) {
     uv_signal_init(&loop_, &signal);
@@ -71,6 +68,7 @@ Server::Server(const ServerOptions& options, const std::vector<Node>& nodes)
 }
 
 Server::~Server() {
+  alarm_.reset();
   uv_walk(
       &loop_,
       [](uv_handle_t* handle, void*) {
@@ -89,6 +87,10 @@ base::Result<std::unique_ptr<Server>, std::string> Server::create(const ServerOp
   std::vector<Node> nodes;
   for (const auto& [node, address] : options.nodes) nodes.push_back(node);
   std::unique_ptr<Server> server(new Server(options, nodes));
+  auto alarm = evs::net::Alarm::create(server->loop_);
+  if (!alarm) return base::error("no timer: " + std::string(std::strerror(alarm.error())));
+  server->alarm_ = std::move(*alarm);
+  server->alarm_->on_due([self = server.get()] { self->pump(); });
   std::string wrong = server->bind_links();
   if (wrong.empty()) wrong = server->bind_control();
   if (!wrong.empty()) return base::error(std::move(wrong));
@@ -97,7 +99,7 @@ base::Result<std::unique_ptr<Server>, std::string> Server::create(const ServerOp
 }
 
 std::string Server::bind_links() {
-  if (options_.tcp) streams_ = std::make_unique<Streams>(loop_, state_);
+  if (options_.tcp) streams_ = std::make_unique<Streams>(loop_, state_, *alarm_);
   std::uint32_t next_port = options_.base_port;
   std::string wrong;
   const auto next = [&]() -> std::optional<evs::net::Address> {
@@ -208,15 +210,15 @@ void Server::run() {
 }
 
 void Server::receive(Port& port, base::Bytes datagram) {
-  state_.link(port.direction).receive(base::read_clock(CLOCK_MONOTONIC), datagram);
+  state_.link(port.direction).receive(base::read_clock(CLOCK_BOOTTIME), datagram);
   pump();
 }
 
 // Sends what is due, and sets the timer for what will be. A datagram that the kernel does not take
 // is lost like any other.
 void Server::pump() {
-  if (streams_) streams_->pump();
-  const Duration time = base::read_clock(CLOCK_MONOTONIC);
+  if (streams_) return streams_->pump();
+  const Duration time = base::read_clock(CLOCK_BOOTTIME);
   std::optional<Duration> next;
   for (auto& [direction, port] : ports_) {
     Link& link = state_.link(direction);
@@ -227,15 +229,7 @@ void Server::pump() {
     }
     if (const auto due = link.next_due(); due && (!next || *due < *next)) next = due;
   }
-  if (!next) {
-    uv_timer_stop(&timer_);
-    return;
-  }
-  const auto left = std::chrono::ceil<std::chrono::milliseconds>(*next - time).count();
-  uv_update_time(&loop_);
-  uv_timer_start(
-      &timer_, [](uv_timer_t* timer) { static_cast<Server*>(timer->data)->pump(); },
-      static_cast<std::uint64_t>(left), 0);
+  alarm_->set(next);
 }
 
 void Server::accept() {

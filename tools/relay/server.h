@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "base/result.h"
+#include "evs/net/alarm.h"
 #include "tools/relay/links.h"
 #include "tools/relay/streams.h"
 
@@ -60,7 +61,7 @@ class Server {
   const ServerOptions options_;
   Links state_;
   uv_loop_t loop_{};
-  uv_timer_t timer_{};
+  std::unique_ptr<evs::net::Alarm> alarm_;
   uv_pipe_t control_{};
   uv_signal_t signals_[2]{};
   std::map<Direction, std::unique_ptr<Port>> ports_;

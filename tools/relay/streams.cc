@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <array>
-#include <chrono>
 #include <optional>
 #include <span>
 
@@ -70,11 +69,8 @@ struct Streams::Stream {
   uv_connect_t connect{};
 };
 
-Streams::Streams(uv_loop_t& loop, Links& links)
-    : loop_(loop), links_(links), buffer_(kPieceBytesMax) {
-  uv_timer_init(&loop_, &timer_);
-  timer_.data = this;
-}
+Streams::Streams(uv_loop_t& loop, Links& links, evs::net::Alarm& alarm)
+    : loop_(loop), links_(links), alarm_(alarm), buffer_(kPieceBytesMax) {}
 
 // The owner of the loop has closed all handles.
 Streams::~Streams() = default;
@@ -329,7 +325,7 @@ void Streams::carry_on(Stream& stream, std::size_t side) {
   from.reads = reads;
   if (is_cut(stream, side) || flow.writes) return;
   if (!flow.piece.empty()) {
-    if (flow.due <= base::read_clock(CLOCK_MONOTONIC)) write(stream, side);
+    if (flow.due <= base::read_clock(CLOCK_BOOTTIME)) write(stream, side);
     return;
   }
   if (!flow.ended || flow.closed) return;
@@ -354,7 +350,7 @@ void Streams::came(Stream& stream, std::size_t side, ssize_t size, const char* b
     flow.piece.assign(piece.begin(), piece.end());
     const Direction direction =
         side == 0 ? Direction(stream.from, stream.to) : Direction(stream.to, stream.from);
-    flow.due = links_.link(direction).carry(base::read_clock(CLOCK_MONOTONIC), piece.size());
+    flow.due = links_.link(direction).carry(base::read_clock(CLOCK_BOOTTIME), piece.size());
   }
   carry_on(stream, side);
   if (!flow.piece.empty() && !flow.writes) set_timer();
@@ -427,17 +423,7 @@ void Streams::set_timer() {
       if (!next || flow.due < *next) next = flow.due;
     }
   }
-  if (!next) {
-    uv_timer_stop(&timer_);
-    return;
-  }
-  const auto left =
-      std::chrono::ceil<std::chrono::milliseconds>(*next - base::read_clock(CLOCK_MONOTONIC))
-          .count();
-  uv_update_time(&loop_);
-  uv_timer_start(
-      &timer_, [](uv_timer_t* timer) { static_cast<Streams*>(timer->data)->pump(); },
-      left > 0 ? static_cast<std::uint64_t>(left) : 0, 0);
+  alarm_.set(next);
 }
 
 }  // namespace tools::relay

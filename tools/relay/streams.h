@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "evs/net/address.h"
+#include "evs/net/alarm.h"
 #include "tools/relay/links.h"
 
 namespace tools::relay {
@@ -21,7 +22,8 @@ class Streams {
   static constexpr std::size_t kStreamsMax = 400;  // Further connections are reset.
   static constexpr std::size_t kPieceBytesMax = std::size_t{64} * 1024;
 
-  Streams(uv_loop_t& loop, Links& links);
+  // The owner calls pump() when `alarm` is due.
+  Streams(uv_loop_t& loop, Links& links, evs::net::Alarm& alarm);
   ~Streams();
   Streams(const Streams&) = delete;
   Streams& operator=(const Streams&) = delete;
@@ -66,7 +68,7 @@ class Streams {
 
   uv_loop_t& loop_;
   Links& links_;
-  uv_timer_t timer_{};
+  evs::net::Alarm& alarm_;
   std::vector<std::unique_ptr<Listener>> listeners_;
   std::map<Direction, evs::net::Address> destinations_;
   std::vector<std::unique_ptr<Stream>> streams_;
