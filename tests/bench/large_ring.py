@@ -92,7 +92,6 @@ def main():
     folder = tempfile.mkdtemp(prefix="ringlock-large-")
     print(f"Logs and histories are in {folder}. They stay if the run fails.", flush=True)
     with Machines(build, folder, options.nodes, "default", options.seed) as nodes:
-        nodes.members.end()  # Nobody changes the members here.
         before = nodes.installs()
         verdict = endure(nodes, 60 * options.minutes, options.seed)
         changes = nodes.installs() - before

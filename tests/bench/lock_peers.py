@@ -42,6 +42,20 @@ class OrderedRinglock(DirectRinglock):
     locks = "[locks]\nkeep_rights = false\n"
 
 
+class SleepingRinglock(DirectRinglock):
+    locks = OrderedRinglock.locks + "[network]\nbusy_polling = false\n"
+
+
+class FarRinglock(RinglockNodes):
+    """Behind the relay, and without rights: a lock under a right would not cross the network."""
+
+    def prepare(self):
+        super().prepare()
+        for node in self.ids:
+            with open(self.config(node), "a", encoding="utf-8") as file:
+                file.write(OrderedRinglock.locks)
+
+
 class AgentRinglock(DirectRinglock):
     """Whose clients are all behind one agent."""
 
@@ -223,6 +237,8 @@ SYSTEMS = {system.name: system for system in (
            "forgotten when all fail"),
     System("ringlock-ordered", "lock_load", OrderedRinglock, 3, True, False, NO_PAUSE, 0, None,
            "the same without rights: each lock is in the table of all nodes before it is granted"),
+    System("ringlock-sleeping", "lock_load", SleepingRinglock, 3, True, False, NO_PAUSE, 0, None,
+           "the same without busy polling"),
     System("etcd-tmpfs", "lock_load_etcd", DirectEtcd, 3, True, True, NO_PAUSE, 0, "etcd",
            "safe when any one node of three fails; fencing by revision; turns in order by its lock service; each "
            "change is written and flushed by a majority, here into memory; not sealed"),
@@ -243,7 +259,7 @@ SYSTEMS = {system.name: system for system in (
 
 
 # With a relay between all of them, which can delay what it carries.
-FAR = {"ringlock": RinglockNodes, "etcd-tmpfs": EtcdNodes, "redis": FarRedis, "redlock": FarRedis}
+FAR = {"ringlock-ordered": FarRinglock, "etcd-tmpfs": EtcdNodes, "redis": FarRedis, "redlock": FarRedis}
 
 
 # Whose clients are on a machine outside the cluster, which they reach by TLS.

@@ -32,7 +32,6 @@ class RinglockNodes(Nodes):  # type: ignore[misc]  # Older files have no types.
     def __enter__(self) -> "RinglockNodes":
         super().__enter__()
         self.members = MemberChanges(self)
-        self.members.start()
         return self
 
     def __exit__(self, *error: object) -> None:
@@ -121,10 +120,13 @@ class MemberChanges(threading.Thread):
         if votes == OUT:
             self.busy.add(node)
         self.wanted[node] = votes
+        if self.ident is None:  # Its questions cost processor time, which a benchmark would miss.
+            self.start()
 
     def end(self) -> None:
         self.over.set()
-        self.join()
+        if self.is_alive():
+            self.join()
 
     def run(self) -> None:
         while not self.over.wait(POLL_SECONDS):
