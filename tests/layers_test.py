@@ -269,21 +269,23 @@ def mutants_of(root):
     return sorted(names)
 
 
+def mutants_in(program, mutants):
+    """Those whose names are in the file. Most of a program is symbols, so each word is searched only once."""
+    with open(program, "rb") as file:
+        words = b" ".join(set(re.findall(rb"[a-z0-9_]{%d,}" % min(map(len, mutants)), file.read())))
+    return [name for name in mutants if name.encode() in words]
+
+
 def check_mutants(root, planted, shipped):
     """`planted`: the programs of which one has to know each mutant."""
     found = []
     mutants = mutants_of(root)
     if not mutants:
         return ["no mutant in the sources: nothing was checked"]
-    image = b""
-    for program in planted:
-        with open(program, "rb") as file:
-            image += file.read()
-    found += [f"{', '.join(planted)}: knows nothing of mutant {name}" for name in mutants if name.encode() not in image]
+    known = set().union(*(mutants_in(program, mutants) for program in planted))
+    found += [f"{', '.join(planted)}: knows nothing of mutant {name}" for name in mutants if name not in known]
     for program in shipped:
-        with open(program, "rb") as file:
-            image = file.read()
-        found += [f"{program}: contains mutant {name}" for name in mutants if name.encode() in image]
+        found += [f"{program}: contains mutant {name}" for name in mutants_in(program, mutants)]
     return found
 
 

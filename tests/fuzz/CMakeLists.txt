@@ -7,6 +7,9 @@ add_custom_command(OUTPUT ${CORPUS}.unpacked DEPENDS corpus.tar.xz
   COMMAND ${CMAKE_COMMAND} -E make_directory ${CORPUS}
   COMMAND ${CMAKE_COMMAND} -E chdir ${CORPUS} ${CMAKE_COMMAND} -E tar xf ${CMAKE_CURRENT_SOURCE_DIR}/corpus.tar.xz
   COMMAND ${CMAKE_COMMAND} -E touch ${CORPUS}.unpacked)
+if(NOT RINGLOCK_FUZZ)
+  add_compile_options(-O0)  # Compiling them takes longer than replaying the corpus.
+endif()
 add_custom_target(fuzz_corpus DEPENDS ${CORPUS}.unpacked)
 function(ringlock_fuzz name)
   cmake_parse_arguments(ARG "" "" "LINKS" ${ARGN})
