@@ -69,7 +69,7 @@ void Clients::hang_up(Instant now, ConnectionId id, HangUp how) {
   Connection* connection = connections_.find(id);
   if (connection == nullptr) return connections_.forget(id);
   SessionSlot* slot = connections_.slot_of(*connection);
-  if (slot != nullptr && how == HangUp::closed_by_client) {
+  if (slot != nullptr && how == HangUp::closed_by_client && !slot->may_be_served_elsewhere()) {
     // Every process that had the socket has closed it: the client's own end [safety rule 10].
     slot->connection.reset();
     if (slot->phase != SessionSlot::Phase::closing) slots_.order_close(now, *slot);

@@ -100,6 +100,10 @@ struct SessionSlot {
   // Whether the client can not rely on anything any more that it was ever told [safety rule 7].
   bool has_run_out(Instant now) const;
 
+  // Until its RESUME is in the order, the client can go on at another daemon and take locks there.
+  // A CLOSE behind that RESUME would free them at once [safety rule 10].
+  bool may_be_served_elsewhere() const;
+
   // The client lives, and has the answers to all requests up to this one.
   void hear(Instant now, base::RequestId client_acknowledged);
 };

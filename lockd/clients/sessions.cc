@@ -317,6 +317,7 @@ void Sessions::sweep(Instant now) {
     if (connections_.is_shut_down() || slot.phase == Phase::closing || !slot.has_run_out(now)) {
       return;
     }
+    if (slot.may_be_served_elsewhere()) return;
     if (!slot.connection) return slots_.order_close(now, slot);
     // This daemon may be the one that stood still: what the client sent meanwhile is read before
     // the next look. Who holds nothing and waits for nothing may be silent as long as he likes.

@@ -32,6 +32,10 @@ bool SessionSlot::has_run_out(Instant now) const {
   return !promised || (now.boot >= promised->boot && now.raw >= promised->raw);
 }
 
+bool SessionSlot::may_be_served_elsewhere() const {
+  return phase == Phase::resuming && !MUTANT("close_follows_late_resume");
+}
+
 SessionSlot* Slots::find(SessionId id) {
   const auto found = slots_.find(id);
   return found == slots_.end() ? nullptr : &found->second;

@@ -276,6 +276,8 @@ constexpr Mutant kRareMutants[] = {
     {"dlm_strictest_slots_ignored", "a semaphore has as many slots as the newcomer says"},
     {"promise_elsewhere_forgotten",
      "safety rule 10: who is cut off after it has resumed a session loses its locks at once"},
+    {"close_follows_late_resume",
+     "safety rule 10: a daemon that was cut off takes a session from another one, and ends it"},
     {"who_has_moved_is_told",
      "safety rule 7: a slow daemon grants locks to who has gone on elsewhere"},
     {"ended_session_is_granted",

@@ -165,6 +165,41 @@ TEST_CASE("a daemon that gets a session late waits for what another one promised
   CHECK(second.answer(wait).value().answer == Answer::granted);
 }
 
+TEST_CASE("a daemon whose RESUME comes late does not end a session that has gone on elsewhere") {
+  for (const HangUp how : {HangUp::broken, HangUp::closed_by_client}) {
+    Cluster cluster(3);
+    cluster.form_all();
+    Client& first = cluster.open(0, 1000, 1);
+    protocol::Welcome welcome = first.next<protocol::Welcome>().value();
+    cluster.unheard.insert(1);
+    Client& in_vain = cluster.connect(1, 1000, 1);
+    ++welcome.generation;  // Each daemon counts by itself, so this one may be ahead.
+    in_vain.resume(welcome);
+    in_vain.hang_up(how);
+    cluster.pass(2 * cluster.config().lease);
+
+    --welcome.generation;
+    Client& holder = cluster.connect(0, 1000, 1);
+    holder.resume(welcome);
+    const protocol::Reply granted = holder.answer(holder.acquire("a")).value();
+    REQUIRE(granted.answer == Answer::granted);
+    Client& waits = cluster.open(2, 1000, 2);
+    const auto wait = waits.acquire("a");
+    CHECK(waits.answer(wait).value().answer == Answer::queued);
+    cluster.unheard.clear();
+    const auto pass = [&](base::Duration time) {
+      for (int step = 0; step < 10; ++step) {
+        waits.keepalive();
+        cluster.pass(time / 10);
+      }
+    };
+    pass(granted.note.remaining);
+    CHECK_FALSE(waits.answer(wait).has_value());
+    pass(cluster.config().lease);
+    CHECK(waits.answer(wait).value().answer == Answer::granted);
+  }
+}
+
 TEST_CASE("a daemon that was slow tells a client no grant that has gone on elsewhere") {
   Cluster cluster(2);
   cluster.form_all();
