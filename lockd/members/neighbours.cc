@@ -65,6 +65,15 @@ bool Neighbours::is_stranger(const OwnCluster& own, base::NodeId node) const {
   return of_another || notice.reads < own.in_use;
 }
 
+// A node that was removed while it was away still names itself, so only members are asked.
+bool Neighbours::is_named_by_member(const Notice& latest, base::NodeId node) const {
+  return std::any_of(heard_.begin(), heard_.end(), [&](const auto& one) {
+    const Notice& notice = one.second.notice;
+    const bool member = latest.names(one.first) || MUTANT("removed_node_names_itself");
+    return member && notice.founded.sequence != 0 && notice.names(node);
+  });
+}
+
 // Whom these nodes would let into a ring with this one.
 std::vector<base::NodeId> Neighbours::needed_by(const std::vector<base::NodeId>& nodes,
                                                 const OwnCluster& own) const {
@@ -91,11 +100,7 @@ void Neighbours::correct(const OwnCluster& own, std::vector<base::NodeId>& nodes
     // The file beside an empty record may list a node that was removed. The members do not hear
     // that one, and could not form a ring with who lets it in [safety rule 43].
     if (own.epoch == 0 && !MUTANT("new_disk_follows_its_file")) {
-      std::erase_if(nodes, [&](base::NodeId node) {
-        return std::none_of(heard_.begin(), heard_.end(), [&](const auto& one) {
-          return one.second.notice.founded.sequence != 0 && one.second.notice.names(node);
-        });
-      });
+      std::erase_if(nodes, [&](base::NodeId node) { return !is_named_by_member(*better, node); });
     }
     for (const Notice::Contact& contact : better->members) nodes.push_back(contact.node);
   }

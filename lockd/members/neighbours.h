@@ -61,6 +61,7 @@ class Neighbours {
   const Notice* knows_better(const OwnCluster& own) const;
   std::vector<base::NodeId> needed_by(const std::vector<base::NodeId>& nodes,
                                       const OwnCluster& own) const;
+  bool is_named_by_member(const Notice& latest, base::NodeId node) const;
   bool is_stranger(const OwnCluster& own, base::NodeId node) const;
 
   std::map<base::NodeId, Heard> heard_;

@@ -267,6 +267,8 @@ constexpr Mutant kRareMutants[] = {
     {"own_record_decides", "safety rule 37: each node counts by what its own record says"},
     {"new_disk_votes_in_old_set", "safety rule 40: a new disk counts for the old set"},
     {"new_disk_follows_its_file", "safety rule 43: a node with a new disk lets a removed one in"},
+    {"removed_node_names_itself",
+     "safety rule 43: a node with a new disk believes a node that does not know of its removal"},
     {"done_is_forgotten",
      "safety rule 37: a removed node calls members again while they form a ring"},
     {"removed_is_waited_for",

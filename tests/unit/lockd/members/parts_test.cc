@@ -148,6 +148,15 @@ TEST_CASE_FIXTURE(Fixture, "who belongs to none yet believes the cluster that it
   CHECK(corrected({NodeId{1}, NodeId{3}}) == Nodes{NodeId{1}, NodeId{2}, NodeId{3}});
   // Its own file lists a node that the cluster has removed.
   CHECK(corrected({NodeId{3}, NodeId{4}}) == Nodes{NodeId{1}, NodeId{2}, NodeId{3}});
+  // That node does not know it, and neither does a node of another cluster.
+  neighbours.hear(now, notice_of(4, 2, {NodeId{1}, NodeId{2}, NodeId{3}, NodeId{4}}));
+  Notice other = notice_of(5, 1, {NodeId{4}, NodeId{5}});
+  other.founded = kOther;
+  neighbours.hear(now, other);
+  CHECK(corrected({NodeId{3}, NodeId{4}, NodeId{5}}) == Nodes{NodeId{1}, NodeId{2}, NodeId{3}});
+  // A member that was away may need it.
+  neighbours.hear(now, notice_of(2, 2, {NodeId{1}, NodeId{2}, NodeId{3}, NodeId{4}}));
+  CHECK(corrected({NodeId{3}, NodeId{4}}) == Nodes{NodeId{1}, NodeId{2}, NodeId{3}, NodeId{4}});
 }
 
 TEST_CASE_FIXTURE(
