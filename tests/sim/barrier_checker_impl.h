@@ -57,6 +57,7 @@ class BarrierChecker::Impl {
     std::uint64_t losses = 0;
     std::uint64_t replacements = 0;
     std::optional<BarrierEnding> due;  // It has to be broken, now.
+    bool complete_by_format = false;   // The rise of the format alone has made it complete.
 
     void lose(SessionId session, const Processor& at);
     bool has_left(SessionId session) const;

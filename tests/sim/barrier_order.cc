@@ -60,7 +60,12 @@ void BarrierChecker::Impl::ordered(const Applied& applied) {
   check_due(command);
   check_patience(command);
   check_views(command);
-  command.table.tells_late = barriers.tells_late;
+  if (std::exchange(command.table.tells_late, barriers.tells_late) == barriers.tells_late) return;
+  // The table looks at a barrier when something happens to it, and a new format is no such event.
+  for (auto& [name, barrier] : command.table.barriers) {
+    if (!barrier.entering) continue;
+    barrier.entering->complete_by_format = complete(command.table, name, barrier);
+  }
 }
 
 // Generations lie in the order of the tokens.
@@ -522,7 +527,9 @@ void BarrierChecker::Impl::check_due(Command& command) {
     if (barrier.inside && barrier.inside->all_left()) {
       wrong(command, "NLB", "all have left " + text(name) + ", and wait");
     }
-    if (barrier.entering && !barrier.inside && complete(command.table, name, barrier)) {
+    const bool may_release = barrier.entering && !barrier.inside;
+    if (may_release && !barrier.entering->complete_by_format &&
+        complete(command.table, name, barrier)) {
       wrong(command, "NLB", "all have arrived at " + text(name) + ", and wait");
     }
     if (barrier.entering && barrier.entering->generation == BarrierGeneration{}) {

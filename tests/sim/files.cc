@@ -20,6 +20,17 @@ bool is_foreign(const lockd::Record& record) {
   return record.set != nullptr && record.set->founded.representative == kForeignFounder;
 }
 
+// The only disk that knew of the founding is lost, and the file of this machine is wrong. Files
+// have to be equal until a cluster is founded [safety rule 46].
+bool World::has_to_found_again(std::size_t node) const {
+  const auto knows_cluster = [](const auto& machine) {
+    const auto& record = machine->disk().record();
+    return record && record->set != nullptr && !is_foreign(*record);
+  };
+  return options_.wrong_files && std::ranges::none_of(machines_, knows_cluster) &&
+         !machines_[node]->lists(all_listed(options_));
+}
+
 // While the machine is down. The list stays as it is when everything has healed.
 void World::change_file(std::size_t node) {
   const bool founded = std::ranges::any_of(

@@ -207,6 +207,12 @@ void Machine::list(std::vector<lockd::ReplicaNode> listed) {
   for (const lockd::ReplicaNode& node : listed_) config_.nodes.push_back(node.id);
 }
 
+bool Machine::lists(const std::vector<lockd::ReplicaNode>& nodes) const {
+  return std::ranges::equal(listed_, nodes, [](const auto& one, const auto& other) {
+    return one.id == other.id && one.votes == other.votes;
+  });
+}
+
 void Machine::hear(Duration true_time, base::Bytes notice) {
   const Instant now = clock_.at(true_time);
   life_->daemon->handle_notice(now, *lockd::decode_notice(notice));

@@ -54,6 +54,7 @@ class Machine : private evs::TraceSink {
   // While down: the record knows of this epoch; the configuration lists these nodes.
   void was_active(std::uint64_t epoch, const lockd::MemberSetPtr& set);
   void list(std::vector<lockd::ReplicaNode> listed);
+  bool lists(const std::vector<lockd::ReplicaNode>& nodes) const;
 
   // While down: another version of the daemon.
   void update(lockd::Format reads) { reads_ = reads; }

@@ -65,6 +65,18 @@ void World::tell_notices() {
   }
 }
 
+// Why nodes do not come together shows in whom each lets in.
+void World::say_notices() {
+  for (const std::size_t node : options_.sets ? running() : std::vector<std::size_t>()) {
+    const lockd::Notice notice = machines_[node]->daemon().replica().notice();
+    std::string text = "knows epoch " + std::to_string(notice.epoch) + " of the cluster " +
+                       base::to_string(notice.founded) + (notice.done ? ", done," : "") +
+                       " and lets in";
+    for (const auto& contact : notice.members) text += " " + base::to_string(contact.node);
+    say(node, text);
+  }
+}
+
 // A machine that could order a change now, if there is one.
 std::optional<std::size_t> World::where_members_can_change() {
   const std::vector<std::size_t> up = running();
@@ -190,14 +202,19 @@ void World::put_members_right() {
     if (!machine.running()) return;
     const bool old = machine.reads() < lockd::kNewestFormat;
     const auto& record = machine.disk().record();
-    if (!old && record && record->role != lockd::RecordRole::removed && !is_foreign(*record)) {
+    if (!old && !has_to_found_again(i) && record && record->role != lockd::RecordRole::removed &&
+        !is_foreign(*record)) {
       continue;
     }
     if (record && record->role == lockd::RecordRole::removed)
       coverage_.add("members.disk_after_removal");
     crash(i);
     machine.update(lockd::kNewestFormat);
-    if (!old) machine.new_disk(lockd::RecordRole::amnesiac);
+    if (has_to_found_again(i)) {
+      machine.list(all_listed(options_));
+    } else if (!old) {
+      machine.new_disk(lockd::RecordRole::amnesiac);
+    }
     restart(i);
     return;
   }

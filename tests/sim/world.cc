@@ -147,6 +147,7 @@ RunResult World::run() {
     lock_checker_.settled(now_);
     barrier_checker_.settled(now_);
   }
+  if (!rested) say_notices();
   std::vector<Violation> found = std::move(violations_);
   for (Violation& violation : barrier_checker_.violations()) found.push_back(std::move(violation));
   for (Violation& violation : lock_checker_.finish()) found.push_back(std::move(violation));

@@ -77,6 +77,8 @@ class World : public MachineObserver {
   void begin_members();
   void found_before();
   void tell_notices();
+  void say_notices();
+  bool has_to_found_again(std::size_t node) const;
   void crash_for_disk();
   void change_members();
   void put_members_right();
