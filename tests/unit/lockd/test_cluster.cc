@@ -122,6 +122,11 @@ Cluster::Cluster(std::size_t nodes, bool witness_last, Format reads, std::uint64
   }
 }
 
+void Cluster::limit_looks(std::size_t looks) {
+  config_.state_limits.looks = looks;
+  for (std::size_t node = 0; node < nodes_.size(); ++node) start(node);
+}
+
 void Cluster::start(std::size_t index) {
   Node& node = nodes_[index];
   ReplicaConfig config = config_;

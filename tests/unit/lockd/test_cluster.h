@@ -96,6 +96,9 @@ class Cluster {
   // incarnation.
   void start(std::size_t node);
 
+  // Starts all daemons anew, with so few looks for deadlocks in one command.
+  void limit_looks(std::size_t looks);
+
   // The daemon is gone without a word.
   void kill(std::size_t node);
 

@@ -237,6 +237,40 @@ TEST_CASE("the ring of a deadlock is told before the answer to its victim") {
   CHECK(pair.b->answer(closing).value().answer == Answer::deadlock);
 }
 
+TEST_CASE("a search for a deadlock that one daemon has not finished goes on at the next one") {
+  Cluster cluster(2, false, kNewestFormat);
+  cluster.limit_looks(1);
+  cluster.form_all();
+  cluster.pass(5s);
+  Client& a = cluster.open(0, 0, 1);
+  Client& b = cluster.open(0, 0, 2);
+  const auto welcome = b.next<protocol::Welcome>().value();
+  const auto ask = [&](Client& client, std::uint64_t request, const std::string& name) {
+    protocol::Acquire acquire;
+    acquire.request = base::RequestId{request};
+    acquire.acknowledged = client.acknowledged;
+    acquire.stamp = cluster.now;
+    acquire.owner = base::Owner{1};
+    acquire.lockspace = "default";
+    acquire.resource = name;
+    client.send(acquire);
+    return client.answer(acquire.request).value().answer;
+  };
+  ask(a, 1, "x");
+  ask(b, 1, "y");
+  ask(a, 2, "y");
+  cluster.pass(100ms);  // Its own search finds nothing.
+  REQUIRE(ask(b, 2, "x") == Answer::queued);
+  b.hang_up(HangUp::broken);
+
+  Client& again = cluster.connect(1, 0, 2);
+  again.resume(welcome);
+  again.acknowledged = base::RequestId{2};
+  REQUIRE(ask(again, 2, "x") == Answer::queued);
+  cluster.pass(200ms);
+  CHECK(again.answer(base::RequestId{2}).value().answer == Answer::deadlock);
+}
+
 TEST_CASE("several locks are answered one by one, under numbers that follow each other") {
   Pair pair;
   protocol::AcquireAll all;
