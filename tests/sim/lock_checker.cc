@@ -60,6 +60,8 @@ Outcome outcome_of(const Applied& applied) {
     outcome.effects = combine(outcome.effects, static_cast<std::uint64_t>(effect.kind));
     outcome.effects = combine(outcome.effects, static_cast<std::uint64_t>(effect.status));
     outcome.effects = combine(outcome.effects, effect.notes);
+    // The table has no name for a lock that it does not know. The simulator may learn one later.
+    if (effect.kind == dlm::Effect::Kind::refused) continue;
     for (const char c : resource)
       outcome.effects = combine(outcome.effects, static_cast<std::uint8_t>(c));
   }
