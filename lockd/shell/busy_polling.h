@@ -20,8 +20,8 @@ class BusyPolling {
   static constexpr int kQuickTurns = 8;
 
   // If so many clients speak in one turn, their requests share packets better while it sleeps.
-  static constexpr int kCrowd = 4;
-  static constexpr base::Duration kPauseForCrowd = std::chrono::milliseconds(10);
+  static constexpr int kCrowd = 3;
+  static constexpr base::Duration kPauseForCrowd = std::chrono::milliseconds(100);
 
   // A daemon that sleeps gets the processor from a busy program at once. One that polls has to wait
   // for its turn. Such waits may add up to kWaitsAtOnce, and then to one part in kShare of the
