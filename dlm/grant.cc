@@ -31,8 +31,8 @@ bool to_hear_of(const LockRecord& holder, Mode wanted) {
 // Beside what all others hold on the resource, converting ones too.
 bool Table::fits(const LockRecord& lock, Mode mode) const {
   const ResourceRecord& resource = store_.resources()[lock.resource];
-  if (has_free_slot(resource, lock.slots)) return true;
-  ModeCounts held = resource.held;
+  if (store_.has_free_slot(resource, lock.slots)) return true;
+  ModeCounts held = store_.held_on(resource);
   if (lock.granted() && MUTANT("dlm_conversion_beside_conflict")) return true;
   if (lock.granted()) --held[index_of(lock.mode)];
   return fits_beside(held, mode);
@@ -51,9 +51,10 @@ std::optional<Mode> Table::grantable_to_newcomer(Slot slot, Mode mode, LockFlags
                        !MUTANT("dlm_head_that_fits_waits");
   const bool nobody_before = !queues || at_head || MUTANT("dlm_overtakes_waiter");
   if (!nobody_before && !(flags & no_order)) return std::nullopt;
-  if (fits_beside(resource.held, mode) || has_free_slot(resource, slots)) return mode;
+  const ModeCounts held = store_.held_on(resource);
+  if (fits_beside(held, mode) || store_.has_free_slot(resource, slots)) return mode;
   const std::optional<Mode> other = other_mode(mode, flags);
-  if (other && fits_beside(resource.held, *other)) return other;
+  if (other && fits_beside(held, *other)) return other;
   return std::nullopt;
 }
 

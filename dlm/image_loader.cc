@@ -205,8 +205,8 @@ std::optional<Slot> Table::Loader::read_lock(base::ByteReader& in, bool granted)
   const ResourceRecord& on = store_.resources()[resource_];
   const std::uint64_t before = on.granted.empty() ? 0 : store_.locks()[on.granted.last].token;
   if (store_.find_lock(name) != kNoSlot ||
-      (granted &&
-       (token <= before || (!fits_beside(on.held, *mode) && !has_free_slot(on, slots))))) {
+      (granted && (token <= before || (!fits_beside(store_.held_on(on), *mode) &&
+                                       !store_.has_free_slot(on, slots))))) {
     fail(LoadError::contradictory);
     return std::nullopt;
   }

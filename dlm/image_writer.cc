@@ -100,9 +100,7 @@ void Table::Writer::write_resource(base::ByteWriter& out) {
   const ValueRecord* value = store_.value_of(resource);
   out.u8(!value ? 0 : value->invalid ? image::kHasValue | image::kInvalid : image::kHasValue);
   if (value) out.bytes(value->bytes);
-  std::uint32_t holders = 0;
-  for (const std::uint32_t of_mode : resource.held) holders += of_mode;
-  out.u32(holders);
+  out.u32(store_.count_held(resource));
   out.u32(queues ? queues->converters : 0);
   out.u32(queues ? queues->waiters - queues->converters : 0);
   at_ = resource.granted.first;

@@ -53,7 +53,7 @@ bool Table::may_hold(const Hold& hold, const LockRecord& right) const {
   return hold.mode != Mode::nl && covers(right.mode, hold.mode) && token > right.token &&
          token - right.token < tokens_of_right(right.flags) &&
          store_.find_lock(hold.lock) == kNoSlot &&
-         fits_beside(store_.resources()[right.resource].held, hold.mode);
+         fits_beside(store_.held_on(store_.resources()[right.resource]), hold.mode);
 }
 
 void Table::publish(LockName name, std::span<const Hold> holds, Effects& effects) {

@@ -1,6 +1,7 @@
 #include "dlm/store.h"
 
 #include <algorithm>
+#include <numeric>
 #include <utility>
 
 #include "base/check.h"
@@ -38,9 +39,58 @@ bool fits_beside(const ModeCounts& held, Mode mode) {
   return true;
 }
 
-bool has_free_slot(const ResourceRecord& resource, std::uint16_t slots) {
+Holders::Ref Holders::ref_of(std::size_t kind, std::uint32_t number) {
+  constexpr std::uint32_t kNumberMax = (1u << 29) - 1;
+  CHECK(number <= kNumberMax);
+  return {static_cast<std::uint32_t>(kind) & 7, number & kNumberMax};
+}
+
+ModeCounts Holders::operator[](Ref ref) const {
+  if (ref.kind == kMixed) return mixed_[ref.number].counts;
+  ModeCounts counts = {};
+  counts[ref.kind] = ref.number;
+  return counts;
+}
+
+void Holders::add(Ref& ref, Mode mode) {
+  const std::size_t index = index_of(mode);
+  if (ref.kind != kMixed && (ref.number == 0 || ref.kind == index)) {
+    ref = ref_of(index, ref.number + 1u);
+    return;
+  }
+  if (ref.kind != kMixed) ref = ref_of(kMixed, mixed_.add({(*this)[ref]}));
+  ++mixed_[ref.number].counts[index];
+}
+
+void Holders::remove(Ref& ref, Mode mode) {
+  if (ref.kind != kMixed) {
+    CHECK(ref.kind == index_of(mode));
+    ref = ref_of(ref.kind, ref.number - 1u);
+    return;
+  }
+  const Slot slot = ref.number;
+  ModeCounts& counts = mixed_[slot].counts;
+  --counts[index_of(mode)];
+  if (std::ranges::count(counts, 0u) + 1 < std::ssize(counts)) return;
+  const auto only = std::ranges::max_element(counts);
+  ref = ref_of(static_cast<std::size_t>(only - counts.begin()), *only);
+  mixed_.remove(slot);
+}
+
+Holders Holders::freeze() {
+  Holders frozen;
+  frozen.mixed_ = mixed_.freeze();
+  return frozen;
+}
+
+std::uint32_t Store::count_held(const ResourceRecord& resource) const {
+  const ModeCounts held = held_on(resource);
+  return std::accumulate(held.begin(), held.end(), std::uint32_t{0});
+}
+
+bool Store::has_free_slot(const ResourceRecord& resource, std::uint16_t slots) const {
   if (slots == 0 || resource.slots == 0) return false;
-  const std::uint32_t held = resource.held[index_of(Mode::ex)];
+  const std::uint32_t held = held_on(resource)[index_of(Mode::ex)];
   return held < slots && (held < resource.slots || MUTANT("dlm_strictest_slots_ignored"));
 }
 
@@ -165,7 +215,11 @@ void Store::add_to_session(Slot slot) {
 void Store::count(const LockRecord& lock, std::uint32_t one) {
   ResourceRecord& resource = resources_[lock.resource];
   if (lock.granted()) {
-    resource.held[index_of(lock.mode)] += one;
+    if (one == kMore) {
+      holders_.add(resource.held, lock.mode);
+    } else {
+      holders_.remove(resource.held, lock.mode);
+    }
     if (lock.has(base::lock_flag::notify)) resource.listeners += one;
     if (lock.notified != Mode::nl) sessions_[lock.session].notified += one;
     if (lock.slots != 0) count_slot(resource, lock, one);
@@ -428,7 +482,8 @@ Owner Store::owner_of(const LockRecord& lock) const {
 
 std::size_t Store::memory() const {
   return lockspaces_.memory() + resources_.memory() + sessions_.memory() + owners_.memory() +
-         locks_.memory() + queues_.memory() + waits_.memory() + values_.memory() + names_.memory();
+         locks_.memory() + queues_.memory() + waits_.memory() + values_.memory() +
+         holders_.memory() + names_.memory();
 }
 
 Store Store::freeze() {
@@ -442,6 +497,7 @@ Store Store::freeze() {
   frozen.queues_ = queues_.freeze();
   frozen.waits_ = waits_.freeze();
   frozen.values_ = values_.freeze();
+  frozen.holders_ = holders_.freeze();
   frozen.names_ = names_.freeze();
   frozen.digest_ = digest_;
   return frozen;

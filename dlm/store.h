@@ -40,12 +40,43 @@ using ModeCounts = std::array<std::uint32_t, kModes>;
 // Whether a mode may stand beside every lock that is counted.
 bool fits_beside(const ModeCounts& held, Mode mode);
 
+// How many hold each mode of a resource, in four bytes. Nearly always all have the same mode. Only
+// where they do not, the counts have a record of their own.
+class Holders {
+ public:
+  struct Ref {
+    std::uint32_t kind : 3 = 0;     // The mode of all, or kMixed.
+    std::uint32_t number : 29 = 0;  // How many they are, or the slot of their counts.
+  };
+
+  ModeCounts operator[](Ref ref) const;
+  void add(Ref& ref, Mode mode);
+  void remove(Ref& ref, Mode mode);
+
+  std::size_t memory() const { return mixed_.memory(); }
+
+  // A copy that is only to be read, as it is now; one at a time (dlm/pages.h).
+  Holders freeze();
+
+ private:
+  static constexpr std::uint32_t kMixed = kModes;
+
+  struct Mixed {
+    ModeCounts counts = {};
+    Slot chain = kNoSlot;
+  };
+
+  static Ref ref_of(std::size_t kind, std::uint32_t number);
+
+  Slab<Mixed> mixed_;
+};
+
 struct ResourceRecord {
   std::uint64_t name_hash = 0;  // Of the lockspace's name, too.
   NameRef name{};
   Slot lockspace = kNoSlot;
   Slot chain = kNoSlot;
-  ModeCounts held = {};         // How many hold each mode.
+  Holders::Ref held;
   std::uint32_t listeners = 0;  // Of the holders: those who want to hear of waiters.
   List granted;                 // Of locks, converting ones among them, by token.
   Slot queues = kNoSlot;        // While somebody waits.
@@ -58,9 +89,7 @@ struct ResourceRecord {
 
   std::uint64_t hash() const { return name_hash; }
 };
-
-// Whether somebody for whom a semaphore has `slots` can hold one of them beside those who do.
-bool has_free_slot(const ResourceRecord& resource, std::uint16_t slots);
+static_assert(sizeof(ResourceRecord) <= 48);
 
 // Of a resource for which somebody waits.
 struct QueuesRecord {
@@ -219,6 +248,13 @@ class Store {
   const HashedSlots<LockRecord>& locks() const { return locks_; }
   const Slab<WaitRecord>& waits() const { return waits_; }
 
+  // How many hold each mode, and any.
+  ModeCounts held_on(const ResourceRecord& resource) const { return holders_[resource.held]; }
+  std::uint32_t count_held(const ResourceRecord& resource) const;
+
+  // Whether somebody for whom a semaphore has `slots` can hold one of them beside those who do.
+  bool has_free_slot(const ResourceRecord& resource, std::uint16_t slots) const;
+
   // Null while nobody waits.
   const QueuesRecord* queues_of(const ResourceRecord& resource) const;
 
@@ -281,6 +317,7 @@ class Store {
   Slab<QueuesRecord> queues_;
   Slab<WaitRecord> waits_;
   Slab<ValueRecord> values_;
+  Holders holders_;
   Names names_;
   std::uint64_t digest_ = 0;
 };

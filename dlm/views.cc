@@ -56,8 +56,7 @@ std::size_t Table::count_on(const ResourceName& name) const {
 
 // Rights hear of those who wait: beyond the last who does there is none.
 std::size_t Table::holders_of(const ResourceRecord& resource) const {
-  std::size_t holders = 0;
-  for (const std::uint32_t held : resource.held) holders += held;
+  std::size_t holders = store_.count_held(resource);
   Slot at = resource.granted.first;
   for (std::uint32_t heard = 0; heard < resource.listeners;
        at = store_.locks()[at].in_granted.next) {

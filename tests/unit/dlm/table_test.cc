@@ -9,6 +9,7 @@
 #include "dlm/mode.h"
 #include "dlm/names.h"
 #include "dlm/slots.h"
+#include "dlm/store.h"
 #include "dlm/table.h"
 #include "tests/unit/dlm/requests.h"
 
@@ -394,7 +395,36 @@ std::string name_of(std::uint64_t i) {
   return "volume/block-" + std::to_string(i);
 }
 
-TEST_CASE("a million locks, each on a resource of its own, take well under 300 bytes each") {
+TEST_CASE("holders are counted by mode, and only those of several modes need a record") {
+  base::Random random(1);
+  Holders holders;
+  std::vector<Holders::Ref> refs(3);
+  std::vector<ModeCounts> plain(3);
+  for (int i = 0; i < 70'000; ++i) holders.add(refs[0], Mode::pr);
+  CHECK(holders[refs[0]][index_of(Mode::pr)] == 70'000);
+  CHECK(holders.memory() == 0);
+  refs[0] = {};
+  holders.add(refs[0], Mode::nl);
+  holders.add(refs[0], Mode::ex);
+  plain[0] = {1, 0, 0, 0, 0, 1};
+  const std::size_t of_one_page = holders.memory();
+  for (int step = 0; step < 20'000; ++step) {
+    const std::size_t at = random.below(refs.size());
+    const std::size_t mode = random.below(kModes);
+    if (plain[at][mode] > 0 && random.chance(9, 10)) {
+      holders.remove(refs[at], static_cast<Mode>(mode));
+      --plain[at][mode];
+    } else if (random.chance(1, 3)) {
+      holders.add(refs[at], static_cast<Mode>(mode));
+      ++plain[at][mode];
+    }
+    for (std::size_t i = 0; i < refs.size(); ++i) REQUIRE(holders[refs[i]] == plain[i]);
+  }
+  CHECK(holders.memory() == of_one_page);
+}
+
+// The daemon needs about ten more for the locks of its own clients, and has 165.
+TEST_CASE("a million locks, each on a resource of its own, take at most 150 bytes each") {
   constexpr std::uint64_t kLocks = 1'000'000;
   constexpr std::uint64_t kPerSession = 50'000;
   Table table;
@@ -407,7 +437,7 @@ TEST_CASE("a million locks, each on a resource of its own, take well under 300 b
   REQUIRE(table.resources() == kLocks);
   const std::size_t per_lock = table.memory() / kLocks;
   MESSAGE("bytes per lock, with a name of 19 bytes: ", per_lock);
-  CHECK(per_lock < 200);
+  CHECK(per_lock <= 150);
 
   const std::size_t full = table.memory();
   for (std::uint64_t session = 1; session <= kLocks / kPerSession; ++session) {
