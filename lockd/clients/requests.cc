@@ -123,7 +123,7 @@ void forget_withdrawn(SessionSlot& slot, const Release& release) {
   const auto found = find_unanswered(slot, release.lock);
   if (found == slot.unanswered.end()) return;
   for (std::size_t i = 0; i < parts_of(found->second); ++i)
-    LockTimes::deny(slot, base::part_of(found->first, i));
+    LockTimes::deny(slot.times, base::part_of(found->first, i));
   slot.unanswered.erase(found);
 }
 
@@ -155,7 +155,7 @@ void Requests::take(Instant now, SessionSlot& slot, RequestId request, Command::
   }
   const auto [kept, fresh] = slot.unanswered.emplace(request, std::move(body));
   if (lock_meant(kept->second, request) != RequestId{})
-    LockTimes::ask(now, slot, request, parts_of(kept->second));
+    LockTimes::ask(now, slot.times, request, parts_of(kept->second));
   if (fresh && slot.phase == SessionSlot::Phase::attached) submit(now, slot, request, kept->second);
 }
 
@@ -244,7 +244,7 @@ void Requests::on(Instant now, ConnectionId id, const protocol::Acquire& acquire
   if (!answers_.may_tell(now) && !MUTANT("right_used_without_lease")) {
     rights_.publish(now, acquire.lockspace, acquire.resource);
   } else if (const auto outcome = rights_.acquire(now, *slot, acquire)) {
-    LockTimes::ask(now, *slot, acquire.request, 1);
+    LockTimes::ask(now, slot->times, acquire.request, 1);
     note_times(now, *slot, *outcome, acquire.request, nullptr);
     return answers_.answer(now, *slot, *outcome, answer_to(outcome->status, false));
   }
@@ -263,7 +263,7 @@ void Requests::on(Instant now, ConnectionId id, const protocol::Release& release
   }
   if (const auto released = rights_.release(now, *slot, release)) {
     const Status status = released->reply.status;
-    if (status == Status::released) times_.release(now, *slot, release.lock);
+    if (status == Status::released) times_.release(now, slot->times, release.lock);
     answers_.answer(now, *slot, released->reply, answer_to(status, false));
     if (released->lent) answers_.tell(now, *slot, *released->lent);
     return;
@@ -380,7 +380,7 @@ Requests::Next Requests::on(Instant now, SessionSlot& slot, const Reply& reply) 
     for (const auto& [waits, of] : waiting) {
       if (of != cancel->lock) continue;
       waits_.end(slot, waits);
-      LockTimes::deny(slot, waits);
+      LockTimes::deny(slot.times, waits);
     }
   }
   const std::optional<BarrierAsked> barrier = asked_of(found->second, request);
@@ -414,12 +414,12 @@ void Requests::on(Instant now, const Rights::Outcome& outcome) {
 void Requests::note_times(Instant now, SessionSlot& slot, const Reply& reply, RequestId lock,
                           const Release* release) {
   if (reply.status == Status::granted && lock != RequestId{}) {
-    times_.grant(now, slot, reply.request, lock);
+    times_.grant(now, slot.times, reply.request, lock);
   } else if (reply.status != Status::queued) {
-    LockTimes::deny(slot, reply.request);
+    LockTimes::deny(slot.times, reply.request);
   }
   if (release != nullptr && reply.status == Status::released)
-    times_.release(now, slot, release->lock);
+    times_.release(now, slot.times, release->lock);
 }
 
 void Requests::on(Instant now, SessionSlot& slot, const Settled& settled) {
@@ -473,7 +473,7 @@ void Requests::answer_from_table(Instant now, SessionSlot& slot, RequestId reque
   const auto view = replica_.table()->find_lock(slot.id, lock);
   const bool waits = view && view->waiting && view->request == request;
   if (!view || (!waits && !view->granted)) {
-    LockTimes::deny(slot, request);
+    LockTimes::deny(slot.times, request);
     return answers_.answer(now, slot, request, protocol::Answer::stale);
   }
   ++statistics_.told_from_table;
@@ -488,7 +488,7 @@ void Requests::answer_from_table(Instant now, SessionSlot& slot, RequestId reque
     reply.value = resource->value ? *resource->value : dlm::ValueBlock{};
     if (resource->value_invalid) reply.notes |= base::grant_note::value_invalid;
   }
-  times_.grant(now, slot, request, lock);
+  times_.grant(now, slot.times, request, lock);
   answers_.answer(now, slot, reply, protocol::Answer::granted);
 }
 

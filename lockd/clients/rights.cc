@@ -141,9 +141,7 @@ base::LockFlags Rights::wish(Instant now, const SessionSlot& slot, RequestId loc
   if (config_.never_in.count(base::text_of(view->on.lockspace)) != 0) return 0;
   const std::string key = key_of(view->on);
   if (rights_.find(key) != rights_.end()) return 0;
-  const auto since = slot.held_since.find(lock);
-  const base::Duration held =
-      since == slot.held_since.end() ? base::Duration{0} : now.boot - since->second;
+  const base::Duration held = now.boot - slot.times.held.find(lock).value_or(now.boot);
   if (!uses_.add(now.boot, key, held)) return 0;
   return base::lock_flag::keep | (uses_.is_busy(key) ? base::lock_flag::busy : 0);
 }

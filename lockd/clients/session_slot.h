@@ -15,6 +15,7 @@
 #include "base/time.h"
 #include "liblock/protocol/lent_places.h"
 #include "lockd/clients/client_connection.h"
+#include "lockd/clients/lock_times.h"
 #include "lockd/state/command.h"
 
 namespace lockd {
@@ -87,9 +88,7 @@ struct SessionSlot {
   // When the patience of these ends that have one, on the boot clock.
   std::map<base::RequestId, base::Duration> patience;
 
-  // For lockd/clients/lock_times.h: since when requests ask for locks, and locks are held.
-  std::map<base::RequestId, base::Duration> asked;
-  std::map<base::RequestId, base::Duration> held_since;
+  SessionTimes times;
 
   // Outcomes of barriers that it was told over this connection, and has not confirmed. Of the table
   // that is used now.

@@ -65,8 +65,7 @@ void Slots::release(Instant now, SessionId id) {
   rights_.publish(now, id);
   outbox_.discard(id);
   waits_.end_all(found->second);
-  while (!found->second.held_since.empty())
-    times_.release(now, found->second, found->second.held_since.begin()->first);
+  times_.release_all(now, found->second.times);
   slots_.erase(found);
 }
 
@@ -83,7 +82,7 @@ std::size_t Slots::count_of(std::uint32_t uid) const {
 
 void Slots::forget_requests(SessionSlot& slot) {
   slot.unanswered.clear();
-  slot.asked.clear();
+  slot.times.asked.clear();
   slot.told.clear();
   waits_.end_all(slot);
 }
@@ -109,7 +108,7 @@ void Slots::count_promises_elsewhere(Instant now, SessionSlot& slot) const {
 void Slots::order_close(Instant now, SessionSlot& slot) {
   slot.phase = Phase::closing;
   slot.unanswered.clear();
-  slot.asked.clear();
+  slot.times.asked.clear();
   waits_.end_all(slot);
   rights_.publish(now, slot.id);
   outbox_.submit(now, Close{slot.id, slot.generation});
@@ -163,7 +162,7 @@ void Slots::check_invariants() const {
     CHECK(slot.id == id);
     ++of_user[slot.uid];
     CHECK(slot.unanswered.size() <= liblock::protocol::kInFlightMax);
-    CHECK(slot.asked.size() <=
+    CHECK(slot.times.asked.size() <=
           slot.waiting.size() + slot.unanswered.size() * liblock::protocol::kPartsMax);
     impatient += waits_.count(slot);
   }

@@ -1,11 +1,14 @@
 #include <doctest/doctest.h>
 #include <chrono>
+#include <map>
 #include <optional>
 #include <string>
 
+#include "base/random.h"
 #include "evs/codec.h"
 #include "lockd/clients/deadlock_patrol.h"
 #include "lockd/clients/group_flow.h"
+#include "lockd/clients/lock_times.h"
 #include "lockd/clients/ring_queries.h"
 
 namespace lockd {
@@ -111,6 +114,31 @@ struct Flow : GroupFlow {
 };
 
 }  // namespace
+
+TEST_CASE("the times of grants are those that a plain map would have") {
+  base::Random random(1);
+  GrantTimes times;
+  std::map<base::RequestId, base::Duration> plain;
+  for (int step = 0; step < 6000; ++step) {
+    const base::RequestId lock{random.below(200)};
+    const auto found = plain.find(lock);
+    const auto expected = found == plain.end() ? std::nullopt : std::optional(found->second);
+    REQUIRE(times.find(lock) == expected);
+    // Full and nearly empty in turns.
+    if (random.chance(step / 1000 % 2 == 0 ? 9 : 1, 10)) {
+      times.add(lock, base::Duration(step));
+      plain.try_emplace(lock, step);
+    } else {
+      REQUIRE(times.take(lock) == expected);
+      plain.erase(lock);
+    }
+  }
+  times.for_each([&](base::Duration time) {
+    REQUIRE(time == plain.begin()->second);
+    plain.erase(plain.begin());
+  });
+  CHECK(plain.empty());
+}
 
 TEST_CASE("a reader that is behind is told of once, and once more when it has caught up") {
   Flow flow;
