@@ -33,12 +33,30 @@ ByteWriter::ByteWriter(Buffer& out) : out_(out) {
   if (out_.capacity() == 0) out_.reserve(kUsualBytes);
 }
 
+namespace {
+
+// Numbers of these widths, with one look at the room that is left.
+template <std::size_t... kWidths>
+[[gnu::flatten]] void append_little_endian(
+    Buffer& out, const std::array<std::uint64_t, sizeof...(kWidths)>& numbers) {
+  std::array<std::byte, (kWidths + ...)> bytes;
+  std::byte* at = bytes.data();
+  const std::uint64_t* number = numbers.data();
+  const auto put = [&](std::size_t width) {
+    std::uint64_t v = *number++;
+    if constexpr (std::endian::native == std::endian::big) v = __builtin_bswap64(v);
+    std::memcpy(at, &v, width);
+    at += width;
+  };
+  (put(kWidths), ...);
+  out.insert(out.end(), bytes.begin(), bytes.end());
+}
+
+}  // namespace
+
 template <std::size_t kWidth>
-[[gnu::flatten]] void ByteWriter::little_endian(std::uint64_t v) {
-  if constexpr (std::endian::native == std::endian::big) v = __builtin_bswap64(v);
-  const std::size_t at = out_.size();
-  out_.resize(at + kWidth);
-  std::memcpy(out_.data() + at, &v, kWidth);
+void ByteWriter::little_endian(std::uint64_t v) {
+  append_little_endian<kWidth>(out_, {v});
 }
 
 template void ByteWriter::little_endian<2>(std::uint64_t);
@@ -58,24 +76,11 @@ void ByteWriter::bytes32(Bytes v) {
 }
 
 void ByteWriter::processor(const Processor& v) {
-  node(v.node);
-  u64(value(v.incarnation));
+  append_little_endian<4, 8>(out_, {value(v.node), value(v.incarnation)});
 }
 
 void ByteWriter::ring(const RingId& v) {
-  u64(v.sequence);
-  node(v.representative);
-  u64(v.nonce);
-}
-
-Bytes ByteReader::bytes(std::size_t size) {
-  if (failed_ || size > in_.size()) {
-    fail();
-    return {};
-  }
-  Bytes taken = in_.first(size);
-  in_ = in_.subspan(size);
-  return taken;
+  append_little_endian<8, 4, 8>(out_, {v.sequence, value(v.representative), v.nonce});
 }
 
 std::string ByteReader::text16(std::size_t most) {
@@ -95,14 +100,6 @@ RingId ByteReader::ring() {
   id.representative = node();
   id.nonce = u64();
   return id;
-}
-
-std::uint32_t ByteReader::bounded(std::uint32_t count, std::uint32_t most) {
-  if (count > most) {
-    fail();
-    return 0;
-  }
-  return count;
 }
 
 }  // namespace base

@@ -69,7 +69,15 @@ class ByteReader {
   std::uint64_t u64() { return little_endian<8>(); }
 
   // The next `size` bytes, borrowed from the input.
-  Bytes bytes(std::size_t size);
+  Bytes bytes(std::size_t size) {
+    if (failed_ || size > in_.size()) {
+      fail();
+      return {};
+    }
+    const Bytes taken = in_.first(size);
+    in_ = in_.subspan(size);
+    return taken;
+  }
   Bytes bytes16() { return bytes(u16()); }
   Bytes bytes32() { return bytes(u32()); }
   std::string text16(std::size_t most);  // Fails if it is longer.
@@ -107,7 +115,11 @@ class ByteReader {
     in_ = in_.subspan(kWidth);
     return v;
   }
-  std::uint32_t bounded(std::uint32_t count, std::uint32_t most);
+  std::uint32_t bounded(std::uint32_t count, std::uint32_t most) {
+    if (count <= most) return count;
+    fail();
+    return 0;
+  }
 
   Bytes in_;
   bool failed_ = false;
@@ -115,8 +127,9 @@ class ByteReader {
 
 // Overwrites secrets in a way that the compiler does not remove.
 inline void wipe(std::span<std::byte> bytes) {
-  volatile std::byte* at = bytes.data();
-  for (std::size_t i = 0; i < bytes.size(); ++i) at[i] = std::byte{0};
+  if (bytes.empty()) return;
+  std::memset(bytes.data(), 0, bytes.size());
+  __asm__ volatile("" : : "r"(bytes.data()) : "memory");  // As if somebody read them.
 }
 
 }  // namespace base

@@ -4,7 +4,6 @@ ringlock_library(evs_net MUTABLE
     alarm.cc
     embedded_member.cc
     entropy.cc
-    handshake.cc
     key_file.cc
     keyring.cc
     links.cc
@@ -15,7 +14,6 @@ ringlock_library(evs_net MUTABLE
     peer.cc
     record.cc
     repeater.cc
-    replay_window.cc
     sealer.cc
     self_test.cc
     send_queue.cc

@@ -3,6 +3,7 @@
 // the grammar is docs/wire.md, "Handshake".
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstddef>
 #include <cstdint>
@@ -27,9 +28,31 @@ struct Handshake {
 
 using HandshakeText = std::array<std::byte, kHandshakeBytes>;
 
-HandshakeText encode(const Handshake& handshake);
+// In the number of the challenge. Who does not know it repeats it all the same.
+inline constexpr std::uint64_t kHandshakeOffers = std::uint64_t{1} << 63;
+
+inline HandshakeText encode(const Handshake& handshake) {
+  base::Buffer out;
+  base::ByteWriter writer(out);
+  writer.node(handshake.to);
+  writer.bytes(handshake.challenger);
+  writer.u64(handshake.number | (handshake.offers ? kHandshakeOffers : 0));
+  HandshakeText text;
+  std::ranges::copy(out, text.begin());
+  return text;
+}
 
 // None if these bytes are not the text of a challenge or an answer.
-std::optional<Handshake> decode_handshake(base::Bytes text);
+inline std::optional<Handshake> decode_handshake(base::Bytes text) {
+  if (text.size() != kHandshakeBytes) return std::nullopt;
+  base::ByteReader reader(text);
+  Handshake handshake;
+  handshake.to = reader.node();
+  std::ranges::copy(reader.bytes(handshake.challenger.size()), handshake.challenger.begin());
+  const std::uint64_t number = reader.u64();
+  handshake.number = number & ~kHandshakeOffers;
+  handshake.offers = (number & kHandshakeOffers) != 0;
+  return handshake;
+}
 
 }  // namespace evs::net

@@ -9,6 +9,7 @@
 #include <array>
 #include <chrono>
 #include <cstdint>
+#include <cstring>
 #include <utility>
 #include <vector>
 
@@ -109,7 +110,7 @@ class OpensslAead final : public Aead {
     EVP_CIPHER_CTX* context = context_for(opening_, key, 0);
     work(context, nonce, header, sealed.first(plaintext.size()), plaintext, 0);
     std::array<std::byte, kTagBytes> tag{};
-    std::ranges::copy(sealed.last(kTagBytes), tag.begin());
+    std::memcpy(tag.data(), sealed.last(kTagBytes).data(), kTagBytes);
     CHECK(crypto_.control(context, EVP_CTRL_AEAD_SET_TAG, kTagBytes, tag.data()) == 1);
     std::array<unsigned char, kTagBytes> rest{};
     int size = 0;
@@ -124,7 +125,7 @@ class OpensslAead final : public Aead {
   // Setting a key costs as much as sealing a short datagram, and keys live long.
   EVP_CIPHER_CTX* context_for(Contexts& contexts, const Secret& key, int seals) {
     const auto is_it = [&](const Context& one) {
-      return std::ranges::equal(one.key.view(), key.view());
+      return std::memcmp(one.key.view().data(), key.view().data(), kKeyBytes) == 0;
     };
     auto found = std::ranges::find_if(contexts, is_it);
     if (found == contexts.end()) {

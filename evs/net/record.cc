@@ -1,6 +1,6 @@
 #include "evs/net/record.h"
 
-#include <algorithm>
+#include <cstring>
 
 namespace evs::net {
 namespace {
@@ -66,7 +66,7 @@ base::Result<RecordHeader, Refusal> decode_header(base::Bytes datagram) {
   header.type = RecordType{type};
   header.key_id = KeyId{reader.u16()};
   header.sender = reader.node();
-  std::ranges::copy(reader.bytes(header.salt.size()), header.salt.begin());
+  std::memcpy(header.salt.data(), reader.bytes(header.salt.size()).data(), header.salt.size());
   header.counter = reader.u64();
   return header;
 }
