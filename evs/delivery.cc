@@ -29,8 +29,13 @@ void Member::deliver_packet(Ring& ring, Sequence sequence, const Packet& packet,
   for (Reassembled& message : *ended) {
     ++statistics_.messages_delivered;
     if (transitional) ++statistics_.delivered_transitional;
-    events_.push_back(Delivery{ring.members[packet.sender], ring.id, sequence, index++,
-                               message.service, std::move(message.payload)});
+    auto& delivery = std::get<Delivery>(events_.emplace_back(std::in_place_type<Delivery>));
+    delivery.sender = ring.members[packet.sender];
+    delivery.ring = ring.id;
+    delivery.sequence = sequence;
+    delivery.index = index++;
+    delivery.service = message.service;
+    delivery.payload = std::move(message.payload);
   }
 }
 

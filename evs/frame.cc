@@ -1,6 +1,7 @@
 #include "evs/frame.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "base/check.h"
 #include "evs/config.h"
@@ -18,17 +19,21 @@ constexpr std::size_t kFrameBytesMax = 0xffff;
 // header and the second packet that the message would stand or fall with cost more.
 constexpr std::size_t kFirstPieceBytesMin = 64;
 
+// While more than so many packets wait, each is filled to its last byte all the same. The kernel
+// takes datagrams of one size as one bundle, at a fraction of the cost.
+constexpr std::size_t kBundledPackets = 4;
+
 // Room that is made for a message before its length is known. A wrong guess costs no more.
 constexpr std::size_t kGuessBytesMax = std::size_t{64} * 1024 + 256;
 
 }  // namespace
 
-bool SendQueue::push(Service service, base::Bytes payload) {
+bool SendQueue::push(Service service, Buffer&& payload) {
   // An empty message takes room too, or the queue would have no bound.
   const std::size_t cost = payload.size() + kFrameHeaderBytes;
   if (cost > free()) return false;
   bytes_ += cost;
-  messages_.push_back({service, Buffer(payload.begin(), payload.end())});
+  messages_.push_back({service, std::move(payload)});
   return true;
 }
 
@@ -38,16 +43,22 @@ PackedPayload SendQueue::pack(std::size_t bytes_max) {
   packed.safe = messages_.front().service == Service::safe;
   packed.payload.reserve(std::min(bytes_max, bytes_));
   base::ByteWriter out(packed.payload);
+  const bool fills = bytes_ > kBundledPackets * bytes_max;
   while (!messages_.empty()) {
     Waiting& message = messages_.front();
     if ((message.service == Service::safe) != packed.safe) break;
     if (packed.payload.size() + kFrameHeaderBytes >= bytes_max) break;
     const std::size_t left = message.payload.size() - message.packed;
-    const std::size_t taken =
-        std::min({left, bytes_max - packed.payload.size() - kFrameHeaderBytes, kFrameBytesMax});
+    const std::size_t room = bytes_max - packed.payload.size() - kFrameHeaderBytes;
+    std::size_t taken = std::min({left, room, kFrameBytesMax});
+    // No frame would fit behind it, so its own end becomes one.
+    if (fills && taken < room && room - taken <= kFrameHeaderBytes && taken > kFrameHeaderBytes) {
+      taken -= kFrameHeaderBytes;
+    }
     const bool last = taken == left;
     const bool begins = message.packed == 0;
-    if (begins && !last && taken < kFirstPieceBytesMin && !packed.payload.empty()) break;
+    const bool is_scrap = begins && !last && taken < kFirstPieceBytesMin && !packed.payload.empty();
+    if (is_scrap && !fills) break;
     auto flags = static_cast<std::uint8_t>(message.service);
     if (begins) flags |= kFirst;
     if (last) flags |= kLast;
@@ -88,13 +99,17 @@ std::optional<std::vector<Reassembled>> Reassembly::take(base::Bytes payload) {
       return std::nullopt;
     }
     const bool last = (flags & kLast) != 0;
-    if (first && !last) partial_.reserve(std::max(piece.size(), bytes_before_));
+    const auto service = Service{static_cast<std::uint8_t>(flags & kServiceBits)};
+    if (first && last) {
+      ended.push_back({service, Buffer(piece.begin(), piece.end())});
+      continue;
+    }
+    if (first) partial_.reserve(std::max(piece.size(), bytes_before_));
     partial_.insert(partial_.end(), piece.begin(), piece.end());
     open_ = true;
     if (!last) continue;
-    if (!first) bytes_before_ = std::min(partial_.size(), kGuessBytesMax);
-    ended.push_back(
-        {Service{static_cast<std::uint8_t>(flags & kServiceBits)}, std::move(partial_)});
+    bytes_before_ = std::min(partial_.size(), kGuessBytesMax);
+    ended.push_back({service, std::move(partial_)});
     partial_.clear();
     open_ = false;
   }

@@ -29,7 +29,10 @@ class SendQueue {
   explicit SendQueue(std::size_t bytes_max) : bytes_max_(bytes_max) {}
 
   // False if the queue is full.
-  bool push(Service service, base::Bytes payload);
+  bool push(Service service, Buffer&& payload);
+  bool push(Service service, base::Bytes payload) {
+    return push(service, Buffer(payload.begin(), payload.end()));
+  }
 
   bool empty() const { return messages_.empty(); }
   std::size_t messages() const { return messages_.size(); }

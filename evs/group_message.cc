@@ -1,6 +1,8 @@
 #include "evs/group_message.h"
 
 #include <algorithm>
+#include <array>
+#include <cstring>
 
 #include "base/check.h"
 
@@ -10,7 +12,12 @@ namespace {
 
 // Keys are made of names mostly, with zeros behind them, which do not travel.
 std::size_t bytes_used(const GroupKey& group) {
+  constexpr std::array<std::byte, 8> kZeros{};
   std::size_t used = group.bytes.size();
+  while (used > 0 &&
+         std::memcmp(&group.bytes[used - kZeros.size()], kZeros.data(), kZeros.size()) == 0) {
+    used -= kZeros.size();
+  }
   while (used > 0 && group.bytes[used - 1] == std::byte{0}) --used;
   return used;
 }
@@ -21,12 +28,11 @@ void write_group(base::ByteWriter& writer, const GroupKey& group) {
   writer.bytes(base::Bytes(group.bytes).first(used));
 }
 
-GroupKey read_group(base::ByteReader& reader) {
-  GroupKey group;
+// Into a key of zeros.
+void read_group(base::ByteReader& reader, GroupKey& group) {
   const base::Bytes used = reader.bytes(reader.count8(sizeof group.bytes));
   std::copy(used.begin(), used.end(), group.bytes.begin());
-  if (bytes_used(group) != used.size()) reader.fail();
-  return group;
+  if (!used.empty() && used.back() == std::byte{0}) reader.fail();
 }
 
 }  // namespace
@@ -47,9 +53,8 @@ bool decode_group_message(base::Bytes bytes, GroupMessage& message) {
   message.groups.clear();
   const std::uint32_t count = reader.count16(kGroupsMax);
   if (count == 0) return false;
-  message.groups.reserve(count);
   for (std::uint32_t i = 0; i < count && !reader.failed(); ++i) {
-    message.groups.push_back(read_group(reader));
+    read_group(reader, message.groups.emplace_back());
   }
   message.payload = reader.rest();
   return reader.finish() && message.payload.size() <= kGroupPayloadBytesMax;

@@ -1,6 +1,7 @@
 #include "evs/groups.h"
 
 #include <algorithm>
+#include <cstring>
 
 #include "base/mutant.h"
 
@@ -11,6 +12,7 @@ bool Groups::join(ReceiverId receiver, std::span<const GroupKey> groups) {
   std::set<GroupKey> all = found == groups_.end() ? std::set<GroupKey>() : found->second;
   all.insert(groups.begin(), groups.end());
   if (all.size() > kGroupsMax) return false;
+  found_for_.reset();
   for (const GroupKey& group : groups) receivers_[group].insert(receiver);
   if (!all.empty()) groups_[receiver] = std::move(all);
   return true;
@@ -19,6 +21,7 @@ bool Groups::join(ReceiverId receiver, std::span<const GroupKey> groups) {
 void Groups::leave(ReceiverId receiver, std::span<const GroupKey> groups) {
   const auto own = groups_.find(receiver);
   if (own == groups_.end()) return;
+  found_for_.reset();
   for (const GroupKey& group : groups) {
     if (own->second.erase(group) == 0 || MUTANT("groups_leave_forgotten")) continue;
     const auto found = receivers_.find(group);
@@ -37,11 +40,15 @@ void Groups::leave_all(ReceiverId receiver) {
 
 const std::vector<ReceiverId>& Groups::receivers(std::span<const GroupKey> groups) {
   std::vector<ReceiverId>& all = found_;
+  const bool same = groups.size() == 1 && found_for_ &&
+                    std::memcmp(&*found_for_, groups.data(), sizeof(GroupKey)) == 0;
+  if (same) return all;
+  found_for_ = groups.size() == 1 ? std::optional(groups.front()) : std::nullopt;
   all.clear();
   for (const GroupKey& group : groups) {
     const auto found = receivers_.find(group);
-    if (found != receivers_.end())
-      all.insert(all.end(), found->second.begin(), found->second.end());
+    if (found == receivers_.end()) continue;
+    for (const ReceiverId receiver : found->second) all.push_back(receiver);
   }
   if (groups.size() > 1 && !MUTANT("groups_delivered_twice")) {
     std::sort(all.begin(), all.end());

@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <set>
 #include <span>
 #include <vector>
@@ -41,6 +42,8 @@ class Groups {
   std::map<GroupKey, std::set<ReceiverId>> receivers_;
   std::map<ReceiverId, std::set<GroupKey>> groups_;
   std::vector<ReceiverId> found_;  // By receivers(), for each message: its memory stays.
+  std::optional<GroupKey>
+      found_for_;  // If that was one group, and nobody has joined or left since.
 };
 
 }  // namespace evs

@@ -169,10 +169,10 @@ void Member::handle_timeout(Instant now) {
   drain_loopback(now);
 }
 
-base::Result<void, MulticastError> Member::queue(Service service, base::Bytes payload) {
+base::Result<void, MulticastError> Member::queue(Service service, Buffer&& payload) {
   if (std::holds_alternative<Left>(state_)) return base::error(MulticastError::left);
   if (payload.size() > kMessageBytesMax) return base::error(MulticastError::too_long);
-  if (!send_queue_.push(service, payload)) return base::error(MulticastError::try_again);
+  if (!send_queue_.push(service, std::move(payload))) return base::error(MulticastError::try_again);
   return {};
 }
 
@@ -227,7 +227,7 @@ std::optional<Transmit> Member::poll_transmit() {
 
 std::optional<Event> Member::poll_event() {
   if (events_.empty()) return std::nullopt;
-  Event next = std::move(events_.front());
+  std::optional<Event> next(std::move(events_.front()));
   events_.pop_front();
   return next;
 }

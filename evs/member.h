@@ -28,7 +28,7 @@ class Member {
 
   void handle_datagram(Instant now, base::NodeId from, base::Bytes datagram);
   void handle_timeout(Instant now);
-  base::Result<void, MulticastError> queue(Service service, base::Bytes payload);
+  base::Result<void, MulticastError> queue(Service service, Buffer&& payload);
   void send_queued(Instant now);
   void leave(Instant now);
 
@@ -41,6 +41,7 @@ class Member {
 
   std::optional<Transmit> poll_transmit();
   std::optional<Event> poll_event();
+  std::size_t events_waiting() const { return events_.size(); }
   Deadline next_timeout() const;
 
   const Processor& self() const { return self_; }

@@ -1,5 +1,7 @@
 #include "evs/node.h"
 
+#include <utility>
+
 #include "evs/member.h"
 
 namespace evs {
@@ -27,7 +29,10 @@ base::Result<void, MulticastError> Node::multicast(Instant now, Service service,
   return queued;
 }
 base::Result<void, MulticastError> Node::queue(Service service, base::Bytes payload) {
-  return impl_->queue(service, payload);
+  return queue(service, Buffer(payload.begin(), payload.end()));
+}
+base::Result<void, MulticastError> Node::queue(Service service, Buffer&& payload) {
+  return impl_->queue(service, std::move(payload));
 }
 void Node::send_queued(Instant now) {
   impl_->send_queued(now);
@@ -52,6 +57,9 @@ std::optional<Transmit> Node::poll_transmit() {
 }
 std::optional<Event> Node::poll_event() {
   return impl_->poll_event();
+}
+std::size_t Node::events_waiting() const {
+  return impl_->events_waiting();
 }
 std::optional<Duration> Node::next_timeout() const {
   return impl_->next_timeout();

@@ -61,6 +61,7 @@ class Node {
   // The two halves of multicast(), so that several messages share a packet. send_queued() has to
   // follow before any other input.
   base::Result<void, MulticastError> queue(Service service, base::Bytes payload);
+  base::Result<void, MulticastError> queue(Service service, Buffer&& payload);
   void send_queued(Instant now);
 
   // Leaves the ring for good: tells the others, then falls silent. Queued messages are dropped.
@@ -87,6 +88,7 @@ class Node {
   std::optional<Transmit> poll_transmit();
 
   std::optional<Event> poll_event();
+  std::size_t events_waiting() const;
 
   // When handle_timeout() is wanted, on the boot clock; none if nothing is awaited.
   std::optional<Duration> next_timeout() const;

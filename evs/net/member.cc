@@ -19,7 +19,7 @@ namespace {
 // Bounds of one turn, so that the rest of the loop gets its time. What is left over is for the next
 // turn.
 constexpr int kBatchesPerTurn = 16;
-constexpr int kEventsPerTurn = 1024;
+constexpr int kEventsPerTurn = 1024;  // Of those that the listener causes.
 constexpr base::Duration kRefusalPause = std::chrono::milliseconds(200);
 
 std::unique_ptr<Aead> create_offered(Offer offer, Aead& aead) {
@@ -255,10 +255,11 @@ void Member::receive(const Ear& ear) {
   }
 }
 
-// Brings out what the node's last input has caused. A listener that multicasts at each event can
-// keep this going for ever, so it is cut off and goes on in the next turn.
+// Brings out all that the node's last input has caused: the token has gone on already, and brings
+// more. A listener that multicasts at each event can keep this going for ever, so that is cut off
+// and goes on in the next turn.
 void Member::settle() {
-  int events_left = kEventsPerTurn;
+  auto events_left = static_cast<std::ptrdiff_t>(node_.events_waiting()) + kEventsPerTurn;
   do {
     unsettled_ = false;
     transmit();

@@ -11,6 +11,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/bytes.h"
@@ -111,6 +112,9 @@ class Member {
   base::Result<void, MulticastError> multicast(Service service, base::Bytes payload);
   base::Result<void, MulticastError> queue(Service service, base::Bytes payload) {
     return node_.queue(service, payload);
+  }
+  base::Result<void, MulticastError> queue(Service service, base::Buffer&& payload) {
+    return node_.queue(service, std::move(payload));
   }
   void send_queued();
   void leave();

@@ -113,6 +113,18 @@ TEST_CASE("a message is not cut for the last few bytes of a packet") {
   }
 }
 
+TEST_CASE("while much waits all packets have one size, so that the kernel can bundle them") {
+  constexpr std::size_t kBytes = 400;
+  for (std::size_t size = 4; size <= 2 * kBytes; ++size) {
+    CAPTURE(size);
+    const std::vector<Sent> messages(10 * kBytes / size + 1, {Service::agreed, pattern(size, 1)});
+    SendQueue queue(kRoom);
+    for (const Sent& message : messages) queue.push(message.service, message.payload);
+    for (int packet = 0; packet < 5; ++packet) REQUIRE(queue.pack(kBytes).payload.size() == kBytes);
+    if (size < 40) check_carried(messages, kBytes);
+  }
+}
+
 TEST_CASE("small messages share a packet") {
   SendQueue queue(kRoom);
   for (std::size_t i = 0; i < 10; ++i) REQUIRE(queue.push(Service::agreed, pattern(5, i)));
@@ -163,13 +175,13 @@ TEST_CASE("a full queue takes no more until a message has left it, and empty mes
   SendQueue queue(100);
   REQUIRE(queue.push(Service::agreed, pattern(100 - kFrameHeaderBytes, 0)));
   CHECK(queue.room() == 0);
-  CHECK_FALSE(queue.push(Service::agreed, {}));
+  CHECK_FALSE(queue.push(Service::agreed, Buffer()));
   queue.pack(50);  // A message takes its room until its last frame is packed.
-  CHECK_FALSE(queue.push(Service::agreed, {}));
+  CHECK_FALSE(queue.push(Service::agreed, Buffer()));
   while (!queue.empty()) queue.pack(50);
   CHECK(queue.room() == 100 - kFrameHeaderBytes);
   int pushed = 0;
-  while (queue.push(Service::agreed, {})) ++pushed;
+  while (queue.push(Service::agreed, Buffer())) ++pushed;
   CHECK(pushed == 100 / static_cast<int>(kFrameHeaderBytes));
   queue.clear();
   CHECK(queue.room() == 100 - kFrameHeaderBytes);

@@ -252,6 +252,25 @@ TEST_CASE("a listener may multicast at each delivery, and the loop still gets it
   CHECK(loop.run_until([&] { return ++turns > 20 && peer.delivered.size() > 5000; }));
 }
 
+TEST_CASE("deliveries do not pile up in a member, however many a rotation brings") {
+  Loop loop;
+  const std::vector<std::string> addresses = free_addresses(2);
+  Recorder sender(loop, config_of(1, addresses));
+  Recorder receiver(loop, config_of(2, addresses));
+  REQUIRE(loop.run_until([&] { return sender.in_ring_of(2) && receiver.in_ring_of(2); }));
+  constexpr std::size_t kMessages = 30'000;
+  for (std::size_t i = 0; i < kMessages; ++i) {
+    static_cast<void>(sender.member->queue(Service::agreed, base::bytes_of("m")));
+  }
+  sender.member->send_queued();
+  std::size_t most = 0;
+  CHECK(loop.run_until([&] {
+    most = std::max(most, receiver.member->node().events_waiting());
+    return receiver.delivered.size() == kMessages;
+  }));
+  CHECK(most == 0);
+}
+
 TEST_CASE("a token counts from when it was read, however long the loop was away [safety rule 2]") {
   struct Watcher : Recorder {
     using Recorder::Recorder;
