@@ -9,6 +9,8 @@
 #include <utility>
 #include <vector>
 
+#include "lockd/shell/block_cache.h"
+
 namespace lockd {
 
 namespace {
@@ -43,6 +45,7 @@ std::vector<Mapping> unchanged_mappings() {
 }  // namespace
 
 void IdleMemory::give_back() {
+  block_cache.clear();
 #ifdef __GLIBC__
   malloc_trim(0);
 #endif

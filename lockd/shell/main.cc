@@ -11,6 +11,7 @@
 #include <cstdlib>
 #include <ctime>
 #include <memory>
+#include <new>
 #include <optional>
 #include <string>
 #include <utility>
@@ -18,6 +19,7 @@
 
 #include "evs/net/key_file.h"
 #include "lockd/members/member_change.h"
+#include "lockd/shell/block_cache.h"
 #include "lockd/shell/client_server.h"
 #include "lockd/shell/config.h"
 #include "lockd/shell/disk/record_store.h"
@@ -290,7 +292,26 @@ Exit codes:
 
 }  // namespace
 
+#ifdef RINGLOCK_BLOCK_CACHE
+
+void* operator new(std::size_t bytes) {
+  void* const block = lockd::block_cache.allocate(bytes);
+  if (block == nullptr) throw std::bad_alloc();
+  return block;
+}
+
+[[gnu::noinline]] void operator delete(void* block) noexcept {
+  std::free(block);
+}
+
+[[gnu::noinline]] void operator delete(void* block, std::size_t bytes) noexcept {
+  lockd::block_cache.free(block, bytes);
+}
+
+#endif
+
 int main(int argc, char** argv) {
+  lockd::block_cache.keep_up_to(std::size_t{4} * 1024 * 1024);
   CLI::App app{
       "The lock daemon of Ringlock: one per machine. It joins the others in a ring and serves "
       "local clients."};

@@ -1,4 +1,5 @@
 #include <doctest/doctest.h>
+#include <malloc.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -9,8 +10,10 @@
 #include <iterator>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "lockd/replica/config.h"
+#include "lockd/shell/block_cache.h"
 #include "lockd/shell/busy_polling.h"
 #include "lockd/shell/disk/record_file.h"
 #include "lockd/shell/idle_memory.h"
@@ -237,6 +240,35 @@ TEST_CASE_FIXTURE(Loop, "a name has its number after a moment, and a number at o
   const auto now = NameResolver::look_up(base::Address{"localhost", 7});
   REQUIRE(now.has_value());
   CHECK(*now == "127.0.0.1:7");
+}
+
+TEST_CASE("a block from the cache is large enough, whichever size was freed before") {
+  BlockCache cache;
+  cache.keep_up_to(1'000'000);
+  for (std::size_t bytes = 0; bytes < BlockCache::kBlockBytesMax + 40; ++bytes) {
+    void* const block = cache.allocate(bytes);
+    REQUIRE(malloc_usable_size(block) >= bytes);
+    cache.free(block, bytes);
+  }
+  void* const block = cache.allocate(100);
+  cache.free(block, 100);
+  void* const again = cache.allocate(100);
+  CHECK(again == block);
+  cache.free(again, 100);
+  cache.clear();
+}
+
+TEST_CASE("the cache of blocks keeps no more than it may, and nothing unless it is told to") {
+  for (const std::size_t most : {0U, 10'000U}) {
+    BlockCache cache;
+    if (most > 0) cache.keep_up_to(most);
+    std::vector<void*> blocks(100);
+    for (void*& block : blocks) block = cache.allocate(1000);
+    for (void* const block : blocks) cache.free(block, 1000);
+    CHECK(cache.bytes() == most);
+    cache.clear();
+    CHECK(cache.bytes() == 0);
+  }
 }
 
 TEST_CASE("memory is given back once after the start and after work, when the daemon rests") {
