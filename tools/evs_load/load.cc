@@ -3,6 +3,7 @@
 #include <poll.h>
 
 #include <algorithm>
+#include <array>
 #include <stdexcept>
 
 #include "base/os/clocks.h"
@@ -112,6 +113,11 @@ Result Load::run(const Run& run) {
     wait(late);
   }
   return std::move(result_);
+}
+
+void Load::read_until_readable(int descriptor) {
+  std::array<pollfd, 2> both = {{{descriptor, POLLIN, 0}, {bus_->descriptor(), POLLIN, 0}}};
+  while (poll(both.data(), both.size(), -1) > 0 && both[0].revents == 0) bus_->dispatch();
 }
 
 void Load::fence() {

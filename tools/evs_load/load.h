@@ -75,6 +75,9 @@ class Load final : private Bus::Listener {
   // Ends when all members have called it, and everything they had sent before has been received.
   void fence();
 
+  // Ends when there is something to read at this descriptor. The others may still be sending.
+  void read_until_readable(int descriptor);
+
  private:
   void on_message(bool own, base::Bytes message) override;
   void on_members(std::size_t count) override { members_ = count; }

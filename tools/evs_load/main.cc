@@ -6,7 +6,10 @@
 //                                   ns)
 //   fence                           -> fenced
 //   members COUNT                   -> members
+#include <unistd.h>
+
 #include <algorithm>
+#include <cstdio>
 #include <cstdlib>
 #include <exception>
 #include <iostream>
@@ -67,13 +70,16 @@ int main(int argc, char** argv) {
     std::cerr << "usage: evs_load WHERE MEMBERS\n";
     return 64;
   }
+  std::setvbuf(stdin, nullptr, _IONBF, 0);  // A line that waits has to show at the descriptor.
   try {
     Load load(argv[1], static_cast<std::size_t>(members));
     std::cout << "ready" << std::endl;
     for (std::string line; std::getline(std::cin, line);) {
-      if (carry_out(load, line)) continue;
-      std::cerr << "evs_load: not understood: " << line << "\n";
-      return 64;
+      if (!carry_out(load, line)) {
+        std::cerr << "evs_load: not understood: " << line << "\n";
+        return 64;
+      }
+      if (line.starts_with("run")) load.read_until_readable(STDIN_FILENO);
     }
   } catch (const std::exception& failure) {
     std::cerr << "evs_load: " << failure.what() << "\n";
