@@ -6,6 +6,7 @@
 #include <array>
 #include <atomic>
 #include <cstdio>
+#include <fstream>
 #include <random>
 #include <stdexcept>
 #include <thread>
@@ -99,6 +100,15 @@ void turn_for(load::Loop& loop, base::Duration time) {
     loop.turn(left);
 }
 
+MachineTime machine_time_since(const MachineTime& before) {
+  std::ifstream stat("/proc/stat");
+  std::string all;
+  long user = 0, nice = 0, system = 0, idle = 0, disk = 0, hard = 0, soft = 0;
+  stat >> all >> user >> nice >> system >> idle >> disk >> hard >> soft;
+  const base::Duration tick = base::Duration(std::chrono::seconds(1)) / sysconf(_SC_CLK_TCK);
+  return {(system + hard + soft) * tick - before.kernel, (user + nice) * tick - before.user};
+}
+
 // Of all threads together.
 Found measure_threads(const Cycles& cycles, const MakeLocks& make) {
   std::vector<std::unique_ptr<Locks>> locks;
@@ -119,6 +129,7 @@ Found measure_threads(const Cycles& cycles, const MakeLocks& make) {
   std::this_thread::sleep_for(std::min(cycles.time / 4, kStartMost));
 
   Found found;
+  const MachineTime spent = machine_time_since({});
   const base::Duration start = load::now();
   const base::Duration used = base::read_clock(CLOCK_PROCESS_CPUTIME_ID);
   counting = true;
@@ -126,6 +137,7 @@ Found measure_threads(const Cycles& cycles, const MakeLocks& make) {
   counting = false;
   found.took = load::now() - start;
   found.processor_time = base::read_clock(CLOCK_PROCESS_CPUTIME_ID) - used;
+  found.machine = machine_time_since(spent);
   ending = true;
   for (std::thread& thread : threads) thread.join();
   for (const Found& one : of_threads)
@@ -145,6 +157,7 @@ Found measure(load::Loop& loop, const Cycles& cycles, const MakeLocks& make) {
   for (const auto& cycler : cyclers) cycler->go_round();
   turn_for(loop, std::min(cycles.time / 4, kStartMost));
 
+  const MachineTime spent = machine_time_since({});
   const base::Duration start = load::now();
   const base::Duration used = base::read_clock(CLOCK_PROCESS_CPUTIME_ID);
   notes.counting = true;
@@ -152,6 +165,7 @@ Found measure(load::Loop& loop, const Cycles& cycles, const MakeLocks& make) {
   notes.counting = false;
   notes.found.took = load::now() - start;
   notes.found.processor_time = base::read_clock(CLOCK_PROCESS_CPUTIME_ID) - used;
+  notes.found.machine = machine_time_since(spent);
 
   notes.ending = true;
   loop.turn_until([&] { return notes.under_way == 0; }, kEndMost, "the end of the last cycles");
@@ -162,12 +176,18 @@ std::string line_of(Found found) {
   if (found.cycle.empty() || found.acquire.empty())
     throw std::runtime_error("not one cycle was completed");
   const double seconds = std::chrono::duration<double>(found.took).count();
+  const auto of_one = [&](base::Duration all) {
+    return std::chrono::duration<double, std::micro>(all).count() /
+           static_cast<double>(found.cycle.size());
+  };
   return load::Figures()
       .add("cycles_per_second", static_cast<double>(found.cycle.size()) / seconds)
       .add("handovers_per_second", static_cast<double>(found.handovers) / seconds)
       .add("acquire", found.acquire)
       .add("cycle", found.cycle)
       .add("load_percent", load::percent(found.processor_time, found.took))
+      .add("kernel_us", of_one(found.machine.kernel))
+      .add("user_us", of_one(found.machine.user))
       .line();
 }
 

@@ -70,12 +70,19 @@ struct Cycles {
   bool threads = false;  // Each client is a thread with blocking calls.
 };
 
+// What all processors of the machine have spent.
+struct MachineTime {
+  base::Duration kernel{0};
+  base::Duration user{0};
+};
+
 struct Found {
   std::vector<base::Duration> acquire;  // From the request to the grant.
   std::vector<base::Duration> cycle;    // From the request to the word that the lock is given back.
   std::size_t handovers = 0;            // Grants to another client than the one before.
   base::Duration took{0};
   base::Duration processor_time{0};  // Of this program.
+  MachineTime machine;
 };
 
 using MakeLocks = std::function<std::unique_ptr<Locks>(std::size_t client)>;
@@ -84,8 +91,8 @@ using MakeLocks = std::function<std::unique_ptr<Locks>(std::size_t client)>;
 Found measure(load::Loop& loop, const Cycles& cycles, const MakeLocks& make);
 
 // "cycles_per_second=F handovers_per_second=F acquire_p50_us=F acquire_p99_us=F cycle_p50_us=F
-// cycle_p99_us=F load_percent=F", the last of one processor. Throws std::runtime_error if nobody
-// came round.
+// cycle_p99_us=F load_percent=F kernel_us=F user_us=F". The load is of one processor. The last two
+// are what the machine has spent on one cycle. Throws std::runtime_error if nobody came round.
 std::string line_of(Found found);
 
 }  // namespace tests::lock_load
