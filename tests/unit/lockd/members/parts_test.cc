@@ -240,6 +240,7 @@ TEST_CASE("a new member is listed first, and has no vote before it has the table
   CHECK_FALSE(next_by_itself(cluster.membership, {}, cluster.here).has_value());
   const auto next = next_by_itself(cluster.membership, cluster.here, cluster.here);
   REQUIRE(next.has_value());
+  CHECK(may_change_by_itself(cluster.membership));
   CHECK(votes_of(*next) == 4);
   CHECK(next->find(base::NodeId{4})->store == store(4));
   CHECK(outlook(*next, cluster.here) == "4 votes, 3 needed. One node can fail");
@@ -491,12 +492,14 @@ TEST_CASE("the name that a node tells counts if it has none, and nobody else has
 
 TEST_CASE("the format rises when every member can read it, the absent too [safety rule 45]") {
   Cluster cluster(3, {1, 2});
+  CHECK_FALSE(may_change_by_itself(cluster.membership));
   CHECK_FALSE(next_by_itself(cluster.membership, cluster.here, cluster.here).has_value());
   for (const std::uint32_t node : {1U, 2U}) cluster.membership.reads[base::NodeId{node}] = 3;
   CHECK_FALSE(next_by_itself(cluster.membership, cluster.here, cluster.here).has_value());
   cluster.membership.reads[base::NodeId{3}] = 3;
   const auto next = next_by_itself(cluster.membership, cluster.here, cluster.here);
   REQUIRE(next.has_value());
+  CHECK(may_change_by_itself(cluster.membership));
   CHECK(next->format == 3);
   CHECK(next->after == 77);
 }
