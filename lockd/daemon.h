@@ -161,7 +161,10 @@ class Daemon {
   std::uint64_t foreign_payloads() const { return foreign_payloads_; }
 
   // Frees what a table that was larger has left behind. Nobody can see a difference.
-  void shed_memory() { replica_.shed_memory(); }
+  void shed_memory() {
+    replica_.shed_memory();
+    clients_.shed_memory();
+  }
 
   // For tests and simulation. `body` is ordered as if a client had asked for it.
   void order(Instant now, const Command::Body& body) {

@@ -60,7 +60,8 @@ FOLDERS["tests"] = list(FOLDERS)
 # The door of each room: the header that other folders include. Behind it come the few others that they may see too; a
 # new one is a reason to think again. Tests go in everywhere.
 DOORS = {
-    "liblock/protocol": ["codec", "messages", "lent_places", "lock_messages", "barrier_messages", "operations"],
+    "liblock/protocol": ["codec", "messages", "lent_places", "lock_messages", "barrier_messages", "operations",
+                         "trays"],
     "liblock/client": ["client_machine", "event"],
     "liblock/api": ["ask", "daemon_version", "link", "clocks", "copy_text", "defaults", "descriptor", "error", "guarded", "owner",
                     "polling", "quiet_thread"],

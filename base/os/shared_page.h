@@ -1,4 +1,4 @@
-// A page of memory that two processes have. One makes it and hands its descriptor to the other.
+// Pages of memory that two processes have. One makes them and hands their descriptor to the other.
 #pragma once
 
 #include <fcntl.h>
@@ -18,26 +18,29 @@ namespace base {
 
 inline constexpr std::size_t kSharedPageBytes = 4096;
 
-// Null if it is no such page: one that can shrink would end this process when it is touched. A
-// forked child does not have it. The descriptor stays the caller's.
-inline std::shared_ptr<void> map_shared_page(int descriptor) {
+// Null if it is no such memory: one that can shrink would end this process when it is touched. A
+// forked child does not have it, and may have something else at its address. The descriptor stays
+// the caller's.
+inline std::shared_ptr<void> map_shared_page(int descriptor, std::size_t bytes = kSharedPageBytes) {
   struct stat status {};
   const int seals = fcntl(descriptor, F_GET_SEALS);
   if (seals < 0 || (seals & F_SEAL_SHRINK) == 0 || fstat(descriptor, &status) != 0 ||
-      status.st_size != static_cast<off_t>(kSharedPageBytes)) {
+      status.st_size != static_cast<off_t>(bytes)) {
     return nullptr;
   }
-  void* memory = mmap(nullptr, kSharedPageBytes, PROT_READ | PROT_WRITE, MAP_SHARED, descriptor, 0);
+  void* memory = mmap(nullptr, bytes, PROT_READ | PROT_WRITE, MAP_SHARED, descriptor, 0);
   if (memory == MAP_FAILED) return nullptr;
-  if (!MUTANT("loan_follows_fork")) madvise(memory, kSharedPageBytes, MADV_DONTFORK);
-  return {memory, [](void* mapped) { munmap(mapped, kSharedPageBytes); }};
+  if (!MUTANT("loan_follows_fork")) madvise(memory, bytes, MADV_DONTFORK);
+  return {memory, [bytes, owner = getpid()](void* mapped) {
+            if (getpid() == owner) munmap(mapped, bytes);
+          }};
 }
 
 // The descriptor of a new one, filled with 0; negative if the system gives none.
-inline int make_shared_page() {
+inline int make_shared_page(std::size_t bytes = kSharedPageBytes) {
   const int descriptor = memfd_create("ringlock", MFD_CLOEXEC | MFD_ALLOW_SEALING);
   if (descriptor < 0) return -1;
-  if (ftruncate(descriptor, static_cast<off_t>(kSharedPageBytes)) == 0 &&
+  if (ftruncate(descriptor, static_cast<off_t>(bytes)) == 0 &&
       fcntl(descriptor, F_ADD_SEALS, F_SEAL_SHRINK | F_SEAL_GROW | F_SEAL_SEAL) == 0) {
     return descriptor;
   }

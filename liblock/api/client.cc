@@ -4,6 +4,7 @@
 #include <cerrno>
 #include <utility>
 
+#include "base/os/shared_page.h"
 #include "liblock/api/clocks.h"
 #include "liblock/api/error.h"
 
@@ -79,7 +80,8 @@ void Client::read_all() {
       machine_.handle_disconnected(now);
       return;
     }
-    if (auto page = link_.take_page()) machine_.attach(protocol::places_in(std::move(page)));
+    if (auto page = link_.take_memory(base::kSharedPageBytes))
+      machine_.attach(protocol::places_in(std::move(page)));
     if (!bytes->empty()) machine_.handle_bytes(now, *bytes);
     something_read_ = something_read_ || !bytes->empty();
     if (bytes->size() < Link::kReadBytes) return;
@@ -160,12 +162,18 @@ void Client::close() {
   link_ = Link();
 }
 
-// Asked before each effect, so it does no more than it must.
-Duration Client::valid_for(const lock_grant& grant) {
-  Lock lock(mutex_);
+// For calls that are made very often and never wait: one reading of the clocks serves all of it.
+Instant Client::count_short_call() {
   const Instant now = read_clocks();
   machine_.begin_call(now);
   machine_.end_call(now);
+  return now;
+}
+
+// Asked before each effect, so it does no more than it must.
+Duration Client::valid_for(const lock_grant& grant) {
+  Lock lock(mutex_);
+  const Instant now = count_short_call();
   if (machine_.has_news()) finish_turn();
   return machine_.valid_for(now, RequestId{grant.id});
 }
@@ -179,9 +187,7 @@ lock_health_state Client::health(const lock_grant& grant) {
 
 std::optional<Duration> Client::timeout() {
   Lock lock(mutex_);
-  const Instant now = read_clocks();
-  machine_.begin_call(now);
-  machine_.end_call(now);
+  const Instant now = count_short_call();
   note_turn();
   if (!due_.empty()) return Duration::zero();
   const std::optional<Duration> next = machine_.next_timeout();

@@ -204,6 +204,7 @@ class Client {
    private:
     Client& client_;
   };
+  Instant count_short_call();
 
   // client.cc. Works until `done` says so, or `until` on the boot clock has come; then false. After
   // work() the link has to be told whether there is anything to dispatch, as finish_turn() does.
@@ -254,7 +255,7 @@ class Client {
   void complete(RequestId operation, std::vector<lock_outcome> outcomes);
 
   // client_dispatch.cc
-  bool tell_due();
+  void tell(const Due& due, const Listeners& listeners);
   void tell_lockspaces(const Due& due, const Listeners& listeners);
   void tell_blocked(std::uint64_t lock, const Due::Notices& notices);
   void tell(const Completion& completion);

@@ -1,5 +1,6 @@
 // The part of liblock/api/client.h that runs callbacks, in the order that liblock/api/due.h says.
 // Nothing is held meanwhile: a callback may call whatever it likes.
+#include <optional>
 #include <utility>
 
 #include "liblock/api/barrier_outcome.h"
@@ -23,28 +24,21 @@ constexpr int kTurnsMax = 16;
 }  // namespace
 
 int Client::dispatch() {
-  {
-    Call lock(*this);
-    work();
-    ++dispatching_;
+  std::optional<Call> call(std::in_place, *this);
+  work();
+  ++dispatching_;
+  for (int turn = 0; turn < kTurnsMax && !due_.empty(); ++turn) {
+    const Due due = std::exchange(due_, {});
+    const Listeners listeners = listeners_;
+    call.reset();
+    tell(due, listeners);
+    call.emplace(*this);
   }
-  for (int turn = 0; turn < kTurnsMax && tell_due(); ++turn) {
-  }
-  Call lock(*this);
   --dispatching_;
   return disabled_;
 }
 
-// False if nothing was.
-bool Client::tell_due() {
-  Due due;
-  Listeners listeners;
-  {
-    Call lock(*this);
-    if (due_.empty()) return false;
-    due = std::exchange(due_, {});
-    listeners = listeners_;
-  }
+void Client::tell(const Due& due, const Listeners& listeners) {
   for (const std::optional<lock_grant>& lost : due.losses) {
     if (listeners.lost == nullptr) break;
     listeners.lost(handle_, lost ? &*lost : nullptr, listeners.lost_arg);
@@ -55,7 +49,7 @@ bool Client::tell_due() {
   tell_lockspaces(due, listeners);
 
   // What a completion has granted can only be in the way afterwards.
-  const std::set<std::uint64_t> later = due.locks_with_completions();
+  const auto later = due.notices.empty() ? std::set<std::uint64_t>() : due.locks_with_completions();
   for (const auto& [lock, notices] : due.notices) {
     if (later.count(lock) == 0) tell_blocked(lock, notices);
   }
@@ -67,7 +61,6 @@ bool Client::tell_due() {
     }
   }
   for (const BarrierCompletion& completion : due.barriers) tell(completion, listeners);
-  return true;
 }
 
 void Client::tell_lockspaces(const Due& due, const Listeners& listeners) {

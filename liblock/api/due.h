@@ -8,7 +8,7 @@
 #include <liblock/request.h>
 
 #include <cstdint>
-#include <deque>
+#include <list>
 #include <map>
 #include <optional>
 #include <set>
@@ -97,12 +97,12 @@ class Due {
     std::vector<protocol::Mode> modes;
   };
 
-  std::deque<std::optional<lock_grant>> losses;
+  std::list<std::optional<lock_grant>> losses;
   std::optional<bool> jeopardy;
   std::map<std::string, Lockspace> lockspaces;
   std::map<std::uint64_t, Notices> notices;  // By lock.
-  std::deque<Completion> completions;
-  std::deque<BarrierCompletion> barriers;
+  std::vector<Completion> completions;
+  std::vector<BarrierCompletion> barriers;
 
  private:
   void bound_lockspaces();

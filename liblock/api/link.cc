@@ -72,7 +72,7 @@ void Link::disconnect() {
   socket_.close();
   watching_writable_ = false;
   unwritten_.clear();
-  page_.reset();
+  memory_.close();
 }
 
 std::optional<base::Bytes> Link::read() {
@@ -82,17 +82,26 @@ std::optional<base::Bytes> Link::read() {
   do {
     count = base::receive_with_descriptor(socket_.get(), received_, descriptor);
   } while (count < 0 && errno == EINTR);
-  if (const Descriptor came(descriptor); came) page_ = base::map_shared_page(came.get());
+  memory_ = Descriptor(descriptor);
   if (count > 0) return base::Bytes(received_).first(static_cast<std::size_t>(count));
   if (count < 0 && (errno == EAGAIN || errno == EWOULDBLOCK)) return base::Bytes{};
   return std::nullopt;
 }
 
+std::shared_ptr<void> Link::take_memory(std::size_t bytes) {
+  const Descriptor came = std::exchange(memory_, Descriptor());
+  return came ? base::map_shared_page(came.get(), bytes) : nullptr;
+}
+
 void Link::write(base::Bytes bytes) {
-  if (unwritten_.empty()) bytes = bytes.subspan(send(bytes));
-  unwritten_.insert(unwritten_.end(), bytes.begin(), bytes.end());
-  const std::size_t taken = send(unwritten_);
-  unwritten_.erase(unwritten_.begin(), unwritten_.begin() + static_cast<std::ptrdiff_t>(taken));
+  if (unwritten_.empty()) {
+    bytes = bytes.subspan(send(bytes));
+    unwritten_.assign(bytes.begin(), bytes.end());
+  } else {
+    unwritten_.insert(unwritten_.end(), bytes.begin(), bytes.end());
+    const std::size_t taken = send(unwritten_);
+    unwritten_.erase(unwritten_.begin(), unwritten_.begin() + static_cast<std::ptrdiff_t>(taken));
+  }
   watch_writable(!unwritten_.empty());
 }
 

@@ -33,8 +33,8 @@ class Link {
   static constexpr std::size_t kReadBytes = 64 * 1024;
   std::optional<base::Bytes> read();
 
-  // The page that came with the last bytes that were read, if one did.
-  std::shared_ptr<void> take_page() { return std::exchange(page_, nullptr); }
+  // The shared memory that came with the last bytes that were read, if some of this size did.
+  std::shared_ptr<void> take_memory(std::size_t bytes);
 
   // Reads of one turn: what is left shows at the next poll.
   static constexpr int kReadsMax = 8;
@@ -72,7 +72,7 @@ class Link {
   bool watching_writable_ = false;
   base::Buffer unwritten_;
   base::Buffer received_;
-  std::shared_ptr<void> page_;
+  Descriptor memory_;
 };
 
 }  // namespace liblock

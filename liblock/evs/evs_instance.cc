@@ -85,6 +85,9 @@ bool EvsInstance::wait(Lock& lock, std::optional<base::Duration> until, Done don
 void EvsInstance::read_all() {
   for (int i = 0; i < Link::kReadsMax && link_.connected() && !machine_.end(); ++i) {
     const std::optional<base::Bytes> bytes = link_.read();
+    if (auto memory = link_.take_memory(sizeof(protocol::Trays))) {
+      machine_.attach(protocol::trays_in(std::move(memory)));
+    }
     if (!bytes) {
       machine_.handle_disconnected();
     } else if (!bytes->empty()) {
@@ -224,7 +227,7 @@ void EvsInstance::call(const protocol::EvsView& view) {
 }
 
 // Without holding anything, so that a callback may call what it likes.
-void EvsInstance::call(Lock& lock, EvsEvent event) {
+void EvsInstance::call(Lock& lock, EvsEvent&& event) {
   if (auto* configuration = std::get_if<protocol::EvsConfiguration>(&event)) {
     told_ = Told(std::move(*configuration));
     const lock_evs_configuration view = told_.view();

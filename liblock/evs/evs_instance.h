@@ -87,7 +87,7 @@ class EvsInstance {
   int send(Give give);
   int error_of(EvsError error) const;
   int error_of_end() const;
-  void call(Lock& lock, EvsEvent event);
+  void call(Lock& lock, EvsEvent&& event);
   void call(const protocol::EvsView& view);
 
   lock_evs* const handle_;

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/mutant.h"
+
 namespace liblock {
 namespace {
 
@@ -22,13 +24,32 @@ bool in_range(std::span<const base::GroupKey> groups) {
 
 }  // namespace
 
-KeptDelivery::KeptDelivery(const protocol::EvsDeliveryView& delivery) : delivery_(delivery) {
+std::shared_ptr<std::byte> DeliveryMemory::allocate(std::size_t bytes) {
+  constexpr std::size_t kBlockBytes = std::size_t{16} * 1024;
+  constexpr std::size_t kAlignment = alignof(std::max_align_t);
+  // With room for the 0 that some programs write behind a text.
+  const std::size_t size = (bytes / kAlignment + 1) * kAlignment;
+  if (size > kBlockBytes / 8) {
+    return {static_cast<std::byte*>(::operator new(size)),
+            [](void* own) { ::operator delete(own); }};
+  }
+  if (size > left_) {
+    block_.reset(new std::byte[kBlockBytes]);
+    left_ = kBlockBytes;
+  }
+  std::byte* const at = block_.get() + (kBlockBytes - left_);
+  left_ -= size;
+  return {block_, at};
+}
+
+KeptDelivery::KeptDelivery(const protocol::EvsDeliveryView& delivery, DeliveryMemory& memory)
+    : bytes_(memory.allocate(delivery.groups.size_bytes() + delivery.payload.size())),
+      delivery_(delivery) {
   const base::Bytes groups = std::as_bytes(delivery.groups);
-  bytes_.reserve(groups.size() + delivery.payload.size());
-  bytes_.insert(bytes_.end(), groups.begin(), groups.end());
-  bytes_.insert(bytes_.end(), delivery.payload.begin(), delivery.payload.end());
-  delivery_.groups = base::group_keys(base::Bytes(bytes_).first(groups.size()));
-  delivery_.payload = base::Bytes(bytes_).subspan(groups.size());
+  std::byte* const payload = std::copy(groups.begin(), groups.end(), bytes_.get());
+  std::copy(delivery.payload.begin(), delivery.payload.end(), payload);
+  delivery_.groups = base::group_keys({bytes_.get(), groups.size()});
+  delivery_.payload = {payload, delivery.payload.size()};
 }
 
 EvsMachine::EvsMachine(const protocol::Instance& instance, std::string command,
@@ -43,11 +64,16 @@ void EvsMachine::handle_connected(base::Instant now) {
   hello.instance = instance_;
   hello.command = command_;
   hello.stamp = now;
-  protocol::encode(protocol::Request{std::move(hello)}, out_);
+  say(std::move(hello));
 }
 
 void EvsMachine::handle_bytes(base::Bytes bytes) {
-  cutter_.append(bytes);
+  if (end_) return;
+  if (taken_events_ > events_.size() / 2) {
+    events_.erase(events_.begin(), events_.begin() + static_cast<std::ptrdiff_t>(taken_events_));
+    taken_events_ = 0;
+  }
+  cutter_.lend(bytes);
   while (!end_) {
     const auto content = cutter_.next();
     if (!content) return finish({EvsEnd::Why::not_understood, {}, {}});
@@ -71,6 +97,13 @@ void EvsMachine::finish(EvsEnd end) {
 }
 
 // ---- What the daemon says ----
+
+template <typename Event, typename... Parts>
+void EvsMachine::keep(Parts&&... parts) {
+  kept_bytes_ +=
+      size_of(events_.emplace_back(std::in_place_type<Event>, std::forward<Parts>(parts)...));
+  if (kept_bytes_ > kKeptBytesMax) finish({EvsEnd::Why::not_dispatched, {}, {}});
+}
 
 void EvsMachine::on(protocol::EvsWelcome&& welcome) {
   self_ = welcome.self;
@@ -102,12 +135,24 @@ void EvsMachine::on(protocol::EvsCredit&& credit) {
 void EvsMachine::on(const protocol::EvsDeliveryView& delivery) {
   // The stream begins with a configuration.
   if (!configured_) return finish({EvsEnd::Why::not_understood, {}, {}});
-  keep(KeptDelivery(delivery));
+  keep<KeptDelivery>(delivery, memory_);
 }
 
 void EvsMachine::on(protocol::EvsConfiguration&& configuration) {
   configured_ = true;
-  keep(std::move(configuration));
+  keep<protocol::EvsConfiguration>(std::move(configuration));
+}
+
+void EvsMachine::on(protocol::EvsView&& view) {
+  keep<protocol::EvsView>(std::move(view));
+}
+
+void EvsMachine::on(protocol::EvsSettled&& settled) {
+  keep<protocol::EvsSettled>(settled);
+}
+
+void EvsMachine::on(protocol::EvsQuorum&& quorum) {
+  keep<protocol::EvsQuorum>(quorum);
 }
 
 void EvsMachine::on(protocol::Refused&& refused) {
@@ -116,21 +161,13 @@ void EvsMachine::on(protocol::Refused&& refused) {
 
 // ---- Events ----
 
-void EvsMachine::keep(EvsEvent event) {
-  kept_bytes_ += size_of(event);
-  events_.push_back(std::move(event));
-  if (kept_bytes_ > kKeptBytesMax) finish({EvsEnd::Why::not_dispatched, {}, {}});
-}
-
 EvsEvent EvsMachine::take_event() {
   if (writable()) {
     wants_room_ = false;
     return EvsWritable{};
   }
-  EvsEvent event = std::move(events_.front());
-  kept_bytes_ -= size_of(event);
-  events_.pop_front();
-  return event;
+  kept_bytes_ -= size_of(events_[taken_events_]);
+  return std::move(events_[taken_events_++]);
 }
 
 // ---- Requests ----
@@ -148,9 +185,39 @@ base::Result<void, EvsError> EvsMachine::multicast(protocol::Guarantee guarantee
     wants_room_ = true;
     return base::error(EvsError::try_again);
   }
+  const protocol::EvsMulticastView message{guarantee, groups, payload};
+  // A tray pays only if the daemon is busy with earlier messages, and further ones fit.
+  const bool by_tray = trays_ != nullptr && !all_taken() && cost <= protocol::Tray::kBytes / 2;
   given_ += cost;
-  protocol::encode(protocol::EvsMulticastView{guarantee, groups, payload}, out_);
+  if (by_tray) {
+    frame_.clear();
+    protocol::encode(message, frame_);
+    if (post(frame_)) return {};
+  }
+  tray_filled_ = 0;
+  protocol::encode(message, out_);
   return {};
+}
+
+// False if no tray has room.
+bool EvsMachine::post(base::Bytes frame) {
+  if (tray_filled_ > 0 && (*trays_)[tray_].add(tray_filled_, frame)) {
+    tray_filled_ += frame.size();
+    return true;
+  }
+  for (tray_ = 0; tray_ < trays_->size(); ++tray_) {
+    if (!(*trays_)[tray_].add(0, frame)) continue;
+    say(protocol::EvsPosted{static_cast<std::uint8_t>(tray_)});
+    tray_filled_ = frame.size();
+    return true;
+  }
+  return false;
+}
+
+// What is added to a tray after this would overtake it.
+void EvsMachine::say(const protocol::Request& request) {
+  if (!MUTANT("tray_overtakes")) tray_filled_ = 0;
+  protocol::encode(request, out_);
 }
 
 base::Result<void, EvsError> EvsMachine::multicast_joined(protocol::Guarantee guarantee,
@@ -168,8 +235,7 @@ base::Result<std::uint32_t, EvsError> EvsMachine::join(std::span<const base::Gro
   all.insert(groups.begin(), groups.end());
   if (all.size() > protocol::kEvsGroupsMax) return base::error(EvsError::limit);
   joined_ = std::move(all);
-  protocol::encode(protocol::Request{protocol::EvsJoin{++asked_, {groups.begin(), groups.end()}}},
-                   out_);
+  say(protocol::EvsJoin{++asked_, {groups.begin(), groups.end()}});
   return asked_;
 }
 
@@ -180,8 +246,7 @@ base::Result<std::uint32_t, EvsError> EvsMachine::leave(std::span<const base::Gr
     if (joined_.count(group) == 0) return base::error(EvsError::not_joined);
   }
   for (const base::GroupKey& group : groups) joined_.erase(group);
-  protocol::encode(protocol::Request{protocol::EvsLeave{++asked_, {groups.begin(), groups.end()}}},
-                   out_);
+  say(protocol::EvsLeave{++asked_, {groups.begin(), groups.end()}});
   return asked_;
 }
 
@@ -192,7 +257,7 @@ base::Result<std::uint32_t, EvsError> EvsMachine::ask(Wish wish) {
   if (end_) return base::error(EvsError::ended);
   if (version_ < protocol::kVersionWithProcesses) return base::error(EvsError::too_old);
   wish.query = ++asked_;
-  protocol::encode(protocol::Request{std::move(wish)}, out_);
+  say(std::move(wish));
   return asked_;
 }
 
@@ -229,7 +294,7 @@ std::optional<protocol::Response> EvsMachine::take_answer(std::uint32_t query) {
 }
 
 void EvsMachine::close() {
-  if (!end_) protocol::encode(protocol::Request{protocol::Close{}}, out_);
+  if (!end_) say(protocol::Close{});
 }
 
 }  // namespace liblock

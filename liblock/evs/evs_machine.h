@@ -9,8 +9,8 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <deque>
 #include <map>
+#include <memory>
 #include <optional>
 #include <set>
 #include <span>
@@ -25,23 +25,35 @@
 #include "base/time.h"
 #include "liblock/protocol/codec.h"
 #include "liblock/protocol/messages.h"
+#include "liblock/protocol/trays.h"
 
 namespace liblock {
 
 // A multicast() had been refused for want of room, and now there is some.
 struct EvsWritable {};
 
+// Memory for the bytes of deliveries. Small ones share a block, which ends with the last of them.
+class DeliveryMemory {
+ public:
+  // Aligned as by malloc(): programs take a message for a struct.
+  std::shared_ptr<std::byte> allocate(std::size_t bytes);
+
+ private:
+  std::shared_ptr<std::byte[]> block_;
+  std::size_t left_ = 0;
+};
+
 // A delivery with bytes of its own.
 class KeptDelivery {
  public:
-  explicit KeptDelivery(const protocol::EvsDeliveryView& delivery);
+  KeptDelivery(const protocol::EvsDeliveryView& delivery, DeliveryMemory& memory);
   KeptDelivery(KeptDelivery&&) = default;
   KeptDelivery& operator=(KeptDelivery&&) = default;
 
   const protocol::EvsDeliveryView& view() const { return delivery_; }
 
  private:
-  base::Buffer bytes_;  // Stay where they are when this is moved.
+  std::shared_ptr<std::byte> bytes_;  // Stay where they are when this is moved.
   protocol::EvsDeliveryView delivery_;
 };
 
@@ -80,6 +92,9 @@ class EvsMachine {
   void handle_bytes(base::Bytes bytes);
   void handle_disconnected();
 
+  // The daemon has sent these with its welcome. Without them all messages go over the socket.
+  void attach(std::shared_ptr<protocol::Trays> trays) { trays_ = std::move(trays); }
+
   // Welcome, and the first configuration has come.
   bool open() const {
     return self_.has_value() && (configured_ || kind_ == protocol::HelloKind::query);
@@ -112,7 +127,7 @@ class EvsMachine {
   base::Result<std::uint32_t, EvsError> question(Question question) {
     if (end_) return base::error(EvsError::ended);
     question.query = ++asked_;
-    protocol::encode(protocol::Request{std::move(question)}, out_);
+    say(std::move(question));
     return asked_;
   }
   std::optional<protocol::Response> take_answer(std::uint32_t query);
@@ -131,12 +146,12 @@ class EvsMachine {
   bool wants_bytes() const { return kept_bytes_ < kKeptBytesSoft; }
 
   // EvsWritable has no place in the stream: it is there while it is true, and comes first.
-  bool has_event() const { return writable() || !events_.empty(); }
-  std::size_t events() const { return events_.size() + (writable() ? 1 : 0); }
+  bool has_event() const { return writable() || taken_events_ < events_.size(); }
+  std::size_t events() const { return events_.size() - taken_events_ + (writable() ? 1 : 0); }
   EvsEvent take_event();
 
   // The first of the stream that nobody has taken, of which there must be one.
-  const EvsEvent& next_event() const { return events_.front(); }
+  const EvsEvent& next_event() const { return events_[taken_events_]; }
 
   const std::optional<EvsEnd>& end() const { return end_; }
   base::Processor self() const { return self_.value_or(base::Processor{}); }
@@ -152,9 +167,9 @@ class EvsMachine {
   void on(const protocol::EvsDeliveryView& delivery);
   void on(protocol::EvsConfiguration&& configuration);
   void on(protocol::EvsDenied&& denied);
-  void on(protocol::EvsView&& view) { keep(std::move(view)); }
-  void on(protocol::EvsSettled&& settled) { keep(settled); }
-  void on(protocol::EvsQuorum&& quorum) { keep(quorum); }
+  void on(protocol::EvsView&& view);
+  void on(protocol::EvsSettled&& settled);
+  void on(protocol::EvsQuorum&& quorum);
   void on(protocol::Refused&& refused);
   void on(protocol::Welcome&& welcome);
   template <typename Other>
@@ -174,7 +189,10 @@ class EvsMachine {
 
   template <typename Wish>
   base::Result<std::uint32_t, EvsError> ask(Wish wish);
-  void keep(EvsEvent event);
+  void say(const protocol::Request& request);
+  bool post(base::Bytes frame);
+  template <typename Event, typename... Parts>
+  void keep(Parts&&... parts);
   void finish(EvsEnd end);
 
   protocol::Instance instance_;
@@ -182,7 +200,16 @@ class EvsMachine {
   protocol::HelloKind kind_;
   protocol::FrameCutter cutter_{protocol::kEvsFrameBytesMax};
   base::Buffer out_;
-  std::deque<EvsEvent> events_;
+  base::Buffer frame_;  // Of the last message for a tray.
+  std::shared_ptr<protocol::Trays> trays_;
+
+  // The tray whose EvsPosted is the last thing said, and how much was put on it; 0: there is none.
+  std::size_t tray_ = 0;
+  std::size_t tray_filled_ = 0;
+
+  DeliveryMemory memory_;
+  std::vector<EvsEvent> events_;
+  std::size_t taken_events_ = 0;  // The first of them.
   std::uint64_t kept_bytes_ = 0;
   std::optional<base::Processor> self_;
   bool configured_ = false;

@@ -1,5 +1,6 @@
 #include "liblock/protocol/codec.h"
 
+#include <algorithm>
 #include <type_traits>
 #include <utility>
 
@@ -66,6 +67,7 @@ template <> constexpr std::uint8_t kType<ChangeKey> = 52;
 template <> constexpr std::uint8_t kType<KeysQuery> = 53;
 template <> constexpr std::uint8_t kType<NamesQuery> = 54;
 template <> constexpr std::uint8_t kType<NameMember> = 55;
+template <> constexpr std::uint8_t kType<EvsPosted> = 56;
 template <> constexpr std::uint8_t kType<Welcome> = 65;
 template <> constexpr std::uint8_t kType<Refused> = 66;
 template <> constexpr std::uint8_t kType<Reply> = 67;
@@ -185,9 +187,9 @@ template <typename Message>
 void encode_frame(const Message& message, std::size_t content_max, base::Buffer& out) {
   const std::size_t begin = out.size();
   const bool grown = is_grown(message);
-  out.resize(begin + kFrameHeaderBytes);
-  out.push_back(std::byte{grown ? kGrownType<Message> : kType<Message>});
   base::FieldWriter writer(out, base::Counts::two_bytes, grown);
+  writer.bytes().u32(0);  // For the length.
+  writer.bytes().u8(grown ? kGrownType<Message> : kType<Message>);
   writer("", message);
   const std::size_t content = out.size() - begin - kFrameHeaderBytes;
   CHECK(content <= content_max_of<Message>(content_max));
@@ -221,6 +223,16 @@ base::Result<Messages, DecodeError> decode_content(Bytes content, std::size_t co
   }
 }
 
+template <typename View>
+[[gnu::flatten]] std::optional<View> decode_view(Bytes content) {
+  std::optional<View> view;
+  if (content.empty() || content.front() != std::byte{kType<View>}) return view;
+  base::FieldReader in(content.subspan(1), base::Counts::two_bytes);
+  in("", view.emplace());
+  if (!in.finish()) view.reset();
+  return view;
+}
+
 }  // namespace
 
 void encode(const Request& request, base::Buffer& out) {
@@ -240,12 +252,11 @@ void encode(const EvsDeliveryView& delivery, base::Buffer& out) {
 }
 
 std::optional<EvsDeliveryView> decode_evs_delivery(Bytes content) {
-  if (content.empty() || content.front() != std::byte{kType<EvsDelivery>}) return std::nullopt;
-  base::FieldReader in(content.subspan(1), base::Counts::two_bytes);
-  EvsDeliveryView delivery;
-  in("", delivery);
-  if (!in.finish()) return std::nullopt;
-  return delivery;
+  return decode_view<EvsDeliveryView>(content);
+}
+
+std::optional<EvsMulticastView> decode_evs_multicast(Bytes content) {
+  return decode_view<EvsMulticastView>(content);
 }
 
 base::Result<Request, DecodeError> decode_request(Bytes content) {
@@ -257,20 +268,52 @@ base::Result<Response, DecodeError> decode_response(Bytes content) {
 }
 
 void FrameCutter::append(Bytes bytes) {
-  buffer_.erase(buffer_.begin(), buffer_.begin() + static_cast<std::ptrdiff_t>(begin_));
-  begin_ = 0;
-  buffer_.insert(buffer_.end(), bytes.begin(), bytes.end());
+  lend(bytes);
+  keep(lent_.size());
 }
 
+void FrameCutter::lend(Bytes bytes) {
+  CHECK(lent_.empty());
+  buffer_.erase(buffer_.begin(), buffer_.begin() + static_cast<std::ptrdiff_t>(begin_));
+  begin_ = 0;
+  lent_ = bytes;
+}
+
+void FrameCutter::keep(std::size_t most) {
+  const Bytes kept = lent_.first(std::min(most, lent_.size()));
+  if (begin_ == buffer_.size()) {
+    buffer_.clear();
+    begin_ = 0;
+  }
+  buffer_.insert(buffer_.end(), kept.begin(), kept.end());
+  lent_ = lent_.subspan(kept.size());
+}
+
+// A frame that is whole among the lent bytes is not copied.
 base::Result<std::optional<Bytes>, DecodeError> FrameCutter::next() {
-  const Bytes all = Bytes(buffer_).subspan(begin_);
-  if (all.size() < kFrameHeaderBytes) return std::optional<Bytes>{};
-  const std::size_t content = ByteReader(all.first(kFrameHeaderBytes)).u32();
-  if (content == 0) return base::error(DecodeError::malformed);
-  if (content > content_max_) return base::error(DecodeError::too_long);
-  if (all.size() < kFrameHeaderBytes + content) return std::optional<Bytes>{};
-  begin_ += kFrameHeaderBytes + content;
-  return std::optional<Bytes>{all.subspan(kFrameHeaderBytes, content)};
+  for (;;) {
+    const bool own = begin_ < buffer_.size();
+    const Bytes all = own ? Bytes(buffer_).subspan(begin_) : lent_;
+    std::size_t frame = kFrameHeaderBytes;
+    if (all.size() >= kFrameHeaderBytes) {
+      const std::size_t content = ByteReader(all).u32();
+      if (content == 0 || content > content_max_) {
+        keep(lent_.size());
+        return base::error(content == 0 ? DecodeError::malformed : DecodeError::too_long);
+      }
+      frame += content;
+    }
+    if (all.size() >= frame) {
+      if (own) {
+        begin_ += frame;
+      } else {
+        lent_ = lent_.subspan(frame);
+      }
+      return std::optional<Bytes>{all.first(frame).subspan(kFrameHeaderBytes)};
+    }
+    if (lent_.empty()) return std::optional<Bytes>{};
+    keep(own ? frame - all.size() : frame);
+  }
 }
 
 }  // namespace liblock::protocol

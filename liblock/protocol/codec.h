@@ -29,8 +29,9 @@ enum class DecodeError : std::uint8_t {
 base::Result<Request, DecodeError> decode_request(base::Bytes content);
 base::Result<Response, DecodeError> decode_response(base::Bytes content);
 
-// A delivery that borrows from the content; none if it is none, or malformed.
+// These borrow from the content. None if it is another message, or malformed.
 std::optional<EvsDeliveryView> decode_evs_delivery(base::Bytes content);
+std::optional<EvsMulticastView> decode_evs_multicast(base::Bytes content);
 
 // Collects a stream and cuts it. Keeps at most one frame and what was appended behind it: append no
 // more than you read at once, and drain next() before you append again.
@@ -40,6 +41,10 @@ class FrameCutter {
 
   void append(base::Bytes bytes);
 
+  // The same without a copy. The bytes are borrowed until next() has no frame. Who stops before
+  // that must not use the cutter again.
+  void lend(base::Bytes bytes);
+
   // The next frame's content, borrowed until the next call; none if it is not complete; an error if
   // its length is 0 or over the limit, and then for ever.
   base::Result<std::optional<base::Bytes>, DecodeError> next();
@@ -47,12 +52,16 @@ class FrameCutter {
   // From the next frame on.
   void set_content_max(std::size_t content_max) { content_max_ = content_max; }
 
-  std::size_t buffered() const { return buffer_.size() - begin_; }
+  std::size_t buffered() const { return buffer_.size() - begin_ + lent_.size(); }
 
  private:
+  // Moves lent bytes to the buffer.
+  void keep(std::size_t most);
+
   std::size_t content_max_;
   std::size_t begin_ = 0;
   base::Buffer buffer_;
+  base::Bytes lent_;  // Come behind those of the buffer.
 };
 
 }  // namespace liblock::protocol

@@ -203,6 +203,16 @@ using EvsMulticast = BasicEvsMulticast<std::vector<GroupKey>, base::Buffer>;
 // The same, with groups and payload borrowed.
 using EvsMulticastView = BasicEvsMulticast<std::span<const GroupKey>, base::Bytes>;
 
+// Stands for the EvsMulticast frames on this tray (liblock/protocol/trays.h). Only for an instance
+// that got trays with its EvsWelcome.
+struct EvsPosted {
+  std::uint8_t tray = 0;
+
+  static void fields(auto& io, auto& v) { io("tray", v.tray); }
+
+  friend bool operator==(const EvsPosted&, const EvsPosted&) = default;
+};
+
 // What a message uses of the window: its bytes, and what it costs to keep it.
 constexpr std::uint64_t evs_cost(std::size_t groups, std::size_t payload) {
   return 128 + groups * sizeof(GroupKey) + payload;

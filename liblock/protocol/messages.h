@@ -131,7 +131,7 @@ using Request = std::variant<
     Watch, BarrierCreate, BarrierChange, BarrierArrive, BarrierLeave, BarrierWithdraw,
     BarrierCancel, BarrierDelete, BarrierConfirm, BarrierMore, BarriersQuery, LastCallQuery,
     ClusterQuery, ChangeMember, MetersQuery, UnderRights, RulesQuery, EvsEnter, EvsExit, EvsFollow,
-    EvsProcessesQuery, StopNode, ChangeKey, KeysQuery, NamesQuery, NameMember>;
+    EvsProcessesQuery, StopNode, ChangeKey, KeysQuery, NamesQuery, NameMember, EvsPosted>;
 
 // ---- Daemon to client ----
 

@@ -22,16 +22,6 @@ std::string owner_of(const Peer& peer) {
 ClientConnection::ClientConnection(const Peer& peer, std::size_t unwritten_max)
     : peer_(peer), unwritten_max_(unwritten_max), cutter_(protocol::kRequestBytesMax) {}
 
-base::Result<std::optional<protocol::Request>, protocol::DecodeError>
-ClientConnection::next_request() {
-  auto content = cutter_.next();
-  if (!content) return base::error(content.error());
-  if (!content->has_value()) return std::optional<protocol::Request>();
-  auto request = protocol::decode_request(**content);
-  if (!request) return base::error(request.error());
-  return std::optional<protocol::Request>(std::move(*request));
-}
-
 template <typename Message>
 bool ClientConnection::send_message(const Message& message) {
   const std::size_t before = out_.size();
@@ -70,6 +60,10 @@ void ClientConnection::wrote(std::size_t bytes) {
     out_.erase(out_.begin(), out_.begin() + static_cast<std::ptrdiff_t>(written_));
     written_ = 0;
   }
+}
+
+void ClientConnection::shed_memory() {
+  if (out_.empty()) base::Buffer().swap(out_);
 }
 
 }  // namespace lockd

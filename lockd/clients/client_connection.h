@@ -1,4 +1,4 @@
-// One connection of a local client: who is at the other end, the requests cut from its bytes, and
+// One connection of a local client: who is at the other end, the frames cut from its bytes, and
 // the responses that wait to be written. What requests mean is lockd/clients/clients.h; the socket
 // is lockd/shell/client_server.h.
 #pragma once
@@ -52,13 +52,8 @@ class ClientConnection {
 
   const Peer& peer() const { return peer_; }
 
-  // Bytes from the client; drain next_request() before more are given.
-  void append(base::Bytes bytes) { cutter_.append(bytes); }
-
-  // The next whole request; none if there is no more; an error for bytes that are none, and then
-  // for ever.
-  base::Result<std::optional<liblock::protocol::Request>, liblock::protocol::DecodeError>
-  next_request();
+  // Cuts the bytes from the client.
+  liblock::protocol::FrameCutter& frames() { return cutter_; }
 
   // From the next request on it may send messages to groups, and be sent as much.
   void expect_groups(std::size_t unwritten_max);
@@ -74,6 +69,9 @@ class ClientConnection {
   base::Bytes unwritten() const;
   void wrote(std::size_t bytes);
   std::uint64_t written() const { return written_ever_; }
+
+  // Frees what a burst has left behind.
+  void shed_memory();
 
  private:
   template <typename Message>

@@ -50,19 +50,29 @@ void Clients::connect(Instant now, ConnectionId id, const Peer& peer) {
 void Clients::receive(Instant now, ConnectionId id, base::Bytes bytes) {
   if (Connection* connection = connections_.find(id)) {
     if (connection->is<stage::CutOff>()) return;
-    connection->wire.append(bytes);
+    connection->wire.frames().lend(bytes);
   }
   while (Connection* connection = connections_.find(id)) {
-    auto request = connection->wire.next_request();
-    if (!request) {
+    const auto frame = connection->wire.frames().next();
+    if (frame && !frame->has_value()) return;
+    if (!frame || !take_request(now, id, **frame)) {
       ++statistics_.malformed;
       connections_.refuse(now, id, protocol::Refusal::malformed,
                           "these bytes are no request of Ringlock's client protocol");
       return;
     }
-    if (!request->has_value()) return;
-    std::visit([&](const auto& one) { on(now, id, one); }, **request);
   }
+}
+
+// False if it is none.
+bool Clients::take_request(Instant now, ConnectionId id, base::Bytes content) {
+  if (const auto message = protocol::decode_evs_multicast(content)) {
+    instance_clients_.on(now, id, *message);
+    return true;
+  }
+  const auto request = protocol::decode_request(content);
+  if (request) std::visit([&](const auto& one) { on(now, id, one); }, *request);
+  return request.has_value();
 }
 
 void Clients::hang_up(Instant now, ConnectionId id, HangUp how) {

@@ -92,10 +92,13 @@ class Clients {
   // Waits whose patience is watched.
   std::size_t impatient() const { return waits_.size(); }
 
+  void shed_memory() { connections_.shed_memory(); }
+
   // For tests and simulation: CHECKs on a state that must not be.
   void check_invariants() const;
 
  private:
+  bool take_request(Instant now, ConnectionId id, base::Bytes content);
   template <typename Request>
   void on(Instant now, ConnectionId id, const Request& request);
   void on(Instant now, ConnectionId id, const liblock::protocol::Hello& hello);

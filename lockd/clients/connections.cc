@@ -187,6 +187,10 @@ void Connections::writable(ConnectionId id) {
   output_.push_back(id);
 }
 
+void Connections::shed_memory() {
+  for (auto& [id, connection] : connections_) connection.wire.shed_memory();
+}
+
 void Connections::report(DaemonEvent event) {
   if (events_.size() < kEventsMax) {
     events_.push_back(std::move(event));

@@ -40,7 +40,10 @@ struct Opening {
 struct Serving {
   SessionId session{};
 };
-struct Instance {};
+struct Instance {
+  std::shared_ptr<liblock::protocol::Trays> trays;  // Null if it has none.
+  bool has_entered = false;                         // A process group, at any time.
+};
 struct CutOff {};  // An instance that did not read: it has what it was sent, and the reason.
 }  // namespace stage
 using Stage = std::variant<stage::Greeting, stage::Querying, stage::Opening, stage::Serving,
@@ -110,6 +113,8 @@ class Connections {
   std::optional<ClientOutput> poll_output();
   void wrote(ConnectionId id, std::size_t bytes);
   void writable(ConnectionId id);
+
+  void shed_memory();
 
   // What people should read of. More than a few hundred that are not polled are counted.
   void report(DaemonEvent event);

@@ -28,10 +28,18 @@ void GroupFlow::watch(Instant now, ConnectionId reader, const Reading& reading) 
   }
 }
 
+bool GroupFlow::Behind::is_waited_for(Instant now) const {
+  return now.boot - since.boot < kPatience || MUTANT("groups_wait_for_ever");
+}
+
 bool GroupFlow::waits(Instant now) const {
-  return std::any_of(behind_.begin(), behind_.end(), [&](const auto& reader) {
-    return now.boot - reader.second.since.boot < kPatience || MUTANT("groups_wait_for_ever");
-  });
+  return std::any_of(behind_.begin(), behind_.end(),
+                     [&](const auto& reader) { return reader.second.is_waited_for(now); });
+}
+
+bool GroupFlow::is_left_behind(Instant now, ConnectionId reader) const {
+  const auto found = behind_.find(reader);
+  return found != behind_.end() && !found->second.is_waited_for(now);
 }
 
 std::optional<bool> GroupFlow::poll_word(Instant now) {

@@ -22,7 +22,7 @@ using base::Instant;
 class GroupFlow {
  public:
   // What may wait for a reader before it counts as behind, and when it has caught up again. What is
-  // on its way when the senders hear of it comes on top, below Sessions' limit.
+  // on its way when the senders hear of it comes on top, which can be megabytes.
   static constexpr std::size_t kBehindBytes = 512 * 1024;
   static constexpr std::size_t kCaughtUpBytes = 256 * 1024;
 
@@ -47,6 +47,9 @@ class GroupFlow {
   // Whether there is such a reader.
   bool waits(Instant now) const;
 
+  // Whether this one is behind, and nobody waits for it any more.
+  bool is_left_behind(Instant now, ConnectionId reader) const;
+
   // What is to be said to all daemons, this one included: pause, or go on.
   std::optional<bool> poll_word(Instant now);
 
@@ -66,6 +69,8 @@ class GroupFlow {
   struct Behind {
     Instant since;            // It has taken less than kProgressBytes from then on,
     std::uint64_t taken = 0;  // when it had taken so much.
+
+    bool is_waited_for(Instant now) const;
   };
 
   std::map<ConnectionId, Behind> behind_;

@@ -18,8 +18,8 @@ void InstanceClients::open(Instant now, ConnectionId id) {
             ? "this daemon has as many EVS instances as it may; close some"
             : owner_of(peer) + " has as many EVS instances at this daemon as it may; close some");
   }
-  connection.stage = stage::Instance{};
-  connection.wire.expect_groups(config_.instance_unwritten_bytes_max);
+  connection.stage = stage::Instance{config_.new_trays ? config_.new_trays(id) : nullptr};
+  connection.wire.expect_groups(config_.reader_unwritten_bytes_max);
   protocol::EvsWelcome welcome;
   welcome.self = self_;
   connections_.send(now, id, welcome);
@@ -61,12 +61,37 @@ void InstanceClients::on(Instant now, ConnectionId id, const protocol::EvsLeave&
   tell(id, protocol::EvsDone{leave.query});
 }
 
-void InstanceClients::on(Instant now, ConnectionId id, const protocol::EvsMulticast& message) {
+void InstanceClients::on(Instant now, ConnectionId id, const protocol::EvsMulticastView& message) {
   if (!is_instance(now, id) || !may_use(now, id, message.groups)) return;
   if (!instances_.multicast(id, message)) {
     connections_.refuse(now, id, protocol::Refusal::malformed,
                         "more was sent than the window allows");
   }
+}
+
+void InstanceClients::on(Instant now, ConnectionId id, const protocol::EvsPosted& posted) {
+  if (!is_instance(now, id) || take_tray(now, id, posted.tray)) return;
+  ++statistics_.malformed;
+  connections_.refuse(now, id, protocol::Refusal::malformed,
+                      "this tray holds something else than whole messages to groups");
+}
+
+// False if there is no such tray, or it holds nonsense.
+bool InstanceClients::take_tray(Instant now, ConnectionId id, std::size_t number) {
+  const auto& trays = std::get<stage::Instance>(connections_.find(id)->stage).trays;
+  if (trays == nullptr || number >= trays->size()) return false;
+  const std::optional<base::Bytes> shared = (*trays)[number].take();
+  if (!shared) return false;
+  protocol::FrameCutter copy(protocol::Tray::kBytes);
+  copy.append(*shared);
+  (*trays)[number].give_back();
+  while (copy.buffered() > 0 && connections_.find(id) != nullptr) {
+    const auto frame = copy.next();
+    const auto message = frame && *frame ? protocol::decode_evs_multicast(**frame) : std::nullopt;
+    if (!message) return false;
+    on(now, id, *message);
+  }
+  return true;
 }
 
 void InstanceClients::answer(ConnectionId id, std::uint32_t query,
@@ -80,7 +105,7 @@ void InstanceClients::answer(ConnectionId id, std::uint32_t query,
 
 void InstanceClients::on(Instant now, ConnectionId id, const protocol::EvsEnter& wish) {
   if (!is_instance(now, id) || !may_use(now, id, std::span(&wish.group, 1))) return;
-  connections_.find(id)->wire.expect_groups(config_.process_unwritten_bytes_max);
+  std::get<stage::Instance>(connections_.find(id)->stage).has_entered = true;
   answer(id, wish.query,
          knows_processes(replica_) ? instances_.enter(id, wish) : protocol::EvsDenial::too_old);
 }
@@ -141,7 +166,7 @@ template <typename Response>
 void InstanceClients::tell(ConnectionId id, const Response& response) {
   Connection* connection = connections_.find(id);
   if (connection == nullptr || !connection->is<stage::Instance>()) return;
-  if (has_room(*connection) && connection->wire.send(response)) {
+  if (has_room(id, *connection) && connection->wire.send(response)) {
     connections_.writable(id);
   } else if (!MUTANT("groups_hole_for_slow_reader")) {
     cut_off(id);
@@ -153,10 +178,12 @@ void InstanceClients::tell_credits() {
 }
 
 // What one may have beyond its share is there for all together.
-bool InstanceClients::has_room(const Connection& connection) const {
+bool InstanceClients::has_room(ConnectionId id, const Connection& connection) const {
   if (connection.wire.unwritten().size() <= config_.instance_unwritten_bytes_max) return true;
+  const bool reads = !instances_.is_left_behind(id) && !MUTANT("groups_reader_cut_off");
+  if (!reads && !std::get<stage::Instance>(connection.stage).has_entered) return false;
   std::size_t all = 0;
-  instances_.for_each([&](ConnectionId id) { all += reading(id).unread; });
+  instances_.for_each([&](ConnectionId one) { all += reading(one).unread; });
   return all <= config_.all_unwritten_bytes_max;
 }
 

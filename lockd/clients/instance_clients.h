@@ -27,7 +27,12 @@ class InstanceClients {
 
   void on(Instant now, ConnectionId id, const liblock::protocol::EvsJoin& join);
   void on(Instant now, ConnectionId id, const liblock::protocol::EvsLeave& leave);
-  void on(Instant now, ConnectionId id, const liblock::protocol::EvsMulticast& message);
+  void on(Instant now, ConnectionId id, const liblock::protocol::EvsMulticastView& message);
+  void on(Instant now, ConnectionId id, const liblock::protocol::EvsMulticast& message) {
+    on(now, id,
+       liblock::protocol::EvsMulticastView{message.guarantee, message.groups, message.payload});
+  }
+  void on(Instant now, ConnectionId id, const liblock::protocol::EvsPosted& posted);
 
   void on(Instant now, ConnectionId id, const liblock::protocol::EvsEnter& wish);
   void on(Instant now, ConnectionId id, const liblock::protocol::EvsExit& wish);
@@ -47,12 +52,13 @@ class InstanceClients {
  private:
   bool is_instance(Instant now, ConnectionId id);
   bool may_use(Instant now, ConnectionId id, std::span<const base::GroupKey> groups);
+  bool take_tray(Instant now, ConnectionId id, std::size_t number);
   void answer(ConnectionId id, std::uint32_t query,
               const std::optional<liblock::protocol::EvsDenial>& denial);
   template <typename Response>
   void tell(ConnectionId id, const Response& response);
   void cut_off(ConnectionId id);
-  bool has_room(const Connection& connection) const;
+  bool has_room(ConnectionId id, const Connection& connection) const;
 
   const SessionsConfig& config_;
   base::Processor self_;

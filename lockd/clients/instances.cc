@@ -110,16 +110,17 @@ void Instances::follow(ConnectionId connection) {
   }
 }
 
-bool Instances::multicast(ConnectionId connection, const protocol::EvsMulticast& message) {
+bool Instances::multicast(ConnectionId connection, const protocol::EvsMulticastView& message) {
   Instance& instance = instances_.at(connection);
   const std::uint64_t cost = protocol::evs_cost(message.groups.size(), message.payload.size());
   const bool room = instance.given - instance.taken + cost <= protocol::kEvsWindow;
   if (!room && !MUTANT("groups_window_ignored")) return false;
   instance.given += cost;
-  Waiting waiting{static_cast<evs::Service>(message.guarantee), cost, {}, {}};
-  evs::encode_group_message(message.groups, message.payload, waiting.message);
   if (instance.waiting.empty()) turns_.push_back(connection);
-  instance.waiting.push_back(std::move(waiting));
+  Waiting& waiting = instance.waiting.emplace_back();
+  waiting.service = static_cast<evs::Service>(message.guarantee);
+  waiting.cost = cost;
+  evs::encode_group_message(message.groups, message.payload, waiting.message);
   return true;
 }
 
@@ -183,7 +184,11 @@ std::optional<GroupMulticast> Instances::poll_multicast(std::size_t room) {
   Instance& instance = instances_.at(connection);
   // A byte more says whose message it is (PayloadKind of lockd/daemon.h).
   if (instance.waiting.front().message.size() + 1 > room) return std::nullopt;
-  turns_.erase(turn);
+  if (turn == turns_.begin()) {
+    turns_.pop_front();
+  } else {
+    turns_.erase(turn);
+  }
   Waiting next = std::move(instance.waiting.front());
   instance.waiting.pop_front();
   instance.taken += next.cost;
@@ -234,7 +239,7 @@ const InstanceNews* Instances::on_delivery(const evs::Delivery& delivery, base::
     std::sort(news.to.begin(), news.to.end());
     news.to.erase(std::unique(news.to.begin(), news.to.end()), news.to.end());
   }
-  protocol::EvsDeliveryView told;
+  auto& told = std::get<protocol::EvsDeliveryView>(news.response);
   told.sender = delivery.sender;
   told.ring = delivery.ring;
   told.sequence = delivery.sequence;
@@ -242,7 +247,6 @@ const InstanceNews* Instances::on_delivery(const evs::Delivery& delivery, base::
   told.guarantee = static_cast<protocol::Guarantee>(delivery.service);
   told.groups = delivered_.groups;
   told.payload = delivered_.payload;
-  news.response = told;
   if (!processes_.settled() && !MUTANT("messages_before_views")) hold(news);
   return &news;
 }

@@ -101,7 +101,7 @@ class Instances {
   }
 
   // Takes a message for the ring. False, and nothing is taken, if the window does not allow it.
-  bool multicast(ConnectionId connection, const liblock::protocol::EvsMulticast& message);
+  bool multicast(ConnectionId connection, const liblock::protocol::EvsMulticastView& message);
 
   // It is told nothing more, but still counts.
   void mute(ConnectionId connection);
@@ -115,6 +115,8 @@ class Instances {
 
   // Whether poll_word() may have something as soon as somebody has read.
   bool waits_for_readers() const { return flow_.waits(now_); }
+
+  bool is_left_behind(ConnectionId reader) const { return flow_.is_left_behind(now_, reader); }
 
   // A word about readers, to be multicast; and one that was delivered (lockd/clients/group_flow.h).
   std::optional<base::Buffer> poll_word();

@@ -11,6 +11,7 @@
 
 #include "base/time.h"
 #include "liblock/protocol/lent_places.h"
+#include "liblock/protocol/trays.h"
 #include "lockd/clients/client_connection.h"
 #include "lockd/clients/uses.h"
 
@@ -57,14 +58,18 @@ struct SessionsConfig {
   // Responses that may wait for a client that does not read.
   std::size_t unwritten_bytes_max = std::size_t{256} * 1024;
 
-  // Of an EVS instance: some of the longest messages.
+  // Of an EVS instance that has stopped reading: some of the longest messages.
   std::size_t instance_unwritten_bytes_max = std::size_t{4} * 1024 * 1024;
 
-  // Of one that has entered a process group: such programs were made for a daemon that keeps all of
-  // it. Beyond the limit above it is so much only while less than the second number waits for all
-  // instances together.
-  std::size_t process_unwritten_bytes_max = std::size_t{32} * 1024 * 1024;
+  // Of one that reads: what is on its way before the senders pause must fit. And of one that has
+  // entered a process group: such programs were made for a daemon that keeps all of it. Beyond the
+  // limit above it is so much only while less than the second number waits for all instances.
+  std::size_t reader_unwritten_bytes_max = std::size_t{32} * 1024 * 1024;
   std::size_t all_unwritten_bytes_max = std::size_t{128} * 1024 * 1024;
+
+  // Memory that the instance on this connection has too, with the next bytes that it gets; null if
+  // there is none.
+  std::function<std::shared_ptr<liblock::protocol::Trays>(ConnectionId)> new_trays;
 
   // A lease with less than this left is not worth telling: the outcome waits for the next renewal.
   base::Duration remaining_min = std::chrono::milliseconds(50);

@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <poll.h>
+#include <sys/mman.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -99,6 +100,8 @@ struct ClientServer::Connection {
   int fd = -1;
   std::size_t read_bytes = kReadBytesPerTurn;
   int page = -1;  // Of a shared page that the client is yet to get.
+  std::weak_ptr<void> shared;
+  std::size_t shared_bytes = 0;
   bool open = true;
   bool reads = true;
   bool writes = false;  // It waits for room.
@@ -334,13 +337,25 @@ std::size_t ClientServer::write(ConnectionId id, base::Bytes bytes) {
   return taken;
 }
 
-std::shared_ptr<void> ClientServer::share_page(ConnectionId id) {
+std::shared_ptr<void> ClientServer::share_memory(ConnectionId id, std::size_t bytes) {
   const auto found = connections_.find(id);
   if (found == connections_.end()) return nullptr;
   Connection& connection = *found->second;
   connection.close_page();
-  connection.page = base::make_shared_page();
-  return connection.page < 0 ? nullptr : base::map_shared_page(connection.page);
+  connection.page = base::make_shared_page(bytes);
+  auto memory = connection.page < 0 ? nullptr : base::map_shared_page(connection.page, bytes);
+  if (memory == nullptr) connection.close_page();  // The client must not use it alone.
+  connection.shared = memory;
+  connection.shared_bytes = bytes;
+  return memory;
+}
+
+void ClientServer::shed_memory() {
+  for (const auto& [id, connection] : connections_) {
+    if (const auto memory = connection->shared.lock()) {
+      madvise(memory.get(), connection->shared_bytes, MADV_DONTNEED);
+    }
+  }
 }
 
 void ClientServer::read_much(ConnectionId id) {

@@ -61,9 +61,12 @@ class ClientServer {
   // it was less.
   std::size_t write(ConnectionId connection, base::Bytes bytes);
 
-  // A page of memory that the client is given too, with the next bytes that are written to it. Null
-  // if there is none.
-  std::shared_ptr<void> share_page(ConnectionId connection);
+  // Memory that the client is given too, with the next bytes that are written to it. Null if there
+  // is none.
+  std::shared_ptr<void> share_memory(ConnectionId connection, std::size_t bytes);
+
+  // Shared memory no longer counts as resident here, until it is used again. Its content stays.
+  void shed_memory();
 
   // Reads of this one in large portions from now on.
   void read_much(ConnectionId connection);

@@ -14,6 +14,7 @@
 
 #include "base/check.h"
 #include "base/os/clocks.h"
+#include "base/os/shared_page.h"
 #include "evs/net/close.h"
 #include "evs/net/entropy.h"
 #include "evs/net/key_file.h"
@@ -152,7 +153,11 @@ base::Result<void, std::string> Service::open(const Config& config, evs::net::Ke
   settings.sessions.rights.never_in = config.no_rights_in;
   settings.sessions.rights.new_places = [this](ConnectionId id) {
     // None for who is behind an agent, on another machine.
-    return liblock::protocol::places_in(clients_->share_page(id));
+    return liblock::protocol::places_in(clients_->share_memory(id, base::kSharedPageBytes));
+  };
+  settings.sessions.new_trays = [this](ConnectionId id) {
+    return liblock::protocol::trays_in(
+        clients_->share_memory(id, sizeof(liblock::protocol::Trays)));
   };
   settings.instances.ring_queue_bytes_max = member_->node().config().send_queue_bytes_max;
   settings.queries.cluster = config.cluster_name + " " + cluster_text(config.cluster);
@@ -330,9 +335,9 @@ void Service::pump(Instant now) {
   daemon_->handle_evidence(
       now, node.state() == evs::NodeState::operational ? &node.evidence() : nullptr);
   bool any = false;
-  while (const auto message = daemon_->poll_multicast(node.send_room())) {
+  while (auto message = daemon_->poll_multicast(node.send_room())) {
     if (trace_ != nullptr) trace_->gave(message->service, message->payload);
-    const auto queued = member_->queue(message->service, message->payload);
+    const auto queued = member_->queue(message->service, std::move(message->payload));
     // It had room, and it leaves only when this is over.
     CHECK(queued.has_value());
     any = true;
@@ -344,6 +349,7 @@ void Service::shed_memory(Instant now) {
   if (!memory_.is_due(now.boot, [] { return base::read_clock(CLOCK_THREAD_CPUTIME_ID); })) return;
   daemon_->shed_memory();
   member_->shed_memory();
+  clients_->shed_memory();
   memory_.give_back();
 }
 

@@ -387,7 +387,7 @@ void of_requests(Seeds& seeds) {
       {resume, Keepalive{RequestId{0}, stamp}},
       {evs, EvsJoin{1, {group}}, EvsMulticast{Guarantee::safe, {group}, text("hello")},
        EvsLeave{2, {group}}, EvsFollow{3}, EvsEnter{4, group, 7, "program", "group"},
-       EvsExit{5, group}},
+       EvsExit{5, group}, EvsPosted{0}},
       {query, StopNode{1, NodeId{2}, "reason"}, ChangeKey{2, false, {"key", 2, "v"}},
        ChangeKey{3, true, {"key", 0, ""}}, KeysQuery{4, ""}}};
   for (const auto& conversation : conversations) {

@@ -341,6 +341,9 @@ constexpr Mutant kRareMutants[] = {
     {"groups_wait_for_ever", "groups: a reader that does not catch up is waited for all the same"},
     {"groups_window_ignored", "groups: a sender is not bounded by its window"},
     {"groups_hole_for_slow_reader", "groups: a slow reader misses messages in the middle"},
+    {"groups_reader_cut_off", "groups: what is under way cuts off a reader that is waited for"},
+    {"tray_overtakes", "groups: a message is added to a tray although something was said since"},
+    {"tray_filled_after_take", "groups: a message is added to a tray that the daemon has taken"},
     {"client_resends_with_new_request_id", "safety rule 49: a retry takes a new request id"},
 };
 

@@ -59,9 +59,10 @@ ends,
  *
  * Limits, each kept by the daemon: messages of 1,048,576 bytes; 256 groups of a message, and joined
  * by an instance; 64 processes of a node in one group, and 1,024 in all; about 2 MiB sent and not
-yet handed to the ring (then TRY_AGAIN, and later the
- * callback `writable`); 4 MiB delivered and not read (then the stream ends with TOO_SLOW); 64
- * instances at a daemon, 48 of them of one user. When half a MiB waits for a reader, the senders of
+ * yet handed to the ring (then TRY_AGAIN, and later the callback `writable`); 32 MiB delivered and
+ * not read, or 4 MiB if nobody waits for this reader any more (then the stream ends with TOO_SLOW);
+ * 64 instances at a daemon, 48 of them of one user. When half a MiB waits for a reader, the senders
+of
  * all groups on all nodes are held back until it has caught up, for a second at most: who does not
  * catch up by then is not waited for again before he has, and may end with TOO_SLOW.
  *

@@ -81,6 +81,7 @@ std::vector<Request> requests() {
                std::string(kGroupTitleBytesMax, 't')},
       EvsExit{14, GroupKey{counted<32>(4)}},
       EvsFollow{15},
+      EvsPosted{7},
       EvsProcessesQuery{16, {GroupKey{counted<32>(4)}, kProcessor, 77}},
       StopNode{17, NodeId{3}, std::string(kTextBytesMax, 'r')},
       ChangeKey{
@@ -502,6 +503,27 @@ TEST_CASE("a stream is cut into frames wherever its pieces end") {
         if (!*content) break;
         received.push_back(*decode_request(**content));
       }
+    }
+    CHECK(received == sent);
+    CHECK(cutter.buffered() == 0);
+  }
+}
+
+TEST_CASE("a cutter needs lent bytes only until it has no frame") {
+  base::Buffer stream;
+  const std::vector<Request> sent = requests();
+  for (const Request& request : sent) encode(request, stream);
+  for (const std::size_t piece : {1U, 2U, 3U, 4U, 5U, 7U, 100U, 5000U, 1'000'000U}) {
+    FrameCutter cutter(kRequestBytesMax);
+    std::vector<Request> received;
+    for (std::size_t at = 0; at < stream.size(); at += piece) {
+      const base::Bytes part = base::Bytes(stream).subspan(at, std::min(piece, stream.size() - at));
+      base::Buffer lent(part.begin(), part.end());
+      cutter.lend(lent);
+      while (const auto content = cutter.next().value()) {
+        received.push_back(decode_request(*content).value());
+      }
+      base::wipe(lent);
     }
     CHECK(received == sent);
     CHECK(cutter.buffered() == 0);

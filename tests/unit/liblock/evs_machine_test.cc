@@ -2,11 +2,14 @@
 #include <doctest/doctest.h>
 
 #include <algorithm>
+#include <deque>
+#include <memory>
 #include <set>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "base/random.h"
 #include "liblock/corosync/cpg_message.h"
 #include "liblock/evs/evs_machine.h"
 #include "liblock/protocol/codec.h"
@@ -184,6 +187,118 @@ TEST_CASE("events come in the order of the stream") {
   CHECK(std::ranges::equal(kept.groups, delivery.groups));
   CHECK(base::text_of(kept.payload) == "hello");
   CHECK_FALSE(wire.machine.has_event());
+}
+
+TEST_CASE("deliveries of all sizes are aligned, and stay whole while others come and go") {
+  EvsWire wire;
+  wire.open();
+  std::vector<EvsEvent> kept;
+  for (std::size_t size = 0; size < 2200; size += 7) {
+    EvsDelivery delivery;
+    delivery.groups = kChat;
+    delivery.payload.assign(size, static_cast<std::byte>(size));
+    wire.say(delivery);
+    wire.say(delivery);
+    kept.push_back(wire.machine.take_event());
+    wire.machine.take_event();
+  }
+  for (std::size_t i = 0; i < kept.size(); ++i) {
+    const base::Bytes payload = std::get<KeptDelivery>(kept[i]).view().payload;
+    CHECK(reinterpret_cast<std::uintptr_t>(payload.data()) % alignof(std::max_align_t) == 0);
+    CHECK(std::ranges::equal(payload, base::Buffer(7 * i, static_cast<std::byte>(7 * i))));
+  }
+}
+
+// A machine with trays, and a daemon that reads its requests when the test says so.
+struct TrayWire : EvsWire {
+  std::shared_ptr<protocol::Trays> trays = std::make_shared<protocol::Trays>();
+  std::deque<protocol::Request> in_socket;
+  std::vector<protocol::Request> heard;
+  std::size_t posted = 0;
+  std::uint64_t taken = 0;
+
+  TrayWire() {
+    open();
+    machine.attach(trays);
+  }
+
+  // False if there is none.
+  bool read_one() {
+    for (protocol::Request& request : sent()) in_socket.push_back(std::move(request));
+    if (in_socket.empty()) return false;
+    if (const auto* post = std::get_if<protocol::EvsPosted>(&in_socket.front())) {
+      ++posted;
+      protocol::FrameCutter frames(protocol::Tray::kBytes);
+      frames.append(trays->at(post->tray).take().value());
+      trays->at(post->tray).give_back();
+      while (frames.buffered() > 0) hear(protocol::decode_request(frames.next()->value()).value());
+    } else {
+      hear(in_socket.front());
+    }
+    in_socket.pop_front();
+    return true;
+  }
+
+  void hear(const protocol::Request& request) {
+    heard.push_back(request);
+    if (const auto* message = std::get_if<EvsMulticast>(&request)) {
+      taken += protocol::evs_cost(1, message->payload.size());
+      say(protocol::EvsCredit{taken});
+    }
+  }
+};
+
+TEST_CASE("a burst of messages takes two requests on the socket, and a single message no tray") {
+  TrayWire wire;
+  for (const int count : {1, 1, 400}) {
+    for (int i = 0; i < count; ++i) {
+      REQUIRE(wire.machine.multicast(Guarantee::agreed, kChat, base::Buffer(100)).has_value());
+    }
+    int requests = 0;
+    while (wire.read_one()) ++requests;
+    CHECK(requests == std::min(count, 2));
+  }
+  CHECK(wire.posted == 1);
+  CHECK(wire.heard.size() == 402);
+}
+
+TEST_CASE("whenever the daemon takes its trays, it gets all requests in their order") {
+  for (std::uint64_t seed = 2; seed <= 8; ++seed) {
+    CAPTURE(seed);
+    base::Random random(seed);
+    TrayWire wire;
+    std::vector<protocol::Request> said;
+    for (std::uint32_t step = 0; step < 600; ++step) {
+      // With the higher seeds it is so slow that all trays are full.
+      if (random.chance(1, seed * seed)) wire.read_one();
+      if (random.chance(1, 20)) {
+        said.emplace_back(EvsLeave{wire.machine.echo().value(), {}});
+        continue;
+      }
+      base::Buffer payload(random.below(random.chance(1, 15) ? 40'000 : 200));
+      base::ByteWriter(payload).u32(step);
+      REQUIRE(wire.machine.multicast(Guarantee::agreed, kChat, payload).has_value());
+      said.emplace_back(EvsMulticast{Guarantee::agreed, kChat, payload});
+    }
+    while (wire.read_one()) {
+    }
+    CHECK(wire.posted > 0);
+    CHECK(wire.heard == said);
+  }
+}
+
+TEST_CASE("a tray takes no frame between the daemon's take and its giving back") {
+  const auto tray = std::make_unique<protocol::Tray>();
+  const base::Bytes frame = base::bytes_of("frame");
+  REQUIRE(tray->add(0, frame));
+  CHECK_FALSE(tray->add(0, frame));
+  CHECK_FALSE(tray->add(frame.size(), base::Buffer(protocol::Tray::kBytes - frame.size() + 1)));
+  CHECK(base::text_of(tray->take().value()) == "frame");
+  CHECK_FALSE(tray->add(frame.size(), frame));
+  CHECK_FALSE(tray->add(0, frame));
+  tray->give_back();
+  CHECK_FALSE(tray->add(frame.size(), frame));
+  CHECK(tray->add(0, base::Buffer(protocol::Tray::kBytes)));
 }
 
 TEST_CASE("a question has its answer, and what nobody has asked for ends the instance") {

@@ -392,6 +392,23 @@ TEST_CASE("a child of fork does not have the page of lent locks [safety rule 70]
   CHECK(is_mapped());
 }
 
+TEST_CASE("a child of fork keeps what it has mapped where its parent has shared memory") {
+  const int descriptor = base::make_shared_page();
+  std::shared_ptr<void> page = base::map_shared_page(descriptor);
+  ::close(descriptor);
+  REQUIRE(page != nullptr);
+  const pid_t child = ::fork();
+  if (child == 0) {
+    void* own = ::mmap(page.get(), base::kSharedPageBytes, PROT_READ,
+                       MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED, -1, 0);
+    page.reset();
+    ::_exit(::msync(own, base::kSharedPageBytes, MS_ASYNC) == 0 ? 0 : 1);
+  }
+  int status = 0;
+  REQUIRE(::waitpid(child, &status, 0) == child);
+  CHECK(status == 0);
+}
+
 TEST_CASE("what was lent is gone with the connection [safety rule 70]") {
   LentWire wire;
   const auto held = wire.take();

@@ -141,6 +141,9 @@ void Cluster::start(std::size_t index) {
   settings.sessions.rights.new_places = [this](ConnectionId connection) {
     return places[connection] = std::make_shared<protocol::LentPlaces>();
   };
+  settings.sessions.new_trays = [this](ConnectionId connection) {
+    return trays[connection] = gives_trays ? std::make_shared<protocol::Trays>() : nullptr;
+  };
   settings.queries.clock_set = settings.watchers.clock_set = [this] { return clock_set; };
   settings.queries.more_counters = [this](auto& counters) {
     for (std::size_t i = 0; i < more_counters; ++i)

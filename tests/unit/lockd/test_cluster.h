@@ -88,6 +88,8 @@ class Cluster {
   std::int32_t clock_set = 0;     // By so many seconds, on all nodes.
   std::size_t more_counters = 0;  // So many that grow with the cluster.
   std::map<ConnectionId, std::shared_ptr<protocol::LentPlaces>> places;
+  std::map<ConnectionId, std::shared_ptr<protocol::Trays>> trays;
+  bool gives_trays = false;
 
   explicit Cluster(std::size_t nodes, bool witness_last = false, Format reads = kFormatOfLists,
                    std::uint64_t token_range = ReplicaConfig().token_range);

@@ -278,6 +278,100 @@ TEST_CASE("an instance that does not read is told so at the end of what it was s
   CHECK(cluster.daemon(0).instances().size() == 1);
 }
 
+TEST_CASE("a reader gets all that was under way before the senders paused") {
+  Cluster cluster(1);
+  Client& reader = member(cluster, 0, "chat");
+  const auto deliver = [&](std::size_t bytes) {
+    evs::Delivery delivery;
+    evs::encode_group_message(std::vector{key("chat")}, base::Buffer(bytes), delivery.payload);
+    delivery.payload.push_back(static_cast<std::byte>(PayloadKind::group));
+    cluster.daemon(0).handle_event(cluster.now, std::move(delivery));
+  };
+  constexpr std::size_t kBytes = 1'000'000;
+  const std::size_t fit = SessionsConfig().reader_unwritten_bytes_max / kBytes;
+  for (std::size_t i = 0; i < fit; ++i) deliver(kBytes);
+  SUBCASE("as much as it may have") {
+    cluster.settle();
+    CHECK(texts(reader).size() == fit);
+    CHECK(cluster.daemon(0).clients().statistics().slow_readers == 0);
+  }
+  SUBCASE("and no more") {
+    deliver(kBytes);
+    CHECK(cluster.daemon(0).clients().statistics().slow_readers == 1);
+  }
+}
+
+// A member of a group that has trays.
+struct WithTrays {
+  Cluster cluster{1};
+  Client* client = nullptr;
+
+  WithTrays() {
+    cluster.gives_trays = true;
+    client = &member(cluster, 0, "chat");
+  }
+
+  protocol::Tray& tray() { return cluster.trays.at(client->connection())->at(3); }
+
+  static base::Buffer frames(const std::vector<protocol::Request>& requests) {
+    base::Buffer bytes;
+    for (const protocol::Request& request : requests) protocol::encode(request, bytes);
+    return bytes;
+  }
+};
+
+TEST_CASE_FIXTURE(WithTrays, "messages on a tray are sent where its request stands") {
+  for (int round = 0; round < 2; ++round) {
+    REQUIRE(tray().add(0, frames({message("chat", "b"), message("chat", "c")})));
+    client->send_bytes(
+        frames({message("chat", "a"), protocol::EvsPosted{3}, message("chat", "d")}));
+    CHECK(texts(*client) == Texts{"a", "b", "c", "d"});
+  }
+}
+
+TEST_CASE_FIXTURE(WithTrays, "anything but whole messages on a tray ends the connection") {
+  const base::Buffer good = frames({message("chat", "a")});
+  protocol::EvsPosted posted{3};
+  SUBCASE("nothing") {}
+  SUBCASE("another request") {
+    tray().add(0, frames({protocol::EvsPosted{3}}));
+  }
+  SUBCASE("half a message") {
+    tray().add(0, base::Bytes(good).first(good.size() - 1));
+  }
+  SUBCASE("half a length") {
+    tray().add(0, base::Bytes(good).first(2));
+  }
+  SUBCASE("a length of 0") {
+    tray().add(0, base::Buffer(8));
+  }
+  SUBCASE("more bytes than it has") {
+    tray().take();
+  }
+  SUBCASE("a tray that there is not") {
+    posted.tray = 8;
+  }
+  SUBCASE("an instance without trays") {
+    cluster.gives_trays = false;
+    client = &member(cluster, 0, "chat");
+  }
+  client->send(posted);
+  CHECK(client->closed);
+  CHECK(client->next<protocol::Refused>().value().error == protocol::Refusal::malformed);
+  CHECK(cluster.daemon(0).clients().statistics().malformed == 1);
+}
+
+TEST_CASE_FIXTURE(WithTrays, "messages on trays count for the window") {
+  cluster.break_ring(0);
+  const base::Buffer frame = frames({message("chat", std::string(30'000, 'x'))});
+  std::size_t sent = 0;
+  for (; !client->closed && sent < 100; ++sent) {
+    REQUIRE(tray().add(0, frame));
+    client->send(protocol::EvsPosted{3});
+  }
+  CHECK(sent == protocol::kEvsWindow / protocol::evs_cost(1, 30'000) + 1);
+}
+
 TEST_CASE("what an instance sent before it closed goes to the ring") {
   Cluster cluster(1);
   Client& receiver = member(cluster, 0, "chat");
@@ -407,8 +501,10 @@ TEST_CASE("senders take turns, and wait while the ring has enough to do") {
   const ConnectionId two{2};
   REQUIRE(instances.open(one, 1));
   REQUIRE(instances.open(two, 1));
-  for (int i = 0; i < 3; ++i) REQUIRE(instances.multicast(one, message("a", "one")));
-  REQUIRE(instances.multicast(two, message("a", "two")));
+  const std::vector groups{key("a")};
+  for (int i = 0; i < 3; ++i)
+    REQUIRE(instances.multicast(one, {{}, groups, base::bytes_of("one")}));
+  REQUIRE(instances.multicast(two, {{}, groups, base::bytes_of("two")}));
   const std::size_t all = config.ring_queue_bytes_max;
   CHECK_FALSE(instances.poll_multicast(all - config.ring_backlog_bytes - 1).has_value());
   std::string order;
