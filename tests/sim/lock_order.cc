@@ -203,10 +203,12 @@ void LockChecker::Impl::end_session(const Applied& applied, const OrderedEnd& en
     session.forced = true;
   }
   if (session.closed || end.how == OrderedEnd::How::fenced || !clocks_hold_) return;
+  // A CLOSE is answered also for a session from before a cold start, which ends nothing. The wait
+  // of that start covers its promises. An EXPIRE ends only what the table has.
+  const bool is_of_old_table =
+      session.attached_by.epoch != 0 && session.attached_by.epoch < last_cold_;
+  if (is_of_old_table && !end.with_node) return;
   if (end.how == OrderedEnd::How::closed) {
-    // A CLOSE is answered also for a session from before a cold start, which ends nothing. The wait
-    // of that start covers its promises.
-    if (session.attached_by.epoch != 0 && session.attached_by.epoch < last_cold_) return;
     report("RX", text(applied.at) + text(end.session) + " is closed by " + text(applied.place) +
                      ", but its client has not closed it");
   } else if (possible_until(session) >= applied.at) {
