@@ -232,6 +232,7 @@ void Member::receive(const Ear& ear) {
     const auto datagrams = socket.receive();
     now_ = base::read_clocks();  // After the receive [safety rule 2].
     count += datagrams.size();
+    const std::uint64_t acknowledged = node_.statistics().acknowledgements_sent;
     for (const base::Bytes datagram : datagrams) {
       const auto opened = opener_.open(now_, datagram);
       if (!opened && is_of_setup(opened.error()) && now_.boot >= refusal_told_at_ + kRefusalPause) {
@@ -250,6 +251,7 @@ void Member::receive(const Ear& ear) {
       unsettled_ = true;
       transmit();  // A token does not wait for what came behind it.
     }
+    if (node_.statistics().acknowledgements_sent != acknowledged) listener_.on_acknowledged();
     if (unsettled_) settle();
     if (!socket.more()) return;
   }

@@ -89,6 +89,10 @@ class Member {
     // most of a few in a second.
     virtual void on_refusal(Instant, Refusal, const std::string& /*from*/) {}
 
+    // An acknowledgement has left, for which another member waits. The events of the same input
+    // follow.
+    virtual void on_acknowledged() {}
+
     // The node has had an input, and every event of it has been handed over. Node::evidence() and
     // send_room() may have changed.
     virtual void on_progress(Instant now) = 0;

@@ -39,20 +39,35 @@ class BusyPolling {
   template <typename Clock, typename HasInput, typename Yield>
   void poll(const Clock& clock, const HasInput& has_input, const Yield& yield) {
     base::Duration now = clock();
-    if (!is_worth_it(now)) return;
+    polls_ = is_worth_it(now);
+    if (!polls_) return;
     const base::Duration end = now + kWindow;
     while (!has_input()) {
       if (now >= end) {
         quick_turns_ /= 4;
         return;
       }
-      yield();
-      const base::Duration before = std::exchange(now, clock());
-      if (now - before >= kLongWait) count_wait(now, now - before);
+      now = yield_at(now, clock, yield);
     }
   }
 
+  // Lets other programs run in the middle of a turn, if the daemon polls at present. One that
+  // sleeps between its turns does not keep a processor from anybody.
+  template <typename Clock, typename Yield>
+  void give_way(const Clock& clock, const Yield& yield) {
+    if (polls_) yield_at(clock(), clock, yield);
+  }
+
  private:
+  // Answers the time afterwards.
+  template <typename Clock, typename Yield>
+  base::Duration yield_at(base::Duration before, const Clock& clock, const Yield& yield) {
+    yield();
+    const base::Duration now = clock();
+    if (now - before >= kLongWait) count_wait(now, now - before);
+    return now;
+  }
+
   bool is_worth_it(base::Duration now) {
     const bool quick = now - std::exchange(turn_ended_, now) < 2 * kWindow;
     quick_turns_ = quick ? std::min(quick_turns_ + 1, 4 * kQuickTurns) : quick_turns_ / 2;
@@ -70,6 +85,7 @@ class BusyPolling {
   base::Duration waits_paid_at_{};  // From then on the long waits so far are within their share.
   int quick_turns_ = 0;
   int clients_ = 0;
+  bool polls_ = false;  // After the last turn.
 };
 
 }  // namespace lockd

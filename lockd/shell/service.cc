@@ -64,6 +64,10 @@ void bound_connections(SessionsConfig& sessions, const Log& log) {
                {"advice", "raise its limit: LimitNOFILE in a systemd unit, or ulimit -Hn"}});
 }
 
+base::Duration read_steady_clock() {
+  return base::read_clock(CLOCK_MONOTONIC);
+}
+
 std::string host_name() {
   std::array<char, kMemberNameBytesMax + 1> name{};
   return gethostname(name.data(), name.size() - 1) == 0 ? name.data() : "";
@@ -225,6 +229,12 @@ void Service::on_event(Instant now, evs::Event&& event) {
   daemon_->handle_event(now, std::move(event));
 }
 
+// The sender may wait for this very processor, where nodes share a machine. Its client needs the
+// answer sooner than this node needs the command in its table.
+void Service::on_acknowledged() {
+  polling_.give_way(read_steady_clock, sched_yield);
+}
+
 void Service::on_progress(Instant now) {
   if (ended_) return;
   pump(now);
@@ -303,8 +313,8 @@ void Service::before_waiting() {
 void Service::poll_for_input() {
   if (uv_backend_timeout(&loop_) == 0) return;
   pollfd sockets{uv_backend_fd(&loop_), POLLIN, 0};
-  polling_.poll([] { return base::read_clock(CLOCK_MONOTONIC); },
-                [&] { return ::poll(&sockets, 1, 0) != 0; }, sched_yield);
+  polling_.poll(
+      read_steady_clock, [&] { return ::poll(&sockets, 1, 0) != 0; }, sched_yield);
 }
 
 // Whoever waits for the signal hears of it, as if it came from outside.

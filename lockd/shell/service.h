@@ -72,6 +72,7 @@ class Service : private evs::net::Member::Listener, private ClientServer::Listen
 
   // The ring.
   void on_event(Instant now, evs::Event&& event) override;
+  void on_acknowledged() override;
   void on_progress(Instant now) override;
   void on_notice(Instant now, base::NodeId from, base::Bytes text) override;
   void on_refusal(Instant now, evs::net::Refusal why, const std::string& from) override;

@@ -57,6 +57,7 @@ struct Recorder : Member::Listener {
       ++changes;
     }
   }
+  void on_acknowledged() override { delivered_when_acknowledged = delivered.size(); }
   void on_progress(base::Instant) override { ++progress; }
 
   bool multicast(std::string_view text, Service service = Service::safe) {
@@ -73,6 +74,7 @@ struct Recorder : Member::Listener {
 
   std::function<void(const std::string&)> answer;
   std::vector<std::string> delivered;
+  std::optional<std::size_t> delivered_when_acknowledged;
   int changes = 0;
   int progress = 0;
   bool calling_in = false;
@@ -250,6 +252,18 @@ TEST_CASE("a listener may multicast at each delivery, and the loop still gets it
   CHECK(peer.multicast("first"));
   int turns = 0;
   CHECK(loop.run_until([&] { return ++turns > 20 && peer.delivered.size() > 5000; }));
+}
+
+TEST_CASE("a listener hears that an acknowledgement has left, before it gets that message") {
+  Loop loop;
+  const std::vector<std::string> addresses = free_addresses(2);
+  Recorder sender(loop, config_of(1, addresses));
+  Recorder receiver(loop, config_of(2, addresses));
+  REQUIRE(loop.run_until([&] { return sender.in_ring_of(2) && receiver.in_ring_of(2); }));
+  REQUIRE(sender.multicast("safe"));
+  REQUIRE(loop.run_until([&] { return !receiver.delivered.empty(); }));
+  CHECK(receiver.delivered_when_acknowledged == 0U);
+  CHECK_FALSE(sender.delivered_when_acknowledged.has_value());
 }
 
 TEST_CASE("deliveries do not pile up in a member, however many a rotation brings") {

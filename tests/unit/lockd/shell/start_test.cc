@@ -343,6 +343,21 @@ TEST_CASE("a daemon does not poll while many clients speak at once") {
   CHECK(loop.turn(kShortGap) == kShortGap);
 }
 
+TEST_CASE("a daemon gives way in a turn only while it polls, and not for long to a busy program") {
+  PollingLoop loop;
+  const auto gives_way = [&](base::Duration takes) {
+    const base::Duration before = loop.now;
+    loop.polling.give_way([&] { return loop.now; }, [&] { loop.now += takes; });
+    return loop.now != before;
+  };
+  CHECK_FALSE(gives_way(kShortGap));
+  loop.turns(100, kShortGap);
+  CHECK(gives_way(kShortGap));
+  CHECK(gives_way(2 * BusyPolling::kWaitsAtOnce));
+  loop.turns(100, kShortGap);
+  CHECK_FALSE(gives_way(kShortGap));
+}
+
 TEST_CASE("polling costs a daemon little of its time beside a program that never sleeps") {
   for (const int slice : {1, 3, 40}) {
     PollingLoop loop;
