@@ -27,16 +27,39 @@ void Member::deliver_packet(Ring& ring, Sequence sequence, const Packet& packet,
   }
   std::uint32_t index = MUTANT("canary_ring") ? 1 : 0;
   for (Reassembled& message : *ended) {
-    ++statistics_.messages_delivered;
-    if (transitional) ++statistics_.delivered_transitional;
-    auto& delivery = std::get<Delivery>(events_.emplace_back(std::in_place_type<Delivery>));
-    delivery.sender = ring.members[packet.sender];
-    delivery.ring = ring.id;
-    delivery.sequence = sequence;
-    delivery.index = index++;
-    delivery.service = message.service;
-    delivery.payload = std::move(message.payload);
+    const std::uint32_t count = 1 + message.followers.size();
+    statistics_.messages_delivered += count;
+    if (transitional) statistics_.delivered_transitional += count;
+    tell_event(Delivery{ring.members[packet.sender], ring.id, sequence, index, message.service,
+                        std::move(message.payload)},
+               std::move(message.followers));
+    index += count;
   }
+}
+
+void Member::tell_event(Event&& event, FrameRow&& followers) {
+  events_waiting_ += 1 + followers.size();
+  events_.push_back({std::move(event), std::move(followers)});
+}
+
+bool Member::poll_event(Event& next) {
+  if (events_.empty()) return false;
+  WaitingEvent& first = events_.front();
+  if (!std::exchange(first.is_taken, true)) {
+    next = std::move(first.event);
+  } else {
+    auto& before = std::get<Delivery>(first.event);
+    auto& follower = std::holds_alternative<Delivery>(next) ? std::get<Delivery>(next)
+                                                            : next.emplace<Delivery>();
+    follower.sender = before.sender;
+    follower.ring = before.ring;
+    follower.sequence = before.sequence;
+    follower.index = ++before.index;
+    follower.service = first.followers.take(follower.payload);
+  }
+  if (first.followers.size() == 0) events_.pop_front();
+  --events_waiting_;
+  return true;
 }
 
 // Rule 3, outside the token: as at a visit, the own entry alone, and what was received without a

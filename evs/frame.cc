@@ -26,6 +26,20 @@ constexpr std::size_t kBundledPackets = 4;
 // Room that is made for a message before its length is known. A wrong guess costs no more.
 constexpr std::size_t kGuessBytesMax = std::size_t{64} * 1024 + 256;
 
+// Reads on while frames are whole messages.
+FrameRow read_row(base::ByteReader& in) {
+  base::ByteReader ahead = in;
+  std::size_t bytes = 0;
+  std::uint32_t count = 0;
+  while ((ahead.u8() & ~kServiceBits) == (kFirst | kLast)) {
+    ahead.bytes16();
+    if (ahead.failed()) break;
+    bytes = in.left() - ahead.left();
+    ++count;
+  }
+  return {in.bytes(bytes), count};
+}
+
 }  // namespace
 
 bool SendQueue::push(Service service, Buffer&& payload) {
@@ -82,9 +96,19 @@ void SendQueue::clear() {
   bytes_ = 0;
 }
 
+Service FrameRow::take(Buffer& payload) {
+  CHECK(count_ > 0);
+  --count_;
+  base::ByteReader in(base::Bytes(frames_).subspan(taken_bytes_));
+  const auto service = Service{static_cast<std::uint8_t>(in.u8() & kServiceBits)};
+  const base::Bytes message = in.bytes16();
+  payload.assign(message.begin(), message.end());
+  taken_bytes_ += static_cast<std::uint32_t>(kFrameHeaderBytes + message.size());
+  return service;
+}
+
 std::optional<std::vector<Reassembled>> Reassembly::take(base::Bytes payload) {
   std::vector<Reassembled> ended;
-  ended.reserve(ended_before_);
   base::ByteReader in(payload);
   while (in.left() > 0) {
     const std::uint8_t flags = in.u8();
@@ -101,7 +125,7 @@ std::optional<std::vector<Reassembled>> Reassembly::take(base::Bytes payload) {
     const bool last = (flags & kLast) != 0;
     const auto service = Service{static_cast<std::uint8_t>(flags & kServiceBits)};
     if (first && last) {
-      ended.push_back({service, Buffer(piece.begin(), piece.end())});
+      ended.push_back({service, Buffer(piece.begin(), piece.end()), read_row(in)});
       continue;
     }
     if (first) partial_.reserve(std::max(piece.size(), bytes_before_));
@@ -109,11 +133,10 @@ std::optional<std::vector<Reassembled>> Reassembly::take(base::Bytes payload) {
     open_ = true;
     if (!last) continue;
     bytes_before_ = std::min(partial_.size(), kGuessBytesMax);
-    ended.push_back({service, std::move(partial_)});
+    ended.push_back({service, std::move(partial_), read_row(in)});
     partial_.clear();
     open_ = false;
   }
-  ended_before_ = ended.size();
   return ended;
 }
 

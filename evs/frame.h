@@ -64,23 +64,44 @@ class SendQueue {
   std::deque<Waiting> messages_;
 };
 
+// Messages of one frame each that follow each other in a packet. They stay packed until they are
+// taken, so that many small ones need one allocation.
+class FrameRow {
+ public:
+  FrameRow() = default;
+
+  // `frames` are so many whole messages, and were checked.
+  FrameRow(base::Bytes frames, std::uint32_t count)
+      : frames_(frames.begin(), frames.end()), count_(count) {}
+
+  std::uint32_t size() const { return count_; }
+
+  // Puts the first message into `payload`. There must be one.
+  Service take(Buffer& payload);
+
+ private:
+  Buffer frames_;
+  std::uint32_t taken_bytes_ = 0;
+  std::uint32_t count_ = 0;
+};
+
 struct Reassembled {
   Service service;
   Buffer payload;
+  FrameRow followers{};
 };
 
 // Puts the frames of one sender's packets, taken in order, together again. A partial message dies
 // with it.
 class Reassembly {
  public:
-  // The messages that end in this packet, in order; none if the frames make no sense, in which case
-  // nothing of the packet is kept.
+  // The messages that end in this packet, in order, each with its followers; none if the frames
+  // make no sense, in which case nothing of the packet is kept.
   std::optional<std::vector<Reassembled>> take(base::Bytes payload);
 
  private:
   Buffer partial_;
   bool open_ = false;
-  std::size_t ended_before_ = 0;  // In the last packet: as many will end in the next one.
   std::size_t bytes_before_ = 0;  // Of the last message in pieces: the next one will be as long.
 };
 

@@ -65,7 +65,7 @@ void Member::announce_transitional(const Recovery& state) {
   tell_members(TraceEvent::install_transitional, change.configuration.id, members);
   regular_.members =
       members;  // Until the regular configuration is announced, for its list of the joined.
-  events_.push_back(std::move(change));
+  tell_event(std::move(change), {});
 }
 
 void Member::announce_regular(Instant now) {
@@ -81,7 +81,7 @@ void Member::announce_regular(Instant now) {
   evidence_ = TokenEvidence{ring_->id, now, {}, false};
   tell_joined(change.joined);
   tell_members(TraceEvent::install_regular, ring_->id, ring_->members);
-  events_.push_back(std::move(change));
+  tell_event(std::move(change), {});
 }
 
 }  // namespace evs

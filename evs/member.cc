@@ -225,13 +225,6 @@ std::optional<Transmit> Member::poll_transmit() {
   return next;
 }
 
-std::optional<Event> Member::poll_event() {
-  if (events_.empty()) return std::nullopt;
-  std::optional<Event> next(std::move(events_.front()));
-  events_.pop_front();
-  return next;
-}
-
 Deadline Member::next_timeout() const {
   Deadline least;
   if (const auto* state = std::get_if<Operational>(&state_)) {

@@ -40,8 +40,8 @@ class Member {
   void form_anew(Instant now);
 
   std::optional<Transmit> poll_transmit();
-  std::optional<Event> poll_event();
-  std::size_t events_waiting() const { return events_.size(); }
+  bool poll_event(Event& next);
+  std::size_t events_waiting() const { return events_waiting_; }
   Deadline next_timeout() const;
 
   const Processor& self() const { return self_; }
@@ -145,6 +145,7 @@ class Member {
   void on_acknowledgement(Instant now, base::NodeId from,
                           const AcknowledgementMessage& acknowledgement, Operational& state);
   void acknowledge(Operational& state);
+  void tell_event(Event&& event, FrameRow&& followers);
   void deliver_regular(Ring& ring, Sequence stable);
   void deliver_packet(Ring& ring, Sequence sequence, const Packet& packet, bool transitional);
 
@@ -209,7 +210,16 @@ class Member {
   SendQueue send_queue_;
   std::deque<Transmit> transmits_;
   std::deque<Buffer> loopback_;  // What a ring of one passes to itself.
-  std::deque<Event> events_;
+
+  // A delivery stands for its followers too. It keeps their sender and place when it is taken.
+  struct WaitingEvent {
+    Event event;
+    FrameRow followers;
+    bool is_taken = false;
+  };
+  std::deque<WaitingEvent> events_;
+  std::size_t events_waiting_ = 0;  // With the followers.
+
   FlightRecorder recorder_;
   Acquaintances acquaintances_;
   Instant now_;  // Of the input that is being handled; for the recorder alone.

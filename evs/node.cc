@@ -56,7 +56,12 @@ std::optional<Transmit> Node::poll_transmit() {
   return impl_->poll_transmit();
 }
 std::optional<Event> Node::poll_event() {
-  return impl_->poll_event();
+  std::optional<Event> next(std::in_place);
+  if (!impl_->poll_event(*next)) next.reset();
+  return next;
+}
+bool Node::poll_event(Event& next) {
+  return impl_->poll_event(next);
 }
 std::size_t Node::events_waiting() const {
   return impl_->events_waiting();

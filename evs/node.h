@@ -88,6 +88,9 @@ class Node {
   std::optional<Transmit> poll_transmit();
 
   std::optional<Event> poll_event();
+
+  // The same into an event whose memory is used again. False if there is none.
+  bool poll_event(Event& next);
   std::size_t events_waiting() const;
 
   // When handle_timeout() is wanted, on the boot clock; none if nothing is awaited.

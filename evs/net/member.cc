@@ -265,8 +265,8 @@ void Member::settle() {
   do {
     unsettled_ = false;
     transmit();
-    while (auto event = node_.poll_event()) {
-      listener_.on_event(now_, std::move(*event));
+    for (Event event; node_.poll_event(event);) {
+      listener_.on_event(now_, std::move(event));
       if (--events_left <= 0) {
         unsettled_ = true;
         return;

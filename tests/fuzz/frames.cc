@@ -10,10 +10,26 @@
 
 namespace {
 
+// With each follower as a message of its own.
+std::optional<std::vector<evs::Reassembled>> take_all(evs::Reassembly& reassembly,
+                                                      base::Bytes payload) {
+  auto ended = reassembly.take(payload);
+  if (!ended) return std::nullopt;
+  std::vector<evs::Reassembled> all;
+  for (evs::Reassembled& message : *ended) {
+    all.push_back({message.service, message.payload});
+    while (message.followers.size() > 0) {
+      evs::Reassembled& follower = all.emplace_back();
+      follower.service = message.followers.take(follower.payload);
+    }
+  }
+  return all;
+}
+
 void take_apart(fuzz::Input input) {
   evs::Reassembly reassembly;
   while (!input.empty()) {
-    const auto messages = reassembly.take(input.piece());
+    const auto messages = take_all(reassembly, input.piece());
     if (!messages) continue;
     for (const evs::Reassembled& message : *messages) {
       fuzz::require(message.payload.size() <= evs::kMessageBytesMax, "no message is too long");
@@ -46,7 +62,7 @@ void there_and_back(fuzz::Input input) {
       const std::size_t most = 16 + std::size_t{what} * 8;
       const evs::PackedPayload packed = queue.pack(most);
       fuzz::require(packed.payload.size() <= most, "a packet is no longer than it may be");
-      const auto messages = reassembly.take(packed.payload);
+      const auto messages = take_all(reassembly, packed.payload);
       fuzz::require(messages.has_value(), "what was packed makes sense");
       fuzz::require(messages->size() == packed.messages_ended, "as many messages end in it");
       for (const evs::Reassembled& message : *messages) {

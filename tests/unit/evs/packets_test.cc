@@ -55,8 +55,15 @@ void check_carried(const std::vector<Sent>& messages, std::size_t bytes_max) {
     check_services(packed);
     auto ended = reassembly.take(packed.payload);
     REQUIRE(ended.has_value());
-    CHECK(ended->size() == packed.messages_ended);
-    for (Reassembled& message : *ended) arrived.push_back(std::move(message));
+    const std::size_t before = arrived.size();
+    for (Reassembled& message : *ended) {
+      arrived.push_back({message.service, message.payload});
+      while (message.followers.size() > 0) {
+        Reassembled& follower = arrived.emplace_back();
+        follower.service = message.followers.take(follower.payload);
+      }
+    }
+    CHECK(arrived.size() - before == packed.messages_ended);
   }
   CHECK(queue.room() == kRoom - kFrameHeaderBytes);
   REQUIRE(arrived.size() == messages.size());
@@ -164,8 +171,9 @@ TEST_CASE("a message that was begun starts again from its beginning") {
   Reassembly other_ring;
   const auto arrived = other_ring.take(whole.payload);
   REQUIRE(arrived.has_value());
-  REQUIRE(arrived->size() == 2);
-  CHECK((*arrived)[0].payload == pattern(50, 0));
+  REQUIRE(arrived->size() == 1);
+  CHECK(arrived->front().payload == pattern(50, 0));
+  CHECK(arrived->front().followers.size() == 1);
   CHECK(queue.room() == kRoom - kFrameHeaderBytes);
   queue.restart_message();  // Harmless on an empty queue.
   CHECK(queue.empty());
@@ -215,6 +223,8 @@ TEST_CASE("frames that make no sense are refused and harm no later message") {
       frame(kBegin, 5) + frame(kWhole, 5),  // A message within a message.
       frame(kWhole, 5) + frame(kEnd, 5),    // Sense first, then none.
       Buffer{std::byte{kWhole}},            // No length.
+      frame(kWhole, 5) + frame(kWhole, 5) + Buffer{std::byte{kWhole}},  // None behind a follower.
+      frame(kWhole, 5) + frame(kWhole | 16, 5),  // A follower with an unknown flag.
       Buffer{std::byte{kWhole}, std::byte{9}, std::byte{0}, std::byte{1}},  // Too long a length.
   };
   for (const Buffer& payload : nonsense) {
