@@ -33,27 +33,6 @@ ByteWriter::ByteWriter(Buffer& out) : out_(out) {
   if (out_.capacity() == 0) out_.reserve(kUsualBytes);
 }
 
-namespace {
-
-// Numbers of these widths, with one look at the room that is left.
-template <std::size_t... kWidths>
-[[gnu::flatten]] void append_little_endian(
-    Buffer& out, const std::array<std::uint64_t, sizeof...(kWidths)>& numbers) {
-  std::array<std::byte, (kWidths + ...)> bytes;
-  std::byte* at = bytes.data();
-  const std::uint64_t* number = numbers.data();
-  const auto put = [&](std::size_t width) {
-    std::uint64_t v = *number++;
-    if constexpr (std::endian::native == std::endian::big) v = __builtin_bswap64(v);
-    std::memcpy(at, &v, width);
-    at += width;
-  };
-  (put(kWidths), ...);
-  out.insert(out.end(), bytes.begin(), bytes.end());
-}
-
-}  // namespace
-
 template <std::size_t kWidth>
 void ByteWriter::little_endian(std::uint64_t v) {
   append_little_endian<kWidth>(out_, {v});

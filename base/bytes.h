@@ -28,6 +28,23 @@ bool same_secret(Bytes one, Bytes other);
 // These bytes as the keys of groups, one behind the other; what is too short for one is left out.
 std::span<const GroupKey> group_keys(Bytes bytes);
 
+// Appends numbers of these widths, with one look at the room that is left.
+template <std::size_t... kWidths>
+[[gnu::flatten]] void append_little_endian(
+    Buffer& out, const std::array<std::uint64_t, sizeof...(kWidths)>& numbers) {
+  std::array<std::byte, (kWidths + ...)> bytes;
+  std::byte* at = bytes.data();
+  const std::uint64_t* number = numbers.data();
+  const auto put = [&](std::size_t width) {
+    std::uint64_t v = *number++;
+    if constexpr (std::endian::native == std::endian::big) v = __builtin_bswap64(v);
+    std::memcpy(at, &v, width);
+    at += width;
+  };
+  (put(kWidths), ...);
+  out.insert(out.end(), bytes.begin(), bytes.end());
+}
+
 // Appends to a buffer that it borrows.
 class ByteWriter {
  public:

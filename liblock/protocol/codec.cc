@@ -247,8 +247,21 @@ void encode(const Response& response, base::Buffer& out) {
   std::visit([&](const auto& one) { encode_frame(one, kResponseBytesMax, out); }, response);
 }
 
+// The same bytes as encode_frame() would write. This is the daemon's most frequent message.
 void encode(const EvsDeliveryView& delivery, base::Buffer& out) {
-  encode_frame(delivery, kResponseBytesMax, out);
+  constexpr std::size_t kHeadBytes = 48;
+  const Bytes groups = std::as_bytes(delivery.groups);
+  CHECK(!groups.empty() && delivery.groups.size() <= kEvsGroupsMax &&
+        delivery.payload.size() <= kEvsPayloadBytesMax);
+  const auto& [node, incarnation] = delivery.sender;
+  const RingId& ring = delivery.ring;
+  base::append_little_endian<4, 1, 4, 8, 8, 4, 8, 8, 4, 1, 2>(
+      out,
+      {kHeadBytes + groups.size() + delivery.payload.size(), kType<EvsDelivery>, base::value(node),
+       base::value(incarnation), ring.sequence, base::value(ring.representative), ring.nonce,
+       delivery.sequence, delivery.index, base::value(delivery.guarantee), delivery.groups.size()});
+  out.insert(out.end(), groups.begin(), groups.end());
+  out.insert(out.end(), delivery.payload.begin(), delivery.payload.end());
 }
 
 std::optional<EvsDeliveryView> decode_evs_delivery(Bytes content) {

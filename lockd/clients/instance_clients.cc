@@ -167,7 +167,7 @@ void InstanceClients::tell(ConnectionId id, const Response& response) {
   Connection* connection = connections_.find(id);
   if (connection == nullptr || !connection->is<stage::Instance>()) return;
   if (has_room(id, *connection) && connection->wire.send(response)) {
-    connections_.writable(id);
+    if (!connection->has_output) connections_.writable(id);
   } else if (!MUTANT("groups_hole_for_slow_reader")) {
     cut_off(id);
   }

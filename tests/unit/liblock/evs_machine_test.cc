@@ -54,6 +54,11 @@ TEST_CASE("messages to groups survive the wire, from the shortest to the longest
       CHECK(response.size() <= kEvsFrameBytesMax);
       REQUIRE(decode_response(response).has_value());
       CHECK(*decode_response(response) == told);
+      base::Buffer owned;
+      base::Buffer borrowed;
+      encode(told, owned);
+      encode(decode_evs_delivery(response).value(), borrowed);
+      CHECK(borrowed == owned);
     }
   }
 }
