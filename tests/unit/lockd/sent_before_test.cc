@@ -58,19 +58,26 @@ class Wire {
   // What the replicas said in each ring, in its order.
   std::vector<RingMessage> of_replicas() const {
     std::vector<RingMessage> all;
+    const auto add = [&](base::Bytes payload) {
+      if (payload.back() != static_cast<std::byte>(PayloadKind::replica)) return;
+      const base::Bytes bytes = payload.first(payload.size() - 1);
+      const auto said = decode_ring_message(bytes);
+      REQUIRE(said);
+      CHECK(encode(*said) == base::Buffer(bytes.begin(), bytes.end()));
+      all.push_back(*said);
+    };
     for (const auto& [ring, packets] : packets_) {
       std::map<std::uint8_t, evs::Reassembly> senders;
       for (const auto& [sequence, packet] : packets) {
         if (packet.exchange) continue;
-        const auto messages = senders[packet.sender].take(packet.payload);
+        auto messages = senders[packet.sender].take(packet.payload);
         REQUIRE(messages);
-        for (const evs::Reassembled& message : *messages) {
-          if (message.payload.back() != static_cast<std::byte>(PayloadKind::replica)) continue;
-          const base::Bytes bytes = base::Bytes(message.payload).first(message.payload.size() - 1);
-          const auto said = decode_ring_message(bytes);
-          REQUIRE(said);
-          CHECK(encode(*said) == base::Buffer(bytes.begin(), bytes.end()));
-          all.push_back(*said);
+        for (evs::Reassembled& message : *messages) {
+          add(message.payload);
+          while (message.followers.size() > 0) {
+            message.followers.take(message.payload);
+            add(message.payload);
+          }
         }
       }
     }
