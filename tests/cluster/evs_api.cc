@@ -7,6 +7,8 @@
 #include <atomic>
 #include <cstdio>
 #include <cstdlib>
+#include <fstream>
+#include <latch>
 #include <liblock/evs.hpp>
 #include <stdexcept>
 #include <string>
@@ -115,6 +117,42 @@ void threads_send_while_one_dispatches() {
   for (std::thread& sender : senders) sender.join();
 }
 
+bool has_shared_memory() {
+  std::ifstream maps("/proc/self/maps");
+  for (std::string line; std::getline(maps, line);) {
+    if (line.find("memfd:ringlock") != std::string::npos) return true;
+  }
+  return false;
+}
+
+// The daemon takes trays while their senders fill them.
+void senders_without_a_window_lose_nothing() {
+  constexpr unsigned kSenders = 3;
+  constexpr unsigned kMessages = 50'000;
+  std::latch joined(kSenders);
+  const auto take_part = [&](unsigned self) {
+    std::vector<unsigned> heard(kSenders);
+    ringlock::evs evs({.deliver = [&](const ringlock::delivery& what) {
+      const auto sender = static_cast<unsigned>(what.text().front() - '0');
+      expect(what.text().substr(1) == std::to_string(heard.at(sender)++),
+             "a burst keeps its order");
+    }});
+    evs.join("burst");
+    expect(has_shared_memory(), "an instance has trays");
+    joined.arrive_and_wait();
+    for (unsigned sent = 0; sent < kMessages;) {
+      if (evs.try_multicast_joined(std::to_string(self) + std::to_string(sent))) {
+        ++sent;
+      } else {
+        evs.wait_and_dispatch(std::chrono::milliseconds(100));
+      }
+    }
+    dispatch_until(evs, [&] { return heard == std::vector<unsigned>(kSenders, kMessages); });
+  };
+  std::vector<std::jthread> senders;
+  for (unsigned self = 0; self < kSenders; ++self) senders.emplace_back(take_part, self);
+}
+
 void a_forked_child_owns_nothing() {
   ringlock::evs evs;
   const pid_t child = fork();
@@ -139,5 +177,6 @@ int main() {
   a_few_events_at_a_time_and_callbacks_that_throw();
   a_full_window_is_told_and_so_is_room();
   threads_send_while_one_dispatches();
+  senders_without_a_window_lose_nothing();
   a_forked_child_owns_nothing();
 }
