@@ -46,11 +46,9 @@ int main(void) {
  * not act in a minority looks at the members or asks for `quorum`, or takes a lock.
  *
  * Who wants to know the others ENTERS a group instead: then all who have entered it are told of
-each
- * other, with node, process id and name. A view comes with each process that enters, leaves or
-ends,
- * and with each change of nodes. All have the same views in the same order, at the same places
- * between the messages.
+ * each other, with node, process id and name. A view comes with each process that enters, leaves or
+ * ends, and with each change of nodes. All have the same views in the same order, at the same
+ * places between the messages.
  *
  * An instance is one connection to the daemon. It ends when the daemon ends, when it does not
  * dispatch in time, or by lock_evs_close(). What had come before the end is dispatched first; then
@@ -62,9 +60,8 @@ ends,
  * yet handed to the ring (then TRY_AGAIN, and later the callback `writable`); 32 MiB delivered and
  * not read, or 4 MiB if nobody waits for this reader any more (then the stream ends with TOO_SLOW);
  * 64 instances at a daemon, 48 of them of one user. When half a MiB waits for a reader, the senders
-of
- * all groups on all nodes are held back until it has caught up, for a second at most: who does not
- * catch up by then is not waited for again before he has, and may end with TOO_SLOW.
+ * of all groups on all nodes are held back until it has caught up, for a second at most: who does
+ * not catch up by then is not waited for again before he has, and may end with TOO_SLOW.
  *
  * Threads: any call may be made from any thread at any time, except lock_evs_close(), which must be
  * the last. Callbacks run in the thread that dispatches; one thread dispatches at a time.
