@@ -4,7 +4,7 @@
 #include <cerrno>
 #include <utility>
 
-#include "base/os/shared_page.h"
+#include "base/os/shared_memory.h"
 #include "liblock/api/clocks.h"
 #include "liblock/api/error.h"
 

@@ -11,7 +11,7 @@
 #include <cstdint>
 #include <cstring>
 
-#include "base/os/shared_page.h"
+#include "base/os/shared_memory.h"
 
 namespace liblock {
 namespace {
@@ -90,7 +90,7 @@ std::optional<base::Bytes> Link::read() {
 
 std::shared_ptr<void> Link::take_memory(std::size_t bytes) {
   const Descriptor came = std::exchange(memory_, Descriptor());
-  return came ? base::map_shared_page(came.get(), bytes) : nullptr;
+  return came ? base::map_shared_memory(came.get(), bytes) : nullptr;
 }
 
 void Link::write(base::Bytes bytes) {

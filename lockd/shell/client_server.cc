@@ -18,7 +18,7 @@
 #include <utility>
 
 #include "base/check.h"
-#include "base/os/shared_page.h"
+#include "base/os/shared_memory.h"
 #include "evs/net/close.h"
 #include "lockd/state/command.h"
 
@@ -342,8 +342,8 @@ std::shared_ptr<void> ClientServer::share_memory(ConnectionId id, std::size_t by
   if (found == connections_.end()) return nullptr;
   Connection& connection = *found->second;
   connection.close_page();
-  connection.page = base::make_shared_page(bytes);
-  auto memory = connection.page < 0 ? nullptr : base::map_shared_page(connection.page, bytes);
+  connection.page = base::make_shared_memory(bytes);
+  auto memory = connection.page < 0 ? nullptr : base::map_shared_memory(connection.page, bytes);
   if (memory == nullptr) connection.close_page();  // The client must not use it alone.
   connection.shared = memory;
   connection.shared_bytes = bytes;

@@ -14,7 +14,7 @@
 
 #include "base/check.h"
 #include "base/os/clocks.h"
-#include "base/os/shared_page.h"
+#include "base/os/shared_memory.h"
 #include "evs/net/close.h"
 #include "evs/net/entropy.h"
 #include "evs/net/key_file.h"

@@ -3,7 +3,7 @@
 #include <string>
 #include <vector>
 
-#include "base/os/shared_page.h"
+#include "base/os/shared_memory.h"
 #include "tests/unit/liblock/machine_wire.h"
 
 using namespace liblock_test;
@@ -379,8 +379,8 @@ TEST_CASE("a lent lock that its daemon has taken back is released like any other
 }
 
 TEST_CASE("a child of fork does not have the page of lent locks [safety rule 70]") {
-  const int descriptor = base::make_shared_page();
-  const std::shared_ptr<void> page = base::map_shared_page(descriptor);
+  const int descriptor = base::make_shared_memory();
+  const std::shared_ptr<void> page = base::map_shared_memory(descriptor);
   ::close(descriptor);
   REQUIRE(page != nullptr);
   const auto is_mapped = [&] { return ::msync(page.get(), base::kSharedPageBytes, MS_ASYNC) == 0; };
@@ -393,8 +393,8 @@ TEST_CASE("a child of fork does not have the page of lent locks [safety rule 70]
 }
 
 TEST_CASE("a child of fork keeps what it has mapped where its parent has shared memory") {
-  const int descriptor = base::make_shared_page();
-  std::shared_ptr<void> page = base::map_shared_page(descriptor);
+  const int descriptor = base::make_shared_memory();
+  std::shared_ptr<void> page = base::map_shared_memory(descriptor);
   ::close(descriptor);
   REQUIRE(page != nullptr);
   const pid_t child = ::fork();

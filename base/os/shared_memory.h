@@ -21,7 +21,8 @@ inline constexpr std::size_t kSharedPageBytes = 4096;
 // Null if it is no such memory: one that can shrink would end this process when it is touched. A
 // forked child does not have it, and may have something else at its address. The descriptor stays
 // the caller's.
-inline std::shared_ptr<void> map_shared_page(int descriptor, std::size_t bytes = kSharedPageBytes) {
+inline std::shared_ptr<void> map_shared_memory(int descriptor,
+                                               std::size_t bytes = kSharedPageBytes) {
   struct stat status {};
   const int seals = fcntl(descriptor, F_GET_SEALS);
   if (seals < 0 || (seals & F_SEAL_SHRINK) == 0 || fstat(descriptor, &status) != 0 ||
@@ -37,7 +38,7 @@ inline std::shared_ptr<void> map_shared_page(int descriptor, std::size_t bytes =
 }
 
 // The descriptor of a new one, filled with 0; negative if the system gives none.
-inline int make_shared_page(std::size_t bytes = kSharedPageBytes) {
+inline int make_shared_memory(std::size_t bytes = kSharedPageBytes) {
   const int descriptor = memfd_create("ringlock", MFD_CLOEXEC | MFD_ALLOW_SEALING);
   if (descriptor < 0) return -1;
   if (ftruncate(descriptor, static_cast<off_t>(bytes)) == 0 &&
