@@ -66,7 +66,7 @@ bool Connections::send(Instant now, ConnectionId id, const protocol::Response& r
     drop(now, id, "it does not read what it is sent");
     return false;
   }
-  writable(id);
+  writable(id, *connection);
   return true;
 }
 
@@ -180,10 +180,12 @@ void Connections::wrote(ConnectionId id, std::size_t bytes) {
 }
 
 void Connections::writable(ConnectionId id) {
-  Connection* connection = find(id);
-  if (connection == nullptr || connection->has_output || connection->wire.unwritten().empty())
-    return;
-  connection->has_output = true;
+  if (Connection* connection = find(id)) writable(id, *connection);
+}
+
+void Connections::writable(ConnectionId id, Connection& connection) {
+  if (connection.has_output || connection.wire.unwritten().empty()) return;
+  connection.has_output = true;
   output_.push_back(id);
 }
 

@@ -113,6 +113,7 @@ class Connections {
   std::optional<ClientOutput> poll_output();
   void wrote(ConnectionId id, std::size_t bytes);
   void writable(ConnectionId id);
+  void writable(ConnectionId id, Connection& connection);  // For who has found it already.
 
   void shed_memory();
 

@@ -167,7 +167,7 @@ void InstanceClients::tell(ConnectionId id, const Response& response) {
   Connection* connection = connections_.find(id);
   if (connection == nullptr || !connection->is<stage::Instance>()) return;
   if (has_room(id, *connection) && connection->wire.send(response)) {
-    if (!connection->has_output) connections_.writable(id);
+    connections_.writable(id, *connection);
   } else if (!MUTANT("groups_hole_for_slow_reader")) {
     cut_off(id);
   }
@@ -200,7 +200,7 @@ void InstanceClients::cut_off(ConnectionId id) {
       protocol::Refusal::too_slow,
       "this instance did not read while " + std::to_string(connection.wire.unwritten().size()) +
           " bytes waited for it; open another one and dispatch more often"});
-  connections_.writable(id);
+  connections_.writable(id, connection);
 }
 
 GroupFlow::Reading InstanceClients::reading(ConnectionId id) const {

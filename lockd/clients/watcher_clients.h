@@ -100,7 +100,7 @@ inline void WatcherClients::on_written(ConnectionId id) {
 // on.
 inline void WatcherClients::tell(ConnectionId id, const protocol::Response& event) {
   Connection* connection = connections_.find(id);
-  if (connection != nullptr && connection->wire.send(event)) connections_.writable(id);
+  if (connection != nullptr && connection->wire.send(event)) connections_.writable(id, *connection);
 }
 
 }  // namespace lockd
