@@ -253,6 +253,7 @@ void encode(const EvsDeliveryView& delivery, base::Buffer& out) {
   const Bytes groups = std::as_bytes(delivery.groups);
   CHECK(!groups.empty() && delivery.groups.size() <= kEvsGroupsMax &&
         delivery.payload.size() <= kEvsPayloadBytesMax);
+  CHECK(delivery.guarantee <= Guarantee::safe);
   const auto& [node, incarnation] = delivery.sender;
   const RingId& ring = delivery.ring;
   base::append_little_endian<4, 1, 4, 8, 8, 4, 8, 8, 4, 1, 2>(
