@@ -42,8 +42,9 @@ class Groups {
   std::map<GroupKey, std::set<ReceiverId>> receivers_;
   std::map<ReceiverId, std::set<GroupKey>> groups_;
   std::vector<ReceiverId> found_;  // By receivers(), for each message: its memory stays.
-  std::optional<GroupKey>
-      found_for_;  // If that was one group, and nobody has joined or left since.
+
+  // The one group that they were found for, until somebody joins or leaves.
+  std::optional<GroupKey> found_for_;
 };
 
 }  // namespace evs
