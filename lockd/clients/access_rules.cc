@@ -47,7 +47,7 @@ bool AccessRules::use(const std::vector<AccessRule>& rules) {
 
 AccessRules::Judgement AccessRules::judge(const Peer& peer, base::Access what,
                                           std::string_view lockspace, std::string_view name) const {
-  if (peer.is_local() && (peer.uid == 0 || peer.uid == uid_)) return {Verdict::allowed, 0};
+  if (is_owner(peer)) return {Verdict::allowed, 0};
   const auto first = std::ranges::find_if(rules_, [&](const AccessRule& rule) {
     return is_meant(rule, peer) && is_about(rule, what, lockspace, name);
   });

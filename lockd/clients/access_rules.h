@@ -19,8 +19,12 @@ namespace lockd {
 
 class AccessRules {
  public:
-  // Never refused are root and the user of the daemon, who is `uid`, on this machine.
   explicit AccessRules(std::uint32_t uid) : uid_(uid) {}
+
+  // Root or the user of the daemon, who is `uid`, on this machine. No rule refuses them.
+  bool is_owner(const Peer& peer) const {
+    return peer.is_local() && (peer.uid == 0 || peer.uid == uid_);
+  }
 
   // From here on these count. False: they are the same.
   bool use(const std::vector<base::AccessRule>& rules);

@@ -148,12 +148,18 @@ void Clients::on(Instant now, ConnectionId id, const protocol::Hello& hello) {
     connections_.send(now, id, welcome);
     return;
   }
-  if (config_.witness) {
+  if (config_.witness && !restarts_the_daemon(connection.wire.peer(), hello)) {
     return connections_.refuse(now, id, protocol::Refusal::no_clients,
                                "this node is a witness; ask a daemon of another node");
   }
   if (hello.kind == protocol::HelloKind::evs) return instance_clients_.open(now, id);
   sessions_.on(now, id, hello);
+}
+
+// Nodes take turns to restart by a lock (debian/lockd-restart). A witness needs that lock too.
+bool Clients::restarts_the_daemon(const Peer& peer, const protocol::Hello& hello) const {
+  return hello.kind != protocol::HelloKind::evs && hello.command.starts_with("lockd-restart ") &&
+         access_.is_owner(peer);
 }
 
 void Clients::on(Instant now, ConnectionId id, const protocol::Keepalive& keepalive) {

@@ -102,6 +102,7 @@ class Clients {
   template <typename Request>
   void on(Instant now, ConnectionId id, const Request& request);
   void on(Instant now, ConnectionId id, const liblock::protocol::Hello& hello);
+  bool restarts_the_daemon(const Peer& peer, const liblock::protocol::Hello& hello) const;
   void on(Instant now, ConnectionId id, const liblock::protocol::Keepalive& keepalive);
   void on(Instant now, ConnectionId id, const liblock::protocol::Close& close);
   void on(Instant now, ConnectionId id, const liblock::protocol::UnderRights& word);

@@ -88,7 +88,7 @@ struct SessionsConfig {
 
   RightsConfig rights;
 
-  // A witness serves queries only.
+  // A witness serves only queries and lockd-restart.
   bool witness = false;
 };
 

@@ -10,6 +10,7 @@ one after the other, only while others keep the locks, and no lock is lost.
 """
 
 import concurrent.futures
+import contextlib
 import ctypes
 import glob
 import os
@@ -223,6 +224,7 @@ case "$*" in
   *is-active*) readlink /proc/$pid/exe >/dev/null;;
   *show*) echo $pid;;
   *restart*)
+    [[ ! -p {node}.gate ]] || cat {node}.gate
     lockctl status | grep -o 'table is held by .*' >>restarts
     kill $pid
     while readlink /proc/$pid/exe >/dev/null; do sleep 0.01; done
@@ -257,9 +259,34 @@ class Machines:
     def restart(self, node, *options):
         path = f"{self.cluster.path(f'{node}.programs')}:{os.environ['PATH']}"
         ended = h.run(RESTART, *options, env={**os.environ, "PATH": path, "LOCKD_SOCKET": self.cluster.socket(node)})
-        ready = ended.returncode != 0 or self.cluster.status(node)["state"] == "active"
-        check(ready, f"node {node} is ready when the script ends: {ended}")
+        # By its log: the next node may be restarting already, and each change of the ring interrupts the state "active".
+        with open(self.cluster.path(f"{node}.log"), encoding="utf-8") as log:
+            ready = "active: locks are granted" in log.read().rpartition("lockd started")[2]
+        check(ready or ended.returncode != 0, f"node {node} is ready when the script ends: {ended}")
         return ended
+
+    @contextlib.contextmanager
+    def about_to_restart(self, node):
+        """The script has decided to restart the daemon, which still runs."""
+        path = self.cluster.path(f"{node}.gate")
+        os.mkfifo(path)
+
+        def open_gate():
+            with contextlib.suppress(OSError):  # Nobody waits there yet.
+                gates.append(os.open(path, os.O_WRONLY | os.O_NONBLOCK))
+            return gates
+
+        gates = []
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            script = pool.submit(self.restart, node)
+            try:
+                h.wait_until(open_gate, f"node {node} has its turn")
+                yield
+            finally:
+                os.remove(path)
+                for gate in gates:
+                    os.close(gate)
+            check(script.result().returncode == 0, f"restarted: {script.result()}")
 
     def restart_all(self, *options):
         """In the same second. Answers how many nodes had the table when each of them went."""
@@ -326,25 +353,27 @@ def the_last_majority_stays_and_who_is_slow():
         left(machines, "node 3 is absent")
 
 
-def a_witness_waits_for_others_though_it_takes_no_lock():
-    with Cluster(3) as cluster:
+def witnesses_take_turns_like_all_others():
+    with Cluster(5) as cluster:
         cluster.tool("down", cluster.folder)
-        for node in range(1, 4):
+        for node in range(1, 6):
             with open(cluster.path(f"{node}.toml"), "r+", encoding="utf-8") as file:
-                text = file.read().replace("\nid = 3\n", "\nid = 3\nwitness = true\n")
+                text = re.sub("\nid = [45]\n", r"\g<0>witness = true\n", file.read())
                 file.seek(0)
                 file.write(text)
             shutil.rmtree(cluster.path(f"{node}.state"))
             made = h.run(h.LOCKD, "init", "--fresh", "--config", file.name)
             check(made.returncode == 0, f"{made}")
-        with concurrent.futures.ThreadPoolExecutor(3) as pool:  # They found a cluster together.
-            list(pool.map(lambda node: cluster.tool("start", cluster.folder, node), "123"))
-        h.wait_until(lambda: cluster.status(3)["holders"] == 3, "all have the table")
+        with concurrent.futures.ThreadPoolExecutor(5) as pool:  # They found a cluster together.
+            list(pool.map(lambda node: cluster.tool("start", cluster.folder, node), "12345"))
+        h.wait_until(lambda: cluster.status(5)["holders"] == 5, "all have the table")
         machines = Machines(cluster)
-        check(cluster.lockctl(1, "lock", "restart", "--lockspace", "lockd").returncode == 0, "node 1 has the turn")
-        left(machines, "another node restarts", node=3)
-        check(cluster.lockctl(1, "unlock", "restart", "--lockspace", "lockd").returncode == 0, "and gives it back")
-        check(machines.restart_all() == ["table is held by 3"] * 3, "all take turns")
+        check(machines.restart_all() == ["table is held by 5"] * 5, "all take turns")
+        for first, second in (1, 2), (1, 4), (4, 1), (4, 5):
+            with machines.about_to_restart(first):
+                left(machines, "another node restarts", node=second)
+        refused = cluster.lockctl(4, "lock", "restart", "--lockspace", "lockd", "--try")
+        check(refused.returncode == 69 and "witness" in refused.stderr, f"other programs get no lock there: {refused}")
 
 
 def left(machines, why, *options, node=1):
@@ -369,5 +398,5 @@ if __name__ == "__main__":
         sys.exit(0)
     del sys.argv[1]
     h.main([all_nodes_are_upgraded_in_the_same_second, the_only_node_stays_while_it_has_locks,
-            the_last_majority_stays_and_who_is_slow, a_witness_waits_for_others_though_it_takes_no_lock,
+            the_last_majority_stays_and_who_is_slow, witnesses_take_turns_like_all_others,
             who_does_not_run_is_not_started])

@@ -133,7 +133,7 @@ base::Result<void, Failure> hold(const LockOptions& options, const HoldPlace& pl
   plan.subshells = caller.subshells();
   plan.workers = caller.workers();
   if (*followed) plan.followed.emplace(std::move(**followed));
-  plan.wanted.holder = "lockctl lock";
+  plan.wanted.holder = std::string(program_invocation_short_name) + " lock";
   if (plan.followed) plan.wanted.holder += ", for " + plan.followed->text();
   plan.wanted.socket = place.socket;
   plan.wanted.lockspace = place.lockspace;

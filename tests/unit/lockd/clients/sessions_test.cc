@@ -738,6 +738,23 @@ TEST_CASE("a witness serves queries only") {
   CHECK(query.next<protocol::Welcome>().has_value());
 }
 
+TEST_CASE("a witness gives a session only to lockd-restart, and only to that of root") {
+  Cluster cluster(3, true);
+  cluster.form_all();
+  const auto is_welcome = [&](std::uint32_t uid, const char* command, protocol::HelloKind kind) {
+    Client& client = cluster.connect(2, uid);
+    protocol::Hello hello;
+    hello.kind = kind;
+    hello.command = command;
+    client.send(hello);
+    return client.next<protocol::Welcome>().has_value();
+  };
+  CHECK(is_welcome(0, "lockd-restart lock restart", protocol::HelloKind::open));
+  CHECK_FALSE(is_welcome(1000, "lockd-restart lock restart", protocol::HelloKind::open));
+  CHECK_FALSE(is_welcome(0, "lockd-restart lock restart", protocol::HelloKind::evs));
+  CHECK_FALSE(is_welcome(0, "lockctl lock restart", protocol::HelloKind::open));
+}
+
 TEST_CASE("a daemon knows when the programs of its own sessions last made a call") {
   One one;
   const std::uint64_t session = base::value(one.welcome.session);
