@@ -134,8 +134,16 @@ class Member {
                        Operational& state);
 
   // solo.cc
+  struct Counted {
+    std::size_t sender = 0;
+    Sequence sequence = 0;
+    std::size_t bytes = 0;
+    bool safe = false;
+  };
   bool is_small(std::size_t bytes) const;
-  void count_solo(Operational& state, std::size_t sender, std::size_t bytes) const;
+  void count_solo(Operational& state, const Counted& packet) const;
+  bool sends_in_turns(const Operational& state) const;
+  void follow_solo(Instant now, Operational& state, const Counted& packet);
   Duration solo_time() const;
   bool may_go_solo(Instant now, const Operational& state) const;
   void go_solo(Instant now, Operational& state);

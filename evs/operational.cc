@@ -174,7 +174,7 @@ std::vector<Buffer> Member::number_waiting(TokenMessage& token, Allowance& left,
   std::vector<Buffer> batch;
   while (left.may_number() && !send_queue_.empty()) {
     PackedPayload packed = send_queue_.pack(payload_max);
-    count_solo(state, ring_->self_index, packed.payload.size());
+    count_solo(state, {ring_->self_index, token.sequence + 1, packed.payload.size(), packed.safe});
     left.numbered();
     ++token.rotation_packets;
     safe = safe || packed.safe;
@@ -235,11 +235,11 @@ void Member::on_packet(Instant now, base::NodeId from, PacketMessage packet, Ope
     ++statistics_.packets_duplicate;
     return;
   }
-  count_solo(state, packet.sender, bytes);
   // Something happens on this ring: it is not idle, and the token will come by itself.
   state.idle = false;
   state.wake_at.reset();
   state.wake_sent = false;
+  follow_solo(now, state, {packet.sender, packet.sequence, bytes, packet.safe});
   deliver_regular(*ring_, ring_->stable());
   await_token(now, state);
 }

@@ -1,5 +1,6 @@
 // A member that alone sends small packets, one after the other, keeps the token for a moment. Its
-// next message then waits for no rotation, and the others handle no token for it [rule 18].
+// next message then waits for no rotation, and the others handle no token for it [rule 18]. So do
+// the members of a small ring that send in turns, as they do when they hand a lock around.
 #include <algorithm>
 #include <utility>
 
@@ -16,6 +17,14 @@ constexpr std::uint32_t kSoloPackets = 8;
 // The token has to turn before more are unacknowledged: only the token brings requests for repair.
 constexpr Sequence kSoloOutstandingMax = 16;
 
+// In a ring up to this size the token is back at the sender before anybody can answer its message.
+// In a larger one it may meet the next sender on its way.
+constexpr std::size_t kTurnsMembersMax = 3;
+
+void count_while(bool goes_on, std::uint32_t& packets) {
+  packets = goes_on ? std::min(packets + 1, kSoloPackets) : 0;
+}
+
 }  // namespace
 
 bool Member::is_small(std::size_t bytes) const {
@@ -23,11 +32,34 @@ bool Member::is_small(std::size_t bytes) const {
 }
 
 // A solo pays only if packets follow each other closely. The others allow for uneven delays.
-void Member::count_solo(Operational& state, std::size_t sender, std::size_t bytes) const {
+void Member::count_solo(Operational& state, const Counted& packet) const {
+  const bool own = packet.sender == ring_->self_index;
   const Duration gap = now_.boot - std::exchange(state.last_packet_at, now_.boot);
-  const bool close = gap < (sender == ring_->self_index ? solo_time() / 2 : solo_time());
-  if (std::exchange(state.last_sender, sender) != sender || !close) state.in_a_row = 0;
-  state.in_a_row = is_small(bytes) ? std::min(state.in_a_row + 1, kSoloPackets) : 0;
+  const bool close = gap < (own ? solo_time() / 2 : solo_time());
+  const bool small = is_small(packet.bytes);
+  if (std::exchange(state.last_sender, packet.sender) != packet.sender || !close)
+    state.in_a_row = 0;
+  count_while(small, state.in_a_row);
+  state.last_had_turn = sends_in_turns(state);
+  count_while(small && close && packet.safe && packet.sequence <= ring_->stable() + 1,
+              state.in_turns);
+  count_while(own || send_queue_.empty(), state.unhindered);
+}
+
+// With `floor_moves` no member is of the first version, which would not ask for the token.
+bool Member::sends_in_turns(const Operational& state) const {
+  return state.in_turns == kSoloPackets && ring_->size() <= kTurnsMembersMax && config_.floor_moves;
+}
+
+// The sender of a new packet may keep the token, even if this member has asked for it already.
+void Member::follow_solo(Instant now, Operational& state, const Counted& packet) {
+  count_solo(state, packet);
+  const bool is_news =
+      packet.sequence > state.pass.passed_sequence && packet.sequence == ring_->store.highest();
+  if (!is_news || state.held || state.speaking) return;
+  if (!MUTANT("turn_asked_of_old_holder")) state.origin = static_cast<std::uint8_t>(packet.sender);
+  if (state.last_had_turn && !send_queue_.empty() && !MUTANT("turn_asked_once"))
+    wake_holder(now, state);
 }
 
 // Shorter than the others wait for a token before they ask for it.
@@ -39,7 +71,9 @@ Duration Member::solo_time() const {
 // missing, and no message of this member waits for acknowledgements: those behind it would share a
 // packet after a rotation.
 bool Member::may_go_solo(Instant now, const Operational& state) const {
-  if (state.in_a_row < kSoloPackets || state.last_sender != ring_->self_index) return false;
+  const bool in_turns = sends_in_turns(state) && state.unhindered == kSoloPackets;
+  const bool alone = state.in_a_row == kSoloPackets && state.last_sender == ring_->self_index;
+  if (!alone && !in_turns) return false;
   const TokenMessage& token = *state.held;
   const bool wanted = state.woken || state.wanted != 0 || state.requests_seen;
   const bool quiet = !send_queue_.empty() && is_small(send_queue_.bytes()) &&
@@ -59,6 +93,7 @@ void Member::go_solo(Instant now, Operational& state) {
   token.rotation_packets -= std::min(token.rotation_packets, state.pass.packets_sent);
   state.pass.packets_sent = number_and_send(now, token, left, state);
   statistics_.packets_solo += state.pass.packets_sent;
+  if (state.in_a_row < kSoloPackets) statistics_.packets_in_turns += state.pass.packets_sent;
   state.pass.lost_at.reset();
   state.idle = false;
   const Duration end = now.boot + solo_time();
@@ -68,7 +103,8 @@ void Member::go_solo(Instant now, Operational& state) {
 
 // Whether the token may stay with another member until it is asked for. That is worth one Wake.
 bool Member::interrupts_solo(Operational& state) const {
-  if (state.in_a_row < kSoloPackets || state.last_sender == ring_->self_index) return false;
+  if (state.last_sender == ring_->self_index) return false;
+  if (state.in_a_row < kSoloPackets && !state.last_had_turn) return false;
   state.in_a_row = 0;
   return !MUTANT("solo_not_interrupted");
 }

@@ -89,7 +89,7 @@ struct Operational {
   bool woken = false;          // Somebody has work; do not hold.
   Deadline wake_at;            // Ask the holder, for the first time or again.
   bool wake_sent = false;      // It was asked, and nothing has happened since.
-  std::uint8_t origin = 0;     // Of the last token seen: who may be holding it.
+  std::uint8_t origin = 0;     // Who numbered last, and so may be holding the token.
   Sequence idle_sequence = 0;  // At the last visit everything up to here was stable.
   bool idle = false;
   bool requests_seen = false;  // The accepted token carried requests.
@@ -111,6 +111,9 @@ struct Operational {
   // Who sent the last packets, and how many small ones in a row (evs/solo.cc).
   std::size_t last_sender = 0;
   std::uint32_t in_a_row = 0;
+  std::uint32_t in_turns = 0;  // Safe ones of any sender: each came when all before it were stable.
+  std::uint32_t unhindered = 0;  // Packets since a message of this member had to wait for one.
+  bool last_had_turn = false;    // The last sender may have kept the token for that reason.
   Duration last_packet_at{};
 
   Deadline presence_at;

@@ -34,7 +34,8 @@ struct Statistics {
   std::uint64_t obligations_outside_transitional = 0;
   std::uint64_t installs = 0;
   std::uint64_t failures_to_receive = 0;
-  std::uint64_t packets_solo = 0;  // Sent while the token stayed here.
+  std::uint64_t packets_solo = 0;      // Sent while the token stayed here.
+  std::uint64_t packets_in_turns = 0;  // Of those, after packets of other members.
 };
 
 }  // namespace evs

@@ -48,6 +48,7 @@ evs::Config ring_config(std::size_t index, const RunOptions& options) {
   config.floor_moves = options.floor_moves && (options.seed + index) % 8 != 0;
   // A solo lasts half of it, and simulated senders are slow.
   if (options.lone_sender) config.token_retransmit = milliseconds(30);
+  if (options.turns) config.token_retransmit = milliseconds(60);
   if (options.small_windows) {
     config.personal_window = 2;
     config.rotation_window = 5;

@@ -211,6 +211,8 @@ constexpr Mutant kRareMutants[] = {
     {"resent_in_reverse", "safety rule 65: a RELEASE overtakes a PUBLISH that is sent again"},
     {"solo_without_end", "rule 18: who goes on sending keeps the token for ever"},
     {"solo_not_interrupted", "rule 18: nobody asks a lone sender for the token"},
+    {"turn_asked_of_old_holder", "rule 18: a member asks for the token where it was before"},
+    {"turn_asked_once", "rule 18: a member does not ask the one that took the token on its way"},
     {"publish_outcome_unseen", "safety rule 65: who was not put into the table is told otherwise"},
     {"right_kept_from_others", "safety rule 65: nobody gives a right back that others wait for"},
     {"try_refused_for_right", "safety rule 65: a try is refused for a right alone"},

@@ -63,6 +63,18 @@ void draw_processes(RunOptions& o) {
   o.processes = o.sets && random.chance(1, 3);
 }
 
+// Likewise. The members are near, so the floor stays with the token.
+void draw_turns(RunOptions& o) {
+  base::Random random(o.seed ^ 0x7475726e73u);
+  o.turns = !o.faultless && !o.lone_sender && o.nodes <= 3 && random.chance(1, 4);
+  if (!o.turns) return;
+  o.floor_moves = true;
+  o.delay_min /= 4;
+  o.delay_max /= 6;
+  o.delay_max = std::max(o.delay_min, o.delay_max);
+  o.message_every = milliseconds(6);
+}
+
 // A third of the runs have only PR and EX: conflicts on few locks are what shows most mistakes in
 // the order and in leases.
 void draw_traffic(RunOptions& o, base::Random& random) {
@@ -170,6 +182,7 @@ RunOptions draw(std::uint64_t seed, base::Random& random) {
   if (o.lone_sender) o.message_every = std::min<Duration>(o.message_every, milliseconds(4));
   draw_agents(o);
   draw_processes(o);
+  draw_turns(o);
   return o;
 }
 
@@ -256,6 +269,7 @@ std::string RunOptions::to_string() const {
   text += multicast ? " multicast" : "";
   text += floor_moves ? " floor-moves" : "";
   text += lone_sender ? " lone-sender" : "";
+  text += turns ? " turns" : "";
   text += adjacency ? " adjacency" : "";
   if (flap_every > Duration(0)) text += " flap_ms=" + ms(flap_every);
   text += core ? " core" : "";

@@ -81,7 +81,8 @@ struct RunOptions {
   bool numbers_near_32_bits = false;  // Packets and rings are counted from just below 2^32.
   bool floor_moves = false;           // At most nodes; see evs::Config.
   bool lone_sender = false;  // Nearly all is sent by one machine, which keeps the token for it.
-  bool multicast = false;    // What is for several nodes reaches all, the sender too.
+  bool turns = false;      // Members often send in turns, and keep the token until it is asked for.
+  bool multicast = false;  // What is for several nodes reaches all, the sender too.
 
   Clocks clocks = Clocks::drift;
 

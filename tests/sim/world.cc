@@ -207,6 +207,7 @@ void World::collect_coverage() {
     coverage_.add("ring.acknowledgements_sent", s.acknowledgements_sent);
     coverage_.add("ring.safe_by_acknowledgement", s.safe_by_acknowledgement);
     coverage_.add("ring.packets_solo", s.packets_solo);
+    coverage_.add("ring.packets_in_turns", s.packets_in_turns);
     coverage_.add("ring.floors_left", s.floors_left);
     coverage_.add("ring.floors_handed_on", s.floors_handed_on);
     const auto& opener = machine->opener();
@@ -464,7 +465,8 @@ void World::multicast() {
   const std::uint64_t burst =
       random_.chance(1, 10) ? random_.between(std::uint64_t{2}, std::uint64_t{30}) : 1;
   for (std::uint64_t i = 0; i < burst && machine.running() && !machine.paused; ++i) {
-    const evs::Service service = kServices[random_.below(std::size(kServices))];
+    evs::Service service = kServices[random_.below(std::size(kServices))];
+    if (options_.turns && random_.chance(15, 16)) service = evs::Service::safe;
     std::uint64_t size = random_.between(std::uint64_t{0}, std::uint64_t{120});
     if (random_.chance(1, 20)) size = random_.between(std::uint64_t{500}, std::uint64_t{6000});
     if (options_.large_messages && random_.chance(1, 50)) size = random_.below(1024 * 1024);

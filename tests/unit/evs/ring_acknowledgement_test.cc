@@ -374,6 +374,93 @@ TEST_CASE("what a lone sender loses is sent again [rule 18]") {
   }
 }
 
+// As a lock that is handed around: each member sends when the message before is delivered.
+struct TurningRing : TestRing {
+  explicit TurningRing(Number count, bool floor_moves = true) : TestRing(count) {
+    config.floor_moves = floor_moves;
+    form(*this);
+  }
+
+  // The longest time that one of the messages took.
+  Duration send_in_turns(int messages) {
+    Duration longest{};
+    for (int i = 0; i < messages; ++i) {
+      sender = static_cast<Number>((sender + random.below(2)) % config.nodes.size() + 1);
+      const std::string text = std::to_string(++sent);
+      const Duration begin = now().boot;
+      REQUIRE(multicast(sender, Service::safe, text));
+      REQUIRE(run_until([&] { return delivered_by_all(*this, text); }));
+      longest = std::max(longest, now().boot - begin);
+    }
+    return longest;
+  }
+
+  std::uint64_t packets_in_turns() {
+    std::uint64_t packets = 0;
+    for (const Number number : numbers(*this))
+      packets += node(number).statistics().packets_in_turns;
+    return packets;
+  }
+
+  base::Random random{7};
+  Number sender = 1;
+  int sent = 0;
+};
+
+TEST_CASE("members that send in turns pass the token on only to the next sender [rule 18]") {
+  TurningRing ring(3);
+  ring.send_in_turns(20);
+  const std::uint64_t before = ring.node(1).statistics().tokens_accepted;
+  // A Wake, two hops of the token, the packet, and the acknowledgements.
+  CHECK(ring.send_in_turns(100) <= 5 * TestRing::kLatency);
+  CHECK(ring.node(1).statistics().tokens_accepted - before <= 60);
+}
+
+TEST_CASE("of two members that want their turn at once neither waits for a solo [rule 18]") {
+  for (int before = 20; before < 30; ++before) {
+    CAPTURE(before);
+    TurningRing ring(3);
+    ring.send_in_turns(before);
+    REQUIRE(ring.multicast(ring.sender % 3 + 1, Service::safe, "next"));
+    REQUIRE(ring.multicast((ring.sender + 1) % 3 + 1, Service::safe, "other"));
+    const auto both = [&] {
+      return delivered_by_all(ring, "next") && delivered_by_all(ring, "other");
+    };
+    CHECK(ring.run_until(both, 7 * TestRing::kLatency));
+  }
+}
+
+TEST_CASE("who ends the turns with another kind of message is asked for the token too [rule 18]") {
+  TurningRing ring(3);
+  ring.send_in_turns(20);
+  const Number last = ring.sender % 3 + 1;
+  REQUIRE(ring.multicast(last, Service::agreed, "agreed"));
+  REQUIRE(ring.run_until([&] { return delivered_by_all(ring, "agreed"); }));
+  ring.sender = last;
+  CHECK(ring.send_in_turns(1) <= 5 * TestRing::kLatency);
+}
+
+TEST_CASE("the token goes on in a large ring, and beside members of the first version [rule 18]") {
+  TurningRing large(4);
+  large.send_in_turns(40);
+  CHECK(large.packets_in_turns() == 0);
+  TurningRing mixed(3, false);
+  mixed.send_in_turns(40);
+  CHECK(mixed.packets_in_turns() == 0);
+}
+
+TEST_CASE("what members lose that send in turns is sent again [rule 18]") {
+  TurningRing ring(3);
+  base::Random random(5);
+  ring.fate = [&](Number, Number, const Message&) {
+    return random.chance(1, 200) ? Fate::drop : Fate::deliver;
+  };
+  const std::uint64_t installs = ring.node(1).statistics().installs;
+  CHECK(ring.send_in_turns(1000) <= 4 * ring.config.token_retransmit);
+  CHECK(ring.packets_in_turns() > 0);
+  CHECK(ring.node(1).statistics().installs == installs);
+}
+
 TEST_CASE("messages that are queued together leave in one packet") {
   TestRing ring(3);
   form(ring);
