@@ -239,6 +239,8 @@ SYSTEMS = {system.name: system for system in (
            "the same without rights: each lock is in the table of all nodes before it is granted"),
     System("ringlock-sleeping", "lock_load", SleepingRinglock, 3, True, False, NO_PAUSE, 0, None,
            "the same without busy polling"),
+    System("ringlock-alone", "lock_load", OrderedRinglock, 1, True, False, NO_PAUSE, 0, None,
+           "one node without rights, which shows what the other two cost: when it fails there are no locks"),
     System("etcd-tmpfs", "lock_load_etcd", DirectEtcd, 3, True, True, NO_PAUSE, 0, "etcd",
            "safe when any one node of three fails; fencing by revision; turns in order by its lock service; each "
            "change is written and flushed by a majority, here into memory; not sealed"),
