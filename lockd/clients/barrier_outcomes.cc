@@ -53,7 +53,7 @@ void BarrierOutcomes::on(Instant now, ConnectionId id, const protocol::BarrierCo
 // Not while other commands wait for room: so there are no more of these than outcomes.
 void BarrierOutcomes::order_receipts(Instant now) {
   receipts_due_ = now.boot + config_.receipts_collected;
-  if (!outbox_.empty()) return;
+  if (outbox_.lacks_room()) return;
   BarrierAcknowledge acknowledge;
   while (!receipts_.empty()) {
     acknowledge.receipts.push_back(*receipts_.begin());

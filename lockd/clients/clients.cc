@@ -22,7 +22,7 @@ Clients::Clients(const SessionsConfig& config, base::Processor self, Replica& re
       instances_(instances),
       watchers_(watchers),
       access_(config_.uid),
-      outbox_(replica),
+      outbox_(replica, statistics_),
       rights_(config_.rights, self, replica, outbox_),
       waits_(replica),
       slots_(replica, outbox_, rights_, waits_, statistics_, times_),
@@ -375,14 +375,15 @@ void Clients::advance(Instant now) {
 
 std::optional<base::Duration> Clients::next_timeout() const {
   std::optional<base::Duration> next = next_sweep_;
-  for (const auto& due :
-       {waits_.next_timeout(), barriers_.receipts_due(), rights_.next_timeout()}) {
+  for (const auto& due : {waits_.next_timeout(), barriers_.receipts_due(), rights_.next_timeout(),
+                          outbox_.next_timeout()}) {
     if (due) next = next ? std::min(*next, *due) : due;
   }
   return next;
 }
 
 void Clients::handle_timeout(Instant now) {
+  outbox_.retry(now);
   requests_.end_waits(now);
   rights_.handle_timeout(now);
   if (barriers_.receipts_due() && *barriers_.receipts_due() <= now.boot) {

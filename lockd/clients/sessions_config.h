@@ -109,7 +109,8 @@ struct SessionsStatistics {
   std::uint64_t granted_told = 0;
   std::uint64_t told_from_table = 0;
   std::uint64_t tries_not_quorate = 0;
-  std::uint64_t requests_denied = 0;  // By a rule, or since only root may do that.
+  std::uint64_t requests_held_back = 0;  // Since they would stand in a long queue.
+  std::uint64_t requests_denied = 0;     // By a rule, or since only root may do that.
 };
 
 }  // namespace lockd

@@ -216,6 +216,7 @@ void World::collect_coverage() {
     coverage_.add("seal.unproved_refused", opener.refused(evs::net::Refusal::unproved));
     coverage_.add("seal.as_offered", machine->sealer().sealed_as_offered());
     if (!with_daemons()) continue;
+    coverage_.add("locks.held_back", machine->daemon().clients().statistics().requests_held_back);
     const lockd::RightsStatistics& rights = machine->daemon().rights();
     coverage_.add("rights.given", rights.given);
     coverage_.add("rights.lent", rights.lent);

@@ -111,6 +111,7 @@ TEST_CASE("a long queue is shown in pages") {
     client.acknowledged = client.last_request;
     client.acquire("a");
   }
+  cluster.pass(Outbox::kHoldMax);
   Client& query = asking(cluster, 0);
   query.send(protocol::Show{1, "default", "a", 0});
   const auto first = query.next<protocol::ShowPage>().value();

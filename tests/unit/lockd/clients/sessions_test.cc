@@ -61,6 +61,57 @@ TEST_CASE("of two clients the second waits, and is told when the first gives way
   CHECK(told.token > granted.token);
 }
 
+// One holds the lock "a" at the first node, and two wait for it there.
+struct LongQueue {
+  LongQueue() {
+    cluster.form_all();
+    for (std::uint8_t process = 1; process <= 3; ++process) {
+      Client& client = cluster.open(0, 1000, process);
+      first.emplace_back(&client, client.acquire("a"));
+    }
+    late = &cluster.open(1, 1000, 4);
+  }
+
+  std::size_t waiters() {
+    const dlm::ResourceName name{base::bytes_of("default"), base::bytes_of("a")};
+    return cluster.daemon(0).replica().table()->locks().find(name).value().waiters;
+  }
+
+  Cluster cluster{3};
+  std::vector<std::pair<Client*, base::RequestId>> first;
+  Client* late = nullptr;
+};
+
+TEST_CASE("a request for a lock with a long queue waits a millisecond for the next command") {
+  LongQueue queue;
+  const auto wait = queue.late->acquire("a");
+  CHECK(queue.waiters() == 2);
+  SUBCASE("none comes") {
+    queue.cluster.pass(Outbox::kHoldMax);
+    CHECK(queue.waiters() == 3);
+    CHECK(queue.late->answer(wait).value().answer == Answer::queued);
+  }
+  SUBCASE("one comes, and does not overtake it") {
+    const auto cancel = queue.late->cancel(wait);
+    CHECK(queue.late->answer(cancel).value().answer == Answer::cancelled);
+  }
+  SUBCASE("a try is answered at once") {
+    CHECK(queue.late->answer(queue.late->acquire("a", true)).value().answer == Answer::busy);
+  }
+  SUBCASE("only so many wait") {
+    for (std::size_t i = 0; i < Outbox::kHeldMax; ++i) queue.late->acquire("a");
+    CHECK(queue.waiters() == 3 + Outbox::kHeldMax);
+  }
+}
+
+TEST_CASE("a request that was held back is ordered as soon as the queue gets short") {
+  LongQueue queue;
+  const auto wait = queue.late->acquire("a");
+  const auto [holder, lock] = queue.first.front();
+  holder->release(lock, holder->answer(lock).value().token);
+  CHECK(queue.late->answer(wait).value().answer == Answer::queued);
+}
+
 TEST_CASE("a waiting request is cancelled, a granted one is not") {
   One one;
   Client& second = one.cluster.open(0, 1000, 2);
