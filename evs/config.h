@@ -93,7 +93,7 @@ struct Config {
   std::uint32_t accelerated_window = 20;
 
   // Packets that may be numbered beyond what all members have. Bounds every store: a ring member
-  // keeps at most this many packets of each ring.
+  // keeps at most three times as many packets of each ring.
   std::uint32_t outstanding_max = 1024;
 
   // Bytes that may wait in the send queue; multicast() answers try_again above it.

@@ -3,6 +3,7 @@
 // others to say [rules 1, 5].
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <vector>
@@ -40,6 +41,7 @@ class PacketStore {
 
   // The highest number that insert() would take now.
   Sequence limit() const { return discarded_ + capacity_; }
+  void widen(std::size_t capacity) { capacity_ = std::max(capacity_, capacity); }
   void discard_to(Sequence sequence);
 
  private:

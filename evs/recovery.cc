@@ -245,6 +245,8 @@ void Member::on_packet(Instant, PacketMessage packet, Recovery& state) {
   if (old->ring != ring_->id || old->sequence <= state.low) return;
   // It enters the old ring's store at once, and stays there if the attempt fails [rule 10].
   const Sequence sequence = old->sequence;
+  // This member may have acknowledged a full store, and the floor numbered on from there.
+  if (!MUTANT("exchange_beyond_store_dropped")) ring_->store.widen(3 * config_.outstanding_max);
   if (ring_->store.insert(sequence,
                           Packet{old->sender, old->safe, old->exchange, std::move(old->payload)}) ==
       PacketStore::Insert::beyond) {

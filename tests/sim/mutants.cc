@@ -213,6 +213,8 @@ constexpr Mutant kRareMutants[] = {
     {"solo_not_interrupted", "rule 18: nobody asks a lone sender for the token"},
     {"turn_asked_of_old_holder", "rule 18: a member asks for the token where it was before"},
     {"turn_asked_once", "rule 18: a member does not ask the one that took the token on its way"},
+    {"exchange_beyond_store_dropped",
+     "S4: a member misses old packets for which its store had no room"},
     {"held_back_from_short_queue", "a request is held back while its lock is free"},
     {"publish_outcome_unseen", "safety rule 65: who was not put into the table is told otherwise"},
     {"right_kept_from_others", "safety rule 65: nobody gives a right back that others wait for"},

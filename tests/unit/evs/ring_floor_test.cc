@@ -60,6 +60,37 @@ void check_one_order(TestRing& ring, const std::vector<Number>& numbers, std::si
   }
 }
 
+TEST_CASE("what the floor numbered beyond the store of a member reaches it in the next ring") {
+  constexpr int kMessages = 12;
+  TestRing ring(3);
+  ring.config.floor_moves = true;
+  ring.config.personal_window = 2;
+  ring.config.rotation_window = 4;
+  ring.config.accelerated_window = 0;
+  ring.config.outstanding_max = 4;
+  ring.delay = [](Number, Number, const Message&) { return milliseconds(2); };
+  form(ring);
+  const auto send = [&](const std::string& text) {
+    REQUIRE(ring.multicast(1, Service::safe, text));
+    ring.run_for(milliseconds(5));
+  };
+  for (int i = 0; i < 8; ++i) send("warm");
+
+  // Node 3 acknowledges all, but does not learn that it is stable, and so discards nothing.
+  const RingId old = ring.node(1).regular().id;
+  ring.fate = [&](Number from, Number to, const Message& message) {
+    const auto* token = std::get_if<TokenMessage>(&message);
+    const bool unheard =
+        std::holds_alternative<AcknowledgementMessage>(message) && from == 2 && to == 3;
+    const bool lost = token != nullptr && token->ring == old && token->floor.has_value();
+    return unheard || lost ? Fate::drop : Fate::deliver;
+  };
+  for (int i = 0; i < kMessages; ++i) send(std::to_string(i));
+  ring.run_for(milliseconds(2000));
+  REQUIRE(ring.node(1).regular().id != old);
+  CHECK(ring.texts(3) == ring.texts(1));
+}
+
 TEST_CASE("who sends one message after the other waits for one round trip, in a ring of any size") {
   for (const Number count : {2U, 3U, 5U, 8U, 32U}) {
     CAPTURE(count);
