@@ -34,7 +34,7 @@ std::string key_of(const dlm::ResourceName& name) {
 // ---- What clients ask for ----
 
 // Only what nobody else has to know of [safety rule 64].
-bool Rights::may_grant(const SessionSlot& slot, const protocol::Acquire& asked,
+bool Rights::may_grant(Instant now, const SessionSlot& slot, const protocol::Acquire& asked,
                        const Right& right) const {
   const State* table = replica_.table();
   const bool fresh = slot.repeats_up_to && asked.request > *slot.repeats_up_to &&
@@ -43,7 +43,10 @@ bool Rights::may_grant(const SessionSlot& slot, const protocol::Acquire& asked,
       (asked.flags & ~no_queue) == 0 && asked.mode != dlm::Mode::nl && asked.slots == 0;
   const bool room = right.holds.size() < kHoldsMax && (right.last_token + 1 < right.tokens_end ||
                                                        MUTANT("right_without_end_of_tokens"));
-  return table != nullptr && reviewed_ == replica_.table_version() &&
+  // The table can be ahead of the slot: the client may have gone on at another node.
+  const bool here = replica_.lease_left(now, slot.id, slot.generation) > base::Duration::zero() ||
+                    MUTANT("right_used_without_lease") || MUTANT("right_grants_to_moved_session");
+  return table != nullptr && here && reviewed_ == replica_.table_version() &&
          slot.phase == SessionSlot::Phase::attached && slot.takes_rights && plain && room &&
          (fresh || MUTANT("right_grants_repeated")) && dlm::covers(right.mode, asked.mode) &&
          table->locks().count_of(slot.id) < kLocksOfSessionMax &&
@@ -59,7 +62,7 @@ std::optional<Reply> Rights::acquire(Instant now, const SessionSlot& slot,
   const bool free = std::all_of(right.holds.begin(), right.holds.end(), [&](const Held& held) {
     return dlm::compatible(held.mode, asked.mode);
   });
-  if (!may_grant(slot, asked, right) || (!free && (asked.flags & no_queue) == 0)) {
+  if (!may_grant(now, slot, asked, right) || (!free && (asked.flags & no_queue) == 0)) {
     if (right.last_token + 1 == right.tokens_end) uses_.ran_out(found->first);
     publish(now, found, statistics_.needed);
     return std::nullopt;

@@ -161,7 +161,7 @@ class Rights {
   // By lockspace and resource.
   using ByName = std::map<std::string, Right, std::less<>>;
 
-  bool may_grant(const SessionSlot& slot, const liblock::protocol::Acquire& asked,
+  bool may_grant(Instant now, const SessionSlot& slot, const liblock::protocol::Acquire& asked,
                  const Right& right) const;
   void publish(Instant now, ByName::iterator right, std::uint64_t& reason);
   void publish_unused(Instant now, base::Duration least);

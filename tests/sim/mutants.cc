@@ -215,6 +215,7 @@ constexpr Mutant kRareMutants[] = {
     {"turn_asked_once", "rule 18: a member does not ask the one that took the token on its way"},
     {"exchange_beyond_store_dropped",
      "S4: a member misses old packets for which its store had no room"},
+    {"right_grants_to_moved_session", "safety rule 64: a right serves a session that is elsewhere"},
     {"held_back_from_short_queue", "a request is held back while its lock is free"},
     {"publish_outcome_unseen", "safety rule 65: who was not put into the table is told otherwise"},
     {"right_kept_from_others", "safety rule 65: nobody gives a right back that others wait for"},

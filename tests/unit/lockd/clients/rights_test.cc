@@ -439,6 +439,24 @@ TEST_CASE("who has gone on at another daemon is not put into the table [safety r
   CHECK(rig.table(1).counts().locks == 0);
 }
 
+TEST_CASE("who has gone on at another daemon gets nothing under a right [safety rule 64]") {
+  Rig rig(dlm::kTokensOfRight / 2);
+  Client& client = rig.cluster.open(0, 0, 1);
+  const protocol::Welcome welcome = client.next<protocol::Welcome>().value();
+  client.send(protocol::UnderRights{});
+  rig.earn(client, "a");
+
+  // Another right uses up all tokens, so the daemon tells nothing of what its table has since.
+  Client& other = rig.open(0, 2);
+  rig.earn(other, "b", 1);
+  const Rig::Lock earns_right = rig.take(other, "b");
+  rig.cluster.disks_write = false;
+  other.release(earns_right.request, earns_right.token);
+  rig.cluster.connect(1, 0, 1).resume(welcome);
+  REQUIRE(rig.table(0).find(welcome.session)->at.node == base::NodeId{2});
+  CHECK_FALSE(client.answer(client.acquire("a")).has_value());
+}
+
 TEST_CASE("a right that expired while its node was cut off is lost, before any new time is told") {
   Rig rig;
   Client& client = rig.open(0, 1);
