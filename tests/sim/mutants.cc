@@ -216,6 +216,7 @@ constexpr Mutant kRareMutants[] = {
     {"exchange_beyond_store_dropped",
      "S4: a member misses old packets for which its store had no room"},
     {"right_grants_to_moved_session", "safety rule 64: a right serves a session that is elsewhere"},
+    {"barrier_image_judged_by_new_rule", "a table does not load after the format has risen"},
     {"held_back_from_short_queue", "a request is held back while its lock is free"},
     {"publish_outcome_unseen", "safety rule 65: who was not put into the table is told otherwise"},
     {"right_kept_from_others", "safety rule 65: nobody gives a right back that others wait for"},

@@ -463,6 +463,27 @@ TEST_CASE("a node that is a member again is where its sessions have arrived befo
   }
 }
 
+TEST_CASE("a table loads in which a round stood open when the format rose") {
+  Bench bench;
+  bench.use(kFormatOfSets);
+  Client a = bench.client(kOne, 1);
+  Client b = bench.client(kTwo, 1);
+  join_space(bench, a);
+  join_space(bench, b);
+  BarrierSettings nodes = of_count(0);
+  nodes.unit = barrier::Unit::node;
+  nodes.on_death = barrier::OnDeath::shrink;
+  arrive(bench, b, nodes);
+  const Processor again = daemon(2, 2);
+  bench.depart({{kTwo, ring(1)}});
+  bench.resume(again, b, 2);
+  Client c = bench.client(again, 1);
+  join_space(bench, c);
+  REQUIRE(only<BarrierEnded>(arrive(bench, a, nodes)).empty());
+  bench.use(kFormatOfShares);
+  CHECK(bench.reload());
+}
+
 TEST_CASE("a snapshot in which a session that is not known takes part is refused") {
   Bench bench;
   bench.state.start_cold(ring(1), 0x1122334455667788, base::Duration{0});
