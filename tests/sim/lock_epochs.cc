@@ -79,6 +79,9 @@ void LockChecker::Impl::begin_epoch(TrueTime at, Epoch& epoch) {
   for (const Pending& pending : epoch.inherited) {
     if (pending.activation != nullptr) {
       begin_epoch(at, *pending.activation);
+    } else if (pending.applied->place.epoch < last_cold_ &&
+               !order_.contains(pending.applied->place)) {
+      apply_after_cold(*pending.applied);
     } else {
       apply_in_order(*pending.applied);
     }
