@@ -779,7 +779,7 @@ TEST_CASE("opens of clients that do not wait are bounded while there is no quoru
   CHECK(cluster.open(0).next<protocol::Welcome>().has_value());
 }
 
-TEST_CASE("a witness serves queries only") {
+TEST_CASE("a witness refuses programs, and answers queries") {
   Cluster cluster(3, true);
   cluster.form_all();
   Client& client = cluster.open(2);

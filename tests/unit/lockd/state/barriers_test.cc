@@ -443,43 +443,39 @@ TEST_CASE("who comes late to a barrier that a death broke is told, from the form
   }
 }
 
-TEST_CASE("a node that is a member again is where its sessions have arrived before") {
-  for (const Format format : {kFormatOfSets, kFormatOfShares}) {
-    Bench bench;
-    bench.use(format);
-    Client a = bench.client(kOne, 1);
-    Client b = bench.client(kTwo, 1);
-    join_space(bench, a);
-    join_space(bench, b);
-    BarrierSettings nodes = of_count(0);
+// A session has arrived at a barrier of nodes, and goes on in the next life of its node.
+struct ReturnedNode : Bench {
+  explicit ReturnedNode(Format format) {
+    use(format);
+    a = client(kOne, 1);
+    Client b = client(kTwo, 1);
+    join_space(*this, a);
+    join_space(*this, b);
     nodes.unit = barrier::Unit::node;
     nodes.on_death = barrier::OnDeath::shrink;
-    arrive(bench, b, nodes);
-    const Processor again = daemon(2, 2);
-    bench.depart({{kTwo, ring(1)}});
-    bench.resume(again, b, 2);
+    arrive(*this, b, nodes);
+    depart({{kTwo, ring(1)}});
+    resume(again, b, 2);
+  }
+
+  Client a;
+  BarrierSettings nodes = of_count(0);
+  const Processor again = daemon(2, 2);
+};
+
+TEST_CASE("a node that is a member again is where its sessions have arrived before") {
+  for (const Format format : {kFormatOfSets, kFormatOfShares}) {
+    ReturnedNode bench(format);
     // Below the format of shares the resumed session does not make it a member again.
-    CHECK(only<BarrierEnded>(arrive(bench, a, nodes)).size() == 2);
+    CHECK(only<BarrierEnded>(arrive(bench, bench.a, bench.nodes)).size() == 2);
   }
 }
 
 TEST_CASE("a table loads in which a round stood open when the format rose") {
-  Bench bench;
-  bench.use(kFormatOfSets);
-  Client a = bench.client(kOne, 1);
-  Client b = bench.client(kTwo, 1);
-  join_space(bench, a);
-  join_space(bench, b);
-  BarrierSettings nodes = of_count(0);
-  nodes.unit = barrier::Unit::node;
-  nodes.on_death = barrier::OnDeath::shrink;
-  arrive(bench, b, nodes);
-  const Processor again = daemon(2, 2);
-  bench.depart({{kTwo, ring(1)}});
-  bench.resume(again, b, 2);
-  Client c = bench.client(again, 1);
+  ReturnedNode bench(kFormatOfSets);
+  Client c = bench.client(bench.again, 1);
   join_space(bench, c);
-  REQUIRE(only<BarrierEnded>(arrive(bench, a, nodes)).empty());
+  REQUIRE(only<BarrierEnded>(arrive(bench, bench.a, bench.nodes)).empty());
   bench.use(kFormatOfShares);
   CHECK(bench.reload());
 }
