@@ -80,7 +80,7 @@ std::size_t Table::counted_in(Unit unit, const Round& round) {
   return by_node ? round.nodes() : round.participants().size();
 }
 
-bool Table::complete(const Name& name, const Barrier& barrier) const {
+bool Table::complete(const Name& name, const Barrier& barrier, Arrival arrival) const {
   const Config& config = barrier.config;
   const Round& round = *barrier.entering;
   const std::size_t counted = counted_in(config.unit, round);
@@ -93,7 +93,7 @@ bool Table::complete(const Name& name, const Barrier& barrier) const {
   const std::size_t members =
       config.unit == Unit::node ? lockspace.nodes.size() : lockspace.sessions.size();
   if (round.participants().size() < members) return false;
-  const Membership absent = this->absent(name, barrier, 1);
+  const Membership absent = this->absent(name, barrier, arrival, 1);
   return absent.nodes.empty() && absent.sessions.empty();
 }
 
@@ -129,7 +129,7 @@ bool Table::settle(Barriers::iterator at, Effects& effects) {
     return true;
   }
   const bool room = !barrier.inside || MUTANT("barrier_enters_occupied");
-  if (!room || !complete(at->first, barrier)) return over;
+  if (!room || !complete(at->first, barrier, arrival())) return over;
   end_entering(at, Ending::released, effects);
   return over || !barrier.inside;
 }

@@ -326,13 +326,12 @@ class Table::Loader {
   void judge() {
     for (const auto& [name, lockspace] : table_.lockspaces_) expect(lockspace.barriers > 0);
     // By the rule without shares: a round may have stood open when the format rose.
-    const bool shares = table_.shares_;
-    if (!MUTANT("barrier_image_judged_by_new_rule")) table_.shares_ = false;
+    const Arrival arrival =
+        MUTANT("barrier_image_judged_by_new_rule") ? table_.arrival() : Arrival::of_life;
     for (const auto& [name, barrier] : table_.barriers_) {
       expect(!barrier.inside || !barrier.inside->all_left());
-      expect(!barrier.entering || barrier.inside || !table_.complete(name, barrier));
+      expect(!barrier.entering || barrier.inside || !table_.complete(name, barrier, arrival));
     }
-    table_.shares_ = shares;
     if (!good()) return;
     for (const auto& [session, record] : table_.sessions_) {
       if (table_.load_of(session) > table_.limits_.outcomes_per_session) {

@@ -52,13 +52,14 @@ bool Table::is_member(const Name& name, Unit unit, SessionId session, const Proc
 }
 
 // The members that have not arrived, at most `most` of them.
-Membership Table::absent(const Name& name, const Barrier& barrier, std::size_t most) const {
+Membership Table::absent(const Name& name, const Barrier& barrier, Arrival arrival,
+                         std::size_t most) const {
   Membership absent;
   const Lockspace& lockspace = lockspaces_.at(name.lockspace);
   absent.generation = lockspace.generation;
   if (barrier.config.unit == Unit::node) {
     // A node can be a member again in a new life, with sessions that arrived in an earlier one.
-    const bool by_node = shares_ && !MUTANT("barrier_returned_node_is_absent");
+    const bool by_node = arrival == Arrival::of_node && !MUTANT("barrier_returned_node_is_absent");
     for (const Processor& node : lockspace.nodes) {
       if (absent.nodes.size() == most) break;
       const bool there = barrier.entering && (by_node ? barrier.entering->someone_at(node.node)

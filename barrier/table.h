@@ -202,6 +202,10 @@ class Table {
   std::vector<SessionId> owed(OutcomeKey key) const { return outcomes_.owed(key); }
 
  private:
+  // Whom an arrival counts for: one life of its node, or the node in any life.
+  enum class Arrival : std::uint8_t { of_life, of_node };
+  Arrival arrival() const { return shares_ ? Arrival::of_node : Arrival::of_life; }
+
   struct Barrier {
     Config config;
     bool auto_delete = false;
@@ -265,7 +269,7 @@ class Table {
   void remove_inside(Barriers::iterator at, SessionId session);
   void forget(Barriers::iterator at, SessionId session);
   static std::size_t counted_in(Unit unit, const Round& round);
-  bool complete(const Name& name, const Barrier& barrier) const;
+  bool complete(const Name& name, const Barrier& barrier, Arrival arrival) const;
   void execute(Barriers::iterator at, Effects& effects, const std::function<bool()>& change);
   bool settle(Barriers::iterator at, Effects& effects);
   void end_entering(Barriers::iterator at, Ending ending, Effects& effects);
@@ -291,7 +295,8 @@ class Table {
   void watch(const Create& request);
   void set_members(Lockspaces::iterator at, const Membership& now);
   bool is_member(const Name& name, Unit unit, SessionId session, const Processor& at) const;
-  Membership absent(const Name& name, const Barrier& barrier, std::size_t most) const;
+  Membership absent(const Name& name, const Barrier& barrier, Arrival arrival,
+                    std::size_t most) const;
   bool lose_nodes(Barriers::iterator at, const std::vector<Processor>& lost, Effects& effects);
   void replace(Barriers::iterator at, std::size_t joined);
   bool mourn(Barriers::iterator at, std::uint64_t deaths, std::uint64_t members, Effects& effects);
