@@ -36,7 +36,7 @@ Clients::Clients(const SessionsConfig& config, base::Processor self, Replica& re
                 std::move(draw_secret)),
       watcher_clients_(replica, access_, queries, watchers, connections_),
       instance_clients_(config_, self, access_, replica, instances, connections_, statistics_),
-      node_requests_(config_, self, replica, instances, connections_, statistics_) {
+      node_requests_(access_, self, replica, instances, connections_, statistics_) {
   if (const MemberSetPtr set = replica.member_set()) access_.use(set->settings.rules);
 }
 

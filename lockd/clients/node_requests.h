@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <string>
 
+#include "lockd/clients/access_rules.h"
 #include "lockd/clients/connections.h"
 #include "lockd/clients/instances.h"
 #include "lockd/clients/program_keys.h"
@@ -15,9 +16,9 @@ namespace lockd {
 class NodeRequests {
  public:
   // What is given by reference must outlive this.
-  NodeRequests(const SessionsConfig& config, base::Processor self, const Replica& replica,
+  NodeRequests(const AccessRules& access, base::Processor self, const Replica& replica,
                Instances& instances, Connections& connections, SessionsStatistics& statistics)
-      : config_(config),
+      : access_(access),
         self_(self),
         replica_(replica),
         instances_(instances),
@@ -26,12 +27,12 @@ class NodeRequests {
 
   void on(Instant now, ConnectionId id, const liblock::protocol::StopNode& wish) {
     const Peer& peer = connections_.find(id)->wire.peer();
-    answer(now, id, wish.query, is_master(peer) ? stop(peer, wish) : Outcome::not_permitted);
+    answer(now, id, wish.query, access_.is_owner(peer) ? stop(peer, wish) : Outcome::not_permitted);
   }
 
   void on(Instant now, ConnectionId id, const liblock::protocol::ChangeKey& wish) {
     const Peer& peer = connections_.find(id)->wire.peer();
-    const bool may = is_master(peer) || peer.gid == 0 || keys_.lets_write(peer);
+    const bool may = access_.is_owner(peer) || peer.gid == 0 || keys_.lets_write(peer);
     answer(now, id, wish.query, may ? keys_.change(wish) : Outcome::not_permitted);
   }
 
@@ -41,8 +42,6 @@ class NodeRequests {
 
  private:
   using Outcome = liblock::protocol::NodeOutcome;
-
-  bool is_master(const Peer& peer) const { return peer.uid == 0 || peer.uid == config_.uid; }
 
   Outcome stop(const Peer& peer, const liblock::protocol::StopNode& wish) {
     if (wish.node != self_.node && !knows_processes(replica_)) return Outcome::too_old;
@@ -57,7 +56,7 @@ class NodeRequests {
     connections_.send(now, id, liblock::protocol::NodeAnswer{query, outcome});
   }
 
-  const SessionsConfig& config_;
+  const AccessRules& access_;
   base::Processor self_;
   const Replica& replica_;
   Instances& instances_;
