@@ -159,7 +159,7 @@ void Clients::on(Instant now, ConnectionId id, const protocol::Hello& hello) {
 // Nodes take turns to restart by a lock (debian/lockd-restart). A witness needs that lock too.
 bool Clients::restarts_the_daemon(const Peer& peer, const protocol::Hello& hello) const {
   return hello.kind != protocol::HelloKind::evs && hello.command.starts_with("lockd-restart ") &&
-         access_.is_owner(peer);
+         (access_.is_owner(peer) || MUTANT("witness_serves_any_user"));
 }
 
 void Clients::on(Instant now, ConnectionId id, const protocol::Keepalive& keepalive) {

@@ -95,7 +95,8 @@ inline void Outbox::retry(Instant now) {
   const auto may_wait = [this](const Command::Body& body) {
     return is_early(body) || MUTANT("held_back_from_short_queue");
   };
-  if (held_until_ && now.boot < *held_until_ && std::ranges::all_of(waiting_, may_wait)) return;
+  const bool in_time = held_until_ && (now.boot < *held_until_ || MUTANT("held_back_for_ever"));
+  if (in_time && std::ranges::all_of(waiting_, may_wait)) return;
   held_until_.reset();
   while (!waiting_.empty()) {
     const auto taken = replica_.submit(now, waiting_.front());

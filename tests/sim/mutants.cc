@@ -217,6 +217,8 @@ constexpr Mutant kRareMutants[] = {
      "S4: a member misses old packets for which its store had no room"},
     {"right_grants_to_moved_session", "safety rule 64: a right serves a session that is elsewhere"},
     {"barrier_image_judged_by_new_rule", "a table does not load after the format has risen"},
+    {"witness_serves_any_user", "safety rule 26: any user gets the session of lockd-restart"},
+    {"held_back_for_ever", "a request is held back for as long as its queue is long"},
     {"held_back_from_short_queue", "a request is held back while its lock is free"},
     {"publish_outcome_unseen", "safety rule 65: who was not put into the table is told otherwise"},
     {"right_kept_from_others", "safety rule 65: nobody gives a right back that others wait for"},
