@@ -30,14 +30,6 @@ Disk::Disk(std::size_t machine, std::uint32_t number, lockd::RecordRole role)
   write(record);
 }
 
-void Disk::open(std::size_t machine, std::uint32_t number) {
-  std::optional<lockd::Record> found = record();
-  if (!found || found->has_sets()) return;
-  found->store = store_of(machine, number);
-  ++found->generation;
-  write(*found);
-}
-
 const std::optional<lockd::Record>& Disk::record() const {
   if (found_) return found_;
   found_ = lockd::choose_record(first_);

@@ -17,10 +17,6 @@ class Disk {
   // A new one, with an empty record: the `number`-th of its machine.
   Disk(std::size_t machine, std::uint32_t number, lockd::RecordRole role);
 
-  // A daemon starts: while there is no member set, each start draws a new identity. This is the
-  // `number`-th of the machine.
-  void open(std::size_t machine, std::uint32_t number);
-
   // The record that counts, as a daemon finds it.
   const std::optional<lockd::Record>& record() const;
 

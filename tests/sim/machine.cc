@@ -135,7 +135,6 @@ void Machine::start(Duration true_time) {
   evs::TraceSink* trace = this;
   life_ = std::make_unique<Life>(config_, random_, now, seal_checker_, trace);
   if (options_.with_daemons()) {
-    disk_.open(index_, ++disks_);
     lockd::DaemonConfig config =
         lockd::DaemonConfig::from(replica_config(index_, options_, reads_, listed_));
     // In some runs a right is given early, and kept for long.

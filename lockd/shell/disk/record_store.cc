@@ -78,6 +78,36 @@ int sync_folder(const std::string& path) {
   return folder && fsync(folder.get()) == 0 ? 0 : errno;
 }
 
+// What `record.id` contains if it is this file, and no copy of it.
+base::Buffer proof_of(const StoreId& store, const FileMark& file) {
+  constexpr std::uint32_t kMagic = 0x494b4c52;  // "RLKI"
+  base::Buffer proof;
+  base::ByteWriter out(proof);
+  out.u32(kMagic);
+  out.u64(file.inode);
+  out.u64(file.born);
+  for (const std::uint8_t byte : store) out.u8(byte);
+  return proof;
+}
+
+// An inode alone proves nothing: a restored file often gets the number of the deleted one.
+bool proves(const std::string& path, const StoreId& store) {
+  const Descriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK));
+  if (!file) return false;
+  const FileMark mark = mark_of(file.get());
+  return mark.born != 0 && content_of(file.get()) == proof_of(store, mark);
+}
+
+// True if it is durable.
+bool write_proof(const std::string& folder, const std::string& path, const StoreId& store) {
+  unlink(path.c_str());
+  const Descriptor file(::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
+  if (!file) return false;
+  const base::Buffer proof = proof_of(store, mark_of(file.get()));
+  return pwrite(file.get(), proof.data(), proof.size(), 0) == std::ssize(proof) &&
+         fdatasync(file.get()) == 0 && sync_folder(folder) == 0;
+}
+
 }  // namespace
 
 base::Result<StoreId, std::string> draw_store() {
@@ -96,7 +126,7 @@ base::Result<RecordStore, RecordFile::Error> RecordStore::examine(const std::str
   if (!first) return base::error(first.error());
   RecordStore store(state_dir, std::move(*first));
   std::optional<Record> best = store.first_.record();
-  store.first_is_valid_ = best.has_value();
+  store.uses_first_ = best.has_value() || access(store.proof_path().c_str(), F_OK) == 0;
 
   const Descriptor second(::open(store.second_path().c_str(), O_RDONLY | O_CLOEXEC | O_NOFOLLOW));
   if (second) {
@@ -152,22 +182,24 @@ base::Result<void, std::string> RecordStore::begin_anew(const ClusterId& cluster
   record_.generation = lost.generation + 1;
   record_.token_ceiling = lost.token_ceiling;
   record_.lease_max = lost.lease_max;
-  first_is_valid_ = true;
-  return first_.write(record_);
+  return write(record_);
 }
 
-// It does not say which file it was written into, so a copy of it looks the same. But no member set
-// can name a disk that has a new identity since, so a copy that comes back later has no vote.
+// It does not say which file it was written into, so a copy of it looks the same. So it keeps its
+// store id only with the proof beside it, and a copy is no disk that a member set names. The
+// original needs its id to show that it has not written the first set [safety rules 41, 46].
 //
 // What was read may not be on the disk, if a write of it had failed before: it is written again in
 // its own slot, before the other one, which may have the last record that is there for certain.
 base::Result<void, std::string> RecordStore::renew_first() {
   if (auto again = first_.write(record_); !again) return again;
+  is_proven_ = proves(proof_path(), record_.store);
+  if (is_proven_) return {};
   const auto store = draw_store();
   if (!store) return base::error(store.error());
   record_.store = *store;
   ++record_.generation;
-  return first_.write(record_);
+  return write(record_);
 }
 
 std::string RecordStore::advice() const {
@@ -192,23 +224,36 @@ std::string RecordStore::advice() const {
 
 base::Result<void, std::string> RecordStore::write(const Record& record) {
   if (!record.has_sets()) {
-    first_is_valid_ = true;
+    uses_first_ = true;
+    // A full disk may have no room for the proof. Then the next start draws a new id.
+    if (!is_proven_) is_proven_ = write_proof(state_dir_, proof_path(), record.store);
     return first_.write(record);
   }
   base::Result<void, std::string> written = write_second(record);
-  // An older version that is started after this finds no vote that it could give [safety rule 46].
-  if (written && first_is_valid_) {
-    written = first_.retire("the record of this node is in record2\n");
-    first_is_valid_ = !written;
+  if (written && uses_first_) {
+    written = leave_first();
+    uses_first_ = !written;
   }
   return written;
+}
+
+// Neither a copy of the first file nor an older version finds a vote after this [safety rule 46].
+base::Result<void, std::string> RecordStore::leave_first() {
+  is_proven_ = false;
+  const bool gone = unlink(proof_path().c_str()) == 0 || errno == ENOENT;
+  if (const int error = gone ? sync_folder(state_dir_) : errno; error != 0) {
+    return base::error(proof_path() + " cannot be removed: " + reason(error) +
+                       "; make the state folder writable for the user of the daemon, or check "
+                       "its disk");
+  }
+  return first_.retire("the record of this node is in record2\n");
 }
 
 base::Result<void, std::string> RecordStore::write_second(const Record& record) {
   const Descriptor file(
       ::open(second_path().c_str(), O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600));
   int error = file ? write_slot(file.get(), record) : errno;
-  if (error == 0 && first_is_valid_) error = sync_folder(state_dir_);  // It may be new.
+  if (error == 0 && uses_first_) error = sync_folder(state_dir_);  // It may be new.
   if (error == 0) return {};
   return base::error("record " + second_path() + " cannot be written: " + reason(error) +
                      "; make room on its disk, or check it");

@@ -28,8 +28,9 @@ class RecordStore {
     copied,   // It was written into another file: somebody has copied or restored it.
   };
 
-  // The record in this folder, locked until the RecordStore goes. It lies in a new file afterwards,
-  // or has a new identity, so that copies which were made before are known as such.
+  // The record in this folder, locked until the RecordStore goes. A copy gets a new store id.
+  // `record2` lies in a new file afterwards, so that copies which were made before are known as
+  // such.
   static base::Result<RecordStore, RecordFile::Error> open(const std::string& state_dir,
                                                            const ClusterId& cluster,
                                                            base::NodeId self);
@@ -58,6 +59,8 @@ class RecordStore {
 
   std::string second_path() const { return state_dir_ + "/record2"; }
   std::string copy_path() const { return state_dir_ + "/record2.copy"; }
+  std::string proof_path() const { return state_dir_ + "/record.id"; }
+  base::Result<void, std::string> leave_first();
   base::Result<void, std::string> write_second(const Record& record);
   base::Result<void, std::string> renew_first();
   base::Result<void, std::string> renew_second();
@@ -66,8 +69,9 @@ class RecordStore {
 
   std::string state_dir_;
   RecordFile first_;
-  bool first_is_valid_ = false;
-  bool is_second_ = false;  // The record was found in the second file.
+  bool uses_first_ = false;  // The first file may be valid, or its proof may be there.
+  bool is_proven_ = false;   // `record.id` shows that the first file is no copy.
+  bool is_second_ = false;   // The record was found in the second file.
   Record record_;
   Loss loss_ = Loss::none;
 };

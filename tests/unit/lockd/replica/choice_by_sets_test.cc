@@ -141,6 +141,11 @@ TEST_CASE("a founding that was not finished needs all again [safety rule 28]") {
   REQUIRE(choice.has_value());
   CHECK(choice->basis->by_all);
   CHECK(choice->basis->set->id == kThree->id);
+
+  // It takes the disks that are there now.
+  scene.at(3).record->attempts.clear();
+  scene.at(3).sets->store = store(9);
+  CHECK(scene.choose()->basis->set->members[2].store == store(9));
 }
 
 TEST_CASE(

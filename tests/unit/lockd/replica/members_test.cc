@@ -357,6 +357,50 @@ TEST_CASE(
   CHECK(world.replica(3).table()->find_lock(session.id, lock)->token == *token);
 }
 
+// Five nodes were updated. The power failed when the disks with a bit in `written` had the first
+// set.
+struct HalfUpdated : World {
+  explicit HalfUpdated(std::uint32_t written) : World(5) {
+    start_all();
+    settle();
+    for (std::uint32_t node = 1; node <= 5; ++node) {
+      crash(node);
+      with_sets((*this)[node].config);
+      (*this)[node].disk_stuck = (written >> (node - 1)) % 2 == 0;
+    }
+    start_all();
+    settle();
+    for (std::uint32_t node = 1; node <= 5; ++node) {
+      REQUIRE((*this)[node].disk->has_sets() != (*this)[node].disk_stuck);
+      crash(node);
+      (*this)[node].disk_stuck = false;
+    }
+  }
+};
+
+TEST_CASE("a majority goes on whoever has written the first set [safety rule 46]") {
+  for (std::uint32_t written = 0; written < 32; ++written) {
+    for (const bool lost : {false, true}) {
+      CAPTURE(written);
+      CAPTURE(lost);
+      HalfUpdated world(written);
+      for (const std::uint32_t node : {1U, 2U, 3U}) world.start(node);
+      world.install({1, 2, 3});
+      world.carry_changes();
+      CHECK(phase(world, 1) == ReplicaPhase::active);
+
+      for (const std::uint32_t node : {4U, 5U}) {
+        if (lost) world.new_disk(node, RecordRole::amnesiac);
+        world.start(node);
+      }
+      world.install({1, 2, 3, 4, 5});
+      world.carry_changes();
+      CHECK(phase(world, 5) == ReplicaPhase::active);
+      CHECK(members_of(set_in_force(world, 5)).size() == 5);
+    }
+  }
+}
+
 TEST_CASE("an old version in a cluster with sets keeps still, and is let in when it is updated") {
   Founded world;
   world.crash(3);

@@ -258,13 +258,6 @@ struct Stores {
   TemporaryFolder folder;
 };
 
-// But for what each start draws anew while there is no set.
-bool is_same(Record a, const Record& b) {
-  a.store = b.store;
-  a.generation = b.generation;
-  return a == b;
-}
-
 Record with_set(Record record, std::uint32_t version) {
   MemberSet set;
   set.version = version;
@@ -284,10 +277,10 @@ TEST_CASE_FIXTURE(Stores, "a record of the first format stays where older versio
   ++record.generation;
   record.token_ceiling = 5;
   REQUIRE(open().write(record));
-  CHECK(is_same(open().record(), record));
+  CHECK(open().record() == record);
   CHECK(open().loss() == RecordStore::Loss::none);
   CHECK_FALSE(std::filesystem::exists(file("record2")));
-  CHECK(is_same(*RecordFile::open(folder.path(), kCluster, kSelf)->record(), record));
+  CHECK(RecordFile::open(folder.path(), kCluster, kSelf)->record() == record);
 }
 
 TEST_CASE_FIXTURE(Stores,
@@ -310,17 +303,62 @@ TEST_CASE_FIXTURE(Stores, "the way back to the first format makes the old file c
   back.set = nullptr;
   ++back.generation;
   REQUIRE(open().write(back));
-  CHECK(is_same(open().record(), back));
-  CHECK(is_same(*RecordFile::open(folder.path(), kCluster, kSelf)->record(), back));
+  CHECK(open().record() == back);
+  CHECK(RecordFile::open(folder.path(), kCluster, kSelf)->record() == back);
+}
+
+TEST_CASE_FIXTURE(Stores, "a disk keeps its store id before the first set [safety rule 46]") {
+  Record record = open().record();
+  SUBCASE("it has never written a set") {}
+  SUBCASE("it came back from a set that failed") {
+    RecordStore running = open();
+    REQUIRE(running.write(with_set(record, 1)));
+    record.generation += 2;
+    REQUIRE(running.write(record));
+  }
+  SUBCASE("it has lost its vote") {
+    folder.write("record", "damaged");
+    record = open().record();
+  }
+  for (int start = 0; start < 3; ++start) CHECK(open().record().store == record.store);
 }
 
 TEST_CASE_FIXTURE(Stores, "a copy from before the first set is no disk that a set names") {
-  copy("record", "backup");
   const Record record = with_set(open().record(), 1);
+  copy("record", "backup");
+  copy("record.id", "backup.id");
   REQUIRE(open().write(record));
-  for (const char* gone : {"record", "record2"}) std::filesystem::remove(file(gone));
+  std::filesystem::remove(file("record2"));
+  SUBCASE("the record alone") {}
+  SUBCASE("with its proof") {
+    copy("backup.id", "record.id");
+  }
   copy("backup", "record");
   CHECK(open().record().store != record.store);
+}
+
+TEST_CASE_FIXTURE(Stores, "a proof that a crash has left behind goes with the next write") {
+  const Record record = with_set(open().record(), 1);
+  std::filesystem::create_hard_link(file("record.id"), file("left"));
+  REQUIRE(open().write(record));
+  std::filesystem::rename(file("left"), file("record.id"));
+  REQUIRE(open().write(with_set(record, 2)));
+  CHECK_FALSE(std::filesystem::exists(file("record.id")));
+}
+
+TEST_CASE_FIXTURE(Stores, "a node starts without a proof, and gets a new store id") {
+  const StoreId before = open().record().store;
+  std::filesystem::remove(file("record.id"));
+  SUBCASE("it is gone") {}
+  SUBCASE("it is damaged") {
+    folder.write("record.id", "damaged");
+  }
+  SUBCASE("it cannot be written") {
+    std::filesystem::create_directory(file("record.id"));
+  }
+  const RecordStore store = open();
+  CHECK(store.record().store != before);
+  CHECK(store.record().role == RecordRole::voter);
 }
 
 TEST_CASE_FIXTURE(Stores, "a copy has no vote, and another store [safety rule 41]") {
@@ -525,11 +563,14 @@ Record with_itself(Record record) {
 }
 
 TEST_CASE("what was durable is there after failed writes, new starts and power cuts") {
-  for (std::uint64_t seed = 1; seed <= 60; ++seed) {
+  for (std::uint64_t seed = 1; seed <= 100; ++seed) {
     CAPTURE(seed);
     TemporaryFolder folder;
     Platter disk(seed);
     REQUIRE(initialize(folder.path(), kCluster, kSelf, RecordRole::voter));
+    // After one start on a sound disk the store id stays, whatever fails.
+    std::optional<StoreId> store;
+    if (seed % 2 == 0) store = RecordStore::open(folder.path(), kCluster, kSelf)->record().store;
     std::uint64_t promised = 0;
     std::uint64_t last = 0;
     bool sets = false;
@@ -543,6 +584,7 @@ TEST_CASE("what was durable is there after failed writes, new starts and power c
       }
       REQUIRE(opened->loss() == RecordStore::Loss::none);
       Record durable = opened->record();
+      REQUIRE(durable.store == store.value_or(durable.store));
       REQUIRE(durable.token_ceiling >= promised);
       promised = durable.token_ceiling;
       for (std::uint64_t write = disk.draw(6); write > 0; --write) {
