@@ -790,6 +790,18 @@ TEST_CASE(
   CHECK(among(h.with("grant D", applies(1450, kQ1, early)), "RX"));
 }
 
+TEST_CASE("an epoch that is activated after a later cold start may inherit commands") {
+  // Node 3 was paused. It comes to epoch 2 with what it applied at the end of epoch 1.
+  const Activation late{2, kR2, {kP1, kP3}, {NodeId{1}, NodeId{3}}, false, kP3, 1};
+  History h;
+  for (const Processor& p : {kP1, kP2, kP3}) h.add("activate 1", activates(p, kEpoch1));
+  h.add("apply", applies(20, kP3, in_t1(command(kP3, 1, 1, {}))));
+  h.add("failure", [](LockChecker& c) { c.somebody_failed(); });
+  h.add("activate 3", activates(kQ1, kEpoch3));
+  h.add("activate 2", activates(kP3, late));
+  CHECK(h.violations().empty());
+}
+
 TEST_CASE("E12: a command of an excluded processor is seen") {
   const auto resurrected = command(kP2, 2, 3, {});
   CHECK(only(good_history().with_before("install R3", applies(400, kP1, resurrected)), "E12"));

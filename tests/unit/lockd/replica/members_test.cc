@@ -401,6 +401,25 @@ TEST_CASE("a majority goes on whoever has written the first set [safety rule 46]
   }
 }
 
+TEST_CASE("disks that have lost their store ids in the step to sets go on without the others") {
+  HalfUpdated world(0b11000);
+  for (const std::uint32_t node : {1U, 2U, 3U}) world[node].disk->store.fill(0xff);
+  world.start_all();
+  world.carry_changes();
+  CHECK(phase(world, 1) == ReplicaPhase::inactive);
+
+  for (const std::uint32_t node : {4U, 5U}) world.crash(node);
+  world.install({1, 2, 3});
+  world.carry_changes();
+  CHECK(phase(world, 1) == ReplicaPhase::active);
+
+  for (const std::uint32_t node : {4U, 5U}) world.start(node);
+  world.install({1, 2, 3, 4, 5});
+  world.carry_changes();
+  CHECK(phase(world, 5) == ReplicaPhase::active);
+  CHECK(members_of(set_in_force(world, 5)).size() == 5);
+}
+
 TEST_CASE("an old version in a cluster with sets keeps still, and is let in when it is updated") {
   Founded world;
   world.crash(3);
