@@ -221,10 +221,38 @@ def one_machine_is_dead_for_good():
                 load.add(3)
 
 
+def the_power_fails_in_the_step_to_member_sets():
+    """Node 3 alone has written the first set, and node 1 stays away afterwards [safety rule 46]."""
+    for old in versions_of(WITHOUT_MEMBER_SETS):
+        with site() as cluster:
+            cluster.version.update({1: old, 2: old, 3: old})
+            cluster.found([1, 2, 3], fresh=False)
+            before = cluster.token(1)
+            second = {node: os.path.join(cluster.state(node), "record2") for node in (1, 2, 3)}
+            for node in (1, 2, 3):
+                cluster.stop(node)
+                cluster.version[node] = TODAY
+            for node in (1, 2):
+                os.mkdir(second[node])  # So the node cannot write that file.
+            for node in (1, 2, 3):
+                cluster.start(node)
+            wait_until(lambda at=second[3]: os.path.exists(at) and os.path.getsize(at) > 0, "node 3 writes the set")
+            for node in (3, 1, 2):
+                cluster.kill(node)
+            for node in (1, 2):
+                os.rmdir(second[node])
+            for node in (2, 3):
+                cluster.start(node)
+            cluster.await_service([2, 3])
+            check(cluster.token(2) > before, "the tokens go on")
+            cluster.start(1)
+            await_format(cluster, 2)
+
+
 if __name__ == "__main__":
     if sys.argv[1:] == ["update"] and not list(versions_of(WITHOUT_MEMBER_SETS)):
         sys.exit(77)  # Skipped.
     machines.enter()
     h.main({"released": [a_stored_cluster_goes_on, what_an_older_client_says_is_understood, a_stored_fence_remembers,
                          old_and_new_work_in_one_ring],
-            "update": [node_by_node_and_one_back, one_machine_is_dead_for_good]})
+            "update": [node_by_node_and_one_back, one_machine_is_dead_for_good, the_power_fails_in_the_step_to_member_sets]})
