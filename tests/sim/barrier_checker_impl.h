@@ -206,6 +206,7 @@ class BarrierChecker::Impl {
   BarrierGeneration last_told_{};
   base::Token last_token_{};
   std::set<BarrierGeneration> generations_;
+  std::set<BarrierGeneration> untold_;  // Of those, from before a cold start.
   std::map<SessionId, std::uint64_t> owners_;
   std::map<std::pair<std::uint64_t, RequestId>, Asked> asked_;
 };

@@ -221,6 +221,22 @@ TEST_CASE("a generation that is released, told and acknowledged violates nothing
   CHECK(scene.violated() == "");
 }
 
+TEST_CASE("a node that was paused may tell an outcome after a cold start of the others") {
+  TwoReleased scene;
+  scene.checker.began_empty(2);
+  scene.checker.told(scene.now, kP1, kA, enter(7), true);
+  scene.is_told(kA, 1, kBoth);
+  CHECK(scene.violated() == "");
+  SUBCASE("but no other outcome") {
+    scene.is_told(kB, 1, Scene::outcome(enter(7), BarrierEnding::released, {{kB, "b"}}));
+    CHECK(scene.violated() == "ONE");
+  }
+  SUBCASE("then its number must not come again") {
+    scene.arrives_first(kA, 2, 7);
+    CHECK(scene.violated().starts_with("GEN"));
+  }
+}
+
 TEST_CASE("NER: a release before as many have arrived as there are parties is seen") {
   Scene scene(fixed(3));
   scene.arrives_first(kA, 1, 7, "a");

@@ -87,13 +87,13 @@ void BarrierChecker::Impl::check_tokens(const Command& command) {
   }
 }
 
-// Numbers that nobody was told may come again: they were not covered by the records yet.
+// Numbers that nobody was told may come again: they were not covered by the records yet. Others
+// were, and a node that was paused may still tell them.
 void BarrierChecker::Impl::began_empty(std::uint64_t epoch) {
   tables_[epoch];
   const auto untold = [this](BarrierGeneration generation) { return generation > last_told_; };
-  std::erase_if(generations_, untold);
+  untold_.insert(generations_.upper_bound(last_told_), generations_.end());
   std::erase_if(opened_, [&](const auto& one) { return untold(one.first.generation); });
-  std::erase_if(ended_, [&](const auto& one) { return untold(one.first.generation); });
   last_generation_ = std::min(last_generation_, last_told_);
   last_token_ = {};
 }
@@ -287,7 +287,11 @@ void BarrierChecker::Impl::on(Command& command, const StepOpened& opened) {
 
 void BarrierChecker::Impl::check_number(const Command& command, BarrierGeneration generation) {
   const std::string number = "generation " + std::to_string(base::value(generation));
-  if (!generations_.insert(generation).second) wrong(command, "GEN", number + " is used twice");
+  if (untold_.erase(generation) != 0) {
+    std::erase_if(ended_, [&](const auto& one) { return one.first.generation == generation; });
+  } else if (!generations_.insert(generation).second) {
+    wrong(command, "GEN", number + " is used twice");
+  }
   if (command.late) return;
   if (generation <= last_generation_) {
     wrong(command, "GEN", number + " opens after " + std::to_string(base::value(last_generation_)));

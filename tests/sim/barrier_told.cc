@@ -36,6 +36,7 @@ std::string text(const BarrierName& name) {
 void BarrierChecker::Impl::told(TrueTime at, const Processor& by, SessionId session, BarrierKey key,
                                 bool active) {
   last_told_ = std::max(last_told_, key.generation);
+  untold_.erase(key.generation);
   if (active) return;
   report("PRM", when(at) + "session " + std::to_string(base::value(session)) + " was told of " +
                     text(key) + " by " + base::to_string(by) +
@@ -138,6 +139,7 @@ void BarrierChecker::Impl::client_failed(TrueTime at, std::uint64_t client, Requ
   };
   for (const auto& [key, ended] : ended_) {
     if (key.step != BarrierStep::enter || !counted(ended.requests)) continue;
+    if (untold_.contains(key.generation)) continue;
     report("NER", when(at) + said(client, request) + " was withdrawn, but counts in " + text(key));
   }
 }
