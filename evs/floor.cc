@@ -17,6 +17,9 @@ namespace {
 // token as fast as they would get the floor.
 constexpr Duration kFar = std::chrono::milliseconds(1);
 
+// A member that has asked so often without an answer may have no link to the one with the floor.
+constexpr std::uint32_t kAsksInVain = 2;
+
 }  // namespace
 
 // The highest number that anybody can have given out, as far as this member knows.
@@ -74,6 +77,21 @@ void Member::part_from_floor(Operational& state, TokenMessage& token) {
     state.linger_until.reset();
   }
   state.apart = token.floor.has_value();
+  write_wish(state, token);
+}
+
+// The way of the token is the only one that is known to work. So the token carries the wish of a
+// member whose FloorWanted may not arrive: its bit in `done` is clear.
+void Member::write_wish(const Operational& state, TokenMessage& token) const {
+  const bool unheard = token.floor && !state.speaking && !send_queue_.empty() &&
+                       state.asks_unanswered >= kAsksInVain && !MUTANT("wish_not_on_token");
+  const MemberMask self = bit(ring_->self_index);
+  token.done = unheard ? token.done & ~self : token.done | self;
+}
+
+void Member::read_wishes(Operational& state, const TokenMessage& token) const {
+  const MemberMask served = bit(ring_->self_index) | bit(state.floor.member);
+  state.wanted |= all_of(ring_->size()) & ~token.done & ~served;
 }
 
 // The beginning of a visit: token and floor are together again if both are here.
@@ -99,6 +117,7 @@ void Member::rejoin_floor(Operational& state, TokenMessage& token) {
     state.floor = {state.pass.accepted_hop, 0, static_cast<std::uint8_t>(ring_->self_index),
                    token.sequence};
   }
+  read_wishes(state, token);
 }
 
 // Each handing on is taken once, whether it is heard of from the token or from who did it.

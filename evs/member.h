@@ -126,6 +126,8 @@ class Member {
   bool leaves_floor(const Operational& state, const TokenMessage& token) const;
   void part_from_floor(Operational& state, TokenMessage& token);
   void rejoin_floor(Operational& state, TokenMessage& token);
+  void write_wish(const Operational& state, TokenMessage& token) const;
+  void read_wishes(Operational& state, const TokenMessage& token) const;
   void learn_floor(Operational& state, const Floor& floor);
   void hand_floor_on(Operational& state);
   void speak(Instant now, Operational& state);

@@ -52,7 +52,9 @@ struct TokenMessage {
   Sequence sequence = 0;    // The highest number given out.
   std::uint8_t origin = 0;  // The member that numbered last; the only one that may hold the token.
   std::uint32_t rotation_packets = 0;  // Sent in the last rotation by all members.
-  MemberMask done = 0;                 // Recovery: these have rebroadcast all they held.
+  // Recovery: these have rebroadcast all they held. Later: all but those that ask for the floor in
+  // vain.
+  MemberMask done = 0;
   MemberMask recovered = 0;            // Recovery: these have received all that was rebroadcast.
   std::vector<Sequence> acknowledged;  // One entry per member, written by its owner only.
   std::vector<Sequence> requests;      // Packets that somebody misses.

@@ -176,6 +176,7 @@ std::vector<Buffer> Member::number_waiting(TokenMessage& token, Allowance& left,
     PackedPayload packed = send_queue_.pack(payload_max);
     count_solo(state, {ring_->self_index, token.sequence + 1, packed.payload.size(), packed.safe});
     left.numbered();
+    state.asks_unanswered = 0;
     ++token.rotation_packets;
     safe = safe || packed.safe;
     // The last packet of the visit asks for all of them, if the ring is quiet and I can say the
@@ -264,6 +265,7 @@ void Member::wake_holder(Instant now, Operational& state) {
     return;
   }
   state.asked_for = speaks;
+  if (speaks) ++state.asks_unanswered;
   state.wake_sent = true;
   state.wake_at = now.boot + patience(state);
 }

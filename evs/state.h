@@ -108,6 +108,9 @@ struct Operational {
   Deadline linger_until;   // The floor stays that long: what it was wanted for may come any moment.
   MemberMask wanted = 0;   // Who has asked for the floor and not had it since.
 
+  // How often this member has asked for the floor since its last packet.
+  std::uint32_t asks_unanswered = 0;
+
   // Who sent the last packets, and how many small ones in a row (evs/solo.cc).
   std::size_t last_sender = 0;
   std::uint32_t in_a_row = 0;

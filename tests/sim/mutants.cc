@@ -217,6 +217,7 @@ constexpr Mutant kRareMutants[] = {
      "S4: a member misses old packets for which its store had no room"},
     {"right_grants_to_moved_session", "safety rule 64: a right serves a session that is elsewhere"},
     {"barrier_image_judged_by_new_rule", "a table does not load after the format has risen"},
+    {"wish_not_on_token", "a member without a link to the one with the floor never sends again"},
     {"witness_serves_any_user", "safety rule 26: any user gets the session of lockd-restart"},
     {"held_back_for_ever", "a request is held back for as long as its queue is long"},
     {"held_back_from_short_queue", "a request is held back while its lock is free"},

@@ -181,6 +181,38 @@ TEST_CASE("a floor that is lost on its way comes with the token") {
   CHECK(lost > 0);
 }
 
+TEST_CASE("every member gets the floor while the token turns, whichever other links are cut") {
+  for (std::uint64_t seed = 1; seed <= 90; ++seed) {
+    CAPTURE(seed);
+    base::Random random(seed);
+    const auto count = static_cast<Number>(3 + seed % 3);
+    const auto busy = static_cast<Number>(seed / 3 % 3);  // So many members send all the time.
+    FarRing ring(count);
+    ring.warm_up();
+    const RingId standing = ring.node(1).regular().id;
+    // Packets pass, because a member that misses one for good ends the ring.
+    const std::uint64_t cut = seed <= 9 ? ~std::uint64_t{0} : random.u64();
+    ring.fate = [&](Number from, Number to, const Message& message) {
+      const bool is_cut = to != from % count + 1 && (cut >> (from * 8 + to)) % 2 == 1;
+      return is_cut && !std::holds_alternative<PacketMessage>(message) ? Fate::drop : Fate::deliver;
+    };
+    for (int round = 0; round < 8; ++round) {
+      const auto sender = static_cast<Number>(1 + random.below(count));
+      const std::string text = "round " + std::to_string(round);
+      const Duration begin = ring.now().boot;
+      REQUIRE(ring.multicast(sender, Service::safe, text));
+      while (!ring.delivered(sender, text)) {
+        REQUIRE(ring.now().boot - begin < 3 * ring.config.token_hold_max);
+        for (Number other = 1; other <= busy; ++other) {
+          REQUIRE(ring.multicast(other, Service::safe, "busy"));
+        }
+        ring.run_for(milliseconds(10));
+      }
+    }
+    CHECK(ring.node(1).regular().id == standing);
+  }
+}
+
 TEST_CASE("a floor that comes twice, or late, is taken once") {
   FarRing ring(4);
   ring.warm_up();
