@@ -5,6 +5,8 @@ and all is lost and founded anew. The judge of tools/drill finds nothing.
   members_test.py [TEST...]        the programs are those of RINGLOCK_BUILD, else of build/
 """
 
+import subprocess
+
 import bad_input_harness as h
 import machines
 from bad_input_harness import check
@@ -33,6 +35,23 @@ def one_grows_to_five_and_shrinks_to_three():
         for node in (4, 5, 3):
             cluster.kill(node)
         cluster.await_service([1, 2])
+
+
+def a_change_under_way_outlasts_a_lost_majority():
+    with site() as cluster:
+        cluster.found([1, 2, 3])
+        command = [h.LOCKCTL, "--socket", cluster.socket(1), "members", "add", "4", cluster.where(4), "--wait", "100s"]
+        with subprocess.Popen(command, stderr=subprocess.PIPE, text=True) as adding:
+            check(any("did not come yet" in line for line in adding.stderr), "it waits for node 4")
+            for node in (2, 3):
+                cluster.kill(node)
+            check(any("no majority here" in line for line in adding.stderr), "it says why it waits")
+            cluster.write(4, [1, 2, 3, 4])
+            cluster.init(4, "--join")
+            for node in (2, 3, 4):
+                cluster.start(node)
+            check(adding.wait(h.DEADLINE) == 0, "the change is done")
+        cluster.await_service([4])
 
 
 def each_disk_is_replaced_in_turn():
@@ -90,5 +109,6 @@ def members_change_while_the_network_is_split():
 
 if __name__ == "__main__":
     machines.enter()
-    h.main([one_grows_to_five_and_shrinks_to_three, each_disk_is_replaced_in_turn, a_majority_of_disks_is_lost,
+    h.main([one_grows_to_five_and_shrinks_to_three, a_change_under_way_outlasts_a_lost_majority,
+            each_disk_is_replaced_in_turn, a_majority_of_disks_is_lost,
             members_change_while_the_network_is_split])

@@ -110,9 +110,11 @@ base::Result<MembersChanged, Failure> Query::await_change(std::uint32_t from, ba
                                  "this: update it"});
     }
     const std::string& said = answer->text;
-    if (answer->outcome == ChangeOutcome::refused)
+    // The others may finish a change that is under way, while this node is cut off for a moment.
+    const bool cut_off = !told.empty() && said.starts_with("no majority here");
+    if (answer->outcome == ChangeOutcome::refused && !cut_off)
       return base::error(Failure{kBusy, "refused: " + said});
-    if (answer->outcome != ChangeOutcome::under_way) {
+    if (answer->outcome != ChangeOutcome::under_way && !cut_off) {
       return MembersChanged{answer->outcome == ChangeOutcome::done, answer->version, said};
     }
     if (said != told) progress(told = said);
