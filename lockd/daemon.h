@@ -59,7 +59,7 @@ enum class PayloadKind : std::uint8_t {
   replica = 1,  // lockd/replica/ring_message.h
   group = 2,    // evs/group_message.h
   flow = 3,     // lockd/clients/group_flow.h
-  process = 4,  // evs/process_word.h; from kFormatOfProcesses on
+  process = 4,  // evs/process_word.h; needs feature::process_groups
 };
 
 struct DaemonConfig {

@@ -69,7 +69,7 @@ DOORS = {
     "liblock/fence": [],
     "liblock/compat": ["corosync/corotypes"],
     "liblock/corosync": [],
-    "lockd/members": ["member_set", "membership", "member_change", "neighbours", "notice", "address_book", "store"],
+    "lockd/members": ["formats", "member_set", "membership", "member_change", "neighbours", "notice", "address_book", "store"],
     "lockd/record": ["record", "record_keeper", "epoch", "set_record"],
     "lockd/state": ["state", "command", "barrier_uses", "image_loader", "image_writer", "limit_advice", "lockspace_table", "table_watcher"],
     "lockd/replica": ["replica", "config", "clock_watch", "member_advice"],

@@ -124,10 +124,11 @@ void ClientMachine::flush() {
   if (!session_.id()) return;
   while (const auto outgoing = common_.requests.send_next()) {
     const auto* acquire = std::get_if<AcquireCommand>(outgoing->command);
-    if (acquire != nullptr && acquire->slots != 0 &&
-        connection_.state().version < protocol::kVersionWithSlots) {
+    const base::Feature* needed = acquire != nullptr ? acquire->feature() : nullptr;
+    if (needed != nullptr && !connection_.knows(*needed)) {
       locks_.fail(outgoing->id, Failure::too_old,
-                  "The lockd of this machine does not know semaphores: install a newer one.");
+                  "The lockd of this machine does not know " + std::string(needed->name) +
+                      ": install a newer one.");
       continue;
     }
     const protocol::AskedHeader header{outgoing->id, outgoing->acknowledged, common_.now};

@@ -44,6 +44,7 @@ class DaemonConnection {
   bool exists() const { return state_.has_value(); }
   bool talking() const { return state_ && !state_->mute; }
   bool open() const { return talking() && state_->welcomed; }
+  bool knows(const base::Feature& feature) const { return state_->version >= feature.version; }
   State& state() { return *state_; }
   const State& state() const { return *state_; }
 

@@ -24,9 +24,7 @@ void LentLocks::on(const protocol::Lent& lent) {
 
 std::optional<Granted> LentLocks::take(const operations::Acquire& asked,
                                        const std::function<Instant()>& read_clocks) {
-  const bool plain = (asked.flags & ~base::lock_flag::no_queue) == 0 &&
-                     asked.mode != protocol::Mode::nl && asked.slots == 0;
-  if (by_name_.empty() || !plain || common_.over()) return std::nullopt;
+  if (by_name_.empty() || !asked.plain() || common_.over()) return std::nullopt;
   const auto found = by_name_.find(name_of(asked.lockspace, asked.resource));
   if (found == by_name_.end()) return std::nullopt;
   const std::size_t at = found->second;

@@ -48,26 +48,21 @@ bool can_be_asked(const protocol::Watch& watch) {
          fits(watch.resource, protocol::kResourceBytesMax);
 }
 
-// What older daemons do not know, and would hang up on: from which version on it can be asked, and
-// what it is about.
-struct Novelty {
-  std::uint16_t since = protocol::kVersion;
-  std::string_view subject{};
-};
-
-Novelty novelty_of(const protocol::Request& question) {
+// The feature that a daemon must know, because it would hang up on the question otherwise. Null if
+// every daemon can answer.
+const base::Feature* feature_of(const protocol::Request& question) {
   const auto* wish = std::get_if<protocol::ChangeMember>(&question);
   if (std::holds_alternative<protocol::RulesQuery>(question) || (wish && wish->grown())) {
-    return {protocol::kVersionWithSlots, "rules"};
+    return &base::feature::access_rules;
   }
   if (std::holds_alternative<protocol::NamesQuery>(question) ||
       std::holds_alternative<protocol::NameMember>(question)) {
-    return {protocol::kVersionWithNames, "names of nodes"};
+    return &base::feature::node_names;
   }
   if (std::holds_alternative<protocol::EvsProcessesQuery>(question)) {
-    return {protocol::kVersionWithProcesses, "process groups"};
+    return &base::feature::process_groups;
   }
-  return {};
+  return nullptr;
 }
 
 }  // namespace
@@ -113,20 +108,19 @@ void Questions::on_news(std::uint32_t query, protocol::Response news) {
 }
 
 void Questions::send_all() {
-  const std::uint16_t version = connection_.state().version;
   for (auto at = asked_.begin(); at != asked_.end();) {
     auto& [id, question] = *at++;
     if (std::exchange(question.sent, true)) continue;
     if (auto* show = std::get_if<protocol::Show>(&question.what)) {
-      show->detailed = version >= protocol::kVersionWithSlots;
+      show->detailed = connection_.knows(base::feature::access_rules);
     }
-    const Novelty novelty = novelty_of(question.what);
-    if (version >= novelty.since) {
+    const base::Feature* needed = feature_of(question.what);
+    if (needed == nullptr || connection_.knows(*needed)) {
       connection_.send(question.what);
     } else {
       on_answer(id, protocol::Refused{protocol::Refusal::version,
                                       "The lockd of this machine does not know " +
-                                          std::string(novelty.subject) +
+                                          std::string(needed->name) +
                                           ": install version 0.4.0 or a newer one."});
     }
   }

@@ -47,7 +47,7 @@ void Session::on(const protocol::Welcome& welcome) {
     id_ = welcome.session;
     secret_ = welcome.secret;
     generation_ = welcome.generation;
-    if (welcome.version >= protocol::kVersionWithRights && common_.config.under_rights) {
+    if (connection_.knows(base::feature::rights) && common_.config.under_rights) {
       connection_.send(protocol::UnderRights{common_.requests.last(), common_.config.borrows});
     }
   }

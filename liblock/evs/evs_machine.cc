@@ -255,7 +255,7 @@ base::Result<std::uint32_t, EvsError> EvsMachine::leave(std::span<const base::Gr
 template <typename Wish>
 base::Result<std::uint32_t, EvsError> EvsMachine::ask(Wish wish) {
   if (end_) return base::error(EvsError::ended);
-  if (version_ < protocol::kVersionWithProcesses) return base::error(EvsError::too_old);
+  if (version_ < base::feature::process_groups.version) return base::error(EvsError::too_old);
   wish.query = ++asked_;
   say(std::move(wish));
   return asked_;

@@ -77,7 +77,7 @@ struct EvsGroups {
 
 // ---- Process groups ----
 
-// From kVersionWithProcesses on, as EvsWelcome tells it.
+// Needs feature::process_groups, as EvsWelcome tells it.
 
 constexpr std::size_t kProcessNameBytesMax = 64;
 constexpr std::size_t kGroupTitleBytesMax = 128;
@@ -223,7 +223,8 @@ static_assert(evs_cost(kEvsGroupsMax, kEvsPayloadBytesMax) <= kEvsWindow / 2);
 
 // Answer to its Hello. The configuration that stands follows at once.
 struct EvsWelcome {
-  std::uint16_t version = kVersionWithProcesses;  // The first programs do not look at it.
+  std::uint16_t version =
+      base::feature::process_groups.version;  // The first programs do not look at it.
   Processor self;
   std::uint64_t window = kEvsWindow;
 

@@ -31,7 +31,7 @@ enum class MemberChange : std::uint8_t {
   set_votes = 3,
   set_addresses = 4,
   set_sessions = 5,  // `votes` is how many one user may have at one node; 0: the usual number.
-  set_rules = 6,     // `rules` are all that there are to be. From kVersionWithSlots on.
+  set_rules = 6,     // `rules` are all that there are to be. Needs feature::access_rules.
 };
 
 // Answered with ChangeAnswer. The same wish may be asked again, and is until the answer is `done`
@@ -67,7 +67,7 @@ struct ChangeMember {
   friend bool operator==(const ChangeMember&, const ChangeMember&) = default;
 };
 
-// Who may do what. Answered with Rules. From kVersionWithSlots on.
+// Who may do what. Answered with Rules. Needs feature::access_rules.
 struct RulesQuery {
   std::uint32_t query = 0;
 
@@ -76,7 +76,7 @@ struct RulesQuery {
   friend bool operator==(const RulesQuery&, const RulesQuery&) = default;
 };
 
-// What the nodes are called. Answered with Names. From kVersionWithNames on, as NameMember.
+// What the nodes are called. Answered with Names. Needs feature::node_names, as NameMember.
 struct NamesQuery {
   std::uint32_t query = 0;
 

@@ -138,7 +138,7 @@ using Request = std::variant<
 // Answer to Hello. For a query connection session and secret are zero. Clients of the first version
 // do not look at its number.
 struct Welcome {
-  std::uint16_t version = kVersionWithProcesses;
+  std::uint16_t version = base::kNewestProtocolVersion;
   NodeId node{};
   bool resumed = false;
   SessionId session{};

@@ -42,11 +42,18 @@ struct Acquire {
   Owner owner{};               // Who waits, for the detection of deadlocks; 0: nobody.
   std::uint32_t patience = 0;  // In milliseconds, from when it is queued; 0: without end.
 
-  // Of a semaphore: at most so many hold it while this one does; 0: a usual lock. Daemons whose
-  // Welcome says less than kVersionWithSlots do not know it.
+  // Of a semaphore: at most so many hold it while this one does; 0: a usual lock.
   std::uint16_t slots = 0;
 
   bool grown() const { return slots != 0; }
+
+  // The feature that the daemon and the cluster need for this request. Null if they need none.
+  const base::Feature* feature() const { return slots != 0 ? &base::feature::semaphores : nullptr; }
+
+  // Whether the request may be granted from a cache, without the other nodes [safety rule 64].
+  bool plain() const {
+    return (flags & ~base::lock_flag::no_queue) == 0 && mode != Mode::nl && !grown();
+  }
 
   static void fields(auto& io, auto& v) {
     io.word("mode", v.mode, Mode::nl, Mode::ex);

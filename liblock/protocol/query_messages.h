@@ -38,7 +38,7 @@ struct Show {
   std::string lockspace;
   std::string resource;
   std::uint32_t skip = 0;
-  bool detailed = false;  // Whoever may not read them is told why. From kVersionWithSlots on.
+  bool detailed = false;  // Whoever may not read them is told why. Needs feature::access_rules.
 
   bool grown() const { return detailed; }
 

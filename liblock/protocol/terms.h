@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <string_view>
 
+#include "base/features.h"
 #include "base/ids.h"
 #include "base/lock_flags.h"
 #include "base/time.h"
@@ -25,19 +26,8 @@ using base::Token;
 using base::ValueBlock;
 using Mode = base::LockMode;
 
+// What every Hello states. A Welcome states the daemon's own version (base/features.h).
 constexpr std::uint16_t kVersion = 1;
-
-// What a daemon says in its Welcome that knows UnderRights.
-constexpr std::uint16_t kVersionWithRights = 2;
-
-// And of one that knows the slots of an Acquire, and rules of who may do what.
-constexpr std::uint16_t kVersionWithSlots = 3;
-
-// And of one that knows process groups.
-constexpr std::uint16_t kVersionWithProcesses = 4;
-
-// And of one that knows the names of nodes.
-constexpr std::uint16_t kVersionWithNames = kVersionWithProcesses;
 
 // A frame is a length of four bytes, then that many bytes: one of type, then the body.
 constexpr std::size_t kFrameHeaderBytes = 4;

@@ -64,7 +64,7 @@ void Instances::leave(ConnectionId connection, std::span<const base::GroupKey> g
 
 bool knows_processes(const Replica& replica) {
   const MemberSetPtr set = replica.member_set();
-  return set != nullptr && set->format >= kFormatOfProcesses;
+  return set != nullptr && set->format >= feature::process_groups.format;
 }
 
 std::optional<protocol::EvsDenial> Instances::enter(ConnectionId connection,

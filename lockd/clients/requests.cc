@@ -430,12 +430,12 @@ void Requests::on(Instant now, SessionSlot& slot, const Settled& settled) {
   answers_.answer(now, slot, settled.reply, answer_to(settled.reply.status, false));
 }
 
-// The cluster does not know it yet.
-bool Requests::is_too_early(const Command::Body& asked) const {
+// The feature that this request needs and the cluster does not have yet, or null.
+const Feature* Requests::missing_feature(const Command::Body& asked) const {
   const auto* acquire = std::get_if<Acquire>(&asked);
+  const Feature* needed = acquire != nullptr ? acquire->feature() : nullptr;
   const State* table = replica_.table();
-  return acquire != nullptr && acquire->slots != 0 && table != nullptr &&
-         !table->has(kFormatOfSlots);
+  return needed != nullptr && table != nullptr && !table->has(*needed) ? needed : nullptr;
 }
 
 std::string Requests::advice_on(Instant now, const SessionSlot& slot, const Command::Body& asked,
@@ -454,8 +454,8 @@ std::string Requests::advice_on(Instant now, const SessionSlot& slot, const Comm
     case Status::too_many_arrivals:
       return limit_advice_.on_barriers(now, *replica_.table());
     case Status::invalid:
-      if (is_too_early(asked)) {
-        return "semaphores need format " + std::to_string(kFormatOfSlots) +
+      if (const Feature* missing = missing_feature(asked)) {
+        return std::string(missing->name) + " need format " + std::to_string(missing->format) +
                " of the cluster: update lockd on all nodes (lockctl members shows the format)";
       }
       return "the flags do not go together, or not with the mode; see the header of the call";
@@ -495,7 +495,7 @@ void Requests::answer_from_table(Instant now, SessionSlot& slot, RequestId reque
 // That its search was not finished may have been told to another daemon, or to nobody.
 void Requests::search_again(Instant now, const dlm::Wait& wait) {
   if (MUTANT("sessions_search_forgotten")) return;
-  if (replica_.table()->has(kFormatOfShares)) waits_.search(now, wait);
+  if (replica_.table()->has(feature::shares)) waits_.search(now, wait);
 }
 
 void Requests::tell_waiting(Instant now, SessionSlot& slot) {

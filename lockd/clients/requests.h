@@ -107,7 +107,7 @@ class Requests {
   void deny(Instant now, SessionSlot& slot, RequestId request, const std::string& why);
   std::optional<std::string> why_no_administrator(ConnectionId id, const std::string& lockspace,
                                                   const std::string& resource = {}) const;
-  bool is_too_early(const Command::Body& asked) const;
+  const Feature* missing_feature(const Command::Body& asked) const;
   void note_times(Instant now, SessionSlot& slot, const Reply& reply, RequestId lock,
                   const Release* release);
   void answer_from_table(Instant now, SessionSlot& slot, RequestId request, RequestId lock);

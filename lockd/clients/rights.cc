@@ -39,15 +39,13 @@ bool Rights::may_grant(Instant now, const SessionSlot& slot, const protocol::Acq
   const State* table = replica_.table();
   const bool fresh = slot.repeats_up_to && asked.request > *slot.repeats_up_to &&
                      slot.unanswered.count(asked.request) == 0;
-  const bool plain =
-      (asked.flags & ~no_queue) == 0 && asked.mode != dlm::Mode::nl && asked.slots == 0;
   const bool room = right.holds.size() < kHoldsMax && (right.last_token + 1 < right.tokens_end ||
                                                        MUTANT("right_without_end_of_tokens"));
   // The table can be ahead of the slot: the client may have gone on at another node.
   const bool here = replica_.lease_left(now, slot.id, slot.generation) > base::Duration::zero() ||
                     MUTANT("right_used_without_lease") || MUTANT("right_grants_to_moved_session");
   return table != nullptr && here && reviewed_ == replica_.table_version() &&
-         slot.phase == SessionSlot::Phase::attached && slot.takes_rights && plain && room &&
+         slot.phase == SessionSlot::Phase::attached && slot.takes_rights && asked.plain() && room &&
          (fresh || MUTANT("right_grants_repeated")) && dlm::covers(right.mode, asked.mode) &&
          table->locks().count_of(slot.id) < kLocksOfSessionMax &&
          table->lets_hold(slot.id, asked.lockspace, held_.size() + 1);
@@ -136,7 +134,7 @@ std::optional<Rights::Released> Rights::release(Instant now, SessionSlot& slot,
 base::LockFlags Rights::wish(Instant now, const SessionSlot& slot, RequestId lock) {
   const State* table = replica_.table();
   if (!config_.wanted || ended_ || !slot.takes_rights || table == nullptr ||
-      !(table->has(kFormatOfRights) || MUTANT("right_asked_of_old_nodes"))) {
+      !(table->has(feature::rights) || MUTANT("right_asked_of_old_nodes"))) {
     return 0;
   }
   const std::optional<dlm::LockView> view = table->find_lock(slot.id, lock);

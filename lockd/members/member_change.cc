@@ -198,7 +198,7 @@ ChangePlan set_votes(const MemberWish& wish, const MemberSet& set, std::span<con
 }
 
 ChangePlan set_sessions(const MemberWish& wish, const MemberSet& set, std::span<const Disk> here) {
-  if (set.format < kFormatOfShares) {
+  if (set.format < feature::shares.format) {
     return refused(
         "an older version runs on some node, which does not know this setting: update "
         "all nodes first, and see lockctl members");
@@ -231,7 +231,7 @@ ChangePlan set_rules(const MemberWish& wish, const MemberSet& set, std::span<con
   const std::size_t count = wish.rules.size();
   const std::string there_are =
       count == 1 ? "there is 1 rule" : "there are " + std::to_string(count) + " rules";
-  if (set.format < kFormatOfSlots) {
+  if (set.format < feature::access_rules.format) {
     return refused(
         "an older version runs on some node, which does not know rules: update all "
         "nodes first, and see lockctl members");

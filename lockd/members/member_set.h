@@ -15,6 +15,7 @@
 #include "base/access_rule.h"
 #include "base/bytes.h"
 #include "base/ids.h"
+#include "lockd/members/formats.h"
 
 namespace lockd {
 
@@ -23,27 +24,6 @@ using ClusterId = std::array<std::uint8_t, 16>;
 // Of a disk. Drawn when a record is made: a disk that has lost its record is another one
 // afterwards.
 using StoreId = std::array<std::uint8_t, 16>;
-
-// What all members of a cluster have in common: their messages, the table, the record, the limits.
-// In the first format the members are a list in the files of the nodes; from the second on the
-// cluster keeps a member set. A cluster uses the highest that all its members can read.
-using Format = std::uint16_t;
-constexpr Format kFormatOfLists = 1;
-constexpr Format kFormatOfSets = 2;
-
-// The work for one request has a bound, and each user a share of what all use (docs/locks.md,
-// "Several users"). The cluster has settings.
-constexpr Format kFormatOfShares = 3;
-
-// Nodes keep rights to locks (docs/locks.md, "Rights"), and may seal with either cipher.
-constexpr Format kFormatOfRights = 4;
-
-// Semaphores, and rules of who may do what (docs/locks.md, "Semaphores", "Who may do what");
-constexpr Format kFormatOfSlots = 5;
-
-// and process groups (docs/protocol.md).
-constexpr Format kFormatOfProcesses = kFormatOfSlots;
-constexpr Format kNewestFormat = kFormatOfSlots;
 
 constexpr std::size_t kMemberNameBytesMax = base::kNodeNameBytesMax;
 constexpr std::size_t kMemberAddressBytesMax = 262;  // The longest host name, with a port.

@@ -462,7 +462,7 @@ ReplicaConfig Config::replica() const {
   for (const NodeConfig& node : nodes) {
     replica.nodes.push_back({node.id, node.votes, node.witness, node.name});
   }
-  replica.reads = kNewestFormat;
+  replica.reads = kReleasedFormat;
   // A second link is for people to turn on: older versions took more addresses, and used one.
   replica.addresses = {to_string(own().addresses.front())};
   replica.lease = lease;

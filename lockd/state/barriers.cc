@@ -86,7 +86,7 @@ barrier::Create State::creation_of(const Request& request, const barrier::Name& 
                                    const BarrierSettings& settings) const {
   const Session& session = *sessions_.find(request.session);
   const barrier::User owner{session.at.node, session.uid};
-  const bool has_room = !has(kFormatOfShares) || MUTANT("shares_of_barriers_ignored") ||
+  const bool has_room = !has(feature::shares) || MUTANT("shares_of_barriers_ignored") ||
                         lets_take(limits_.barriers.barriers, barriers_.barriers(), 1,
                                   session.uid == 0, [&] { return barriers_.barriers_of(owner); });
   return {by(request),
@@ -102,7 +102,7 @@ barrier::Create State::creation_of(const Request& request, const barrier::Name& 
 
 // What all use are places, and bytes of values; who needs none is always let in.
 bool State::lets_arrive(const Session& session, std::size_t places, std::size_t bytes) const {
-  if (!has(kFormatOfShares) || MUTANT("shares_of_places_ignored")) return true;
+  if (!has(feature::shares) || MUTANT("shares_of_places_ignored")) return true;
   const auto held = [&] {
     return barriers_.held_by(sessions_.of_user(session.at.node, session.uid));
   };

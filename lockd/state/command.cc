@@ -135,27 +135,27 @@ std::optional<OlderForm> older_form(const Command::Body& body) {
   if (open != nullptr && !open->groups.empty()) {
     Open plain = *open;
     plain.groups.clear();
-    return OlderForm{kFormatOfShares, plain};
+    return OlderForm{feature::shares.format, plain};
   }
   const auto* drop = std::get_if<DropOrphans>(&body);
   if (drop != nullptr && !drop->lockspace.empty()) {
     DropOrphans plain = *drop;
     plain.lockspace.clear();
-    return OlderForm{kFormatOfShares, plain};
+    return OlderForm{feature::shares.format, plain};
   }
   const auto* acquire = std::get_if<Acquire>(&body);
-  if (acquire != nullptr && acquire->slots != 0) {
+  if (acquire != nullptr && acquire->feature() != nullptr) {
     Acquire refused = *acquire;
     refused.slots = 0;
     refused.flags = base::lock_flag::right;  // Which no request can have: invalid, say all.
-    return OlderForm{kFormatOfSlots, refused};
+    return OlderForm{acquire->feature()->format, refused};
   }
   const auto* release = std::get_if<Release>(&body);
   if (release != nullptr && (release->flags & base::lock_flag::keep) != 0) {
     if (MUTANT("right_asked_of_old_nodes")) return std::nullopt;
     Release plain = *release;
     plain.flags &= ~(base::lock_flag::keep | base::lock_flag::busy);
-    return OlderForm{kFormatOfRights, plain};
+    return OlderForm{feature::rights.format, plain};
   }
   return std::nullopt;
 }

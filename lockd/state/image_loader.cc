@@ -48,7 +48,7 @@ void State::Loader::read_head() {
   auto barriers = barrier::Table::deserialize(head.bytes32(), state_.limits_.barriers, shares);
   if (version != image::kVersion) state_.set_membership(read_membership(head));
   if (shares) read_drops(head);
-  if (state_.has(kFormatOfShares) != shares) head.fail();
+  if (state_.has(feature::shares) != shares) head.fail();
   failed_ = !barriers || !head.finish();
   if (barriers) state_.barriers_ = std::move(*barriers);
   head_read_ = true;

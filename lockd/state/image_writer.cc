@@ -38,7 +38,7 @@ bool State::Writer::write_some(base::ByteWriter& out, std::size_t about_bytes) {
 // All but the locks, behind its length.
 void State::write_head(base::Buffer& out) const {
   base::ByteWriter writer(out);
-  const bool shares = has(kFormatOfShares);
+  const bool shares = has(feature::shares);
   writer.u8(shares        ? image::kVersionWithShares
             : membership_ ? image::kVersionWithMembership
                           : image::kVersion);

@@ -99,7 +99,7 @@ void State::on(const Step& step, const Acquire& acquire) {
   if (const auto refused = refusal(session, acquire.lockspace)) {
     return answer(step, acquire.request, *refused);
   }
-  if (acquire.slots != 0 && !has(kFormatOfSlots)) {
+  if (acquire.feature() != nullptr && !has(*acquire.feature())) {
     return answer(step, acquire.request, Status::invalid);
   }
   if (acquire.flags & adopt_orphan) {
@@ -163,7 +163,7 @@ void State::on(const Step& step, const Release& release) {
   if (!admit(step, release.request)) return;
   dlm::Release request{lock_of(release.request, release.lock), release.token, release.flags,
                        release.value};
-  if ((release.flags & base::lock_flag::keep) != 0 && has(kFormatOfRights)) {
+  if ((release.flags & base::lock_flag::keep) != 0 && has(feature::rights)) {
     request.flags &= ~(base::lock_flag::keep | base::lock_flag::busy);
     request.keeper = house_of(step.origin);
     request.busy = (release.flags & base::lock_flag::busy) != 0;
@@ -217,7 +217,7 @@ void State::on(const Step& step, const TimeOut& time_out) {
 void State::on(const Step& step, const EndDeadlock& end) {
   const Session* session = living(end.session, end.generation);
   if (!session || !session->attached() || session->at != step.origin) return;
-  if (!has(kFormatOfShares)) return;
+  if (!has(feature::shares)) return;
   locks_.end_deadlock({{end.session, end.lock}, end.waiting}, end.ring, changes_);
   settle(0, step.effects);
 }

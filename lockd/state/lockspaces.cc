@@ -20,7 +20,7 @@ bool may_speak_for(const Session& session, std::uint32_t uid) {
 void State::on(const Step& step, const DropOrphans& drop) {
   if (!admit(step, drop.request)) return;
   const Session& by = *sessions_.find(drop.request.session);
-  const bool in_one = has(kFormatOfShares) && !drop.lockspace.empty();
+  const bool in_one = has(feature::shares) && !drop.lockspace.empty();
   std::vector<SessionId> dropped;
   bool permitted = true;
   for (const auto& [id, session] : sessions_.sessions()) {
@@ -167,7 +167,7 @@ void State::depart_from_lockspaces(const std::vector<Processor>& failed, Effects
 // is this one's, unless another one that is gone is waited for because of them.
 void State::keep_earlier_lives(const Processor& gone) {
   const std::vector<std::string> names = lockspaces_.gone_from(gone);
-  if (names.empty() || !has(kFormatOfShares) || MUTANT("lockspace_earlier_lives_forgotten")) return;
+  if (names.empty() || !has(feature::shares) || MUTANT("lockspace_earlier_lives_forgotten")) return;
   for (const std::set<SessionId>* left : {&sessions_.orphans(), &sessions_.dead()}) {
     for (const SessionId id : *left) {
       const Processor& at = sessions_.find(id)->at;
@@ -191,7 +191,7 @@ void State::keep_earlier_lives(const Processor& gone) {
 // left is like that of processes that end on a member. Who comes back elsewhere, or finds that the
 // node has joined anew, keeps the one that is gone.
 void State::return_to_lockspaces(SessionId id, const Processor& before, Effects& effects) {
-  if (!has(kFormatOfShares)) return;
+  if (!has(feature::shares)) return;
   std::vector<Processor> lives = lockspaces_.kept_by(id);
   lives.insert(lives.begin(), before);
   const Processor now = sessions_.find(id)->at;

@@ -49,8 +49,8 @@ State::State(const StateLimits& limits)
 void State::apply(Processor origin, const Command& command, Effects& effects) {
   changes_.clear();
   locks_.set_second(command.second);
-  if (has(kFormatOfShares)) {
-    locks_.allow_looks(has(kFormatOfRights) ? std::min(limits_.looks, kLooksForCommand)
+  if (has(feature::shares)) {
+    locks_.allow_looks(has(feature::rights) ? std::min(limits_.looks, kLooksForCommand)
                                             : limits_.looks);
   }
   barriers_.set_ring(command.ring);
@@ -140,7 +140,7 @@ Opened State::open_session(const Step& step, const Open& open) {
   session.gid = open.gid;
   session.pid = open.pid;
   session.program = open.program;
-  if (has(kFormatOfShares)) session.groups = open.groups;
+  if (has(feature::shares)) session.groups = open.groups;
   opened.outcome = Opened::Outcome::opened;
   opened.session = session.id;
   opened.generation = session.generation;
@@ -245,9 +245,9 @@ void State::set_membership(Membership membership) {
 // There are as many lockspaces as people use: each has a lock, and locks have a limit.
 void State::follow_format() {
   dlm::Limits limits = limits_.locks;
-  if (has(kFormatOfShares)) limits.lockspaces = limits.resources;
+  if (has(feature::shares)) limits.lockspaces = limits.resources;
   locks_.set_limits(limits);
-  barriers_.set_shares(has(kFormatOfShares));
+  barriers_.set_shares(has(feature::shares));
 }
 
 void State::on(const Step& step, const ColdEnd& end) {

@@ -170,10 +170,8 @@ class State {
   // Null while the cluster uses the first format.
   const Membership* membership() const { return membership_ ? &*membership_ : nullptr; }
 
-  // Whether the cluster uses this format, or a later one.
-  bool has(Format format) const {
-    return format <= (membership_ ? membership_->in_force->format : kFormatOfLists);
-  }
+  Format format() const { return membership_ ? membership_->in_force->format : kFormatOfLists; }
+  bool has(const Feature& feature) const { return format() >= feature.format; }
 
   const StateLimits& limits() const { return limits_; }
 

@@ -13,14 +13,14 @@ constexpr std::uint32_t kRoot = 0;
 
 std::size_t State::sessions_per_user(std::uint32_t uid) const {
   const std::size_t usual = limits_.sessions.sessions_per_user_max;
-  if (!has(kFormatOfShares)) return usual;
+  if (!has(feature::shares)) return usual;
   const std::uint32_t wanted = membership_->in_force->settings.sessions_per_user;
   const std::size_t most = wanted == 0 ? usual : wanted;
-  return uid >= kFirstUidOfAgents && has(kFormatOfSlots) ? kUsersOfAgent * most : most;
+  return uid >= kFirstUidOfAgents && has(feature::many_agents) ? kUsersOfAgent * most : most;
 }
 
 bool State::lets_lock(const Session& session, std::size_t more) const {
-  if (!has(kFormatOfShares) || MUTANT("shares_of_locks_ignored")) return true;
+  if (!has(feature::shares) || MUTANT("shares_of_locks_ignored")) return true;
   return lets_take(limits_.locks.locks, locks_.locks(), more, session.uid == kRoot, [&] {
     std::size_t own = 0;
     for (const SessionId id : sessions_.of_user(session.at.node, session.uid)) {
@@ -33,12 +33,12 @@ bool State::lets_lock(const Session& session, std::size_t more) const {
 bool State::lets_open(base::NodeId node, std::uint32_t uid) const {
   const std::size_t own = sessions_.of_user(node, uid).size();
   const std::size_t all = sessions_.of_clients();
-  if (!has(kFormatOfShares)) {
+  if (!has(feature::shares)) {
     return all < limits_.sessions.sessions_max && own < limits_.sessions.sessions_per_user_max;
   }
   if (own >= sessions_per_user(uid)) return false;
-  const std::size_t most = has(kFormatOfSlots) ? limits_.sessions.sessions_max_with_slots
-                                               : limits_.sessions.sessions_max;
+  const std::size_t most = has(feature::many_agents) ? limits_.sessions.sessions_max_with_slots
+                                                     : limits_.sessions.sessions_max;
   return lets_take(most, all, 1, uid == kRoot, [&] { return own; });
 }
 

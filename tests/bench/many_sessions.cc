@@ -114,7 +114,7 @@ class Cluster {
   bool granting() const {
     return std::ranges::all_of(nodes_, [](const Node& node) {
       const lockd::State* table = node.daemon->replica().table();
-      return table != nullptr && table->has(lockd::kNewestFormat) && !table->cold();
+      return table != nullptr && table->format() == lockd::kNewestFormat && !table->cold();
     });
   }
 

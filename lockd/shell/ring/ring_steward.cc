@@ -82,7 +82,7 @@ void RingSteward::let_floor_move(base::Instant now) {
   const State* table = daemon_.replica().table();
   const std::uint64_t version = table == nullptr ? 0 : daemon_.replica().table_version();
   if (std::exchange(table_, version) == version) return;
-  bool known = table != nullptr && table->has(kFormatOfRights);
+  bool known = table != nullptr && table->has(feature::rights);
   if (known) {
     const ReplicaStatus status = daemon_.replica().status(now);
     const auto& reads = table->membership()->reads;

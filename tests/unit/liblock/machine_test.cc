@@ -774,7 +774,8 @@ TEST_CASE("a watch is told of again and again, across connections, until it is f
 TEST_CASE("an older daemon gets no message about rules, and who asks hears which version does") {
   ClientConfig config;
   config.query_only = true;
-  for (const std::uint16_t version : {protocol::kVersionWithRights, protocol::kVersionWithSlots}) {
+  for (const std::uint16_t version :
+       {base::feature::rights.version, base::feature::semaphores.version}) {
     Wire wire(config);
     protocol::ChangeMember wish;
     wish.change = protocol::MemberChange::set_rules;
@@ -783,7 +784,7 @@ TEST_CASE("an older daemon gets no message about rules, and who asks hears which
     REQUIRE(wire.machine.query(wire.now, protocol::Show{0, "default", "jobs", 0}).has_value());
     wire.connect();
     wire.welcome(false, 7, version);
-    const bool knows = version == protocol::kVersionWithSlots;
+    const bool knows = version == base::feature::semaphores.version;
     CHECK(wire.sent.size() == (knows ? 4U : 2U));  // With the Hello.
     CHECK(std::get<protocol::Show>(wire.sent.back()).detailed == knows);
     std::size_t refused = 0;
@@ -801,7 +802,8 @@ TEST_CASE("an older daemon gets no message about rules, and who asks hears which
 TEST_CASE("an older daemon gets no message about names of nodes") {
   ClientConfig config;
   config.query_only = true;
-  for (const std::uint16_t version : {protocol::kVersionWithSlots, protocol::kVersionWithNames}) {
+  for (const std::uint16_t version :
+       {base::feature::semaphores.version, base::feature::node_names.version}) {
     Wire wire(config);
     REQUIRE(wire.machine.query(wire.now, protocol::NamesQuery{}).has_value());
     protocol::NameMember wish;
@@ -810,7 +812,7 @@ TEST_CASE("an older daemon gets no message about names of nodes") {
     REQUIRE(wire.machine.query(wire.now, wish).has_value());
     wire.connect();
     wire.welcome(false, 7, version);
-    const bool knows = version == protocol::kVersionWithNames;
+    const bool knows = version == base::feature::node_names.version;
     CHECK(wire.sent.size() == (knows ? 3U : 1U));  // With the Hello.
     CHECK(wire.all_events<QueryAnswered>().size() == (knows ? 0U : 2U));
   }

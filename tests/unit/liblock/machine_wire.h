@@ -81,7 +81,7 @@ struct Wire {
     drain();
   }
   void welcome(bool resumed = false, std::uint64_t session = 7,
-               std::uint16_t version = protocol::kVersionWithSlots) {
+               std::uint16_t version = base::feature::semaphores.version) {
     protocol::Welcome welcome;
     welcome.version = version;
     welcome.resumed = resumed;

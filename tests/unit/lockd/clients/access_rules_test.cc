@@ -120,7 +120,7 @@ struct RuledNode {
   RuledNode() {
     cluster.form_all();
     cluster.pass(5s);
-    REQUIRE(cluster.daemon(0).replica().table()->has(kFormatOfSlots));
+    REQUIRE(cluster.daemon(0).replica().table()->has(feature::semaphores));
   }
 
   Client& ask(std::uint32_t uid) {

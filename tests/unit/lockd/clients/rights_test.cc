@@ -19,7 +19,7 @@ struct Rig {
       : cluster(3, false, kNewestFormat, token_range) {
     cluster.form_all();
     cluster.pass(5s);
-    REQUIRE(table(0).has(kFormatOfRights));
+    REQUIRE(table(0).has(feature::rights));
   }
 
   const State& table(std::size_t node) { return *cluster.daemon(node).replica().table(); }

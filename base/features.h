@@ -1,0 +1,50 @@
+// The table of features, with the cluster format and the client protocol version that each one
+// needs. Daemons and clients ask this table instead of comparing numbers. docs/wire.md lists the
+// formats and the versions.
+#pragma once
+
+#include <cstdint>
+#include <string_view>
+
+namespace base {
+
+// The feature level of a cluster: the messages, tables, records and limits that all members have in
+// common. A cluster uses the highest format that all its members can read.
+using Format = std::uint16_t;
+
+// The feature level of one daemon towards its clients, which it states in its Welcome.
+using ProtocolVersion = std::uint16_t;
+
+inline constexpr Format kNewestFormat = 6;
+inline constexpr ProtocolVersion kNewestProtocolVersion = 4;
+
+struct Feature {
+  Format format;
+  ProtocolVersion version;
+  std::string_view name;  // For messages, as in "the daemon does not know <name>".
+};
+
+namespace feature {
+
+// The cluster keeps its list of members. In format 1 the list is in the file of each node.
+inline constexpr Feature member_sets{2, 1, "member sets"};
+
+// Each user has a share of what all users have in common, the search for deadlocks is bounded, and
+// the cluster has settings.
+inline constexpr Feature shares{3, 1, "shares of users"};
+
+// The table holds rights (docs/locks.md, "Rights"), and nodes may seal with either cipher.
+inline constexpr Feature rights{4, 2, "rights"};
+
+inline constexpr Feature semaphores{5, 3, "semaphores"};
+inline constexpr Feature access_rules{5, 3, "rules"};
+inline constexpr Feature many_agents{5, 1, "session limits for agents"};
+inline constexpr Feature process_groups{5, 4, "process groups"};
+inline constexpr Feature node_names{2, 4, "names of nodes"};
+
+// Every step of the table has a bound on its work.
+inline constexpr Feature bounded_steps{6, 1, "bounded steps"};
+
+}  // namespace feature
+
+}  // namespace base
