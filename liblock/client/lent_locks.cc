@@ -1,5 +1,6 @@
 #include "liblock/client/lent_locks.h"
 
+#include "base/moment.h"
 #include "base/mutant.h"
 
 namespace liblock {
@@ -41,6 +42,7 @@ std::optional<Granted> LentLocks::take(const operations::Acquire& asked,
     return std::nullopt;
   }
   loan.holder = id;
+  MOMENT("taking_lent_lock");
   // This thread may have stood still until now: the clocks are read behind the word [safety rule
   // 69].
   if (!MUTANT("loan_clocks_before_word")) common_.now = read_clocks();

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/moment.h"
 #include "base/mutant.h"
 
 namespace lockd {
@@ -72,6 +73,7 @@ std::optional<Reply> Rights::acquire(Instant now, const SessionSlot& slot,
   right.uses_in_a_row = right.user == slot.id ? right.uses_in_a_row + 1 : 1;
   right.user = slot.id;
   ++statistics_.granted;
+  MOMENT("cached_grant");
   return Reply{asked.request, Status::granted, asked.mode, token, base::grant_note::under_right};
 }
 
@@ -156,6 +158,7 @@ void Rights::publish(Instant now, ByName::iterator found, std::uint64_t& reason)
   Publish::Right published{right.name, {}};
   for (const Held& held : right.holds) published.holds.push_back(held);
   ++reason;
+  if (!right.holds.empty()) MOMENT("publish_under_way");
   outbox_.submit(now, Publish{right.house, {published}});
   if (MUTANT("right_used_after_publish")) return;
   for (const Held& held : right.holds) held_.erase({held.session, held.lock});
@@ -235,6 +238,7 @@ void Rights::publish_unused(Instant now, base::Duration least) {
 
 void Rights::end(Instant now) {
   ended_ = true;
+  MOMENT("shutdown");
   publish_all(now);
 }
 

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "base/bytes.h"
+#include "base/moment.h"
 #include "base/mutant.h"
 
 namespace lockd {
@@ -111,6 +112,7 @@ void Sessions::resume(Instant now, ConnectionId id, const protocol::Hello& hello
   slot->repeats_up_to.reset();
   slot->takes_rights = slot->borrows = false;
   slot->places.reset();
+  MOMENT("resume_under_way");
   slots_.forget_requests(*slot);
   if (slot->phase != SessionSlot::Phase::resuming) slots_.order_resume(now, *slot);
 }
