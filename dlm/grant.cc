@@ -80,6 +80,7 @@ bool Table::conversion_deadlock(const LockRecord& lock, Mode mode) const {
   bool before = true;
   for (Slot at = queues ? queues->converting.first : kNoSlot; at != kNoSlot;
        at = store_.waits()[at].in_queue.next) {
+    store_.count_work();
     if (at == lock.wait) {
       before = false;
       continue;
@@ -171,6 +172,7 @@ void Table::grant_converting(Slot slot, Effects& effects) {
   for (Slot at = queues ? queues->converting.first : kNoSlot; at != kNoSlot;) {
     const WaitRecord wait = store_.waits()[at];
     Mode mode = wait.mode;
+    store_.count_work();
     const Verdict verdict = judge(wait.lock, mode, When::queued);
     if (verdict == Verdict::grant) {
       GrantNotes notes = wait.demoted ? base::grant_note::demoted : GrantNotes{0};
@@ -194,6 +196,7 @@ void Table::grant_waiting(Slot slot, Effects& effects) {
   for (Slot at = queues ? queues->waiting.first : kNoSlot; at != kNoSlot;) {
     const WaitRecord wait = store_.waits()[at];
     Mode mode = wait.mode;
+    store_.count_work();
     bool granted = judge(wait.lock, mode, When::queued) == Verdict::grant;
     if (granted && wait.parts > 1 && !MUTANT("dlm_part_granted_alone")) {
       granted = grant_parts(wait, effects);
@@ -266,6 +269,7 @@ void Table::notify_of_waiting(Slot slot, Effects& effects) {
     }
   }
   for (Slot at = resource.granted.first; at != kNoSlot; at = store_.locks()[at].in_granted.next) {
+    store_.count_work();
     notify_of(at, wanted, effects);
   }
 }
@@ -298,6 +302,7 @@ void Table::notify_holders(Slot slot, Slot blocked, Mode mode, bool converting_t
   if (resource.listeners == 0) return;
   for (Slot at = resource.granted.first; at != kNoSlot; at = store_.locks()[at].in_granted.next) {
     const LockRecord& holder = store_.locks()[at];
+    store_.count_work();
     if (at == blocked || (holder.wait != kNoSlot && !converting_too)) continue;
     if (to_hear_of(holder, mode)) notify(at, mode, mode, effects);
   }

@@ -276,6 +276,10 @@ class Store {
 
   std::size_t memory() const;
 
+  // Every loop over records counts the records that it visits. The count decides nothing.
+  void count_work(std::size_t records = 1) const { work_ += records; }
+  std::uint64_t work() const { return work_; }
+
   // A copy that is only to be read, as it is now. It costs a pointer for each page, some hundred
   // records; and then each page whose first change comes while it is there costs a copy of the
   // page. One at a time: CHECK.
@@ -320,6 +324,7 @@ class Store {
   Holders holders_;
   Names names_;
   std::uint64_t digest_ = 0;
+  mutable std::uint64_t work_ = 0;
 };
 
 }  // namespace dlm

@@ -190,6 +190,9 @@ class Table {
   void visit_locks(const ResourceName& name, std::size_t skip, std::size_t most,
                    const std::function<void(const LockView&)>& visit) const;
 
+  // The number of records that the table's loops have visited so far, also for views.
+  std::uint64_t work() const { return store_.work(); }
+
   // Bytes of memory in use.
   std::size_t memory() const { return store_.memory(); }
 

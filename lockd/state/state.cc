@@ -48,6 +48,7 @@ State::State(const StateLimits& limits)
 
 void State::apply(Processor origin, const Command& command, Effects& effects) {
   changes_.clear();
+  const std::uint64_t work_before = locks_.work();
   locks_.set_second(command.second);
   if (has(feature::shares)) {
     locks_.allow_looks(has(feature::rights) ? std::min(limits_.looks, kLooksForCommand)
@@ -59,6 +60,13 @@ void State::apply(Processor origin, const Command& command, Effects& effects) {
   std::visit([&](const auto& body) { on(step, body); }, command.body);
   if (lockspaces_.has_keepers()) settle_lockspaces(effects);
   if (watched_) locks_gone_ = locks_.take_gone();
+  work_ = locks_.work() - work_before;
+}
+
+// Each change can lead to a scan, which compares each lock of a resource with each other one.
+std::uint64_t State::work_bound() const {
+  const std::uint64_t locks = locks_.locks() + changes_.size() + 2;
+  return 4 * (changes_.size() + 1) * locks * locks;
 }
 
 void State::set_watched(bool watched) {
@@ -76,6 +84,7 @@ void State::apply_departures(const RingId& ring, std::span<const Departure> depa
   changes_.clear();
   barriers_.set_ring(ring);
   if (MUTANT("departures_forgotten")) return;
+  const std::uint64_t work_before = locks_.work();
   for (const Departure& departure : departures) {
     for (SessionId id : left_at(departure.processor)) {
       // What a dead one has not given up yet stays with nobody any more.
@@ -96,6 +105,7 @@ void State::apply_departures(const RingId& ring, std::span<const Departure> depa
   std::vector<Processor> failed;
   for (const Departure& departure : departures) failed.push_back(departure.processor);
   depart_from_lockspaces(failed, effects);
+  work_ = locks_.work() - work_before;
 }
 
 void State::start_cold(RingId ring, std::uint64_t token_base, base::Duration longest_lease) {

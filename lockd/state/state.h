@@ -197,6 +197,11 @@ class State {
   // What the last command did to locks; for observers.
   const dlm::Effects& changes() const { return changes_; }
 
+  // The work of the last apply() or apply_departures(): the number of records that it visited. A
+  // command whose work exceeds work_bound() is a bug (docs/locks.md, "Work of one command").
+  std::uint64_t work() const { return work_; }
+  std::uint64_t work_bound() const;
+
   // Whether somebody watches, and so wants to know by name what the last command has removed.
   void set_watched(bool watched);
   const std::vector<dlm::Gone>& locks_gone() const { return locks_gone_; }
@@ -356,6 +361,7 @@ class State {
 
   // What the current command has changed in the lock table.
   dlm::Effects changes_;
+  std::uint64_t work_ = 0;
 
   std::deque<SeenDeadlock> deadlocks_;
 
