@@ -8,7 +8,7 @@ namespace liblock {
 namespace {
 
 // A name may be any bytes; a sentence is text.
-std::string quoted(std::string_view name) {
+std::string in_quotes(std::string_view name) {
   std::string text = "\"";
   for (const char letter : name) {
     const auto byte = static_cast<unsigned char>(letter);
@@ -45,7 +45,7 @@ std::string why_invalid(const AllRequest& request) {
     std::string why = why_wrong_names(part.lockspace, part.resource);
     if (!why.empty()) return why;
     if (!named.emplace(part.lockspace, part.resource).second) {
-      return quoted(part.resource) + " is named twice: name each lock once.";
+      return in_quotes(part.resource) + " is named twice: name each lock once.";
     }
   }
   return "This mode and these flags do not go together.";

@@ -19,7 +19,7 @@ constexpr const char* kAgentHead =
     "# root and the user of lockd may read it.\n";
 
 // A string of JSON is one of TOML too.
-std::string quoted(const std::string& text) {
+std::string toml_string(const std::string& text) {
   return nlohmann::json(text).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
 }
 
@@ -28,21 +28,21 @@ using Keys = std::vector<std::pair<std::string, std::string>>;
 
 Keys keys_of(const OwnPart& own) {
   return {{"node_id", std::to_string(own.id)},
-          {"key_file", quoted(own.key_file)},
-          {"state_dir", quoted(own.state_dir)},
-          {"socket", quoted(own.socket)}};
+          {"key_file", toml_string(own.key_file)},
+          {"state_dir", toml_string(own.state_dir)},
+          {"socket", toml_string(own.socket)}};
 }
 
 std::string list_of(const std::vector<std::string>& texts) {
   std::string list;
-  for (const std::string& text : texts) list += (list.empty() ? "" : ", ") + quoted(text);
+  for (const std::string& text : texts) list += (list.empty() ? "" : ", ") + toml_string(text);
   return "[" + list + "]";
 }
 
 // On lines of their own, as people know PEM. A text that would end such a string is no PEM.
 std::string pem_value(const std::string& text) {
   const bool plain = text.find_first_of("\"\\") == std::string::npos;
-  return plain ? "\"\"\"\n" + text + "\"\"\"" : quoted(text);
+  return plain ? "\"\"\"\n" + text + "\"\"\"" : toml_string(text);
 }
 
 Keys keys_of(const AgentPart& agent) {
@@ -111,7 +111,7 @@ std::string host_of(const std::string& address) {
 
 std::string node_entry(const ClusterNode& node) {
   Keys keys = {{"id", std::to_string(node.id)}};
-  if (!node.name.empty()) keys.emplace_back("name", quoted(node.name));
+  if (!node.name.empty()) keys.emplace_back("name", toml_string(node.name));
   keys.emplace_back("addresses", list_of(node.addresses));
   if (node.votes != 1) keys.emplace_back("votes", std::to_string(node.votes));
   return "\n[[node]]\n" + lines_of(keys);
@@ -124,7 +124,7 @@ std::string new_cluster_file(const std::string& writer, const std::string& name,
                      "\". The manual page lockd.toml(5) has all\n"
                      "# keys. \"lockd --check-config\" finds mistakes.\n";
   file += lines_of(keys_of(own));
-  file += "\n[cluster]\nname = " + quoted(name) + "\nuuid = " + quoted(uuid) + "\n";
+  file += "\n[cluster]\nname = " + toml_string(name) + "\nuuid = " + toml_string(uuid) + "\n";
   for (const ClusterNode& node : nodes) file += node_entry(node);
   return file;
 }
@@ -173,8 +173,8 @@ std::string listen_for(const std::vector<ClusterNode>& nodes) {
 }
 
 std::string agents_entry(const std::string& listen, const std::string& authority) {
-  Keys keys = {{"listen", quoted(listen)}};
-  if (!authority.empty()) keys.emplace_back("authority", quoted(authority));
+  Keys keys = {{"listen", toml_string(listen)}};
+  if (!authority.empty()) keys.emplace_back("authority", toml_string(authority));
   return "[agents]\n" + lines_of(keys);
 }
 
@@ -192,7 +192,7 @@ std::vector<std::string> links_to(const std::vector<ClusterNode>& nodes,
 }
 
 std::string new_agent_file(const AgentPart& agent) {
-  return kAgentHead + lines_of({{"name", quoted(agent.name)}}) +
+  return kAgentHead + lines_of({{"name", toml_string(agent.name)}}) +
          "# Programs take locks at this socket. Its permissions decide which users can.\n" +
          lines_of({{"socket", "\"/run/lockd/lockd.sock\""}, {"socket_mode", "\"0660\""}}) +
          lines_of(keys_of(agent));
@@ -217,7 +217,7 @@ std::string renewed_agent_file(const std::string& file, const AgentPart& agent) 
 }
 
 std::string agent_file_with_socket(const std::string& file, const std::string& socket) {
-  return with_keys(file, {{"socket", quoted(socket)}});
+  return with_keys(file, {{"socket", toml_string(socket)}});
 }
 
 }  // namespace tools::lockctl
