@@ -7,6 +7,7 @@
 #include <mbedtls/oid.h>
 #include <mbedtls/pk.h>
 #include <mbedtls/platform_util.h>
+#include <mbedtls/version.h>
 #include <mbedtls/x509_crt.h>
 
 #include <algorithm>
@@ -190,9 +191,13 @@ int draw_serial(Draft& draft, Randomness& random) {
   int failed = mbedtls_ctr_drbg_random(random.get(), bytes.data(), bytes.size());
   if (failed != 0) return failed;
   bytes[0] = static_cast<unsigned char>((bytes[0] & 0x3FU) | 0x40U);  // Positive, and always long.
+#if MBEDTLS_VERSION_NUMBER >= 0x03040000
+  return mbedtls_x509write_crt_set_serial_raw(draft.get(), bytes.data(), bytes.size());
+#else
   Number serial;
   failed = mbedtls_mpi_read_binary(serial.get(), bytes.data(), bytes.size());
   return failed != 0 ? failed : mbedtls_x509write_crt_set_serial(draft.get(), serial.get());
+#endif
 }
 
 // Into `out`; 0, or mbedTLS's error.

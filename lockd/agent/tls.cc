@@ -120,7 +120,11 @@ base::Result<std::shared_ptr<const TlsIdentity>, std::string> TlsIdentity::creat
           MBEDTLS_SSL_TRANSPORT_STREAM, MBEDTLS_SSL_PRESET_DEFAULT);
       code != 0)
     return base::error(text_of_code(code));
+#if MBEDTLS_VERSION_NUMBER >= 0x03020000
+  mbedtls_ssl_conf_min_tls_version(&config, MBEDTLS_SSL_VERSION_TLS1_2);
+#else
   mbedtls_ssl_conf_min_version(&config, MBEDTLS_SSL_MAJOR_VERSION_3, MBEDTLS_SSL_MINOR_VERSION_3);
+#endif
   mbedtls_ssl_conf_ciphersuites(&config, kCiphers);
   use_short_curves(config);
   mbedtls_ssl_conf_rng(&config, draw_bytes, nullptr);
