@@ -32,10 +32,13 @@ endif()
 
 add_library(ringlock_warnings INTERFACE)
 # A request is its header and what it asks for, written as one list: without braces of their own.
-option(RINGLOCK_STRICT "Warnings are errors; other compilers have other ones" ${PROJECT_IS_TOP_LEVEL})
+if(PROJECT_IS_TOP_LEVEL)
+  target_compile_options(ringlock_warnings INTERFACE -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wno-missing-braces)
+endif()
+# Each new compiler has new warnings, and they must not stop a user's build. CI and the developers' presets turn this on.
+option(RINGLOCK_STRICT "Treat warnings as errors" OFF)
 if(RINGLOCK_STRICT)
-  target_compile_options(ringlock_warnings INTERFACE
-    -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wno-missing-braces -Werror)
+  target_compile_options(ringlock_warnings INTERFACE -Werror)
 endif()
 
 if(RINGLOCK_SANITIZE)
