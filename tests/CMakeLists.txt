@@ -21,6 +21,8 @@ endif()
 add_test(NAME jumbo_files_find_planted_violations COMMAND ${jumbo_test} planted)
 add_test(NAME lint_finds_planted_faults COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/lint_test.py)
 set_tests_properties(lint_finds_planted_faults PROPERTIES SKIP_RETURN_CODE 77)
+add_test(NAME other_compilers
+  COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/other_compilers_test.py ${CMAKE_CXX_COMPILER})
 set(documents_test ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/documents_test.py)
 add_test(NAME readme_names COMMAND ${documents_test} names)
 add_test(NAME rule_table COMMAND ${documents_test} rules)
