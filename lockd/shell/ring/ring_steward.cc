@@ -130,7 +130,7 @@ void RingSteward::tell(base::Instant now) {
   const evs::Configuration& ring = member_.node().regular();
   std::array<std::vector<std::string>, evs::net::kLinksMax> outside;
   for (const auto& [node, addresses] : addresses_.book().all()) {
-    const auto is_it = [node = node](const base::Processor& member) { return member.node == node; };
+    const auto is_it = [id = node](const base::Processor& member) { return member.node == id; };
     if (std::any_of(ring.members.begin(), ring.members.end(), is_it)) continue;
     for (std::size_t link = 0; link < addresses.size(); ++link) {
       if (look_up) addresses_.names().refresh(addresses[link]);
