@@ -190,6 +190,9 @@ def debian_packages(build, folder):
     check(run(os.path.join(build, "tools", "lockctl"), "--version").split()[-1] == version, f"debian/changelog says {version}")
     for package in packages:
         check(glob.glob(os.path.join(folder, f"{package}_{version}_*.deb")), f"there is {package}")
+    for path in glob.glob(os.path.join(folder, "*.deb")):
+        switching = re.findall(r"\S*(?:ld\.so\.conf|corosync\.service)\S*", run("dpkg-deb", "--contents", path))
+        check(not switching, f"installing {os.path.basename(path)} does not affect corosync: {switching}")
 
 
 def check_installation(build):
