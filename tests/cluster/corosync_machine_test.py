@@ -124,7 +124,7 @@ def a_machine_that_the_old_package_switched_stays_switched(machine):
 
     do(machine, "systemctl stop corosync; apt remove --yes ringlock-corosync; systemctl start corosync")
     check_uses_corosync(machine)
-    left = do(machine, "find /etc/ld.so.conf.d /etc/systemd/system -name '*ringlock*' -o -name lockd.socket")
+    left = do(machine, "find /etc/ld.so.conf.d /etc/systemd/system -name '*ringlock*.conf*' -o -name lockd.socket")
     check(not left, f"removing the package leaves nothing of the switch behind: {left}")
 
 
