@@ -45,8 +45,9 @@ ringlock_test(virtual_clock_test SOURCES virtual_clock_test.cc LINKS base)
 
 # The simulated world and its program. It links the mutable variants: planted bugs are switched in by name.
 add_library(sim_world STATIC
-  agents.cc barrier_script.cc client.cc client_script.cc client_timeouts.cc clients.cc disk.cc faults.cc files.cc lossy_ring.cc machine.cc members.cc network.cc observe.cc process_checker.cc process_play.cc read_barriers.cc run_options.cc wire_tap.cc
-  world.cc)
+  agents.cc aim.cc aimed_faults.cc barrier_script.cc client.cc client_hoard.cc client_script.cc client_timeouts.cc
+  clients.cc disk.cc faults.cc files.cc lasting_partition.cc liars.cc lossy_ring.cc machine.cc members.cc network.cc
+  observe.cc process_checker.cc process_play.cc read_barriers.cc run_options.cc traits.cc users.cc wire_tap.cc world.cc)
 target_link_libraries(sim_world
   PUBLIC lockd_core_mutable liblock_core_mutable sim_mutants sim_barrier_checker sim_evs_checker sim_lock_checker sim_seal_checker
   PRIVATE ringlock_warnings)

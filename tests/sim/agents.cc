@@ -106,9 +106,11 @@ void World::to_node_end(const Occurrence& occurrence) {
     if (std::holds_alternative<lockd::LinkHello>(*event)) {
       end.let_in();
     } else if (const auto* opened = std::get_if<lockd::ChannelOpened>(&*event)) {
-      machine.connect(now_, connection_of(opened->channel));
+      machine.connect(now_, connection_of(opened->channel),
+                      link.peers.at(base::value(opened->channel) - 1));
     } else if (const auto* said = std::get_if<lockd::ChannelBytes>(&*event)) {
       const std::size_t size = said->bytes.size();
+      acting_client_ = connections_[base::value(connection_of(said->channel))];
       machine.client_bytes(now_, connection_of(said->channel), said->bytes);
       end.make_room(said->channel, size);
     } else if (const auto* ended = std::get_if<lockd::ChannelEnded>(&*event)) {
@@ -189,6 +191,7 @@ void World::connect_to_agent(std::size_t index) {
   client.server = link->node;
   const lockd::ChannelId channel = link->agent_end->open({0, 0, 1});
   link->connections.push_back(connection);
+  link->peers.push_back(peer_of(client));
   link->channels[connection] = channel;
   link_of_[connection] = *agents_[*client.agent].link;
   client.wire().handle_connected(now);
@@ -226,12 +229,43 @@ void World::cut_links_of(std::size_t node) {
                 [](const auto& one) { return !one.second.node_end && !one.second.agent_end; });
 }
 
+// Both ends hear of the reset. False if the node has no link.
+bool World::reset_links_of(std::size_t node) {
+  bool any = false;
+  for (const auto& [number, link] : links_) {
+    if (link.node != node || !link.node_end) continue;
+    any = true;
+    coverage_.add("fault.agent");
+    queue_.push(now_ + agents_random_.between(Duration(0), milliseconds(2)), Happening::link_ends,
+                node, number);
+    queue_.push(now_ + agents_random_.between(Duration(0), milliseconds(2)), Happening::agent_cut,
+                link.agent, number);
+  }
+  return any;
+}
+
+// As AgentListener::stop(): the daemon hears that these connections broke, and each agent sees the
+// end of its socket after the bytes that are on their way.
+void World::close_links_of(std::size_t node) {
+  std::vector<std::uint64_t> numbers;
+  for (const auto& [number, link] : links_) {
+    if (link.node != node || !link.node_end) continue;
+    numbers.push_back(number);
+    queue_.push(std::max(link.last_to_agent, now_) + microseconds(50), Happening::agent_cut,
+                link.agent, number);
+  }
+  for (const std::uint64_t number : numbers) {
+    to_node_end({now_, Happening::link_ends, node, number, {}});
+  }
+}
+
 void World::fail_agent() {
   const std::size_t index = agents_random_.below(agents_.size());
   Agent& agent = agents_[index];
   if (!agent.link) return;
   const std::uint64_t number = *agent.link;
   AgentLink& link = links_.at(number);
+  coverage_.add("fault.agent");
   const bool told = agents_random_.chance(2, 3);  // Else the node hears nothing more.
   if (told) {
     queue_.push(now_ + agents_random_.between(microseconds(50), milliseconds(50)),

@@ -121,6 +121,10 @@ void Client::hear(Duration now, const liblock::Event& event) {
     last_event = "lockspace " + std::to_string(space->state.generation);
     ++lockspace_changes;
     if (session_) checker_.client_told_of(now, *session_, seen_of(space->state));
+  } else if (const auto* turned_away = std::get_if<liblock::Refused>(&event)) {
+    at_session_limit = turned_away->refusal == liblock::protocol::Refusal::limit;
+  } else if (std::holds_alternative<liblock::Opened>(event)) {
+    at_session_limit = false;
   }
 }
 

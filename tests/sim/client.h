@@ -7,7 +7,9 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string>
@@ -17,6 +19,7 @@
 #include "base/random.h"
 #include "liblock/client/client_machine.h"
 #include "tests/sim/barrier_script.h"
+#include "tests/sim/coverage.h"
 #include "tests/sim/lock_checker.h"
 #include "tests/sim/run_options.h"
 #include "tests/sim/virtual_clock.h"
@@ -94,6 +97,9 @@ class Client {
   void hang_up();
   void hear_of(const std::vector<LeftBehind>& left) { left_behind_ = left; }
 
+  // Whether a writer waits for most of its hoard.
+  bool blocks_with_hoard() const;
+
   std::optional<Duration> next_timeout() const;
 
   std::uint64_t grants = 0;
@@ -103,6 +109,7 @@ class Client {
   std::uint64_t adoptions = 0;
   std::uint64_t blocks = 0;
   std::uint64_t lockspace_changes = 0;
+  Coverage counters;
   std::string last_event;  // For the trace.
   base::Token last_token{};
 
@@ -113,9 +120,31 @@ class Client {
   std::optional<std::uint64_t> connection;
   std::uint64_t timer_number = 0;
   bool paused = false;
+  std::uint32_t uid = 0;
+  std::size_t hoard = 0;  // So many shared locks it keeps on one name (client_hoard.cc).
+  bool lies = false;
+  std::shared_ptr<liblock::protocol::LentPlaces>
+      page;                       // The last one that a daemon shared with it.
+  bool at_session_limit = false;  // Its daemon refused it for that reason.
+
+  // The access rules deny it all names that begin like this, and it was granted one all the same.
+  std::optional<std::string> forbidden;
+  bool trespassed = false;
+
+  // The true time inside a library call. It is later than the call's begin if the process paused.
+  std::function<Duration()> time_in_call;
 
  private:
-  enum class Role : std::uint8_t { plain, any_mode, value, cached, transaction, several, thread };
+  enum class Role : std::uint8_t {
+    plain,
+    any_mode,
+    value,
+    cached,
+    transaction,
+    several,
+    thread,
+    hoard
+  };
 
   struct Request {
     std::string resource;
@@ -140,6 +169,9 @@ class Client {
   // client_script.cc
   void begin(Duration now);
   void begin_one(Duration now, Request request, bool no_queue);
+  std::optional<liblock::Granted> take_lent(Duration& now, const liblock::LockRequest& asked,
+                                            bool may_pause);
+  void note_use(const Request& request);
   void begin_several(Duration now);
   void begin_transaction(Duration now);
   void go_on(Duration now);
@@ -156,6 +188,11 @@ class Client {
   dlm::LockFlags draw_flags(Role role);
   dlm::LockFlags draw_conversion_flags(dlm::Mode from, dlm::Mode to);
   dlm::LockFlags draw_jumps();
+
+  // client_hoard.cc
+  std::size_t hoarded() const;
+  void fill_hoard(Duration now);
+  void write_to_hoard(Duration now);
 
   // client_timeouts.cc
   void time_out(Duration now, base::RequestId id);

@@ -44,7 +44,11 @@ void Client::act(Duration now) {
     next_act_ = now + random_.between(milliseconds(5), milliseconds(120));
     return;
   }
-  for (const auto& [id, request] : std::map(requests_)) {
+  std::vector<base::RequestId> ids;
+  for (const auto& [id, request] : requests_) {
+    if (request.role != Role::hoard || winding_down_) ids.push_back(id);
+  }
+  for (const base::RequestId id : ids) {
     const auto own = requests_.find(id);
     if (own == requests_.end()) continue;
     if (own->second.act_at > now && !winding_down_) continue;
@@ -57,7 +61,8 @@ void Client::act(Duration now) {
   }
   if (traffic_.lockspaces) visit_lockspace(now);
   const std::size_t most = traffic_.plain() ? kAtATimeMax : kAtATimeMaxOfMany;
-  if (!winding_down_ && requests_.size() < most) begin(now);
+  if (!winding_down_) fill_hoard(now);
+  if (!winding_down_ && requests_.size() - hoarded() < most) begin(now);
   next_act_ = now + (traffic_.own ? random_.between(milliseconds(1), milliseconds(25))
                                   : random_.between(milliseconds(5), milliseconds(150)));
 }
@@ -112,7 +117,7 @@ bool Client::keeps(Duration now, Request& request) {
   if (request.role == Role::cached && request.mode != dlm::Mode::nl) {
     return !request.blocked && !letting_go_;
   }
-  if (winding_down_ || !random_.chance(1, 2)) return false;
+  if (winding_down_ || !random_.chance(1, traffic_.brief ? 16 : 2)) return false;
   request.act_at = now + random_.between(milliseconds(1), milliseconds(200));
   return true;
 }
@@ -190,6 +195,8 @@ void Client::release(Duration now, base::RequestId id) {
 }
 
 void Client::begin(Duration now) {
+  if (traffic_.writers && hoard == 0 && random_.chance(1, traffic_.own ? 32 : 6))
+    return write_to_hoard(now);
   Request request;
   if (traffic_.own && random_.chance(4, 5)) {
     request.resource = "of " + std::to_string(machine_);
@@ -270,9 +277,10 @@ void Client::begin_one(Duration now, Request request, bool refuse) {
                                    base::Owner{request.owner},
                                    request.role == Role::transaction ? 0 : draw_patience(),
                                    request.slots};
-  const Instant at = clock_now(now);
-  const auto lent = wire_.take_lent(at, asked, [at] { return at; });
-  const auto id = lent ? liblock::ClientMachine::Asked(lent->request) : wire_.acquire(at, asked);
+  // A plain request is the last step of act(), so nothing after it uses the time before a pause.
+  const auto lent = take_lent(now, asked, request.role == Role::plain);
+  const auto id =
+      lent ? liblock::ClientMachine::Asked(lent->request) : wire_.acquire(clock_now(now), asked);
   if (!id) return;
   request.first = *id;
   request.patient = random_.chance(1, 2);
@@ -280,6 +288,25 @@ void Client::begin_one(Duration now, Request request, bool refuse) {
   requests_.emplace(*id, request);
   ask(now, *id);
   if (lent) granted(now, *lent);
+}
+
+// Advances `now` if the process pauses inside the call.
+std::optional<liblock::Granted> Client::take_lent(Duration& now, const liblock::LockRequest& asked,
+                                                  bool may_pause) {
+  const Duration begun = now;
+  auto lent = wire_.take_lent(clock_now(now), asked, [&] {
+    if (may_pause) now = time_in_call();
+    return clock_now(now);
+  });
+  if (lent) counters.add("client.lent_grants");
+  if (lent || now == begun) return lent;
+  // The program never gets the lock that the call took, so the library has to release it.
+  base::RequestId taken{};
+  for (const liblock::protocol::LentPlace& place : *page) taken = std::max(taken, place.acquire());
+  checker_.client_asks(now, name_of(taken),
+                       {asked.resource, asked.mode, asked.flags, asked.owner, taken});
+  checker_.client_failed(now, name_of(taken));
+  return lent;
 }
 
 void Client::begin_several(Duration now) {
@@ -389,9 +416,19 @@ void Client::drop_orphans(Duration now, base::NodeId node) {
   if (const auto operation = wire_.drop_orphans(clock_now(now), {}, node, 0)) operates(*operation);
 }
 
+void Client::note_use(const Request& request) {
+  if (forbidden && request.resource.starts_with(*forbidden)) trespassed = true;
+  if ((request.flags & value_block) != 0) counters.add("client.value_grants");
+  if ((request.flags & persistent) != 0) counters.add("client.persistent_grants");
+  if (request.role == Role::transaction) counters.add("client.transaction_grants");
+  if (request.role == Role::several) counters.add("client.multiple_grants");
+  if (request.slots != 0) counters.add("client.semaphore_grants");
+}
+
 // What the lock guards is used as long as the client may believe that it holds it, and sometimes
 // later by a careless one: the resource then compares tokens. Who converts, waits with its use.
 void Client::use(Duration now, base::RequestId id, const Request& request) {
+  note_use(request);
   const bool believes = wire_.valid_for(clock_now(now), id) > Duration(0);
   if (!believes && !random_.chance(1, 4)) return;
   if (believes) checker_.client_uses(now, name_of(id));

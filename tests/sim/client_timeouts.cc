@@ -12,6 +12,7 @@ using std::chrono::milliseconds;
 // Who can be answered waits for the end of his request, but not for long.
 void Client::time_out(Duration now, base::RequestId id) {
   Request& own = requests_.at(id);
+  counters.add("client.time_outs");
   if (!own.timed_out && wire_.primary()) {
     own.timed_out = true;
     own.act_at = now + random_.between(milliseconds(20), milliseconds(1000));

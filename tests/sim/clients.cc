@@ -10,10 +10,22 @@ namespace sim {
 using std::chrono::microseconds;
 
 std::unique_ptr<Client> World::new_client(std::size_t index) {
-  const std::size_t machine = options_.lone_sender && index < 5 ? 0 : index % serving();
-  auto client =
-      std::make_unique<Client>(machine, machines_[machine]->clock(), random_.fork(), lock_checker_,
-                               resources_, options_.traffic, ++clients_made_);
+  // The liar shares a machine, and so its cached locks, with an honest client. It takes only plain
+  // locks, because the checker does not learn the flags of its requests.
+  const bool lies = options_.liars && index == kLiar && !healed_;
+  const bool on_first = options_.lone_sender ? index < 5 : options_.liars && index <= 2;
+  const std::size_t machine = on_first ? 0 : index % serving();
+  auto client = std::make_unique<Client>(
+      machine, machines_[machine]->clock(), random_.fork(), lies ? liars_checker_ : lock_checker_,
+      lies ? liars_resources_ : resources_,
+      lies ? Traffic{.own = true, .alone = true, .brief = true} : options_.traffic,
+      ++clients_made_);
+  client->lies = lies;
+  client->time_in_call = [this, index] { return read_time_in_call(index); };
+  if (index == 0) client->hoard = options_.many_holders;
+  if (options_.limits && random_.chance(2, 3))
+    client->hoard = options_.limits->locks_per_session - 1;
+  choose_user(*client);
   client->roams = random_.chance(1, 3);
   if (options_.agents > 0 && index % 2 == 0) client->agent = index / 2 % options_.agents;
   if (index >= options_.clients) {
@@ -30,6 +42,8 @@ std::size_t World::serving() const {
 void World::to_client(const Occurrence& occurrence) {
   Client& client = *clients_[occurrence.node];
   const Instant now = machines_[client.machine()]->clock().at(now_);
+  acting_ = client.server;
+  acting_client_ = occurrence.node;
   switch (occurrence.what) {
     case Happening::daemon_bytes:
       if (client.connection != occurrence.number) return;
@@ -46,12 +60,15 @@ void World::to_client(const Occurrence& occurrence) {
       break;
     case Happening::client_acts:
       client.act(now_);
-      queue_.push(client.next_act(), Happening::client_acts, occurrence.node);
-      break;
+      queue_.push(std::max(client.next_act(), now_), Happening::client_acts, occurrence.node);
+      if (client.paused || healed_ || !client.blocks_with_hoard() || !random_.chance(1, 8)) break;
+      coverage_.add("client.ended_with_many");
+      return kill_client(occurrence.node);
     default:
       break;
   }
   after_client(occurrence.node);
+  if (client.paused) resume_client(occurrence.node);  // It has paused inside a library call.
 }
 
 void World::after_client(std::size_t index) {
@@ -59,6 +76,12 @@ void World::after_client(std::size_t index) {
   client.take_events(now_);
   if (base::value(client.last_token) > highest_ceiling_) {
     violations_.push_back({"TM", "a client was told a token that no disk has reserved"});
+  }
+  if (client.trespassed) {
+    violations_.push_back({"ACL", "a client was granted a lock that an access rule denies it"});
+  }
+  if (const auto session = client.wire().session(); session && client.lies) {
+    lock_checker_.client_closed(now_, *session);  // A liar is promised nothing.
   }
   if (trace_ && !client.last_event.empty()) {
     say(client.machine(), "client " + std::to_string(index) + " " + client.last_event);
@@ -104,7 +127,7 @@ void World::connect(std::size_t index) {
   client.connection = connection;
   acting_ = client.server;
   if (client.server != client.machine()) coverage_.add("client.elsewhere");
-  machine.connect(now_, lockd::ConnectionId{connection});
+  machine.connect(now_, lockd::ConnectionId{connection}, peer_of(client));
   after_machine(client.server);
   if (client.connection) client.wire().handle_connected(now);
 }
@@ -120,8 +143,26 @@ void World::disconnect(std::size_t index) {
   client.wire().handle_disconnected(machines_[client.machine()]->clock().at(now_));
 }
 
+// Clients ask for nothing new. Root logs in at a node of the core to drop what dead processes have
+// left behind.
+void World::wind_down() {
+  traffic_ = false;
+  whole_for_ = 0;
+  for (auto& client : clients_) client->wind_down();
+  if (!with_daemons() || !options_.traffic.orphans) return;
+  const auto node = static_cast<std::size_t>(std::ranges::find(core_, true) - core_.begin());
+  if (node >= serving()) return;
+  administrator_ = clients_.size();
+  clients_.push_back(std::make_unique<Client>(node, machines_[node]->clock(), random_.fork(),
+                                              lock_checker_, resources_, Traffic{},
+                                              ++clients_made_));
+  deferred_clients_.emplace_back();
+  pipe_times_.emplace_back();
+  after_client(*administrator_);
+}
+
 // At the end of a run, at every look: once nobody waits any more, what is kept for nobody is given
-// back; now and then one drops what dead processes have left behind.
+// back; now and then root drops what dead processes have left behind.
 void World::tidy_up() {
   if (whole_for_ == 0) return;
   bool waits = false;
@@ -131,16 +172,17 @@ void World::tidy_up() {
   for (auto& client : clients_) {
     if (!waits) client->let_go();
   }
-  if (!options_.traffic.orphans || whole_for_ % 6 != 0) return;
-  for (std::size_t i = 0; i < clients_.size(); ++i) {
-    const Machine& server = *machines_[clients_[i]->server];
-    if (!core_[clients_[i]->server] || !clients_[i]->wire().open()) continue;
-    if (server.daemon().replica().table()->counts().locks == 0) return;
-    for (std::size_t node = 0; node < machines_.size(); ++node) {
-      clients_[i]->drop_orphans(now_, node_id(node));
-    }
-    return after_client(i);
+  if (whole_for_ % 6 != 0) return;
+  // A program gives up if its user's other programs keep all sessions that the limit allows.
+  for (std::size_t i = 0; options_.limits && i < clients_.size(); ++i) {
+    if (clients_[i]->at_session_limit && !clients_[i]->at_rest()) kill_client(i);
   }
+  if (!administrator_ || !clients_[*administrator_]->wire().open()) return;
+  Client& root = *clients_[*administrator_];
+  if (machines_[root.server]->daemon().replica().table()->counts().locks == 0) return;
+  for (std::size_t node = 0; node < machines_.size(); ++node)
+    root.drop_orphans(now_, node_id(node));
+  after_client(*administrator_);
 }
 
 // Later than all that this client's pipes carry already.

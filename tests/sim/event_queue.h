@@ -19,7 +19,7 @@ enum class Happening : std::uint8_t {
   // To the daemon of machine `node`.
   datagram,        // `bytes` arrive.
   timer,           // The deadline that was set as its `number`-th is reached.
-  record_written,  // Write `number` is durable.
+  record_written,  // An attempt at write `number` ends.
   link_bytes,      // `bytes` come over link `number` of an agent.
   link_ends,       // The link is at its end.
   client_bytes,    // `bytes` come over connection `number`.
@@ -53,6 +53,10 @@ enum class Happening : std::uint8_t {
   agent_fault,    // To any agent.
   link_look,      // Both ends of link `number` look for each other.
   process_acts,   // One that is in groups, at any machine.
+  aimed_fault,    // Fault `number`, which was aimed at a moment of machine `node`.
+  network_heals,  // An aimed partition ends.
+  rule_change,    // Somebody wants other access rules.
+  lie,            // The lying client writes into its shared page.
 };
 
 struct Occurrence {

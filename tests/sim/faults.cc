@@ -33,17 +33,6 @@ void World::strike(std::size_t node) {
   }
 }
 
-// Right after a grant of which the other nodes know nothing.
-void World::strike_under_right(std::size_t node) {
-  Machine& machine = *machines_[node];
-  const std::uint64_t granted = machine.daemon().rights().granted;
-  if (granted <= std::exchange(machine.grants_seen, granted)) return;
-  if (options_.faultless || !random_.chance(1, 6)) return;
-  coverage_.add("fault.under_right");
-  if (random_.chance(1, 3)) return strike(node);
-  pause(node, random_.between(options_.lease, 3 * options_.lease));
-}
-
 void World::crash_some() {
   const auto up = running();
   if (up.empty()) return;
@@ -51,9 +40,7 @@ void World::crash_some() {
   if (options_.blackouts && random_.chance(1, 3)) {
     crash_all();
   } else if (options_.farewells && !machines_[node]->paused && random_.chance(1, 2)) {
-    coverage_.add("fault.farewell");
-    leave(node);
-    if (machines_[node]->running()) after_machine(node);
+    stop(node);
   } else {
     crash(node);
   }
@@ -64,11 +51,22 @@ void World::crash_all() {
   for (std::size_t node : running()) crash(node);
 }
 
-// In good order; as soon as its daemon lets it go.
+// In the order of Service::stop() in lockd/shell/service.cc. As there, a second signal ends the
+// daemon without further waiting.
+void World::stop(std::size_t node) {
+  acting_ = node;
+  if (machines_[node]->leaving()) return leave(node);
+  say(node, "stops");
+  coverage_.add("fault.farewell");
+  close_links_of(node);
+  machines_[node]->stop(now_);
+  after_machine(node);
+}
+
 void World::leave(std::size_t node) {
   const base::Processor who = machines_[node]->processor();
   acting_ = node;
-  if (!machines_[node]->leave(now_)) return;
+  machines_[node]->leave(now_);
   say(node, "leaves");
   evs_checker_.left(who);
   went_down(node);
@@ -140,19 +138,18 @@ void World::resume(std::size_t node) {
   after_machine(node);
 }
 
-void World::pause_client() {
-  const std::size_t client = random_.below(clients_.size());
-  if (clients_[client]->paused) return;
+void World::pause_client(std::size_t client, Duration how_long) {
   coverage_.add("fault.client_pause");
   clients_[client]->paused = true;
-  queue_.push(now_ + random_.between(milliseconds(1), milliseconds(2500)), Happening::client_resume,
-              client);
+  queue_.push(now_ + how_long, Happening::client_resume, client);
 }
 
 void World::resume_client(std::size_t client) {
   if (!clients_[client]->paused) return;
   clients_[client]->paused = false;
+  const bool other_is_behind = std::exchange(client_is_behind_, true);
   for (Occurrence& waited : std::exchange(deferred_clients_[client], {})) step(std::move(waited));
+  client_is_behind_ = other_is_behind;
   clients_[client]->wire().handle_timeout(machines_[clients_[client]->machine()]->clock().at(now_));
   after_client(client);
 }
@@ -170,59 +167,70 @@ void World::fail_client(std::size_t index) {
                 std::move(frame));
     return;
   }
-  if (random_.chance(1, 2)) {
-    coverage_.add("fault.client_connection");
-    if (client.agent) {
-      leave_agent(client, lockd::HangUp::broken);
-    } else {
-      queue_.push(pipe_time(index), Happening::client_broken, client.server, *client.connection);
-    }
-    queue_.push(pipe_time(index), Happening::daemon_gone, index, *client.connection);
-    return;
+  if (random_.chance(1, 2)) return break_connection(index);
+  kill_client(index);
+}
+
+void World::break_connection(std::size_t index) {
+  const Client& client = *clients_[index];
+  coverage_.add("fault.client_connection");
+  if (client.agent) {
+    leave_agent(client, lockd::HangUp::broken);
+  } else {
+    queue_.push(pipe_time(index), Happening::client_broken, client.server, *client.connection);
   }
+  queue_.push(pipe_time(index), Happening::daemon_gone, index, *client.connection);
+}
+
+// Another process takes its place.
+void World::kill_client(std::size_t index) {
+  Client& client = *clients_[index];
   say(client.machine(), "client " + std::to_string(index) + " dies");
   coverage_.add("fault.client_death");
   count(client);
   client.die(now_);
-  disconnect(index);
+  if (client.connection) disconnect(index);
   const std::uint64_t timer_number = client.timer_number;
   const std::vector<LeftBehind> left = client.left_behind();
   clients_[index] = new_client(index);
   clients_[index]->hear_of(left);
   clients_[random_.below(clients_.size())]->hear_of(left);
   clients_[index]->timer_number = timer_number;
+  if (!traffic_) clients_[index]->wind_down();
   after_client(index);
 }
 
-// Faults outside of it become permanent: a node is down, or cut off from the core. With daemons the
-// core is a majority, or it could have no locks.
-void World::choose_core() {
-  const std::uint64_t least = with_daemons() ? options_.nodes / 2 + 1 : 1;
-  if (options_.nodes <= least) return;
-  coverage_.add("fault.core");
-  std::uint64_t outside = random_.between(std::uint64_t{1}, options_.nodes - least);
-  while (outside > 0) {
-    const std::size_t node = random_.below(options_.nodes);
-    if (!core_[node]) continue;
-    core_[node] = false;
-    gone_[node] = random_.chance(1, 3);
-    --outside;
+// A disk that fails does so for a while. The shell retries each write after a pause.
+void World::end_write(std::size_t node, std::uint64_t id) {
+  constexpr Duration kRetryPause = milliseconds(200);
+  Machine& machine = *machines_[node];
+  Duration& fails_until = disk_fails_until_[node];
+  if (options_.disk_errors && now_ >= fails_until && random_.chance(1, 6)) {
+    fails_until = now_ + random_.between(milliseconds(1), milliseconds(1500));
   }
-  network_.isolate(core_);
+  if (healed_ || now_ >= fails_until) {
+    machine.record_written(now_, id);
+  } else if (machine.record_failed(id)) {
+    say(node, "a write fails");
+    coverage_.add("fault.disk_error");
+    queue_.push(now_ + kRetryPause, Happening::record_written, node, id);
+  }
+  highest_ceiling_ = std::max(highest_ceiling_, machine.disk().record()->token_ceiling);
 }
 
 void World::heal() {
   healed_ = true;
   network_.become_perfect();
   if (options_.core) choose_core();
-  say(0, options_.core ? "the core heals" : "everything heals");
+  say(0, partition_lasts_ ? "the core heals" : "everything heals");
   for (std::size_t i = 0; i < machines_.size(); ++i) {
     if (machines_[i]->running() && machines_[i]->paused) resume(i);
     if (gone_[i] && machines_[i]->running()) crash(i);
     if (!gone_[i] && !machines_[i]->running()) restart(i);
   }
   for (std::size_t i = 0; i < clients_.size(); ++i) resume_client(i);
-  if (options_.change_every == Duration(0)) return;
+  if (options_.liars) kill_client(kLiar);
+  if (!options_.changes()) return;
   members_right_ = false;
   queue_.push(now_, Happening::put_right, 0);
 }

@@ -36,6 +36,7 @@ void World::change_file(std::size_t node) {
   const bool founded = std::ranges::any_of(
       machines_, [](const auto& machine) { return machine->disk().record()->set != nullptr; });
   if (!options_.wrong_files || !founded || !random_.chance(1, 2)) return;
+  coverage_.add("files.wrong");
   std::vector<lockd::ReplicaNode> listed = all_listed(options_);
   const auto leave_out = [&](const auto& is_missing) {
     std::erase_if(listed,

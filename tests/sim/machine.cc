@@ -79,7 +79,20 @@ lockd::ReplicaConfig replica_config(std::size_t index, const RunOptions& options
   // Sometimes each search for a deadlock is too long for one command.
   constexpr std::size_t kLooks[] = {1, 8, 2000};
   config.state_limits.looks = kLooks[options.seed % 3];
+  if (options.purge_step > 0) config.state_limits.purge_step = options.purge_step;
+  if (const auto& tiny = options.limits) {
+    dlm::Limits& locks = config.state_limits.locks;
+    locks.locks_per_session = tiny->locks_per_session;
+    if (tiny->locks > 0) locks.locks = locks.resources = tiny->locks;
+    config.state_limits.sessions.sessions_per_user_max = tiny->sessions_per_user;
+  }
   return config;
+}
+
+// The highest format that the daemons read when a run begins.
+lockd::Format first_version(const RunOptions& options) {
+  if (options.from_last_format) return lockd::kNewestFormat - 1;
+  return options.sets && !options.updates ? lockd::kNewestFormat : lockd::kFormatOfLists;
 }
 
 // Machine i is bit i, whatever the nodes are that a ring member knows.
@@ -106,12 +119,13 @@ std::vector<lockd::ReplicaNode> all_listed(const RunOptions& options) {
 }
 
 Machine::Life::Life(const evs::Config& config, base::Random& random, Instant now,
-                    SealChecker& seal_checker, evs::TraceSink* trace)
+                    SealChecker& seal_checker, evs::TraceSink* trace, std::uint32_t number)
     : salt(draw_salt(random)),
       sealer(seal_checker.aead(), cluster_key(), config.self, salt, draw_counter(random),
              offered_by(salt, seal_checker)),
       opener(seal_checker, cluster_key(), config.self, salt, config.nodes,
              offered_by(salt, seal_checker)),
+      plain_wire(config.self, number),
       node(config, base::Incarnation{random.u64()}, random.fork(), now, trace) {}
 
 Machine::Machine(std::size_t index, const RunOptions& options, base::Random random,
@@ -126,14 +140,15 @@ Machine::Machine(std::size_t index, const RunOptions& options, base::Random rand
       machines_(config_.nodes),
       listed_(all_listed(options)),
       disk_(index, ++disks_, lockd::RecordRole::voter),
-      reads_(options.sets && !options.updates ? lockd::kNewestFormat : lockd::kFormatOfLists) {}
+      reads_(first_version(options)) {}
 
 void Machine::start(Duration true_time) {
   CHECK(!running());
   paused = false;
+  if (update_installed_) reads_ = lockd::kNewestFormat;
   const Instant now = clock_.at(true_time);
   evs::TraceSink* trace = this;
-  life_ = std::make_unique<Life>(config_, random_, now, seal_checker_, trace);
+  life_ = std::make_unique<Life>(config_, random_, now, seal_checker_, trace, ++lives_);
   if (options_.with_daemons()) {
     lockd::DaemonConfig config =
         lockd::DaemonConfig::from(replica_config(index_, options_, reads_, listed_));
@@ -160,32 +175,38 @@ void Machine::start(Duration true_time) {
 
 // A write under way is on the disk whole, or in part, or not at all.
 void Machine::crash() {
+  observer_.on_life_ends(index_);
   seal_checker_.life_ended(life_->salt);
   life_.reset();
   paused = false;
-  leaving_ = false;
+  leaving_ = write_failed_ = false;
   if (writing_ && random_.chance(2, 3)) disk_.write_in_part(writing_->record, random_);
   writing_.reset();
 }
 
-// The driver waits for a write under way.
-bool Machine::leave(Duration true_time) {
+void Machine::stop(Duration true_time) {
+  leaving_ = true;
+  if (!life_->daemon) return;
   const Instant now = clock_.at(true_time);
-  if (life_->daemon) {
-    if (!leaving_) life_->daemon->stop(now);
-    leaving_ = true;
-    drain(now);
-    if (!life_->daemon->may_leave(now)) return false;
-  }
+  life_->daemon->stop(now);
+  drain(now);
+}
+
+bool Machine::may_leave(Duration true_time) const {
+  return leaving_ && (!life_->daemon || life_->daemon->may_leave(clock_.at(true_time)));
+}
+
+// The shell waits for a write under way, but no longer retries one that has failed.
+void Machine::leave(Duration true_time) {
+  const Instant now = clock_.at(true_time);
   life_->node.leave(now);
   while (auto transmit = life_->node.poll_transmit()) {
     send(evs::net::RecordType::ring, machines_of(transmit->to, life_->node.config().nodes),
          transmit->datagram);
   }
-  if (writing_) disk_.write(writing_->record);
+  if (writing_ && !write_failed_) disk_.write(writing_->record);
   writing_.reset();
   crash();
-  return true;
 }
 
 void Machine::new_disk(lockd::RecordRole role) {
@@ -227,6 +248,12 @@ void Machine::change_members(Duration true_time, const lockd::MemberSet& set) {
 
 void Machine::receive(Duration true_time, const base::Buffer& datagram) {
   const Instant now = clock_.at(true_time);
+  if (!options_.sealed) {
+    const auto plain = life_->plain_wire.unwrap(datagram, life_->node.config().nodes);
+    if (!plain) return;
+    life_->node.handle_datagram(now, plain->sender, plain->text);
+    return drain(now);
+  }
   const auto opened = life_->opener.open(now, datagram);
   for (const evs::net::HandshakeRecord& record : life_->opener.opener().to_send()) {
     send(record.type, evs::NodeMask{1} << (base::value(record.to) - 1), record.text);
@@ -248,15 +275,23 @@ void Machine::record_written(Duration true_time, std::uint64_t id) {
   if (!writing_ || writing_->id != id) return;
   disk_.write(writing_->record);
   writing_.reset();
+  write_failed_ = false;
   const Instant now = clock_.at(true_time);
   life_->daemon->handle_record_written(now, id, true);
   drain(now);
 }
 
-void Machine::connect(Duration true_time, lockd::ConnectionId connection) {
+// The shell retries the write and tells the daemon nothing (lockd/shell/disk/record_writer.h).
+bool Machine::record_failed(std::uint64_t id) {
+  if (!writing_ || writing_->id != id) return false;
+  disk_.write_in_part(writing_->record, random_);
+  write_failed_ = true;
+  return true;
+}
+
+void Machine::connect(Duration true_time, lockd::ConnectionId connection, const lockd::Peer& peer) {
   const Instant now = clock_.at(true_time);
-  // As root, who may join and leave lockspaces.
-  life_->daemon->handle_connect(now, connection, lockd::Peer{0, 0, 1});
+  life_->daemon->handle_connect(now, connection, peer);
   drain(now);
 }
 
@@ -322,6 +357,10 @@ bool Machine::follow_members(Instant now) {
 }
 
 void Machine::send(evs::net::RecordType type, evs::NodeMask to, base::Bytes text) {
+  if (!options_.sealed) {
+    life_->plain_wire.wrap(text, sealed_);
+    return observer_.on_transmit(index_, to, sealed_);
+  }
   const bool offered = type == evs::net::RecordType::ring &&
                        life_->opener.opener().may_seal_as_offered(text, machines_, to);
   life_->sealer.seal(type, text, sealed_, offered);

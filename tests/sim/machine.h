@@ -11,6 +11,7 @@
 #include "evs/node.h"
 #include "lockd/daemon.h"
 #include "tests/sim/disk.h"
+#include "tests/sim/plain_wire.h"
 #include "tests/sim/run_options.h"
 #include "tests/sim/seal_checker.h"
 #include "tests/sim/virtual_clock.h"
@@ -24,6 +25,7 @@ class MachineObserver : public virtual lockd::ReplicaObserver {
   virtual void on_event(std::size_t node, const evs::Event& event) = 0;
   virtual void on_transmit(std::size_t node, evs::NodeMask to, const base::Buffer& sealed) = 0;
   virtual void on_multicast(std::size_t node, evs::Service service, base::Bytes payload) = 0;
+  virtual void on_life_ends(std::size_t node) = 0;
   virtual void on_record_write(std::size_t node, std::uint64_t id) = 0;
   virtual void on_output(std::size_t node, lockd::ConnectionId connection, base::Bytes bytes,
                          bool close) = 0;
@@ -41,10 +43,11 @@ class Machine : private evs::TraceSink {
   void start(Duration true_time);
   void crash();
 
-  // In good order, as the driver does. False if the daemon may not go yet: to be called again after
-  // every input.
-  bool leave(Duration true_time);
+  // An orderly stop has two steps, like Service::stop() and Service::end() in lockd/shell/.
+  void stop(Duration true_time);
   bool leaving() const { return leaving_; }
+  bool may_leave(Duration true_time) const;
+  void leave(Duration true_time);
 
   // While down: there is a new disk, with an empty record on it; or an old one is back.
   void new_disk(lockd::RecordRole role);
@@ -58,6 +61,7 @@ class Machine : private evs::TraceSink {
 
   // While down: another version of the daemon.
   void update(lockd::Format reads) { reads_ = reads; }
+  void update_at_next_start() { update_installed_ = true; }
   lockd::Format reads() const { return reads_; }
 
   // What the daemon tells others outside its ring; and what it hears.
@@ -70,7 +74,12 @@ class Machine : private evs::TraceSink {
   void receive(Duration true_time, const base::Buffer& datagram);
   void handle_timeout(Duration true_time);
   void record_written(Duration true_time, std::uint64_t id);
-  void connect(Duration true_time, lockd::ConnectionId connection);
+
+  // An attempt at this write fails, and may leave any part of it on the disk. False if the write is
+  // not under way.
+  bool record_failed(std::uint64_t id);
+
+  void connect(Duration true_time, lockd::ConnectionId connection, const lockd::Peer& peer);
   void client_bytes(Duration true_time, lockd::ConnectionId connection, base::Bytes bytes);
   void client_gone(Duration true_time, lockd::ConnectionId connection, lockd::HangUp how);
 
@@ -89,7 +98,6 @@ class Machine : private evs::TraceSink {
   std::optional<Duration> next_timeout() const;
 
   bool paused = false;
-  std::uint64_t grants_seen = 0;  // Under rights, when the world looked last.
 
   // Deadlines set before this number are void.
   std::uint64_t timer_number = 0;
@@ -98,11 +106,12 @@ class Machine : private evs::TraceSink {
  private:
   struct Life {
     Life(const evs::Config& config, base::Random& random, Instant now, SealChecker& seal_checker,
-         evs::TraceSink* trace);
+         evs::TraceSink* trace, std::uint32_t number);
 
     evs::net::Salt salt;
     evs::net::Sealer sealer;
     CheckedOpener opener;
+    PlainWire plain_wire;
     evs::Node node;
     std::optional<lockd::Daemon> daemon;
   };
@@ -124,11 +133,14 @@ class Machine : private evs::TraceSink {
   std::vector<base::NodeId> machines_;  // All that there are.
   std::vector<lockd::ReplicaNode> listed_;
   std::uint32_t disks_ = 0;  // That it ever had.
+  std::uint32_t lives_ = 0;
   Disk disk_;
   lockd::Format reads_;
+  bool update_installed_ = false;
   std::optional<lockd::RecordWrite> writing_;
   std::unique_ptr<Life> life_;
   bool leaving_ = false;
+  bool write_failed_ = false;  // The last attempt at the write under way.
   base::Buffer sealed_;
 };
 

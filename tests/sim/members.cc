@@ -27,7 +27,9 @@ void World::found_before() {
   auto set = std::make_shared<lockd::MemberSet>();
   set->id = 1;
   set->founded = {1, node_id(0), 1};
-  const bool by_the_last_version = options_.seed % 4 == 0;
+  const bool by_the_last_version =
+      options_.from_last_format ||
+      (options_.seed % 4 == 0 && options_.workload != Workload::focused);
   set->format = by_the_last_version ? lockd::kNewestFormat - 1 : lockd::kNewestFormat;
   for (std::size_t i = 0; i < machines_.size(); ++i) {
     lockd::Member member;
@@ -36,6 +38,8 @@ void World::found_before() {
     member.witness = options_.witness && i + 1 == machines_.size();
     set->members.push_back(member);
   }
+  if (options_.users) set->settings.rules = standing_rules();
+  founded_with_rules_ = options_.rules;
   for (auto& machine : machines_) machine->was_active(1, set);
 }
 
@@ -43,9 +47,10 @@ void World::begin_members() {
   if (!options_.sets) return;
   drawer_.resize(machines_.size());
   const bool fresh = options_.change_every > Duration(0) && random_.chance(1, 4);
-  if (!options_.updates && !fresh) found_before();
+  if (options_.from_last_format || (!options_.updates && !fresh)) found_before();
   queue_.push(now_ + kNoticeEvery, Happening::notices, 0);
   schedule(Happening::member_change, options_.change_every);
+  schedule(Happening::rule_change, options_.rule_change_every);
 }
 
 void World::tell_notices() {
@@ -101,7 +106,13 @@ bool World::wish(std::size_t at, MemberWish wish) {
   plan.set->id = random_.u64();
   constexpr std::array kChanges = {"members.added", "members.removed", "members.replaced",
                                    "members.weighed"};
-  coverage_.add(kChanges[static_cast<std::size_t>(wish.kind)]);
+  if (wish.kind == MemberWish::Kind::set_rules) {
+    coverage_.add("rules.changed");
+  } else {
+    coverage_.add(kChanges[static_cast<std::size_t>(wish.kind)]);
+    if (!healed_ || partition_lasts_) coverage_.add("members.changed");
+  }
+  wished_.push_back(std::make_shared<const lockd::MemberSet>(*plan.set));
   say(at, "wishes: " + plan.set->change);
   acting_ = at;
   machines_[at]->change_members(now_, *plan.set);
@@ -120,9 +131,23 @@ void World::crash_for_disk() {
   crash(removed != up.end() ? *removed : up[random_.below(up.size())]);
 }
 
+// One step of a rolling update. False if no running daemon is old.
+bool World::update_one() {
+  for (const std::size_t node : running()) {
+    Machine& machine = *machines_[node];
+    if (machine.reads() == lockd::kNewestFormat || machine.paused || machine.leaving()) continue;
+    machine.update_at_next_start();
+    coverage_.add("members.updated");
+    stop(node);
+    return true;
+  }
+  return false;
+}
+
 void World::change_members() {
   if (healed_) return;
   schedule(Happening::member_change, options_.change_every);
+  if (options_.updates && random_.chance(2, 3) && update_one()) return;
   if (random_.chance(1, 4)) return crash_for_disk();
   const auto at = where_members_can_change();
   if (!at) return;
@@ -177,6 +202,7 @@ void World::change_disk(std::size_t node) {
     machine.swap_disk(*drawer_[node]);
   } else {
     coverage_.add("members.disk_lost");
+    coverage_.add("fault.disk_loss");
     drawer_[node] = machine.disk();
     machine.new_disk(lockd::RecordRole::amnesiac);
   }
@@ -184,7 +210,7 @@ void World::change_disk(std::size_t node) {
 
 // With a new epoch that nothing disturbed.
 bool World::format_rises() const {
-  if (!options_.sets || options_.core) return false;  // The absent may read less.
+  if (!options_.sets || partition_lasts_) return false;  // The absent may read less.
   lockd::Format all_read = lockd::kNewestFormat;
   for (const auto& machine : machines_) all_read = std::min(all_read, machine->reads());
   return std::ranges::any_of(resting(), [&](std::size_t i) {
@@ -197,6 +223,7 @@ bool World::format_rises() const {
 // time.
 void World::put_members_right() {
   queue_.push(now_ + kPutRightEvery, Happening::put_right, 0);
+  if (partition_lasts_) return remove_absent_member();
   for (std::size_t i = 0; i < machines_.size(); ++i) {
     Machine& machine = *machines_[i];
     if (!machine.running()) return;

@@ -11,7 +11,7 @@ struct Mutant {
   std::string_view breaks;
 };
 
-// Each is found by a judge within 2,000 seeds.
+// Each is found by a judge within 6,000 seeds.
 std::span<const Mutant> mutants();
 
 // Those that random runs find too rarely to be asked for.

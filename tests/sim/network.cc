@@ -90,6 +90,12 @@ void Network::partition() {
   }
 }
 
+void Network::cut_off(std::size_t node) {
+  for (std::size_t other = 0; other < nodes_; ++other) {
+    if (other != node) links_[node * nodes_ + other] = links_[other * nodes_ + node] = false;
+  }
+}
+
 void Network::heal() {
   std::fill(links_.begin(), links_.end(), true);
 }

@@ -34,7 +34,7 @@ bool leaves_by_force(base::Bytes payload) {
 bool loads_again(const lockd::State& state) {
   base::Buffer image;
   state.serialize(image);
-  const auto loaded = lockd::State::deserialize(image);
+  const auto loaded = lockd::State::deserialize(image, state.limits());
   return loaded && loaded->digest() == state.digest();
 }
 
@@ -115,9 +115,16 @@ void World::on_multicast(std::size_t node, evs::Service service, base::Bytes pay
   evs_checker_.taken(machines_[node]->processor(), service, payload);
 }
 
+void World::on_life_ends(std::size_t node) {
+  count(*machines_[node]);
+}
+
 void World::on_record_write(std::size_t node, std::uint64_t id) {
   Duration takes = random_.between(microseconds(100), milliseconds(5));
-  if (options_.slow_disks && (options_.sluggish_disks || random_.chance(1, 3))) {
+  // The first format ends only when all nodes have written in time.
+  const bool slow = options_.slow_disks && !(healed_ && options_.updates);
+  if (slow && (options_.sluggish_disks || random_.chance(1, 3))) {
+    coverage_.add("fault.slow_disk");
     takes = random_.between(milliseconds(5), milliseconds(1500));
   }
   disks_idle_from_ = std::max(disks_idle_from_, now_ + takes);
@@ -143,13 +150,18 @@ bool World::on_places(lockd::ConnectionId connection,
   const auto number = static_cast<std::uint64_t>(connection);
   Client& client = *clients_[*connections_[number]];
   if (client.agent) return false;  // It is on another machine.
-  if (client.connection == number) client.wire().attach(std::move(places));
+  if (client.connection != number) return true;
+  client.page = places;
+  client.wire().attach(std::move(places));
   return true;
 }
 
 void World::activated(const lockd::Epoch& epoch, const std::vector<base::Processor>& members,
                       const std::vector<base::Processor>& holders, const lockd::Activate& activate,
                       const evs::Configuration& configuration) {
+  if (const lockd::State* table = machines_[acting_]->daemon().replica().last_table()) {
+    check_work(*table);
+  }
   Activation told;
   temptation_ = 12;
   told.epoch = epoch.number;
@@ -173,6 +185,27 @@ void World::activated(const lockd::Epoch& epoch, const std::vector<base::Process
                                     " at " + base::to_string(told.donor)));
 }
 
+void World::check_work(const lockd::State& state) {
+  if (state.work() <= state.work_bound()) return;
+  violations_.push_back({"WORK", "a command visited " + std::to_string(state.work()) +
+                                     " records, and its bound is " +
+                                     std::to_string(state.work_bound())});
+}
+
+// A table near its limits is small, and the most likely one not to load, so it is loaded more
+// often.
+void World::check_table(const lockd::State& state, const Applied& applied) {
+  const bool at_limit =
+      options_.limits && std::ranges::any_of(state.changes(), [&](const auto& one) {
+        return one.kind != dlm::Effect::Kind::refused &&
+               state.locks().count_of(one.lock.session) >= options_.limits->locks_per_session;
+      });
+  const std::uint64_t one_in = options_.many_holders > 0 ? 255 : 31;
+  if ((at_limit || applied.command % one_in == 0) && !loads_again(state)) {
+    violations_.push_back({"LOAD", "the image of a table does not load to that table"});
+  }
+}
+
 void World::applied(const lockd::Epoch& epoch, const evs::Delivery& delivery,
                     const evs::Configuration& configuration, const lockd::State& state,
                     const lockd::Effects& effects) {
@@ -185,8 +218,11 @@ void World::applied(const lockd::Epoch& epoch, const evs::Delivery& delivery,
   told.configuration = configuration.id;
   told.command = digest_of(delivery.payload);
   told.state = state.digest();
-  if (told.by == told.sender && told.command % 31 == 0 && !loads_again(state)) {
-    violations_.push_back({"E11", "the image of a table does not load to that table"});
+  check_work(state);
+  if (told.by == told.sender) {
+    check_table(state, told);
+    if (options_.traffic.force && leaves_by_force(delivery.payload))
+      coverage_.add("locks.forced_leaves");
   }
   if (trace_) {
     say(acting_, "applied " + std::to_string(delivery.sequence) + "/" +
@@ -243,6 +279,9 @@ void World::applied(const lockd::Epoch& epoch, const evs::Delivery& delivery,
     } else if (const auto* deadlocked = std::get_if<lockd::Deadlocked>(&effect)) {
       told.deadlocks.push_back(deadlocked->deadlock);
       coverage_.add("locks.deadlocks");
+    } else if (const auto* replied = std::get_if<lockd::Replied>(&effect)) {
+      if (replied->reply.status == lockd::Status::too_many_locks)
+        coverage_.add("limits.locks_refused");
     }
   }
   for (const auto& [name, lockspace] : state.lockspaces().all()) {

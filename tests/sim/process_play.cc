@@ -81,7 +81,7 @@ void ProcessPlay::begin(Duration now, std::size_t node, Machine& machine) {
   auto process = std::make_unique<Process>(last_pid_, node);
   Process& begun = *process;
   processes_[connection] = std::move(process);
-  machine.connect(now, lockd::ConnectionId{connection});
+  machine.connect(now, lockd::ConnectionId{connection}, {0, 0, 1});
   begun.wire.handle_connected(machine.clock().at(now));
   say(now, begun, machine);
 }

@@ -4,6 +4,7 @@
 #include <chrono>
 
 #include "base/random.h"
+#include "tests/sim/traits.h"
 
 namespace sim {
 
@@ -37,16 +38,13 @@ void draw_clocks(RunOptions& o, base::Random& random) {
   if (random.chance(1, 3)) o.lease_margin = o.lease / 10;
 }
 
-// Half of the runs are of clusters that use the first format, as those of older versions do. Who
-// changes members needs time to put all of them right again, so nobody stays away then.
+// Half of the broad runs are of clusters that use the first format, as those of older versions do.
 void draw_members(RunOptions& o, base::Random& random) {
   o.sets = o.with_daemons() && random.chance(1, 2);
   if (!o.sets || o.faultless || random.chance(1, 3)) return;
-  // The first format ends when all have written in time.
-  o.updates = !o.slow_disks && random.chance(1, 4);
+  o.updates = random.chance(1, 2);
+  o.from_last_format = o.updates && random.chance(1, 2);
   o.change_every = random.between(milliseconds(100), milliseconds(1500));
-  o.core = false;
-  o.disk_loss = false;  // People take care that one disk at a time is lost.
 }
 
 // From a stream of its own: the other runs stay as they were.
@@ -104,6 +102,7 @@ std::string text_of(const Traffic& traffic) {
   text += traffic.time_outs ? " time-outs" : "";
   text += traffic.own ? " own" : "";
   text += traffic.alone ? " alone" : "";
+  text += traffic.brief ? " brief" : "";
   text += traffic.slots ? " slots" : "";
   return text;
 }
@@ -159,8 +158,7 @@ RunOptions draw(std::uint64_t seed, base::Random& random) {
   draw_size(o, random);
   o.adjacency = random.chance(1, 5);
   if (random.chance(1, 6)) o.flap_every = random.between(milliseconds(5), milliseconds(400));
-  // Who lost its record can not vote, and the core has to be a majority.
-  o.core = o.nodes > 1 && !o.disk_loss && random.chance(1, 4);
+  o.core = o.nodes > 1 && random.chance(1, 4);
   o.numbers_near_32_bits = random.chance(1, 8);
   draw_clocks(o, random);
   o.sluggish_disks = o.slow_disks && random.chance(1, 2);
@@ -174,16 +172,65 @@ RunOptions draw(std::uint64_t seed, base::Random& random) {
   o.traffic.own = o.sets && random.chance(3, 4);
   o.floor_moves = random.chance(1, 2);
   o.traffic.slots = o.sets && random.chance(1, 2);
-  // In the first format the files decide, and have to be equal.
-  o.wrong_files = o.change_every > Duration(0) && !o.updates && random.chance(2, 3);
+  o.wrong_files = o.change_every > Duration(0) && random.chance(2, 3);
   o.traffic.alone = o.traffic.own && random.chance(1, 2);
-  if (o.traffic.alone) o.faulty_time = std::max(o.faulty_time, 3 * o.lease);  // Rights expire.
   o.lone_sender = !o.faultless && o.nodes <= 5 && random.chance(1, 10);
   if (o.lone_sender) o.message_every = std::min<Duration>(o.message_every, milliseconds(4));
   draw_agents(o);
   draw_processes(o);
   draw_turns(o);
+  o.aimed_faults = o.sets && !o.faultless && random.chance(3, 4);
+  o.disk_errors = o.with_daemons() && !o.faultless && random.chance(1, 8);
+  if (o.sets && !o.faultless) add_traits(o, random, 2, 1);
   return o;
+}
+
+// A healthy network and short leases, so that the processor time goes to locks.
+RunOptions draw_focused(std::uint64_t seed, base::Random& random) {
+  RunOptions o;
+  o.seed = seed;
+  o.workload = Workload::focused;
+  o.sealed = false;
+  o.sets = true;
+  o.nodes = random.chance(3, 4) ? 3 : 2 + random.below(4);
+  o.clients = 3 + random.below(3);
+  o.faulty_time = random.between(milliseconds(2000), milliseconds(4000));
+  o.delay_min = random.between(microseconds(30), microseconds(400));
+  o.delay_max = o.delay_min + random.between(microseconds(0), microseconds(1000));
+  o.straggle_max = random.between(milliseconds(2), milliseconds(400));
+  o.lease = random.between(milliseconds(600), milliseconds(900));
+  if (random.chance(3, 4)) o.drift_ppm = static_cast<std::uint32_t>(random.below(10000));
+  draw_clocks(o, random);
+  o.floor_moves = random.chance(1, 2);
+  o.one_way_cuts = random.chance(1, 3);
+  o.strike_at_delivery = random.chance(1, 4);
+  o.traffic.jumps = random.chance(1, 6);
+  o.traffic.own = random.chance(1, 2);
+  o.traffic.alone = o.traffic.own && random.chance(2, 3);
+  o.traffic.brief = o.traffic.own && random.chance(1, 2);
+  o.aimed_faults = random.chance(2, 3);
+  const std::size_t features = 2 + random.below(3);
+  add_traits(o, random, features, 1 + random.below(3));
+  return o;
+}
+
+// Drops what was drawn but does not go together with the rest.
+void reconcile(RunOptions& o) {
+  // The others have to be a majority. People who change members lose one disk at a time.
+  if (o.nodes < 3) o.witness = o.disk_loss = false;
+  if (o.change_every > Duration(0)) o.disk_loss = false;
+  if (o.updates) o.wrong_files = false;  // In the first format the files have to be equal.
+  if (o.updates) {
+    // A rolling update needs time, and so does what follows it.
+    o.change_every = std::min<Duration>(o.change_every, milliseconds(300));
+    o.faulty_time = std::max<Duration>(o.faulty_time, milliseconds(4000));
+  }
+  if (o.limits) o.many_holders = 0;
+  o.traffic.writers = o.many_holders > 0;
+  if (o.clients > 0 && (o.liars || o.traffic.writers))
+    o.clients = std::max<std::size_t>(o.clients, 3);
+  if (o.clients == 0) o.liars = false;
+  if (o.traffic.alone) o.faulty_time = std::max(o.faulty_time, 3 * o.lease);  // Rights expire.
 }
 
 void set_workload(RunOptions& o, Workload other) {
@@ -195,9 +242,9 @@ void set_workload(RunOptions& o, Workload other) {
   o.workload = other;
   if (!o.with_daemons()) {
     o.sets = o.updates = false;
-    o.change_every = Duration(0);
+    o.change_every = o.rule_change_every = Duration(0);
     o.agents = 0;
-    o.processes = false;
+    o.processes = o.liars = false;
   }
 }
 
@@ -207,7 +254,8 @@ const std::map<std::string, Workload>& workloads() {
   static const std::map<std::string, Workload> by_name = {{"ring", Workload::ring},
                                                           {"cluster", Workload::cluster},
                                                           {"barriers", Workload::barriers},
-                                                          {"members", Workload::members}};
+                                                          {"members", Workload::members},
+                                                          {"focused", Workload::focused}};
   return by_name;
 }
 
@@ -218,12 +266,15 @@ std::string to_string(Workload workload) {
 
 RunOptions RunOptions::from_seed(std::uint64_t seed, std::optional<Workload> workload) {
   base::Random random(seed ^ 0x72696e676c6f636bu);
-  RunOptions o = draw(seed, random);
+  const bool drawn_focused = random.chance(2, 3);
+  const bool focused = workload ? workload == Workload::focused : drawn_focused;
+  RunOptions o = focused ? draw_focused(seed, random) : draw(seed, random);
   // To draw again keeps the rules by which options go together.
   while (workload == Workload::members && !(o.change_every > Duration(0) && o.traffic.own)) {
     o = draw(seed, random);
   }
   if (workload) set_workload(o, *workload);
+  reconcile(o);
   return o;
 }
 
@@ -249,7 +300,19 @@ std::string RunOptions::to_string() const {
     text += blackouts ? " blackouts" : "";
     text += nonsense ? " nonsense" : "";
     text += lease_margin > Duration(0) ? " margin" : "";
-    text += updates ? " updates" : sets ? " sets" : "";
+    text += from_last_format ? " updates-from-last" : updates ? " updates" : sets ? " sets" : "";
+    text += disk_errors ? " disk-errors" : "";
+    text += aimed_faults ? " aimed-faults" : "";
+    text += rules ? " rules" : users ? " users" : "";
+    if (rule_change_every > Duration(0)) text += " rule_change_ms=" + ms(rule_change_every);
+    if (limits) {
+      text += " locks_per_session=" + std::to_string(limits->locks_per_session);
+      text += " sessions_per_user=" + std::to_string(limits->sessions_per_user);
+      if (limits->locks > 0) text += " locks=" + std::to_string(limits->locks);
+    }
+    if (purge_step > 0) text += " purge_step=" + std::to_string(purge_step);
+    if (many_holders > 0) text += " holders=" + std::to_string(many_holders);
+    text += liars ? " liars" : "";
     if (change_every > Duration(0)) text += " change_ms=" + ms(change_every);
     text += wrong_files ? " wrong-files" : "";
     text += processes ? " processes" : "";

@@ -19,6 +19,7 @@ enum class Workload : std::uint8_t {
   cluster,   // Whole daemons, with clients that take locks; in some runs others are at barriers.
   barriers,  // Whole daemons, with clients at barriers alone.
   members,   // As `cluster`, but each run changes members and has locks that earn rights.
+  focused,   // A small cluster of today's format with a few features and faults (traits.h).
 };
 
 // By the names that people type.
@@ -39,13 +40,22 @@ struct Traffic {
   bool force = false;         // What waits is released by force.
   bool time_outs = false;     // Who has waited too long asks again, at once.
   bool own = false;           // Mostly one that a machine has for itself, and for a moment.
-  bool alone = false;  // With `own`: each client has such a lock, and asks for one at a time.
-  bool slots = false;  // Semaphores, also within transactions.
+  bool alone = false;    // With `own`: each client has such a lock, and asks for one at a time.
+  bool brief = false;    // With `own`: such a lock is seldom held for long, so it stays cached.
+  bool slots = false;    // Semaphores, also within transactions.
+  bool writers = false;  // Clients ask for an exclusive lock on the name that others hoard.
 
   bool plain() const {
     return !modes && !values && !cached && !transactions && !several && !orphans && !lockspaces &&
            !time_outs;
   }
+};
+
+// Limits of the table that a few clients can reach.
+struct TinyLimits {
+  std::size_t locks_per_session = 0;
+  std::size_t sessions_per_user = 0;
+  std::size_t locks = 0;  // In the whole table; 0 keeps the usual limit.
 };
 
 struct RunOptions {
@@ -71,6 +81,7 @@ struct RunOptions {
   Duration client_fault_every{};
   Duration message_every{};
 
+  bool sealed = true;  // Datagrams pass the record layer, with a fake cipher and its checker.
   bool one_way_cuts = false;
   bool strike_at_delivery = false;  // A fault right after a safe delivery or an install is likely.
   std::uint32_t drift_ppm = 0;      // Each node's clocks run up to this much fast or slow.
@@ -95,6 +106,8 @@ struct RunOptions {
   bool witness = false;  // The last node is one.
   bool slow_disks = false;
   bool sluggish_disks = false;  // Every write is slow.
+  bool disk_errors = false;     // Writes fail for a while, and the daemon retries them.
+  bool aimed_faults = false;    // Faults hit the moments that product code marks (aim.h).
   bool blackouts = false;       // A crash now and then takes all nodes at once.
   bool farewells = false;       // A node that goes down often leaves in good order.
   bool nonsense = false;        // Connections carry what is no message, now and then.
@@ -105,8 +118,20 @@ struct RunOptions {
   // begins with older versions, which are updated one by one.
   bool sets = false;
   bool updates = false;
+  bool from_last_format = false;  // The updates begin at the format before today's, not the first.
   Duration change_every{};
   bool wrong_files = false;  // They also put wrong files on machines.
+
+  // Clients run as two ordinary users instead of root. Access rules deny them some locks, and
+  // change this often; zero: never.
+  bool users = false;
+  bool rules = false;
+  Duration rule_change_every{};
+
+  std::optional<TinyLimits> limits;
+  std::size_t purge_step = 0;    // Zero keeps the usual one.
+  std::size_t many_holders = 0;  // One client holds so many shared locks on one name.
+  bool liars = false;            // One client lies in its shared page.
 
   // Machines outside the ring, with half of the clients.
   std::size_t agents = 0;
@@ -126,6 +151,8 @@ struct RunOptions {
   static RunOptions from_seed(std::uint64_t seed, std::optional<Workload> workload);
 
   bool with_daemons() const { return workload != Workload::ring; }
+  // Whether the member set changes. Access rules are a part of it.
+  bool changes() const { return change_every > Duration(0) || rule_change_every > Duration(0); }
   std::string to_string() const;
 };
 

@@ -27,8 +27,9 @@ namespace {
     RunOptions run = RunOptions::from_seed(seed, options.workload);
     run.check_invariants = !options.judged_only;
     const RunResult result = World(run, false).run();
-    std::fprintf(lines, "sum %lld %llu\n", static_cast<long long>(result.simulated.count()),
-                 static_cast<unsigned long long>(result.events));
+    std::fprintf(lines, "sum %lld %llu %llu\n", static_cast<long long>(result.simulated.count()),
+                 static_cast<unsigned long long>(result.events),
+                 static_cast<unsigned long long>(traits_met(result.coverage)));
     for (const auto& [name, times] : result.coverage.counts()) {
       std::fprintf(lines, "cover %s %llu\n", name.c_str(), static_cast<unsigned long long>(times));
     }
@@ -85,7 +86,9 @@ void take_line(const std::string& line, Worker& worker, Summary& summary) {
   } else if (kind == "sum") {
     std::int64_t simulated = 0;
     std::uint64_t events = 0;
-    words >> simulated >> events;
+    TraitSet traits = 0;
+    words >> simulated >> events >> traits;
+    ++summary.runs_by_traits[traits];
     ++summary.seeds;
     summary.simulated += Duration(simulated);
     summary.events += events;

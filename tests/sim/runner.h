@@ -3,12 +3,14 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
 
 #include "tests/sim/coverage.h"
 #include "tests/sim/run_options.h"
+#include "tests/sim/traits.h"
 
 namespace sim {
 
@@ -23,6 +25,7 @@ struct Summary {
   Duration simulated{};
   std::uint64_t events = 0;
   Coverage coverage;
+  std::map<TraitSet, std::uint64_t> runs_by_traits;
   std::uint64_t crashes = 0;            // Seeds whose run ended the worker: never a find.
   std::optional<std::uint64_t> failed;  // The violating or crashing seed.
   std::string what;                     // Its property and explanation.

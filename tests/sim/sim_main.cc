@@ -36,9 +36,15 @@ int replay(std::uint64_t seed, const sim::RunnerOptions& runner, bool trace) {
   return result.violations.empty() ? kClean : kViolation;
 }
 
-int run_many(sim::SeedRange range, const sim::RunnerOptions& options, const std::string& mutant) {
+int run_many(sim::SeedRange range, const sim::RunnerOptions& options, const std::string& mutant,
+             bool pairs) {
   const sim::Summary summary = sim::run_seeds(range, options);
   print_coverage(summary.coverage);
+  if (pairs) {
+    for (const auto& [pair, runs] : sim::count_pairs(summary.runs_by_traits)) {
+      std::printf("pair %s=%llu\n", pair.c_str(), static_cast<unsigned long long>(runs));
+    }
+  }
   if (summary.failed) {
     std::printf("seed %llu: %s\n", static_cast<unsigned long long>(*summary.failed),
                 summary.what.c_str());
@@ -85,13 +91,16 @@ int main(int argc, char** argv) {
   sim::RunnerOptions options;
   bool trace = false;
   bool list = false;
+  bool pairs = false;
   auto* one = app.add_option("--seed", seed, "Run this one seed");
   app.add_option("--seeds", seeds, "Run the seeds A-B")->excludes(one);
   app.add_flag("--trace", trace, "With --seed: print what happens");
+  app.add_flag("--pairs", pairs,
+               "With --seeds: count the runs in which two features or faults met");
   app.add_option("--jobs", options.jobs, "Worker processes")->check(CLI::Range(1u, 64u));
   app.add_option("--workload", workload_name, "Run this one, whatever the seed draws")
       ->check(CLI::IsMember(sim::workloads()));
-  app.add_option("--mutant", mutant, "Switch a planted bug in; with --seeds, 1-2000 unless given");
+  app.add_option("--mutant", mutant, "Switch a planted bug in; with --seeds, 1-6000 unless given");
   app.add_flag("--list-mutants", list, "Name the planted bugs");
   sim::LossOptions loss;
   double loss_percent = 0;
@@ -161,7 +170,7 @@ int main(int argc, char** argv) {
     }
     sim::activate_mutant(mutant);
     options.judged_only = true;
-    if (seeds.empty() && one->empty()) seeds = "1-2000";
+    if (seeds.empty() && one->empty()) seeds = "1-6000";
   }
   if (!one->empty()) return replay(seed, options, trace);
   sim::SeedRange range;
@@ -174,5 +183,5 @@ int main(int argc, char** argv) {
   }
   range.first = first;
   range.last = last;
-  return run_many(range, options, mutant);
+  return run_many(range, options, mutant, pairs);
 }

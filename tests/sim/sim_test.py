@@ -9,6 +9,9 @@ SEEDS is a count, or FIRST-LAST.
 """
 import collections
 import os
+import pathlib
+import re
+import resource
 import statistics
 import subprocess
 import sys
@@ -36,7 +39,9 @@ NAMED_COUNTERS = [
     "rights.given", "rights.lent", "rights.granted_under", "rights.asked_back", "rights.published_lasting", "rights.published_needed",
     "rights.unused", "rights.doubted", "rights.locks_lost",
     "files.old", "files.half_edited", "files.foreign", "files.foreign_record",
-    "fault.farewell", "fault.under_right", "clocks.at_bound", "clocks.one_far", "clocks.astray",
+    "fault.farewell", "fault.aimed", "fault.pause_in_call", "fault.lie", "fault.disk_error", "fault.slow_disk",
+    "limits.locks_refused", "limits.sessions_refused", "rules.denied", "rules.changed", "client.ended_with_many",
+    "members.removed_in_partition", "clocks.at_bound", "clocks.one_far", "clocks.astray",
     "members.added", "members.removed", "members.replaced", "members.weighed", "members.refused",
     "members.changes_in_force", "members.disk_lost", "members.old_disk_back", "members.disk_after_removal",
     "members.updated", "undisturbed.healed", "undisturbed.from_the_start",
@@ -45,9 +50,11 @@ NAMED_COUNTERS = [
 IN_EACH_BLOCK = ("fault.", "members.", "files.", "rights.given", "rights.lent", "rights.granted", "rights.asked",
                  "rights.published", "rights.unused", "rights.doubted")
 BLOCK = 1000
-# Where members change, all nodes heal in the end, and disks are lost as `members.disk_lost`.
-MEMBER_COUNTERS = [name for name in NAMED_COUNTERS if name.startswith(("fault.", "members.", "files.", "rights."))
-                   and name not in ("fault.core", "fault.disk_loss")]
+# From so many seeds on, each possible pair of features and faults must have met in one run, and each moment that the
+# sources mark must have been hit by each kind of aimed fault.
+LONG_RUN = 10000
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+MEMBER_COUNTERS = [name for name in NAMED_COUNTERS if name.startswith(("fault.", "members.", "files.", "rights."))]
 BARRIER_COUNTERS = [
     "barriers.released", "barriers.participant_died", "barriers.timed_out", "barriers.cancelled", "barriers.deleted",
     "barriers.left", "barriers.broken_inside", "barriers.withdrawn", "barriers.refused_or_lost",
@@ -88,16 +95,39 @@ def fail(message, output=""):
 
 
 def run_block(program, first, last, options):
-    """What these seeds have met."""
-    result = run([program, "--seeds", f"{first}-{last}", "--jobs", str(len(os.sched_getaffinity(0))), *options])
+    """What these seeds have met: the counters, and the pairs of features and faults."""
+    result = run([program, "--seeds", f"{first}-{last}", "--jobs", str(len(os.sched_getaffinity(0))), "--pairs",
+                  *options])
     if result.returncode != 0:
         fail("a seed failed; the command that repeats it stands above", result.stdout[-4000:])
     *lines, summary = result.stdout.splitlines()
     if not summary.startswith(f"seeds={last - first + 1} violations=0 "):
         fail("the last line is not the summary", result.stdout[-4000:])
     print(f"{first}-{last}: {summary}", flush=True)
-    counted = (line.removeprefix("sometimes ").split("=") for line in lines if line.startswith("sometimes "))
+    return counts_in(lines, "sometimes "), counts_in(lines, "pair ")
+
+
+def counts_in(lines, prefix):
+    counted = (line.removeprefix(prefix).split("=") for line in lines if line.startswith(prefix))
     return collections.Counter({name: int(times) for name, times in counted})
+
+
+def marked_moments():
+    sources = (path for folder in ("evs", "dlm", "barrier", "lockd", "liblock") for path in (ROOT / folder).rglob("*"))
+    return sorted({name for path in sources if path.suffix in (".cc", ".h")
+                   for name in re.findall(r'\bMOMENT\("(\w+)"\)', path.read_text())})
+
+
+def check_combinations(seen, pairs, first, last):
+    """Any run must hit each moment. A long run must hit it with each fault, and must meet each pair."""
+    aimed = [name.split(".")[1:] for name in seen if name.startswith("aimed.")]
+    require_met(marked_moments(), collections.Counter(moment for moment, _ in aimed), first, last)
+    rarest = ", ".join(f"{pair}={runs}" for pair, runs in pairs.most_common()[:-6:-1])
+    print(f"pairs={len(pairs)} met={len(+pairs)} rarest: {rarest}")
+    if last - first + 1 >= LONG_RUN:
+        require_met(pairs, pairs, first, last)
+        faults = sorted({fault for _, fault in aimed})
+        require_met([f"aimed.{moment}.{fault}" for moment in marked_moments() for fault in faults], seen, first, last)
 
 
 def require_met(wanted, seen, first, last):
@@ -107,18 +137,21 @@ def require_met(wanted, seen, first, last):
 
 def seeds(program, which, wanted, *options):
     first, last = map(int, which.split("-")) if "-" in which else (1, int(which))
-    seen = collections.Counter()
+    seen, pairs = collections.Counter(), collections.Counter()
     for begin in range(first, last + 1, BLOCK):
         end = min(begin + BLOCK - 1, last)
-        in_block = run_block(program, begin, end, options)
+        in_block, pairs_in_block = run_block(program, begin, end, options)
         if end - begin + 1 == BLOCK:
             require_met([name for name in wanted if name.startswith(IN_EACH_BLOCK)], in_block, begin, end)
         seen += in_block
+        pairs.update(pairs_in_block)
     for name, times in sorted(seen.items()):
         print(f"sometimes {name}={times}")
     # A short run, as under sanitizers, can not be asked to have met everything.
     if last - first + 1 >= 400:
         require_met(wanted, seen, first, last)
+        if not options:
+            check_combinations(seen, pairs, first, last)
     print(f"RESULT seeds={last - first + 1} violations=0")
 
 
@@ -182,13 +215,22 @@ def mutants(program):
         print(name, count, rule)
 
 
+def processor_seconds():
+    """Of all programs that have ended so far, with their workers."""
+    used = resource.getrusage(resource.RUSAGE_CHILDREN)
+    return used.ru_utime + used.ru_stime
+
+
 def all_mutants(program):
     counts = {}
+    print(f"{'planted bug':45} {'seeds':>9} {'processor seconds':>18}")
     for name in listed_mutants(program):
+        before = processor_seconds()
         counts[name], _ = seeds_to_find(program, name)
-        print(f"{name:45} {counts[name] or 'not found'}", flush=True)
+        print(f"{name:45} {counts[name] or 'not found':>9} {processor_seconds() - before:18.1f}", flush=True)
     found = [count for count in counts.values() if count is not None]
-    print(f"RESULT mutants={len(counts)} found={len(found)} median_seeds={statistics.median(found):g}")
+    print(f"RESULT mutants={len(counts)} found={len(found)} median_seeds={statistics.median(found):g} "
+          f"processor_seconds={processor_seconds():.0f}")
     if len(found) < len(counts):
         sys.exit(1)
 

@@ -33,15 +33,6 @@ constexpr evs::TraceEvent kMembershipEvents[] = {
     evs::TraceEvent::enter_recovery,       evs::TraceEvent::recovered,
     evs::TraceEvent::install_transitional, evs::TraceEvent::token_lost};
 
-// Persistent locks of processes that have ended.
-std::size_t left_behind(const lockd::State& table) {
-  std::size_t locks = 0;
-  for (const auto& [id, session] : table.sessions()) {
-    if (session.bequeathed()) locks += table.locks().count_of(id);
-  }
-  return locks;
-}
-
 }  // namespace
 
 World::World(const RunOptions& options, bool trace)
@@ -52,9 +43,12 @@ World::World(const RunOptions& options, bool trace)
       lock_checker_(options.nodes, options.clocks != Clocks::astray),
       barrier_checker_(VirtualClock::fastest_ppm(options.clocks, options.drift_ppm),
                        options.faultless),
+      liars_checker_(options.nodes),
       deferred_(options.nodes),
       wire_tap_(lock_checker_, barrier_checker_),
       agents_random_(options.seed ^ 0x6c696e6b73u),
+      aim_(options_),
+      disk_fails_until_(options.nodes),
       core_(options.nodes, true),
       gone_(options.nodes, false) {
   for (std::size_t i = 0; i < options_.nodes; ++i) {
@@ -62,6 +56,7 @@ World::World(const RunOptions& options, bool trace)
         std::make_unique<Machine>(i, options_, random_.fork(), seal_checker_, *this));
   }
   lock_checker_.set_listener(&barrier_checker_);
+  begin_members();
   if (options_.barrier_clients > 0) {
     barrier_plan_ =
         BarrierPlan::draw(random_, options_.barrier_clients, serving(), options_.traffic.force);
@@ -78,11 +73,13 @@ World::World(const RunOptions& options, bool trace)
   }
 }
 
-World::~World() = default;
+World::~World() {
+  MomentListener::current = nullptr;
+}
 
 RunResult World::run() {
   if (trace_) std::printf("%s\n", options_.to_string().c_str());
-  begin_members();
+  MomentListener::current = this;
   for (std::size_t i = 0; i < machines_.size(); ++i) restart(i);
   if (options_.agents > 0) begin_agents();
   if (options_.processes) {
@@ -103,26 +100,21 @@ RunResult World::run() {
     schedule(Happening::client_pause, options_.pause_every);
     schedule(Happening::client_fault, options_.client_fault_every);
   }
+  if (options_.liars) queue_.push(now_, Happening::lie, 0);
   queue_.push(options_.faulty_time, Happening::heal, 0);
 
   const Duration traffic = with_daemons() ? 2 * options_.lease : kTrafficAfterHeal;
   Duration look_at = options_.faultless ? kRestStep : options_.faulty_time + kRestStep;
   int restful = 0;
   bool rested = false;
-  while (!queue_.empty() && violations_.empty() && !lock_checker_.violated() &&
-         !(processes_ && !processes_->checker().violations().empty()) &&
-         !barrier_checker_.violated() && !seal_checker_.violation()) {
+  while (!queue_.empty() && !violated()) {
     if (queue_.next_at() > look_at) {
       look();
       if (look_at <= options_.faulty_time + traffic) {
         look_at += kRestStep;
         continue;
       }
-      if (traffic_) {
-        traffic_ = false;
-        for (auto& client : clients_) client->wind_down();
-        whole_for_ = 0;
-      }
+      if (traffic_) wind_down();
       tidy_up();
       restful = at_rest() ? restful + 1 : 0;
       if (restful == 3) {
@@ -132,18 +124,15 @@ RunResult World::run() {
       // Each grant may have to wait until a sluggish disk has reserved its token.
       const bool writing = look_at < disks_idle_from_ + 4 * kRestStep;
       const bool settled =
-          restful == 0 && !options_.core && whole_for_ >= kSettledLooks && !writing;
-      const Duration bound = options_.core ? kCoreRestBound : kRestBound;
+          restful == 0 && !partition_lasts_ && whole_for_ >= kSettledLooks && !writing;
+      const Duration bound = partition_lasts_ ? kCoreRestBound : kRestBound;
       if (settled || look_at > options_.faulty_time + bound) break;
       look_at += kRestStep;
       continue;
     }
-    Occurrence next = queue_.pop();
-    now_ = next.at;
-    ++events_;
-    step(std::move(next));
+    step_to_next();
   }
-  if (!rested && !options_.core && whole_for_ >= kSettledLooks) {
+  if (!rested && !partition_lasts_ && whole_for_ >= kSettledLooks) {
     lock_checker_.settled(now_);
     barrier_checker_.settled(now_);
   }
@@ -152,7 +141,7 @@ RunResult World::run() {
   for (Violation& violation : barrier_checker_.violations()) found.push_back(std::move(violation));
   for (Violation& violation : lock_checker_.finish()) found.push_back(std::move(violation));
   std::vector<std::vector<base::Processor>> components;
-  if (rested && options_.core) {
+  if (rested && partition_lasts_) {
     components.emplace_back();
     for (std::size_t i : resting()) components.back().push_back(machines_[i]->processor());
   }
@@ -178,7 +167,15 @@ RunResult World::run() {
   return {std::move(found), now_, events_, std::move(coverage_)};
 }
 
+bool World::violated() {
+  return !violations_.empty() || lock_checker_.violated() || barrier_checker_.violated() ||
+         seal_checker_.violation() || (processes_ && !processes_->checker().violations().empty());
+}
+
 void World::collect_coverage() {
+  if (options_.sealed) coverage_.add("runs.sealed");
+  if (options_.workload == Workload::focused) coverage_.add("runs.focused");
+  if (with_daemons() && options_.witness) coverage_.add("runs.with_witness");
   if (options_.sets) coverage_.add("runs.with_rights");
   if (options_.change_every > Duration(0)) coverage_.add("runs.with_member_changes");
   if (options_.nodes > 8) coverage_.add("size.over_8");
@@ -187,73 +184,80 @@ void World::collect_coverage() {
   if (options_.clocks == Clocks::one_far) coverage_.add("clocks.one_far");
   if (options_.clocks == Clocks::astray) coverage_.add("clocks.astray");
   for (const auto& machine : machines_) {
-    if (!machine->running()) continue;
-    const evs::Statistics& s = machine->node().statistics();
-    coverage_.add("ring.installs", s.installs);
-    if (machine->node().regular().id.sequence >> 32 != 0)
-      coverage_.add("numbers.ring_over_32_bits");
-    coverage_.add("ring.safe_delivered_regular", s.safe_delivered_regular);
-    coverage_.add("ring.delivered_transitional", s.delivered_transitional);
-    coverage_.add("ring.delivered_beyond_gap", s.delivered_beyond_gap);
-    coverage_.add("ring.recoveries_failed", s.recoveries_failed);
-    coverage_.add("ring.recoveries_with_obligation", s.recoveries_with_obligation);
-    coverage_.add("ring.obligations_outside_transitional", s.obligations_outside_transitional);
-    coverage_.add("ring.packets_retransmitted", s.packets_retransmitted);
-    coverage_.add("ring.token_retransmissions", s.token_retransmissions);
-    coverage_.add("ring.tokens_refused", s.tokens_refused);
-    coverage_.add("ring.failures_to_receive", s.failures_to_receive);
-    coverage_.add("ring.failures_forced", s.failures_forced);
-    coverage_.add("ring.strangers_barred", s.strangers_barred);
-    coverage_.add("ring.acknowledgements_sent", s.acknowledgements_sent);
-    coverage_.add("ring.safe_by_acknowledgement", s.safe_by_acknowledgement);
-    coverage_.add("ring.packets_solo", s.packets_solo);
-    coverage_.add("ring.packets_in_turns", s.packets_in_turns);
-    coverage_.add("ring.floors_left", s.floors_left);
-    coverage_.add("ring.floors_handed_on", s.floors_handed_on);
-    const auto& opener = machine->opener();
-    coverage_.add("seal.replays_refused", opener.refused(evs::net::Refusal::replayed));
-    coverage_.add("seal.forgeries_refused", opener.refused(evs::net::Refusal::forged));
-    coverage_.add("seal.unproved_refused", opener.refused(evs::net::Refusal::unproved));
-    coverage_.add("seal.as_offered", machine->sealer().sealed_as_offered());
-    if (!with_daemons()) continue;
-    coverage_.add("locks.held_back", machine->daemon().clients().statistics().requests_held_back);
-    const lockd::RightsStatistics& rights = machine->daemon().rights();
-    coverage_.add("rights.given", rights.given);
-    coverage_.add("rights.lent", rights.lent);
-    coverage_.add("rights.granted_under", rights.granted);
-    coverage_.add("rights.asked_back", rights.asked);
-    coverage_.add("rights.published_lasting", rights.lasting);
-    coverage_.add("rights.published_needed", rights.needed);
-    coverage_.add("rights.unused", rights.unused);
-    coverage_.add("rights.doubted", rights.doubted);
-    coverage_.add("rights.locks_lost", rights.lost);
-    const lockd::ReplicaStatistics& r = machine->daemon().replica().statistics();
-    coverage_.add("replica.activations", r.activations);
-    coverage_.add("replica.activations_in_transition", r.activations_in_transition);
-    coverage_.add("replica.cold_starts", r.cold_starts);
-    coverage_.add("replica.snapshots_loaded", r.snapshots_loaded);
-    coverage_.add("replica.snapshots_restarted", r.snapshots_restarted);
-    coverage_.add("replica.stagings_kept", r.stagings_kept);
-    coverage_.add("replica.held_told", r.held_told);
-    coverage_.add("replica.held_discarded", r.held_discarded);
-    coverage_.add("replica.applied_in_transition", r.applied_in_transition);
-    coverage_.add("replica.before_activate_ignored", r.before_activate_ignored);
-    coverage_.add("replica.resent", r.resent);
-    coverage_.add("replica.orphans_marked", r.orphans_marked);
-    coverage_.add("replica.orphans_expired", r.orphans_expired);
-    coverage_.add("replica.orphans_resumed", r.orphans_resumed);
-    coverage_.add("replica.attempts_refuted", r.attempts_refuted);
-    coverage_.add("replica.observers", r.observers);
-    coverage_.add("replica.digest_comparisons", r.digest_comparisons);
-    coverage_.add("replica.renewals", r.renewals);
-    coverage_.add("replica.ceilings_raised", r.ceilings_raised);
-    coverage_.add("members.changes_in_force", r.changes_of_members);
+    if (machine->running()) count(*machine);
   }
   for (const auto& client : clients_) count(*client);
 }
 
+void World::count(const Machine& machine) {
+  const evs::Statistics& s = machine.node().statistics();
+  coverage_.add("ring.installs", s.installs);
+  if (machine.node().regular().id.sequence >> 32 != 0) coverage_.add("numbers.ring_over_32_bits");
+  coverage_.add("ring.safe_delivered_regular", s.safe_delivered_regular);
+  coverage_.add("ring.delivered_transitional", s.delivered_transitional);
+  coverage_.add("ring.delivered_beyond_gap", s.delivered_beyond_gap);
+  coverage_.add("ring.recoveries_failed", s.recoveries_failed);
+  coverage_.add("ring.recoveries_with_obligation", s.recoveries_with_obligation);
+  coverage_.add("ring.obligations_outside_transitional", s.obligations_outside_transitional);
+  coverage_.add("ring.packets_retransmitted", s.packets_retransmitted);
+  coverage_.add("ring.token_retransmissions", s.token_retransmissions);
+  coverage_.add("ring.tokens_refused", s.tokens_refused);
+  coverage_.add("ring.failures_to_receive", s.failures_to_receive);
+  coverage_.add("ring.failures_forced", s.failures_forced);
+  coverage_.add("ring.strangers_barred", s.strangers_barred);
+  coverage_.add("ring.acknowledgements_sent", s.acknowledgements_sent);
+  coverage_.add("ring.safe_by_acknowledgement", s.safe_by_acknowledgement);
+  coverage_.add("ring.packets_solo", s.packets_solo);
+  coverage_.add("ring.packets_in_turns", s.packets_in_turns);
+  coverage_.add("ring.floors_left", s.floors_left);
+  coverage_.add("ring.floors_handed_on", s.floors_handed_on);
+  const auto& opener = machine.opener();
+  coverage_.add("seal.replays_refused", opener.refused(evs::net::Refusal::replayed));
+  coverage_.add("seal.forgeries_refused", opener.refused(evs::net::Refusal::forged));
+  coverage_.add("seal.unproved_refused", opener.refused(evs::net::Refusal::unproved));
+  coverage_.add("seal.as_offered", machine.sealer().sealed_as_offered());
+  if (!with_daemons()) return;
+  const lockd::SessionsStatistics& sessions = machine.daemon().clients().statistics();
+  coverage_.add("locks.held_back", sessions.requests_held_back);
+  if (options_.rules) coverage_.add("rules.denied", sessions.requests_denied);
+  coverage_.add("limits.sessions_refused", sessions.sessions_refused);
+  const lockd::RightsStatistics& rights = machine.daemon().rights();
+  coverage_.add("rights.given", rights.given);
+  coverage_.add("rights.lent", rights.lent);
+  coverage_.add("rights.granted_under", rights.granted);
+  coverage_.add("rights.asked_back", rights.asked);
+  coverage_.add("rights.published_lasting", rights.lasting);
+  coverage_.add("rights.published_needed", rights.needed);
+  coverage_.add("rights.unused", rights.unused);
+  coverage_.add("rights.doubted", rights.doubted);
+  coverage_.add("rights.locks_lost", rights.lost);
+  const lockd::ReplicaStatistics& r = machine.daemon().replica().statistics();
+  coverage_.add("replica.activations", r.activations);
+  coverage_.add("replica.activations_in_transition", r.activations_in_transition);
+  coverage_.add("replica.cold_starts", r.cold_starts);
+  coverage_.add("replica.snapshots_loaded", r.snapshots_loaded);
+  coverage_.add("replica.snapshots_restarted", r.snapshots_restarted);
+  coverage_.add("replica.stagings_kept", r.stagings_kept);
+  coverage_.add("replica.held_told", r.held_told);
+  coverage_.add("replica.held_discarded", r.held_discarded);
+  coverage_.add("replica.applied_in_transition", r.applied_in_transition);
+  coverage_.add("replica.before_activate_ignored", r.before_activate_ignored);
+  coverage_.add("replica.resent", r.resent);
+  coverage_.add("replica.orphans_marked", r.orphans_marked);
+  coverage_.add("replica.orphans_expired", r.orphans_expired);
+  coverage_.add("replica.orphans_resumed", r.orphans_resumed);
+  coverage_.add("replica.attempts_refuted", r.attempts_refuted);
+  coverage_.add("replica.observers", r.observers);
+  coverage_.add("replica.digest_comparisons", r.digest_comparisons);
+  coverage_.add("replica.renewals", r.renewals);
+  coverage_.add("replica.ceilings_raised", r.ceilings_raised);
+  coverage_.add("members.changes_in_force", r.changes_of_members);
+}
+
 void World::count(const Client& client) {
+  coverage_.add(client.counters);
   coverage_.add("client.grants", client.grants);
+  if (client.uid != 0) coverage_.add("client.user_grants", client.grants);
   coverage_.add("client.losses", client.losses);
   coverage_.add("client.conversions", client.conversions);
   coverage_.add("client.conversion_deadlocks", client.deadlocks);
@@ -262,7 +266,16 @@ void World::count(const Client& client) {
   coverage_.add("client.lockspace_changes", client.lockspace_changes);
 }
 
+void World::step_to_next() {
+  Occurrence next = queue_.pop();
+  now_ = next.at;
+  ++events_;
+  step(std::move(next));
+}
+
 void World::step(Occurrence occurrence) {
+  acting_client_.reset();
+  pause_in_call_.reset();
   if (occurrence.what <= Happening::client_gone) {
     Machine& machine = *machines_[occurrence.node];
     if (!machine.running()) return;
@@ -295,14 +308,14 @@ void World::to_machine(const Occurrence& occurrence) {
       machine.handle_timeout(now_);
       break;
     case Happening::record_written:
-      machine.record_written(now_, occurrence.number);
-      highest_ceiling_ = std::max(highest_ceiling_, machine.disk().record()->token_ceiling);
+      end_write(occurrence.node, occurrence.number);
       break;
     case Happening::link_bytes:
     case Happening::link_ends:
       to_node_end(occurrence);
       break;
     case Happening::client_bytes:
+      acting_client_ = connections_[occurrence.number];
       machine.client_bytes(now_, connection, occurrence.bytes);
       break;
     case Happening::client_broken:
@@ -370,7 +383,9 @@ void World::to_world(const Occurrence& occurrence) {
       break;
     case Happening::client_pause:
       if (healed_) break;
-      pause_client();
+      if (const std::size_t client = random_.below(clients_.size()); !clients_[client]->paused) {
+        pause_client(client, random_.between(milliseconds(1), milliseconds(2500)));
+      }
       schedule(Happening::client_pause, options_.pause_every);
       break;
     case Happening::client_resume:
@@ -413,6 +428,18 @@ void World::to_world(const Occurrence& occurrence) {
     case Happening::link_look:
       look_at_link(occurrence.number);
       break;
+    case Happening::aimed_fault:
+      fire(occurrence.node, shots_[occurrence.number]);
+      break;
+    case Happening::network_heals:
+      if (!healed_) network_.heal();
+      break;
+    case Happening::rule_change:
+      change_rules();
+      break;
+    case Happening::lie:
+      lie();
+      break;
     default:
       break;
   }
@@ -441,8 +468,7 @@ void World::after_machine(std::size_t node) {
       random_.chance(1, temptation)) {
     strike(node);
   }
-  if (machine.running() && options_.sets && !healed_) strike_under_right(node);
-  if (machine.running() && machine.leaving() && !machine.paused) leave(node);
+  if (machine.running() && !machine.paused && machine.may_leave(now_)) leave(node);
   if (!machine.running() || machine.paused) return;
   const auto deadline = machine.next_timeout();
   const Duration at = deadline ? std::max(*deadline, now_ + Duration(1)) : Duration::max();
@@ -508,7 +534,8 @@ void World::look() {
   whole_for_ = whole() ? whole_for_ + 1 : 0;
   barrier_checker_.whole(whole_for_ > 0 ? std::optional(now_ - (whole_for_ - 1) * kRestStep)
                                         : std::nullopt);
-  if (undisturbed_ || options_.core || whole_for_ == 0 || !members_right_ || format_rises()) return;
+  if (undisturbed_ || partition_lasts_ || whole_for_ == 0 || !members_right_ || format_rises())
+    return;
   // Who has not found a daemon yet may still lose its locks, and so does a client that says no more
   // after nonsense.
   const auto is_away = [](const auto& client) { return !client->wire().open(); };
@@ -539,10 +566,6 @@ bool World::at_rest() const {
   if (!whole() || !members_right_ || format_rises()) return false;
   const std::vector<std::size_t> resting = this->resting();
   const evs::Node& first = machines_[resting.front()]->node();
-  // What dead processes have left stays until a client drops it, and all may be outside the core.
-  const auto is_in_core = [this](const auto& client) { return core_[client->server]; };
-  const bool nobody_tidies =
-      whole_for_ >= kSettledLooks && std::ranges::none_of(clients_, is_in_core);
   for (std::size_t i : resting) {
     const auto& machine = machines_[i];
     if (machine->node().send_room() != first.send_room()) return false;
@@ -552,9 +575,7 @@ bool World::at_rest() const {
     const lockd::ReplicaStatus status = machine->daemon().status(machine->clock().at(now_));
     if (status.cold || status.orphans > 0) return false;
     const lockd::State& table = *machine->daemon().replica().table();
-    if (table.counts().locks > (nobody_tidies ? left_behind(table) : 0) ||
-        table.counts().outcomes > 0)
-      return false;
+    if (table.counts().locks > 0 || table.counts().outcomes > 0) return false;
     if (!table.barriers().open_steps().empty()) return false;
   }
   for (const auto& client : clients_) {

@@ -9,10 +9,13 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <string_view>
 #include <vector>
 
+#include "base/moment.h"
 #include "lockd/agent/link.h"
 #include "lockd/members/member_change.h"
+#include "tests/sim/aim.h"
 #include "tests/sim/barrier_checker.h"
 #include "tests/sim/client.h"
 #include "tests/sim/coverage.h"
@@ -41,7 +44,7 @@ struct RunResult {
   Coverage coverage;
 };
 
-class World : public MachineObserver {
+class World : public MachineObserver, private base::MomentListener {
  public:
   // With `trace`, prints what happens, a line each.
   World(const RunOptions& options, bool trace);
@@ -50,6 +53,8 @@ class World : public MachineObserver {
   RunResult run();
 
  private:
+  bool violated();
+  void step_to_next();
   void step(Occurrence occurrence);
   void to_machine(const Occurrence& occurrence);
   void to_client(const Occurrence& occurrence);
@@ -57,21 +62,54 @@ class World : public MachineObserver {
 
   // Faults: faults.cc.
   void strike(std::size_t node);
-  void strike_under_right(std::size_t node);
   void crash_some();
   void crash_all();
   void crash(std::size_t node);
+  void stop(std::size_t node);
   void leave(std::size_t node);
   void went_down(std::size_t node);
   void restart(std::size_t node);
   Duration pause_length();
   void pause(std::size_t node, Duration how_long);
   void resume(std::size_t node);
-  void pause_client();
+  void pause_client(std::size_t client, Duration how_long);
   void resume_client(std::size_t client);
   void fail_client(std::size_t client);
+  void break_connection(std::size_t client);
+  void kill_client(std::size_t client);
+  void end_write(std::size_t node, std::uint64_t id);
   void heal();
+
+  // Faults at rare moments: aimed_faults.cc.
+  struct Shot {
+    std::string_view moment;
+    AimedFault fault{};
+    std::optional<std::size_t> client;  // The one whose call or request reached the moment.
+  };
+  void reached(std::string_view moment) override;
+  void fire(std::size_t node, Shot shot);
+  bool hit(std::size_t node, const Shot& shot);
+  void count_hit(std::size_t node, std::string_view moment, AimedFault fault);
+  std::optional<std::size_t> client_of(std::size_t node);
+  Duration about_a_lease();
+  Duration read_time_in_call(std::size_t client);
+
+  // Partitions that never heal: lasting_partition.cc.
   void choose_core();
+  bool can_be_core(const std::vector<bool>& core) const;
+  bool can_be_in_core(std::size_t node) const;
+  std::vector<lockd::MemberSetPtr> sets_that_may_count() const;
+  void remove_absent_member();
+
+  // Users and access rules: users.cc.
+  void choose_user(Client& client);
+  lockd::Peer peer_of(const Client& client) const;
+  std::vector<base::AccessRule> standing_rules() const;
+  void change_rules();
+
+  // The client that lies, in runs that have one: liars.cc.
+  static constexpr std::size_t kLiar = 1;
+  void lie();
 
   // Members: members.cc.
   void begin_members();
@@ -80,6 +118,7 @@ class World : public MachineObserver {
   void say_notices();
   bool has_to_found_again(std::size_t node) const;
   void crash_for_disk();
+  bool update_one();
   void change_members();
   void put_members_right();
   bool format_rises() const;
@@ -97,6 +136,7 @@ class World : public MachineObserver {
   void after_client(std::size_t client);
   void connect(std::size_t client);
   void disconnect(std::size_t client);
+  void wind_down();
   void tidy_up();
   std::size_t serving() const;
   Duration pipe_time(std::size_t client);
@@ -115,6 +155,7 @@ class World : public MachineObserver {
     Duration last_to_node{};
     Duration last_to_agent{};
     std::vector<std::uint64_t> connections;              // Of channel 1, 2, 3, ...
+    std::vector<lockd::Peer> peers;                      // Likewise.
     std::map<std::uint64_t, lockd::ChannelId> channels;  // By connection.
   };
   void begin_agents();
@@ -130,6 +171,8 @@ class World : public MachineObserver {
   void say_to_agent(const Client& client, base::Bytes bytes);
   void leave_agent(const Client& client, lockd::HangUp how);
   void cut_links_of(std::size_t node);
+  bool reset_links_of(std::size_t node);
+  void close_links_of(std::size_t node);
   void fail_agent();
 
   void after_machine(std::size_t node);
@@ -139,6 +182,7 @@ class World : public MachineObserver {
   bool at_rest() const;
   void look();
   void collect_coverage();
+  void count(const Machine& machine);
   void count(const Client& client);
   void schedule(Happening what, Duration mean);
   void say(std::size_t node, const std::string& what);
@@ -152,6 +196,7 @@ class World : public MachineObserver {
   void on_event(std::size_t node, const evs::Event& event) override;
   void on_transmit(std::size_t node, evs::NodeMask to, const base::Buffer& sealed) override;
   void on_multicast(std::size_t node, evs::Service service, base::Bytes payload) override;
+  void on_life_ends(std::size_t node) override;
   void on_record_write(std::size_t node, std::uint64_t id) override;
   bool on_places(lockd::ConnectionId connection,
                  std::shared_ptr<liblock::protocol::LentPlaces> places) override;
@@ -163,6 +208,8 @@ class World : public MachineObserver {
   void applied(const lockd::Epoch& epoch, const evs::Delivery& delivery,
                const evs::Configuration& configuration, const lockd::State& state,
                const lockd::Effects& effects) override;
+  void check_work(const lockd::State& state);
+  void check_table(const lockd::State& state, const Applied& applied);
 
   const RunOptions options_;
   const bool trace_;
@@ -175,6 +222,8 @@ class World : public MachineObserver {
   BarrierChecker barrier_checker_;
   BarrierPlan barrier_plan_;
   Resources resources_;
+  LockChecker liars_checker_;  // Its verdict is ignored.
+  Resources liars_resources_;
   std::vector<std::unique_ptr<Machine>> machines_;
   std::vector<std::vector<Occurrence>> deferred_;  // What waits for a paused machine.
   std::vector<std::unique_ptr<Client>> clients_;
@@ -194,8 +243,19 @@ class World : public MachineObserver {
   Duration disks_idle_from_{};         // When the last write that was begun is durable.
   std::uint64_t clients_made_ = 0;
   Duration now_{};
-  std::size_t acting_ = 0;  // The machine that is handling an input.
+  std::size_t acting_ = 0;                    // The machine that is handling an input.
+  std::optional<std::size_t> acting_client_;  // The client whose call or request is being handled.
+  Aim aim_;
+  std::vector<Shot> shots_;
+  std::optional<std::string_view> pause_in_call_;  // The moment at which the acting client pauses.
+  bool client_is_behind_ = false;  // A client stands inside a call, or is reading what it missed.
+  std::optional<std::size_t> administrator_;  // The client that drops orphans at the end.
+  std::vector<Duration> disk_fails_until_;
+  std::vector<lockd::MemberSetPtr> wished_;
+  bool founded_with_rules_ = false;
+  bool removal_tried_ = false;
   bool healed_ = false;
+  bool partition_lasts_ = false;
   std::vector<bool> core_;  // Those that are to come to rest together.
   std::vector<bool> gone_;  // Down for good.
   bool disk_lost_ = false;
