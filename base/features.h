@@ -16,7 +16,7 @@ using Format = std::uint16_t;
 using ProtocolVersion = std::uint16_t;
 
 inline constexpr Format kNewestFormat = 6;
-inline constexpr ProtocolVersion kNewestProtocolVersion = 4;
+inline constexpr ProtocolVersion kNewestProtocolVersion = 5;
 
 struct Feature {
   Format format;
@@ -41,6 +41,19 @@ inline constexpr Feature access_rules{5, 3, "rules"};
 inline constexpr Feature many_agents{5, 1, "session limits for agents"};
 inline constexpr Feature process_groups{5, 4, "process groups"};
 inline constexpr Feature node_names{2, 4, "names of nodes"};
+
+// The library waits for the margin before it releases a lost lock [safety rule 13].
+inline constexpr Feature client_margin{1, 5, "margins in the client"};
+
+// A cached lock blocks others until its deadline, whatever happens to its holder's connection
+// [safety rule 67]. A daemon caches locks only if the cluster and the client have this feature.
+inline constexpr Feature cached_locks{6, 5, "cached locks"};
+
+// The sessions that a forced leave ends keep their locks for a lease [safety rule 72].
+inline constexpr Feature eviction{6, 1, "forced leaves that wait"};
+
+// The table checks who may adopt the orphan lock of another user.
+inline constexpr Feature checked_adoption{6, 1, "checks of adoptions"};
 
 // Every step of the table has a bound on its work.
 inline constexpr Feature bounded_steps{6, 1, "bounded steps"};

@@ -60,7 +60,10 @@ inline constexpr LockFlags notify = 0x1000000;
 inline constexpr LockFlags keep = 0x2000000;
 inline constexpr LockFlags right = 0x4000000;
 inline constexpr LockFlags busy = 0x8000000;       // With either: it comes with more tokens.
-inline constexpr LockFlags stranded = 0x10000000;  // It was a right, and its node has departed.
+inline constexpr LockFlags stranded = 0x10000000;  // It was a right, and grants nothing now.
+
+// In the order alone, with adopt_orphan: the orphan may be that of another user.
+inline constexpr LockFlags any_user = 0x40000000;
 
 // Only shown: the lock is one of the slots of a semaphore.
 inline constexpr LockFlags slot = 0x20000000;
@@ -105,8 +108,8 @@ inline constexpr GrantNotes value_invalid = 0x2;  // The last writer did not fin
 inline constexpr GrantNotes other_mode = 0x4;     // Not the mode asked for, but the one as good.
 inline constexpr GrantNotes all = 0x7;
 
-// For the client's library alone: the lock is held under a right of its node, and is gone with the
-// connection until HoldSettled says otherwise.
+// For the client's library alone: the lock is held under a right of its node. The table does not
+// have it until HoldSettled says so.
 inline constexpr GrantNotes under_right = 0x8;
 
 }  // namespace grant_note

@@ -126,12 +126,25 @@ constexpr bool covers(Mode right, Mode mode) {
   return right == Mode::ex || mode == Mode::cr || mode == Mode::pr;
 }
 
+// A placeholder takes the place of a right whose holder could not be put into the table. It blocks
+// others in the holder's mode until its node removes it [safety rule 67].
+constexpr bool is_placeholder(LockFlags flags) {
+  return flags == base::lock_flag::stranded;
+}
+
+// The name of a right is its token, and the next token belongs to the right too. So this name is
+// never that of another right.
+constexpr LockName placeholder_of(LockName right) {
+  return {right.session, RequestId{base::value(right.acquired_by) + 1}};
+}
+
 // What was granted under a right.
 struct Hold {
   LockName lock;
   Token token{};
   Mode mode = Mode::ex;
   Owner owner{};
+  bool absent = false;  // Its session has ended, or has been resumed since the grant.
 
   friend bool operator==(const Hold&, const Hold&) = default;
 };

@@ -56,20 +56,47 @@ bool Table::may_hold(const Hold& hold, const LockRecord& right) const {
          fits_beside(store_.held_on(store_.resources()[right.resource]), hold.mode);
 }
 
-void Table::publish(LockName name, std::span<const Hold> holds, Effects& effects) {
+bool Table::has_room_for(const Hold& hold, std::size_t reserved) const {
+  if (MUTANT("publish_ignores_session_limit")) return true;
+  return count_of(hold.lock.session) < limits_.locks_per_session &&
+         locks() + reserved < limits_.locks;
+}
+
+void Table::leave_placeholder(LockName right, Slot resource, Mode mode, Effects& effects) {
+  if (!fits_beside(store_.held_on(store_.resources()[resource]), mode)) return;
+  const Hold placeholder{placeholder_of(right), draw_token(), mode};
+  if (store_.find_lock(placeholder.lock) != kNoSlot) return;
+  const Slot slot =
+      store_.add_lock({placeholder.lock, resource, base::lock_flag::stranded, Owner{}});
+  store_.grant(slot, mode, base::value(placeholder.token), second_);
+  effects.push_back(granted(placeholder));
+}
+
+void Table::publish(LockName name, std::span<const Hold> holds, Effects& effects,
+                    bool placeholders) {
   const Slot slot = store_.find_lock(name);
   if (slot == kNoSlot) return;
   const LockRecord right = store_.locks()[slot];
   tell_released(slot, effects);
   take_out(slot);
+  // The holders are compatible with each other, so the strongest mode covers all that are left out.
+  Mode left_out = Mode::nl;
+  const std::size_t room_for_placeholder = holds.size() > 1 ? 1 : 0;
   for (const Hold& hold : holds) {
     if (!may_hold(hold, right) || MUTANT("publish_forgets_holder")) continue;
+    if (hold.absent || (placeholders && !has_room_for(hold, room_for_placeholder))) {
+      left_out = std::max(left_out, hold.mode);
+      continue;
+    }
     const Slot held = store_.add_lock({hold.lock, right.resource, 0, hold.owner});
     store_.restore(held, hold.mode, base::value(hold.token), second_);
     effects.push_back(granted(hold));
     // It may wait for others itself, and close a ring by what it holds.
     const Slot owner = store_.locks()[held].owner;
     if (owner != kNoSlot && !MUTANT("publish_closes_deadlock_unseen")) to_check_.push_back(owner);
+  }
+  if (placeholders && left_out != Mode::nl && !MUTANT("publish_drops_moved_holder")) {
+    leave_placeholder(name, right.resource, left_out, effects);
   }
   const ResourceRecord& resource = store_.resources()[right.resource];
   if (resource.granted.empty() && resource.queues == kNoSlot) {

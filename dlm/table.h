@@ -74,8 +74,11 @@ class Table {
   void release(const Release& request, Effects& effects);
 
   // Ends a right, and puts those in its place who hold the lock under it; what they can not have
-  // been granted is left out. Nothing happens if there is no such right any more.
-  void publish(LockName right, std::span<const Hold> holds, Effects& effects);
+  // been granted is left out. Nothing happens if there is no such right any more. With
+  // `placeholders`, a holder that is absent or at a limit leaves a placeholder. Without them, an
+  // absent holder is dropped and the limits do not apply, as formats 4 and 5 require.
+  void publish(LockName right, std::span<const Hold> holds, Effects& effects,
+               bool placeholders = true);
 
   // Nobody gives the rights of this session back: no try waits for them.
   void strand_rights(SessionId session, Effects& effects);
@@ -261,6 +264,8 @@ class Table {
 
   // rights.cc: what a session may grant by itself.
   std::optional<Effect> leave_right(Slot lock, SessionId keeper, bool busy);
+  bool has_room_for(const Hold& hold, std::size_t reserved) const;
+  void leave_placeholder(LockName right, Slot resource, Mode mode, Effects& effects);
   bool may_hold(const Hold& hold, const LockRecord& right) const;
   bool is_yielded(Slot resource, Mode mode) const;
   void forget_value_of_rights(Slot resource);

@@ -150,6 +150,11 @@ std::optional<OlderForm> older_form(const Command::Body& body) {
     refused.flags = base::lock_flag::right;  // Which no request can have: invalid, say all.
     return OlderForm{acquire->feature()->format, refused};
   }
+  if (acquire != nullptr && (acquire->flags & base::lock_flag::any_user) != 0) {
+    Acquire plain = *acquire;
+    plain.flags &= ~base::lock_flag::any_user;
+    return OlderForm{feature::checked_adoption.format, plain};
+  }
   const auto* release = std::get_if<Release>(&body);
   if (release != nullptr && (release->flags & base::lock_flag::keep) != 0) {
     if (MUTANT("right_asked_of_old_nodes")) return std::nullopt;

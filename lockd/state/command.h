@@ -230,7 +230,7 @@ struct ChangeMembers {
 };
 
 // The sender gives rights back [safety rule 66]. Who holds a lock under one is in the table from
-// here on, if his session has not gone elsewhere. From kFormatOfRights on.
+// here on, or leaves a placeholder [safety rule 67]. From kFormatOfRights on.
 struct Publish {
   struct Hold {
     SessionId session{};

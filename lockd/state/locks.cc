@@ -105,7 +105,16 @@ void State::on(const Step& step, const Acquire& acquire) {
   if (acquire.flags & adopt_orphan) {
     const auto orphan = find_orphan(step.origin.node, name, acquire.mode);
     if (!orphan) return answer(step, acquire.request, orphan.error());
-    locks_.adopt({lock, *orphan, acquire.flags}, changes_);
+    dlm::LockFlags flags = acquire.flags;
+    if (has(feature::checked_adoption)) {
+      const bool own = sessions_.find(orphan->session)->uid == session.uid;
+      const bool allowed = own || session.uid == 0 || (flags & base::lock_flag::any_user) != 0;
+      if (!allowed && !MUTANT("adoption_checked_by_daemon_only")) {
+        return answer(step, acquire.request, Status::not_permitted);
+      }
+      flags &= ~base::lock_flag::any_user;
+    }
+    locks_.adopt({lock, *orphan, flags}, changes_);
     return answer_with_changes(step, acquire.request);
   }
   if (!lets_lock(session, 1)) return answer(step, acquire.request, Status::too_many_locks);
@@ -254,6 +263,9 @@ void State::settle(std::size_t first, Effects& effects) {
     if (!session->ended()) {
       settle_one(*session, change, effects);
     } else if (change.kind == dlm::Effect::Kind::granted && !MUTANT("state_purge_forgets_waiter")) {
+      // The program of an evicted session may still rely on a lock that it was converting.
+      const bool converted = change.request != change.lock.acquired_by;
+      if (converted && session->orphaned() && !MUTANT("evicted_conversion_frees_lock")) continue;
       locks_.release({change.lock, change.token, 0, std::nullopt}, changes_);
     }
   }

@@ -113,7 +113,9 @@ Status State::leave(const Step& step, const Session& session, const LeaveLockspa
     std::vector<SessionId> here;
     for (const SessionId id : lockspace->users) {
       const Session& user = *sessions_.find(id);
-      if (user.at.node == step.origin.node && !user.dead() && id != session.id) here.push_back(id);
+      const bool expires = has(feature::eviction) && user.ended() && user.orphaned();
+      if (user.at.node != step.origin.node || user.dead() || expires) continue;
+      if (id != session.id) here.push_back(id);
     }
     const bool locked = std::any_of(here.begin(), here.end(),
                                     [&](SessionId id) { return locks_.count_of(id) > 0; });
@@ -122,13 +124,30 @@ Status State::leave(const Step& step, const Session& session, const LeaveLockspa
     // The others are not asked; what this session itself holds is for it to release.
     for (const SessionId id : here) {
       const Session& user = *sessions_.find(id);
-      if ((wanted.force && !MUTANT("lockspace_force_ends_nobody")) || user.bequeathed()) {
+      if (user.bequeathed()) {
         end_session(user, SessionEnded::Reason::closed, dlm::Ending::purged, step.effects);
+      } else if (wanted.force && !MUTANT("lockspace_force_ends_nobody")) {
+        evict(step, user);
       }
     }
   }
   lockspaces_.leave(wanted.lockspace, step.origin.node);
   return Status::done;
+}
+
+// The session ends at once, but its program may rely on its locks until their deadline. So they
+// wait like those of an orphan [safety rule 72].
+void State::evict(const Step& step, const Session& session) {
+  if (!has(feature::eviction) || locks_.count_of(session.id) == 0 ||
+      MUTANT("forced_leave_frees_at_once")) {
+    return end_session(session, SessionEnded::Reason::closed, dlm::Ending::purged, step.effects);
+  }
+  const bool waited = session.orphaned();
+  step.effects.push_back(
+      SessionEnded{session.at, session.id, session.generation, SessionEnded::Reason::closed});
+  end_at_barriers(session, step.effects);
+  sessions_.evict(session.id, step.ring);
+  if (!waited) step.effects.push_back(BecameOrphan{session.at, *session.mark()});
 }
 
 // 0 if nobody has joined it.

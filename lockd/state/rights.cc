@@ -24,12 +24,13 @@ void State::on(const Step& step, const Publish& publish) {
   for (const Publish::Right& right : publish.rights) {
     std::vector<dlm::Hold> holds;
     for (const Publish::Hold& hold : right.holds) {
-      // Whoever goes on at another daemon has given up what this one had granted.
-      const bool here = living(hold.session, hold.generation) != nullptr;
-      if (!here && !MUTANT("publish_follows_resumed")) continue;
-      holds.push_back({{hold.session, hold.lock}, hold.token, hold.mode, hold.owner});
+      // A client that has resumed its session may have released the lock there already. If the
+      // table gave it the lock now, nobody would release it again.
+      const bool absent =
+          living(hold.session, hold.generation) == nullptr && !MUTANT("publish_follows_resumed");
+      holds.push_back({{hold.session, hold.lock}, hold.token, hold.mode, hold.owner, absent});
     }
-    locks_.publish({publish.house, right.right}, holds, changes_);
+    locks_.publish({publish.house, right.right}, holds, changes_, has(feature::cached_locks));
   }
   settle(0, step.effects);
 }

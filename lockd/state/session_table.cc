@@ -278,12 +278,23 @@ void SessionTable::orphan(SessionId id, const RingId& ring) {
   });
 }
 
+void SessionTable::evict(SessionId id, const RingId& ring) {
+  edit(id, [&](Session& session) {
+    session.standing = BequeathedOrphan{session.orphaned() ? *session.ring_of_orphan() : ring};
+    forget_replies(session);
+  });
+}
+
 void SessionTable::kill(SessionId id, dlm::Ending how) {
   edit(id, [&](Session& session) {
     session.standing = Dead{how};
-    for (const Reply& reply : session.replies) digest_ -= digest_of(id, reply);
-    session.replies.clear();
+    forget_replies(session);
   });
+}
+
+void SessionTable::forget_replies(Session& session) {
+  for (const Reply& reply : session.replies) digest_ -= digest_of(session.id, reply);
+  session.replies.clear();
 }
 
 void SessionTable::kill_again(SessionId id, dlm::Ending how) {

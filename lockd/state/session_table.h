@@ -101,6 +101,7 @@ struct Bequeathed {
 };
 
 // That, and its node has departed: what it has left waits like an orphan's, but nobody resumes it.
+// A session that a forced leave has ended waits in the same way [safety rule 72].
 struct BequeathedOrphan {
   RingId ring;
   friend bool operator==(const BequeathedOrphan&, const BequeathedOrphan&) = default;
@@ -212,6 +213,7 @@ class SessionTable {
   void add(Session session);
   void attach(SessionId id, const Processor& at, Generation generation);
   void orphan(SessionId id, const RingId& ring);
+  void evict(SessionId id, const RingId& ring);  // An orphan keeps the mark that it has.
   void kill(SessionId id, dlm::Ending how);
   void kill_again(SessionId id, dlm::Ending how);  // Dead, with another end for what it has left.
   void bequeath(SessionId id);
@@ -244,6 +246,7 @@ class SessionTable {
   template <typename Change>
   void edit(SessionId id, Change change);
 
+  void forget_replies(Session& session);
   void enter(Session& session);
   void withdraw(const Session& session);
 

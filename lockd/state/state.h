@@ -305,6 +305,7 @@ class State {
   void on(const Step& step, const LeaveLockspace& leave);
   Status join(const Step& step, const Session& session, const JoinLockspace& join);
   Status leave(const Step& step, const Session& session, const LeaveLockspace& leave);
+  void evict(const Step& step, const Session& session);
   std::size_t drop_some(std::size_t budget, Effects& effects);
   std::uint64_t generation_of(const std::string& name) const;
   void tell_lockspace(const std::string& name, Effects& effects);

@@ -268,4 +268,45 @@ TEST_CASE("people see locks and no rights") {
   publish(table, right);
 }
 
+TEST_CASE("a holder that cannot enter the table leaves a placeholder in its mode") {
+  Limits limits;
+  limits.locks_per_session = 1;
+  Table table(limits);
+  acquire(table, want(lock(1, 1), "a", Mode::ex));
+  const LockName right = right_in(leave(table, lock(1, 1)));
+  Hold left_out = hold(lock(2, 2), right, 2, Mode::pr);
+  SUBCASE("its session has moved") {
+    left_out.absent = true;
+  }
+  SUBCASE("its session is at its limit") {
+    acquire(table, want(lock(2, 1), "b", Mode::ex));
+  }
+  publish(table, right, {hold(lock(3, 1), right, 1, Mode::cr), left_out});
+  CHECK(table.find(lock(3, 1)).has_value());
+  CHECK_FALSE(table.find(lock(2, 2)).has_value());
+  CHECK(is_placeholder(table.find(placeholder_of(right)).value().flags));
+  CHECK(table.find(placeholder_of(right))->mode == Mode::pr);
+
+  acquire(table, want(lock(4, 1), "a", Mode::pw));
+  CHECK_FALSE(table.find(lock(4, 1))->granted);
+  publish(table, placeholder_of(right));
+  CHECK(table.find(lock(4, 1))->granted);
+}
+
+TEST_CASE("formats 4 and 5 publish without placeholders and without limits") {
+  Limits limits;
+  limits.locks_per_session = 1;
+  Table table(limits);
+  acquire(table, want(lock(1, 1), "a", Mode::pr));
+  const LockName right = right_in(leave(table, lock(1, 1)));
+  acquire(table, want(lock(2, 1), "b", Mode::ex));
+  std::vector<Hold> holds{hold(lock(2, 2), right, 1, Mode::pr),
+                          hold(lock(3, 1), right, 2, Mode::pr)};
+  holds[1].absent = true;
+  Effects effects;
+  table.publish(right, holds, effects, false);
+  CHECK(table.count_of(SessionId{2}) == 2);
+  CHECK(table.locks() == 2);
+}
+
 }  // namespace dlm
