@@ -16,6 +16,7 @@ ringlock_library(liblock_core MUTABLE
     client/questions.cc
     client/requests.cc
     client/session.cc
+    client/unconfirmed_locks.cc
     evs/evs_machine.cc
   LINKS liblock_protocol base)
 

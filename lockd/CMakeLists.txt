@@ -56,9 +56,12 @@ ringlock_library(lockd_core MUTABLE
     clients/group_flow.cc
     clients/instance_clients.cc
     clients/instances.cc
+    clients/lapse_detector.cc
     clients/lending.cc
     clients/member_requests.cc
     clients/news.cc
+    clients/old_libraries.cc
+    clients/placeholders.cc
     clients/queries.cc
     clients/requests.cc
     clients/rights.cc

@@ -23,7 +23,7 @@ DaemonConfig DaemonConfig::from(const ReplicaConfig& replica) {
   config.replica = replica;
   config.sessions.sessions_per_user_max = replica.state_limits.sessions.sessions_per_user_max;
   config.sessions.lease = replica.lease - replica.lease_margin;
-  config.sessions.drift = replica.wait_for(replica.lease) - replica.lease;
+  config.sessions.margin = replica.wait_for(replica.lease) - config.sessions.lease;
   config.sessions.remaining_min = config.sessions.lease / 32;
   config.queries.lease = config.sessions.lease;
   for (const ReplicaNode& node : replica.nodes) {
@@ -169,7 +169,7 @@ std::optional<base::Duration> Daemon::next_timeout() const {
   if (const auto sweep = clients_.next_timeout()) at(*sweep);
   if (const auto word = instances_.next_timeout()) at(*word);
   if (stopping_) {
-    at(stopping_->boot + (shut_down_ ? config_.last_holder_wait : config_.rights_wait));
+    at(stopping_->boot + (shut_down_ ? config_.last_holder_wait : rights_wait()));
   }
   return earliest;
 }
@@ -182,11 +182,19 @@ void Daemon::stop(Instant now) {
   shut_down(now);
 }
 
+// A cached lock that a client holds is lost unless it reaches the table, so the daemon waits for it
+// even through a change of the ring. The clients keep half of their lease to find another daemon.
+base::Duration Daemon::rights_wait() const {
+  if (clients_.has_holds_under_way() && !MUTANT("stop_abandons_cached_locks")) {
+    return config_.sessions.lease / 2;
+  }
+  const bool waits = replica_.table() != nullptr && !clients_.rights_given_back();
+  return waits ? config_.rights_wait : base::Duration::zero();
+}
+
 // What this node grants by itself goes into the table first, if there is one to take it.
 void Daemon::shut_down(Instant now) {
-  if (!stopping_ || shut_down_) return;
-  const bool waits = replica_.table() != nullptr && !clients_.rights_given_back();
-  if (waits && now.boot - stopping_->boot < config_.rights_wait) return;
+  if (!stopping_ || shut_down_ || now.boot - stopping_->boot < rights_wait()) return;
   shut_down_ = true;
   clients_.shut_down(now);
 }

@@ -142,6 +142,9 @@ class Daemon {
   void stop(Instant now);
   bool may_leave(Instant now) const;
 
+  // Whether stop() has got as far as to hang up on the clients.
+  bool has_dismissed_clients() const { return shut_down_; }
+
   std::optional<DaemonEvent> poll_event();
 
   // Set once and for ever when only stopping is safe.
@@ -175,6 +178,7 @@ class Daemon {
   const RightsStatistics& rights() const { return clients_.rights(); }
 
  private:
+  base::Duration rights_wait() const;
   void shut_down(Instant now);
   void note_phase(Instant now);
   void tell_instances();

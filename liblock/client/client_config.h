@@ -42,6 +42,9 @@ struct ClientConfig {
   // How long the program may go without a call before what it holds is lost; none: for ever.
   std::optional<Duration> silence_max;
 
+  // The newest protocol version that the client uses. Tests lower it to act as an older library.
+  base::ProtocolVersion version = base::kNewestProtocolVersion;
+
   // The number of the first request is one more. Only tests start elsewhere than at 0.
   base::RequestId last_request{};
 

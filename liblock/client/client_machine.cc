@@ -51,14 +51,19 @@ ClientMachine::ClientMachine(ClientConfig config)
       grants_(common_),
       conversions_(common_, grants_),
       locks_(common_, session_, grants_, conversions_),
-      lent_(common_, session_, grants_),
+      lent_(common_, session_, grants_, locks_),
+      unconfirmed_(session_, connection_, grants_),
       lockspaces_(common_),
       barriers_(common_, connection_, session_),
       questions_(common_, connection_) {}
 
 void ClientMachine::begin(Instant now) {
   common_.now = now;
-  if (held() > 0 && session_.left(now) == Duration::zero()) locks_.lose_grants();
+  session_.end_margin_if_over();
+  const std::size_t before = held();
+  if (before > 0 && session_.left(now) == Duration::zero()) locks_.lose_grants();
+  locks_.lose(unconfirmed_.take_expired(now));
+  if (held() < before) session_.begin_margin();
 }
 
 // ---- The connection ----
@@ -78,7 +83,7 @@ void ClientMachine::handle_connected(Instant now) {
 void ClientMachine::handle_disconnected(Instant now) {
   begin(now);
   const bool connected = connection_.end();
-  if (!MUTANT("client_gives_rights_up_late")) locks_.lose_under_rights();
+  unconfirmed_.on_disconnected();
   lent_.on_disconnected();
   common_.requests.on_disconnected();
   grants_.on_disconnected();
@@ -90,7 +95,6 @@ void ClientMachine::handle_disconnected(Instant now) {
 void ClientMachine::handle_bytes(Instant now, base::Bytes bytes) {
   begin(now);
   if (!connection_.talking() || common_.closing) return;
-  if (MUTANT("client_gives_rights_up_late") && !open()) locks_.lose_under_rights();
   connection_.append(bytes);
   while (const auto response = connection_.next()) {
     std::visit([this](const auto& message) { on(message); }, *response);
@@ -107,13 +111,14 @@ void ClientMachine::handle_timeout(Instant now) {
 std::optional<Duration> ClientMachine::next_timeout() const {
   std::optional<Duration> next;
   const auto at = [&next](Duration boot) { next = next ? std::min(*next, boot) : boot; };
-  const Duration left = session_.left(common_.now);
-  if (held() > 0 && left > Duration::zero()) {
+  const Duration left = held_for(common_.now).value_or(Duration::zero());
+  if (left > Duration::zero()) {
     at(common_.now.boot + left);
     if (!in_jeopardy(common_.now)) at(session_.half_over());
   }
   if (connection_.retry_at() && !common_.over()) at(*connection_.retry_at());
   if (const auto keepalive = session_.keepalive_at()) at(*keepalive);
+  if (const auto margin = session_.margin_due()) at(*margin);
   return next;
 }
 
@@ -122,7 +127,7 @@ void ClientMachine::flush() {
   if (!open() || common_.closing) return;
   questions_.send_all();
   if (!session_.id()) return;
-  while (const auto outgoing = common_.requests.send_next()) {
+  while (const auto outgoing = session_.in_margin() ? std::nullopt : common_.requests.send_next()) {
     const auto* acquire = std::get_if<AcquireCommand>(outgoing->command);
     const base::Feature* needed = acquire != nullptr ? acquire->feature() : nullptr;
     if (needed != nullptr && !connection_.knows(*needed)) {
@@ -150,8 +155,8 @@ void ClientMachine::on(const Message& message) {
     questions_.on_answer(message.query, message);
   } else if constexpr (requires { session_.on(message); }) {
     session_.on(message);
-  } else if constexpr (requires { locks_.on(message); }) {
-    locks_.on(message);
+  } else if constexpr (requires { unconfirmed_.on(message); }) {
+    unconfirmed_.on(message);
   } else if constexpr (requires { lent_.on(message); }) {
     lent_.on(message);
   } else if constexpr (requires { grants_.on(message); }) {
@@ -161,6 +166,11 @@ void ClientMachine::on(const Message& message) {
   } else {
     barriers_.on(message);
   }
+}
+
+void ClientMachine::on(const protocol::Welcome& welcome) {
+  session_.on(welcome);
+  if (open()) unconfirmed_.ask();
 }
 
 void ClientMachine::on(const protocol::Reply& reply) {
@@ -234,8 +244,20 @@ const Grant* ClientMachine::grant(RequestId acquire) const {
   return found == grants_.all().end() ? nullptr : &found->second;
 }
 
+Duration ClientMachine::valid_for(Instant now, RequestId acquire) const {
+  if (grant(acquire) == nullptr) return Duration::zero();
+  return std::min(
+      {session_.left(now), session_.calls().longest_promise(), unconfirmed_.left(now, acquire)});
+}
+
 std::optional<Duration> ClientMachine::held_for(Instant now) const {
-  return held() == 0 ? std::nullopt : std::optional(session_.left(now));
+  if (held() == 0) return std::nullopt;
+  return std::min(session_.left(now), unconfirmed_.least_left(now));
+}
+
+bool ClientMachine::in_jeopardy(Instant now) const {
+  return held() > 0 &&
+         (session_.in_jeopardy(now) || unconfirmed_.least_left(now) != Duration::max());
 }
 
 bool ClientMachine::relied_on() const {

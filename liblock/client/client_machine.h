@@ -37,6 +37,7 @@
 #include "liblock/client/lockspaces.h"
 #include "liblock/client/questions.h"
 #include "liblock/client/session.h"
+#include "liblock/client/unconfirmed_locks.h"
 #include "liblock/protocol/messages.h"
 
 namespace liblock {
@@ -52,8 +53,8 @@ class ClientMachine {
   // Whether the driver should open a connection, or keep the one it has. When it says no while
   // there is one, the driver closes it and calls handle_disconnected(). The end of a connection
   // frees the client's locks at once. So a connection that is of no use any more is kept, mute, as
-  // long as a grant is relied upon [safety rule 11].
-  bool wants_connection() const { return connection_.wanted(held() > 0); }
+  // long as a grant is relied upon, and for the margin after that [safety rule 11].
+  bool wants_connection() const { return connection_.wanted(held() > 0 || session_.in_margin()); }
 
   // Only while wants_connection() says so.
   void handle_connected(Instant now);
@@ -144,9 +145,7 @@ class ClientMachine {
   void forget_operation(Instant now, RequestId operation);
 
   // For how long the grant is certainly still held; zero if it is not.
-  Duration valid_for(Instant now, RequestId acquire) const {
-    return grant(acquire) != nullptr ? session_.left(now) : Duration::zero();
-  }
+  Duration valid_for(Instant now, RequestId acquire) const;
 
   // The grant as it is known; null if it is none (any more). Valid until the next input.
   const Grant* grant(RequestId acquire) const;
@@ -158,7 +157,7 @@ class ClientMachine {
 
   // Whether the lease stands still (liblock/client/event.h, JeopardyBegan), by what was known at
   // `now`.
-  bool in_jeopardy(Instant now) const { return held() > 0 && session_.in_jeopardy(now); }
+  bool in_jeopardy(Instant now) const;
 
   // ---- Lockspaces: Done follows ----
 
@@ -227,6 +226,8 @@ class ClientMachine {
 
   // ---- How it stands ----
 
+  const ClientConfig& config() const { return common_.config; }
+
   // Connected, and greeted by the daemon.
   bool open() const { return connection_.open(); }
 
@@ -268,6 +269,7 @@ class ClientMachine {
 
   template <typename Message>
   void on(const Message& message);
+  void on(const protocol::Welcome& welcome);
   void on(const protocol::Refused& refused);
   void on(const protocol::Reply& reply);
   void on(const protocol::Lost& lost);
@@ -285,6 +287,7 @@ class ClientMachine {
   Conversions conversions_;
   Locks locks_;
   LentLocks lent_;
+  UnconfirmedLocks unconfirmed_;
   Lockspaces lockspaces_;
   Barriers barriers_;
   Questions questions_;

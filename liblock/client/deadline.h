@@ -58,6 +58,12 @@ class ProgramCalls {
     return last_.left(now);
   }
 
+  // The longest time that may be promised now. A call that is under way can return at any moment,
+  // and the silence begins then.
+  Duration longest_promise() const {
+    return silence_max_ && counted_ ? *silence_max_ : Duration::max();
+  }
+
   // Whether there was no call since this was asked last.
   bool silent_since_asked() {
     const bool silent = counted_ && under_way_ == 0 && !news_;

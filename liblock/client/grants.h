@@ -44,8 +44,7 @@ class Grant {
   // The conversion that its outcome is awaited of.
   std::optional<base::RequestId> conversion;
 
-  // It is held under a right of the daemon's node, and so as long as the connection [safety rule
-  // 67].
+  // It is a cached lock, and no daemon has said that the table has it [safety rule 67].
   bool under_right = false;
 
   // The place that it was taken from, if it was lent (liblock/client/lent_locks.h).

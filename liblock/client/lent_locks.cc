@@ -26,6 +26,7 @@ void LentLocks::on(const protocol::Lent& lent) {
 std::optional<Granted> LentLocks::take(const operations::Acquire& asked,
                                        const std::function<Instant()>& read_clocks) {
   if (by_name_.empty() || !asked.plain() || common_.over()) return std::nullopt;
+  if (locks_.full(1) && !MUTANT("lent_lock_passes_client_limit")) return std::nullopt;
   const auto found = by_name_.find(name_of(asked.lockspace, asked.resource));
   if (found == by_name_.end()) return std::nullopt;
   const std::size_t at = found->second;
@@ -54,7 +55,10 @@ std::optional<Granted> LentLocks::take(const operations::Acquire& asked,
   const Granted told = grants_.add(granted);
   grants_.find(id)->lent_at = at;
   if (session_.live()) return told;
-  if (!give_back(id)) grants_.erase(id);
+  if (give_back(id)) return std::nullopt;
+  // The daemon has ended the loan meanwhile, and counts the lock as held until it hears otherwise.
+  grants_.erase(id);
+  if (!MUTANT("lent_lock_leaks_after_pause")) locks_.give_back(granted);
   return std::nullopt;
 }
 

@@ -16,6 +16,7 @@
 #include "liblock/client/common.h"
 #include "liblock/client/event.h"
 #include "liblock/client/grants.h"
+#include "liblock/client/locks.h"
 #include "liblock/client/session.h"
 #include "liblock/protocol/lent_places.h"
 
@@ -23,8 +24,8 @@ namespace liblock {
 
 class LentLocks {
  public:
-  LentLocks(Common& common, const Session& session, Grants& grants)
-      : common_(common), session_(session), grants_(grants) {}
+  LentLocks(Common& common, const Session& session, Grants& grants, Locks& locks)
+      : common_(common), session_(session), grants_(grants), locks_(locks) {}
 
   // What this connection's loans are in.
   void attach(std::shared_ptr<protocol::LentPlaces> places) { places_ = std::move(places); }
@@ -54,6 +55,7 @@ class LentLocks {
   Common& common_;
   const Session& session_;
   Grants& grants_;
+  Locks& locks_;
   std::shared_ptr<protocol::LentPlaces> places_;
   std::array<std::optional<Loan>, protocol::kLentPlaces> loans_;
   std::map<std::string, std::size_t> by_name_;

@@ -234,6 +234,7 @@ void Locks::on_outcome(const protocol::Reply& reply, CancelCommand& command) {
 
 void Locks::give_back(const protocol::Reply& granted) {
   common_.requests.add(ReleaseCommand{{granted.request, granted.token, 0, {}}, false, false});
+  common_.to_send = true;
 }
 
 // Nobody wants it any more. It is released by force, whether it waits or is granted by then, and
@@ -269,22 +270,6 @@ void Locks::lose_grants() {
   std::vector<RequestId> all;
   for (const auto& [request, grant] : grants_.all()) all.push_back(request);
   lose(all);
-}
-
-void Locks::lose_under_rights() {
-  if (MUTANT("client_takes_rights_along")) return;
-  std::vector<RequestId> under_rights;
-  for (const auto& [request, grant] : grants_.all()) {
-    if (grant.under_right) under_rights.push_back(request);
-  }
-  lose(under_rights);
-}
-
-void Locks::on(const protocol::HoldSettled& settled) {
-  Grant* grant = grants_.find(settled.acquire);
-  if (grant == nullptr || !grant->under_right) return;
-  grant->under_right = false;
-  if (!settled.kept) lose({settled.acquire});
 }
 
 // Lost is final per grant: it leaves the table of grants, and the daemon is told to take the lock

@@ -36,26 +36,27 @@ class Locks {
   void on_outcome(const protocol::Reply& reply, ReleaseCommand& command);
   void on_outcome(const protocol::Reply& reply, CancelCommand& command);
 
+  // Whether so many more locks would exceed a limit of the client.
+  bool full(std::size_t more) const;
+
+  // Releases a lock that the program was never told of.
+  void give_back(const protocol::Reply& granted);
+
   // Ends a request that waits.
   void fail(RequestId waiting, Failure failure, const std::string& advice);
-
-  void on(const protocol::HoldSettled& settled);
 
   // The lease is over: nothing is held any more.
   void lose_grants();
 
-  // The connection is: what was held under a right is held no more.
-  void lose_under_rights();
+  // These locks have reached their deadline.
+  void lose(const std::vector<RequestId>& acquires);
 
   // What waits is asked for again in the next session, but for what was given up.
   void on_session_lost();
 
  private:
-  bool full(std::size_t more) const;
   void finish_all(RequestId first);
   void end_wait(RequestId acquire);
-  void give_back(const protocol::Reply& granted);
-  void lose(const std::vector<RequestId>& acquires);
   void take_back(RequestId waiting, std::optional<RequestId> but = std::nullopt);
 
   Common& common_;

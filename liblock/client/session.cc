@@ -41,14 +41,16 @@ void Session::on(const protocol::Welcome& welcome) {
   if (!take_note(welcome.note)) return;
   state.welcomed = true;
   state.primary = welcome.primary;
-  state.version = welcome.version;
+  state.version = std::min(welcome.version, common_.config.version);
   connection_.reset_pause();
   if (!query_only) {
     id_ = welcome.session;
     secret_ = welcome.secret;
     generation_ = welcome.generation;
-    if (connection_.knows(base::feature::rights) && common_.config.under_rights) {
-      connection_.send(protocol::UnderRights{common_.requests.last(), common_.config.borrows});
+    if (connection_.knows(base::feature::client_margin)) {
+      const ClientConfig& config = common_.config;
+      connection_.send(
+          protocol::Capabilities{common_.requests.last(), config.under_rights, config.borrows});
     }
   }
   common_.tell(Opened{welcome.resumed});
@@ -87,9 +89,26 @@ Duration Session::half_over() const {
   return common_.now.boot + deadline_.left(common_.now) - lease_ / 2;
 }
 
+void Session::begin_margin() {
+  if (margin_ == Duration::zero() || MUTANT("client_releases_within_margin")) return;
+  margin_wait_.emplace(common_.now, margin_);
+}
+
+void Session::end_margin_if_over() {
+  if (!margin_wait_ || !margin_wait_->over(common_.now)) return;
+  margin_wait_.reset();
+  common_.to_send = true;
+}
+
+std::optional<Duration> Session::margin_due() const {
+  return margin_wait_ ? std::optional(margin_wait_->due(common_.now)) : std::nullopt;
+}
+
+// The daemon has let go of the session, so nothing that the client does can free its locks.
 void Session::end() {
   id_.reset();
   deadline_ = {};
+  margin_wait_.reset();
 }
 
 // Of a program that has made no call since the last one, which its daemon tells who asks, none is

@@ -68,6 +68,8 @@ template <> constexpr std::uint8_t kType<KeysQuery> = 53;
 template <> constexpr std::uint8_t kType<NamesQuery> = 54;
 template <> constexpr std::uint8_t kType<NameMember> = 55;
 template <> constexpr std::uint8_t kType<EvsPosted> = 56;
+template <> constexpr std::uint8_t kType<Capabilities> = 57;
+template <> constexpr std::uint8_t kType<ConfirmHold> = 58;
 template <> constexpr std::uint8_t kType<Welcome> = 65;
 template <> constexpr std::uint8_t kType<Refused> = 66;
 template <> constexpr std::uint8_t kType<Reply> = 67;
@@ -116,6 +118,7 @@ template <> constexpr std::uint8_t kType<EvsProcesses> = 110;
 template <> constexpr std::uint8_t kType<NodeAnswer> = 111;
 template <> constexpr std::uint8_t kType<Keys> = 112;
 template <> constexpr std::uint8_t kType<Names> = 113;
+template <> constexpr std::uint8_t kType<Margin> = 114;
 
 // A message that has grown has a second type for its new form: a program that does not know the new
 // one takes the old one as it always was.

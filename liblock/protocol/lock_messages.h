@@ -46,6 +46,16 @@ using DropOrphans = Asked<operations::DropOrphans>;
 using JoinLockspace = Asked<operations::JoinLockspace>;
 using LeaveLockspace = Asked<operations::LeaveLockspace>;
 
+// Asks whether a cached lock from an earlier connection has reached the table. The daemon answers
+// with HoldSettled, and changes nothing.
+struct ConfirmHold {
+  RequestId acquire{};
+
+  static void fields(auto& io, auto& v) { io("acquire", v.acquire); }
+
+  friend bool operator==(const ConfirmHold&, const ConfirmHold&) = default;
+};
+
 // ---- Daemon to client ----
 
 enum class Answer : std::uint8_t {
@@ -124,7 +134,7 @@ struct Blocks {
 };
 
 // What became of a lock that was granted with grant_note::under_right: it is held like any other
-// from here on, or it is lost.
+// from here on, or it ends at the deadline that the client knows now.
 struct HoldSettled {
   RequestId acquire{};
   bool kept = false;

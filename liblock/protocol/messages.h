@@ -109,9 +109,8 @@ struct Close {
   friend bool operator==(const Close&, const Close&) = default;
 };
 
-// The client gives up what it holds under a right of its daemon's node when the connection ends,
-// and before it resumes the session anywhere [safety rule 67]. Only then may its locks be granted
-// under one. Said behind a Welcome of a daemon that knows it.
+// What libraries before version 0.4.0 send behind a Welcome to ask for cached locks. They release
+// a cached lock too early when their connection breaks, so the daemon caches nothing for them.
 struct UnderRights {
   RequestId last{};  // The last request that this client has made: later ones are no repetitions.
   bool borrows = false;  // It can use what it is lent.
@@ -124,14 +123,32 @@ struct UnderRights {
   friend bool operator==(const UnderRights&, const UnderRights&) = default;
 };
 
-using Request = std::variant<
-    Hello, Acquire, Release, Cancel, Keepalive, Close, List, Show, StatusQuery, MembersQuery,
-    EvsJoin, EvsLeave, EvsMulticast, EvsGroupsQuery, RingStatusQuery, RingLogQuery, WhyQuery,
-    AcquireAll, Convert, DropOrphans, JoinLockspace, LeaveLockspace, DeadlockQuery, LockspacesQuery,
-    Watch, BarrierCreate, BarrierChange, BarrierArrive, BarrierLeave, BarrierWithdraw,
-    BarrierCancel, BarrierDelete, BarrierConfirm, BarrierMore, BarriersQuery, LastCallQuery,
-    ClusterQuery, ChangeMember, MetersQuery, UnderRights, RulesQuery, EvsEnter, EvsExit, EvsFollow,
-    EvsProcessesQuery, StopNode, ChangeKey, KeysQuery, NamesQuery, NameMember, EvsPosted>;
+// The first message behind a Welcome, if the daemon has feature::client_margin. The client follows
+// safety rules 13 and 67. The daemon answers with Margin.
+struct Capabilities {
+  RequestId last{};      // The last request that this client has made. Later ones are not retries.
+  bool caches = false;   // The client accepts cached locks.
+  bool borrows = false;  // The client can use locks that are lent to it.
+
+  static void fields(auto& io, auto& v) {
+    io("last", v.last);
+    io("caches", v.caches);
+    io("borrows", v.borrows);
+  }
+
+  friend bool operator==(const Capabilities&, const Capabilities&) = default;
+};
+
+using Request =
+    std::variant<Hello, Acquire, Release, Cancel, Keepalive, Close, List, Show, StatusQuery,
+                 MembersQuery, EvsJoin, EvsLeave, EvsMulticast, EvsGroupsQuery, RingStatusQuery,
+                 RingLogQuery, WhyQuery, AcquireAll, Convert, DropOrphans, JoinLockspace,
+                 LeaveLockspace, DeadlockQuery, LockspacesQuery, Watch, BarrierCreate,
+                 BarrierChange, BarrierArrive, BarrierLeave, BarrierWithdraw, BarrierCancel,
+                 BarrierDelete, BarrierConfirm, BarrierMore, BarriersQuery, LastCallQuery,
+                 ClusterQuery, ChangeMember, MetersQuery, UnderRights, RulesQuery, EvsEnter,
+                 EvsExit, EvsFollow, EvsProcessesQuery, StopNode, ChangeKey, KeysQuery, NamesQuery,
+                 NameMember, EvsPosted, Capabilities, ConfirmHold>;
 
 // ---- Daemon to client ----
 
@@ -221,12 +238,24 @@ struct Lost {
   friend bool operator==(const Lost&, const Lost&) = default;
 };
 
-using Response = std::variant<
-    Welcome, Refused, Reply, State, Lost, ListPage, ShowPage, Status, Members, EvsWelcome, EvsDone,
-    EvsCredit, EvsDelivery, EvsConfiguration, EvsGroups, RingStatus, RingLogPage, Why, Blocks,
-    Deadlock, LockspaceState, DeadlockAnswer, LockspacesPage, WatchGap, LockWatched,
-    DeadlockWatched, SessionWatched, LockspaceWatched, ConfigurationWatched, QuorumWatched,
-    BarrierOutcome, BarriersPage, LastCall, ClusterView, ChangeAnswer, Meters, HoldSettled, Lent,
-    Rules, EvsDenied, EvsView, EvsSettled, EvsQuorum, EvsProcesses, NodeAnswer, Keys, Names>;
+// How long the client must wait after a deadline before it releases the locks that it has lost. The
+// time includes an allowance for the drift of the client's clocks.
+struct Margin {
+  Duration margin{0};
+
+  static void fields(auto& io, auto& v) { io("margin", v.margin); }
+
+  friend bool operator==(const Margin&, const Margin&) = default;
+};
+
+using Response =
+    std::variant<Welcome, Refused, Reply, State, Lost, ListPage, ShowPage, Status, Members,
+                 EvsWelcome, EvsDone, EvsCredit, EvsDelivery, EvsConfiguration, EvsGroups,
+                 RingStatus, RingLogPage, Why, Blocks, Deadlock, LockspaceState, DeadlockAnswer,
+                 LockspacesPage, WatchGap, LockWatched, DeadlockWatched, SessionWatched,
+                 LockspaceWatched, ConfigurationWatched, QuorumWatched, BarrierOutcome,
+                 BarriersPage, LastCall, ClusterView, ChangeAnswer, Meters, HoldSettled, Lent,
+                 Rules, EvsDenied, EvsView, EvsSettled, EvsQuorum, EvsProcesses, NodeAnswer, Keys,
+                 Names, Margin>;
 
 }  // namespace liblock::protocol

@@ -16,6 +16,12 @@ bool Answers::may_tell(Instant now) const {
 }
 
 protocol::LeaseNote Answers::note(Instant now, SessionSlot& slot) {
+  const protocol::LeaseNote note = promise(now, slot);
+  if (LapseDetector* detector = old_libraries_.detector(slot.id)) detector->on_note(note);
+  return note;
+}
+
+protocol::LeaseNote Answers::promise(Instant now, SessionSlot& slot) {
   protocol::LeaseNote note;
   if (slot.connection) note.echo = connections_.stamp_of(*slot.connection);
   if (MUTANT("reply_told_without_live_lease")) {
@@ -27,7 +33,8 @@ protocol::LeaseNote Answers::note(Instant now, SessionSlot& slot) {
                        ? replica_.lease_left(now)
                        : replica_.lease_left(now, slot.id, slot.generation);
   if (note.remaining == base::Duration{0}) return note;
-  slot.promise(*replica_.lease_deadline() + config_.drift);
+  const bool margin = !MUTANT("session_closed_without_margin");
+  slot.promise(*replica_.lease_deadline() + (margin ? config_.margin : base::Duration{0}));
   return note;
 }
 
@@ -52,8 +59,16 @@ void Answers::answer(Instant now, SessionSlot& slot, const Reply& outcome, proto
     ++statistics_.granted_told;
   }
   reply.note = note(now, slot);
+  if (LapseDetector* detector = old_libraries_.detector(slot.id)) detector->on_reply(reply.request);
   reply.advice = advice;
   connections_.send(now, *slot.connection, reply);
+}
+
+void Answers::welcome(Instant now, SessionSlot& slot, protocol::Welcome welcome) {
+  old_libraries_.add(slot.id);
+  welcome.note = note(now, slot);
+  old_libraries_.detector(slot.id)->on_welcome(welcome.resumed);
+  tell(now, slot, welcome);
 }
 
 void Answers::tell(Instant now, const SessionSlot& slot, const protocol::Response& news) {

@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "lockd/clients/connections.h"
+#include "lockd/clients/old_libraries.h"
 #include "lockd/clients/session_slot.h"
 #include "lockd/replica/replica.h"
 
@@ -13,8 +14,12 @@ namespace lockd {
 class Answers {
  public:
   Answers(const SessionsConfig& config, Replica& replica, Connections& connections,
-          SessionsStatistics& statistics)
-      : config_(config), replica_(replica), connections_(connections), statistics_(statistics) {}
+          OldLibraries& old_libraries, SessionsStatistics& statistics)
+      : config_(config),
+        replica_(replica),
+        connections_(connections),
+        old_libraries_(old_libraries),
+        statistics_(statistics) {}
 
   // True if something of a session can be told: an active primary, its table, and a lease worth
   // telling.
@@ -30,6 +35,8 @@ class Answers {
     answer(now, slot, Reply{request, {}, {}, {}}, answer_);
   }
 
+  void welcome(Instant now, SessionSlot& slot, liblock::protocol::Welcome welcome);
+
   // What is no answer. Who is not connected hears it when he is.
   void tell(Instant now, const SessionSlot& slot, const liblock::protocol::Response& news);
 
@@ -38,11 +45,13 @@ class Answers {
   void tell_states(Instant now);
 
  private:
+  liblock::protocol::LeaseNote promise(Instant now, SessionSlot& slot);
   bool has_ended(const SessionSlot& slot) const;
 
   const SessionsConfig& config_;
   Replica& replica_;
   Connections& connections_;
+  OldLibraries& old_libraries_;
   SessionsStatistics& statistics_;
 };
 

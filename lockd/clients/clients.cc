@@ -25,11 +25,12 @@ Clients::Clients(const SessionsConfig& config, base::Processor self, Replica& re
       outbox_(replica, statistics_),
       rights_(config_.rights, self, replica, outbox_),
       waits_(replica),
-      slots_(replica, outbox_, rights_, waits_, statistics_, times_),
+      old_libraries_(config_, replica),
+      slots_(replica, outbox_, rights_, waits_, old_libraries_, statistics_, times_),
       connections_(config_, slots_, instances, watchers, statistics_),
-      answers_(config_, replica, connections_, statistics_),
+      answers_(config_, replica, connections_, old_libraries_, statistics_),
       requests_(self, replica, access_, outbox_, rights_, waits_, slots_, connections_, answers_,
-                statistics_, times_),
+                old_libraries_, statistics_, times_),
       barriers_(config_, replica, outbox_, connections_, answers_),
       news_(replica, queries, answers_),
       sessions_(config_, self, replica, outbox_, slots_, connections_, answers_, statistics_,
@@ -168,6 +169,7 @@ void Clients::on(Instant now, ConnectionId id, const protocol::Keepalive& keepal
   if (SessionSlot* slot = connections_.slot_of(connection)) {
     slot->hear(now, keepalive.acknowledged);
     if (keepalive.acknowledged != RequestId{}) slot->called = now;
+    old_libraries_.on_message(now, slot->id, keepalive.stamp, keepalive.acknowledged, true);
   }
   answers_.tell_state(now, id);
 }
@@ -184,14 +186,25 @@ void Clients::on(Instant now, ConnectionId id, const protocol::Close&) {
 
 void Clients::on(Instant now, ConnectionId id, const protocol::UnderRights& word) {
   SessionSlot* slot = connections_.slot_of(*connections_.find(id));
-  if (slot != nullptr) {
-    slot->takes_rights = true;
-    slot->borrows = word.borrows && config_.rights.new_places != nullptr;
-    slot->repeats_up_to = word.last;
-  } else {
-    connections_.refuse(now, id, protocol::Refusal::malformed,
-                        "a request needs a session, which Welcome tells");
+  if (slot == nullptr) {
+    return connections_.refuse(now, id, protocol::Refusal::malformed, kNeedsSession);
   }
+  slot->takes_rights = MUTANT("old_library_gets_cached_locks");
+  slot->repeats_up_to = word.last;
+  old_libraries_.on(slot->id, word);
+}
+
+void Clients::on(Instant now, ConnectionId id, const protocol::Capabilities& capabilities) {
+  SessionSlot* slot = connections_.slot_of(*connections_.find(id));
+  if (slot == nullptr) {
+    return connections_.refuse(now, id, protocol::Refusal::malformed, kNeedsSession);
+  }
+  slot->takes_rights = capabilities.caches;
+  slot->borrows =
+      capabilities.caches && capabilities.borrows && config_.rights.new_places != nullptr;
+  slot->repeats_up_to = capabilities.last;
+  old_libraries_.forget(slot->id);
+  answers_.tell(now, *slot, protocol::Margin{config_.margin});
 }
 
 void Clients::on(Instant now, ConnectionId id, const protocol::LastCallQuery& query) {
@@ -270,7 +283,7 @@ void Clients::on(Instant now, ConnectionId id, const protocol::MetersQuery& quer
 // ---- What comes of it ----
 
 void Clients::tell_rights(Instant now) {
-  while (const auto outcome = rights_.poll_outcome()) requests_.on(now, *outcome);
+  while (const auto outcome = rights_.poll_outcome(now)) requests_.on(now, *outcome);
 }
 
 void Clients::tell(Instant now, const Effect& outcome) {
@@ -376,7 +389,7 @@ void Clients::advance(Instant now) {
 std::optional<base::Duration> Clients::next_timeout() const {
   std::optional<base::Duration> next = next_sweep_;
   for (const auto& due : {waits_.next_timeout(), barriers_.receipts_due(), rights_.next_timeout(),
-                          outbox_.next_timeout()}) {
+                          outbox_.next_timeout(), old_libraries_.next_timeout()}) {
     if (due) next = next ? std::min(*next, *due) : due;
   }
   return next;
@@ -384,6 +397,7 @@ std::optional<base::Duration> Clients::next_timeout() const {
 
 void Clients::handle_timeout(Instant now) {
   outbox_.retry(now);
+  requests_.submit_delayed(now);
   requests_.end_waits(now);
   rights_.handle_timeout(now);
   if (barriers_.receipts_due() && *barriers_.receipts_due() <= now.boot) {

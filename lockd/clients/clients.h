@@ -19,6 +19,7 @@
 #include "lockd/clients/member_requests.h"
 #include "lockd/clients/news.h"
 #include "lockd/clients/node_requests.h"
+#include "lockd/clients/old_libraries.h"
 #include "lockd/clients/outbox.h"
 #include "lockd/clients/queries.h"
 #include "lockd/clients/requests.h"
@@ -72,6 +73,7 @@ class Clients {
   // In front of shut_down(), so that no lock is lost with the daemon that is in no table.
   void give_rights_back(Instant now) { rights_.end(now); }
   bool rights_given_back() const { return rights_.all_given_back(); }
+  bool has_holds_under_way() const { return rights_.has_holds_under_way(); }
 
   // Takes no client any more, and tells each that its daemon leaves: what they hold stays theirs
   // until the duration that they were told has run out [safety rule 10].
@@ -106,6 +108,7 @@ class Clients {
   void on(Instant now, ConnectionId id, const liblock::protocol::Keepalive& keepalive);
   void on(Instant now, ConnectionId id, const liblock::protocol::Close& close);
   void on(Instant now, ConnectionId id, const liblock::protocol::UnderRights& word);
+  void on(Instant now, ConnectionId id, const liblock::protocol::Capabilities& capabilities);
   void on(Instant now, ConnectionId id, const liblock::protocol::StatusQuery& query);
   void on(Instant now, ConnectionId id, const liblock::protocol::LastCallQuery& query);
   void on(Instant now, ConnectionId id, const liblock::protocol::MetersQuery& query);
@@ -138,6 +141,7 @@ class Clients {
   Outbox outbox_;
   Rights rights_;
   Waits waits_;
+  OldLibraries old_libraries_;
   Slots slots_;
   Connections connections_;
   Answers answers_;

@@ -25,6 +25,7 @@ std::optional<protocol::Lent> Rights::lend(Instant now, SessionSlot& slot, ByNam
   const bool worth_it =
       right.uses_in_a_row >= config_.lent_after && right.holds.empty() && tokens > 0;
   if (!slot.borrows || !worth_it || right.mode != dlm::Mode::ex) return std::nullopt;
+  if (!has_room(slot, 1)) return std::nullopt;
   if (!slot.places && slot.connection) slot.places = config_.new_places(*slot.connection);
   Loan::To to{slot.id, 0};
   for (auto at = lent_.lower_bound(to); at != lent_.end() && at->first == to; ++at) ++to.place;

@@ -136,13 +136,13 @@ SessionSlot* Requests::hear(Instant now, ConnectionId id, const protocol::AskedH
   Connection& connection = *connections_.find(id);
   SessionSlot* slot = connections_.slot_of(connection);
   if (slot == nullptr) {
-    connections_.refuse(now, id, protocol::Refusal::malformed,
-                        "a request needs a session, which Welcome tells");
+    connections_.refuse(now, id, protocol::Refusal::malformed, kNeedsSession);
     return nullptr;
   }
   connection.stamp = header.stamp;
   slot->hear(now, header.acknowledged);
   slot->called = now;
+  old_libraries_.on_message(now, slot->id, header.stamp, header.acknowledged, false);
   return slot;
 }
 
@@ -161,6 +161,7 @@ void Requests::take(Instant now, SessionSlot& slot, RequestId request, Command::
 
 void Requests::submit(Instant now, const SessionSlot& slot, RequestId request,
                       Command::Body& body) {
+  if (old_libraries_.delays(now, slot.id, request, std::holds_alternative<Release>(body))) return;
   const Request header{slot.id, slot.generation, request, slot.acknowledged};
   std::visit(
       [&](auto& one) {
@@ -179,12 +180,11 @@ bool Requests::is_vain_try(const SessionSlot& slot, RequestId request, base::Loc
   return true;
 }
 
-// Whether the lock that a process has left behind is another user's; root may have it.
+// Whether the lock that a process has left behind is another user's; root may have it. The table
+// can change before the request is ordered, so with feature::checked_adoption it checks again.
 bool Requests::adopts_of_another(const SessionSlot& slot, const protocol::Acquire& acquire) const {
-  const State* table = replica_.table();
-  if ((acquire.flags & base::lock_flag::adopt_orphan) == 0 || slot.uid == 0 || table == nullptr) {
-    return false;
-  }
+  const State* table = replica_.last_table();
+  if (slot.uid == 0 || table == nullptr) return false;
   const dlm::ResourceName name{base::bytes_of(acquire.lockspace), base::bytes_of(acquire.resource)};
   const auto orphan = table->find_orphan(self_.node, name, acquire.mode);
   const Session* left_by = orphan ? table->find(orphan->session) : nullptr;
@@ -233,10 +233,14 @@ void Requests::on(Instant now, ConnectionId id, const protocol::Acquire& acquire
           why_denied(id, *slot, acquire.request, acquire.lockspace, acquire.resource)) {
     return deny(now, *slot, acquire.request, *why);
   }
-  if (adopts_of_another(*slot, acquire)) {
-    if (const auto why = why_no_administrator(id, acquire.lockspace, acquire.resource)) {
-      return deny(now, *slot, acquire.request, *why);
-    }
+  if ((acquire.flags & base::lock_flag::any_user) != 0) {
+    return answers_.answer(now, *slot, acquire.request, protocol::Answer::invalid);
+  }
+  base::LockFlags permission = 0;
+  if ((acquire.flags & base::lock_flag::adopt_orphan) != 0) {
+    const auto why = why_no_administrator(id, acquire.lockspace, acquire.resource);
+    if (why && adopts_of_another(*slot, acquire)) return deny(now, *slot, acquire.request, *why);
+    if (!why) permission = base::lock_flag::any_user;
   }
   if (is_vain_try(*slot, acquire.request, acquire.flags)) {
     return answers_.answer(now, *slot, acquire.request, protocol::Answer::not_quorate);
@@ -248,7 +252,10 @@ void Requests::on(Instant now, ConnectionId id, const protocol::Acquire& acquire
     note_times(now, *slot, *outcome, acquire.request, nullptr);
     return answers_.answer(now, *slot, *outcome, answer_to(outcome->status, false));
   }
-  take(now, *slot, acquire);
+  rights_.make_room(now, *slot, 1);
+  protocol::Acquire ordered = acquire;
+  ordered.flags |= permission;
+  take(now, *slot, ordered);
 }
 
 void Requests::on(Instant now, ConnectionId id, const protocol::Release& release) {
@@ -268,6 +275,7 @@ void Requests::on(Instant now, ConnectionId id, const protocol::Release& release
     if (released->lent) answers_.tell(now, *slot, *released->lent);
     return;
   }
+  old_libraries_.on(now, slot->id, release);
   protocol::Release ordered = release;
   ordered.flags |= rights_.wish(now, *slot, release.lock);
   take(now, *slot, ordered);
@@ -300,6 +308,7 @@ void Requests::on(Instant now, ConnectionId id, const protocol::AcquireAll& all)
   for (const protocol::AcquirePart& part : all.parts) {
     rights_.publish(now, part.lockspace, part.resource);
   }
+  rights_.make_room(now, *slot, all.parts.size());
   take(now, *slot, all);
 }
 
@@ -345,14 +354,58 @@ void Requests::on(Instant now, ConnectionId id, const protocol::JoinLockspace& j
   take(now, *slot, join);
 }
 
+// Whether the leave would free the locks of another program at once, as it does in a cluster
+// without feature::eviction.
+bool Requests::ends_holders(const SessionSlot& slot, const protocol::LeaveLockspace& leave) {
+  const State* table = replica_.last_table();
+  if (!leave.force || table == nullptr || table->has(feature::eviction)) return false;
+  const Lockspace* lockspace = table->lockspaces().find(leave.lockspace);
+  const LockspaceMember* member = lockspace != nullptr ? lockspace->member(self_.node) : nullptr;
+  if (member == nullptr || member->uses > 1 || MUTANT("old_format_leaves_by_force")) return false;
+  return std::ranges::any_of(lockspace->users, [&](SessionId user) {
+    const Session& session = *table->find(user);
+    if (user == slot.id || session.at.node != self_.node || session.ended()) return false;
+    const SessionSlot* other = slots_.find(user);
+    return table->locks().count_of(user) > 0 || (other != nullptr && !other->unanswered.empty());
+  });
+}
+
 void Requests::on(Instant now, ConnectionId id, const protocol::LeaveLockspace& leave) {
   SessionSlot* slot = hear(now, id, leave);
   if (slot == nullptr) return;
   if (const auto why = why_no_administrator(id, leave.lockspace)) {
     return deny(now, *slot, leave.request, *why);
   }
+  if (ends_holders(*slot, leave)) {
+    return answers_.answer(
+        now, *slot, Reply{leave.request, {}, {}, {}}, protocol::Answer::busy,
+        "other programs in this lockspace hold locks, and a forced leave could free them too early "
+        "until all nodes are updated; stop these programs first, or finish the update");
+  }
   rights_.publish_lockspace(now, leave.lockspace);
   take(now, *slot, leave);
+}
+
+// The session was resumed before the client could ask. PUBLISH adds no lock to it after that, so
+// the answer is final [safety rule 67].
+void Requests::on(Instant now, ConnectionId id, const protocol::ConfirmHold& confirm) {
+  const SessionSlot* slot = connections_.slot_of(*connections_.find(id));
+  if (slot == nullptr) {
+    return connections_.refuse(now, id, protocol::Refusal::malformed, kNeedsSession);
+  }
+  const State* table = replica_.last_table();
+  const auto lock = table != nullptr ? table->find_lock(slot->id, confirm.acquire) : std::nullopt;
+  const bool kept = (lock && lock->granted) || MUTANT("cached_lock_confirmed_unseen");
+  answers_.tell(now, *slot, protocol::HoldSettled{confirm.acquire, kept});
+}
+
+void Requests::submit_delayed(Instant now) {
+  for (const auto& [session, request] : old_libraries_.take_due(now)) {
+    SessionSlot& slot = *slots_.find(session);
+    const auto found = slot.unanswered.find(request);
+    if (found == slot.unanswered.end() || slot.phase != Phase::attached) continue;
+    submit(now, slot, request, found->second);
+  }
 }
 
 void Requests::submit_again(Instant now, SessionSlot& slot) {
@@ -460,6 +513,11 @@ std::string Requests::advice_on(Instant now, const SessionSlot& slot, const Comm
       }
       return "the flags do not go together, or not with the mode; see the header of the call";
     case Status::not_permitted:
+      if (const auto* acquire = std::get_if<Acquire>(&asked);
+          acquire != nullptr && (acquire->flags & base::lock_flag::adopt_orphan) != 0) {
+        return "the orphan lock belongs to another user, or the lockspace does not let this user "
+               "in; adopt the lock as its owner or as root";
+      }
       return "the permissions of the lockspace do not let this user in; \"lockctl ls "
              "--lockspaces\" shows who may";
     default:

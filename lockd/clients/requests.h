@@ -13,6 +13,7 @@
 #include "lockd/clients/barrier_outcomes.h"
 #include "lockd/clients/connections.h"
 #include "lockd/clients/lock_times.h"
+#include "lockd/clients/old_libraries.h"
 #include "lockd/clients/outbox.h"
 #include "lockd/clients/slots.h"
 #include "lockd/clients/waits.h"
@@ -21,11 +22,13 @@
 
 namespace lockd {
 
+inline constexpr const char* kNeedsSession = "a request needs a session, which Welcome tells";
+
 class Requests {
  public:
   Requests(base::Processor self, Replica& replica, const AccessRules& access, Outbox& outbox,
            Rights& rights, Waits& waits, Slots& slots, Connections& connections, Answers& answers,
-           SessionsStatistics& statistics, LockTimes& times)
+           OldLibraries& old_libraries, SessionsStatistics& statistics, LockTimes& times)
       : self_(self),
         replica_(replica),
         access_(access),
@@ -35,6 +38,7 @@ class Requests {
         slots_(slots),
         connections_(connections),
         answers_(answers),
+        old_libraries_(old_libraries),
         statistics_(statistics),
         times_(times) {}
 
@@ -58,6 +62,7 @@ class Requests {
   void on(Instant now, ConnectionId id, const liblock::protocol::DropOrphans& drop);
   void on(Instant now, ConnectionId id, const liblock::protocol::JoinLockspace& join);
   void on(Instant now, ConnectionId id, const liblock::protocol::LeaveLockspace& leave);
+  void on(Instant now, ConnectionId id, const liblock::protocol::ConfirmHold& confirm);
 
   // What an outcome leaves to others: nothing, to end the session, or to say how an arrival stands.
   struct SessionGone {};
@@ -72,6 +77,9 @@ class Requests {
 
   // After a resume: what has no answer is ordered again, under the new attachment.
   void submit_again(Instant now, SessionSlot& slot);
+
+  // Orders the requests of old libraries whose delay is over.
+  void submit_delayed(Instant now);
 
   // Tells how what waits stands by now: grants whose telling was lost with an old table, or held
   // back from the client of an orphan.
@@ -98,6 +106,7 @@ class Requests {
   void take(Instant now, SessionSlot& slot, RequestId request, Command::Body body);
   void submit(Instant now, const SessionSlot& slot, RequestId request, Command::Body& body);
   bool is_vain_try(const SessionSlot& slot, RequestId request, base::LockFlags flags);
+  bool ends_holders(const SessionSlot& slot, const liblock::protocol::LeaveLockspace& leave);
   bool adopts_of_another(const SessionSlot& slot, const liblock::protocol::Acquire& acquire) const;
   std::optional<std::string> why_denied(ConnectionId id, const SessionSlot& slot, RequestId request,
                                         const std::string& lockspace,
@@ -124,6 +133,7 @@ class Requests {
   Slots& slots_;
   Connections& connections_;
   Answers& answers_;
+  OldLibraries& old_libraries_;
   SessionsStatistics& statistics_;
   LockTimes& times_;
   LimitAdvice limit_advice_;

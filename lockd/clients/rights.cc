@@ -34,6 +34,23 @@ std::string key_of(const dlm::ResourceName& name) {
 
 // ---- What clients ask for ----
 
+// Whether the table would take every lock that the session can have by then, and so many more. The
+// count is generous, because it includes the cached locks of all sessions at this daemon.
+bool Rights::has_room(const SessionSlot& slot, std::size_t more) const {
+  if (MUTANT("publish_ignores_session_limit")) return true;
+  const State* table = replica_.last_table();
+  if (table == nullptr) return false;
+  const std::size_t in_table = table->locks().count_of(slot.id);
+  const std::size_t at_most = in_table + protocol::kPartsMax * slot.unanswered.size() +
+                              held_.size() + lent_.size() + kHoldsMax * leaving_.size();
+  return in_table < kLocksOfSessionMax && at_most + more <= table->limits().locks.locks_per_session;
+}
+
+void Rights::make_room(Instant now, const SessionSlot& slot, std::size_t locks) {
+  if (held_.empty() && lent_.empty()) return;
+  if (!has_room(slot, locks)) publish(now, slot.id);
+}
+
 // Only what nobody else has to know of [safety rule 64].
 bool Rights::may_grant(Instant now, const SessionSlot& slot, const protocol::Acquire& asked,
                        const Right& right) const {
@@ -48,8 +65,7 @@ bool Rights::may_grant(Instant now, const SessionSlot& slot, const protocol::Acq
   return table != nullptr && here && reviewed_ == replica_.table_version() &&
          slot.phase == SessionSlot::Phase::attached && slot.takes_rights && asked.plain() && room &&
          (fresh || MUTANT("right_grants_repeated")) && dlm::covers(right.mode, asked.mode) &&
-         table->locks().count_of(slot.id) < kLocksOfSessionMax &&
-         table->lets_hold(slot.id, asked.lockspace, held_.size() + 1);
+         has_room(slot, 1) && table->lets_hold(slot.id, asked.lockspace, held_.size() + 1);
 }
 
 std::optional<Reply> Rights::acquire(Instant now, const SessionSlot& slot,
@@ -136,7 +152,7 @@ std::optional<Rights::Released> Rights::release(Instant now, SessionSlot& slot,
 base::LockFlags Rights::wish(Instant now, const SessionSlot& slot, RequestId lock) {
   const State* table = replica_.table();
   if (!config_.wanted || ended_ || !slot.takes_rights || table == nullptr ||
-      !(table->has(feature::rights) || MUTANT("right_asked_of_old_nodes"))) {
+      !(table->has(feature::cached_locks) || MUTANT("right_asked_of_old_nodes"))) {
     return 0;
   }
   const std::optional<dlm::LockView> view = table->find_lock(slot.id, lock);
@@ -307,6 +323,7 @@ void Rights::review(Instant now) {
     if (session.opened_by != self_ || session.ended()) continue;
     Publish unknown{id, {}};
     for (const dlm::LockView& lock : table.locks_of(id, table.locks().count_of(id))) {
+      if (dlm::is_placeholder(lock.flags)) continue;
       const auto known = rights_.find(key_of(lock.on));
       if (known != rights_.end() && known->second.name == lock.lock.acquired_by) continue;
       const bool leaves = std::any_of(leaving_.begin(), leaving_.end(), [&](const Leaving& one) {
@@ -322,7 +339,7 @@ void Rights::review(Instant now) {
   }
 }
 
-std::optional<Rights::Outcome> Rights::poll_outcome() {
+std::optional<Rights::Outcome> Rights::poll_outcome(Instant now) {
   const State* table = replica_.table();
   while (outcomes_.empty() && !leaving_.empty() && table != nullptr) {
     const Leaving& leaving = leaving_.front();
@@ -333,6 +350,7 @@ std::optional<Rights::Outcome> Rights::poll_outcome() {
       statistics_.lost += kept ? 0 : 1;
       outcomes_.push_back({hold.session, hold.lock, kept || MUTANT("publish_outcome_unseen")});
     }
+    placeholders_.on_published(now, {leaving.house, leaving.name});
     leaving_.pop_front();
   }
   if (outcomes_.empty()) return std::nullopt;
@@ -365,6 +383,7 @@ void Rights::handle_timeout(Instant now) {
     if (!held_.empty() || !lent_.empty()) look_soon(now);
   }
   publish_unused(now, config_.unused_max);
+  placeholders_.handle_timeout(now);
 }
 
 void Rights::look_soon(Instant now) {
@@ -372,9 +391,11 @@ void Rights::look_soon(Instant now) {
 }
 
 std::optional<base::Duration> Rights::next_timeout() const {
-  if (by_use_.empty()) return look_at_;
-  const base::Duration unused = rights_.find(by_use_.front())->second.used + config_.unused_max;
-  return look_at_ ? std::min(*look_at_, unused) : unused;
+  std::optional<base::Duration> next = look_at_;
+  const auto at = [&next](base::Duration due) { next = std::min(next.value_or(due), due); };
+  if (const auto due = placeholders_.next_timeout()) at(*due);
+  if (!by_use_.empty()) at(rights_.find(by_use_.front())->second.used + config_.unused_max);
+  return next;
 }
 
 void Rights::check_invariants() const {

@@ -21,6 +21,7 @@
 #include "liblock/protocol/lent_places.h"
 #include "liblock/protocol/messages.h"
 #include "lockd/clients/outbox.h"
+#include "lockd/clients/placeholders.h"
 #include "lockd/clients/session_slot.h"
 #include "lockd/clients/sessions_config.h"
 #include "lockd/clients/uses.h"
@@ -70,7 +71,12 @@ class Rights {
  public:
   // What is given by reference must outlive this.
   Rights(const RightsConfig& config, base::Processor self, const Replica& replica, Outbox& outbox)
-      : config_(config), self_(self), replica_(replica), outbox_(outbox), uses_(config.uses) {}
+      : config_(config),
+        self_(self),
+        replica_(replica),
+        outbox_(outbox),
+        placeholders_(replica, outbox),
+        uses_(config.uses) {}
 
   // The outcome, granted or busy. None if it has to be ordered; what stands in its way here is
   // given back in front of it. The lease must be worth telling.
@@ -99,11 +105,18 @@ class Rights {
   // All that this session holds: it may go elsewhere, or end.
   void publish(Instant now, SessionId session);
 
+  // A request for so many locks is about to be ordered. If the session is near its limit, its
+  // cached locks go into the table first, so that the limit refuses the request and not them.
+  void make_room(Instant now, const SessionSlot& slot, std::size_t locks);
+
   void publish_all(Instant now);
 
   // The daemon is about to leave: it asks for no right any more, and gives back what it has.
   void end(Instant now);
   bool all_given_back() const;
+
+  // Whether a client holds a lock that is still on its way into the table.
+  bool has_holds_under_way() const { return !leaving_.empty(); }
 
   // An outcome for the house: a right was given, or somebody waits for one.
   void on(Instant now, const Settled& settled);
@@ -119,7 +132,7 @@ class Rights {
     RequestId lock{};
     bool kept = false;
   };
-  std::optional<Outcome> poll_outcome();
+  std::optional<Outcome> poll_outcome(Instant now);
 
   void handle_timeout(Instant now);
   std::optional<base::Duration> next_timeout() const;
@@ -161,6 +174,7 @@ class Rights {
   // By lockspace and resource.
   using ByName = std::map<std::string, Right, std::less<>>;
 
+  bool has_room(const SessionSlot& slot, std::size_t more) const;
   bool may_grant(Instant now, const SessionSlot& slot, const liblock::protocol::Acquire& asked,
                  const Right& right) const;
   void publish(Instant now, ByName::iterator right, std::uint64_t& reason);
@@ -193,6 +207,7 @@ class Rights {
   std::deque<Leaving> leaving_;
   std::set<RequestId> unheard_;  // Given back before it was told that they were given.
   std::deque<Outcome> outcomes_;
+  Placeholders placeholders_;
   Uses uses_;
   bool ended_ = false;
   std::optional<base::Duration> look_at_;  // For what is held for long.

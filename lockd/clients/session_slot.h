@@ -51,7 +51,7 @@ struct SessionSlot {
   enum class Welcome : std::uint8_t { none, opened, resumed };
   Welcome welcome_due = Welcome::none;
 
-  // Its client has said UnderRights over this connection.
+  // Its client has said over this connection that it accepts cached locks.
   bool takes_rights = false;
 
   // And that it borrows: by these places, which it gets over this connection.
@@ -62,7 +62,7 @@ struct SessionSlot {
   unsigned overtaken = 0;
 
   // The latest instant until which any daemon can have told the client that it may rely on its
-  // locks.
+  // locks, plus the margin.
   std::optional<Instant> promised;
 
   // When the client was last heard of, and whether the last look found that too long ago.

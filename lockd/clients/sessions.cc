@@ -167,8 +167,7 @@ void Sessions::welcome(Instant now, SessionSlot& slot) {
   welcome.generation = base::value(slot.generation);
   welcome.lease = config_.lease;
   welcome.primary = replica_.table() != nullptr;
-  welcome.note = answers_.note(now, slot);
-  answers_.tell(now, slot, welcome);
+  answers_.welcome(now, slot, welcome);
 }
 
 SessionSlot* Sessions::on(Instant now, const Resumed& resumed) {

@@ -78,9 +78,9 @@ struct SessionsConfig {
   // has lost them. That is the replica's lease less its margin.
   base::Duration lease = std::chrono::milliseconds(1800);
 
-  // A client on another machine counts by other clocks. By this daemon's clocks it can rely on a
-  // promise for so much longer.
-  base::Duration drift{0};
+  // A lock stays blocked for so long after its client's deadline. This is the configured margin,
+  // plus an allowance for the drift between the clocks of the client and the daemon.
+  base::Duration margin = std::chrono::milliseconds(205);
 
   // How long the receipts of outcomes of barriers are collected, before they are ordered in one
   // command. That is earlier if they fill it.

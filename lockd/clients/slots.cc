@@ -64,6 +64,7 @@ void Slots::release(Instant now, SessionId id) {
   count_down(found->second.uid);
   rights_.publish(now, id);
   outbox_.discard(id);
+  old_libraries_.forget(id);
   waits_.end_all(found->second);
   times_.release_all(now, found->second.times);
   slots_.erase(found);

@@ -9,6 +9,7 @@
 #include <optional>
 
 #include "lockd/clients/lock_times.h"
+#include "lockd/clients/old_libraries.h"
 #include "lockd/clients/outbox.h"
 #include "lockd/clients/rights.h"
 #include "lockd/clients/session_slot.h"
@@ -21,11 +22,12 @@ namespace lockd {
 class Slots {
  public:
   Slots(const Replica& replica, Outbox& outbox, Rights& rights, Waits& waits,
-        SessionsStatistics& statistics, LockTimes& times)
+        OldLibraries& old_libraries, SessionsStatistics& statistics, LockTimes& times)
       : replica_(replica),
         outbox_(outbox),
         rights_(rights),
         waits_(waits),
+        old_libraries_(old_libraries),
         statistics_(statistics),
         times_(times) {}
 
@@ -84,6 +86,7 @@ class Slots {
   Outbox& outbox_;
   Rights& rights_;
   Waits& waits_;
+  OldLibraries& old_libraries_;
   SessionsStatistics& statistics_;
   LockTimes& times_;
   std::map<SessionId, SessionSlot> slots_;

@@ -58,6 +58,9 @@ class AgentListener : private Carrier::Listener {
   // Who is in this list from now on: names and serial numbers of certificates.
   void refuse(const std::set<std::string>& refused);
 
+  // Accepts no new links.
+  void stop_listening();
+
   // Lets nobody in any more, and ends all links: the agents go to other nodes, where their clients
   // go on with what they hold.
   void stop();
@@ -84,7 +87,6 @@ class AgentListener : private Carrier::Listener {
   AgentListener(uv_loop_t& loop, const Config& config, ClientServer::Listener& clients, Log& log);
 
   base::Result<void, std::string> listen(const std::string& address);
-  void stop_listening();
   void accept_when_ready();
   void accept_one();
   void on_event(Carrier& carrier, const LinkEvent& event) override;

@@ -290,6 +290,8 @@ void Service::before_waiting() {
   write_tree();
   if (agents_ != nullptr) agents_->set_serves(daemon_->clients().may_tell(now));
   flush();
+  // The links stay until the cached locks of their clients are in the table [safety rule 67].
+  if (agents_ != nullptr && daemon_->has_dismissed_clients()) agents_->stop();
   if (daemon_->waits_for_readers()) pump(now);
   write_record();
   steward_->attend(now);
@@ -435,7 +437,7 @@ void Service::stop() {
   if (stopping_) return end();
   stopping_ = true;
   clients_->stop_listening();
-  if (agents_ != nullptr) agents_->stop();
+  if (agents_ != nullptr) agents_->stop_listening();
   daemon_->stop(base::read_clocks());
   unsettled_ = true;
 }

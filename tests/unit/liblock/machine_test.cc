@@ -263,53 +263,6 @@ TEST_CASE("a reconnect resumes the session and asks again, under the same ids") 
   CHECK(wire.only_event<Granted>().request == queued);
 }
 
-TEST_CASE("what is held under a right is given up with the connection [safety rule 67]") {
-  Wire wire;
-  wire.open();
-  const auto hold_under_right = [&](const std::string& name, std::uint64_t token) {
-    const RequestId request = wire.acquire(name);
-    wire.say(protocol::Reply{request,
-                             Answer::granted,
-                             Mode::ex,
-                             Token{token},
-                             base::grant_note::under_right,
-                             {},
-                             wire.note(),
-                             ""});
-    CHECK(wire.only_event<Granted>().notes == 0);
-    wire.clear();
-    return request;
-  };
-  const RequestId kept = hold_under_right("kept", 1);
-  const RequestId taken = hold_under_right("taken", 2);
-  const RequestId open = hold_under_right("open", 3);
-  const RequestId given = hold_under_right("given", 4);
-  wire.say(protocol::HoldSettled{kept, true});
-  CHECK(wire.events.empty());
-  wire.say(protocol::HoldSettled{taken, false});
-  CHECK(wire.only_event<GrantLost>().request == taken);
-  CHECK(wire.machine.valid_for(wire.now, taken) == 0s);
-
-  wire.clear();
-  REQUIRE(wire.machine.release(wire.now, given).has_value());
-  wire.drain();
-  const RequestId release = wire.all_sent<protocol::Release>().at(0).request;
-  wire.disconnect();
-  CHECK(wire.only_event<GrantLost>().request == open);
-  CHECK(wire.machine.valid_for(wire.now, kept) > 0s);
-
-  // The daemon may have put it into the table, or have executed a release that it has not answered.
-  wire.reconnect();
-  wire.welcome(true);
-  CHECK(wire.last_before_welcome > release);
-  const auto releases = wire.all_sent<protocol::Release>();
-  CHECK(releases.size() == 3);
-  CHECK(releases.back().lock == open);
-  wire.clear();
-  wire.reply(release, Answer::not_held);
-  CHECK(wire.only_event<Released>().in_time);
-}
-
 namespace {
 
 // A client that may take the lock "a" by itself.
@@ -358,6 +311,25 @@ TEST_CASE("who stood still while he took a lent lock does not have it [safety ru
   CHECK_FALSE(wire.take(kLease).has_value());
   CHECK_FALSE(wire.place().look().held);
   CHECK(wire.machine.held() == 0);
+}
+
+TEST_CASE("a lent lock that was recalled during a pause in the call is released [safety rule 69]") {
+  LentWire wire;
+  const auto pause = [&] {
+    CHECK(wire.place().end().held);
+    return wire.now + kLease;
+  };
+  CHECK_FALSE(wire.machine.take_lent(wire.now, {"default", "a", Mode::ex}, pause).has_value());
+  wire.drain();
+  const auto release = wire.only_sent<protocol::Release>();
+  CHECK(release.lock == wire.place().acquire());
+  CHECK(release.token == Token{1001});
+}
+
+TEST_CASE("a client at its limit of locks takes no lent lock [safety rule 68]") {
+  LentWire wire;
+  for (std::size_t i = 0; i < kLocksMax; ++i) wire.acquire("b");
+  CHECK_FALSE(wire.take().has_value());
 }
 
 TEST_CASE("a lent lock that its daemon has taken back is released like any other") {
@@ -414,7 +386,7 @@ TEST_CASE("what was lent is gone with the connection [safety rule 70]") {
   const auto held = wire.take();
   REQUIRE(held.has_value());
   wire.disconnect();
-  CHECK(wire.only_event<GrantLost>().request == held->request);
+  CHECK_FALSE(wire.machine.give_back_lent(wire.now, held->request));
 
   // Its daemon was killed, and could not take the word back.
   LentWire other;

@@ -25,7 +25,7 @@ struct Wire {
   ClientMachine machine;
   Instant now{1000s, 900s};
   protocol::FrameCutter cutter{protocol::kRequestBytesMax};
-  std::vector<protocol::Request> sent;  // Since the last clear, but for UnderRights,
+  std::vector<protocol::Request> sent;  // Since the last clear, but for Capabilities,
   RequestId last_before_welcome{};      // which said this last.
   std::vector<Event> events;            // But for those of jeopardy.
   std::vector<bool> jeopardy;           // Began, or ended.
@@ -44,7 +44,7 @@ struct Wire {
       cutter.append(*bytes);
       for (auto content = cutter.next(); *content; content = cutter.next()) {
         protocol::Request request = *protocol::decode_request(**content);
-        if (const auto* word = std::get_if<protocol::UnderRights>(&request)) {
+        if (const auto* word = std::get_if<protocol::Capabilities>(&request)) {
           last_before_welcome = word->last;
           continue;
         }
@@ -81,7 +81,7 @@ struct Wire {
     drain();
   }
   void welcome(bool resumed = false, std::uint64_t session = 7,
-               std::uint16_t version = base::feature::semaphores.version) {
+               std::uint16_t version = base::kNewestProtocolVersion) {
     protocol::Welcome welcome;
     welcome.version = version;
     welcome.resumed = resumed;

@@ -255,6 +255,7 @@ Client& Cluster::connect(std::size_t node, const Peer& peer, std::uint8_t proces
 Client& Cluster::open(std::size_t node, std::uint32_t uid, std::uint8_t process) {
   Client& client = connect(node, uid, process);
   client.hello();
+  if (daemon(node).clients().may_tell(now) && !client.closed) client.send(protocol::Capabilities{});
   return client;
 }
 

@@ -120,7 +120,7 @@ class Cluster {
 
   Client& connect(std::size_t node, const Peer& peer, std::uint8_t process = 1);
 
-  // Connects and opens a session.
+  // Connects and opens a session, as the present library does without cached locks.
   Client& open(std::size_t node, std::uint32_t uid = 1000, std::uint8_t process = 1);
 
   // Root changes who may do what, at the first node: the ring forms anew for it.

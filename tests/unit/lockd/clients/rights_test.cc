@@ -5,98 +5,14 @@
 #include <string>
 #include <utility>
 
-#include "tests/unit/lockd/test_cluster.h"
+#include "tests/unit/lockd/clients/rights_rig.h"
 
 namespace lockd::test {
 namespace {
 
 using protocol::Answer;
 
-struct Rig {
-  Cluster cluster;
-
-  explicit Rig(std::uint64_t token_range = ReplicaConfig().token_range)
-      : cluster(3, false, kNewestFormat, token_range) {
-    cluster.form_all();
-    cluster.pass(5s);
-    REQUIRE(table(0).has(feature::rights));
-  }
-
-  const State& table(std::size_t node) { return *cluster.daemon(node).replica().table(); }
-  const RightsStatistics& rights(std::size_t node) { return cluster.daemon(node).rights(); }
-
-  Client& open(std::size_t node, std::uint8_t process) {
-    Client& client = cluster.open(node, 0, process);
-    client.send(protocol::UnderRights{});
-    return client;
-  }
-
-  struct Lock {
-    base::RequestId request{};
-    base::Token token{};
-    bool under_right = false;
-  };
-
-  static Lock take(Client& client, const std::string& name) {
-    const base::RequestId request = client.acquire(name);
-    protocol::Reply reply = client.answer(request).value();
-    if (reply.answer == Answer::queued) reply = client.answer(request).value();
-    REQUIRE(reply.answer == Answer::granted);
-    return {request, reply.token, (reply.notes & base::grant_note::under_right) != 0};
-  }
-
-  static void give(Client& client, const Lock& lock) {
-    CHECK(client.answer(client.release(lock.request, lock.token)).value().answer ==
-          Answer::released);
-    client.acknowledged = client.last_request;
-  }
-
-  // Uses the lock until its node has the right to it.
-  static void earn(Client& client, const std::string& name, int uses = 2) {
-    for (int i = 0; i < uses; ++i) give(client, take(client, name));
-  }
-};
-
-// A client that takes what it is lent by itself, as the library does.
-struct Borrower {
-  Rig& rig;
-  Client& client;
-  protocol::Lent lent;
-  protocol::LentWord word;
-
-  Borrower(Rig& of, std::size_t node, std::uint8_t process, const std::string& name = "a")
-      : rig(of), client(of.cluster.open(node, 0, process)) {
-    client.send(protocol::UnderRights{{}, true});
-    borrow(name);
-  }
-
-  void borrow(const std::string& name) {
-    rig.earn(client, name, 4);
-    lent = client.next<protocol::Lent>().value();
-    CHECK(lent.resource == name);
-    word = {lent.loan};
-  }
-
-  protocol::LentPlace& place() {
-    return rig.cluster.places.at(client.connection())->at(lent.place);
-  }
-
-  bool take(std::uint64_t number) {
-    place().name_holder(base::RequestId{protocol::kFirstLent + number}, base::Owner{7});
-    return change({word.loan, static_cast<std::uint16_t>(word.used + 1), true, protocol::Mode::ex});
-  }
-  bool give() { return change({word.loan, word.used}); }
-  Rig::Lock lock(std::uint64_t number) const {
-    return {base::RequestId{protocol::kFirstLent + number},
-            base::Token{base::value(lent.token) + word.used}, true};
-  }
-
- private:
-  bool change(const protocol::LentWord& to) {
-    const protocol::LentWord from = std::exchange(word, to);
-    return place().change(from, to);
-  }
-};
+using Rig = RightsRig;
 
 // Whether the lock is kept, which the client has to hear before any new time.
 bool outcome_before_new_time(const Client& client) {
@@ -144,12 +60,12 @@ TEST_CASE("what one node uses again and again it grants without a word to the ot
 }
 
 TEST_CASE("no node asks for a right while the format of the cluster is older") {
-  for (const Format format : {kFormatOfLists, kFormatOfShares}) {
+  for (const Format format : {kFormatOfLists, kFormatOfShares, kFormatOfRights, kFormatOfSlots}) {
     Cluster cluster(3, false, format);
     cluster.form_all();
     cluster.pass(5s);
     Client& client = cluster.open(0, 0, 1);
-    client.send(protocol::UnderRights{});
+    client.send(kCaches);
     Rig::earn(client, "a", 10);
     CHECK(cluster.daemon(0).rights().given == 0);
   }
@@ -261,7 +177,7 @@ TEST_CASE(
   Rig rig;
   Client& client = rig.open(0, 1);
   rig.earn(client, "a");
-  client.send(protocol::UnderRights{base::RequestId{base::value(client.last_request) + 1}});
+  client.send(protocol::Capabilities{base::RequestId{base::value(client.last_request) + 1}, true});
   const Rig::Lock lock = rig.take(client, "a");
   CHECK_FALSE(lock.under_right);
   rig.give(client, lock);
@@ -426,7 +342,7 @@ TEST_CASE("who has gone on at another daemon is not put into the table [safety r
   Rig rig;
   Client& client = rig.cluster.open(0, 0, 1);
   const protocol::Welcome welcome = client.next<protocol::Welcome>().value();
-  client.send(protocol::UnderRights{});
+  client.send(kCaches);
   rig.earn(client, "a");
   REQUIRE(rig.take(client, "a").under_right);
   rig.cluster.break_ring(0);
@@ -436,14 +352,14 @@ TEST_CASE("who has gone on at another daemon is not put into the table [safety r
   REQUIRE(elsewhere.next<protocol::Welcome>().value().resumed);
   rig.cluster.form_all();
   rig.cluster.pass(100ms);
-  CHECK(rig.table(1).counts().locks == 0);
+  CHECK(rig.table(1).locks().count_of(welcome.session) == 0);
 }
 
 TEST_CASE("who has gone on at another daemon gets nothing under a right [safety rule 64]") {
   Rig rig(dlm::kTokensOfRight / 2);
   Client& client = rig.cluster.open(0, 0, 1);
   const protocol::Welcome welcome = client.next<protocol::Welcome>().value();
-  client.send(protocol::UnderRights{});
+  client.send(kCaches);
   rig.earn(client, "a");
 
   // Another right uses up all tokens, so the daemon tells nothing of what its table has since.

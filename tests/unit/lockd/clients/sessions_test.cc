@@ -308,6 +308,7 @@ TEST_CASE(
   CHECK(again.answer(wait).value().answer == Answer::queued);
   second.release(other, other_granted.token);
   CHECK(again.answer(wait).value().answer == Answer::granted);
+  again.send(protocol::Capabilities{again.last_request});
   CHECK(again.answer(again.release(lock, granted.token)).value().answer == Answer::released);
 }
 
@@ -737,6 +738,7 @@ TEST_CASE(
   again.last_request = client.last_request;
   again.resume(welcome);
   CHECK(again.next<protocol::Welcome>().value().resumed);
+  again.send(protocol::Capabilities{again.last_request});
   CHECK(again.answer(again.release(lock, granted.token)).value().answer == Answer::released);
 }
 

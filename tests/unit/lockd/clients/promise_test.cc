@@ -1,0 +1,304 @@
+// The daemon's side of the promise: nobody gets a lock before its holder's deadline and the margin
+// have passed, whatever happens to the holder's connection or session.
+#include <doctest/doctest.h>
+
+#include <algorithm>
+
+#include "tests/unit/lockd/clients/rights_rig.h"
+
+namespace lockd::test {
+namespace {
+
+// A program at the first node that holds the lock "a", and one at the third node that wants it.
+struct Promise {
+  explicit Promise(Format format = kNewestFormat) : cluster(3, false, format) {
+    cluster.form_all();
+    cluster.pass(5s);
+    holder = &cluster.connect(0, 0, 1);
+    holder->hello();
+    welcome = holder->next<protocol::Welcome>().value();
+    rival = &cluster.open(2, 0, 2);
+  }
+
+  void hold(bool cached) {
+    if (cached) {
+      holder->send(kCaches);
+      RightsRig::earn(*holder, "a");
+    }
+    lock = RightsRig::take(*holder, "a");
+    REQUIRE(lock.under_right == cached);
+    renew();
+  }
+
+  void renew() {
+    holder->received.clear();
+    holder->keepalive();
+    const protocol::LeaseNote note = holder->next<protocol::State>().value().note;
+    deadline = note.echo.boot + note.remaining;
+  }
+
+  Client& resume_at(std::size_t node) {
+    Client& again = cluster.connect(node, 0, 1);
+    again.last_request = holder->last_request;
+    again.resume(welcome);
+    REQUIRE(again.next<protocol::Welcome>().value().resumed);
+    holder = &again;
+    return again;
+  }
+
+  bool confirmed() const {
+    holder->send(protocol::ConfirmHold{lock.request});
+    return holder->next<protocol::HoldSettled>().value().kept;
+  }
+
+  template <typename Request>
+  protocol::Reply ask(Client& client, Request request) {
+    const base::RequestId id = send(client, std::move(request));
+    return client.answer(id).value();
+  }
+
+  template <typename Request>
+  base::RequestId send(Client& client, Request request) {
+    request.request = client.last_request = base::RequestId{base::value(client.last_request) + 1};
+    request.acknowledged = client.acknowledged;
+    request.stamp = cluster.now;
+    client.send(request);
+    return request.request;
+  }
+
+  void release(base::LockFlags flags) {
+    send(*holder, protocol::Release{{}, {lock.request, lock.token, flags, {}}});
+  }
+
+  // The holder uses a lockspace, which another program at its node leaves by force.
+  protocol::Reply leave_by_force() {
+    Client& leaver = cluster.open(0, 0, 3);
+    ask(leaver, protocol::JoinLockspace{{}, {protocol::JoinKind::create, 0666, "space"}});
+    ask(*holder, protocol::JoinLockspace{{}, {protocol::JoinKind::open, 0, "space"}});
+    return ask(leaver, protocol::LeaveLockspace{{}, {true, "space"}});
+  }
+
+  // The rival gets the lock, but only after the margin.
+  void check_rival_waits() {
+    const base::RequestId wait = rival->acquire("a");
+    const base::Duration earliest = deadline + cluster.config().lease_margin;
+    for (;;) {
+      const auto reply = rival->answer(wait);
+      if (reply && reply->answer == protocol::Answer::granted) break;
+      REQUIRE(cluster.now.boot < earliest + 5s);
+      cluster.pass(10ms);
+      rival->keepalive();
+    }
+    CHECK(cluster.now.boot >= earliest);
+  }
+
+  Cluster cluster;
+  Client* holder = nullptr;
+  Client* rival = nullptr;
+  protocol::Welcome welcome;
+  RightsRig::Lock lock;
+  base::Duration deadline{};
+};
+
+TEST_CASE("a session whose connection broke is closed only after the margin [safety rule 10]") {
+  for (const auto phase : {0ms, 60ms, 120ms, 180ms}) {
+    Promise promise;
+    promise.cluster.pass(phase);
+    promise.hold(false);
+    promise.holder->hang_up(HangUp::broken);
+    promise.check_rival_waits();
+  }
+}
+
+TEST_CASE("a cached lock is confirmed after a broken connection, at any daemon [safety rule 67]") {
+  for (const std::size_t node : {0U, 1U}) {
+    Promise promise;
+    promise.hold(true);
+    promise.holder->hang_up(HangUp::broken);
+    promise.resume_at(node);
+    CHECK(promise.confirmed());
+  }
+}
+
+TEST_CASE(
+    "a cached lock whose holder has moved leaves a placeholder for a lease [safety rule 67]") {
+  Promise promise;
+  promise.hold(true);
+  promise.resume_at(1);
+  CHECK_FALSE(promise.confirmed());
+  SUBCASE("its daemon removes it") {}
+  SUBCASE("it survives a change of the ring") {
+    promise.cluster.form_all();
+  }
+  SUBCASE("it ends with the wait for its daemon") {
+    promise.cluster.kill(0);
+    promise.cluster.form({1, 2});
+  }
+  promise.check_rival_waits();
+}
+
+TEST_CASE("a cached lock whose daemon was killed is not confirmed, and blocks others") {
+  Promise promise;
+  promise.hold(true);
+  promise.cluster.kill(0);
+  promise.cluster.form({1, 2});
+  promise.resume_at(1);
+  CHECK_FALSE(promise.confirmed());
+  promise.check_rival_waits();
+}
+
+TEST_CASE("a client that claims a lock that it never had, or claims it twice, gains nothing") {
+  Promise promise;
+  promise.hold(true);
+  for (int claim = 0; claim < 2; ++claim) {
+    promise.rival->send(protocol::ConfirmHold{promise.lock.request});
+    CHECK_FALSE(promise.rival->next<protocol::HoldSettled>().value().kept);
+    const protocol::Release release{{}, {promise.lock.request, promise.lock.token, 0, {}}};
+    CHECK(promise.ask(*promise.rival, release).answer == protocol::Answer::not_held);
+  }
+  promise.holder->hang_up(HangUp::broken);
+  promise.resume_at(0);
+  CHECK(promise.confirmed());
+  CHECK(promise.confirmed());
+  CHECK(promise.cluster.daemon(1).replica().table()->counts().locks == 1);
+
+  Client& without_session = promise.cluster.connect(0);
+  without_session.send(protocol::ConfirmHold{promise.lock.request});
+  CHECK(without_session.next<protocol::Refused>().value().error == protocol::Refusal::malformed);
+}
+
+TEST_CASE("a daemon that stops while the ring changes still publishes its cached locks") {
+  Promise promise;
+  promise.hold(true);
+  promise.cluster.break_ring(0);
+  promise.cluster.daemon(0).stop(promise.cluster.now);
+  promise.cluster.pass(400ms);
+  REQUIRE_FALSE(promise.cluster.daemon(0).has_dismissed_clients());
+  promise.cluster.form_all();
+  promise.cluster.pass(10ms);
+  REQUIRE(promise.cluster.daemon(0).may_leave(promise.cluster.now));
+  promise.cluster.kill(0);
+  promise.cluster.form({1, 2});
+  promise.resume_at(1);
+  CHECK(promise.confirmed());
+}
+
+TEST_CASE("the locks that a forced leave ends wait for their deadline [safety rule 72]") {
+  for (const bool cached : {false, true}) {
+    Promise promise;
+    promise.hold(cached);
+    CHECK(promise.leave_by_force().answer == protocol::Answer::done);
+    CHECK(promise.holder->next<protocol::Lost>().has_value());
+    promise.check_rival_waits();
+  }
+}
+
+TEST_CASE("a conversion that is granted after a forced leave frees nothing [safety rule 72]") {
+  Promise promise;
+  Client& reader = promise.cluster.open(1, 0, 4);
+  const protocol::Acquire shared{{}, {"default", "a", protocol::Mode::pr}};
+  const protocol::Reply own = promise.ask(*promise.holder, shared);
+  const protocol::Reply other = promise.ask(reader, shared);
+  promise.renew();
+  const protocol::Convert convert{{}, {own.request, protocol::Mode::ex, 0, 0, {}}};
+  REQUIRE(promise.ask(*promise.holder, convert).answer == protocol::Answer::queued);
+  promise.leave_by_force();
+  reader.release(other.request, other.token);
+  promise.check_rival_waits();
+}
+
+TEST_CASE("before format 6 a forced leave is refused while other programs hold locks") {
+  Promise promise(kFormatOfSlots);
+  promise.hold(false);
+  const protocol::Reply refused = promise.leave_by_force();
+  CHECK(refused.answer == protocol::Answer::busy);
+  CHECK(refused.advice.find("finish the update") != std::string::npos);
+
+  promise.release(0);
+  const protocol::LeaveLockspace leave{{}, {true, "space"}};
+  CHECK(promise.ask(promise.cluster.open(0, 0, 5), leave).answer == protocol::Answer::done);
+}
+
+TEST_CASE("an old library gets no cached lock [safety rule 67]") {
+  Promise promise;
+  promise.holder->send(protocol::UnderRights{{}, true});
+  RightsRig::earn(*promise.holder, "a", 10);
+  CHECK(promise.cluster.daemon(0).rights().given == 0);
+}
+
+TEST_CASE("an old library's release of a lost lock waits for the margin [safety rule 13]") {
+  Promise promise;
+  promise.hold(false);
+  promise.cluster.pass(promise.deadline - promise.cluster.now.boot);
+  SUBCASE("on the same connection") {}
+  SUBCASE("after a resume") {
+    promise.holder->hang_up(HangUp::broken);
+    promise.resume_at(1);
+  }
+  promise.release(0);
+  const base::RequestId behind = promise.holder->acquire("b");
+  CHECK_FALSE(promise.holder->answer(behind).has_value());
+  promise.check_rival_waits();
+  CHECK(promise.holder->answer(behind).value().answer == protocol::Answer::granted);
+}
+
+TEST_CASE("an old library that keeps its lease is not delayed") {
+  Promise promise;
+  promise.hold(false);
+  for (int i = 0; i < 20; ++i) {
+    promise.cluster.pass(450ms);
+    promise.renew();
+  }
+  RightsRig::give(*promise.holder, promise.lock);
+  for (int i = 0; i < 20; ++i) {
+    promise.lock = RightsRig::take(*promise.holder, "a");
+    promise.holder->acknowledged = promise.holder->last_request;
+    promise.cluster.pass(300ms);
+    RightsRig::give(*promise.holder, promise.lock);
+  }
+}
+
+TEST_CASE("a lock that an old library gave up with its connection waits for its deadline") {
+  Promise promise;
+  promise.hold(false);
+  promise.holder->hang_up(HangUp::broken);
+  Client& again = promise.resume_at(1);
+  again.send(protocol::UnderRights{base::RequestId{base::value(again.last_request) + 1}});
+  promise.release(base::lock_flag::invalidate_value);
+  promise.check_rival_waits();
+}
+
+TEST_CASE("a session that nears its limit loses its loans first [safety rule 68]") {
+  RightsRig rig;
+  Borrower borrower(rig, 0, 1);
+  for (int i = 0; i < 1025; ++i) {
+    RightsRig::take(borrower.client, std::to_string(i));
+    borrower.client.acknowledged = borrower.client.last_request;
+  }
+  CHECK_FALSE(borrower.take(1));
+}
+
+TEST_CASE("the table refuses an adoption that the daemon could not check") {
+  for (const std::uint32_t heir : {1000U, 1001U, 0U}) {
+    Promise promise;
+    Client& owner = promise.cluster.open(0, 1000, 3);
+    Client& adopter = promise.cluster.open(0, heir, 4);
+    protocol::Acquire acquire{{}, {"default", "a", dlm::Mode::ex, base::lock_flag::persistent}};
+    REQUIRE(promise.ask(owner, acquire).answer == protocol::Answer::granted);
+
+    // The lock becomes an orphan only after the daemon has looked at the request.
+    promise.cluster.unheard = {0};
+    owner.hang_up();
+    acquire.flags = base::lock_flag::adopt_orphan | base::lock_flag::any_user;
+    CHECK(promise.ask(adopter, acquire).answer == protocol::Answer::invalid);
+    acquire.flags = base::lock_flag::adopt_orphan;
+    const base::RequestId request = promise.send(adopter, acquire);
+    promise.cluster.unheard.clear();
+    promise.cluster.settle();
+    CHECK(adopter.answer(request).value().answer ==
+          (heir == 1001 ? protocol::Answer::not_permitted : protocol::Answer::granted));
+  }
+}
+
+}  // namespace
+}  // namespace lockd::test
