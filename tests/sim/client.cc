@@ -15,6 +15,8 @@ liblock::ClientConfig client_config(base::Random& random) {
   for (auto& byte : config.instance) byte = static_cast<std::byte>(random.below(256));
   config.command = "simulated";
   config.borrows = random.chance(2, 3);
+  // Some act as the library of version 0.3.0, which knows no margin.
+  if (random.chance(1, 6)) config.version = base::feature::client_margin.version - 1;
   // Some begin where 32 bits would end.
   if (random.chance(1, 4)) {
     config.last_request = base::RequestId{(std::uint64_t{1} << 32) - 1 - random.below(8)};
@@ -71,9 +73,7 @@ void Client::take_events(Duration now) {
     hear(now, *event);
   }
   if (wire_.session() && wire_.session() != session_) on_session(now);
-  for (const auto& [id, request] : requests_) {
-    if (request.granted && tell_deadline(now, id)) break;
-  }
+  tell_deadlines(now);
 }
 
 void Client::hear(Duration now, const liblock::Event& event) {
@@ -141,7 +141,7 @@ void Client::granted(Duration now, const liblock::Granted& granted) {
   request.number = number_in(granted.value);
   const Duration most = traffic_.own && random_.chance(5, 6) ? milliseconds(12) : milliseconds(200);
   request.act_at = now + random_.between(milliseconds(1), most);
-  tell_deadline(now, granted.request);
+  tell_deadlines(now);
   checker_.client_granted(now, name_of(granted.request), told_of(granted));
   use(now, granted.request, request);
   if (is_of_transaction(request)) go_on(now);
@@ -176,7 +176,7 @@ void Client::converted(Duration now, const liblock::Converted& converted) {
   request.token = converted.lock.token;
   if (converted.lock.value) request.number = number_in(converted.lock.value);
   request.act_at = now + random_.between(milliseconds(1), milliseconds(150));
-  tell_deadline(now, converted.lock.request);
+  tell_deadlines(now);
   checker_.client_converted(now, name_of(converted.lock.request), converted.operation,
                             told_of(converted.lock));
   use(now, converted.lock.request, request);
@@ -207,12 +207,17 @@ void Client::answered(Duration now, base::RequestId operation) {
   checker_.client_answered(now, number_, operation);
 }
 
-// One deadline for all that the session holds.
-bool Client::tell_deadline(Duration now, base::RequestId id) {
-  const Duration left = wire_.valid_for(clock_now(now), id);
-  if (left <= Duration(0)) return false;
-  checker_.client_deadline(now, *session_, clock_.when_either(clock_now(now) + left));
-  return true;
+// What lock_valid_for_ns() would tell the program of each of its locks.
+void Client::tell_deadlines(Duration now) {
+  std::optional<Duration> latest;
+  for (const auto& [id, request] : requests_) {
+    const Duration left = request.granted ? wire_.valid_for(clock_now(now), id) : Duration(0);
+    if (left <= Duration(0)) continue;
+    const Duration until = clock_.when_either(clock_now(now) + left);
+    checker_.client_deadline(now, name_of(id), until);
+    latest = std::max(latest.value_or(until), until);
+  }
+  if (latest) checker_.client_deadline(now, *session_, *latest);
 }
 
 // Requests that waited in a session that ended go on in the next.

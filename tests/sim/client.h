@@ -207,7 +207,7 @@ class Client {
   void operates(base::RequestId operation);
   void on_session(Duration now);
   void ask(Duration now, base::RequestId id);
-  bool tell_deadline(Duration now, base::RequestId id);
+  void tell_deadlines(Duration now);
   dlm::LockName name_of(base::RequestId id) const { return {*session_, id}; }
   void end(base::RequestId id);
   Instant clock_now(Duration now) const { return clock_.at(now); }

@@ -159,7 +159,9 @@ void World::resume_client(std::size_t client) {
 void World::fail_client(std::size_t index) {
   Client& client = *clients_[index];
   if (client.paused || !client.connection || !client.wire().open()) return;
-  if (options_.nonsense && random_.chance(1, 2)) {
+  // An old library would hang up within the margin (docs/safety.md, "Old libraries").
+  const bool knows_margin = client.wire().config().version >= base::feature::client_margin.version;
+  if (options_.nonsense && knows_margin && random_.chance(1, 2)) {
     coverage_.add("fault.client_nonsense");
     base::Buffer frame;
     base::ByteWriter(frame).bytes32(base::bytes_of("no message of ours"));

@@ -71,7 +71,7 @@ void LockChecker::Impl::client_granted(TrueTime at, LockName name, const Told& t
   const Token token = told.token;
   Lock& lock = locks_[name];
   Session& session = sessions_[name.session];
-  if (session.forced) return;
+  if (session.exempt) return;
   const auto wrong = [&](const char* property, const std::string& what) {
     report(property, text(at) + text(name) + " with " + text(token) + " " + what);
   };
@@ -121,7 +121,7 @@ void LockChecker::Impl::believe(TrueTime at, LockName name, unsigned modes) {
   const auto other = believer_against(name, at);
   if (other && clocks_hold_) {
     report("ME", text(at) + text(name) + " with " + text(lock.token) + " in " + text(modes) +
-                     " overlaps the belief in " + text(*other) + " in " +
+                     " is granted within the time promised to " + text(*other) + " in " +
                      text(locks_[*other].belief));
   }
   auto& believers = resources_[lock.resource].believers;
@@ -173,7 +173,7 @@ void LockChecker::Impl::client_converts(LockName name, const AskedConversion& as
 
 void LockChecker::Impl::client_converted(TrueTime at, LockName name, RequestId operation,
                                          const Told& told) {
-  if (sessions_[name.session].forced) return;
+  if (sessions_[name.session].exempt) return;
   Lock& lock = locks_[name];
   const auto wrong = [&](const char* property, const std::string& what) {
     report(property, text(at) + text(name) + " is converted by request " +
@@ -193,7 +193,7 @@ void LockChecker::Impl::client_converted(TrueTime at, LockName name, RequestId o
 
 void LockChecker::Impl::client_not_converted(TrueTime at, LockName name, RequestId operation,
                                              const Told& told) {
-  if (sessions_[name.session].forced) return;
+  if (sessions_[name.session].exempt) return;
   Lock& lock = locks_[name];
   const auto wrong = [&](const char* property, const std::string& what) {
     report(property, text(at) + text(name) + " is not converted by request " +
@@ -253,8 +253,10 @@ void LockChecker::Impl::client_not_released(TrueTime at, LockName name) {
 }
 
 void LockChecker::Impl::client_lost(TrueTime at, LockName name) {
+  Lock& lock = locks_[name];
+  lock.lost = !lock.over;
   client_ended(name);
-  locks_[name].lost = true;
+  lock.deadline = deadline_of(name);
   if (sessions_[name.session].forced) return;
   if (!undisturbed_from_ || locks_[name].ok_at < *undisturbed_from_) return;
   report("NFE", text(at) + text(name) + " is lost, undisturbed " + text(*undisturbed_from_) +
@@ -280,7 +282,7 @@ void LockChecker::Impl::settled(TrueTime at) {
     for (const auto& holders : resource.holders) {
       for (const LockName name : holders) {
         const Session& session = sessions_[name.session];
-        if (!locks_[name].over && !session.closed && !session.ended) continue;
+        if (locks_[name].asked && !locks_[name].over && !session.closed && !session.ended) continue;
         report("NLO", text(at) + text(name) + " is held for nobody, and is not freed");
       }
     }
@@ -305,9 +307,17 @@ void LockChecker::Impl::client_deadline(TrueTime at, SessionId id, TrueTime unti
   session.hung_up = false;
 }
 
+void LockChecker::Impl::client_deadline(TrueTime at, LockName name, TrueTime until) {
+  Lock& lock = locks_[name];
+  if (clocks_hold_ && lock.deadline && *lock.deadline < at) {
+    report("LF", text(at) + text(name) + " came back to life: its own deadline had passed");
+  }
+  lock.deadline = until;
+}
+
 void LockChecker::Impl::client_uses(TrueTime at, LockName name) {
-  const Session& session = sessions_[name.session];
-  if (session.deadline >= at || session.forced) return;
+  locks_.try_emplace(name);
+  if (sessions_[name.session].exempt || deadline_of(name) >= at) return;
   report("LF", text(at) + text(name) + " is used by its client, whose deadline has passed");
 }
 

@@ -98,8 +98,8 @@ void LockChecker::Impl::told(TrueTime at, const Processor& by, LockName name, bo
   if (!lease_live) report("NPG", text(at) + text(name) + " was told with an expired lease");
 }
 
-LockChecker::LockChecker(std::size_t nodes, bool clocks_hold)
-    : impl_(std::make_unique<Impl>(nodes, clocks_hold)) {}
+LockChecker::LockChecker(std::size_t nodes, bool clocks_hold, TrueTime margin)
+    : impl_(std::make_unique<Impl>(nodes, clocks_hold, margin)) {}
 LockChecker::~LockChecker() = default;
 
 void LockChecker::client_acquires(TrueTime, LockName lock, std::string_view resource, Mode mode) {
@@ -164,6 +164,9 @@ void LockChecker::client_hangs_up(SessionId session) {
 }
 void LockChecker::client_deadline(TrueTime at, SessionId session, TrueTime until) {
   impl_->client_deadline(at, session, until);
+}
+void LockChecker::client_deadline(TrueTime at, LockName lock, TrueTime until) {
+  impl_->client_deadline(at, lock, until);
 }
 void LockChecker::client_uses(TrueTime at, LockName lock) {
   impl_->client_uses(at, lock);

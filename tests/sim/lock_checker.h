@@ -57,7 +57,7 @@ struct OrderedEffect {
   dlm::Effect effect;
   std::string resource;
   bool of_right = false;     // The lock is a right of a node,
-  std::uint64_t tokens = 0;  // and is given with so many.
+  std::uint64_t tokens = 0;  // and is given with so many. A placeholder has none.
 };
 
 // What a client asks for, with all that decides what it may be granted.
@@ -103,10 +103,9 @@ struct LockspaceSeen {
 
 // A session ended in the order, by this command. Its locks may be released by later ones.
 struct OrderedEnd {
-  // closed: by its client's wish or end of file. expired: its lease was waited out. fenced: its
-  // machine is certainly stopped. forced: by who makes its node leave a lockspace, whatever it
-  // holds.
-  enum class How : std::uint8_t { closed, expired, fenced, forced };
+  // closed: by its client's wish or end of file. expired: its lease was waited out. forced: by
+  // a forced leave of a lockspace.
+  enum class How : std::uint8_t { closed, expired, forced };
 
   base::SessionId session{};
   How how{};
@@ -170,14 +169,16 @@ class LockChecker {
   static constexpr std::size_t kViolationsMax = 16;
 
   // Each of `nodes` configured nodes has one vote. `clocks_hold`: leases may be relied upon. If
-  // not, beliefs are not judged; tokens, the order and what is told are.
-  explicit LockChecker(std::size_t nodes, bool clocks_hold = true);
+  // not, beliefs are not judged; tokens, the order and what is told are. `margin` is the time
+  // after a deadline in which nobody else may get the lock.
+  explicit LockChecker(std::size_t nodes, bool clocks_hold = true, TrueTime margin = {});
   ~LockChecker();
   LockChecker(const LockChecker&) = delete;
   LockChecker& operator=(const LockChecker&) = delete;
 
-  // Clients. A belief begins with client_ok and lasts until the client asks for the release, is
-  // told of the loss, gives up, is gone, or its session's deadline passes on its own clock.
+  // Clients. A program may rely on a lock from client_ok until it asks for the release, until its
+  // process ends, or until its deadline and the margin have passed. A report of the loss does not
+  // end this time.
   void client_acquires(TrueTime at, dlm::LockName lock, std::string_view resource, dlm::Mode mode);
   void client_asks(TrueTime at, dlm::LockName lock, const Asked& asked);
   void client_ok(TrueTime at, dlm::LockName lock, base::Token token);
@@ -222,6 +223,9 @@ class LockChecker {
   // The true time at which the client's own clock reaches the deadline that it knows. To be told
   // again when a new deadline comes, and when a fault changes the pace of that clock.
   void client_deadline(TrueTime at, base::SessionId session, TrueTime until);
+
+  // The same for one lock, whose deadline can be earlier than that of its session.
+  void client_deadline(TrueTime at, dlm::LockName lock, TrueTime until);
 
   // The client looked at its clocks, and relies on the lock.
   void client_uses(TrueTime at, dlm::LockName lock);

@@ -38,6 +38,9 @@ constexpr std::size_t kModes = 6;
 // From this format on nodes keep rights to locks.
 constexpr std::uint16_t kFormatOfRights = 4;
 
+// From this format on a forced leave keeps the promise too (docs/safety.md, "During an update").
+constexpr std::uint16_t kFormatOfEvictions = 6;
+
 std::size_t number(Mode mode);
 
 // Written again from the definition of the modes: the judge does not borrow the rule from the
@@ -96,7 +99,8 @@ Outcome outcome_of(const Applied& applied);
 
 class LockChecker::Impl {
  public:
-  Impl(std::size_t nodes, bool clocks_hold) : nodes_(nodes), clocks_hold_(clocks_hold) {}
+  Impl(std::size_t nodes, bool clocks_hold, TrueTime margin)
+      : nodes_(nodes), clocks_hold_(clocks_hold), margin_(margin) {}
 
   void client_asks(LockName name, const Asked& asked);
   Mode asked_mode(LockName name) { return locks_[name].mode; }
@@ -117,6 +121,7 @@ class LockChecker::Impl {
   void client_closed(SessionId id);
   void client_hangs_up(SessionId id) { sessions_[id].hung_up = true; }
   void client_deadline(TrueTime at, SessionId id, TrueTime until);
+  void client_deadline(TrueTime at, LockName name, TrueTime until);
   void client_uses(TrueTime at, LockName name);
   void access(TrueTime at, std::string_view resource, LockName name, Mode mode, Token token,
               bool accepted);
@@ -152,6 +157,7 @@ class LockChecker::Impl {
     unsigned belief = 0;  // Modes, a bit for each: it relies on what all of them exclude.
     Mode told_mode{};
     bool lost = false;
+    std::optional<TrueTime> deadline;  // Without one, that of its session counts.
     // The highest tokens that clients had in each mode when this was asked for.
     std::array<Token, kModes> highest_before{};
     bool ok = false;
@@ -188,7 +194,8 @@ class LockChecker::Impl {
     bool closed = false;   // By its client.
     bool hung_up = false;  // By its client, who has not been promised anything since.
     bool ended = false;    // In the order.
-    bool forced = false;   // By force: what its client believes from then on counts for nothing.
+    bool forced = false;   // By a forced leave.
+    bool exempt = false;   // By one in an older format, which promises nothing.
     std::vector<LockName> believed;
     Processor at;              // Who serves it, or did last,
     OrderedPlace attached_by;  // since this command.
@@ -273,15 +280,21 @@ class LockChecker::Impl {
     return at->second;
   }
 
-  bool believed(LockName name, TrueTime at) const {
-    const Lock& lock = locks_.at(name);
-    return lock.ok && !lock.over && sessions_.at(name.session).deadline >= at;
+  TrueTime deadline_of(LockName name) const {
+    return locks_.at(name).deadline.value_or(sessions_.at(name.session).deadline);
   }
 
-  // The last moment at which anybody may believe in a lock whose client has not ended it.
-  static TrueTime possible_until(const Session& session) {
-    if (!session.hung_up) return std::max(session.deadline, session.promised);
-    return session.believed.empty() ? kNever : session.deadline;
+  // Whether the API's promise still covers the lock, whatever the library has reported since.
+  bool believed(LockName name, TrueTime at) const {
+    const Lock& lock = locks_.at(name);
+    const bool given_up = (lock.over && !lock.lost) || sessions_.at(name.session).closed;
+    return lock.ok && !given_up && deadline_of(name) + margin_ >= at;
+  }
+
+  // The last moment at which anybody may rely on a lock whose client has not ended it.
+  TrueTime possible_until(const Session& session) const {
+    if (!session.hung_up) return std::max(session.deadline, session.promised) + margin_;
+    return session.believed.empty() ? kNever : session.deadline + margin_;
   }
 
   std::optional<LockName> believer_against(LockName name, TrueTime at);
@@ -347,6 +360,7 @@ class LockChecker::Impl {
 
   const std::size_t nodes_;
   const bool clocks_hold_;
+  const TrueTime margin_;
   bool somebody_failed_ = false;
   std::optional<TrueTime> undisturbed_from_;
   std::unordered_map<LockName, Lock, LockHash> locks_;

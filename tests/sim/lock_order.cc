@@ -166,10 +166,13 @@ std::size_t LockChecker::Impl::right(const Applied& applied, const OrderedEffect
     report("ME", text(applied.at) + "a right to " + ordered.resource + " with " +
                      text(effect.token) + " is given by " + text(applied.place) + " " + what);
   };
-  if (!resource.waiting.empty() || !resource.converting.empty()) wrong("though somebody waits");
+  const bool placeholder = ordered.tokens == 0;
+  const bool waited_for = !resource.waiting.empty() || !resource.converting.empty();
+  if (waited_for && !placeholder) wrong("though somebody waits");
   if (!fits(resource, {}, effect.mode)) wrong("beside a lock or another right");
   const Right right{effect.lock, effect.mode, effect.token, on, ordered.tokens};
   resource.rights.push_back(right);
+  if (placeholder) return on;
   rights_.emplace(effect.token, right);
   highest_ordered_ =
       std::max(highest_ordered_, Token{base::value(effect.token) + ordered.tokens - 1});
@@ -199,10 +202,12 @@ void LockChecker::Impl::end_session(const Applied& applied, const OrderedEnd& en
   if (!session.ended && !end.with_node) session.ended_by = applied.place;
   session.ended = true;
   if (end.how == OrderedEnd::How::forced) {
-    client_closed(end.session);
     session.forced = true;
+    session.exempt = applied.format < kFormatOfEvictions;
+    if (session.exempt) client_closed(end.session);
+    return;  // The session ends now. Its locks are checked when others get them.
   }
-  if (session.closed || end.how == OrderedEnd::How::fenced || !clocks_hold_) return;
+  if (session.closed || !clocks_hold_) return;
   // A CLOSE is answered also for a session from before a cold start, which ends nothing. The wait
   // of that start covers its promises. An EXPIRE ends only what the table has.
   const bool is_of_old_table =
@@ -463,7 +468,9 @@ void LockChecker::Impl::free(const Applied& applied, const dlm::Effect& effect) 
   lock.held = false;
   erase(resource.holders[number(lock.granted_mode)], name);
   forget_if_empty(resource);
-  if (lock.over || session.closed) return;
+  // No program can have heard of a lock that it did not ask for, or that came after its session.
+  if (lock.over || session.closed || lock.session_had_ended) return;
+  if (!lock.asked && right_of(lock.token) != nullptr) return;
   if (!session.ended) wrong("RX", "but its client has not finished and its session has not ended");
   resource.ghosts[number(lock.granted_mode)].push_back(name);
 }

@@ -241,7 +241,13 @@ void World::applied(const lockd::Epoch& epoch, const evs::Delivery& delivery,
     std::uint64_t tokens = 0;
     if (const auto lock = state.find_lock(change.lock.session, change.lock.acquired_by)) {
       resource = base::text_of(lock->on.resource);
-      tokens = dlm::tokens_of_right(lock->flags);
+      tokens = dlm::is_placeholder(lock->flags) ? 0 : dlm::tokens_of_right(lock->flags);
+      if (tokens == 0 && change.kind == dlm::Effect::Kind::granted) {
+        coverage_.add("rights.placeholders");
+      }
+      if (state.locks().count_of(change.lock.session) > state.limits().locks.locks_per_session) {
+        violations_.push_back({"LIM", "a session has more locks than its limit allows"});
+      }
       if (change.kind == dlm::Effect::Kind::granted && houses_.count(change.lock.session) == 0) {
         told.granted_in.emplace_back(change.lock, base::text_of(lock->on.lockspace));
       }

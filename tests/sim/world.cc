@@ -40,7 +40,7 @@ World::World(const RunOptions& options, bool trace)
       trace_(trace),
       random_(options.seed),
       network_(options_, random_.fork()),
-      lock_checker_(options.nodes, options.clocks != Clocks::astray),
+      lock_checker_(options.nodes, options.clocks != Clocks::astray, options.lease_margin),
       barrier_checker_(VirtualClock::fastest_ppm(options.clocks, options.drift_ppm),
                        options.faultless),
       liars_checker_(options.nodes),
