@@ -827,7 +827,7 @@ dlm::ValueBlock block(std::uint8_t first) {
 
 class Kinds {
  public:
-  Kinds() {
+  explicit Kinds(TrueTime margin = {}) : checker_(3, true, margin) {
     installs(kP1, ConfigurationKind::regular, kR1)(checker_);
     activates(kP1, kEpoch1)(checker_);
     for (const SessionId session : {kA, kB, kC}) deadline(5, session, 900)(checker_);
@@ -864,7 +864,7 @@ class Kinds {
   }
 
  private:
-  LockChecker checker_{3};
+  LockChecker checker_;
   std::uint64_t sequence_ = 0;
 };
 
@@ -1133,9 +1133,28 @@ TEST_CASE(
   CHECK(history(false, kP1, true).count("ORPHAN") == 1);
 }
 
-TEST_CASE(
-    "RX: a session that is ended by force holds nothing any more, whatever its client believes") {
-  const auto history = [](OrderedEnd::How how) {
+TEST_CASE("ME: a reported loss does not shorten the promised time, and the margin follows it") {
+  const auto history = [](std::int64_t granted_at, bool releases) {
+    Kinds k(ms(200));
+    k.asks(lock(kA, 1), "k", Mode::ex);
+    k.asks(lock(kB, 1), "k", Mode::ex);
+    k.apply({granted(lock(kA, 1), "k", Mode::ex, 1)});
+    k.checker().client_deadline(ms(12), lock(kA, 1), ms(100));
+    k.checker().client_granted(ms(12), lock(kA, 1), {Token{1}, Mode::ex});
+    if (releases) k.checker().client_releases(ms(13), lock(kA, 1));
+    k.checker().client_lost(ms(13), lock(kA, 1));
+    k.apply({released(lock(kA, 1), Mode::ex, 1), granted(lock(kB, 1), "k", Mode::ex, 2)});
+    k.checker().client_granted(ms(granted_at), lock(kB, 1), {Token{2}, Mode::ex});
+    return k.violations();
+  };
+  CHECK(history(50, false) == std::set<std::string>{"ME"});
+  CHECK(history(299, false) == std::set<std::string>{"ME"});
+  CHECK(history(301, false) == kNothing);
+  CHECK(history(50, true) == kNothing);
+}
+
+TEST_CASE("RX: a forced leave may free promised locks only before format 6") {
+  const auto history = [](OrderedEnd::How how, std::uint16_t format) {
     Kinds k;
     k.asks(lock(kA, 1), "k", Mode::ex);
     k.asks(lock(kB, 1), "k", Mode::ex);
@@ -1143,14 +1162,16 @@ TEST_CASE(
     k.checker().client_granted(ms(12), lock(kA, 1), {Token{1}, Mode::ex});
     Applied end = k.next({released(lock(kA, 1), Mode::ex, 1)});
     end.ended = {{kA, how, true}};
+    end.format = format;
     k.apply(end);
     k.apply({granted(lock(kB, 1), "k", Mode::ex, 2)});
     k.checker().client_granted(ms(13), lock(kB, 1), {Token{2}, Mode::ex});
     k.checker().client_uses(ms(13), lock(kA, 1));
     return k.violations();
   };
-  CHECK(history(OrderedEnd::How::forced) == kNothing);
-  CHECK(history(OrderedEnd::How::expired) == std::set<std::string>{"ME", "RX"});
+  CHECK(history(OrderedEnd::How::forced, 5) == kNothing);
+  CHECK(history(OrderedEnd::How::forced, 6) == std::set<std::string>{"ME", "RX"});
+  CHECK(history(OrderedEnd::How::expired, 5) == std::set<std::string>{"ME", "RX"});
 }
 
 TEST_CASE("RX: who hangs up may lose at once what he does not believe in, and nothing else") {
