@@ -151,6 +151,17 @@ def promised_too_long(p):
     return False
 
 
+def lost_while_promised(p):
+    """The client hears of a loss in time, but it had been promised more."""
+    for before, grant in p.pairs:
+        if before.released and not before.lost and min(before.deadline, before.rows[-1]["at"]) > grant.answer["at"]:
+            before.rows.remove(before.released)
+            del before.release["call"]
+            before.release["event"] = "lost"
+            return True
+    return False
+
+
 def token_again(p):
     if len(p.grants) < 2:
         return False
@@ -325,6 +336,7 @@ def killed_to_hide_it(p):
 
 # What is planted, and one of what has to be found.
 PLANTS = ((told_too_early, {"ME"}), (not_given_back, {"ME"}), (promised_too_long, {"ME"}), (token_again, {"TM"}),
+          (lost_while_promised, {"PROMISE"}),
           (token_goes_back, {"TM"}), (tokens_exchanged, {"TM", "LIN"}), (decisions_exchanged, {"ME-T"}),
           (applied_though_stale, {"ME-T"}), (refused_though_fresh, {"ME-T"}), (answered_otherwise, {"USE"}),
           (decision_lost, {"USE"}), (decided_twice, {"USE"}), (token_of_another, {"USE"}), (return_lost, {"NLW"}),
@@ -370,7 +382,8 @@ def told_of_grants(grants, chance):
 
 
 def by_definition(grants):
-    """How many pairs overlap, how many tokens come again, how many are too small, and whether there is an order."""
+    """How many pairs overlap, how many tokens come again, how many are too small, and whether there is an order
+    that keeps the promises."""
     pairs = sum(not compatible(one[1], other[1]) and max(one[3], other[3]) < min(one[4], other[4])
                 for number, one in enumerate(grants) for other in grants[:number])
     again = len(grants) - len({grant[0] for grant in grants})
@@ -383,7 +396,9 @@ def by_definition(grants):
                 if one[0] < other[0] and not compatible(one[1], other[1]):
                     ended = 0 if one[4] == one[3] else one[4]
                     began[second] = max(began[second], began[first], ended)
-    return pairs, again, too_small, all(at <= grant[3] for at, grant in zip(began, grants))
+    promises_kept = all(other[3] >= one[4] for one in grants for other in grants
+                        if one[0] < other[0] and not compatible(one[1], other[1]))
+    return pairs, again, too_small, promises_kept and all(at <= grant[3] for at, grant in zip(began, grants))
 
 
 def chance_of_decisions(chance):
@@ -471,7 +486,7 @@ def defined(seeds):
         orders["LIN alone"] += set(found) == {"LIN"}
         tokens_agree = found.get("TM", 0) == again + too_small
         if found.get("ME", 0) != pairs or not tokens_agree or (
-                again == 0 and ordered != (not found)) or set(found) - {"ME", "TM", "LIN"}:
+                again == 0 and ordered != (not found)) or set(found) - {"ME", "TM", "LIN", "PROMISE"}:
             failures += 1
             print(f"FAILED by definition {seed}: {grants}: {pairs, again, too_small, ordered}, found {found}")
     for seed in seeds:

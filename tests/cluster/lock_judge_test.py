@@ -212,8 +212,8 @@ def who_has_ended_does_not_believe(h):
     b.acquire(3, 50, 6, 200)
 
 
-@right(lost=1)
-def what_is_lost_is_not_believed(h):
+@wrong("PROMISE", lost=1, belief_overlaps=0, broken_promises=1)
+def a_loss_ends_the_belief_but_not_the_promise(h):
     a, b = two(h)
     Faults(h).fault(0, 10)
     a.acquire(1, 2, 5, 100)
@@ -221,7 +221,7 @@ def what_is_lost_is_not_believed(h):
     b.acquire(3, 50, 6, 200)
 
 
-@right(lost=1)
+@wrong("PROMISE", lost=1, belief_overlaps=0)
 def what_is_asked_for_and_not_held_is_not_believed(h):
     a, b = two(h)
     Faults(h).fault(0, 10)
@@ -1057,6 +1057,32 @@ def judged(tell, expected, counters):
     return None
 
 
+def margin():
+    """Who was promised the lock until 150 loses it at 70. The margin is 20."""
+    def found(granted, then=lambda a, faults: None, modes=("EX", "EX")):
+        def tell(h):
+            (a, b), faults = two(h), Faults(h)
+            faults.fault(0, 10)
+            a.acquire(1, 2, 5, 100, mode=modes[0])
+            a.valid(60, 5, 150)
+            a.lost(70, 5)
+            then(a, faults)
+            b.acquire(3, granted, 6, 400, mode=modes[1])
+        with tempfile.TemporaryDirectory() as folder:
+            written(tell, folder)
+            verdict = lock_judge.judge(folder, margin=0.02)
+            assert called(folder, "--margin", "0.02")[0] == (0 if verdict.ok else 1)
+            return verdict.found
+
+    broken = {"PROMISE": 1}
+    assert [found(at) for at in (70, 149, 170 - NS, 170)] == [broken, broken, broken, {}]
+    assert found(80, modes=("PR", "PR")) == {} and found(80, modes=("PR", "EX")) == broken
+    for gives_up in (lambda a, _: a.release(90, 91, 5, result="lost"), lambda a, _: a.end(90),
+                     lambda _, faults: faults.kill(90, "a")):
+        assert found(90, gives_up) == {} and found(90 - NS, gives_up) == broken
+    assert found(100, lambda _, faults: faults.fault(75, 300, "pause_client", client="a")) == broken
+
+
 def canary():
     """As anybody calls it. If this is not found, nothing that was not found means anything."""
     with tempfile.TemporaryDirectory() as folder:
@@ -1132,6 +1158,7 @@ def main():
         if trouble:
             failures += 1
             print(f"FAILED {words}: {files}: {trouble}")
+    margin()
     canary()
     as_program()
     names = {name for _, name, _, _ in WRONG}

@@ -52,7 +52,7 @@ class Refused(Exception):
 # ---- Reading ----
 
 MODES = ("NL", "CR", "CW", "PR", "PW", "EX")
-RESULTS = ("ok", "timeout", "lost", "busy", "not_quorate", "gone", "cancelled", "error")  # Of an acquire.
+RESULTS = ("ok", "timeout", "lost", "busy", "not_quorate", "gone", "cancelled", "deadlock", "error")  # Of an acquire.
 
 
 class Malformed(Exception):

@@ -1,11 +1,12 @@
 #!/usr/bin/env python3
 """Judges histories of locks that real processes have recorded.
 
-  lock_judge.py FOLDER [--settle SECONDS] [--json FILE]
+  lock_judge.py FOLDER [--settle SECONDS] [--margin SECONDS] [--json FILE]
 
 What is recorded, what has to hold, and the names of the properties are in docs/histories.md. Prints a line for each
 violation and at last `RESULT ...`. Exit code 0: nothing was found; 1: violations, or losses without a fault; 2: wrong
 usage, or a history that can not be read. --settle: how long after a fault locks may still be lost by it.
+--margin: how long after a deadline the lock manager promises to keep the lock from others.
 
 It is written from the specification and knows nothing of how locks are granted. What LIN is taken to say: there are
 instants p and e of each grant, at which it began and ended in the lock manager, such that
@@ -17,26 +18,8 @@ All bounds but `told` are lower ones, so the earliest p of each, taken in the or
 Where beliefs overlap, ME says so, and where only askings and tellings contradict tokens, TM does; LIN has the rest:
 beliefs one after another in the wrong order, and grants told while one before them in the order had still to end.
 
-Where a violation can hide from it:
-
-- Behind a client that asks late. It may be told of an extension that came in time, without its asking; so a deadline
-  that is passed and then moved on is a violation only if the client was paused for longer than a lease, after a loss,
-  or when somebody else had the lock in between (LIN, ME). The others are late_extensions.
-- Behind delays of the recorder. A grant is known from when its return was written, the end of a belief from before its
-  release was asked for: a lock that is granted too early by less than the answer takes is not seen.
-- Behind what is not known. An acquire without an `ok` may have been granted: its token, and how long the lock was
-  kept from others, do not appear. Nor does what a client relied on between two lines.
-- In time-outs. A release that frees nothing shows as acquires that time out, which are answers like others: counted
-  as stuck_locks when all was healed, not held against anybody. Nor are `busy`, `not_quorate`, `gone`, `cancelled` and
-  `error` asked for their reasons.
-- Order of waiting: who asked first is not known, since nothing tells when a request began to wait.
-- Behind the calls. A resource compares what is written and read, not modes: a read under an old EX after reads under a
-  newer one passes, and does no harm. Decisions of a resource that died before it wrote them down are not known; what
-  it refuses later because of them is not judged (refusals_not_judged).
-- Behind faults. While one is under way, and for --settle after it, losses are not judged; quiet_ms says how much time
-  was left. A fault without a heal lasts to the end.
-- Behind a kill: a belief ends with the earliest instant at which its client can have been dead.
-- In a file that is missing with all that depends on it. `clients` and `resource_lives` say how many were read.
+PROMISE looks past the end of a belief. It has the grants that came after the belief was over, but before the latest
+deadline that the holder was told, plus the margin. docs/histories.md lists what a history cannot show.
 
 Where it can accuse without cause: ME, if a kill is noted late and without `from`; BELIEF, if a client that is not
 paused gets no processor for longer than what was left of its lease when the grant came back; NFE, if --settle is too
@@ -59,12 +42,12 @@ SHOWN_MAX = 50  # Violations of one property that are kept and printed; further 
 SETTLE_SECONDS = 10.0
 LEASE_MARGIN = 1.25  # No lease is longer than the longest time that anybody was told to rely on a lock, times this.
 
-PROPERTIES = ("ME", "BELIEF", "TM", "ME-T", "USE", "LIN", "NPG", "NLR", "NLW", "END", "NFE")
+PROPERTIES = ("ME", "PROMISE", "BELIEF", "TM", "ME-T", "USE", "LIN", "NPG", "NLR", "NLW", "END", "NFE")
 COUNTERS = ("operations", "granted", "taken_over", "released", "refused", "lost", "belief_overlaps", "stale_accepted",
             "token_regressions", "unserved", "lost_without_fault", "late_writes", "violations", "wrongly_refused",
             "refusals_not_judged", "applied", "extended", "late_extensions", "timeouts", "longest_wait_ms",
             "late_releases", "stuck_locks", "vanished", "clients", "killed", "paused", "resource_lives", "locks",
-            "faults", "lines", "quiet_ms", "length_ms")
+            "faults", "lines", "quiet_ms", "length_ms", "broken_promises", "deadlocks")
 
 
 @dataclasses.dataclass(slots=True)
@@ -127,9 +110,10 @@ class Verdict:
 class Judge:
     """One history. Files are read one after another, then what they tell is put together."""
 
-    def __init__(self, files, settle):
+    def __init__(self, files, settle, margin):
         self.files = files
         self.settle = round(settle * 1e9)
+        self.margin = round(margin * 1e9)
         self.start = min(file.first["at"] for file in files)
         self.last = self.start
         self.counts = collections.Counter()
@@ -176,6 +160,7 @@ class Judge:
         for lock, grants in by_lock.items():
             self.exclusion(lock, grants)
             self.order(lock, grants)
+            self.promises(lock, grants)
             self.takeovers(grants)
         self.stuck(by_lock)
         return Verdict(self.counters(by_lock), self.violations, dict(self.found_of), dict(by_lock), self.faults.all,
@@ -206,6 +191,7 @@ class Judge:
                     mine.append(grant)
             elif event == "end":
                 ended = True
+                client.ended = at
                 for grant in mine:
                     grant.stop(at, "end")
             elif event != "begin":
@@ -267,6 +253,7 @@ class Judge:
             raise client.file.wrong(number, f"`result` can not be {result!r}")
         if result == "timeout":
             self.timeouts.append((lock, since))
+        self.counts["deadlocks"] += result == "deadlock"
         if result == "lost":
             self.loss(client, number, at, lock, None, f"is answered that its acquire {op} is lost")
         if result != "ok":
@@ -304,6 +291,7 @@ class Judge:
 
     def extension(self, grant, at, until, where):
         self.longest = max(self.longest, until - at)
+        grant.promised = max(grant.promised, until)
         if grant.over == math.inf and at <= grant.until:
             self.counts["extended"] += 1
             grant.until = max(grant.until, until)
@@ -514,7 +502,7 @@ class Judge:
                 self.found("TM", grant.lock, [before.who, grant.who], f"{before} was told at {self.ms(before.told)}, "
                            f"before {grant} was asked for at {self.ms(grant.asked)}", before.where(), grant.where())
 
-    # ---- Each lock: ME, LIN ----
+    # ---- Each lock: ME, LIN, PROMISE ----
 
     def exclusion(self, lock, grants):
         # A belief that ends when another one begins has ended: ends come first.
@@ -571,6 +559,22 @@ class Judge:
             if grant.pieces and max(low, grant.end) > ends[grant.mode][0]:
                 ends[grant.mode] = (max(low, grant.end), grant)
 
+    def promises(self, lock, grants):
+        """Compares each grant with the longest promise among the conflicting grants that have smaller tokens."""
+        longest = [(-1, None)] * len(MODES)  # By mode: the end of the promise, and its grant.
+        for grant in grants:
+            end, holder = max((longest[mode] for mode in CONFLICTS[grant.mode]), key=lambda promise: promise[0],
+                              default=(-1, None))
+            # A grant that came before the end of the belief is reported by ME, TM or LIN.
+            if grant.told < end and not (holder.pieces and grant.told < holder.end):
+                self.found("PROMISE", lock, [holder.who, grant.who], f"{grant} is told at {self.ms(grant.told)}, "
+                           f"{(end - grant.told) / 1e6:.3f} ms too early: {holder} was promised the lock until "
+                           f"{self.ms(holder.promised)}, and the margin is {self.margin / 1e6:g} ms", holder.where(),
+                           grant.where())
+            end = grant.promise_end(self.margin)
+            if end > longest[grant.mode][0]:
+                longest[grant.mode] = (end, grant)
+
     # ---- What is counted ----
 
     def takeovers(self, grants):
@@ -598,6 +602,7 @@ class Judge:
         counts, found_of = self.counts, self.found_of
         counts["granted"] = len(self.grants)
         counts["belief_overlaps"] = found_of["ME"]
+        counts["broken_promises"] = found_of["PROMISE"]
         counts["token_regressions"] = found_of["TM"]
         counts["unserved"] = found_of["NLW"]
         counts["lost_without_fault"] = found_of["NFE"]
@@ -616,9 +621,9 @@ class Judge:
         return all_counts
 
 
-def judge(folder, settle=SETTLE_SECONDS):
+def judge(folder, settle=SETTLE_SECONDS, margin=0.0):
     """The verdict on the history in this folder. Malformed if it is none."""
-    return Judge(history.files(folder), settle).judge()
+    return Judge(history.files(folder), settle, margin).judge()
 
 
 def main(arguments):
@@ -626,12 +631,16 @@ def main(arguments):
     parser.add_argument("folder")
     parser.add_argument("--settle", type=float, default=SETTLE_SECONDS, metavar="SECONDS",
                         help="after a fault locks may still be lost by it (%(default)s)")
+    parser.add_argument("--margin", type=float, default=0.0, metavar="SECONDS",
+                        help="after its deadline a lock must be kept from others (%(default)s)")
     parser.add_argument("--json", metavar="FILE", help="the verdict, with the beliefs of each lock")
     options = parser.parse_args(arguments)
     if not 0 <= options.settle < math.inf:
         parser.error("--settle can not be negative")
+    if not 0 <= options.margin < math.inf:
+        parser.error("--margin can not be negative")
     try:
-        verdict = judge(options.folder, options.settle)
+        verdict = judge(options.folder, options.settle, options.margin)
         if options.json:
             with open(options.json, "w", encoding="utf-8") as file:
                 json.dump(verdict.as_json(), file)

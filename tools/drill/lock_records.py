@@ -22,23 +22,25 @@ Belief = collections.namedtuple("Belief", "start end cause client token mode")  
 
 class Client:
     """One life of one process."""
-    __slots__ = ("name", "file", "grants", "gone", "dead")
+    __slots__ = ("name", "file", "grants", "gone", "dead", "ended")
 
     def __init__(self, name, file, gone, dead):
         self.name, self.file = name, file
         self.grants = {}  # By token and lock.
         self.gone, self.dead = gone, dead  # It was killed: not before the one, not after the other instant.
+        self.ended = math.inf  # When it ended by itself.
 
 
 class Grant:
     """An acquire that was answered ok, and what its client believed by it."""
     __slots__ = ("client", "lock", "mode", "token", "asked", "asked_line", "told", "told_line", "until", "begins",
-                 "over", "cause", "pieces", "release_asked", "release_ok", "lost")
+                 "over", "cause", "pieces", "release_asked", "release_ok", "lost", "promised")
 
     def __init__(self, client, lock, mode, token, asked, asked_line, told, told_line, until):
         self.client, self.lock, self.mode, self.token = client, lock, mode, token
         self.asked, self.asked_line, self.told, self.told_line = asked, asked_line, told, told_line
         self.until = until                     # The greatest deadline told.
+        self.promised = until                  # The same, but no loss or late extension lowers it.
         self.begins = told
         self.over, self.cause = math.inf, ""   # What ended the belief before its deadline.
         self.pieces = ()                       # (start, end, cause). More than one: it was extended too late.
@@ -58,6 +60,12 @@ class Grant:
     def believe_again(self, at, until):
         self.close()
         self.begins, self.until, self.over = at, until, math.inf
+
+    def promise_end(self, margin):
+        """No conflicting lock may be granted before this instant. Only the holder can shorten the promise: it releases
+        the lock, or its process ends."""
+        released = math.inf if self.release_asked is None else self.release_asked
+        return min(self.promised + margin, released, self.client.ended, self.client.gone)
 
     def believed_at(self, at):
         return any(start <= at < end for start, end, _ in self.pieces)
