@@ -28,6 +28,7 @@ from ringlock_nodes import RinglockNodes  # noqa: E402
 PORT = 7000  # And the id of the node, where all have one address.
 NETWORK = "192.0.2."
 LEASE = 2.0  # Of the profile "default".
+MARGIN = 0.2
 
 
 class Version:
@@ -267,7 +268,7 @@ class Load:
         finally:
             self.end()
         if kind is None:
-            verdict = lock_judge.judge(self.history, SETTLE_LEASES * LEASE)
+            verdict = lock_judge.judge(self.history, SETTLE_LEASES * LEASE, MARGIN)
             told = {name: verdict.counters[name] for name in ("granted", "lost", "clients", "faults", "quiet_ms", "violations")}
             print("  judged: " + " ".join(f"{name}={count}" for name, count in told.items()), flush=True)
             check(verdict.ok, "\n".join(map(str, verdict.violations)))

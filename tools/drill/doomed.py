@@ -5,7 +5,8 @@ start them by DoomedClients. Each runs this file:
   doomed.py NAME FOLDER SEED BUILD ADDRESS
 
 It says "ready" when it has the lock. A line on its standard input names the moment at which it is to kill itself, one of
-MOMENTS. Where the input ends without that, it gives the lock back and ends.
+MOMENTS, and its last output is the instant just before its death. Where the input ends without that, it gives the lock back
+and ends.
 """
 
 import fcntl
@@ -88,6 +89,7 @@ class Doomed:
         end = time.monotonic() + PATIENCE_SECONDS
         while not reached() and time.monotonic() < end:
             pass
+        print(now(), flush=True)
         os.kill(os.getpid(), signal.SIGKILL)
 
     def ask(self, name: str) -> None:
@@ -137,7 +139,7 @@ def is_socket(fd: int) -> bool:
 
 class Death(typing.NamedTuple):
     """In nanoseconds, as in histories."""
-    last_word: int
+    last_alive: int
     lease_end: int
 
 
@@ -168,14 +170,19 @@ class DoomedClients:
         """In the middle of a request."""
         process = self.processes.pop(name)
         try:
-            process.communicate(moment + "\n", DEATH_SECONDS)
+            said, _ = process.communicate(moment + "\n", DEATH_SECONDS)
+            last_alive = None
         except subprocess.TimeoutExpired:
+            last_alive = now()
             process.kill()
-            process.communicate()
+            said, _ = process.communicate()
+        last_alive = next((int(word) for word in said.split() if word.isdigit()), last_alive)
+        if last_alive is None:
+            raise Failure(f"client {name} ended with {process.returncode}")
         self.start()
         with open(os.path.join(self.history, f"{name}.jsonl"), "rb") as file:
             lines = [json.loads(line) for line in file if line.endswith(b"\n")]
-        return Death(lines[-1]["at"], max((line.get("until", 0) for line in lines), default=0))
+        return Death(last_alive, max((line.get("until", 0) for line in lines), default=0))
 
     def check_alive(self) -> None:
         for name, process in self.processes.items():

@@ -3,6 +3,7 @@ them, and everything recorded for a judge. tests/cluster/chaos runs it unattende
 watch."""
 
 import os
+import select
 import signal
 import subprocess
 import sys
@@ -60,18 +61,48 @@ class Clients:
         self.resources = [f"{name}={path}" for name, path in resources.paths.items()]
         self.processes = {}  # By name: "node.place.life".
         self.started = 0
+        self.special = {}  # By "node.place": the locks and the address of a worker that does not take the common locks.
         for node in nodes.ids:
             for place in range(1, of_node + 1):
                 self.start(f"{node}.{place}.1")
         if outside:
             self.start(f"{OUTSIDE}.1.1")
 
+    def add_caching(self):
+        """Workers whose locks are cached, each with a rival at another node. The first one is behind the agent, and the
+        second one can go on at another daemon."""
+        first, second, last = self.nodes.ids[0], self.nodes.ids[1], self.nodes.ids[-1]
+        for node, spares, rival in ((OUTSIDE, [], second), (first, [second], last), (last, [], first)):
+            address = ":".join(map(self.nodes.address, [node, *spares]))
+            self.special[f"{node}.own"] = f"own:own{node}", address
+            self.special[f"{rival}.rival{node}"] = f"rival:own{node}", self.nodes.address(rival)
+        for place in self.special:
+            self.start(f"{place}.1")
+
     def start(self, name):
         self.started += 1
+        common = str(LOCKS), self.nodes.address(int(name.split(".")[0]))
+        locks, address = self.special.get(name.rpartition(".")[0], common)
+        pipe = subprocess.PIPE if locks.startswith("own:") else None
         self.processes[name] = subprocess.Popen(
             [*becoming(FIRST), sys.executable, os.path.join(HERE, "worker.py"), name, self.history,
-             str(self.seed * 10000 + self.started), str(LOCKS), self.system, self.build,
-             self.nodes.address(int(name.split(".")[0])), *self.resources])
+             str(self.seed * 10000 + self.started), locks, self.system, self.build, address, *self.resources],
+            stdin=pipe, stdout=pipe, bufsize=0)
+
+    def await_start(self):
+        wait_until(lambda: all(os.path.exists(os.path.join(self.history, f"{name}.jsonl")) for name in self.processes),
+                   "the start of the workers")
+
+    def await_cached_grant(self, node, seconds):
+        """Returns just after a cached grant to the caching worker of this node, if there is one within `seconds`."""
+        name = next((name for name in self.processes if name.startswith(f"{node}.own.")), None)
+        if not self.alive(name):
+            return
+        worker = self.processes[name]
+        if select.select([worker.stdout], [], [], 0)[0]:
+            worker.stdout.read(1024)  # An answer that came too late for an earlier fault.
+        worker.stdin.write(b".")
+        select.select([worker.stdout], [], [], seconds)
 
     def names(self):
         return list(self.processes)
@@ -113,20 +144,23 @@ class Drill:
     """Runs one cluster for so many seconds in `folder`; the history is in folder/history."""
 
     def __init__(self, build, folder, count=5, profile="fast", seed=1, clients_of_node=CLIENTS_OF_NODE,
-                 system="ringlock", greed=Greed(), compared=False):
-        """`compared`: with another system, so that there is only what both can have."""
+                 system="ringlock", greed=Greed(), compared=False, caching=False):
+        """`compared`: with another system, so that there is only what both can have. `caching`: there are also workers
+        whose locks are cached."""
         self.history = os.path.join(folder, "history")
         self.system = SYSTEMS[system]
         self.lease = self.system.leases[profile]
         os.makedirs(self.history)
         self.recorder = Recorder(self.history, "faults")
         self.nodes = self.system.nodes(build, folder, count, profile, seed)
+        self.nodes.forwarded = True
         self.build = build
         self.folder = folder
         self.seed = seed
         self.clients_of_node = clients_of_node
         self.greed = greed
         self.compared = compared
+        self.caching = caching
         self.clients = self.doomed = self.greedy = None
 
     def run(self, play, story_seconds=None):
@@ -164,6 +198,9 @@ class Drill:
             self.nodes.outside.start()
         self.clients = Clients(self.build, self.system.name, self.history, self.seed, self.nodes, resources,
                                self.clients_of_node, outside)
+        if self.caching:
+            self.clients.add_caching()
+        self.clients.await_start()
         if self.system.name == "ringlock" and not self.compared:
             self.doomed = DoomedClients(self.build, self.history, self.nodes, self.seed)
             if can_be_several():
@@ -195,7 +232,7 @@ class Drill:
 
     def judge(self):
         """The verdict on what was recorded."""
-        return lock_judge.judge(self.history, SETTLE_LEASES * self.lease)
+        return lock_judge.judge(self.history, SETTLE_LEASES * self.lease, self.system.margin * self.lease)
 
     def inject(self, seconds):
         """Faults as the seed draws them, for so long."""

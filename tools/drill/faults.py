@@ -8,14 +8,15 @@ import typing
 
 import history
 from doomed import MOMENTS
-from ringlock_nodes import OUT
+from ringlock_nodes import OUT, OUTSIDE
 
 
 # Of each kind so much weight.
 KINDS = {"kill_daemon": 3, "pause_daemon": 3, "kill_client": 3, "pause_client": 3, "partition": 2, "cut": 1, "loss": 1,
          "flap": 1, "restart_all": 0.6}
 # Of Ringlock alone. Where nodes have no interfaces of their own, or there can be no second user, nothing happens.
-CHANGES = {"remove_member": 1, "set_votes": 1, "fill_disk": 1, "take_interface": 2, "kill_asking": 3, "greedy_user": 0.5}
+CHANGES = {"remove_member": 1, "set_votes": 1, "fill_disk": 1, "take_interface": 2, "kill_asking": 3, "greedy_user": 0.5,
+           "stop_daemon": 3, "restart_agent": 2, "reset_link": 3}
 # By these nobody else may lose a lock.
 HARMLESS = ("kill_asking", "greedy_user")
 
@@ -112,14 +113,52 @@ class Faults:
                 not self.is_concerned(("client", name))]
         return self.random.choice(free) if free else None
 
+    def aim(self, node):
+        """Waits for the moment in which only one daemon knows of a lock of this node, if it has a worker with cached locks."""
+        self.clients.await_cached_grant(node, self.lease)
+
     def kill_daemon(self, now, node=None, seconds=None):
         node = self.some_node() if node is None else int(node)
         if node is None or not self.nodes.runs(node) or self.is_concerned(("node", node)):
             return
         seconds = min(self.duration(), 4 * self.lease) if seconds is None else float(seconds)
+        self.aim(node)
         self.begin(now, "kill_daemon", seconds, lambda: self.nodes.start(node),
                    ("node", node), node=node)
         self.nodes.kill(node)
+
+    def stop_daemon(self, now, node=None, seconds=None):
+        """An orderly stop and a start, as in an update. Half of the time it hits the node that serves the agent."""
+        linked = self.nodes.outside and self.nodes.outside.linked_node()
+        if node is None and self.random.random() < 0.5:
+            node = linked
+        node = self.some_node() if node is None else int(node)
+        if node is None or self.is_concerned(("node", node)) or not self.nodes.has_started(node):
+            return
+        seconds = min(self.duration(), 4 * self.lease) if seconds is None else float(seconds)
+        self.aim(OUTSIDE if node == linked else node)
+        self.begin(now, "stop_daemon", seconds, lambda: self.nodes.start(node), ("node", node), node=node)
+        self.nodes.ask_to_stop(node)
+
+    def restart_agent(self, now, seconds=None):
+        """The agent is killed or stopped in good order. Half of the time it is started again at once."""
+        outside = self.nodes.outside
+        if outside is None or outside.agent is None:
+            return
+        end = self.random.choice((outside.kill, outside.end))
+        seconds = self.random.choice((0, min(self.duration(), 4 * self.lease))) if seconds is None else float(seconds)
+        self.aim(OUTSIDE)
+        self.begin(now, "restart_agent", seconds, outside.start)
+        end()
+        self.end_due(now)
+
+    def reset_link(self, now):
+        """The TCP connection between the agent and its node is reset."""
+        if self.nodes.outside is None or self.nodes.outside.linked_node() is None:
+            return
+        self.aim(OUTSIDE)
+        self.begin(now, "reset_link", 0, lambda: None)
+        self.nodes.outside.reset_link()
 
     def pause_daemon(self, now, node=None, seconds=None):
         node = self.some_node() if node is None else int(node)
@@ -235,7 +274,7 @@ class Faults:
             return None
         moment = moment or self.random.choice(MOMENTS)
         death = self.doomed.kill_asking(name, moment)
-        self.begin(now, "kill_asking", 0, lambda: None, client=name, moment=moment, **{"from": death.last_word})
+        self.begin(now, "kill_asking", 0, lambda: None, client=name, moment=moment, **{"from": death.last_alive})
         return death
 
     def greedy_user(self, now, seconds=None):

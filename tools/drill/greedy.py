@@ -140,8 +140,9 @@ class Greedy:
                 self.recorder.record("return", at, op=self.operations[number], result="error")
 
     def until(self, client: ctypes.c_void_p, grant: typing.Any) -> int:
+        before = int(now())
         valid = int(self.library.lock_valid_for_ns(client, ctypes.byref(grant)))
-        return int(now()) + valid if valid > 0 else 0
+        return before + valid if valid > 0 else 0
 
     def dispatch(self) -> None:
         for descriptor, _ in self.poller.poll(POLL_MS):

@@ -140,6 +140,7 @@ class Nodes:
     members = None  # What changes the members of the cluster, where that is possible.
     outside = None  # A machine that is no node, where the system has such.
     interfaces = None  # Of each node its own (interfaces.py), where the drill has a network of its own.
+    forwarded = False  # Whether the links of that machine go through forwarders, so that they can be reset.
 
     def __init__(self, build, folder, count, seed):
         self.build = build
@@ -148,6 +149,7 @@ class Nodes:
         self.seed = seed
         self.processes = {}
         self.paused = set()
+        self.stopping = set()  # Those that were asked to stop, and have not been started since.
         self.groups = None  # Of a partition that stands.
         self.relay = None
 
@@ -198,6 +200,10 @@ class Nodes:
         return self.runs(node)
 
     def start(self, node):
+        if node in self.stopping:
+            self.processes[node].wait(START_SECONDS)
+            self.check_alive()
+            self.stopping.discard(node)
         with open(os.path.join(self.folder, f"{node}.log"), "ab") as log:
             self.processes[node] = subprocess.Popen(
                 self.command(node), stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=self.environment(node))
@@ -208,6 +214,11 @@ class Nodes:
         self.paused.discard(node)
         self.processes[node].kill()
         self.processes[node].wait()
+
+    def ask_to_stop(self, node):
+        """An orderly stop, as in an update. The next start waits for its end."""
+        self.stopping.add(node)
+        self.processes[node].terminate()
 
     def pause(self, node):
         self.paused.add(node)
@@ -244,7 +255,7 @@ class Nodes:
     def check_alive(self):
         """A daemon that ended by itself has failed a check of its own."""
         for node, process in self.processes.items():
-            if process.poll() not in (None, -signal.SIGKILL):
+            if process.poll() not in (None, 0 if node in self.stopping else -signal.SIGKILL):
                 with open(os.path.join(self.folder, f"{node}.log"), encoding="utf-8", errors="replace") as log:
                     last = "".join(log.readlines()[-LINES_TOLD:])
                 raise Failure(f"the daemon of node {node} ended with {process.returncode}. The end of its log:\n{last}")

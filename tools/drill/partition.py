@@ -15,6 +15,9 @@ A script has a line for each fault, SECONDS KIND [ARGUMENT...]; tools/drill/part
   2 partition holder         the same, with somebody who holds a lock among the two
   6 heal
   7 pause_daemon 4 1.5       for so many seconds
+  7 stop_daemon 2 1          an orderly stop; it is started again after a second
+  7 restart_agent 1          the agent ends, and is started again after a second
+  7 reset_link               the connection between the agent and its node is reset
   8 remove_member 3 2        out of the cluster; then it is let in again
   8 set_votes 2 3 5          node 2 has 3 votes for 5 seconds
   8 fill_disk 2 5            the disk of node 2 is full for 5 seconds

@@ -29,6 +29,9 @@ ENDS = {"release": "given back", "deadline": "its deadline passed", "lost": "tol
 # Of each kind of fault (faults.py): a short name, and a sentence.
 WORDS = {
     "kill_daemon": ("daemon {node} killed", "The daemon of node {node} is killed, and started again."),
+    "stop_daemon": ("daemon {node} stopped", "The daemon of node {node} stops in good order, and is started again."),
+    "restart_agent": ("agent restarted", "The agent ends, and is started again."),
+    "reset_link": ("link reset", "The connection between the agent and its node is reset."),
     "pause_daemon": ("daemon {node} paused", "The daemon of node {node} gets no processor. Its programs run on."),
     "kill_client": ("program {program} killed", "Program {program} is killed, and another one takes its place."),
     "pause_client": ("program {program} paused", "Program {program} gets no processor, and may sleep past its deadline."),
@@ -44,7 +47,8 @@ WORDS = {
     "greedy_user": ("greedy user", "Another user takes as many locks and connections as he is given."),
 }
 # What node a fault takes from the cluster, and how.
-STATES = {"kill_daemon": "down", "pause_daemon": "paused", "remove_member": "down", "take_interface": "cut"}
+STATES = {"kill_daemon": "down", "stop_daemon": "down", "pause_daemon": "paused", "remove_member": "down",
+          "take_interface": "cut"}
 
 
 def described(fault: Data) -> tuple[str, str]:

@@ -8,7 +8,7 @@ import typing
 import history
 from history import Refused
 
-ERRORS = {-2: "timeout", -4: "not_quorate", -5: "gone", -6: "gone", -7: "lost"}
+ERRORS = {-2: "timeout", -4: "not_quorate", -5: "gone", -6: "gone", -7: "lost", -23: "deadlock"}
 MODES = {"NL": 0, "CR": 1, "CW": 2, "PR": 3, "PW": 4, "EX": 5}
 DEFAULT = "default"  # The lockspace of who names none.
 LIMIT = -10  # Of liblock's errors.
@@ -28,7 +28,11 @@ LOST_FN = ctypes.CFUNCTYPE(None, ctypes.c_void_p, ctypes.POINTER(Grant), ctypes.
 
 
 def load(build: str) -> ctypes.CDLL:
-    library = ctypes.CDLL(os.path.join(build, "liblock", "liblock.so"))
+    return load_file(os.path.join(build, "liblock", "liblock.so"))
+
+
+def load_file(path: str) -> ctypes.CDLL:
+    library = ctypes.CDLL(path)
     library.lock_strerror.restype = ctypes.c_char_p
     library.lock_valid_for_ns.restype = ctypes.c_uint64
     library.lock_connect.argtypes = [ctypes.POINTER(Options), ctypes.POINTER(ctypes.c_void_p)]

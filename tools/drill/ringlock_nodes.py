@@ -11,8 +11,9 @@ import threading
 import typing
 import uuid
 
+from forwarder import Forwarder
 from interfaces import INSIDE, Interfaces
-from nodes import END_SECONDS, Nodes, free_ports
+from nodes import END_SECONDS, Nodes, free_ports, prefer
 
 OUT = -1  # In place of votes.
 ASK_SECONDS = 2
@@ -24,6 +25,7 @@ PORT = 5600
 
 class RinglockNodes(Nodes):  # type: ignore[misc]  # Older files have no types.
     first_service = "the first primary component"
+    outside: "Outside | None"
 
     def __init__(self, build: str, folder: str, count: int, profile: str, seed: int) -> None:
         super().__init__(build, folder, count, seed)
@@ -38,6 +40,8 @@ class RinglockNodes(Nodes):  # type: ignore[misc]  # Older files have no types.
         if self.members is not None:
             self.members.end()
         super().__exit__(*error)
+        if self.outside is not None:
+            self.outside.close()
         if self.interfaces is not None:
             self.interfaces.end()
 
@@ -182,11 +186,13 @@ class Outside:
         self.folder = os.path.join(nodes.folder, NAME)
         ports = free_ports(len(hosts), socket.SOCK_STREAM) if len(set(hosts.values())) == 1 else [PORT] * len(hosts)
         addresses = {node: f"{host}:{port}" for (node, host), port in zip(hosts.items(), ports)}
+        self.forwarders = {node: Forwarder(address) for node, address in addresses.items()} if nodes.forwarded else {}
+        dialled = [forwarder.address for forwarder in self.forwarders.values()] or [*addresses.values()]
         os.mkdir(self.folder)
         shutil.copy(nodes.config(nodes.ids[0]), os.path.join(self.folder, "lockd.toml"))
         shutil.copy(os.path.join(nodes.folder, "key"), self.folder)
         subprocess.run([os.path.join(nodes.build, "tools", "lockctl"), "setup", "agent", NAME, "--folder", self.folder, "--file",
-                        self.config, *(word for address in addresses.values() for word in ("--node", address))],
+                        self.config, *(word for address in dialled for word in ("--node", address))],
                        check=True, stdout=subprocess.DEVNULL)
         for node, address in addresses.items():
             with open(nodes.config(node), "a", encoding="utf-8") as file:
@@ -204,9 +210,29 @@ class Outside:
         with open(os.path.join(self.folder, "log"), "ab") as log:
             self.agent = subprocess.Popen([os.path.join(self.nodes.build, "lockd", "lockd-agent"), "--config", self.config],
                                           stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+        if self.nodes.preferred:
+            prefer(self.agent)
 
     def end(self) -> None:
         if self.agent is not None:
             self.agent.terminate()
             self.agent.wait(END_SECONDS)
             self.agent = None
+
+    def kill(self) -> None:
+        if self.agent is not None:
+            self.agent.kill()
+        self.end()
+
+    def linked_node(self) -> int | None:
+        """The node that the agent is connected to, if the link goes through a forwarder."""
+        return next((node for node, forwarder in self.forwarders.items() if forwarder.in_use()), None)
+
+    def reset_link(self) -> None:
+        for forwarder in self.forwarders.values():
+            forwarder.reset()
+
+    def close(self) -> None:
+        self.kill()
+        for forwarder in self.forwarders.values():
+            forwarder.close()

@@ -53,8 +53,8 @@ class Holder:
         print("asking", flush=True)
         while not self.is_over(0) and not (self.locks.connect() and self.take()):
             self.is_over(WORK_SECONDS)
+        self.recorder.record("end")  # Before others can have its lock.
         self.locks.close()
-        self.recorder.record("end")
 
     def take(self) -> bool:
         """Whether it had the lock."""
