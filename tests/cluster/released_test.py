@@ -28,10 +28,12 @@ SAMPLES = os.path.join(h.BUILD, "tests", "cluster", "released")
 PROGRAMS = os.environ.get("RINGLOCK_RELEASED") or os.path.join(h.BUILD, "released")
 
 # The last fencing token of each stored cluster.
-LAST_TOKEN = {"08ab684": 4294967302, "392f7d5": 3145730, "6117cbc": 3145730, "e05dc84": 3145730}
+LAST_TOKEN = {"08ab684": 4294967302, "392f7d5": 3145730, "6117cbc": 3145730, "e05dc84": 3145730, "7cd6cbb": 3145730}
 
 # Whose records know the files that they lie in.
 KNOWS_COPIES = [commit for commit in LAST_TOKEN if commit != "08ab684"]
+
+FORMAT = 6  # To which today's daemons raise a cluster.
 
 STALE, WRITE = -19, 2  # LOCK_ERROR_STALE, LOCK_FENCE_WRITE
 
@@ -88,6 +90,8 @@ def a_stored_cluster_goes_on():
             ended = TODAY.ask(paths[2], "run", "jobs", "--", "sh", "-c", "echo $LOCK_TOKEN")
             check(ended.returncode == 0 and int(ended.stdout) > last, f"the token is above {last}: {ended}")
             members = json.loads(TODAY.ask(paths[0], "--json", "members").stdout)["members"]
+            wait_until(lambda at=paths[0]: json.loads(TODAY.ask(at, "--json", "members").stdout)["format"] == FORMAT,
+                       f"the format rises to {FORMAT}")
             votes = {member["node"]: member["votes"] for member in members}
             # Those of the records; the files of all have one vote for each node.
             check(votes == {1: 1, 2: 1, 3: 2 if commit in KNOWS_COPIES else 1}, f"the members are as stored: {members}")
@@ -161,6 +165,7 @@ def old_and_new_work_in_one_ring():
 # ---- Updates; the judge of tools/drill finds nothing ----
 
 WITHOUT_MEMBER_SETS = ["08ab684"]  # Versions whose members are a list in a file.
+FORMAT_OF = {"7cd6cbb": 5}  # Later versions, with the highest format that each can read.
 
 
 def restart(cluster, load, node, version):
@@ -172,8 +177,9 @@ def restart(cluster, load, node, version):
     load.await_grant(node)
 
 
-def await_format(cluster, node):
-    wait_until(lambda: cluster.members(node)["format"] > 1 and cluster.members(node)["settled"], "the format rises by itself")
+def await_format(cluster, node, least=2):
+    wait_until(lambda: cluster.members(node)["format"] >= least and cluster.members(node)["settled"],
+               f"the format rises to {least} by itself")
 
 
 def node_by_node_and_one_back():
@@ -199,6 +205,24 @@ def node_by_node_and_one_back():
                     cluster.await_service([1, 3, 4])
                     check(not cluster.grants(2), "the older program grants nothing")
                 restart(cluster, load, 2, TODAY)
+
+
+def the_format_rises_with_the_last_update():
+    for old in versions_of(FORMAT_OF):
+        before = FORMAT_OF[old.name]
+        with site() as cluster:
+            cluster.version.update({1: old, 2: old, 3: old})
+            cluster.found([1, 2, 3])
+            await_format(cluster, 1, before)
+            with Load(cluster) as load:
+                for node, version in ((1, TODAY), (2, TODAY), (2, old), (2, TODAY)):
+                    restart(cluster, load, node, version)
+                    check(cluster.members(1)["format"] == before, f"the format stays {before} while a node is old")
+                restart(cluster, load, 3, TODAY)
+                for node in (1, 2, 3):
+                    await_format(cluster, node, before + 1)
+                    load.await_grant(node)
+                restart(cluster, load, 1, TODAY)  # It loads a table of the new format.
 
 
 def one_machine_is_dead_for_good():
@@ -250,9 +274,10 @@ def the_power_fails_in_the_step_to_member_sets():
 
 
 if __name__ == "__main__":
-    if sys.argv[1:] == ["update"] and not list(versions_of(WITHOUT_MEMBER_SETS)):
+    if sys.argv[1:] == ["update"] and not list(versions_of([*WITHOUT_MEMBER_SETS, *FORMAT_OF])):
         sys.exit(77)  # Skipped.
     machines.enter()
     h.main({"released": [a_stored_cluster_goes_on, what_an_older_client_says_is_understood, a_stored_fence_remembers,
                          old_and_new_work_in_one_ring],
-            "update": [node_by_node_and_one_back, one_machine_is_dead_for_good, the_power_fails_in_the_step_to_member_sets]})
+            "update": [node_by_node_and_one_back, one_machine_is_dead_for_good, the_power_fails_in_the_step_to_member_sets,
+                       the_format_rises_with_the_last_update]})
