@@ -47,6 +47,10 @@ ringlock_program(journal_recovery SOURCES ${journal_recovery} LINKS liblock Thre
 ringlock_program(long_job SOURCES ${PROJECT_SOURCE_DIR}/examples/long_job/long_job.cc LINKS liblock Threads::Threads)
 ringlock_program(long_job_c SOURCES ${PROJECT_SOURCE_DIR}/examples/long_job/long_job.c LINKS liblock)
 
+# A program that tests/cluster/promise_test.py runs. It exports a clock_gettime of its own to liblock.
+ringlock_program(stalled_acquire SOURCES stalled_acquire.c LINKS liblock)
+set_target_properties(stalled_acquire PROPERTIES ENABLE_EXPORTS TRUE)
+
 # What older versions stored and sent: released_test.py, and a case of lockd_shell_test.
 file(GLOB samples CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/released/*.tar.xz)
 foreach(archive ${samples})
@@ -82,7 +86,8 @@ if(TARGET lockd AND TARGET lockctl)
   add_test(NAME released_update COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/released_test.py update)
   add_test(NAME released_programs COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/released/programs ${PROJECT_BINARY_DIR}/released)
   set_tests_properties(released_programs PROPERTIES FIXTURES_SETUP released SKIP_RETURN_CODE 77 PROCESSORS 2)
-  set_tests_properties(released released_update PROPERTIES FIXTURES_REQUIRED released)
+  add_test(NAME promise COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/promise_test.py)
+  set_tests_properties(released released_update promise PROPERTIES FIXTURES_REQUIRED released)
   set_tests_properties(released_update PROPERTIES SKIP_RETURN_CODE 77)
   add_test(NAME package COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/install_test.py upgrade)
   foreach(name members members_guards rules setup python)
@@ -133,7 +138,7 @@ if(TARGET lockd AND TARGET lockctl)
   set_tests_properties(chaos demo_partition demo_against_etcd demo_against_redlock browser web monitoring
     agent workers elect lockctl commands released members members_guards recovery released_update rules package python consumers lock_commands lock_scripts lock_logins typed_words barrier watch long_job value_examples journal_recovery
     journal_plants demo_recovery keys why transport relay
-    relay_tcp evs evs_trace demo_tools install_deps completion demo readme setup PROPERTIES
+    relay_tcp evs evs_trace demo_tools install_deps completion demo readme setup promise PROPERTIES
     TIMEOUT 600
     ENVIRONMENT "RINGLOCK_BUILD=${PROJECT_BINARY_DIR};PYTHONDONTWRITEBYTECODE=1")
   set_tests_properties(tutorial_locks tutorial_barriers tutorial_groups tutorial_journal-recovery tutorial_drop-ins PROPERTIES

@@ -1,0 +1,226 @@
+#!/usr/bin/env python3
+"""Once liblock has said that a lock is valid until T, no conflicting lock is granted before T plus the margin, unless the
+program gives the lock up (docs/safety.md). The tests compare recorded promises with recorded grants, on real daemons.
+
+Where the programs of 7cd6cbb are available (released/programs), each holder has a twin that uses the library of that version.
+
+  promise_test.py [TEST...]
+"""
+
+import ctypes
+import os
+import signal
+import subprocess
+import time
+
+import bad_input_harness as h
+from bad_input_harness import check, wait_until
+from promise_harness import LIBRARIES, NODES, OLD, OLD_COMMIT, TODAY, Contest, cluster_with, decide
+
+from ringlock_locks import LIMIT, MODES, Grant, Request
+from ringlock_nodes import OUTSIDE
+
+# Where a lock must be kept, the lease leaves a busy machine time to recover. Where the test waits for its end, it is short.
+LONG = {"lease_ms": 8000, "margin_ms": 800}
+SHORT = {"lease_ms": 2500, "margin_ms": 500}
+
+BUSY = -1  # LOCK_ERROR_BUSY
+OPEN, CREATE = 0, 1  # enum lock_join_kind
+SESSION_LOCKS_MAX = 65_536
+BATCH = 64  # The most that lock_acquire_all takes.
+USE_EVERY = 32 * BATCH
+PUBLISH_SECONDS = 0.1  # By then a daemon has begun to put a cached lock into the table.
+STALLED_ACQUIRE = os.path.join(h.BUILD, "tests", "cluster", "stalled_acquire")
+CLOCK_READINGS = 10  # More than the acquire of a lent lock makes.
+
+
+def contests_at(cluster, nodes, rival_node, name, libraries=LIBRARIES):
+    """One for each library. Each holder has used its lock before, and does not hold it yet."""
+    contests = [Contest(cluster, cluster.program(*nodes, library=library), cluster.program(rival_node), f"{name} {number}")
+                for number, library in enumerate(libraries)]
+    for contest in contests:
+        cluster.warm_up(contest.holder, contest.name, cached=not cluster.version)
+    return contests
+
+
+def take(contests):
+    """Today's library comes last, so that its cached lock is not yet in the table when the fault follows."""
+    for contest in reversed(contests):
+        contest.take()
+
+
+def other_than(node):
+    return next(other for other in reversed(NODES) if other != node)
+
+
+# ---- A broken connection ----
+
+def a_lock_behind_an_agent_outlives_the_connection():
+    def reset_link(cluster, _):
+        cluster.outside.reset_link()
+
+    def restart_agent(cluster, _):
+        cluster.outside.kill()
+        cluster.outside.start()
+
+    def stop_node(cluster, node):
+        cluster.stop(node)
+
+    with cluster_with(**LONG) as cluster:
+        for fault in (reset_link, restart_agent, stop_node):
+            cluster.await_agent()
+            node = cluster.outside.linked_node()
+            contests = contests_at(cluster, [OUTSIDE], other_than(node), fault.__name__)
+            take(contests)
+            fault(cluster, node)
+            decide(contests, kept=True)
+
+
+def a_lent_lock_outlives_an_orderly_stop():
+    with cluster_with(**LONG) as cluster:
+        contests = contests_at(cluster, [1, 2], 3, "stop")
+        take(contests)
+        cluster.stop(1)
+        decide(contests, kept=True)
+
+
+def the_promise_outlives_a_killed_daemon():
+    """The daemon dies before it has told the other nodes of the cached lock, or before it knows that they have heard. The
+    holder resumes its session at the next daemon."""
+    for seconds in (0, PUBLISH_SECONDS):
+        with cluster_with(**SHORT) as cluster:
+            contests = contests_at(cluster, [1, 2], 2, f"kill after {seconds} s")
+            take(contests)
+            cluster.pause(3)  # From now on, no command of node 1 becomes safe.
+            time.sleep(seconds)
+            cluster.kill(1)
+            cluster.resume(3)
+            decide(contests)
+
+
+# ---- The margin ----
+
+def the_margin_is_kept_when_the_agent_dies():
+    with cluster_with(**SHORT) as cluster:
+        contests = contests_at(cluster, [OUTSIDE], other_than(cluster.outside.linked_node()), "dead agent")
+        take(contests)
+        await_table(cluster, contests)
+        cluster.outside.kill()
+        decide(contests)
+
+
+def the_margin_is_kept_when_the_agent_comes_back_at_the_deadline():
+    """The library can reach its daemon again just when it has given the lock up for lost."""
+    with cluster_with(**SHORT) as cluster:
+        for number, library in enumerate(LIBRARIES):
+            cluster.await_agent()
+            contests = contests_at(cluster, [OUTSIDE], other_than(cluster.outside.linked_node()), f"slow agent {number}",
+                                   [library])
+            take(contests)
+            await_table(cluster, contests)
+            cluster.outside.agent.send_signal(signal.SIGSTOP)
+            wait_until(lambda of=contests[0]: not of.is_held(), "the lock is lost")
+            cluster.outside.agent.send_signal(signal.SIGCONT)
+            decide(contests)
+
+
+def await_table(cluster, contests):
+    for contest in contests:
+        wait_until(lambda of=contest: (cluster.ask(1, "show", of.name) or {}).get("holders"), "the lock is in the table")
+
+
+# ---- A forced leave ----
+
+def leave_by_force(cluster, contests):
+    """The holders use a lockspace that their node leaves by force. Their locks are in another lockspace."""
+    admin = cluster.program(1)
+    check(admin.call("lock_join_lockspace", b"scratch", CREATE, 0o666) == 0, "the lockspace is created")
+    for contest in contests:
+        check(contest.holder.call("lock_join_lockspace", b"scratch", OPEN, 0) == 0, "the lockspace is opened")
+    take(contests)
+    return admin.call("lock_leave_lockspace", b"scratch", 1)
+
+
+def a_forced_leave_keeps_the_promises():
+    with cluster_with(**SHORT) as cluster:
+        contests = contests_at(cluster, [1], 2, "forced leave")
+        error = leave_by_force(cluster, contests)
+        check(error == 0, f"the node leaves: {error}")
+        decide(contests)
+
+
+def a_new_daemon_protects_its_programs_in_the_old_format():
+    if OLD is None:
+        return
+    with cluster_with(**LONG, versions={3: OLD}) as cluster:
+        contests = contests_at(cluster, [OUTSIDE], 3, "old format, reset_link")
+        take(contests)
+        cluster.outside.reset_link()
+        decide(contests, kept=True)
+
+        contests = contests_at(cluster, [1], 3, "old format, forced leave")
+        error = leave_by_force(cluster, contests)
+        check(error == BUSY, f"the forced leave is refused: {error}")
+        decide(contests, kept=True)
+
+
+# ---- Lent locks ----
+
+class Outcome(ctypes.Structure):
+    _fields_ = [("size", ctypes.c_size_t), ("error", ctypes.c_int), ("grant", Grant), ("mode", ctypes.c_int),
+                ("notes", ctypes.c_uint), ("has_value", ctypes.c_int), ("value", ctypes.c_ubyte * 32)]
+
+
+def acquire_batch(program, first):
+    names = [f"row {number}".encode() for number in range(first, first + BATCH)]
+    requests = (Request * BATCH)(*(Request(ctypes.sizeof(Request), None, name, len(name), MODES["EX"]) for name in names))
+    outcomes = (Outcome * BATCH)(*[Outcome(ctypes.sizeof(Outcome))] * BATCH)
+    return program.call("lock_acquire_all", requests, ctypes.c_size_t(BATCH), h.DEADLINE * 1000, outcomes)
+
+
+def a_lent_lock_counts_against_the_limit_of_a_session():
+    with cluster_with(**LONG) as cluster:
+        program = cluster.program(1)
+        cluster.warm_up(program, "hot")
+        for first in range(0, SESSION_LOCKS_MAX, BATCH):
+            # So it stays lent. A use close to the limit would make the daemon take the loan back.
+            if first % USE_EVERY == 0:
+                program.release(program.acquire("hot"))
+            error = acquire_batch(program, first)
+            check(error == 0, f"the locks from {first} on are granted: {error}")
+        error, _ = program.attempt("hot")
+        check(error == LIMIT, f"one more lock is refused: {error}")
+        cluster.stop(3)
+        cluster.start(3)
+        wait_until(cluster.all_serve, "the restarted node has loaded the table")
+        cluster.await_whole()
+        check(cluster.ask(3, "status")["locks"] >= SESSION_LOCKS_MAX, "the restarted node has the locks")
+
+
+def a_program_that_stalls_in_an_acquire_leaves_no_lock_behind():
+    """Each program stands still at another place in the call, until its deadline is over but its session is not."""
+    with cluster_with(lease_ms=3000, margin_ms=1000) as cluster:
+        programs = {f"stall {reading}": subprocess.Popen([STALLED_ACQUIRE, cluster.address(1), f"stall {reading}", str(reading)],
+                                                         stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+                    for reading in range(1, CLOCK_READINGS + 1)}
+        try:
+            said = {name: program.stdout.readline().strip() for name, program in programs.items()}
+            check(set(said.values()) == {"released"}, f"each program can use its lock again: {said}")
+            check(cluster.ask(1, "status")["counters"]["rights_lent"] >= len(programs), "the locks were lent")
+            rival = cluster.program(2)
+            for name in programs:
+                rival.acquire(name)
+        finally:
+            for program in programs.values():
+                program.kill()
+                program.communicate()
+
+
+if __name__ == "__main__":
+    if list(LIBRARIES) == [TODAY]:
+        print(f"NOT RUN with {OLD_COMMIT}: its programs are not there")
+    h.main([a_lock_behind_an_agent_outlives_the_connection, a_lent_lock_outlives_an_orderly_stop,
+            the_promise_outlives_a_killed_daemon, the_margin_is_kept_when_the_agent_dies,
+            the_margin_is_kept_when_the_agent_comes_back_at_the_deadline, a_forced_leave_keeps_the_promises,
+            a_new_daemon_protects_its_programs_in_the_old_format, a_lent_lock_counts_against_the_limit_of_a_session,
+            a_program_that_stalls_in_an_acquire_leaves_no_lock_behind])
