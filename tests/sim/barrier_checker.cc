@@ -21,6 +21,9 @@ void BarrierChecker::told(TrueTime at, const base::Processor& by, base::SessionI
                           BarrierKey key, bool active) {
   impl_->told(at, by, session, key, active);
 }
+void BarrierChecker::token_told(base::Token token) {
+  impl_->token_told(token);
+}
 void BarrierChecker::client_opened(std::uint64_t client, base::SessionId session) {
   impl_->client_opened(client, session);
 }

@@ -139,6 +139,9 @@ class BarrierChecker : public OrderListener {
   void told(TrueTime at, const base::Processor& by, base::SessionId session, BarrierKey key,
             bool active);
 
+  // A daemon tells a client a grant with this token.
+  void token_told(base::Token token);
+
   // Clients, each with a number of its own, which no other process has.
   void client_opened(std::uint64_t client, base::SessionId session);
   void client_asks(std::uint64_t client, const BarrierAsked& asked);

@@ -23,6 +23,7 @@ class BarrierChecker::Impl {
   void opened(TrueTime at, BarrierKey key) { opened_.try_emplace(key, at); }
   void told(TrueTime at, const base::Processor& by, base::SessionId session, BarrierKey key,
             bool active);
+  void token_told(base::Token token) { last_token_told_ = std::max(last_token_told_, token); }
   void client_opened(std::uint64_t client, base::SessionId session) { owners_[session] = client; }
   void client_asks(std::uint64_t client, const BarrierAsked& asked);
   void client_withdraws(std::uint64_t client, base::RequestId arrival);
@@ -106,7 +107,8 @@ class BarrierChecker::Impl {
     std::set<SessionId> ended;
     std::set<std::pair<SessionId, RequestId>> taken;  // Requests that had their effect.
     std::set<std::pair<SessionId, BarrierKey>> owed;
-    std::optional<bool> tells_late;  // Known from the first command on.
+    std::map<base::Token, base::Token> rights;  // The last and the first token of each right.
+    std::optional<bool> tells_late;             // Known from the first command on.
   };
 
   // An arrival that has to be answered with a break.
@@ -205,6 +207,7 @@ class BarrierChecker::Impl {
   BarrierGeneration last_generation_{};
   BarrierGeneration last_told_{};
   base::Token last_token_{};
+  base::Token last_token_told_{};
   std::set<BarrierGeneration> generations_;
   std::set<BarrierGeneration> untold_;  // Of those, from before a cold start.
   std::map<SessionId, std::uint64_t> owners_;

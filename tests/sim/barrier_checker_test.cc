@@ -496,16 +496,45 @@ TEST_CASE("GEN: numbers grow, through cold starts too, and in the order of token
     scene.checker.ordered(grant(2, 7));
     CHECK(scene.violated() == "GEN");
   }
+  const auto opens_in_epoch_2 = [&](std::uint64_t generation) {
+    Applied applied;
+    applied.place = {2, kRing, 101, 0};
+    OrderedBarriers command = scene.opens(scene.requests(kA, scene.arrival(2)), enter(generation));
+    command.barriers.emplace_back(kName, fixed(2));
+    applied.barriers = std::make_shared<const OrderedBarriers>(command);
+    scene.checker.ordered(applied);
+  };
+  SUBCASE("a number below a token that was told before a cold start") {
+    scene.checker.token_told(base::Token{20});
+    scene.checker.began_empty(2);
+    opens_in_epoch_2(19);
+    CHECK(scene.violated() == "GEN");
+  }
+  SUBCASE("a number among the tokens of a right") {
+    scene.checker.began_empty(2);
+    Applied right = grant(2, 20);
+    right.effects.front().of_right = true;
+    right.effects.front().tokens = 10;
+    scene.checker.ordered(right);
+    SUBCASE("the last of them") {
+      opens_in_epoch_2(29);
+      CHECK(scene.violated() == "GEN");
+    }
+    SUBCASE("the next, and a cached lock that goes into the table later") {
+      opens_in_epoch_2(30);
+      Applied published = grant(2, 29);
+      OrderedBarriers there;
+      there.barriers.emplace_back(kName, fixed(2));
+      published.barriers = std::make_shared<const OrderedBarriers>(there);
+      scene.checker.ordered(published);
+      CHECK(scene.violated() == "");
+    }
+  }
   SUBCASE("a token above it, and a number below that") {
     scene.checker.began_empty(2);
     scene.checker.ordered(grant(2, 20));
     CHECK(scene.violated() == "");
-    Applied applied;
-    applied.place = {2, kRing, 101, 0};
-    OrderedBarriers command = scene.opens(scene.requests(kA, scene.arrival(2)), enter(19));
-    command.barriers.emplace_back(kName, fixed(2));
-    applied.barriers = std::make_shared<const OrderedBarriers>(command);
-    scene.checker.ordered(applied);
+    opens_in_epoch_2(19);
     CHECK(scene.violated() == "GEN");
   }
 }

@@ -71,19 +71,21 @@ void BarrierChecker::Impl::ordered(const Applied& applied) {
 // Generations lie in the order of the tokens.
 void BarrierChecker::Impl::check_tokens(const Command& command) {
   if (command.late) return;
-  base::Token published{};
+  auto& rights = command.table.rights;
   for (const auto& [effect, resource, of_right, tokens] : command.applied.effects) {
-    if (of_right && effect.kind == dlm::Effect::Kind::released) published = effect.token;
     if (effect.kind != dlm::Effect::Kind::granted) continue;
-    // Who holds a lock under a right that ends has had it for a while.
-    const std::uint64_t behind = base::value(effect.token) - base::value(published);
-    if (published != base::Token{} && behind < dlm::kTokensOfBusyRight) continue;
+    // The token of a cached lock was reserved with its right, so it has the right's place in the
+    // order.
+    const auto right = rights.lower_bound(effect.token);
+    if (!of_right && right != rights.end() && right->second <= effect.token) continue;
     if (base::value(effect.token) <= base::value(last_generation_)) {
       wrong(command, "GEN",
             "a lock is granted with token " + std::to_string(base::value(effect.token)) +
                 ", but there is generation " + std::to_string(base::value(last_generation_)));
     }
-    last_token_ = std::max(last_token_, effect.token);
+    const base::Token last{base::value(effect.token) + (of_right && tokens > 0 ? tokens - 1 : 0)};
+    if (of_right) rights.emplace(last, effect.token);
+    last_token_ = std::max(last_token_, last);
   }
 }
 
@@ -95,7 +97,7 @@ void BarrierChecker::Impl::began_empty(std::uint64_t epoch) {
   untold_.insert(generations_.upper_bound(last_told_), generations_.end());
   std::erase_if(opened_, [&](const auto& one) { return untold(one.first.generation); });
   last_generation_ = std::min(last_generation_, last_told_);
-  last_token_ = {};
+  last_token_ = last_token_told_;
 }
 
 void BarrierChecker::Impl::on(Command& command, const SessionOver& over) {
@@ -234,6 +236,7 @@ void BarrierChecker::Impl::take_arrival(Command& command, Barrier& barrier,
     barrier.entering = Round{};
     command.opening = asked.name;
   }
+  barrier.entering->complete_by_format = false;
   const bool twice = !barrier.entering->participants.emplace(session, one).second;
   if (twice || inside()) {
     wrong(command, "EXO",

@@ -310,8 +310,8 @@ void Judge::check_self_delivery(const Known& ring) {
   }
 }
 
-// At rest everyone stands in a regular configuration of all it can talk to [L2] and has all its
-// messages [L3].
+// At rest everyone stands in a regular configuration of all it can talk to [L2] and has sent and
+// delivered all its messages [L3].
 void Judge::check_rest(const std::vector<std::vector<Processor>>& components) {
   std::vector<std::vector<Processor>> sets = components;
   if (sets.empty()) {
@@ -326,6 +326,11 @@ void Judge::check_rest(const std::vector<std::vector<Processor>>& components) {
     for (const Processor& processor : wanted) {
       const Member& member = members_[history_.member_index(processor)];
       if (member.lost) continue;
+      if (member.sends.size() < member.taken.size()) {
+        history_.report("L3", base::to_string(processor) + " never sent message " +
+                                  std::to_string(member.sends.size() + 1) +
+                                  " of those that it took from its application");
+      }
       const Index last = member.transitional != kNone ? member.transitional : member.regular;
       if (common == kNone) common = last;
       const bool fits = last != kNone && last == common && known_[last].regular() &&

@@ -20,7 +20,7 @@
 //         members have installed R (S7.2).
 //   L1    A processor delivers its own messages of R, unless it fails there.
 //   L2    In the end all that can talk to each other are in one regular configuration of just them.
-//   L3    In that configuration all messages are delivered by all.
+//   L3    In that configuration all messages are delivered by all, and none is still queued.
 //
 // Reports are made in the order of the run, over all processors: a member's events as they are
 // polled, after every step; a send at once, so it may come before events of the same step that are

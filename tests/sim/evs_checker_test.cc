@@ -337,8 +337,9 @@ TEST_CASE("S1: a send in a transitional configuration is reported") {
 }
 
 TEST_CASE("S1: what is sent must be what was taken") {
-  const auto with_taken = [](const std::string& second) {
+  const auto with_taken = [](const std::string& second, bool at_rest = false) {
     Run run = split_and_merge();
+    run.at_rest = at_rest;
     const auto payload = [](RingId id, int n) {
       return base::to_string(id) + "/" + std::to_string(n);
     };
@@ -351,6 +352,7 @@ TEST_CASE("S1: what is sent must be what was taken") {
   };
   CHECK(with_taken(base::to_string(kAll) + "/3").empty());
   CHECK(with_taken("something else") == "S1");
+  CHECK(with_taken(base::to_string(kAll) + "/3", true) == "L3");
 }
 
 TEST_CASE("S2: two processors with one id and other members are reported") {
