@@ -31,9 +31,10 @@ void ProcessChecker::report(const char* property, Pid pid, const std::string& wh
   violations_.push_back({property, "process " + std::to_string(pid) + " " + what});
 }
 
-void ProcessChecker::enters(Pid pid, const base::GroupKey& group) {
+void ProcessChecker::enters(Pid pid, const base::Processor& node, const base::GroupKey& group) {
   processes_[pid] = Process{};
   processes_[pid].group = group;
+  processes_[pid].node = node;
 }
 
 void ProcessChecker::sends(Pid pid, std::uint64_t message) {
@@ -49,7 +50,8 @@ void ProcessChecker::dies(Pid pid) {
   if (process != processes_.end()) process->second.lives = false;
 }
 
-void ProcessChecker::sees(Pid pid, const liblock::protocol::EvsView& view, bool in_transition) {
+void ProcessChecker::sees(Pid pid, const liblock::protocol::EvsView& view,
+                          const std::optional<base::RingId>& transition) {
   ++views_;
   Process& process = processes_.at(pid);
   const std::vector<Pid> members = pids_of(view.members);
@@ -61,9 +63,6 @@ void ProcessChecker::sees(Pid pid, const liblock::protocol::EvsView& view, bool 
     if (joined != std::vector<Pid>{pid} || !holds(members, pid)) {
       report("P1", pid, "was first told " + words);
     }
-    for (const auto& member : view.members) {
-      if (member.pid == pid) process.node = member.node;
-    }
   } else {
     std::vector<Pid> expected;
     for (const Pid one : *process.view) {
@@ -73,9 +72,9 @@ void ProcessChecker::sees(Pid pid, const liblock::protocol::EvsView& view, bool 
     std::sort(expected.begin(), expected.end());
     if (expected != members)
       report("P2", pid, "was told " + words + " after" + words_of(*process.view));
-    const std::pair between(process.last_view, words);
-    if (!in_transition &&
-        between_.try_emplace(between, process.heard).first->second != process.heard) {
+    const std::pair between(process.last_view,
+                            transition ? words + " in " + base::to_string(*transition) : words);
+    if (between_.try_emplace(between, process.heard).first->second != process.heard) {
       report("P4", pid,
              "has not heard what others have between " + process.last_view + " and " + words);
     }
@@ -104,6 +103,9 @@ void ProcessChecker::rests(const std::vector<base::Processor>& ring) {
     return process.lives && process.view && std::ranges::count(ring, process.node) > 0;
   };
   for (const auto& [pid, process] : processes_) {
+    if (process.lives && process.last_view.empty() && std::ranges::count(ring, process.node) > 0) {
+      report("P5", pid, "has entered a group, and has got no view");
+    }
     if (!is_there(process)) continue;
     if (process.leaving) report("P5", pid, "is still in the group that it left");
     if (!process.unheard.empty()) report("P5", pid, "has not heard what it sent");

@@ -29,15 +29,16 @@ using Pid = std::uint32_t;
 class ProcessChecker {
  public:
   // What processes do.
-  void enters(Pid pid, const base::GroupKey& group);
+  void enters(Pid pid, const base::Processor& node, const base::GroupKey& group);
   void sends(Pid pid, std::uint64_t message);
   void leaves(Pid pid);
   void dies(Pid pid);
 
   // What they are told.
-  // `in_transition`: in a transitional configuration, where messages of those who are gone may be
-  // missing. Nothing is compared there.
-  void sees(Pid pid, const liblock::protocol::EvsView& view, bool in_transition);
+  // `transition`: the transitional configuration that the process is in, if any. Messages of those
+  // who are gone may be missing there, so it is compared only with others in the same one.
+  void sees(Pid pid, const liblock::protocol::EvsView& view,
+            const std::optional<base::RingId>& transition);
   void hears(Pid pid, Pid sender, std::uint64_t message);
 
   // At rest; the members of the ring.

@@ -48,7 +48,7 @@ void ProcessPlay::act(Duration now, std::size_t node, Machine& machine) {
     process.group = group_of(random_.below(2));
     process.leaving = false;
     process.pid = ++last_pid_;
-    checker_.enters(process.pid, *process.group);
+    checker_.enters(process.pid, machine.processor(), *process.group);
     const auto query = process.wire.enter({0, *process.group, process.pid, "", ""});
     say(now, process, machine);
     if (!processes_.contains(connection) || !process.wire.denial(*query)) return;
@@ -104,12 +104,13 @@ bool ProcessPlay::hear(lockd::ConnectionId connection, base::Bytes bytes, bool c
   while (process.wire.has_event()) {
     const liblock::EvsEvent event = process.wire.take_event();
     if (const auto* view = std::get_if<liblock::protocol::EvsView>(&event)) {
-      checker_.sees(process.pid, *view, process.in_transition);
+      checker_.sees(process.pid, *view, process.transition);
       const bool in = std::ranges::any_of(
           view->members, [&](const auto& member) { return member.pid == process.pid; });
       if (!in) process.group.reset();
     } else if (const auto* told = std::get_if<liblock::protocol::EvsConfiguration>(&event)) {
-      process.in_transition = told->kind == liblock::protocol::EvsKind::transitional;
+      process.transition.reset();
+      if (told->kind == liblock::protocol::EvsKind::transitional) process.transition = told->ring;
     } else if (const auto* delivery = std::get_if<liblock::KeptDelivery>(&event)) {
       base::ByteReader in(delivery->view().payload);
       const Pid sender = in.u32();

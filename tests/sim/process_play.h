@@ -41,7 +41,7 @@ class ProcessPlay {
     liblock::EvsMachine wire;
     std::optional<base::GroupKey> group;
     bool leaving = false;
-    bool in_transition = false;
+    std::optional<base::RingId> transition;
   };
 
   void begin(Duration now, std::size_t node, Machine& machine);

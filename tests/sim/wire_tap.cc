@@ -27,6 +27,7 @@ void WireTap::written(TrueTime at, const base::Processor& by, std::uint64_t conn
       promise(reply->note);
       if (reply->answer == protocol::Answer::granted && tap.session) {
         checker_.told(at, by, {*tap.session, reply->request}, reply->note.remaining > Duration(0));
+        barrier_checker_.token_told(reply->token);
       }
     } else if (const auto* outcome = std::get_if<protocol::BarrierOutcome>(&*response)) {
       // Without members it says that there is none.
