@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/cpg_name.h"
 #include "liblock/corosync/cpg_message.h"
 #include "liblock/corosync/handle.h"
 
@@ -282,11 +283,11 @@ cs_error_t Cpg::join(const cpg_name& name) {
   const auto free = [&] { return group_ == nullptr; };
   if (const cs_error_t error = wait(lock, free); error != CS_OK) return error;
   const std::string text = text_of(name);
-  const base::GroupKey key = key_of(text);
+  const base::GroupKey key = base::cpg_key_of(text);
   const auto pid = static_cast<std::uint32_t>(getpid());
   std::string program = program_invocation_short_name;
   program.resize(std::min(program.size(), protocol::kProcessNameBytesMax));
-  const bool in_key = corosync::name_of(key, "") == text;
+  const bool in_key = base::cpg_name_of(key, "") == text;
   const auto query = machine_.enter({0, key, pid, std::move(program), in_key ? "" : text});
   // The view may come with the answer.
   const auto group = std::make_shared<Group>(Group{name, key, pid, false});
@@ -354,7 +355,7 @@ base::Result<std::vector<cpg_iteration_description>, cs_error_t> Cpg::processes(
     const cpg_name* only) {
   std::vector<cpg_iteration_description> all;
   protocol::EvsProcessesQuery question;
-  if (only != nullptr) question.after.group = key_of(text_of(*only));
+  if (only != nullptr) question.after.group = base::cpg_key_of(text_of(*only));
   for (;;) {
     const auto page = ask<protocol::EvsProcesses>(question);
     if (!page) return base::error(page.error());
@@ -362,7 +363,7 @@ base::Result<std::vector<cpg_iteration_description>, cs_error_t> Cpg::processes(
       // A listing that does not move on would never end.
       if (one.place <= question.after) return base::error(CS_ERR_LIBRARY);
       question.after = one.place;
-      const std::optional<std::string> name = corosync::name_of(one.place.group, one.title);
+      const std::optional<std::string> name = base::cpg_name_of(one.place.group, one.title);
       if (only != nullptr && name != text_of(*only)) return all;
       if (name) all.push_back({name_of(*name), base::value(one.place.node.node), one.place.pid});
     }

@@ -1,56 +1,17 @@
-// How the groups of corosync's CPG look on the ring: which key a name has, and what stands before
-// the bytes of a message. The grammar is docs/wire.md, "Groups of corosync's programs".
+// The header that libcpg puts in front of each message, and the reassembly of long messages. The
+// grammar is in docs/wire.md, "Groups of corosync's programs".
 #pragma once
 
-#include <algorithm>
-#include <array>
-#include <charconv>
 #include <cstddef>
 #include <cstdint>
-#include <cstdio>
 #include <map>
 #include <optional>
-#include <string>
-#include <string_view>
 #include <tuple>
 
 #include "base/bytes.h"
-#include "base/hash.h"
 #include "base/ids.h"
 
 namespace corosync {
-
-// Names are equal if length and bytes are. A short one stands in its key, of a long one a digest.
-inline base::GroupKey key_of(std::string_view name) {
-  std::string text = "cpg" + std::to_string(name.size());
-  if (text.size() + 1 + name.size() <= sizeof(base::GroupKey)) {
-    text.append(":").append(name);
-  } else {
-    std::array<char, 2 * 16 + 1> digits{};
-    const auto digest = [&](std::uint64_t seed) -> unsigned long long {
-      return base::hash_bytes(seed, base::bytes_of(name));
-    };
-    std::snprintf(digits.data(), digits.size(), "%016llx%016llx", digest(1), digest(2));
-    text.append("#").append(digits.data());
-  }
-  base::GroupKey key;
-  const base::Bytes bytes = base::bytes_of(text);
-  std::copy_n(bytes.begin(), std::min(bytes.size(), key.bytes.size()), key.bytes.begin());
-  return key;
-}
-
-// The reverse; none if it is a group of other programs. A long name is the group's title.
-inline std::optional<std::string> name_of(const base::GroupKey& key, const std::string& title) {
-  const std::string text = base::text_of(key.bytes);
-  std::string name = title;
-  if (const std::size_t colon = text.find(':'); colon != std::string::npos && colon > 3) {
-    std::size_t size = 0;
-    std::from_chars(text.data() + 3, text.data() + colon, size);
-    name = text.substr(colon + 1, size);
-  }
-  if (key_of(name) != key) return std::nullopt;
-  return name;
-}
 
 // A message, or a piece of one that is too long for one multicast.
 struct CpgPiece {

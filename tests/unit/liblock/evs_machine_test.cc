@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/cpg_name.h"
 #include "base/random.h"
 #include "liblock/corosync/cpg_message.h"
 #include "liblock/evs/evs_machine.h"
@@ -359,12 +360,12 @@ TEST_CASE("a name of a CPG group has one key, and the key has one name") {
   std::set<base::GroupKey> keys;
   for (const std::string& name : names) {
     CAPTURE(name);
-    CHECK(keys.insert(corosync::key_of(name)).second);
-    CHECK(corosync::name_of(corosync::key_of(name), name) == name);
+    CHECK(keys.insert(base::cpg_key_of(name)).second);
+    CHECK(base::cpg_name_of(base::cpg_key_of(name), name) == name);
   }
-  CHECK(corosync::name_of(corosync::key_of("short"), "") == "short");
+  CHECK(base::cpg_name_of(base::cpg_key_of("short"), "") == "short");
   for (const char* other : {"chat", "cpg", "cpg:", "cpg05:short", "cpg#", "cpg99999:"}) {
-    CHECK_FALSE(corosync::name_of(key(other), "").has_value());
+    CHECK_FALSE(base::cpg_name_of(key(other), "").has_value());
   }
 }
 

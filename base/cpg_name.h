@@ -1,0 +1,54 @@
+// Maps the name of a corosync process group (CPG) to its group key and back. libcpg uses the keys,
+// and the daemon needs the names for its access rules. The grammar is in docs/wire.md, "Groups of
+// corosync's programs".
+#pragma once
+
+#include <algorithm>
+#include <array>
+#include <charconv>
+#include <cstddef>
+#include <cstdint>
+#include <cstdio>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "base/bytes.h"
+#include "base/hash.h"
+#include "base/ids.h"
+
+namespace base {
+
+// Names are equal if length and bytes are. A short one stands in its key, of a long one a digest.
+inline GroupKey cpg_key_of(std::string_view name) {
+  std::string text = "cpg" + std::to_string(name.size());
+  if (text.size() + 1 + name.size() <= sizeof(GroupKey)) {
+    text.append(":").append(name);
+  } else {
+    std::array<char, 2 * 16 + 1> digits{};
+    const auto digest = [&](std::uint64_t seed) -> unsigned long long {
+      return hash_bytes(seed, bytes_of(name));
+    };
+    std::snprintf(digits.data(), digits.size(), "%016llx%016llx", digest(1), digest(2));
+    text.append("#").append(digits.data());
+  }
+  GroupKey key;
+  const Bytes bytes = bytes_of(text);
+  std::copy_n(bytes.begin(), std::min(bytes.size(), key.bytes.size()), key.bytes.begin());
+  return key;
+}
+
+// The reverse; none if it is a group of other programs. A long name is the group's title.
+inline std::optional<std::string> cpg_name_of(const GroupKey& key, const std::string& title) {
+  const std::string text = text_of(key.bytes);
+  std::string name = title;
+  if (const std::size_t colon = text.find(':'); colon != std::string::npos && colon > 3) {
+    std::size_t size = 0;
+    std::from_chars(text.data() + 3, text.data() + colon, size);
+    name = text.substr(colon + 1, size);
+  }
+  if (cpg_key_of(name) != key) return std::nullopt;
+  return name;
+}
+
+}  // namespace base
