@@ -51,4 +51,17 @@ inline std::optional<std::string> cpg_name_of(const GroupKey& key, const std::st
   return name;
 }
 
+// Returns the length of the name if the key holds only a digest of it.
+inline std::optional<std::size_t> cpg_long_name_size(const GroupKey& key) {
+  constexpr std::size_t kNameBytesMax = 128;
+  const std::string text = text_of(key.bytes);
+  if (!text.starts_with("cpg")) return std::nullopt;
+  std::size_t size = 0;
+  const char* const end = text.data() + text.size();
+  const char* const next = std::from_chars(text.data() + 3, end, size).ptr;
+  if (next == end || *next != '#' || size > kNameBytesMax) return std::nullopt;
+  // A name that would have fitted after the separator never gets a digest.
+  return size >= static_cast<std::size_t>(end - next) ? std::optional(size) : std::nullopt;
+}
+
 }  // namespace base

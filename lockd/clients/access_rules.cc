@@ -1,8 +1,10 @@
 #include "lockd/clients/access_rules.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "base/bytes.h"
+#include "base/cpg_name.h"
 #include "base/mutant.h"
 
 namespace lockd {
@@ -28,14 +30,46 @@ bool is_meant(const AccessRule& rule, const Peer& peer) {
   return false;
 }
 
-bool is_about(const AccessRule& rule, base::Access what, std::string_view lockspace,
-              std::string_view name) {
-  if (rule.what != what && rule.what != base::Access::everything) return false;
-  if (!rule.lockspace.empty() && rule.lockspace != lockspace) return false;
-  const std::string_view wanted = rule.name;
-  if (!wanted.ends_with('*')) return name == wanted;
-  return name.starts_with(wanted.substr(0, wanted.size() - 1));
+bool pattern_matches(std::string_view pattern, std::string_view name) {
+  if (!pattern.ends_with('*')) return name == pattern;
+  return name.starts_with(pattern.substr(0, pattern.size() - 1));
 }
+
+std::string without_trailing_zeros(std::string name) {
+  name.resize(name.find_last_not_of('\0') + 1);
+  return name;
+}
+
+// The names by which a rule can refer to one group.
+class GroupNames {
+ public:
+  GroupNames(const base::GroupKey& key, const std::string& title) : key_(key), text_(name_of(key)) {
+    if (!text_.starts_with("cpg") || MUTANT("rules_miss_cpg_names")) return;
+    long_size_ = base::cpg_long_name_size(key);
+    // Pacemaker, among others, counts the terminating zero as part of the name.
+    if (auto name = base::cpg_name_of(key, title)) cpg_ = without_trailing_zeros(std::move(*name));
+  }
+
+  bool match(const AccessRule& rule) const {
+    if (pattern_matches(rule.name, text_)) return true;
+    if (cpg_ && pattern_matches(rule.name, *cpg_)) return true;
+    if (!long_size_) return false;
+    const std::size_t size = rule.name.size();
+    if (rule.name.ends_with('*')) {
+      // A client must not get past a denied prefix by withholding the name.
+      return !cpg_ && !rule.allow && size - 1 <= *long_size_;
+    }
+    // The digest is not cryptographic, so a title cannot overrule a rule that spells out the name.
+    if (size > *long_size_ || (cpg_ && size + 1 < *long_size_)) return false;
+    return base::cpg_key_of(rule.name + std::string(*long_size_ - size, '\0')) == key_;
+  }
+
+ private:
+  base::GroupKey key_;
+  std::string text_;
+  std::optional<std::string> cpg_;        // The CPG name, if the group has one and it is known.
+  std::optional<std::size_t> long_size_;  // Its length, if the key holds only a digest.
+};
 
 }  // namespace
 
@@ -45,15 +79,36 @@ bool AccessRules::use(const std::vector<AccessRule>& rules) {
   return true;
 }
 
-AccessRules::Judgement AccessRules::judge(const Peer& peer, base::Access what,
-                                          std::string_view lockspace, std::string_view name) const {
+template <typename Fits>
+AccessRules::Judgement AccessRules::first_fit(const Peer& peer, base::Access what,
+                                              Fits fits) const {
   if (is_owner(peer)) return {Verdict::allowed, 0};
   const auto first = std::ranges::find_if(rules_, [&](const AccessRule& rule) {
-    return is_meant(rule, peer) && is_about(rule, what, lockspace, name);
+    const bool covers = rule.what == what || rule.what == base::Access::everything;
+    return covers && is_meant(rule, peer) && fits(rule);
   });
   if (first == rules_.end() || MUTANT("rules_ignored")) return {};
   return {first->allow ? Verdict::allowed : Verdict::denied,
           static_cast<std::size_t>(first - rules_.begin()) + 1};
+}
+
+AccessRules::Judgement AccessRules::judge(const Peer& peer, base::Access what,
+                                          std::string_view lockspace, std::string_view name) const {
+  return first_fit(peer, what, [&](const AccessRule& rule) {
+    return (rule.lockspace.empty() || rule.lockspace == lockspace) &&
+           pattern_matches(rule.name, name);
+  });
+}
+
+AccessRules::Judgement AccessRules::judge_group(const Peer& peer, base::Access what,
+                                                const base::GroupKey& group,
+                                                const std::string& title) const {
+  std::optional<GroupNames> names;  // Most messages meet no rule, and need no names.
+  return first_fit(peer, what, [&](const AccessRule& rule) {
+    if (!rule.lockspace.empty()) return false;
+    if (!names) names.emplace(group, title);
+    return names->match(rule);
+  });
 }
 
 // A name may be any bytes; this is text.
@@ -68,18 +123,8 @@ std::optional<std::string> AccessRules::words(const Judgement& judgement) const 
   return text;
 }
 
-std::optional<std::string> AccessRules::refusal(const Peer& peer,
-                                                std::span<const base::GroupKey> groups) const {
-  if (empty()) return std::nullopt;
-  for (const base::GroupKey& group : groups) {
-    if (auto why = refusal(peer, base::Access::lock, {}, name_of(group))) return why;
-  }
-  return std::nullopt;
-}
-
 std::string name_of(const base::GroupKey& group) {
-  const std::string name = base::text_of(group.bytes);
-  return name.substr(0, name.find_last_not_of('\0') + 1);
+  return without_trailing_zeros(base::text_of(group.bytes));
 }
 
 }  // namespace lockd

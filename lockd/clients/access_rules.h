@@ -6,7 +6,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
-#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -47,11 +46,21 @@ class AccessRules {
     return empty() ? std::nullopt : words(judge(peer, what, lockspace, name));
   }
 
-  // To join groups of programs, or to send to them.
-  std::optional<std::string> refusal(const Peer& peer,
-                                     std::span<const base::GroupKey> groups) const;
+  // A rule fits a group if it fits the text of the key or, for a group of libcpg, the name that
+  // programs use. The key holds only a digest of a long name, so `title` supplies that name. It
+  // comes from a client and is ignored unless it matches the digest.
+  Judgement judge_group(const Peer& peer, base::Access what, const base::GroupKey& group,
+                        const std::string& title) const;
+
+  // Explains why the peer may not join the group or send to it. Returns nothing if it may.
+  std::optional<std::string> group_refusal(const Peer& peer, const base::GroupKey& group,
+                                           const std::string& title) const {
+    return words(judge_group(peer, base::Access::lock, group, title));
+  }
 
  private:
+  template <typename Fits>
+  Judgement first_fit(const Peer& peer, base::Access what, Fits fits) const;
   std::optional<std::string> words(const Judgement& judgement) const;
 
   std::uint32_t uid_;
@@ -72,6 +81,10 @@ class Reader {
   bool may_see(std::string_view lockspace, std::string_view name) const {
     return rules_.empty() || rules_.judge(peer_, base::Access::read, lockspace, name).verdict !=
                                  AccessRules::Verdict::denied;
+  }
+  bool may_see_group(const base::GroupKey& group, const std::string& title = {}) const {
+    return rules_.judge_group(peer_, base::Access::read, group, title).verdict !=
+           AccessRules::Verdict::denied;
   }
 
  private:

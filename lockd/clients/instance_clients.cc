@@ -1,5 +1,6 @@
 #include "lockd/clients/instance_clients.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/mutant.h"
@@ -34,11 +35,17 @@ bool InstanceClients::is_instance(Instant now, ConnectionId id) {
   return false;
 }
 
-// False, and the connection refused, if a rule denies one of them.
+// Returns false and refuses the connection if a rule denies one of the groups.
 bool InstanceClients::may_use(Instant now, ConnectionId id,
                               std::span<const base::GroupKey> groups) {
-  if (access_.empty()) return true;
-  const auto why = access_.refusal(connections_.find(id)->wire.peer(), groups);
+  return access_.empty() || std::ranges::all_of(groups, [&](const base::GroupKey& group) {
+           return may_use(now, id, group, instances_.title_of(id, group));
+         });
+}
+
+bool InstanceClients::may_use(Instant now, ConnectionId id, const base::GroupKey& group,
+                              const std::string& title) {
+  const auto why = access_.group_refusal(connections_.find(id)->wire.peer(), group, title);
   if (!why) return true;
   ++statistics_.requests_denied;
   connections_.refuse(now, id, protocol::Refusal::not_permitted, *why);
@@ -104,7 +111,7 @@ void InstanceClients::answer(ConnectionId id, std::uint32_t query,
 }
 
 void InstanceClients::on(Instant now, ConnectionId id, const protocol::EvsEnter& wish) {
-  if (!is_instance(now, id) || !may_use(now, id, std::span(&wish.group, 1))) return;
+  if (!is_instance(now, id) || !may_use(now, id, wish.group, wish.title)) return;
   std::get<stage::Instance>(connections_.find(id)->stage).has_entered = true;
   answer(id, wish.query,
          knows_processes(replica_) ? instances_.enter(id, wish) : protocol::EvsDenial::too_old);
@@ -133,7 +140,7 @@ void InstanceClients::on(Instant now, ConnectionId id, const protocol::EvsProces
     if (found.empty()) break;
     for (const auto& [process, node] : found) {
       after = {process.place.group, node, process.place.pid};
-      if (!reader.may_see({}, name_of(after.group))) continue;
+      if (!reader.may_see_group(after.group, process.title)) continue;
       answer.processes.push_back({after, process.name, process.title});
     }
   }
@@ -147,7 +154,7 @@ void InstanceClients::on(Instant now, ConnectionId id, const protocol::EvsGroups
   while (!answer.groups.empty()) {
     const base::GroupKey last = answer.groups.back();
     std::erase_if(answer.groups,
-                  [&](const base::GroupKey& group) { return !reader.may_see({}, name_of(group)); });
+                  [&](const base::GroupKey& group) { return !reader.may_see_group(group); });
     if (!answer.groups.empty()) break;
     answer.groups = instances_.joined_behind(last);
   }

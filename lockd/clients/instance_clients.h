@@ -52,6 +52,7 @@ class InstanceClients {
  private:
   bool is_instance(Instant now, ConnectionId id);
   bool may_use(Instant now, ConnectionId id, std::span<const base::GroupKey> groups);
+  bool may_use(Instant now, ConnectionId id, const base::GroupKey& group, const std::string& title);
   bool take_tray(Instant now, ConnectionId id, std::size_t number);
   void answer(ConnectionId id, std::uint32_t query,
               const std::optional<liblock::protocol::EvsDenial>& denial);

@@ -71,7 +71,10 @@ std::optional<protocol::EvsDenial> Instances::enter(ConnectionId connection,
                                                     const protocol::EvsEnter& wish) {
   const auto error =
       processes_.enter(receiver(connection), {{wish.group, wish.pid}, wish.name, wish.title});
-  if (!error) return std::nullopt;
+  if (!error) {
+    if (!wish.title.empty()) instances_.at(connection).titles[wish.group] = wish.title;
+    return std::nullopt;
+  }
   switch (*error) {
     case evs::EnterError::there_already:
       return protocol::EvsDenial::there_already;
@@ -93,12 +96,20 @@ std::optional<protocol::EvsDenial> Instances::exit(ConnectionId connection,
   if (leaves_already || !processes_.can_leave(receiver(connection), group)) {
     return protocol::EvsDenial::not_there;
   }
+  instance.titles.erase(group);
   if (instance.waiting.empty()) {
     processes_.leave(receiver(connection), group);
   } else {
     instance.waiting.push_back({{}, 0, {}, group});
   }
   return std::nullopt;
+}
+
+const std::string& Instances::title_of(ConnectionId connection, const base::GroupKey& group) const {
+  static const std::string kNone;
+  const auto& titles = instances_.at(connection).titles;
+  const auto found = titles.find(group);
+  return found == titles.end() ? kNone : found->second;
 }
 
 void Instances::follow(ConnectionId connection) {

@@ -87,6 +87,9 @@ class Instances {
                                                    const base::GroupKey& group);
   const evs::ProcessGroups& processes() const { return processes_; }
 
+  // The title with which the instance entered this group, or an empty string.
+  const std::string& title_of(ConnectionId connection, const base::GroupKey& group) const;
+
   // See evs::ProcessGroups.
   bool order_stop(base::NodeId node, const std::string& reason) {
     return processes_.order_stop(node, reason);
@@ -183,6 +186,7 @@ class Instances {
     std::uint64_t taken = 0;  // Of that, handed to the ring.
     std::uint64_t told = 0;   // Of that, told to the client.
     std::deque<Waiting> waiting;
+    std::map<base::GroupKey, std::string> titles;  // Of the groups that it has entered.
   };
 
   // Deliveries that come behind the views which the ring still has to bring.
