@@ -326,8 +326,16 @@ std::size_t ClientServer::write(ConnectionId id, base::Bytes bytes) {
   const auto found = connections_.find(id);
   if (found == connections_.end()) return 0;
   Connection& connection = *found->second;
-  const ssize_t size = base::send_with_descriptor(connection.fd, bytes, connection.page,
-                                                  MSG_NOSIGNAL | MSG_DONTWAIT);
+  constexpr int kFlags = MSG_NOSIGNAL | MSG_DONTWAIT;
+  ssize_t size = base::send_with_descriptor(connection.fd, bytes, connection.page, kFlags);
+  if (size < 0 && connection.page >= 0 && errno != EAGAIN && errno != EINTR) {
+    // The kernel limits the descriptors that we have sent and no client has read (ETOOMANYREFS), so
+    // one client can use them up. Every client also works without shared memory.
+    const bool peer_is_gone = errno == EPIPE || errno == ECONNRESET;
+    served_without_memory_ += peer_is_gone ? 0 : 1;
+    connection.close_page();
+    size = send(connection.fd, bytes.data(), bytes.size(), kFlags);
+  }
   if (size > 0) connection.close_page();
   // A peer that is gone is noticed by the read, a peer that closed only its receiving side by the
   // bound of what waits for it; polling for room would spin.

@@ -62,7 +62,7 @@ class ClientServer {
   std::size_t write(ConnectionId connection, base::Bytes bytes);
 
   // Memory that the client is given too, with the next bytes that are written to it. Null if there
-  // is none.
+  // is none. If the kernel refuses to pass it on, the client gets the bytes alone.
   std::shared_ptr<void> share_memory(ConnectionId connection, std::size_t bytes);
 
   // Shared memory no longer counts as resident here, until it is used again. Its content stays.
@@ -82,6 +82,9 @@ class ClientServer {
 
   // Connections turned away because the process had no file descriptor left.
   std::uint64_t turned_away() const { return turned_away_; }
+
+  // Counts the clients to which the kernel refused to pass their shared memory.
+  std::uint64_t served_without_memory() const { return served_without_memory_; }
 
  private:
   struct Connection;
@@ -108,6 +111,7 @@ class ClientServer {
   std::uint64_t inode_ = 0;
   std::uint64_t last_connection_ = 0;
   std::uint64_t turned_away_ = 0;
+  std::uint64_t served_without_memory_ = 0;
   std::map<ConnectionId, Connection*> connections_;
   base::Buffer received_;
 };

@@ -393,6 +393,15 @@ void Service::write_events() {
                   {{"cause", "no file descriptor is left; raise the limit of open files"},
                    {"count", turned_away}});
   }
+  const std::uint64_t without_memory = clients_->served_without_memory();
+  if (std::exchange(without_memory_told_, without_memory) != without_memory) {
+    log_.repeated(LogLevel::warning, "client served without shared memory, which is slower",
+                  {{"cause", "the kernel refused to pass a file descriptor"},
+                   {"advice",
+                    "end the program that keeps unread connections to lockd open, "
+                    "or raise the limit of open files"},
+                   {"count", without_memory}});
+  }
 }
 
 void Service::write_record() {

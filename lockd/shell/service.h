@@ -121,6 +121,7 @@ class Service : private evs::net::Member::Listener, private ClientServer::Listen
   Config config_;  // As at the start, but for the size of datagrams.
   evs::net::ClusterId cluster_{};
   std::uint64_t turned_away_told_ = 0;
+  std::uint64_t without_memory_told_ = 0;
 
   // The daemon had an input that was not carried on yet.
   bool unsettled_ = true;

@@ -278,3 +278,35 @@ TEST_CASE("a client for which there is no descriptor left is turned away, and th
   CHECK(fixture.until([&] { return fixture.heard.connected.size() == 1; }));
   close(again);
 }
+
+TEST_CASE("a client gets its bytes without shared memory while others leave descriptors unread") {
+  Fixture fixture;
+  REQUIRE(fixture.open().has_value());
+  const int careless = fixture.connect();
+  const int client = fixture.connect();
+  REQUIRE(fixture.until([&] { return fixture.heard.connected.size() == 2; }));
+  for (const ConnectionId id : fixture.heard.connected) {
+    REQUIRE(fixture.server->share_memory(id, 4096) != nullptr);
+  }
+  REQUIRE(fixture.server->write(fixture.heard.connected[0], base::bytes_of("unread")) == 6);
+
+  // With a limit of zero, one unread descriptor is too many. The kernel exempts root.
+  rlimit usual{};
+  REQUIRE(getrlimit(RLIMIT_NOFILE, &usual) == 0);
+  const rlimit none{0, usual.rlim_max};
+  const uid_t user = geteuid();
+  if (user == 0) REQUIRE(seteuid(65534) == 0);
+  const int lowered = setrlimit(RLIMIT_NOFILE, &none);
+  const std::size_t taken =
+      fixture.server->write(fixture.heard.connected[1], base::bytes_of("you"));
+  setrlimit(RLIMIT_NOFILE, &usual);
+  REQUIRE(seteuid(user) == 0);
+  REQUIRE(lowered == 0);
+
+  CHECK(taken == 3);
+  CHECK(fixture.server->served_without_memory() == 1);
+  char answer[8];
+  CHECK(recv(client, answer, sizeof answer, MSG_DONTWAIT) == 3);
+  close(client);
+  close(careless);
+}
