@@ -17,24 +17,34 @@ GroupProcess process_of(const std::pair<Processor, std::uint32_t>& id, const std
 
 // ---- What processes of this node want ----
 
-std::optional<EnterError> ProcessGroups::enter(ReceiverId receiver, const ProcessEntry& process) {
+std::optional<EnterError> ProcessGroups::enter(ReceiverId receiver, const ProcessEntry& process,
+                                               std::uint32_t user) {
   const auto there = own_.find(process.place);
   if (there != own_.end()) {
     return there->second.leaves ? EnterError::leaving : EnterError::there_already;
   }
   const GroupKey& group = process.place.group;
-  const auto in_group = std::count_if(own_.begin(), own_.end(),
-                                      [&](const auto& own) { return own.first.group == group; });
   const auto of_receiver = std::count_if(
       own_.begin(), own_.end(), [&](const auto& own) { return own.second.receiver == receiver; });
-  if (own_.size() >= kProcessesMax || static_cast<std::size_t>(in_group) >= kProcessesOfGroupMax ||
+  if (own_.size() >= kProcessesMax || usage(user, group).in_group >= kProcessesOfGroupMax ||
       static_cast<std::size_t>(of_receiver) >= kGroupsMax) {
     return EnterError::too_many;
   }
-  own_.emplace(process.place, Own{receiver, false, false});
+  own_.emplace(process.place, Own{receiver, false, false, user});
   if (MUTANT("process_hears_before_its_view")) entered_.join(receiver, std::span(&group, 1));
   wanted_.push_back({ProcessEnters{process}});
   return std::nullopt;
+}
+
+ProcessGroups::Usage ProcessGroups::usage(std::uint32_t user, const GroupKey& group) const {
+  Usage usage{own_.size()};
+  for (const auto& [place, own] : own_) {
+    usage.of_user += own.user == user ? 1 : 0;
+    if (place.group != group) continue;
+    ++usage.in_group;
+    usage.of_user_in_group += own.user == user ? 1 : 0;
+  }
+  return usage;
 }
 
 bool ProcessGroups::can_leave(ReceiverId receiver, const GroupKey& group) const {

@@ -79,7 +79,19 @@ class ProcessGroups {
   explicit ProcessGroups(const Processor& self) : self_(self), known_{self} {}
 
   // Asks for a process of this node to be put into a group, or taken out. The view says when it is.
-  std::optional<EnterError> enter(ReceiverId receiver, const ProcessEntry& process);
+  // `user` is only remembered for usage().
+  std::optional<EnterError> enter(ReceiverId receiver, const ProcessEntry& process,
+                                  std::uint32_t user = 0);
+
+  // Counts the processes of this node, from enter() until their end has been ordered.
+  struct Usage {
+    std::size_t all = 0;
+    std::size_t of_user = 0;
+    std::size_t in_group = 0;
+    std::size_t of_user_in_group = 0;
+  };
+  Usage usage(std::uint32_t user, const GroupKey& group) const;
+  bool has_own(const ProcessPlace& place) const { return own_.contains(place); }
 
   // Whether leave() would do anything: it has entered there, and does not leave yet.
   bool can_leave(ReceiverId receiver, const GroupKey& group) const;
@@ -147,6 +159,7 @@ class ProcessGroups {
     std::optional<ReceiverId> receiver;  // None: it is gone.
     bool in = false;                     // Its view has been told.
     bool leaves = false;
+    std::uint32_t user = 0;
   };
   struct Wanted {
     ProcessWord::Body body;

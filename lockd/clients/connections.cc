@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "base/check.h"
+#include "lockd/clients/fair_share.h"
 
 namespace lockd {
 
@@ -24,28 +25,39 @@ constexpr const char* kLeaving = "this daemon is leaving; try another one, or la
 
 void Connections::add(Instant now, ConnectionId id, const Peer& peer) {
   ++statistics_.connections;
+  const std::optional<std::string> over_limit = limit_reached(peer);
   const bool added = connections_.try_emplace(id, peer, config_.unwritten_bytes_max, now).second;
   CHECK(added);
-  const std::size_t of_user = ++of_user_[peer.uid];
+  ++of_user_[peer.uid];
   of_agents_ += peer.is_local() ? 0 : 1;
-  const std::size_t local = connections_.size() - of_agents_;
   if (shut_down_) {
     refuse(now, id, protocol::Refusal::no_clients, kLeaving);
-  } else if (!peer.is_local()) {
-    if (of_agents_ <= config_.agent_connections_max) return;
-    refuse(now, id, protocol::Refusal::limit,
-           "the agents of this daemon have " + std::to_string(config_.agent_connections_max) +
-               " clients, which is the limit; close some, or raise it: clients in [agents]");
-  } else if (local > config_.connections_max + (peer.uid == 0 ? kRoomOfRoot : 0)) {
-    refuse(now, id, protocol::Refusal::limit,
-           "this daemon has " + std::to_string(config_.connections_max) +
-               " connections, which is its limit; close some");
-  } else if (of_user > config_.connections_per_user_max) {
-    refuse(now, id, protocol::Refusal::limit,
-           "user " + std::to_string(peer.uid) + " has " +
-               std::to_string(config_.connections_per_user_max) +
-               " connections to this daemon, which is the limit; close some");
+  } else if (over_limit) {
+    refuse(now, id, protocol::Refusal::limit, *over_limit);
   }
+}
+
+// Explains why the peer may not have another connection. The new one is not counted yet.
+std::optional<std::string> Connections::limit_reached(const Peer& peer) const {
+  const auto found = of_user_.find(peer.uid);
+  const std::size_t own = found == of_user_.end() ? 0 : found->second;
+  const bool local = peer.is_local();
+  const std::size_t taken = local ? connections_.size() - of_agents_ : of_agents_;
+  const std::size_t limit = local ? config_.connections_max : config_.agent_connections_max;
+  const bool root = local && peer.uid == 0;
+  if (local && own >= config_.connections_per_user_max) {
+    return owner_of(peer) + " has " + std::to_string(config_.connections_per_user_max) +
+           " connections to this daemon, which is the limit; close some";
+  }
+  if (root ? taken < limit + kRoomOfRoot : is_within_share(limit, taken, own)) return std::nullopt;
+  const std::string advice = std::string("; close some, or raise the limit: ") +
+                             (local ? "connections in [limits]" : "clients in [agents]");
+  if (taken < limit) {
+    return owner_of(peer) + " has " + std::to_string(own) + " of the " + std::to_string(limit) +
+           " connections that this daemon allows, and the rest is kept for others" + advice;
+  }
+  return (local ? "this daemon has " : "the agents of this daemon have ") + std::to_string(limit) +
+         " connections, which is the limit" + advice;
 }
 
 Connection* Connections::find(ConnectionId id) {

@@ -77,7 +77,7 @@ class Connections {
         watchers_(watchers),
         statistics_(statistics) {}
 
-  // A new one; refused if there are too many.
+  // A new one; refused if its user or agent has used up its share.
   void add(Instant now, ConnectionId id, const Peer& peer);
 
   // None if it is closed, or closing.
@@ -127,6 +127,8 @@ class Connections {
   void check_invariants() const;
 
  private:
+  std::optional<std::string> limit_reached(const Peer& peer) const;
+
   // A connection is no more, in this order: the peer is part of it.
   void count_down(const Peer& peer);
   void remove(ConnectionId id);

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/mutant.h"
+#include "lockd/state/shares.h"
 
 namespace lockd {
 
@@ -184,14 +185,22 @@ void InstanceClients::tell_credits() {
   while (const auto news = instances_.poll_credit()) tell(*news);
 }
 
-// What one may have beyond its share is there for all together.
+// Every instance may have some bytes unread. Users share the memory for anything beyond that.
 bool InstanceClients::has_room(ConnectionId id, const Connection& connection) const {
   if (connection.wire.unwritten().size() <= config_.instance_unwritten_bytes_max) return true;
   const bool reads = !instances_.is_left_behind(id) && !MUTANT("groups_reader_cut_off");
   if (!reads && !std::get<stage::Instance>(connection.stage).has_entered) return false;
+  const std::uint32_t uid = connection.wire.peer().uid;
   std::size_t all = 0;
-  instances_.for_each([&](ConnectionId one) { all += reading(one).unread; });
-  return all <= config_.all_unwritten_bytes_max;
+  std::size_t own = 0;
+  instances_.for_each([&](ConnectionId one, std::uint32_t user) {
+    const std::size_t unread = reading(one).unread;
+    const std::size_t excess = unread - std::min(unread, config_.instance_unwritten_bytes_max);
+    all += excess;
+    own += user == uid ? excess : 0;
+  });
+  const bool root = uid == 0 || MUTANT("shares_of_unread_bytes_ignored");
+  return lets_take(config_.all_unwritten_bytes_max, all, 0, root, [own] { return own; });
 }
 
 // What it was sent so far stays whole, and ends with the reason: a stream with a hole would be

@@ -5,6 +5,8 @@
 
 #include "base/check.h"
 #include "base/mutant.h"
+#include "lockd/clients/fair_share.h"
+#include "lockd/state/shares.h"
 
 namespace lockd {
 
@@ -38,15 +40,28 @@ std::vector<protocol::EvsProcess> told_of(const std::vector<evs::GroupProcess>& 
   return told;
 }
 
+// Moves an entry to the end of its queue, or removes it if it has nothing more to send.
+template <typename Queue>
+void end_turn(Queue& queue, typename Queue::iterator entry, bool has_more) {
+  if (has_more) {
+    queue.splice(queue.end(), queue, entry);
+  } else {
+    queue.erase(entry);
+  }
+}
+
 }  // namespace
 
 base::Result<void, OpenInstanceError> Instances::open(ConnectionId connection, std::uint32_t uid) {
-  if (instances_.size() >= config_.instances_max) return base::error(OpenInstanceError::too_many);
-  std::size_t& of_user = of_user_[uid];
-  if (of_user >= config_.instances_per_user_max) {
+  const auto user = users_.find(uid);
+  const std::size_t own = user == users_.end() ? 0 : user->second.instances;
+  if (own >= config_.instances_per_user_max)
     return base::error(OpenInstanceError::too_many_of_user);
+  if (uid != 0 && !is_within_share(config_.instances_max, instances_.size(), own)) {
+    return base::error(own == 0 ? OpenInstanceError::too_many
+                                : OpenInstanceError::too_many_of_user);
   }
-  ++of_user;
+  ++users_[uid].instances;
   Instance instance;
   instance.uid = uid;
   const bool fresh = instances_.emplace(connection, std::move(instance)).second;
@@ -69,10 +84,15 @@ bool knows_processes(const Replica& replica) {
 
 std::optional<protocol::EvsDenial> Instances::enter(ConnectionId connection,
                                                     const protocol::EvsEnter& wish) {
+  Instance& instance = instances_.at(connection);
+  const evs::ProcessPlace place{wish.group, wish.pid};
+  if (!processes_.has_own(place) && !has_share_of_processes(instance.uid, wish.group)) {
+    return protocol::EvsDenial::too_many;
+  }
   const auto error =
-      processes_.enter(receiver(connection), {{wish.group, wish.pid}, wish.name, wish.title});
+      processes_.enter(receiver(connection), {place, wish.name, wish.title}, instance.uid);
   if (!error) {
-    if (!wish.title.empty()) instances_.at(connection).titles[wish.group] = wish.title;
+    if (!wish.title.empty()) instance.titles[wish.group] = wish.title;
     return std::nullopt;
   }
   switch (*error) {
@@ -84,6 +104,14 @@ std::optional<protocol::EvsDenial> Instances::enter(ConnectionId connection,
       break;
   }
   return protocol::EvsDenial::too_many;
+}
+
+bool Instances::has_share_of_processes(std::uint32_t uid, const base::GroupKey& group) const {
+  const evs::ProcessGroups::Usage usage = processes_.usage(uid, group);
+  const bool root = uid == 0 || MUTANT("shares_of_processes_ignored");
+  return lets_take(evs::kProcessesMax, usage.all, 1, root, [&] { return usage.of_user; }) &&
+         lets_take(evs::kProcessesOfGroupMax, usage.in_group, 1, root,
+                   [&] { return usage.of_user_in_group; });
 }
 
 // Behind what it has sent before.
@@ -127,7 +155,11 @@ bool Instances::multicast(ConnectionId connection, const protocol::EvsMulticastV
   const bool room = instance.given - instance.taken + cost <= protocol::kEvsWindow;
   if (!room && !MUTANT("groups_window_ignored")) return false;
   instance.given += cost;
-  if (instance.waiting.empty()) turns_.push_back(connection);
+  if (instance.waiting.empty()) {
+    std::list<ConnectionId>& of_user = users_.at(instance.uid).turns;
+    if (of_user.empty()) turns_.push_back(instance.uid);
+    of_user.push_back(connection);
+  }
   Waiting& waiting = instance.waiting.emplace_back();
   waiting.service = static_cast<evs::Service>(message.guarantee);
   waiting.cost = cost;
@@ -155,8 +187,8 @@ void Instances::close(ConnectionId connection) {
 void Instances::remove(ConnectionId connection) {
   processes_.forget(receiver(connection));
   const auto found = instances_.find(connection);
-  const auto of_user = of_user_.find(found->second.uid);
-  if (--of_user->second == 0) of_user_.erase(of_user);
+  const auto user = users_.find(found->second.uid);
+  if (--user->second.instances == 0) users_.erase(user);
   instances_.erase(found);
 }
 
@@ -187,19 +219,31 @@ void Instances::on_word(Instant now, const base::Processor& sender, base::Bytes 
 std::optional<GroupMulticast> Instances::poll_multicast(std::size_t room) {
   if (turns_.empty() || !flow_.open(now_)) return std::nullopt;
   if (room + config_.ring_backlog_bytes < config_.ring_queue_bytes_max) return std::nullopt;
-  const auto turn = std::find_if(turns_.begin(), turns_.end(), [&](ConnectionId connection) {
-    return !processes_.must_wait(receiver(connection));
-  });
-  if (turn == turns_.end()) return std::nullopt;
-  const ConnectionId connection = *turn;
-  Instance& instance = instances_.at(connection);
-  // A byte more says whose message it is (PayloadKind of lockd/daemon.h).
-  if (instance.waiting.front().message.size() + 1 > room) return std::nullopt;
-  if (turn == turns_.begin()) {
-    turns_.pop_front();
-  } else {
-    turns_.erase(turn);
+  for (auto user = turns_.begin(); user != turns_.end(); ++user) {
+    std::list<ConnectionId>& senders = users_.at(*user).turns;
+    const auto turn = std::ranges::find_if(senders, [&](ConnectionId connection) {
+      return !processes_.must_wait(receiver(connection));
+    });
+    if (turn == senders.end()) continue;
+    const ConnectionId connection = *turn;
+    Instance& instance = instances_.at(connection);
+    // A byte more says whose message it is (PayloadKind of lockd/daemon.h).
+    if (instance.waiting.front().message.size() + 1 > room) return std::nullopt;
+    GroupMulticast next = take_next(connection, instance);
+    end_turn(senders, turn, !instance.waiting.empty());
+    if (senders.empty() || !MUTANT("groups_user_keeps_turn"))
+      end_turn(turns_, user, !senders.empty());
+    if (instance.closed && instance.waiting.empty()) {
+      remove(connection);
+    } else {
+      credit(connection, instance);
+    }
+    return next;
   }
+  return std::nullopt;
+}
+
+GroupMulticast Instances::take_next(ConnectionId connection, Instance& instance) {
   Waiting next = std::move(instance.waiting.front());
   instance.waiting.pop_front();
   instance.taken += next.cost;
@@ -207,12 +251,6 @@ std::optional<GroupMulticast> Instances::poll_multicast(std::size_t room) {
   while (!instance.waiting.empty() && instance.waiting.front().leaves) {
     processes_.leave(receiver(connection), *instance.waiting.front().leaves);
     instance.waiting.pop_front();
-  }
-  if (!instance.waiting.empty()) turns_.push_back(connection);
-  if (instance.closed && instance.waiting.empty()) {
-    remove(connection);
-  } else {
-    credit(connection, instance);
   }
   return GroupMulticast{next.service, std::move(next.message)};
 }
@@ -346,7 +384,7 @@ std::optional<base::Duration> Instances::next_timeout() const {
 }
 
 void Instances::check_invariants() const {
-  CHECK(instances_.size() <= config_.instances_max);
+  CHECK(instances_.size() <= config_.instances_max + config_.instances_per_user_max);
   std::size_t waiting = 0;
   for (const auto& [connection, instance] : instances_) {
     CHECK(instance.given - instance.taken <= protocol::kEvsWindow);
@@ -354,7 +392,12 @@ void Instances::check_invariants() const {
     CHECK(!instance.closed || !instance.waiting.empty());
     waiting += instance.waiting.empty() ? 0 : 1;
   }
-  CHECK(turns_.size() == waiting);
+  std::size_t turns = 0;
+  for (const std::uint32_t uid : turns_) {
+    CHECK(!users_.at(uid).turns.empty());
+    turns += users_.at(uid).turns.size();
+  }
+  CHECK(turns == waiting);
 }
 
 }  // namespace lockd

@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <list>
 #include <map>
 #include <optional>
 #include <set>
@@ -30,8 +31,9 @@ namespace lockd {
 
 struct InstancesConfig {
   // Each may keep its window in this daemon, and its unread deliveries
-  // (lockd/clients/sessions_config.h).
-  std::size_t instances_max = 64;
+  // (lockd/clients/sessions_config.h). Users and agents share the first number, and root is bound
+  // only by the second.
+  std::size_t instances_max = 256;
   std::size_t instances_per_user_max = 48;
 
   // Of the ring member's send queue (evs::Config). Messages to groups are added while less than
@@ -145,8 +147,8 @@ class Instances {
   std::optional<base::Duration> next_timeout() const;
   void handle_timeout(Instant now) { flow_.handle_timeout(now); }
 
-  // The next message for the ring, if it is time for one: each sender has a turn. `room` is
-  // Node::send_room().
+  // The next message for the ring, if it is time for one. Users take turns, and so do the instances
+  // of one user. `room` is Node::send_room().
   std::optional<GroupMulticast> poll_multicast(std::size_t room);
 
   // Who may send again.
@@ -163,7 +165,7 @@ class Instances {
   std::size_t size() const { return instances_.size(); }
   template <typename Call>
   void for_each(Call call) const {
-    for (const auto& [connection, instance] : instances_) call(connection);
+    for (const auto& [connection, instance] : instances_) call(connection, instance.uid);
   }
   const InstancesStatistics& statistics() const { return statistics_; }
 
@@ -189,12 +191,19 @@ class Instances {
     std::map<base::GroupKey, std::string> titles;  // Of the groups that it has entered.
   };
 
+  struct User {
+    std::size_t instances = 0;
+    std::list<ConnectionId> turns;  // Its instances that have a message waiting, each once.
+  };
+
   // Deliveries that come behind the views which the ring still has to bring.
   struct Held {
     std::vector<ConnectionId> to;
     liblock::protocol::EvsDelivery delivery;
   };
 
+  bool has_share_of_processes(std::uint32_t uid, const base::GroupKey& group) const;
+  GroupMulticast take_next(ConnectionId connection, Instance& instance);
   void hold(InstanceNews& news);
   std::vector<ConnectionId> followers() const;
   void credit(ConnectionId connection, Instance& instance);
@@ -202,7 +211,7 @@ class Instances {
 
   InstancesConfig config_;
   std::map<ConnectionId, Instance> instances_;
-  std::map<std::uint32_t, std::size_t> of_user_;
+  std::map<std::uint32_t, User> users_;
   evs::Groups groups_;
   evs::ProcessGroups processes_;
   std::deque<Held> held_;
@@ -211,7 +220,7 @@ class Instances {
   std::deque<InstanceNews> news_;
   GroupFlow flow_;
   Instant now_;                     // Of the last watch_readers().
-  std::deque<ConnectionId> turns_;  // Who has something waiting, each once.
+  std::list<std::uint32_t> turns_;  // The users that have a message waiting, each once.
   std::set<ConnectionId> credits_;
   liblock::protocol::EvsConfiguration configuration_;
 

@@ -45,11 +45,11 @@ struct SessionsConfig {
   // message.
   std::size_t sessions_per_user_max = 256;
 
-  // Of all users together; root has some more.
+  // Users share the first number (lockd/clients/fair_share.h); root has some more.
   std::size_t connections_max = 4096;
   std::size_t connections_per_user_max = 1200;
 
-  // Of all agents together, beside those.
+  // Agents share these, beside those of local users.
   std::size_t agent_connections_max = 32'768;
 
   // Who has not said Hello by then is not a client of ours.
@@ -62,8 +62,8 @@ struct SessionsConfig {
   std::size_t instance_unwritten_bytes_max = std::size_t{4} * 1024 * 1024;
 
   // Of one that reads: what is on its way before the senders pause must fit. And of one that has
-  // entered a process group: such programs were made for a daemon that keeps all of it. Beyond the
-  // limit above it is so much only while less than the second number waits for all instances.
+  // entered a process group: such programs were made for a daemon that keeps all of it. The second
+  // number bounds what all instances have beyond the limit above, and users share it.
   std::size_t reader_unwritten_bytes_max = std::size_t{32} * 1024 * 1024;
   std::size_t all_unwritten_bytes_max = std::size_t{128} * 1024 * 1024;
 

@@ -6,6 +6,7 @@
 #include <tuple>
 
 #include "base/mutant.h"
+#include "lockd/clients/fair_share.h"
 
 namespace lockd {
 
@@ -139,6 +140,10 @@ base::Result<void, std::string> Watchers::begin(ConnectionId connection, std::ui
     if (uid != 0 && watchers_.size() >= config_.watchers_max) {
       return base::error("this daemon has " + std::to_string(watchers_.size()) +
                          " watchers, which is the limit; ask another one, or end some");
+    }
+    if (uid != 0 && !is_within_share(config_.watchers_max, watchers_.size(), of_user)) {
+      return base::error("user " + std::to_string(uid) + " has " + std::to_string(of_user) +
+                         " watchers at this daemon, and the rest is kept for others; end some");
     }
   }
   watchers_[connection] = Watcher{uid, wish};

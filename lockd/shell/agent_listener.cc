@@ -15,6 +15,7 @@
 #include "base/os/clocks.h"
 #include "evs/net/address.h"
 #include "evs/net/close.h"
+#include "lockd/clients/fair_share.h"
 
 namespace lockd {
 
@@ -67,13 +68,15 @@ base::Result<int, std::string> listen_at(const std::string& text) {
 }  // namespace
 
 base::Result<std::unique_ptr<AgentListener>, std::string> AgentListener::open(
-    uv_loop_t& loop, const Config& config, ClientServer::Listener& clients, Log& log) {
+    uv_loop_t& loop, const Config& config, ClientServer::Listener& clients, Log& log,
+    std::size_t links_max) {
   auto identity = identity_of(config);
   if (!identity) return base::error(identity.error());
   const auto fd = listen_at(config.agents_listen);
   if (!fd) return base::error(fd.error());
   std::unique_ptr<AgentListener> made(new AgentListener(loop, config, clients, log));
   made->identity_ = std::move(*identity);
+  made->links_max_ = links_max;
   made->fd_ = *fd;
   CHECK(uv_poll_init(&loop, made->listening_, *fd) == 0);
   made->listening_->data = made.get();
@@ -177,13 +180,25 @@ std::string AgentListener::why_refused(const Subject& agent) const {
   return "";
 }
 
+// Machines that use the same certificate count as one agent.
+std::string AgentListener::limit_reached(const Subject& agent) const {
+  const auto own = static_cast<std::size_t>(std::ranges::count_if(guests_, [&](const auto& one) {
+    return one.second->let_in && one.first->peer().name == agent.name;
+  }));
+  const std::size_t taken = agents();
+  if (is_within_share(links_max_, taken, own)) return "";
+  if (taken < links_max_) {
+    return "agent " + agent.name + " has " + std::to_string(own) +
+           " links to this node, and the rest is kept for others; give each machine its own name";
+  }
+  return "this node has " + std::to_string(links_max_) +
+         " agents, which is its limit; let some use other nodes";
+}
+
 void AgentListener::on(Guest& guest, const LinkHello& hello) {
   const Subject& agent = guest.carrier->peer();
   std::string why = why_refused(agent);
-  if (why.empty() && agents() >= kAgentsMax) {
-    why = "this node has " + std::to_string(kAgentsMax) +
-          " agents, which is its limit; let some use other nodes";
-  }
+  if (why.empty()) why = limit_reached(agent);
   if (!why.empty()) return guest.carrier->link().refuse(why);
   guest.let_in = true;
   guest.carrier->link().set_serves(hello_.serves);

@@ -34,7 +34,8 @@ class AgentListener : private Carrier::Listener {
   // Reads the authority, signs a certificate for this node, and listens. `clients` hears of each
   // client as it does of local ones. The others outlive it. The error says what to do.
   static base::Result<std::unique_ptr<AgentListener>, std::string> open(
-      uv_loop_t& loop, const Config& config, ClientServer::Listener& clients, Log& log);
+      uv_loop_t& loop, const Config& config, ClientServer::Listener& clients, Log& log,
+      std::size_t links_max = kAgentsMax);
 
   // Whether open() would succeed; changes nothing.
   static base::Result<void, std::string> check(const Config& config);
@@ -97,6 +98,7 @@ class AgentListener : private Carrier::Listener {
   void on(Guest& guest, const ChannelWritable& writable);
   void on(Guest& guest, const ChannelEnded& ended);
   std::string why_refused(const Subject& agent) const;
+  std::string limit_reached(const Subject& agent) const;
   void warn_of_ends();
   void warn_of_end(const Subject& subject);
 
@@ -106,6 +108,7 @@ class AgentListener : private Carrier::Listener {
   std::shared_ptr<const TlsIdentity> identity_;
   LinkHello hello_;
   std::set<std::string> refused_names_;
+  std::size_t links_max_ = kAgentsMax;
   int fd_ = -1;
   uv_poll_t* listening_ = nullptr;
   uv_timer_t* pause_ = nullptr;

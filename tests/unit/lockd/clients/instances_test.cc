@@ -396,11 +396,11 @@ TEST_CASE(
   Client& late = open_instance(cluster, 0, 1000);
   CHECK(late.closed);
   CHECK(late.next<protocol::Refused>().value().error == protocol::Refusal::limit);
-  std::size_t others = 0;
-  while (!open_instance(cluster, 0, 1001).closed) ++others;
+  std::uint32_t others = 0;
+  while (!open_instance(cluster, 0, 1001 + others).closed) ++others;
   CHECK(of_one.size() + others == limits.instances_max);
   of_one[0]->hang_up();
-  CHECK_FALSE(open_instance(cluster, 0, 1000).closed);
+  CHECK_FALSE(open_instance(cluster, 0, 999).closed);
 }
 
 TEST_CASE("requests of the other kind end the connection") {

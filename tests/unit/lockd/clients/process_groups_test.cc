@@ -228,7 +228,8 @@ TEST_CASE_FIXTURE(Processes, "each gets the code for what it does wrong, and the
 }
 
 TEST_CASE_FIXTURE(Processes, "a node has a limit of processes in a group") {
-  Client& one = instance(0);
+  Client& one = cluster.connect(0, 0);
+  one.hello(protocol::HelloKind::evs);
   for (std::uint32_t pid = 1; pid <= evs::kProcessesOfGroupMax; ++pid) {
     REQUIRE_FALSE(enter(one, pid).has_value());
   }

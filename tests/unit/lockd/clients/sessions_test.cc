@@ -422,7 +422,7 @@ TEST_CASE("root can connect when others have all connections") {
   Cluster cluster(1);
   const SessionsConfig limits;
   for (std::size_t i = 0; i < limits.connections_max; ++i) {
-    cluster.connect(0, static_cast<std::uint32_t>(1000 + i / limits.connections_per_user_max));
+    cluster.connect(0, static_cast<std::uint32_t>(10000 + i));
   }
   CHECK(cluster.connect(0, 2000).closed);
   CHECK_FALSE(cluster.connect(0, 0).closed);

@@ -367,6 +367,26 @@ TEST_CASE_FIXTURE(Place, "an agent that is refused hears why, and one that is le
   REQUIRE(run_until([&] { return nodes[1]->agents() == 1; }));
 }
 
+TEST_CASE_FIXTURE(Place, "machines that share one certificate leave links for other agents") {
+  nodes[1] = AgentListener::open(loop, config_of(1), daemons[1], log, 3).value();
+  nodes[1]->set_serves(true);
+  known = {1};
+  std::vector<std::unique_ptr<Agent>> agents;
+  const auto is_let_in = [&](const std::string& name) {
+    socket += "x";
+    agents.push_back(Agent::start(loop, agent_config(identity_of(Role::agent, name)), log).value());
+    const auto says = [&](const char* words) { return has(agents.back()->status(), words); };
+    REQUIRE(run_until([&] { return says("linked to node") || says("does not let"); }));
+    return says("linked to node");
+  };
+  CHECK(is_let_in("web"));
+  CHECK(is_let_in("web"));
+  CHECK_FALSE(is_let_in("web"));
+  CHECK(has(agents.back()->status(), "kept for others"));
+  CHECK(is_let_in("db7"));
+  CHECK_FALSE(is_let_in("db8"));
+}
+
 TEST_CASE_FIXTURE(Place, "one client that does not read holds up no other") {
   start_node(1);
   start_agent();
