@@ -71,4 +71,10 @@ std::size_t Groups::joined(ReceiverId receiver) const {
   return found == groups_.end() ? 0 : found->second.size();
 }
 
+const std::set<GroupKey>& Groups::groups_of(ReceiverId receiver) const {
+  static const std::set<GroupKey> kNone;
+  const auto found = groups_.find(receiver);
+  return found == groups_.end() ? kNone : found->second;
+}
+
 }  // namespace evs

@@ -38,6 +38,9 @@ class Groups {
   // How many groups it is in.
   std::size_t joined(ReceiverId receiver) const;
 
+  // The groups that it is in. Borrowed until somebody joins or leaves.
+  const std::set<GroupKey>& groups_of(ReceiverId receiver) const;
+
  private:
   std::map<GroupKey, std::set<ReceiverId>> receivers_;
   std::map<ReceiverId, std::set<GroupKey>> groups_;

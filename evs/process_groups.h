@@ -132,6 +132,9 @@ class ProcessGroups {
 
   // The groups of a receiver are those in which a view has shown its process.
   bool is_in_any(ReceiverId receiver) const { return entered_.joined(receiver) > 0; }
+  const std::set<GroupKey>& groups_of(ReceiverId receiver) const {
+    return entered_.groups_of(receiver);
+  }
   const std::vector<ReceiverId>& receivers(std::span<const GroupKey> groups) {
     return entered_.receivers(groups);
   }

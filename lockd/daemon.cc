@@ -102,7 +102,7 @@ std::optional<Outgoing> Daemon::poll_multicast(std::size_t room) {
   } else if (auto message = replica_.poll_multicast(room - 1)) {
     next.payload = std::move(*message);
     if (MUTANT("grant_on_agreed")) next.service = evs::Service::agreed;
-  } else if (auto word = room >= 2 ? instances_.poll_word() : std::nullopt) {
+  } else if (auto word = instances_.poll_word(room - 1, knows_group_pauses(replica_))) {
     kind = PayloadKind::flow;
     next.service = evs::Service::unordered;
     next.payload = std::move(*word);

@@ -1,18 +1,45 @@
 #include "lockd/clients/group_flow.h"
 
 #include <algorithm>
+#include <functional>
+#include <utility>
 
 #include "base/mutant.h"
 
 namespace lockd {
 
-base::Buffer GroupFlow::encode(bool pause) {
-  return {pause ? std::byte{1} : std::byte{0}};
+namespace {
+
+enum class PauseKind : std::uint8_t { none = 0, all_groups = 1, listed_groups = 2 };
+
+}  // namespace
+
+base::Buffer GroupFlow::encode(const Word& word) {
+  if (word.all_groups) return {static_cast<std::byte>(PauseKind::all_groups)};
+  if (word.groups.empty()) return {static_cast<std::byte>(PauseKind::none)};
+  base::Buffer bytes;
+  base::ByteWriter writer(bytes);
+  writer.u8(static_cast<std::uint8_t>(PauseKind::listed_groups));
+  writer.u16(static_cast<std::uint16_t>(word.groups.size()));
+  for (const base::GroupKey& group : word.groups) writer.bytes(group.bytes);
+  return bytes;
 }
 
-std::optional<bool> GroupFlow::decode(base::Bytes bytes) {
-  if (bytes.size() != 1 || bytes[0] > std::byte{1}) return std::nullopt;
-  return bytes[0] == std::byte{1};
+std::optional<GroupFlow::Word> GroupFlow::decode(base::Bytes bytes) {
+  base::ByteReader reader(bytes);
+  const auto kind = static_cast<PauseKind>(reader.u8());
+  Word word{kind == PauseKind::all_groups};
+  if (kind == PauseKind::listed_groups) {
+    word.groups.resize(reader.count16(kWordGroupsMax));
+    for (base::GroupKey& group : word.groups) {
+      std::ranges::copy(reader.bytes(group.bytes.size()), group.bytes.begin());
+    }
+    const bool ascending =
+        std::ranges::adjacent_find(word.groups, std::greater_equal()) == word.groups.end();
+    if (word.groups.empty() || !ascending) return std::nullopt;
+  }
+  if (kind > PauseKind::listed_groups || !reader.finish()) return std::nullopt;
+  return word;
 }
 
 void GroupFlow::watch(Instant now, ConnectionId reader, const Reading& reading) {
@@ -42,42 +69,54 @@ bool GroupFlow::is_left_behind(Instant now, ConnectionId reader) const {
   return found != behind_.end() && !found->second.is_waited_for(now);
 }
 
-std::optional<bool> GroupFlow::poll_word(Instant now) {
-  const bool pause = waits(now);
-  if (pause ? said_ && repeat_at_ : !said_) return std::nullopt;
-  said_ = pause;
-  repeat_at_ = pause ? std::optional(now.boot + kPause / 2) : std::nullopt;
-  return pause;
+std::optional<std::vector<ConnectionId>> GroupFlow::poll_word(Instant now) {
+  std::vector<ConnectionId> readers;
+  for (const auto& [reader, behind] : behind_) {
+    if (behind.is_waited_for(now)) readers.push_back(reader);
+  }
+  if (readers == said_for_ && (readers.empty() || repeat_at_)) return std::nullopt;
+  said_for_ = readers;
+  repeat_at_ = readers.empty() ? std::nullopt : std::optional(now.boot + kPause / 2);
+  return readers;
 }
 
-void GroupFlow::hear(Instant now, const base::Processor& who, bool pause) {
-  if (pause) {
-    paused_[who] = now.boot + kPause;
-  } else {
+void GroupFlow::hear(Instant now, const base::Processor& who, Word word) {
+  if (word == Word()) {
     paused_.erase(who);
+  } else {
+    paused_[who] = {std::move(word), now.boot + kPause};
   }
 }
 
 void GroupFlow::forget_words() {
   paused_.clear();
-  said_ = false;
+  said_for_.clear();
   repeat_at_.reset();
 }
 
-bool GroupFlow::open(Instant now) const {
-  return std::none_of(paused_.begin(), paused_.end(),
-                      [&](const auto& word) { return now.boot < word.second; }) ||
-         MUTANT("groups_pause_ignored");
+base::Duration GroupFlow::paused_until(std::span<const base::GroupKey> groups) const {
+  base::Duration until = base::Duration::min();
+  if (MUTANT("groups_pause_ignored")) return until;
+  for (const auto& entry : paused_) {
+    const Pause& pause = entry.second;
+    const bool listed = std::ranges::any_of(groups, [&](const base::GroupKey& group) {
+      return std::ranges::binary_search(pause.word.groups, group);
+    });
+    if (listed || pause.word.all_groups || MUTANT("groups_pause_holds_all")) {
+      until = std::max(until, pause.until);
+    }
+  }
+  return until;
 }
 
 void GroupFlow::handle_timeout(Instant now) {
   if (repeat_at_ && now.boot >= *repeat_at_) repeat_at_.reset();
-  std::erase_if(paused_, [&](const auto& word) { return now.boot >= word.second; });
+  std::erase_if(paused_, [&](const auto& pause) { return now.boot >= pause.second.until; });
 }
 
 std::optional<base::Duration> GroupFlow::next_timeout() const {
   std::optional<base::Duration> next = repeat_at_;
-  for (const auto& [who, until] : paused_) next = next ? std::min(*next, until) : until;
+  for (const auto& [who, pause] : paused_) next = next ? std::min(*next, pause.until) : pause.until;
   return next;
 }
 

@@ -1,13 +1,13 @@
-// Slows those who send to groups down to what their readers take. A daemon with a reader that is
-// behind says so on the ring, and all daemons stop handing messages to groups to the ring until it
-// has caught up. It is waited for only as long as it reads: who stands still, or nearly, holds up
-// nobody any more, and is cut off when too much waits (lockd/clients/instance_clients.h). Locks
-// pass by all this.
+// Slows the senders of a group down to the speed of its readers. A daemon with a reader that is
+// behind announces a pause on the ring, and all daemons hold back messages to that reader's groups
+// until it has caught up. A reader that stops reading is not waited for, and is cut off when too
+// much waits for it (docs/protocol.md, "Slow readers").
 #pragma once
 
 #include <cstddef>
 #include <map>
 #include <optional>
+#include <span>
 #include <vector>
 
 #include "base/bytes.h"
@@ -33,9 +33,17 @@ class GroupFlow {
   // A word to pause holds for this long, and is repeated at half of it: who said it may be gone.
   static constexpr base::Duration kPause = std::chrono::milliseconds(100);
 
-  // The word on the ring.
-  static base::Buffer encode(bool pause);
-  static std::optional<bool> decode(base::Bytes bytes);
+  // The word on the ring. It replaces the sender's previous word, and an empty one ends its pause.
+  struct Word {
+    bool all_groups = false;               // The only pause that formats 1 to 5 know.
+    std::vector<base::GroupKey> groups{};  // In ascending order.
+
+    friend bool operator==(const Word&, const Word&) = default;
+  };
+  static constexpr std::size_t kWordGroupsMax = 2048;
+  static constexpr std::size_t kWordBytesMax = 3 + kWordGroupsMax * sizeof(base::GroupKey);
+  static base::Buffer encode(const Word& word);
+  static std::optional<Word> decode(base::Bytes bytes);
 
   struct Reading {
     std::size_t unread = 0;   // Bytes that wait for the reader now.
@@ -50,18 +58,22 @@ class GroupFlow {
   // Whether this one is behind, and nobody waits for it any more.
   bool is_left_behind(Instant now, ConnectionId reader) const;
 
-  // What is to be said to all daemons, this one included: pause, or go on.
-  std::optional<bool> poll_word(Instant now);
+  // If a word is due, returns the readers that it must cover. With none it ends the pause.
+  std::optional<std::vector<ConnectionId>> poll_word(Instant now);
 
   // What a member of the ring said. Words of the configuration before mean nothing any more.
-  void hear(Instant now, const base::Processor& who, bool pause);
+  void hear(Instant now, const base::Processor& who, Word word);
   void forget_words();
 
-  // Whether messages to groups may be handed to the ring.
-  bool open(Instant now) const;
+  // Whether any member has announced a pause that may still last.
+  bool has_pauses() const { return !paused_.empty(); }
 
-  // To be called when next_timeout() is reached, on the boot clock; then poll_word() and open() may
-  // say something else.
+  // A message to these groups must wait until this time on the boot clock, unless another word
+  // arrives. The time is in the past if no pause concerns them.
+  base::Duration paused_until(std::span<const base::GroupKey> groups) const;
+
+  // To be called when next_timeout() is reached, on the boot clock; then poll_word() may have
+  // something to say.
   void handle_timeout(Instant now);
   std::optional<base::Duration> next_timeout() const;
 
@@ -73,10 +85,15 @@ class GroupFlow {
     bool is_waited_for(Instant now) const;
   };
 
+  struct Pause {
+    Word word;
+    base::Duration until{};  // On the boot clock.
+  };
+
   std::map<ConnectionId, Behind> behind_;
-  bool said_ = false;  // The last word was to pause.
+  std::vector<ConnectionId> said_for_;  // The readers that the last word covered.
   std::optional<base::Duration> repeat_at_;
-  std::map<base::Processor, base::Duration> paused_;  // Until when, on the boot clock.
+  std::map<base::Processor, Pause> paused_;
 };
 
 }  // namespace lockd

@@ -82,6 +82,11 @@ bool knows_processes(const Replica& replica) {
   return set != nullptr && set->format >= feature::process_groups.format;
 }
 
+bool knows_group_pauses(const Replica& replica) {
+  const MemberSetPtr set = replica.member_set();
+  return set != nullptr && set->format >= feature::bounded_steps.format;
+}
+
 std::optional<protocol::EvsDenial> Instances::enter(ConnectionId connection,
                                                     const protocol::EvsEnter& wish) {
   Instance& instance = instances_.at(connection);
@@ -200,29 +205,71 @@ void Instances::watch_readers(Instant now,
   }
 }
 
-std::optional<base::Buffer> Instances::poll_word() {
-  const std::optional<bool> pause = flow_.poll_word(now_);
-  if (!pause) return std::nullopt;
-  if (*pause) ++statistics_.pauses;
-  return GroupFlow::encode(*pause);
+std::optional<base::Buffer> Instances::poll_word(std::size_t most, bool by_group) {
+  if (most < (by_group ? GroupFlow::kWordBytesMax : 1)) return std::nullopt;
+  const auto readers = flow_.poll_word(now_);
+  if (!readers) return std::nullopt;
+  if (!readers->empty()) ++statistics_.pauses;
+  if (!by_group) return GroupFlow::encode({!readers->empty()});
+  return GroupFlow::encode({false, groups_to_pause(*readers)});
 }
 
-void Instances::on_word(Instant now, const base::Processor& sender, base::Bytes word) {
-  const std::optional<bool> pause = GroupFlow::decode(word);
-  if (!pause) {
+// Users share the room in a word. A reader whose groups do not fit does not slow its senders down.
+std::vector<base::GroupKey> Instances::groups_to_pause(
+    const std::vector<ConnectionId>& readers) const {
+  std::set<base::GroupKey> listed;
+  std::map<std::uint32_t, std::size_t> of_user;
+  for (const ConnectionId reader : readers) {
+    std::set<base::GroupKey> more;
+    for (const auto* groups :
+         {&groups_.groups_of(receiver(reader)), &processes_.groups_of(receiver(reader))}) {
+      for (const base::GroupKey& group : *groups) {
+        if (!listed.contains(group)) more.insert(group);
+      }
+    }
+    const std::uint32_t uid = instances_.at(reader).uid;
+    std::size_t& own = of_user[uid];
+    if (lets_take(GroupFlow::kWordGroupsMax, listed.size(), more.size(), uid == 0,
+                  [&] { return own; })) {
+      own += more.size();
+      listed.merge(more);
+    }
+  }
+  return {listed.begin(), listed.end()};
+}
+
+void Instances::on_word(Instant now, const base::Processor& sender, base::Bytes bytes) {
+  std::optional<GroupFlow::Word> word = GroupFlow::decode(bytes);
+  if (!word) {
     ++statistics_.malformed;
     return;
   }
-  flow_.hear(now, sender, *pause);
+  flow_.hear(now, sender, std::move(*word));
+  forget_cached_pauses();
+}
+
+void Instances::forget_cached_pauses() {
+  for (auto& [connection, instance] : instances_) instance.paused_until = base::Duration::min();
+}
+
+// The messages of an instance keep their order, so all of them wait if the first one must.
+bool Instances::is_paused(ConnectionId connection) {
+  if (!flow_.has_pauses()) return false;
+  Instance& instance = instances_.at(connection);
+  if (now_.boot < instance.paused_until) return true;
+  evs::GroupMessage first;
+  const bool decoded = evs::decode_group_message(instance.waiting.front().message, first);
+  CHECK(decoded);
+  instance.paused_until = flow_.paused_until(first.groups);
+  return now_.boot < instance.paused_until;
 }
 
 std::optional<GroupMulticast> Instances::poll_multicast(std::size_t room) {
-  if (turns_.empty() || !flow_.open(now_)) return std::nullopt;
   if (room + config_.ring_backlog_bytes < config_.ring_queue_bytes_max) return std::nullopt;
   for (auto user = turns_.begin(); user != turns_.end(); ++user) {
     std::list<ConnectionId>& senders = users_.at(*user).turns;
     const auto turn = std::ranges::find_if(senders, [&](ConnectionId connection) {
-      return !processes_.must_wait(receiver(connection));
+      return !is_paused(connection) && !processes_.must_wait(receiver(connection));
     });
     if (turn == senders.end()) continue;
     const ConnectionId connection = *turn;
@@ -322,6 +369,7 @@ void Instances::hold(InstanceNews& news) {
 
 InstanceNews Instances::on_configuration(Instant now, const evs::ConfigurationChange& change) {
   flow_.forget_words();
+  forget_cached_pauses();
   quorum_.on_configuration(now, change);
   processes_.on_configuration(change);
   const bool regular = change.configuration.kind == evs::ConfigurationKind::regular;

@@ -71,6 +71,9 @@ enum class OpenInstanceError : std::uint8_t { too_many, too_many_of_user };
 // fault.
 bool knows_processes(const Replica& replica);
 
+// Whether all members of the cluster understand a pause that lists its groups.
+bool knows_group_pauses(const Replica& replica);
+
 class Instances {
  public:
   Instances(const InstancesConfig& config, const base::Processor& self)
@@ -124,8 +127,9 @@ class Instances {
   bool is_left_behind(ConnectionId reader) const { return flow_.is_left_behind(now_, reader); }
 
   // A word about readers, to be multicast; and one that was delivered (lockd/clients/group_flow.h).
-  std::optional<base::Buffer> poll_word();
-  void on_word(Instant now, const base::Processor& sender, base::Bytes word);
+  // The word has at most `most` bytes. Without `by_group` it pauses all groups.
+  std::optional<base::Buffer> poll_word(std::size_t most, bool by_group);
+  void on_word(Instant now, const base::Processor& sender, base::Bytes bytes);
 
   // The same for words of process groups (evs/process_word.h). on_other() is for what else a member
   // sent, and in which ring.
@@ -188,7 +192,8 @@ class Instances {
     std::uint64_t taken = 0;  // Of that, handed to the ring.
     std::uint64_t told = 0;   // Of that, told to the client.
     std::deque<Waiting> waiting;
-    std::map<base::GroupKey, std::string> titles;  // Of the groups that it has entered.
+    base::Duration paused_until = base::Duration::min();  // Cached for the first waiting message.
+    std::map<base::GroupKey, std::string> titles;         // Of the groups that it has entered.
   };
 
   struct User {
@@ -203,6 +208,9 @@ class Instances {
   };
 
   bool has_share_of_processes(std::uint32_t uid, const base::GroupKey& group) const;
+  std::vector<base::GroupKey> groups_to_pause(const std::vector<ConnectionId>& readers) const;
+  bool is_paused(ConnectionId connection);
+  void forget_cached_pauses();
   GroupMulticast take_next(ConnectionId connection, Instance& instance);
   void hold(InstanceNews& news);
   std::vector<ConnectionId> followers() const;

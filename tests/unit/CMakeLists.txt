@@ -39,6 +39,7 @@ ringlock_test(lockd_test MUTABLE
     lockd/clients/access_rules_test.cc
     lockd/clients/cpg_rules_test.cc
     lockd/clients/fair_share_test.cc
+    lockd/clients/group_pauses_test.cc
     lockd/clients/parts_test.cc
     lockd/clients/instances_test.cc
     lockd/clients/process_groups_test.cc

@@ -111,6 +111,13 @@ struct Flow : GroupFlow {
     now = now + time;
     handle_timeout(now);
   }
+
+  // Whether a word is due, and if so whether it is a pause.
+  std::optional<bool> word() {
+    const auto readers = poll_word(now);
+    return readers ? std::optional(!readers->empty()) : std::nullopt;
+  }
+  bool open() const { return paused_until({}) <= now.boot; }
 };
 
 }  // namespace
@@ -142,17 +149,17 @@ TEST_CASE("the times of grants are those that a plain map would have") {
 
 TEST_CASE("a reader that is behind is told of once, and once more when it has caught up") {
   Flow flow;
-  CHECK_FALSE(flow.poll_word(flow.now).has_value());
+  CHECK_FALSE(flow.word().has_value());
   flow.watch(flow.now, kReader, {kMuch - 1, 0});
-  CHECK_FALSE(flow.poll_word(flow.now).has_value());
+  CHECK_FALSE(flow.word().has_value());
   flow.watch(flow.now, kReader, {kMuch, 0});
-  CHECK(flow.poll_word(flow.now) == true);
-  CHECK_FALSE(flow.poll_word(flow.now).has_value());
+  CHECK(flow.word() == true);
+  CHECK_FALSE(flow.word().has_value());
   flow.watch(flow.now, kReader, {kSome, 0});
-  CHECK_FALSE(flow.poll_word(flow.now).has_value());
+  CHECK_FALSE(flow.word().has_value());
   flow.watch(flow.now, kReader, {kLittle, 0});
-  CHECK(flow.poll_word(flow.now) == false);
-  CHECK_FALSE(flow.poll_word(flow.now).has_value());
+  CHECK(flow.word() == false);
+  CHECK_FALSE(flow.word().has_value());
   CHECK_FALSE(flow.next_timeout().has_value());
 }
 
@@ -160,27 +167,27 @@ TEST_CASE("the word is repeated before it is over, as long as anybody is behind"
   Flow flow;
   flow.watch(flow.now, kReader, {kMuch, 0});
   flow.watch(flow.now, kOtherConnection, {kMuch, 0});
-  CHECK(flow.poll_word(flow.now) == true);
+  CHECK(flow.word() == true);
   CHECK(*flow.next_timeout() < flow.now.boot + GroupFlow::kPause);
   flow.watch(flow.now, kReader, {0, 0});
   flow.pass(*flow.next_timeout() - flow.now.boot);
-  CHECK(flow.poll_word(flow.now) == true);
+  CHECK(flow.word() == true);
   flow.forget(kOtherConnection);
-  CHECK(flow.poll_word(flow.now) == false);
+  CHECK(flow.word() == false);
 }
 
 TEST_CASE("a reader that does not catch up is not waited for any more, until it has") {
   Flow flow;
   flow.watch(flow.now, kReader, {kMuch, 0});
-  CHECK(flow.poll_word(flow.now) == true);
+  CHECK(flow.word() == true);
   flow.pass(GroupFlow::kPatience);
   flow.watch(flow.now, kReader, {2 * kMuch, 0});
-  CHECK(flow.poll_word(flow.now) == false);
+  CHECK(flow.word() == false);
   flow.watch(flow.now, kReader, {kMuch, 0});
-  CHECK_FALSE(flow.poll_word(flow.now).has_value());
+  CHECK_FALSE(flow.word().has_value());
   flow.watch(flow.now, kReader, {kLittle, 0});
   flow.watch(flow.now, kReader, {kMuch, 0});
-  CHECK(flow.poll_word(flow.now) == true);
+  CHECK(flow.word() == true);
 }
 
 TEST_CASE("a reader that goes on reading is waited for, however long it takes") {
@@ -203,55 +210,46 @@ TEST_CASE("a reader that goes on reading is waited for, however long it takes") 
 
 TEST_CASE("one word to pause closes the way, and it opens when all have said to go on") {
   Flow flow;
-  CHECK(flow.open(flow.now));
-  flow.hear(flow.now, kFirst, true);
-  flow.hear(flow.now, kSecond, true);
-  CHECK_FALSE(flow.open(flow.now));
-  flow.hear(flow.now, kFirst, false);
-  CHECK_FALSE(flow.open(flow.now));
-  flow.hear(flow.now, kSecond, false);
-  CHECK(flow.open(flow.now));
+  CHECK(flow.open());
+  flow.hear(flow.now, kFirst, {true});
+  flow.hear(flow.now, kSecond, {true});
+  CHECK_FALSE(flow.open());
+  flow.hear(flow.now, kFirst, {false});
+  CHECK_FALSE(flow.open());
+  flow.hear(flow.now, kSecond, {false});
+  CHECK(flow.open());
 }
 
 TEST_CASE("a word that is not repeated is over after a while") {
   Flow flow;
-  flow.hear(flow.now, kFirst, true);
+  flow.hear(flow.now, kFirst, {true});
   flow.pass(GroupFlow::kPause / 2);
-  flow.hear(flow.now, kFirst, true);
+  flow.hear(flow.now, kFirst, {true});
   flow.pass(GroupFlow::kPause / 2);
-  CHECK_FALSE(flow.open(flow.now));
+  CHECK_FALSE(flow.open());
   CHECK(flow.next_timeout() == flow.now.boot + GroupFlow::kPause / 2);
   flow.pass(GroupFlow::kPause / 2);
-  CHECK(flow.open(flow.now));
+  CHECK(flow.open());
   CHECK_FALSE(flow.next_timeout().has_value());
 }
 
 TEST_CASE("in a new configuration nothing is paused, and who is still behind says so again") {
   Flow flow;
   flow.watch(flow.now, kReader, {kMuch, 0});
-  CHECK(flow.poll_word(flow.now) == true);
-  flow.hear(flow.now, kFirst, true);
+  CHECK(flow.word() == true);
+  flow.hear(flow.now, kFirst, {true});
   flow.forget_words();
-  CHECK(flow.open(flow.now));
-  CHECK(flow.poll_word(flow.now) == true);
+  CHECK(flow.open());
+  CHECK(flow.word() == true);
 }
 
 TEST_CASE("a word that nobody takes asks for no more time-outs") {
   Flow flow;
   flow.watch(flow.now, kReader, {kMuch, 0});
-  CHECK(flow.poll_word(flow.now) == true);
+  CHECK(flow.word() == true);
   flow.pass(GroupFlow::kPause);
   CHECK_FALSE(flow.next_timeout().has_value());
-  CHECK(flow.poll_word(flow.now) == true);
-}
-
-TEST_CASE("a word has one form in bytes") {
-  for (const bool pause : {false, true}) {
-    CHECK(GroupFlow::decode(GroupFlow::encode(pause)) == pause);
-  }
-  CHECK_FALSE(GroupFlow::decode({}).has_value());
-  CHECK_FALSE(GroupFlow::decode(base::Buffer{std::byte{2}}).has_value());
-  CHECK_FALSE(GroupFlow::decode(base::Buffer(2)).has_value());
+  CHECK(flow.word() == true);
 }
 
 }  // namespace lockd
