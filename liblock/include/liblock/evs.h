@@ -59,9 +59,11 @@ int main(void) {
  * by an instance; 64 processes of a node in one group, and 1,024 in all; about 2 MiB sent and not
  * yet handed to the ring (then TRY_AGAIN, and later the callback `writable`); 32 MiB delivered and
  * not read, or 4 MiB if nobody waits for this reader any more (then the stream ends with TOO_SLOW);
- * 64 instances at a daemon, 48 of them of one user. When half a MiB waits for a reader, the senders
- * of all groups on all nodes are held back until it has caught up, for a second at most: who does
- * not catch up by then is not waited for again before he has, and may end with TOO_SLOW.
+ * 256 instances at a daemon, 48 of them of one user. Users share these limits, so one user may be
+ * refused while there is still room for others. When half a MiB waits for a reader, messages to its
+ * groups are held back on all nodes until it has caught up, and so are later messages of the same
+ * senders. Below cluster format 6 this holds back messages to all groups. A reader that takes less
+ * than 256 KiB in a second is no longer waited for, and may end with TOO_SLOW.
  *
  * Threads: any call may be made from any thread at any time, except lock_evs_close(), which must be
  * the last. Callbacks run in the thread that dispatches; one thread dispatches at a time.
