@@ -397,7 +397,8 @@ void LockChecker::Impl::enter(const Applied& applied, const dlm::Effect& effect)
     if (!conflict(number(right.mode), number(mode))) continue;
     wrong("ME", "in " + text(mode) + " beside a right in " + text(right.mode));
   }
-  if (effect.token == highest_ordered_) wrong("TM", "which was granted before");
+  // The last token of a right is only reserved, so a lock that is published may have it.
+  if (effect.token == highest_ordered_ && !published) wrong("TM", "which was granted before");
   highest_ordered_ = std::max(highest_ordered_, effect.token);
 
   for (std::size_t other = 0; other < kModes; ++other) {
