@@ -26,7 +26,9 @@ Aim::Aim(const RunOptions& options) : options_(options), random_(base::mix(optio
     for (std::size_t i = 0; i < kAimedFaultNames.size(); ++i) {
       const auto fault = static_cast<AimedFault>(i);
       const bool possible = fault != AimedFault::agent_link_reset || options.agents > 0;
-      if (possible && random_.chance(1, 3)) faults_.push_back(fault);
+      // A fault of one client leaves the rest of the run intact, so more runs can afford it.
+      const bool of_client = fault <= AimedFault::client_pause;
+      if (possible && random_.chance(of_client ? 2 : 1, 4)) faults_.push_back(fault);
     }
   }
 }
@@ -34,7 +36,7 @@ Aim::Aim(const RunOptions& options) : options_(options), random_(base::mix(optio
 // Some moments come hundreds of times in a run and others once. So a moment has a good chance of a
 // fault, and is then spared for a while, in which the cluster can recover.
 std::optional<AimedFault> Aim::draw(std::string_view moment, Duration now) {
-  if (faults_.empty() || base::hash_bytes(options_.seed, base::bytes_of(moment)) % 3 == 0) {
+  if (faults_.empty() || base::hash_bytes(options_.seed, base::bytes_of(moment)) % 4 == 0) {
     return std::nullopt;
   }
   Duration& spared_until = spared_until_[moment];

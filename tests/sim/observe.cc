@@ -159,9 +159,6 @@ bool World::on_places(lockd::ConnectionId connection,
 void World::activated(const lockd::Epoch& epoch, const std::vector<base::Processor>& members,
                       const std::vector<base::Processor>& holders, const lockd::Activate& activate,
                       const evs::Configuration& configuration) {
-  if (const lockd::State* table = machines_[acting_]->daemon().replica().last_table()) {
-    check_work(*table);
-  }
   Activation told;
   temptation_ = 12;
   told.epoch = epoch.number;

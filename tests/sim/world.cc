@@ -458,6 +458,10 @@ void World::after_machine(std::size_t node) {
       return;
     }
   }
+  // Departures are applied without a command.
+  if (machine.running() && with_daemons() && machine.daemon().replica().last_table() != nullptr) {
+    check_work(*machine.daemon().replica().last_table());
+  }
   if (struck_ && !healed_) {
     const std::size_t victim = *struck_;
     struck_.reset();
