@@ -58,7 +58,6 @@ void World::stop(std::size_t node) {
   if (machines_[node]->leaving()) return leave(node);
   say(node, "stops");
   coverage_.add("fault.farewell");
-  close_links_of(node);
   machines_[node]->stop(now_);
   after_machine(node);
 }

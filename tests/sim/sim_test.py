@@ -37,7 +37,7 @@ NAMED_COUNTERS = [
     "client.grants", "client.losses", "client.conversions", "client.conversion_deadlocks", "client.adoptions",
     "client.blocks", "client.lockspace_changes", "locks.deadlocks", "locks.held_back",
     "rights.given", "rights.lent", "rights.granted_under", "rights.asked_back", "rights.published_lasting", "rights.published_needed",
-    "rights.unused", "rights.doubted", "rights.locks_lost",
+    "rights.unused", "rights.doubted", "rights.locks_lost", "rights.placeholders",
     "files.old", "files.half_edited", "files.foreign", "files.foreign_record",
     "fault.farewell", "fault.aimed", "fault.pause_in_call", "fault.lie", "fault.disk_error", "fault.slow_disk",
     "limits.locks_refused", "limits.sessions_refused", "rules.denied", "rules.changed", "client.ended_with_many",

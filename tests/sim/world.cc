@@ -472,7 +472,11 @@ void World::after_machine(std::size_t node) {
       random_.chance(1, temptation)) {
     strike(node);
   }
-  if (machine.running() && !machine.paused && machine.may_leave(now_)) leave(node);
+  if (machine.running() && !machine.paused && machine.leaving()) {
+    // As in Service::before_waiting(), the links end only after the daemon's last words.
+    if (with_daemons() && machine.daemon().has_dismissed_clients()) close_links_of(node);
+    if (machine.may_leave(now_)) leave(node);
+  }
   if (!machine.running() || machine.paused) return;
   const auto deadline = machine.next_timeout();
   const Duration at = deadline ? std::max(*deadline, now_ + Duration(1)) : Duration::max();
