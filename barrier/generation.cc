@@ -245,6 +245,7 @@ void Table::tell(Barriers::iterator at, const Round& ended, Step step, Ending en
   outcome.losses = ended.losses();
   const bool values = ending == Ending::released && !MUTANT("barrier_values_lost");
   const std::size_t places = step == Step::enter ? at->second.steps() : 1;
+  work_ += ended.participants().size();
   Outcomes::Owed owed;
   for (const auto& [session, participant] : ended.participants()) {
     digest_ -= digest_of_participant(ended.generation(), step, session, participant);

@@ -40,8 +40,11 @@ Late Table::late_of(Barriers::iterator at, const Round& ended) const {
     for (const Processor& node : lockspace.nodes) {
       if (by_node && !ended.someone_at(node)) late.parties.insert(base::value(node.node));
     }
-    for (const SessionId session : lockspace.sessions) {
-      if (!by_node && !ended.find(session)) late.parties.insert(base::value(session));
+    if (!by_node) {
+      work_ += lockspace.sessions.size();
+      for (const SessionId session : lockspace.sessions) {
+        if (!ended.find(session)) late.parties.insert(late.parties.end(), base::value(session));
+      }
     }
     late.missing = static_cast<std::uint32_t>(late.parties.size());
   } else {
@@ -59,18 +62,26 @@ Late Table::late_of(Barriers::iterator at, const Round& ended) const {
   return late;
 }
 
+// A lower bound of Late::missing that does not visit the sessions of the lockspace.
+std::size_t Table::missing_from(Barriers::iterator at, const Round& ended) const {
+  const Config& config = at->second.config;
+  if (!config.dynamic() || config.unit == Unit::node) return 0;
+  const std::size_t members = lockspaces_.at(at->first.lockspace).sessions.size();
+  return members - std::min(members, ended.participants().size());
+}
+
 // Where there is room for it: the parties of one user's barriers take as much as is left, at most.
 void Table::remember(Barriers::iterator at, const Round& ended) {
   if (!shares_) return;
   forget_late(at);
+  const auto has_room = [&](std::size_t room) {
+    const std::size_t own = users_.at(at->second.owner).remembered + room;
+    return remembered_ + room <= limits_.places && own <= limits_.places - remembered_;
+  };
+  if (!has_room(ended.participants().size() + missing_from(at, ended))) return;
   Late late = late_of(at, ended);
   if (late.missing == 0 || MUTANT("barrier_late_untold")) return;
-  const std::size_t all = remembered_ + late.room;
-  const auto user = users_.find(at->second.owner);
-  const std::size_t own = user->second.remembered + late.room;
-  if (all <= limits_.places && own <= limits_.places - all + late.room) {
-    add_late(at, std::move(late));
-  }
+  if (has_room(late.room)) add_late(at, std::move(late));
 }
 
 void Table::add_late(Barriers::iterator at, Late late) {
@@ -166,6 +177,7 @@ bool Table::excuse_late(Barriers::iterator at) {
     return node != lockspace.nodes.end() && node->node == id;
   };
   Late& late = *at->second.late;
+  work_ += late.parties.size();
   for (auto party = late.parties.begin(); party != late.parties.end();) {
     if (is_member(*party) || MUTANT("barrier_dead_are_late")) {
       ++party;

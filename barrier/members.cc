@@ -1,6 +1,8 @@
 // Who is in a lockspace, and what comes of it when members join, leave or die. The rules are
 // docs/barriers.md, "Deaths".
 #include <algorithm>
+#include <iterator>
+#include <utility>
 
 #include "barrier/digest.h"
 #include "barrier/table.h"
@@ -37,11 +39,21 @@ void Table::set_members(Lockspaces::iterator at, const Membership& now) {
   Lockspace& lockspace = at->second;
   const std::uint64_t seed = digest_of_name(at->first);
   digest_ -= digest_of_header(at->first, lockspace);
-  for (const SessionId session : lockspace.sessions) digest_ -= digest_of_user(seed, session);
+  work_ += lockspace.sessions.size() + now.sessions.size();
+  const std::set<SessionId> before =
+      std::exchange(lockspace.sessions, {now.sessions.begin(), now.sessions.end()});
+  std::vector<SessionId> changed;
+  std::ranges::set_symmetric_difference(before, lockspace.sessions, std::back_inserter(changed));
+  for (const SessionId session : changed) {
+    if (member_of_.erase({session, at->first}) != 0) {
+      digest_ -= digest_of_user(seed, session);
+    } else {
+      member_of_.emplace(session, at->first);
+      digest_ += digest_of_user(seed, session);
+    }
+  }
   lockspace.generation = now.generation;
   lockspace.nodes = {now.nodes.begin(), now.nodes.end()};
-  lockspace.sessions = {now.sessions.begin(), now.sessions.end()};
-  for (const SessionId session : lockspace.sessions) digest_ += digest_of_user(seed, session);
   digest_ += digest_of_header(at->first, lockspace);
 }
 
@@ -69,6 +81,7 @@ Membership Table::absent(const Name& name, const Barrier& barrier, Arrival arriv
   } else {
     for (const SessionId session : lockspace.sessions) {
       if (absent.sessions.size() == most) break;
+      ++work_;
       if (!barrier.entering || !barrier.entering->find(session)) {
         absent.sessions.push_back(session);
       }
@@ -94,9 +107,34 @@ void Table::change_members(const MembersChanged& change, Effects& effects) {
   };
   const std::size_t joined_nodes = joined(lockspace->second.nodes, nodes);
   const std::size_t joined_sessions = joined(lockspace->second.sessions, sessions);
-  for (auto at = barriers_.lower_bound(Name{change.lockspace, {}});
-       at != barriers_.end() && at->first.lockspace == change.lockspace;) {
-    const auto here = at++;  // It may be deleted by what follows.
+  follow_members(change.lockspace, lost, joined_nodes, joined_sessions, effects);
+}
+
+void Table::add_member(const std::string& name, SessionId session, Effects& effects) {
+  const auto lockspace = lockspaces_.find(name);
+  if (lockspace == lockspaces_.end()) return;
+  const bool joined = lockspace->second.sessions.insert(session).second;
+  if (joined) {
+    member_of_.emplace(session, name);
+    digest_ += digest_of_user(digest_of_name(name), session);
+  }
+  follow_members(name, {}, 0, joined ? 1 : 0, effects);
+}
+
+// A lockspace is watched from its first barrier on. If its only barrier is replaced, the watch
+// begins anew.
+bool Table::needs_members(const Name& name) const {
+  const auto lockspace = lockspaces_.find(name.lockspace);
+  return lockspace == lockspaces_.end() ||
+         (lockspace->second.barriers == 1 && barriers_.count(name) != 0);
+}
+
+void Table::follow_members(const std::string& lockspace, const std::vector<Processor>& lost,
+                           std::size_t joined_nodes, std::size_t joined_sessions,
+                           Effects& effects) {
+  for (auto at = active_.lower_bound(Name{lockspace, {}});
+       at != active_.end() && at->lockspace == lockspace;) {
+    const auto here = barriers_.find(*at++);  // It may be deleted by what follows.
     execute(here, effects, [&] {
       const bool of_nodes = here->second.config.unit == Unit::node;
       const bool told = of_nodes && !MUTANT("barrier_failed_node_has_left");
@@ -163,14 +201,17 @@ bool Table::mourn(Barriers::iterator at, std::uint64_t deaths, std::uint64_t mem
 void Table::end_session(SessionId session, Processor at, Effects& effects) {
   std::set<Name> names;
   std::set<std::string> member_of;
-  for (auto& [name, lockspace] : lockspaces_) {
-    if (lockspace.sessions.erase(session) == 0) continue;
+  for (auto member = member_of_.lower_bound({session, {}});
+       member != member_of_.end() && member->first == session; member = member_of_.erase(member)) {
+    const std::string& name = member->second;
+    lockspaces_.at(name).sessions.erase(session);
     digest_ -= digest_of_user(digest_of_name(name), session);
     member_of.insert(name);
-    for (auto it = barriers_.lower_bound(Name{name, {}});
-         it != barriers_.end() && it->first.lockspace == name; ++it) {
-      const Config& config = it->second.config;
-      if (config.dynamic() && config.unit == Unit::session) names.insert(it->first);
+    for (auto it = active_.lower_bound(Name{name, {}});
+         it != active_.end() && it->lockspace == name; ++it) {
+      ++work_;
+      const Config& config = barriers_.at(*it).config;
+      if (config.dynamic() && config.unit == Unit::session) names.insert(names.end(), *it);
     }
   }
   const auto record = sessions_.find(session);

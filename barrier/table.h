@@ -125,6 +125,12 @@ class Table {
   void change_members(const MembersChanged& change, Effects& effects);
   bool watches(const std::string& lockspace) const { return lockspaces_.count(lockspace) != 0; }
 
+  // The same for a session that begins to use a lockspace whose nodes stay as they are.
+  void add_member(const std::string& lockspace, SessionId session, Effects& effects);
+
+  // Whether a create() of this name may read Create::members.
+  bool needs_members(const Name& name) const;
+
   // The session has ended for ever, however. `at` served it last, and is named to the others where
   // the session had not arrived. It is forgotten in all lockspaces: no change_members() needs to
   // follow for that.
@@ -146,6 +152,10 @@ class Table {
   std::size_t outcomes() const { return outcomes_.size(); }
   std::size_t places() const;
   std::size_t value_bytes() const;
+  std::size_t remembered() const { return remembered_; }  // Room taken for late parties.
+
+  // The number of barriers, parties and members that all calls have visited so far.
+  std::uint64_t work() const { return work_; }
 
   const Limits& limits() const { return limits_; }
 
@@ -217,6 +227,9 @@ class Table {
 
     bool idle() const { return !entering && !inside; }
 
+    // Changes of members can concern it.
+    bool active() const { return !idle() || late; }
+
     // It is there for late parties alone, and in nobody's way.
     bool lingers() const { return idle() && auto_delete && late; }
     std::size_t steps() const { return config.two_steps ? 2 : 1; }
@@ -281,6 +294,7 @@ class Table {
 
   // late.cc: those who come late to a use that broke.
   static Late::Party party_of(const Barrier& barrier, SessionId session, base::NodeId node);
+  std::size_t missing_from(Barriers::iterator at, const Round& ended) const;
   Late late_of(Barriers::iterator at, const Round& ended) const;
   void remember(Barriers::iterator at, const Round& ended);
   void add_late(Barriers::iterator at, Late late);
@@ -294,6 +308,8 @@ class Table {
   // members.cc: the members of lockspaces, and deaths.
   void watch(const Create& request);
   void set_members(Lockspaces::iterator at, const Membership& now);
+  void follow_members(const std::string& lockspace, const std::vector<Processor>& lost,
+                      std::size_t joined_nodes, std::size_t joined_sessions, Effects& effects);
   bool is_member(const Name& name, Unit unit, SessionId session, const Processor& at) const;
   Membership absent(const Name& name, const Barrier& barrier, Arrival arrival,
                     std::size_t most) const;
@@ -314,7 +330,11 @@ class Table {
   template <typename Change>
   void edit(Barriers::iterator at, Change change) {
     digest_ -= digest_of_header(at->first, at->second);
+    const bool was_active = at->second.active();
     change(at->second);
+    if (was_active && !at->second.active()) active_.erase(at->first);
+    if (!was_active && at->second.active()) active_.insert(at->first);
+    ++work_;
     digest_ += digest_of_header(at->first, at->second);
   }
 
@@ -330,12 +350,16 @@ class Table {
 
   // What follows from these.
   std::map<Generation, Name> open_;  // Entering or inside.
+  std::set<Name> active_;
+  std::set<std::pair<SessionId, std::string>> member_of_;  // What Lockspace::sessions say.
   std::map<SessionId, SessionRecord> sessions_;
   std::map<std::optional<User>, Share> users_;
   std::size_t remembered_ = 0;
   std::size_t waiting_places_ = 0;
   std::size_t waiting_bytes_ = 0;
   std::uint64_t digest_ = 0;
+
+  mutable std::uint64_t work_ = 0;
 };
 
 }  // namespace barrier

@@ -62,6 +62,7 @@ Held Table::held_by(const std::set<SessionId>& sessions) const {
     held.bytes += there->value.size();
   };
   for (const SessionId session : sessions) {
+    ++work_;
     const auto record = sessions_.find(session);
     if (record == sessions_.end()) continue;
     owed.insert(record->second.owed.begin(), record->second.owed.end());
