@@ -20,16 +20,15 @@
 #include <vector>
 
 #include "base/mutant.h"
+#include "dlm/conversions.h"
 #include "dlm/lasting_waits.h"
+#include "dlm/looks.h"
 #include "dlm/table.h"
 
 namespace dlm {
 namespace {
 
 using namespace base::lock_flag;
-
-// Before a deadlock with a semaphore in it is ended that another node has found.
-constexpr std::size_t kLooksForEnd = 10'000;
 
 // What a search has come by, under the numbers of the slots: found and added at once, however many
 // there are.
@@ -48,6 +47,8 @@ class Marks {
     }
     return {&entry.value, fresh};
   }
+
+  bool has(std::uint64_t key) const { return size_ > 0 && entries_[place_of(key)].key == key; }
 
   // Only of a key that was added.
   const Value& at(std::uint64_t key) const { return entries_[place_of(key)].value; }
@@ -102,8 +103,7 @@ class ModeSet {
 // looked at once for each mode, however many wait.
 class Table::DeadlockSearch {
  public:
-  // It looks at so many places and holders at most, and leaves there how many it may still look at.
-  DeadlockSearch(const Store& store, Slot wait, std::size_t& looks)
+  DeadlockSearch(const Store& store, Slot wait, Looks looks)
       : store_(store), looks_(looks), begin_(wait) {
     owner_ = store_.locks()[store_.waits()[wait].lock].owner;
     reach(wait, {kNoSlot, kNoSlot});
@@ -115,7 +115,7 @@ class Table::DeadlockSearch {
     if (ring != Searched::deadlock || !semaphores_ || MUTANT("dlm_one_slot_is_all")) return ring;
     if (LastingWaits(store_, looks_).lasts(begin_)) return Searched::deadlock;
     found_.reset();
-    return looks_ > 0 ? Searched::none : Searched::unknown;
+    return looks_.left() ? Searched::none : Searched::unknown;
   }
 
   // The ring that was found, from the first wait on.
@@ -142,12 +142,16 @@ class Table::DeadlockSearch {
       explore(wait);
     }
     if (found_) return Searched::deadlock;
-    return looks_ > 0 ? Searched::none : Searched::unknown;
+    return looks_.left() ? Searched::none : Searched::unknown;
   }
 
   // With all parts of the request.
   void reach(Slot wait, From from) {
     const WaitRecord& record = store_.waits()[wait];
+    if (record.parts > 1) {
+      if (reached_.has(wait) && reached_.at(wait).wait != kNoSlot) return;
+      looks_.take_extra(record.parts - 1U);
+    }
     const LockName name = store_.name_of(store_.locks()[record.lock]);
     const std::uint64_t first = base::value(name.acquired_by) - record.part;
     for (std::size_t i = 0; i < record.parts; ++i) {
@@ -180,8 +184,9 @@ class Table::DeadlockSearch {
       return;
     }
     if (!owners_.add(lock.owner, true).second) return;
-    for (Slot at = store_.owners()[lock.owner].waits.first; at != kNoSlot;
-         at = store_.waits()[at].in_owner.next) {
+    const Slot first = store_.owners()[lock.owner].waits.first;
+    for (Slot at = first; at != kNoSlot; at = store_.waits()[at].in_owner.next) {
+      if (at != first && !looks_.take_extra(1)) return;
       if (!goes_by_itself(store_.locks()[store_.waits()[at].lock])) reach(at, {wait, blocker});
     }
   }
@@ -232,10 +237,7 @@ class Table::DeadlockSearch {
   }
 
   // One more look, unless all is said or there were too many.
-  bool goes_on() {
-    if (looks_ > 0) --looks_;
-    return !found_ && looks_ > 0;
-  }
+  bool goes_on() { return looks_.take() && !found_; }
 
   void explore(Slot slot) {
     const WaitRecord& wait = store_.waits()[slot];
@@ -256,7 +258,7 @@ class Table::DeadlockSearch {
   static constexpr std::int64_t kNowhere = std::numeric_limits<std::int64_t>::min();
 
   const Store& store_;
-  std::size_t& looks_;
+  Looks looks_;
   Slot begin_;
   Slot owner_ = kNoSlot;
   bool semaphores_ = false;  // One is among what was looked at.
@@ -281,8 +283,12 @@ DeadlockStep Table::step_of(Slot waiting, Slot blocking) const {
 
 // Whether a wait comes back to itself, or to its owner; that would be the end of `victim`.
 bool Table::find_deadlock(Slot wait, Slot victim) {
-  if (goes_by_itself(store_.locks()[store_.waits()[wait].lock])) return false;
-  DeadlockSearch search(store_, wait, looks_);
+  Looks looks(store_, looks_, bounded_);
+  if (goes_by_itself(store_.locks()[store_.waits()[wait].lock])) {
+    looks.take_extra(1);
+    return false;
+  }
+  DeadlockSearch search(store_, wait, looks);
   if (search.run() != Searched::deadlock) return false;
   const RequestId request = store_.wait_of(store_.locks()[victim]).request;
   deadlocks_.push_back({store_.name_of(store_.locks()[victim]), request, search.steps(*this)});
@@ -340,7 +346,7 @@ Searched Table::search(const Wait& wait, std::size_t& looks, Deadlock& found) co
        at = store_.waits()[at].in_owner.previous) {
     const LockRecord& lock = store_.locks()[store_.waits()[at].lock];
     if (goes_by_itself(lock)) continue;
-    DeadlockSearch search(store_, at, looks);
+    DeadlockSearch search(store_, at, Looks(store_, looks, bounded_));
     const Searched searched = search.run();
     if (searched == Searched::deadlock) {
       found = {store_.name_of(lock), store_.waits()[at].request, search.steps(*this)};
@@ -370,7 +376,7 @@ void Table::end_deadlock(const Wait& wait, std::span<const RingLink> ring, Effec
   };
   if (std::any_of(ring.begin(), ring.end(), of_semaphore)) {
     std::size_t looks = kLooksForEnd;
-    if (!LastingWaits(store_, looks).lasts(waits)) return;
+    if (!LastingWaits(store_, Looks(store_, looks, bounded_)).lasts(waits)) return;
   }
   deadlocks_.push_back(std::move(deadlock));
   stop_waiting(store_.waits()[waits].lock, Status::deadlock, effects);
@@ -382,20 +388,16 @@ void Table::report_conversion_deadlock(Slot slot, RequestId request, Mode mode) 
   const LockRecord& lock = store_.locks()[slot];
   const ResourceRecord& resource = store_.resources()[lock.resource];
   const ResourceName on = store_.name_of(resource);
-  for (Slot at = store_.queues_of(resource)->converting.first; at != kNoSlot;
-       at = store_.waits()[at].in_queue.next) {
-    const WaitRecord& other = store_.waits()[at];
-    if (compatible(lock.mode, other.mode)) continue;
-    const LockName own = store_.name_of(lock);
-    const LockName others = store_.name_of(store_.locks()[other.lock]);
-    const std::string lockspace = base::text_of(on.lockspace);
-    const std::string name = base::text_of(on.resource);
-    deadlocks_.push_back({own,
-                          request,
-                          {{own, mode, others, store_.locks()[other.lock].mode, lockspace, name},
-                           {others, other.mode, own, lock.mode, lockspace, name}}});
-    return;
-  }
+  const Conversions conversions(store_, lock.resource);
+  const Conversions::Group& other = *conversions.first_blocked_by(lock.mode);
+  const LockName own = store_.name_of(lock);
+  const LockName others = store_.name_of(store_.locks()[other.first]);
+  const std::string lockspace = base::text_of(on.lockspace);
+  const std::string name = base::text_of(on.resource);
+  deadlocks_.push_back({own,
+                        request,
+                        {{own, mode, others, other.held, lockspace, name},
+                         {others, other.wanted, own, lock.mode, lockspace, name}}});
 }
 
 // Whoever was granted something while he waits for something else may have closed a ring by that:

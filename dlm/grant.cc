@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/mutant.h"
+#include "dlm/conversions.h"
 #include "dlm/table.h"
 
 namespace dlm {
@@ -11,19 +12,10 @@ namespace {
 
 using namespace base::lock_flag;
 
-// The mode that is as good as the one asked for, if there is one.
-std::optional<Mode> other_mode(Mode asked, LockFlags flags) {
-  if (asked != Mode::pr && (flags & or_pr)) return Mode::pr;
-  if (asked != Mode::cw && (flags & or_cw)) return Mode::cw;
-  return std::nullopt;
-}
-
-// Whether a holder is to hear that somebody came and waits for `wanted`.
-bool to_hear_of(const LockRecord& holder, Mode wanted) {
-  const bool inverted = (holder.mode == Mode::pr && wanted == Mode::cw) ||
-                        (holder.mode == Mode::cw && wanted == Mode::pr);
-  if (inverted) return holder.notified < Mode::ex;
-  return holder.notified < wanted && !compatible(holder.mode, wanted);
+// Of two locks that wait in one queue, the one in front. Either may be kNoSlot.
+Slot earlier(const Store& store, Slot a, Slot b) {
+  if (a == kNoSlot || b == kNoSlot) return a == kNoSlot ? b : a;
+  return store.wait_of(store.locks()[a]).place < store.wait_of(store.locks()[b]).place ? a : b;
 }
 
 }  // namespace
@@ -31,7 +23,7 @@ bool to_hear_of(const LockRecord& holder, Mode wanted) {
 // Beside what all others hold on the resource, converting ones too.
 bool Table::fits(const LockRecord& lock, Mode mode) const {
   const ResourceRecord& resource = store_.resources()[lock.resource];
-  if (store_.has_free_slot(resource, lock.slots)) return true;
+  if (store_.has_free_slot(lock.resource, lock.slots)) return true;
   ModeCounts held = store_.held_on(resource);
   if (lock.granted() && MUTANT("dlm_conversion_beside_conflict")) return true;
   if (lock.granted()) --held[index_of(lock.mode)];
@@ -52,7 +44,7 @@ std::optional<Mode> Table::grantable_to_newcomer(Slot slot, Mode mode, LockFlags
   const bool nobody_before = !queues || at_head || MUTANT("dlm_overtakes_waiter");
   if (!nobody_before && !(flags & no_order)) return std::nullopt;
   const ModeCounts held = store_.held_on(resource);
-  if (fits_beside(held, mode) || store_.has_free_slot(resource, slots)) return mode;
+  if (fits_beside(held, mode) || store_.has_free_slot(slot, slots)) return mode;
   const std::optional<Mode> other = other_mode(mode, flags);
   if (other && fits_beside(held, *other)) return other;
   return std::nullopt;
@@ -73,35 +65,16 @@ bool Table::turn_has_come(const LockRecord& lock, When when) const {
          queues->waiting.first == lock.wait;
 }
 
-// Whether the mode that it holds keeps somebody from converting who is before it; or somebody
-// behind it, who keeps it as well.
-bool Table::conversion_deadlock(const LockRecord& lock, Mode mode) const {
-  const QueuesRecord* queues = store_.queues_of(store_.resources()[lock.resource]);
-  bool before = true;
-  for (Slot at = queues ? queues->converting.first : kNoSlot; at != kNoSlot;
-       at = store_.waits()[at].in_queue.next) {
-    store_.count_work();
-    if (at == lock.wait) {
-      before = false;
-      continue;
-    }
-    const WaitRecord& other = store_.waits()[at];
-    const bool keeps_it = !compatible(lock.mode, other.mode);
-    const bool is_kept = !compatible(store_.locks()[other.lock].mode, mode);
-    if (keeps_it && (before || is_kept) && !MUTANT("dlm_conversion_deadlock_unseen")) return true;
-  }
-  return false;
-}
-
-// Of a conversion that is asked for, and of whatever waits. `mode` becomes the one to grant.
-Table::Verdict Table::judge(Slot slot, Mode& mode, When when) {
+// Of a conversion that is asked for, and of whatever waits. `mode` becomes the one to grant. A
+// caller that judges several conversions passes their summary.
+Table::Verdict Table::judge(Slot slot, Mode& mode, When when, const Conversions* known) const {
   const LockRecord& lock = store_.locks()[slot];
   const bool turn = turn_has_come(lock, when);
   if (turn && fits(lock, mode)) return Verdict::grant;
-  if (lock.granted() && !lock.has(no_queue) && conversion_deadlock(lock, mode)) {
-    if (!lock.has(demote_on_deadlock)) return Verdict::deadlock;
-    store_.demote(slot);
-    return Verdict::demoted;
+  if (lock.granted() && !lock.has(no_queue) &&
+      (known ? known->in_deadlock(lock, mode)
+             : Conversions(store_, lock.resource).in_deadlock(lock, mode))) {
+    return lock.has(demote_on_deadlock) ? Verdict::demote : Verdict::deadlock;
   }
   const std::optional<Mode> other = other_mode(mode, lock.flags);
   if (!other || !turn || !fits(lock, *other)) return Verdict::wait;
@@ -159,165 +132,146 @@ void Table::enqueue(WaitRecord wait, const std::optional<ValueBlock>& value) {
 // After something has gone: grants what can go now, and lets the holders know of what can not.
 void Table::scan(Slot resource, Effects& effects) {
   if (store_.resources()[resource].queues == kNoSlot) return;
-  grant_converting(resource, effects);
-  grant_waiting(resource, effects);
-  refuse_tries(resource, effects);
-  if (!MUTANT("dlm_scan_tells_nobody")) notify_of_waiting(resource, effects);
+  const bool finished = grant_converting(resource, effects) && grant_waiting(resource, effects) &&
+                        refuse_tries(resource, effects) &&
+                        (MUTANT("dlm_scan_tells_nobody") || notify_of_waiting(resource, effects));
+  if (!finished) return postpone(resource);
+  if (store_.resources()[resource].queues != kNoSlot) store_.set_postponed(resource, 0);
+}
+
+// A resource that is postponed already keeps its turn.
+void Table::postpone(Slot resource) {
+  if (MUTANT("dlm_postponed_scan_forgotten")) return;
+  if (store_.queues_of(store_.resources()[resource])->postponed != 0) return;
+  store_.set_postponed(resource, base::value(draw_token()));
+}
+
+void Table::spend(std::size_t changes) {
+  if (bounded_ && !MUTANT("dlm_step_without_bound")) {
+    changes_left_ -= std::min(changes_left_, changes);
+  }
+}
+
+// A scan that is cut short again goes behind the others, so a long queue delays no other one for
+// more than a step.
+void Table::continue_postponed(Effects& effects) {
+  while (changes_left_ > 0 && has_postponed()) {
+    const Slot resource = store_.postponed().begin()->second;
+    const std::size_t before = changes_left_;
+    store_.set_postponed(resource, 0);
+    to_scan_.push_back(resource);
+    settle(effects);
+    if (changes_left_ == before) spend(1);
+  }
+}
+
+// The first conversion of the queue that is to be granted or demoted, or kNoSlot.
+Slot Table::next_conversion(Slot resource) const {
+  const QueuesRecord* queues = store_.queues_of(store_.resources()[resource]);
+  if (!queues || queues->converting.empty()) return kNoSlot;
+  const Conversions conversions(store_, resource);
+  const auto is_due = [&](Slot lock) {
+    Mode mode = store_.wait_of(store_.locks()[lock]).mode;
+    const Verdict verdict = judge(lock, mode, When::queued, &conversions);
+    return verdict == Verdict::grant || verdict == Verdict::demote;
+  };
+  const Slot front = store_.waits()[queues->converting.first].lock;
+  if (is_due(front)) return front;
+  if (queues->special == 0) return kNoSlot;  // Nobody else's turn can have come.
+  const Role unordered =
+      MUTANT("dlm_conversion_overtakes") ? Role::conversion : Role::unordered_conversion;
+  Slot next = kNoSlot;
+  for (const std::vector<Slot>& candidates :
+       {store_.first_of_groups(resource, unordered),
+        conversions.first_in_deadlock(resource, Role::demotable_conversion)}) {
+    for (const Slot lock : candidates) {
+      if (is_due(lock)) next = earlier(store_, next, lock);
+    }
+  }
+  return next;
 }
 
 // From the front, and from the front again after each that was granted or demoted.
-void Table::grant_converting(Slot slot, Effects& effects) {
-  const ResourceRecord& resource = store_.resources()[slot];
-  const QueuesRecord* queues = store_.queues_of(resource);
-  for (Slot at = queues ? queues->converting.first : kNoSlot; at != kNoSlot;) {
-    const WaitRecord wait = store_.waits()[at];
+bool Table::grant_converting(Slot resource, Effects& effects) {
+  for (Slot lock = next_conversion(resource); lock != kNoSlot; lock = next_conversion(resource)) {
+    if (changes_left_ == 0) return false;
+    spend(1);
+    const WaitRecord wait = store_.wait_of(store_.locks()[lock]);
     Mode mode = wait.mode;
-    store_.count_work();
-    const Verdict verdict = judge(wait.lock, mode, When::queued);
-    if (verdict == Verdict::grant) {
-      GrantNotes notes = wait.demoted ? base::grant_note::demoted : GrantNotes{0};
-      if (mode != wait.mode) notes |= base::grant_note::other_mode;
-      grant(wait.lock, mode, wait.request, notes,
-            MUTANT("dlm_late_value_lost") ? std::nullopt : store_.value_of(wait), effects);
+    if (judge(lock, mode, When::queued) == Verdict::demote) {
+      store_.demote(lock);
+      continue;
     }
-    queues = store_.queues_of(resource);
-    const bool again = verdict == Verdict::grant || verdict == Verdict::demoted;
-    at = !queues               ? kNoSlot
-         : again               ? queues->converting.first
-         : queues->special > 0 ? wait.in_queue.next
-                               : kNoSlot;  // Nobody else's turn can have come.
+    GrantNotes notes = wait.demoted ? base::grant_note::demoted : GrantNotes{0};
+    if (mode != wait.mode) notes |= base::grant_note::other_mode;
+    grant(lock, mode, wait.request, notes,
+          MUTANT("dlm_late_value_lost") ? std::nullopt : store_.value_of(wait), effects);
   }
+  return true;
 }
 
-// Strictly from the front: what stands behind an incompatible request waits with it.
-void Table::grant_waiting(Slot slot, Effects& effects) {
-  const ResourceRecord& resource = store_.resources()[slot];
-  const QueuesRecord* queues = store_.queues_of(resource);
-  for (Slot at = queues ? queues->waiting.first : kNoSlot; at != kNoSlot;) {
-    const WaitRecord wait = store_.waits()[at];
-    Mode mode = wait.mode;
-    store_.count_work();
-    bool granted = judge(wait.lock, mode, When::queued) == Verdict::grant;
-    if (granted && wait.parts > 1 && !MUTANT("dlm_part_granted_alone")) {
-      granted = grant_parts(wait, effects);
-    } else if (granted) {
-      if (MUTANT("dlm_state_diverges") && queues->waiters > 1) {
-        static unsigned of_this_process = 0;
-        if (of_this_process++ % 2 != 0) draw_token();
-      }
-      const GrantNotes notes = mode == wait.mode ? 0 : base::grant_note::other_mode;
-      grant(wait.lock, mode, wait.request, notes, std::nullopt, effects);
-    }
-    queues = store_.queues_of(resource);
-    if (!queues) return;
-    at = granted || queues->special > 0 ? wait.in_queue.next : kNoSlot;
+// The first request of the queue that can be granted, or kNoSlot. What stands behind an
+// incompatible request waits with it, unless it has no_order.
+Slot Table::next_request(Slot resource) const {
+  const QueuesRecord* queues = store_.queues_of(store_.resources()[resource]);
+  if (!queues || queues->waiting.empty()) return kNoSlot;
+  const auto is_due = [&](Slot lock) {
+    Mode mode = store_.wait_of(store_.locks()[lock]).mode;
+    return judge(lock, mode, When::queued) == Verdict::grant;
+  };
+  const WaitRecord& front = store_.waits()[queues->waiting.first];
+  if (is_due(front.lock) && (front.parts == 1 || MUTANT("dlm_part_granted_alone") ||
+                             std::ranges::all_of(parts_of(front), is_due))) {
+    return front.lock;
   }
+  if (queues->special == 0) return kNoSlot;
+  Slot next = kNoSlot;
+  for (const Slot lock : store_.first_of_groups(resource, Role::unordered_request)) {
+    if (is_due(lock)) next = earlier(store_, next, lock);
+  }
+  return next;
 }
 
-// All parts of a request, if it is the turn of each. False if it is not.
-bool Table::grant_parts(const WaitRecord& wait, Effects& effects) {
+bool Table::grant_waiting(Slot resource, Effects& effects) {
+  for (Slot lock = next_request(resource); lock != kNoSlot; lock = next_request(resource)) {
+    if (changes_left_ == 0) return false;
+    grant_request(lock, effects);
+  }
+  return true;
+}
+
+// The locks of a request for several.
+std::vector<Slot> Table::parts_of(const WaitRecord& wait) const {
   const LockName name = store_.name_of(store_.locks()[wait.lock]);
   const std::uint64_t first = base::value(name.acquired_by) - wait.part;
   std::vector<Slot> parts;
   for (std::size_t i = 0; i < wait.parts; ++i) {
     parts.push_back(store_.find_lock({name.session, RequestId{first + i}}));
     CHECK(parts.back() != kNoSlot);
-    const LockRecord& lock = store_.locks()[parts.back()];
-    const Mode mode = store_.wait_of(lock).mode;
-    if (!turn_has_come(lock, When::queued) || !fits(lock, mode)) return false;
   }
-  for (const Slot part : parts) {
-    const WaitRecord own = store_.wait_of(store_.locks()[part]);
-    grant(part, own.mode, own.request, 0, std::nullopt, effects);
-    if (part != wait.lock) to_scan_.push_back(store_.locks()[part].resource);
-  }
-  return true;
+  return parts;
 }
 
-// The modes that holders are to hear of: the highest, or CW, which PR does not cover. A conversion
-// that can never go, since it keeps others from going, is not spoken of; such are put to
-// `hopeless`.
-Table::Wanted Table::wanted(const QueuesRecord& queues, std::vector<Slot>& hopeless) const {
-  ModeCounts counts = queues.wanted;
-  for (Slot at = queues.special > 0 ? queues.converting.first : kNoSlot; at != kNoSlot;
-       at = store_.waits()[at].in_queue.next) {
-    const WaitRecord& wait = store_.waits()[at];
-    if (!conversion_deadlock(store_.locks()[wait.lock], wait.mode)) continue;
-    --counts[index_of(wait.mode)];
-    hopeless.push_back(at);
-  }
-  Wanted wanted{Mode::nl, counts[index_of(Mode::cw)] > 0};
-  for (std::size_t mode = 0; mode < kModes; ++mode) {
-    if (counts[mode] > 0) wanted.highest = static_cast<Mode>(mode);
-  }
-  return wanted;
-}
-
-// After a scan, of what waits still. A conversion that can never go is itself asked to give way if
-// it has no_deadlock_wait.
-void Table::notify_of_waiting(Slot slot, Effects& effects) {
-  const ResourceRecord& resource = store_.resources()[slot];
-  const QueuesRecord* queues = store_.queues_of(resource);
-  if (!queues || resource.listeners == 0) return;
-  std::vector<Slot> hopeless;
-  const Wanted wanted = this->wanted(*queues, hopeless);
-  for (const Slot at : hopeless) {
-    const WaitRecord& wait = store_.waits()[at];
-    const LockRecord& lock = store_.locks()[wait.lock];
-    if (lock.has(no_deadlock_wait) && lock.notified < wait.mode) {
-      notify(wait.lock, wait.mode, wait.mode, effects);
+// With all its parts.
+void Table::grant_request(Slot lock, Effects& effects) {
+  const WaitRecord wait = store_.wait_of(store_.locks()[lock]);
+  spend(wait.parts);
+  if (wait.parts > 1 && !MUTANT("dlm_part_granted_alone")) {
+    for (const Slot part : parts_of(wait)) {
+      const WaitRecord own = store_.wait_of(store_.locks()[part]);
+      grant(part, own.mode, own.request, 0, std::nullopt, effects);
+      if (part != lock) to_scan_.push_back(store_.locks()[part].resource);
     }
+    return;
   }
-  for (Slot at = resource.granted.first; at != kNoSlot; at = store_.locks()[at].in_granted.next) {
-    store_.count_work();
-    notify_of(at, wanted, effects);
+  if (MUTANT("dlm_state_diverges") && wait.in_queue.next != kNoSlot) {
+    static unsigned of_this_process = 0;
+    if (of_this_process++ % 2 != 0) draw_token();
   }
-}
-
-// Whoever was granted something at once, past those who wait: no scan follows.
-void Table::notify_newcomer(Slot lock, Effects& effects) {
-  const QueuesRecord* queues = store_.queues_of(store_.resources()[store_.locks()[lock].resource]);
-  if (!queues || MUTANT("dlm_newcomer_hears_nothing")) return;
-  std::vector<Slot> hopeless;
-  notify_of(lock, wanted(*queues, hopeless), effects);
-}
-
-void Table::notify_of(Slot slot, const Wanted& wanted, Effects& effects) {
-  const LockRecord& holder = store_.locks()[slot];
-  if (holder.wait != kNoSlot) return;
-  const bool beside_cw = holder.mode == Mode::pr && wanted.cw;
-  const bool told =
-      beside_cw ? holder.notified < Mode::ex
-                : holder.notified < wanted.highest && !compatible(holder.mode, wanted.highest);
-  if (!told) return;
-  notify(slot, beside_cw && wanted.highest == Mode::pr ? Mode::cw : wanted.highest, wanted.highest,
-         effects);
-}
-
-// Holders hear that `blocked`, which may be none yet, can not have `mode`; who converts hears it
-// only of those that do not wait for an answer.
-void Table::notify_holders(Slot slot, Slot blocked, Mode mode, bool converting_too,
-                           Effects& effects) {
-  const ResourceRecord& resource = store_.resources()[slot];
-  if (resource.listeners == 0) return;
-  for (Slot at = resource.granted.first; at != kNoSlot; at = store_.locks()[at].in_granted.next) {
-    const LockRecord& holder = store_.locks()[at];
-    store_.count_work();
-    if (at == blocked || (holder.wait != kNoSlot && !converting_too)) continue;
-    if (to_hear_of(holder, mode)) notify(at, mode, mode, effects);
-  }
-}
-
-void Table::notify(Slot slot, Mode mode, Mode remembered, Effects& effects) {
-  const LockRecord& lock = store_.locks()[slot];
-  if (!lock.has(base::lock_flag::notify)) return;
-  if (!MUTANT("dlm_notified_twice")) store_.set_notified(slot, remembered);
-  Effect blocks;
-  blocks.kind = Effect::Kind::blocks;
-  blocks.mode = mode;
-  blocks.lock = store_.name_of(lock);
-  blocks.token = Token{lock.token};
-  effects.push_back(blocks);
+  Mode mode = wait.mode;
+  judge(lock, mode, When::queued);
+  const GrantNotes notes = mode == wait.mode ? 0 : base::grant_note::other_mode;
+  grant(lock, mode, wait.request, notes, std::nullopt, effects);
 }
 
 }  // namespace dlm

@@ -11,9 +11,10 @@ namespace dlm::image {
 
 inline constexpr std::uint8_t kVersion = 3;
 
-// Of a resource: what is said of its value block.
+// Of a resource: what is said of its value block, and whether the turn of a postponed scan follows.
 inline constexpr std::uint8_t kHasValue = 1;
 inline constexpr std::uint8_t kInvalid = 2;
+inline constexpr std::uint8_t kPostponed = 4;
 
 // Beside the flags of a lock: the slots of its semaphore follow its owner.
 inline constexpr LockFlags kHasSlots = 0x80000000;
@@ -21,6 +22,9 @@ inline constexpr LockFlags kHasSlots = 0x80000000;
 // Of one that waits.
 inline constexpr std::uint8_t kDemoted = 1;
 inline constexpr std::uint8_t kWrites = 2;
+
+// The most locks that the records can count (Holders::Ref).
+inline constexpr std::uint32_t kLocksMax = (1U << 29) - 1;
 
 // Stands where the next lock of a list would.
 inline constexpr std::uint32_t kListEnd = 0xffffffffu;

@@ -4,6 +4,7 @@
 #include <limits>
 #include <utility>
 
+#include "base/check.h"
 #include "base/mutant.h"
 #include "dlm/image.h"
 
@@ -92,8 +93,10 @@ void Table::Loader::read_head(base::ByteReader& in) {
   lockspaces_ = in.u32();
   resources_left_ = in.u32();
   locks_ = in.u32();
+  // The limits on locks are not checked. PUBLISH exceeds them in formats 4 and 5, and such a table
+  // lives on in later formats.
   if (lockspaces_ > limits.lockspaces || resources_left_ > limits.resources ||
-      locks_ > limits.locks) {
+      locks_ > image::kLocksMax) {
     return fail(LoadError::over_limit);
   }
   next_ = At::lockspace;
@@ -110,15 +113,21 @@ void Table::Loader::read_resource(base::ByteReader& in) {
   const Bytes name = get_name(in, kMaxResourceName);
   const std::uint8_t said = in.u8();
   const ValueBlock value = said & image::kHasValue ? get_block(in) : ValueBlock();
+  const bool postponed = (said & image::kPostponed) != 0;
+  postponed_ = postponed ? in.u64() : 0;
   granted_left_ = in.u32();
   converting_left_ = in.u32();
   waiting_left_ = in.u32();
   if (in.failed()) return;
-  if (lockspace >= lockspace_names_.size() || said > (image::kHasValue | image::kInvalid)) {
+  if (lockspace >= lockspace_names_.size() ||
+      said > (image::kHasValue | image::kInvalid | image::kPostponed)) {
     return fail(LoadError::malformed);
   }
   const ResourceName full{base::bytes_of(lockspace_names_[lockspace]), name};
-  if (granted_left_ + std::uint64_t{waiting_left_} == 0 || said == image::kInvalid ||
+  if (granted_left_ + std::uint64_t{waiting_left_} == 0 ||
+      (said & (image::kHasValue | image::kInvalid)) == image::kInvalid ||
+      (postponed && (postponed_ == 0 || converting_left_ + std::uint64_t{waiting_left_} == 0 ||
+                     store_.postponed().count(postponed_) != 0)) ||
       store_.find_resource(full) != kNoSlot) {
     return fail(LoadError::contradictory);
   }
@@ -133,6 +142,8 @@ void Table::Loader::read_resource(base::ByteReader& in) {
   if (said & image::kInvalid && !MUTANT("dlm_mark_not_in_snapshot")) {
     store_.invalidate_value(resource_);
   }
+  last_drawn_ = std::max(last_drawn_, postponed_);
+  held_ = {};
   holders_ = granted_left_;
   first_holder_ = static_cast<std::uint32_t>(store_.locks().size());
   --resources_left_;
@@ -192,24 +203,28 @@ std::optional<Slot> Table::Loader::read_lock(base::ByteReader& in, bool granted)
                                base::lock_flag::right | base::lock_flag::busy |
                                base::lock_flag::stranded;
   const bool semaphore = said != flags;
-  const bool sound = !semaphore || (slots != 0 && orphan == 0 &&
-                                    base::legal_request(granted ? *mode : Mode::ex, flags, slots));
+  const bool sound =
+      !semaphore ||
+      (slots != 0 && orphan == 0 &&
+       base::legal_request(granted ? mode.value_or(Mode::nl) : Mode::ex, flags, slots));
   if (!mode || !notified || orphan > 1 || (flags & ~kKnown) || !sound) {
     fail(LoadError::malformed);
     return std::nullopt;
   }
-  if (store_.locks().size() == table_.limits_.locks) {
-    fail(LoadError::over_limit);
-    return std::nullopt;
-  }
   const ResourceRecord& on = store_.resources()[resource_];
   const std::uint64_t before = on.granted.empty() ? 0 : store_.locks()[on.granted.last].token;
-  if (store_.find_lock(name) != kNoSlot ||
-      (granted && (token <= before || (!fits_beside(store_.held_on(on), *mode) &&
-                                       !store_.has_free_slot(on, slots))))) {
+  // Tokens can be equal, because clients report the tokens of their cached locks themselves. A
+  // stranded right only blocks others, and nobody relies on it, so any mode may stand beside it.
+  const bool stranded = (flags & base::lock_flag::stranded) != 0;
+  const bool in_order =
+      token != 0 && (MUTANT("dlm_equal_tokens_not_loaded") ? token > before : token >= before);
+  const bool fits = stranded || fits_beside(held_, *mode) || store_.has_free_slot(resource_, slots);
+  if (store_.locks().size() == locks_ || store_.find_lock(name) != kNoSlot ||
+      (granted && (!in_order || !fits))) {
     fail(LoadError::contradictory);
     return std::nullopt;
   }
+  if (granted && !stranded) ++held_[index_of(*mode)];
   last_drawn_ = std::max(last_drawn_, token);
   return store_.load_lock({name, resource_, flags, owner, slots}, *mode, token, since, *notified,
                           orphan != 0);
@@ -249,6 +264,7 @@ void Table::Loader::read_wait(base::ByteReader& in, Slot slot) {
   last_drawn_ = std::max(last_drawn_, image::drawn(wait));
   if (lock.owner != kNoSlot) ++owned_waits_left_;
   store_.load_wait(wait, value);
+  store_.set_postponed(resource_, postponed_);
 }
 
 // That no two tokens or places of different resources and sessions are equal is not looked for: it
@@ -277,7 +293,7 @@ Table::Loader::Rank Table::Loader::rank_of(const LockRecord& lock) const {
 bool Table::Loader::begin_session(const LockRecord& first) {
   const SessionRecord& session = store_.sessions()[first.session];
   const std::uint64_t place = HashedSlots<SessionRecord>::place_of(session.hash());
-  if (session.locks > table_.limits_.locks_per_session) {
+  if (MUTANT("dlm_full_session_not_loaded") && session.locks > table_.limits_.locks_per_session) {
     fail(LoadError::over_limit);
   } else if (last_place_ && place <= *last_place_) {
     fail(LoadError::contradictory);
@@ -302,7 +318,11 @@ void Table::Loader::read_lock_of_session(base::ByteReader& in) {
   const LockRecord* lock = lock_of(number);
   if (!lock) return fail(LoadError::malformed);
   if (session_ == kNoSlot && !begin_session(*lock)) return;
-  if (lock->session != session_ || (last_lock_ && *last_lock_ >= rank_of(*lock)) || !whole(*lock)) {
+  const SessionRecord& session = store_.sessions()[session_];
+  const bool listed = lock->in_session.previous != kNoSlot || number == session.granted.first ||
+                      number == session.waiting.first;
+  if (lock->session != session_ || listed || (last_lock_ && *last_lock_ > rank_of(*lock)) ||
+      !whole(*lock)) {
     return fail(LoadError::contradictory);
   }
   last_lock_ = rank_of(*lock);
@@ -336,7 +356,7 @@ void Table::Loader::read_owner(base::ByteReader& in) {
   if (!lock) return fail(LoadError::malformed);
   if (lock->session != session_ || lock->wait == kNoSlot || lock->owner == kNoSlot ||
       !store_.owners()[lock->owner].waits.empty() ||
-      (last_owner_ && *last_owner_ >= rank_of(*lock))) {
+      (last_owner_ && *last_owner_ > rank_of(*lock))) {
     return fail(LoadError::contradictory);
   }
   last_owner_ = rank_of(*lock);
@@ -399,7 +419,9 @@ void Table::shed_memory() {
   base::Buffer image;
   base::ByteWriter out(image);
   serialize(out);
-  if (auto fresh = deserialize(image, limits_)) store_ = std::move(fresh->store_);
+  auto fresh = deserialize(image, limits_);
+  CHECK(fresh && fresh->digest() == digest());
+  store_ = std::move(fresh->store_);
 }
 
 }  // namespace dlm

@@ -4,10 +4,10 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <optional>
 #include <string>
 #include <tuple>
-#include <vector>
 
 #include "base/bytes.h"
 #include "base/result.h"
@@ -84,13 +84,15 @@ class Table::Loader {
   std::uint32_t lockspaces_ = 0;
   std::uint32_t locks_ = 0;
   std::uint32_t resources_left_ = 0;
-  std::vector<std::string> lockspace_names_;
+  std::deque<std::string> lockspace_names_;
 
   // The highest that anything was drawn from the counter so far.
   std::uint64_t last_drawn_ = 0;
 
   // Of the resource that is read.
   Slot resource_ = kNoSlot;
+  std::uint64_t postponed_ = 0;
+  ModeCounts held_ = {};  // Without stranded rights.
   std::uint32_t holders_ = 0;
   std::uint32_t first_holder_ = 0;
   std::uint32_t granted_left_ = 0;

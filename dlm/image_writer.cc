@@ -4,6 +4,7 @@
 #include <limits>
 #include <optional>
 
+#include "base/mutant.h"
 #include "dlm/image.h"
 
 namespace dlm {
@@ -21,8 +22,8 @@ void put_name(base::ByteWriter& out, Bytes name) {
 Table::Writer::Writer(const Table& table)
     : table_(table),
       store_(table.store_),
-      lockspace_numbers_(store_.lockspaces().slots()),
-      lock_numbers_(store_.locks().slots()) {}
+      lockspace_numbers_(new std::uint32_t[store_.lockspaces().slots()]),
+      lock_numbers_(new std::uint32_t[store_.locks().slots()]) {}
 
 bool Table::Writer::write_some(base::ByteWriter& out, std::size_t about_bytes) {
   const std::size_t begin = out.size();
@@ -34,6 +35,8 @@ void Table::Writer::write_record(base::ByteWriter& out) {
   switch (next_) {
     case At::head:
       return write_head(out);
+    case At::lockspace:
+      return write_lockspace(out);
     case At::resource:
       return write_resource(out);
     case At::granted:
@@ -55,19 +58,13 @@ void Table::Writer::write_record(base::ByteWriter& out) {
   }
 }
 
-// Lockspaces are few: Limits::lockspaces.
 void Table::Writer::write_head(base::ByteWriter& out) {
   out.u8(image::kVersion);
   out.u64(table_.next_token_);
   out.u32(static_cast<std::uint32_t>(table_.lockspaces()));
   out.u32(static_cast<std::uint32_t>(table_.resources()));
   out.u32(static_cast<std::uint32_t>(table_.locks()));
-  std::uint32_t number = 0;
-  store_.lockspaces().visit(0, store_.lockspaces().size(), [&](Slot slot) {
-    lockspace_numbers_[slot] = number++;
-    put_name(out, store_.name_of(store_.lockspaces()[slot]));
-  });
-  next_ = At::resource;
+  next_ = At::lockspace;
 }
 
 // The next record of a visit, kNoSlot behind the last.
@@ -87,6 +84,16 @@ Slot Table::Writer::next_of(const Records& records) {
   return next;
 }
 
+void Table::Writer::write_lockspace(base::ByteWriter& out) {
+  const Slot slot = next_of(store_.lockspaces());
+  if (slot == kNoSlot) {
+    next_ = At::resource;
+    return;
+  }
+  lockspace_numbers_[slot] = lockspaces_written_++;
+  put_name(out, store_.name_of(store_.lockspaces()[slot]));
+}
+
 void Table::Writer::write_resource(base::ByteWriter& out) {
   slot_ = next_of(store_.resources());
   if (slot_ == kNoSlot) {
@@ -98,8 +105,12 @@ void Table::Writer::write_resource(base::ByteWriter& out) {
   out.u32(lockspace_numbers_[resource.lockspace]);
   put_name(out, store_.name_of(resource).resource);
   const ValueRecord* value = store_.value_of(resource);
-  out.u8(!value ? 0 : value->invalid ? image::kHasValue | image::kInvalid : image::kHasValue);
+  const bool postponed = queues && queues->postponed != 0 && !MUTANT("dlm_postponed_not_in_image");
+  out.u8(static_cast<std::uint8_t>((value ? image::kHasValue : 0) |
+                                   (value && value->invalid ? image::kInvalid : 0) |
+                                   (postponed ? image::kPostponed : 0)));
   if (value) out.bytes(value->bytes);
+  if (postponed) out.u64(queues->postponed);
   out.u32(store_.count_held(resource));
   out.u32(queues ? queues->converters : 0);
   out.u32(queues ? queues->waiters - queues->converters : 0);

@@ -4,6 +4,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <vector>
 
 #include "base/bytes.h"
@@ -16,8 +17,8 @@ class Table::Writer {
   // The table is borrowed.
   explicit Writer(const Table& table);
 
-  // Appends the next bytes, about so many: a record more at the most, which has up to 512, after
-  // the first one, which names all lockspaces. True while there are more.
+  // Appends the next bytes, about so many: a record more at the most, which has up to 512. True
+  // while there are more.
   bool write_some(base::ByteWriter& out, std::size_t about_bytes);
 
  private:
@@ -25,6 +26,7 @@ class Table::Writer {
   // ends.
   enum class At : std::uint8_t {
     head,
+    lockspace,
     resource,
     granted,
     converting,
@@ -38,6 +40,7 @@ class Table::Writer {
 
   void write_record(base::ByteWriter& out);
   void write_head(base::ByteWriter& out);
+  void write_lockspace(base::ByteWriter& out);
   void write_resource(base::ByteWriter& out);
   void write_granted(base::ByteWriter& out);
   void write_converting(base::ByteWriter& out);
@@ -68,9 +71,11 @@ class Table::Writer {
   std::vector<Slot> owners_;
   std::size_t next_owner_ = 0;
 
-  // By slot: how many came before it in the image.
-  std::vector<std::uint32_t> lockspace_numbers_;
-  std::vector<std::uint32_t> lock_numbers_;
+  // By slot: how many came before it in the image. They are not cleared, which would touch all
+  // their pages in one step.
+  std::unique_ptr<std::uint32_t[]> lockspace_numbers_;
+  std::unique_ptr<std::uint32_t[]> lock_numbers_;
+  std::uint32_t lockspaces_written_ = 0;
   std::uint32_t locks_written_ = 0;
 };
 

@@ -10,6 +10,7 @@
 #include <set>
 #include <vector>
 
+#include "dlm/looks.h"
 #include "dlm/store.h"
 
 namespace dlm {
@@ -24,33 +25,33 @@ inline bool goes_by_itself(const LockRecord& lock) {
 // left then lasts.
 class LastingWaits {
  public:
-  // It looks at so many places and holders at most, and leaves there how many it may still look at.
-  LastingWaits(const Store& store, std::size_t& looks) : store_(store), looks_(looks) {}
+  LastingWaits(const Store& store, Looks looks) : store_(store), looks_(looks) {}
 
   // False also if the looks did not suffice.
   bool lasts(Slot wait) {
     reach(wait);
-    while (!open_.empty() && looks_ > 0) {
+    while (!open_.empty() && looks_.left()) {
       const Slot next = open_.back();
       open_.pop_back();
       visit_needs(
           next, [&](Slot before) { reach(before); },
           [&](Slot blocker) { visit_waits_of(blocker, [&](Slot of_owner) { reach(of_owner); }); });
     }
-    for (bool changed = true; changed && looks_ > 0;) {
+    for (bool changed = true; changed && looks_.left();) {
       changed = false;
       for (const Slot at : reached_) {
-        if (looks_ == 0) break;
+        if (!looks_.left()) break;
         if (lasting_.count(at) == 0 || never_ends(at)) continue;
         lasting_.erase(at);
         changed = true;
       }
     }
-    return looks_ > 0 && lasting_.count(wait) != 0;
+    return looks_.left() && lasting_.count(wait) != 0;
   }
 
  private:
   void reach(Slot wait) {
+    if (lasting_.count(wait) != 0) return;
     for (const Slot part : parts_of(wait)) {
       if (!lasting_.insert(part).second) continue;
       open_.push_back(part);
@@ -58,9 +59,10 @@ class LastingWaits {
     }
   }
 
-  std::vector<Slot> parts_of(Slot wait) const {
+  std::vector<Slot> parts_of(Slot wait) {
     const WaitRecord& record = store_.waits()[wait];
     if (record.parts == 1) return {wait};
+    looks_.take_extra(record.parts - 1U);
     const LockName name = store_.name_of(store_.locks()[record.lock]);
     const std::uint64_t first = base::value(name.acquired_by) - record.part;
     std::vector<Slot> parts;
@@ -136,13 +138,10 @@ class LastingWaits {
     return kept || (slots != 0 && taken >= most);
   }
 
-  bool goes_on() {
-    if (looks_ > 0) --looks_;
-    return looks_ > 0;
-  }
+  bool goes_on() { return looks_.take(); }
 
   const Store& store_;
-  std::size_t& looks_;
+  Looks looks_;
   std::set<Slot> lasting_;
   std::vector<Slot> open_;
 

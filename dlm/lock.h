@@ -282,7 +282,7 @@ struct LockView {
   Mode notified{};           // The highest mode that it was told to stand against, since its grant.
   bool orphan = false;       // Its process has ended: it waits to be adopted or purged.
   std::uint32_t since = 0;   // Table::set_second() at the grant, or when it began to wait.
-  std::size_t position = 0;  // Of a waiting one, from 1; 0 where nobody counted (Table::locks_of).
+  std::size_t position = 0;  // Of a waiting one, from 1; only Table::visit_locks counts it.
 };
 
 }  // namespace dlm

@@ -5,6 +5,7 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 
 #include "base/lock_flags.h"
 
@@ -29,6 +30,13 @@ inline constexpr std::array<std::array<bool, kModes>, kModes> kCompatible = {{
 
 constexpr bool compatible(Mode a, Mode b) {
   return kCompatible[index_of(a)][index_of(b)];
+}
+
+// The mode that is as good as the one asked for, if the flags name one.
+constexpr std::optional<Mode> other_mode(Mode asked, base::LockFlags flags) {
+  if (asked != Mode::pr && (flags & base::lock_flag::or_pr)) return Mode::pr;
+  if (asked != Mode::cw && (flags & base::lock_flag::or_cw)) return Mode::cw;
+  return std::nullopt;
 }
 
 // What becomes of the value block when a lock with value_block goes from one mode to another. A new

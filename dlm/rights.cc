@@ -89,7 +89,7 @@ void Table::publish(LockName name, std::span<const Hold> holds, Effects& effects
       continue;
     }
     const Slot held = store_.add_lock({hold.lock, right.resource, 0, hold.owner});
-    store_.restore(held, hold.mode, base::value(hold.token), second_);
+    store_.restore(held, hold.mode, base::value(hold.token), second_, right.in_granted.next);
     effects.push_back(granted(hold));
     // It may wait for others itself, and close a ring by what it holds.
     const Slot owner = store_.locks()[held].owner;
@@ -113,6 +113,7 @@ void Table::strand_rights(SessionId id, Effects& effects) {
   Slot at = session == kNoSlot ? kNoSlot : store_.sessions()[session].granted.first;
   for (; at != kNoSlot; at = store_.locks()[at].in_session.next) {
     const LockRecord& lock = store_.locks()[at];
+    store_.count_searched();
     const LockFlags others = lock.flags & ~(base::lock_flag::right | base::lock_flag::busy);
     store_.set_flags(at, others | base::lock_flag::stranded);
     if (lock.notified != Mode::nl) to_scan_.push_back(lock.resource);
@@ -121,48 +122,51 @@ void Table::strand_rights(SessionId id, Effects& effects) {
 }
 
 // Whether a right is on its way back that is, or may be, all that keeps somebody from this mode.
-bool Table::is_yielded(Slot slot, Mode mode) const {
-  const ResourceRecord& resource = store_.resources()[slot];
-  if (resource.listeners == 0 || MUTANT("try_refused_for_right")) return false;
-  for (Slot at = resource.granted.first; at != kNoSlot; at = store_.locks()[at].in_granted.next) {
-    const LockRecord& lock = store_.locks()[at];
-    if (lock.has(base::lock_flag::right) &&
-        (lock.notified != Mode::nl || !compatible(lock.mode, mode)))
-      return true;
-  }
-  return false;
+bool Table::is_yielded(Slot resource, Mode mode) const {
+  if (store_.resources()[resource].rights == 0 || MUTANT("try_refused_for_right")) return false;
+  return std::ranges::any_of(store_.first_of_groups(resource, Role::right), [&](Slot slot) {
+    const LockRecord& right = store_.locks()[slot];
+    return right.notified != Mode::nl || !compatible(right.mode, mode);
+  });
 }
 
-// A try waits for rights alone: if anything else is in its way, it is refused.
-void Table::refuse_tries(Slot slot, Effects& effects) {
-  const auto is_refused = [&](const WaitRecord& wait) {
-    const LockRecord& lock = store_.locks()[wait.lock];
-    if (!lock.has(base::lock_flag::no_queue) || is_yielded(slot, wait.mode)) return false;
-    return !turn_has_come(lock, When::queued) || !fits(lock, wait.mode);
+// A try waits for rights alone: if anything else is in its way, it is refused. Conversions come
+// first, and each queue is taken from its front.
+Slot Table::next_refused_try(Slot resource) const {
+  const QueuesRecord* queues = store_.queues_of(store_.resources()[resource]);
+  if (queues == nullptr || queues->tries == 0) return kNoSlot;
+  const auto rank = [&](Slot slot) {
+    const LockRecord& lock = store_.locks()[slot];
+    return std::pair(!lock.granted(), store_.wait_of(lock).place);
   };
-  const auto next_refused = [&]() -> Slot {
-    const QueuesRecord* queues = store_.queues_of(store_.resources()[slot]);
-    if (queues == nullptr || queues->tries == 0) return kNoSlot;
-    for (Slot at : {queues->converting.first, queues->waiting.first}) {
-      for (; at != kNoSlot; at = store_.waits()[at].in_queue.next) {
-        if (is_refused(store_.waits()[at])) return store_.waits()[at].lock;
-      }
+  Slot next = kNoSlot;
+  for (Slot slot : store_.first_of_groups(resource, Role::waiting_try)) {
+    const LockRecord& lock = store_.locks()[slot];
+    const Mode mode = store_.wait_of(lock).mode;
+    if (is_yielded(resource, mode)) continue;
+    // The scan has granted all tries that could go, so this can only be the front of a queue.
+    if (turn_has_come(lock, When::queued) && fits(lock, mode)) {
+      slot = store_.next_in_group(slot, Role::waiting_try);
     }
-    return kNoSlot;
-  };
-  for (Slot lock = next_refused(); lock != kNoSlot; lock = next_refused()) {
+    if (slot != kNoSlot && (next == kNoSlot || rank(slot) < rank(next))) next = slot;
+  }
+  return next;
+}
+
+bool Table::refuse_tries(Slot resource, Effects& effects) {
+  for (Slot lock = next_refused_try(resource); lock != kNoSlot; lock = next_refused_try(resource)) {
+    if (changes_left_ == 0) return false;
+    spend(store_.wait_of(store_.locks()[lock]).parts);
     stop_waiting(lock, Status::would_block, effects);
   }
+  return true;
 }
 
 // The value block lives as long as anybody has a lock on the resource. A right is nobody's.
 void Table::forget_value_of_rights(Slot slot) {
   const ResourceRecord& resource = store_.resources()[slot];
   if (resource.value == kNoSlot || resource.queues != kNoSlot) return;
-  for (Slot at = resource.granted.first; at != kNoSlot; at = store_.locks()[at].in_granted.next) {
-    if (!store_.locks()[at].has(base::lock_flag::right | base::lock_flag::stranded)) return;
-  }
-  store_.forget_value(slot);
+  if (resource.rights + resource.stranded == store_.count_held(resource)) store_.forget_value(slot);
 }
 
 }  // namespace dlm

@@ -12,6 +12,7 @@ namespace {
 
 constexpr std::uint64_t kLockspaceSeed = 1;
 constexpr std::uint64_t kValueSeed = 2;
+constexpr std::uint64_t kPostponedSeed = 3;
 
 // Counters go by this.
 constexpr std::uint32_t kMore = 1;
@@ -88,10 +89,13 @@ std::uint32_t Store::count_held(const ResourceRecord& resource) const {
   return std::accumulate(held.begin(), held.end(), std::uint32_t{0});
 }
 
-bool Store::has_free_slot(const ResourceRecord& resource, std::uint16_t slots) const {
-  if (slots == 0 || resource.slots == 0) return false;
-  const std::uint32_t held = held_on(resource)[index_of(Mode::ex)];
-  return held < slots && (held < resource.slots || MUTANT("dlm_strictest_slots_ignored"));
+bool Store::has_free_slot(Slot resource, std::uint16_t slots) const {
+  if (slots == 0) return false;
+  const std::vector<Slot> strictest = first_of_groups(resource, Role::slot_holder);
+  if (strictest.empty()) return false;
+  const std::uint32_t held = held_on(resources_[resource])[index_of(Mode::ex)];
+  return held < slots &&
+         (held < locks_[strictest.front()].slots || MUTANT("dlm_strictest_slots_ignored"));
 }
 
 Slot Store::find_lockspace(Bytes name) const {
@@ -199,7 +203,8 @@ Slot Store::load_lock(const NewLock& lock, Mode mode, std::uint64_t token, std::
   record.orphan = orphan;
   if (record.granted()) {
     append<LockRecord, &LockRecord::in_granted>(locks_, resources_[record.resource].granted, slot);
-    count(record, kMore);
+    count(slot, kMore);
+    count_holding(record, kMore);
   }
   digest_ += digest_of(record);
   return slot;
@@ -209,68 +214,82 @@ void Store::add_to_session(Slot slot) {
   SessionRecord& session = sessions_[locks_[slot].session];
   append<LockRecord, &LockRecord::in_session>(
       locks_, locks_[slot].granted() ? session.granted : session.waiting, slot);
+  if (locks_[slot].orphan && session.orphans++ == 0) session.first_orphan = slot;
 }
 
-// What a lock stands for in the counters of its resource: what it holds, and what it waits for.
-void Store::count(const LockRecord& lock, std::uint32_t one) {
+// What a lock stands for in the index and in the counters: what it holds, and what it waits for.
+void Store::count(Slot slot, std::uint32_t one) {
+  const LockRecord& lock = locks()[slot];
   ResourceRecord& resource = resources_[lock.resource];
+  if (has_only_rights(resource)) --resources_of_rights_;
   if (lock.granted()) {
     if (one == kMore) {
       holders_.add(resource.held, lock.mode);
     } else {
       holders_.remove(resource.held, lock.mode);
     }
-    if (lock.has(base::lock_flag::notify)) resource.listeners += one;
+    if (lock.has(base::lock_flag::right)) {
+      resource.rights += one;
+    } else if (lock.has(base::lock_flag::stranded)) {
+      resource.stranded += one;
+    }
     if (lock.notified != Mode::nl) sessions_[lock.session].notified += one;
-    if (lock.slots != 0) count_slot(resource, lock, one);
   }
-  if (lock.wait == kNoSlot) return;
-  const WaitRecord& wait = waits_[lock.wait];
-  QueuesRecord& queues = queues_[resource.queues];
-  queues.wanted[index_of(wait.mode)] += one;
-  queues.waiters += one;
-  if (lock.granted()) queues.converters += one;
-  if (special(lock, wait)) queues.special += one;
-  if (lock.has(base::lock_flag::no_queue)) queues.tries += one;
+  if (lock.wait != kNoSlot) {
+    const WaitRecord& wait = waits_[lock.wait];
+    QueuesRecord& queues = queues_[resource.queues];
+    queues.waiters += one;
+    (lock.granted() ? queues.converters : queues.requested[index_of(wait.mode)]) += one;
+    if (special(lock, wait)) queues.special += one;
+    if (lock.has(base::lock_flag::no_queue)) queues.tries += one;
+  }
+  if (has_only_rights(resource)) ++resources_of_rights_;
+  if (one == kMore) {
+    add_to_index(slot);
+  } else {
+    remove_from_index(slot);
+  }
 }
 
-// With the last of the strictest holders the others decide, so they are looked at.
-void Store::count_slot(ResourceRecord& resource, const LockRecord& lock, std::uint32_t one) {
-  const auto add = [&resource](std::uint16_t slots) {
-    if (resource.strictest == 0 || slots < resource.slots) {
-      resource.slots = slots;
-      resource.strictest = 0;
-    }
-    if (slots == resource.slots) ++resource.strictest;
-  };
-  if (one == kMore) return add(lock.slots);
-  if (lock.slots != resource.slots || --resource.strictest > 0) return;
-  resource.slots = 0;
-  const auto& locks = std::as_const(locks_);
-  for (Slot at = resource.granted.first; at != kNoSlot; at = locks[at].in_granted.next) {
-    const LockRecord& other = locks[at];
-    const bool itself = other.acquired_by == lock.acquired_by && other.session == lock.session;
-    if (other.slots != 0 && !itself) add(other.slots);
-  }
+bool Store::has_only_rights(const ResourceRecord& resource) const {
+  return resource.rights > 0 && resource.rights == count_held(resource) &&
+         (resource.queues == kNoSlot || queues_[resource.queues].waiters == 0);
+}
+
+Slot Store::find_holding(Slot session, Slot lockspace) const {
+  return holdings_.find(HoldingRecord::hash_of(session, lockspace), [&](const HoldingRecord& one) {
+    return one.session == session && one.lockspace == lockspace;
+  });
+}
+
+void Store::count_holding(const LockRecord& lock, std::uint32_t one) {
+  const Slot lockspace = resources()[lock.resource].lockspace;
+  Slot slot = find_holding(lock.session, lockspace);
+  if (slot == kNoSlot) slot = holdings_.add({lock.session, lockspace});
+  holdings_[slot].locks += one;
+  if (holdings_[slot].locks == 0) holdings_.remove(slot);
 }
 
 template <typename Change>
 void Store::edit(Slot slot, Change change) {
   LockRecord& lock = locks_[slot];
   digest_ -= digest_of(lock);
-  count(lock, kLess);
+  count(slot, kLess);
   change(lock);
-  count(lock, kMore);
+  count(slot, kMore);
   digest_ += digest_of(lock);
 }
 
 void Store::grant(Slot slot, Mode mode, std::uint64_t token, std::uint32_t since) {
+  ++work_.changed;
   if (locks_[slot].wait != kNoSlot) dequeue(slot);
   ResourceRecord& resource = resources_[locks_[slot].resource];
   SessionRecord& session = sessions_[locks_[slot].session];
   if (locks_[slot].granted()) {
     unlink<LockRecord, &LockRecord::in_granted>(locks_, resource.granted, slot);
     unlink<LockRecord, &LockRecord::in_session>(locks_, session.granted, slot);
+  } else {
+    count_holding(locks_[slot], kMore);
   }
   edit(slot, [&](LockRecord& lock) {
     lock.mode = mode;
@@ -279,46 +298,46 @@ void Store::grant(Slot slot, Mode mode, std::uint64_t token, std::uint32_t since
     if (!MUTANT("dlm_notified_for_ever")) lock.notified = Mode::nl;
   });
   append<LockRecord, &LockRecord::in_granted>(locks_, resource.granted, slot);
-  add_before_orphans(session.granted, slot);
+  add_before<&LockRecord::in_session>(session.granted, slot, session.first_orphan);
 }
 
-void Store::restore(Slot slot, Mode mode, std::uint64_t token, std::uint32_t since) {
+void Store::restore(Slot slot, Mode mode, std::uint64_t token, std::uint32_t since, Slot later) {
+  ++work_.changed;
+  count_holding(locks_[slot], kMore);
   edit(slot, [&](LockRecord& lock) {
     lock.mode = mode;
     lock.token = token;
     lock.since = since;
   });
-  add_by_token<&LockRecord::in_granted>(resources_[locks_[slot].resource].granted, slot);
-  add_by_token<&LockRecord::in_session>(sessions_[locks_[slot].session].granted, slot);
+  const LockRecord& lock = locks_[slot];
+  add_by_token<&LockRecord::in_granted>(resources_[lock.resource].granted, slot, later);
+  SessionRecord& session = sessions_[lock.session];
+  const Slot sample = index_.first_from({lock.session, Role::sample, 0}, token + 1);
+  add_by_token<&LockRecord::in_session>(session.granted, slot,
+                                        sample != kNoSlot ? sample : session.first_orphan);
 }
 
-// Orphans come last in the list of a session. That of a resource is in the order of tokens alone.
+// The search goes backwards from `later`, or from the end.
 template <Links LockRecord::*links>
-void Store::add_by_token(List& granted, Slot slot) {
+void Store::add_by_token(List& granted, Slot slot, Slot later) {
   const auto& locks = std::as_const(locks_);
   const std::uint64_t token = locks[slot].token;
-  Slot before = granted.last;
-  const bool orphans_last = links == &LockRecord::in_session || MUTANT("publish_before_orphans");
-  while (before != kNoSlot &&
-         (locks[before].token > token || (orphans_last && locks[before].orphan))) {
-    before = (locks[before].*links).previous;
+  Slot before = later == kNoSlot ? granted.last : (locks[later].*links).previous;
+  while (before != kNoSlot && (locks[before].token > token ||
+                               (MUTANT("publish_before_orphans") && locks[before].orphan))) {
+    count_searched();
+    later = std::exchange(before, (locks[before].*links).previous);
   }
-  const Slot next = before == kNoSlot ? granted.first : (locks[before].*links).next;
+  add_before<links>(granted, slot, later);
+}
+
+// At the end if `next` is kNoSlot.
+template <Links LockRecord::*links>
+void Store::add_before(List& granted, Slot slot, Slot next) {
+  const Slot before = next == kNoSlot ? granted.last : (locks()[next].*links).previous;
   locks_[slot].*links = {before, next};
   (before == kNoSlot ? granted.first : (locks_[before].*links).next) = slot;
   (next == kNoSlot ? granted.last : (locks_[next].*links).previous) = slot;
-}
-
-// Mostly there are none: a session that has left some asks for nothing, but others may grant it
-// what it still waits for.
-void Store::add_before_orphans(List& granted, Slot slot) {
-  const auto& locks = std::as_const(locks_);
-  Slot before = granted.last;
-  while (before != kNoSlot && locks[before].orphan) before = locks[before].in_session.previous;
-  const Slot next = before == kNoSlot ? granted.first : locks[before].in_session.next;
-  locks_[slot].in_session = {before, next};
-  (before == kNoSlot ? granted.first : locks_[before].in_session.next) = slot;
-  (next == kNoSlot ? granted.last : locks_[next].in_session.previous) = slot;
 }
 
 Slot Store::put_into_queue(WaitRecord wait, const std::optional<ValueBlock>& value, bool at_head) {
@@ -339,6 +358,7 @@ Slot Store::put_into_queue(WaitRecord wait, const std::optional<ValueBlock>& val
 
 void Store::enqueue(const WaitRecord& wait, const std::optional<ValueBlock>& value,
                     std::uint32_t since) {
+  ++work_.changed;
   const Slot slot = put_into_queue(wait, value, wait.place < 0);
   add_to_owner(slot);
   if (locks_[wait.lock].granted()) return;
@@ -375,8 +395,25 @@ void Store::dequeue(Slot slot) {
   if (waits_[wait].value != kNoSlot) values_.remove(waits_[wait].value);
   waits_.remove(wait);
   if (queues.waiters > 0) return;
+  set_postponed(locks_[slot].resource, 0);
   queues_.remove(resource.queues);
   resource.queues = kNoSlot;
+}
+
+void Store::set_postponed(Slot slot, std::uint64_t turn) {
+  const ResourceRecord& resource = resources()[slot];
+  const std::uint64_t before = queues_of(resource)->postponed;
+  if (before == turn) return;
+  const std::uint64_t seed = mix(kPostponedSeed, resource.name_hash);
+  if (before != 0) {
+    postponed_.erase(before);
+    digest_ -= mix(seed, before);
+  }
+  if (turn != 0) {
+    postponed_.emplace(turn, slot);
+    digest_ += mix(seed, turn);
+  }
+  queues_[resource.queues].postponed = turn;
 }
 
 void Store::leave_owner(Slot slot) {
@@ -385,11 +422,18 @@ void Store::leave_owner(Slot slot) {
 }
 
 void Store::remove_lock(Slot slot) {
+  ++work_.changed;
   if (locks_[slot].wait != kNoSlot) dequeue(slot);
   const LockRecord& lock = locks_[slot];
   digest_ -= digest_of(lock);
-  count(lock, kLess);
+  count(slot, kLess);
+  if (lock.orphan) {
+    SessionRecord& session = sessions_[lock.session];
+    --session.orphans;
+    if (session.first_orphan == slot) session.first_orphan = lock.in_session.next;
+  }
   if (lock.granted()) {
+    count_holding(lock, kLess);
     unlink<LockRecord, &LockRecord::in_granted>(locks_, resources_[lock.resource].granted, slot);
     unlink<LockRecord, &LockRecord::in_session>(locks_, sessions_[lock.session].granted, slot);
   }
@@ -401,14 +445,17 @@ void Store::remove_lock(Slot slot) {
 
 void Store::set_flags(Slot slot, LockFlags flags) {
   if (locks_[slot].flags == flags) return;
+  ++work_.changed;
   edit(slot, [&](LockRecord& lock) { lock.flags = flags; });
 }
 
 void Store::set_notified(Slot slot, Mode mode) {
+  ++work_.changed;
   edit(slot, [&](LockRecord& lock) { lock.notified = mode; });
 }
 
 void Store::demote(Slot slot) {
+  ++work_.changed;
   edit(slot, [&](LockRecord& lock) {
     lock.mode = Mode::nl;
     if (lock.wait != kNoSlot) waits_[lock.wait].demoted = true;
@@ -416,9 +463,11 @@ void Store::demote(Slot slot) {
 }
 
 void Store::make_orphan(Slot slot) {
-  List& granted = sessions_[locks_[slot].session].granted;
-  unlink<LockRecord, &LockRecord::in_session>(locks_, granted, slot);
-  append<LockRecord, &LockRecord::in_session>(locks_, granted, slot);
+  ++work_.changed;
+  SessionRecord& session = sessions_[locks_[slot].session];
+  unlink<LockRecord, &LockRecord::in_session>(locks_, session.granted, slot);
+  append<LockRecord, &LockRecord::in_session>(locks_, session.granted, slot);
+  if (session.orphans++ == 0) session.first_orphan = slot;
   edit(slot, [](LockRecord& lock) {
     lock.orphan = true;
     lock.flags &= ~base::lock_flag::notify;
@@ -483,7 +532,7 @@ Owner Store::owner_of(const LockRecord& lock) const {
 std::size_t Store::memory() const {
   return lockspaces_.memory() + resources_.memory() + sessions_.memory() + owners_.memory() +
          locks_.memory() + queues_.memory() + waits_.memory() + values_.memory() +
-         holders_.memory() + names_.memory();
+         holders_.memory() + names_.memory() + index_.memory() + holdings_.memory();
 }
 
 Store Store::freeze() {
@@ -500,6 +549,7 @@ Store Store::freeze() {
   frozen.holders_ = holders_.freeze();
   frozen.names_ = names_.freeze();
   frozen.digest_ = digest_;
+  frozen.resources_of_rights_ = resources_of_rights_;
   return frozen;
 }
 

@@ -6,11 +6,15 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <optional>
+#include <vector>
 
+#include "dlm/index.h"
 #include "dlm/lock.h"
 #include "dlm/names.h"
 #include "dlm/slots.h"
+#include "dlm/work.h"
 
 namespace dlm {
 
@@ -77,15 +81,13 @@ struct ResourceRecord {
   Slot lockspace = kNoSlot;
   Slot chain = kNoSlot;
   Holders::Ref held;
-  std::uint32_t listeners = 0;  // Of the holders: those who want to hear of waiters.
-  List granted;                 // Of locks, converting ones among them, by token.
-  Slot queues = kNoSlot;        // While somebody waits.
-  Slot value = kNoSlot;         // Once there is something to remember.
+  List granted;           // Of locks, converting ones among them, by token.
+  Slot queues = kNoSlot;  // While somebody waits.
+  Slot value = kNoSlot;   // Once there is something to remember.
 
-  // Of a semaphore that somebody holds: how many slots it has for the strictest of them, and how
-  // many of them see it so.
-  std::uint16_t slots = 0;
-  std::uint16_t strictest = 0;
+  // How many of the holders are rights, and how many are stranded rights.
+  std::uint32_t rights = 0;
+  std::uint32_t stranded = 0;
 
   std::uint64_t hash() const { return name_hash; }
 };
@@ -93,8 +95,9 @@ static_assert(sizeof(ResourceRecord) <= 48);
 
 // Of a resource for which somebody waits.
 struct QueuesRecord {
-  ModeCounts wanted = {};        // How many wait for each mode, in both queues.
-  std::uint32_t special = 0;     // Of them: those whose turn does not go by their place alone.
+  std::uint64_t postponed = 0;   // Its turn among the postponed scans, or 0.
+  ModeCounts requested = {};     // How many new requests wait for each mode.
+  std::uint32_t special = 0;     // Waits whose turn does not go by their place alone.
   std::uint32_t tries = 0;       // And those that wait for a right to be given back, no longer.
   std::uint32_t waiters = 0;     // Of both queues,
   std::uint32_t converters = 0;  // and of one.
@@ -114,11 +117,26 @@ struct SessionRecord {
   Slot chain = kNoSlot;
   std::uint32_t locks = 0;
   std::uint32_t notified = 0;  // Of them: those that were told of somebody who waits.
-  List granted;                // Of locks, by token; orphans come last.
-  List waiting;                // Of those that hold nothing, by the order in which they came.
+  std::uint32_t orphans = 0;
+  Slot first_orphan = kNoSlot;
+  List granted;  // Of locks, by token; orphans come last.
+  List waiting;  // Of those that hold nothing, by the order in which they came.
 
   static std::uint64_t hash_of(SessionId id) { return mix(base::value(id)); }
   std::uint64_t hash() const { return hash_of(id); }
+};
+
+// How many granted locks a session has in one lockspace.
+struct HoldingRecord {
+  Slot session = kNoSlot;
+  Slot lockspace = kNoSlot;
+  std::uint32_t locks = 0;
+  Slot chain = kNoSlot;
+
+  static std::uint64_t hash_of(Slot session, Slot lockspace) {
+    return mix(std::uint64_t{session} << 32 | lockspace);
+  }
+  std::uint64_t hash() const { return hash_of(session, lockspace); }
 };
 
 // Somebody of a session who does nothing while a request of his waits.
@@ -203,9 +221,10 @@ class Store {
   // is nobody's obstacle and has been told nothing.
   void grant(Slot lock, Mode mode, std::uint64_t token, std::uint32_t since);
 
-  // The same under a token that was drawn earlier. It costs a step for each lock that its session
-  // was granted since.
-  void restore(Slot lock, Mode mode, std::uint64_t token, std::uint32_t since);
+  // The same under a token that was drawn earlier. The search for its place among the holders goes
+  // backwards from `later`, a holder with a higher token, or from the end.
+  void restore(Slot lock, Mode mode, std::uint64_t token, std::uint32_t since,
+               Slot later = kNoSlot);
 
   // Puts a wait into its queue: of conversions if the lock is granted. Its place must be the
   // highest or the lowest there.
@@ -226,6 +245,11 @@ class Store {
   void set_notified(Slot lock, Mode mode);
   void demote(Slot lock);       // To NL, as it waits or is about to.
   void make_orphan(Slot lock);  // Nobody is to hear of it any more.
+
+  // Resources whose queues a later command has to scan, by their turn, which is drawn from the
+  // token counter. A resource leaves them with its last waiter at the latest.
+  const std::map<std::uint64_t, Slot>& postponed() const { return postponed_; }
+  void set_postponed(Slot resource, std::uint64_t turn);  // 0: it is not postponed.
 
   // The value block of a resource: null is all zero and valid.
   const ValueRecord* value_of(const ResourceRecord& resource) const;
@@ -248,12 +272,34 @@ class Store {
   const HashedSlots<LockRecord>& locks() const { return locks_; }
   const Slab<WaitRecord>& waits() const { return waits_; }
 
+  // Steps along the lists, which count as work. Each returns kNoSlot at the end.
+  Slot next_holder(Slot lock) const { return walked(locks_[lock].in_granted.next); }
+  Slot next_of_session(Slot lock) const { return walked(locks_[lock].in_session.next); }
+  Slot next_in_queue(Slot wait) const { return walked(waits_[wait].in_queue.next); }
+
+  // The first lock of each group of a role on a resource (dlm/index.h).
+  std::vector<Slot> first_of_groups(Slot resource, Role role) const;
+
+  // In the group of `lock`: the next one, and the first one that waits behind a place.
+  Slot next_in_group(Slot lock, Role role) const;
+  Slot first_in_group_behind(Slot lock, Role role, std::int64_t place) const;
+
+  // The last orphan in a session's list that is in this lockspace, or kNoSlot.
+  Slot last_orphan_in(Slot session, Slot lockspace) const;
+
+  bool holds_in(Slot session, Slot lockspace) const {
+    return find_holding(session, lockspace) != kNoSlot;
+  }
+
+  // The number of resources on which all locks are rights.
+  std::size_t resources_of_rights() const { return resources_of_rights_; }
+
   // How many hold each mode, and any.
   ModeCounts held_on(const ResourceRecord& resource) const { return holders_[resource.held]; }
   std::uint32_t count_held(const ResourceRecord& resource) const;
 
   // Whether somebody for whom a semaphore has `slots` can hold one of them beside those who do.
-  bool has_free_slot(const ResourceRecord& resource, std::uint16_t slots) const;
+  bool has_free_slot(Slot resource, std::uint16_t slots) const;
 
   // Null while nobody waits.
   const QueuesRecord* queues_of(const ResourceRecord& resource) const;
@@ -276,13 +322,12 @@ class Store {
 
   std::size_t memory() const;
 
-  // Every loop over records counts the records that it visits. The count decides nothing.
-  void count_work(std::size_t records = 1) const { work_ += records; }
-  std::uint64_t work() const { return work_; }
+  const Work& work() const { return work_; }
+  void count_searched(std::size_t records = 1) const { work_.searched += records; }
 
   // A copy that is only to be read, as it is now. It costs a pointer for each page, some hundred
   // records; and then each page whose first change comes while it is there costs a copy of the
-  // page. One at a time: CHECK.
+  // page. One at a time: CHECK. The copy has the records and their lists, but no index.
   Store freeze();
 
  private:
@@ -292,8 +337,22 @@ class Store {
   // Lets `change` have the record, and sees to the digest and to the counters of its resource.
   template <typename Change>
   void edit(Slot lock, Change change);
-  void count(const LockRecord& lock, std::uint32_t one);
-  void count_slot(ResourceRecord& resource, const LockRecord& lock, std::uint32_t one);
+  void count(Slot lock, std::uint32_t one);
+  void count_holding(const LockRecord& lock, std::uint32_t one);
+  Slot find_holding(Slot session, Slot lockspace) const;
+  bool has_only_rights(const ResourceRecord& resource) const;
+
+  Slot walked(Slot to) const {
+    ++work_.walked;
+    return to;
+  }
+
+  // store_index.cc
+  bool has_role(Slot lock, Role role) const;
+  Index::Entry entry_of(Slot lock, Role role) const;
+  std::optional<Mode> other_mode(const LockRecord& lock) const;
+  void add_to_index(Slot lock);
+  void remove_from_index(Slot lock);
 
   Slot add_loose_lock(const NewLock& lock);
   Slot put_into_queue(WaitRecord wait, const std::optional<ValueBlock>& value, bool at_head);
@@ -302,9 +361,10 @@ class Store {
   void leave_owner(Slot lock);
   ValueRecord& value_to_change(Slot resource);
 
-  void add_before_orphans(List& granted, Slot lock);
   template <Links LockRecord::*links>
-  void add_by_token(List& granted, Slot lock);
+  void add_by_token(List& granted, Slot lock, Slot later);
+  template <Links LockRecord::*links>
+  void add_before(List& granted, Slot lock, Slot next);
 
   template <typename T, Links T::*links, typename Records>
   static void append(Records& records, List& list, Slot slot);
@@ -324,7 +384,14 @@ class Store {
   Holders holders_;
   Names names_;
   std::uint64_t digest_ = 0;
-  mutable std::uint64_t work_ = 0;
+
+  // These follow from the records.
+  Index index_;
+  HashedSlots<HoldingRecord> holdings_;
+  std::map<std::uint64_t, Slot> postponed_;
+  std::size_t resources_of_rights_ = 0;
+
+  mutable Work work_;
 };
 
 }  // namespace dlm

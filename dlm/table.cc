@@ -229,7 +229,8 @@ void Table::convert(const Convert& request, Slot slot, Effects& effects) {
   Verdict verdict = judge(slot, mode, When::asked);
   GrantNotes notes = 0;
   Effects freed;
-  if (verdict == Verdict::demoted) {
+  if (verdict == Verdict::demote) {
+    store_.demote(slot);
     // The conversions that it stood against may go, before it is its own turn.
     notes |= base::grant_note::demoted;
     grant_converting(resource, freed);
@@ -394,20 +395,17 @@ bool Table::release_some(SessionId id, Ending how, std::size_t budget, Effects& 
 }
 
 bool Table::release_orphans(SessionId id, Bytes lockspace, std::size_t budget, Effects& effects) {
-  const std::size_t before = effects.size();
-  const Slot session = store_.find_session(id);
-  Slot at = session == kNoSlot ? kNoSlot : store_.sessions()[session].granted.last;
-  while (at != kNoSlot && store_.locks()[at].orphan) {
-    if (effects.size() - before >= budget) return false;
-    const Slot next = store_.locks()[at].in_session.previous;
-    const ResourceRecord& resource = store_.resources()[store_.locks()[at].resource];
-    if (equal(store_.name_of(store_.lockspaces()[resource.lockspace]), lockspace)) {
-      end_dead(at, Ending::purged, effects);
-      settle(effects);
-    }
-    at = next;
+  for (const std::size_t before = effects.size();;) {
+    const Slot session = store_.find_session(id);
+    const Slot within = store_.find_lockspace(lockspace);
+    if (session == kNoSlot || within == kNoSlot) return true;
+    const Slot orphan = store_.last_orphan_in(session, within);
+    if (orphan == kNoSlot) return true;
+    const bool was_first = orphan == store_.sessions()[session].first_orphan;
+    end_dead(orphan, Ending::purged, effects);
+    settle(effects);
+    if (effects.size() - before >= budget) return was_first;
   }
-  return true;
 }
 
 // False if it stays, as an orphan.

@@ -8,7 +8,6 @@
 #include <functional>
 #include <limits>
 #include <optional>
-#include <set>
 #include <span>
 #include <string_view>
 #include <utility>
@@ -20,8 +19,11 @@
 #include "dlm/lock.h"
 #include "dlm/mode.h"
 #include "dlm/store.h"
+#include "dlm/work.h"
 
 namespace dlm {
+
+class Conversions;
 
 // Why a snapshot was not loaded.
 enum class LoadError : std::uint8_t {
@@ -50,6 +52,9 @@ struct Wait {
 
 // Whether a wait is part of a deadlock. Unknown: it takes longer to find out than was allowed.
 enum class Searched : std::uint8_t { none, deadlock, unknown };
+
+// The limit of the search that confirms a deadlock with a semaphore in it, in end_deadlock().
+inline constexpr std::size_t kLooksForEnd = 10'000;
 
 // Same requests in the same order give the same table, the same effects and the same digest on
 // every node. A snapshot that was loaded continues exactly as its original.
@@ -89,7 +94,7 @@ class Table {
               std::optional<RequestId> request = std::nullopt);
 
   // Ends locks of a session, waiting requests first, each kind in order of its age, until about
-  // `budget` effects were appended: one release may grant a whole queue, which is finished. Every
+  // `budget` effects were appended: one release may grant as much as bound_step() allows. Every
   // call ends at least one lock if there is any to end. True when that is done, and the session has
   // none left but orphans.
   bool release_some(SessionId session, Ending how, std::size_t budget, Effects& effects);
@@ -101,6 +106,18 @@ class Table {
   // How many places in queues and holders the search for deadlocks may look at from now on. Without
   // a call it has no end.
   void allow_looks(std::size_t looks) { looks_ = looks; }
+
+  // Bounds the calls until the next call of this: together they grant, refuse, demote and notify
+  // about so many locks other than the ones they name. What is left is postponed. Without a call
+  // there is no bound (docs/locks.md, "Work of one command").
+  void bound_step(std::size_t changes) {
+    bounded_ = true;
+    changes_left_ = changes;
+  }
+
+  // Whether a scan of some queue was postponed, and a step that continues such scans in turn.
+  bool has_postponed() const { return !store_.postponed().empty(); }
+  void continue_postponed(Effects& effects);
 
   // The waits of the calls since the last one whose search was not finished: search() goes on.
   std::vector<Wait> take_unsearched() { return std::exchange(unsearched_, {}); }
@@ -160,17 +177,31 @@ class Table {
   // Of these, how many have been told that they stand against somebody, since their grant.
   std::size_t notified_of(SessionId session) const;
 
+  std::size_t orphans_of(SessionId session) const;
+
+  // Whether the session has a granted lock in this lockspace.
+  bool holds_in(SessionId session, Bytes lockspace) const;
+
   // Of waiting and granted locks, in the order in which release_some would end them, at most
   // `most`.
   std::vector<LockView> locks_of(SessionId session, std::size_t most) const;
 
-  // A lock, with its position. Walks the queue in front of a waiting one.
+  // A lock, without its position in a queue.
   std::optional<LockView> find(LockName lock) const;
 
   std::optional<ResourceView> find(const ResourceName& name) const;
 
-  // On how many resources nobody but these has a lock, and they have rights alone.
-  std::size_t resources_of_rights(const std::set<SessionId>& keepers) const;
+  // The oldest orphan of a mode on a resource, among those of the sessions that `eligible` accepts.
+  // It visits each session that has orphans there.
+  struct FoundOrphan {
+    std::optional<LockName> lock;
+    bool other_mode = false;  // An eligible orphan has another mode.
+  };
+  FoundOrphan find_orphan(const ResourceName& name, Mode mode,
+                          const std::function<bool(SessionId)>& eligible) const;
+
+  // The number of resources on which all locks are rights.
+  std::size_t resources_of_rights() const { return store_.resources_of_rights(); }
 
   // How many locks there are on a resource, granted and waiting. Here and in the views below rights
   // are no locks, unless they are stranded.
@@ -193,8 +224,8 @@ class Table {
   void visit_locks(const ResourceName& name, std::size_t skip, std::size_t most,
                    const std::function<void(const LockView&)>& visit) const;
 
-  // The number of records that the table's loops have visited so far, also for views.
-  std::uint64_t work() const { return store_.work(); }
+  // The work that all calls have done so far, views included.
+  const Work& work() const { return store_.work(); }
 
   // Bytes of memory in use.
   std::size_t memory() const { return store_.memory(); }
@@ -210,7 +241,7 @@ class Table {
     grant,
     wait,
     deadlock,  // Its mode is what those before it wait for.
-    demoted,   // So it was, and has lost its mode; the queues are to be looked at.
+    demote,    // The same, and it is to lose its mode; then the queues are to be looked at.
   };
 
   // Whether it asks for the first time, or stands in a queue.
@@ -244,22 +275,33 @@ class Table {
   std::optional<Mode> grantable_to_newcomer(Slot resource, Mode mode, LockFlags flags,
                                             std::uint16_t slots = 0) const;
   bool turn_has_come(const LockRecord& lock, When when) const;
-  bool conversion_deadlock(const LockRecord& lock, Mode mode) const;
-  Verdict judge(Slot lock, Mode& mode, When when);
+  Verdict judge(Slot lock, Mode& mode, When when, const Conversions* known = nullptr) const;
   void grant(Slot lock, Mode mode, RequestId request, GrantNotes notes,
              const std::optional<ValueBlock>& value, Effects& effects);
   bool writes_late(const LockRecord& lock, Mode mode) const;
   void enqueue(WaitRecord wait, const std::optional<ValueBlock>& value = std::nullopt);
   void scan(Slot resource, Effects& effects);
-  void grant_converting(Slot resource, Effects& effects);
-  void grant_waiting(Slot resource, Effects& effects);
-  bool grant_parts(const WaitRecord& wait, Effects& effects);
-  Wanted wanted(const QueuesRecord& queues, std::vector<Slot>& hopeless) const;
-  void notify_of_waiting(Slot resource, Effects& effects);
+  void postpone(Slot resource);
+  void spend(std::size_t changes);
+  Slot next_conversion(Slot resource) const;
+  Slot next_request(Slot resource) const;
+  std::vector<Slot> parts_of(const WaitRecord& wait) const;
+  void grant_request(Slot lock, Effects& effects);
+
+  // The parts of a scan. Each returns false if the command has used up its changes before the end.
+  bool grant_converting(Slot resource, Effects& effects);
+  bool grant_waiting(Slot resource, Effects& effects);
+  bool refuse_tries(Slot resource, Effects& effects);
+  bool notify_of_waiting(Slot resource, Effects& effects);
+
+  // notify.cc: what holders are told.
+  bool is_to_hear_of(const LockRecord& holder, Mode wanted) const;
+  std::optional<Mode> news_for(const LockRecord& holder, const Wanted& wanted) const;
+  Wanted wanted(const QueuesRecord& queues, const Conversions& conversions) const;
+  template <typename Tell>
+  bool notify_groups(std::vector<Slot> next, Role role, Tell tell);
   void notify_newcomer(Slot lock, Effects& effects);
-  void notify_of(Slot holder, const Wanted& wanted, Effects& effects);
-  void notify_holders(Slot resource, Slot blocked, Mode mode, bool converting_too,
-                      Effects& effects);
+  void notify_holders(Slot resource, Slot blocked, Mode mode, bool refused, Effects& effects);
   void notify(Slot lock, Mode mode, Mode remembered, Effects& effects);
 
   // rights.cc: what a session may grant by itself.
@@ -268,8 +310,8 @@ class Table {
   void leave_placeholder(LockName right, Slot resource, Mode mode, Effects& effects);
   bool may_hold(const Hold& hold, const LockRecord& right) const;
   bool is_yielded(Slot resource, Mode mode) const;
+  Slot next_refused_try(Slot resource) const;
   void forget_value_of_rights(Slot resource);
-  void refuse_tries(Slot resource, Effects& effects);
 
   // deadlock.cc: waits across resources.
   class DeadlockSearch;
@@ -284,7 +326,6 @@ class Table {
 
   // views.cc
   LockView view(const LockRecord& lock) const;
-  LockView counted_view(const LockRecord& lock) const;
   std::size_t holders_of(const ResourceRecord& resource) const;
   ResourceView view(const ResourceRecord& resource) const;
 
@@ -294,6 +335,8 @@ class Table {
   std::uint32_t second_ = 0;
 
   std::size_t looks_ = std::numeric_limits<std::size_t>::max();
+  std::size_t changes_left_ = std::numeric_limits<std::size_t>::max();
+  bool bounded_ = false;
 
   // Not part of the state: what the caller takes.
   std::vector<Deadlock> deadlocks_;

@@ -1,4 +1,7 @@
 // What people and the daemon read of a table.
+#include <algorithm>
+#include <map>
+
 #include "dlm/table.h"
 
 namespace dlm {
@@ -20,6 +23,15 @@ std::size_t Table::notified_of(SessionId id) const {
   return session == kNoSlot ? 0 : store_.sessions()[session].notified;
 }
 
+std::size_t Table::orphans_of(SessionId id) const {
+  const Slot session = store_.find_session(id);
+  return session == kNoSlot ? 0 : store_.sessions()[session].orphans;
+}
+
+bool Table::holds_in(SessionId id, Bytes lockspace) const {
+  return store_.holds_in(store_.find_session(id), store_.find_lockspace(lockspace));
+}
+
 std::vector<LockView> Table::locks_of(SessionId id, std::size_t most) const {
   std::vector<LockView> views;
   const Slot slot = store_.find_session(id);
@@ -27,7 +39,7 @@ std::vector<LockView> Table::locks_of(SessionId id, std::size_t most) const {
   const SessionRecord& session = store_.sessions()[slot];
   for (const Slot first : {session.waiting.first, session.granted.first}) {
     for (Slot lock = first; lock != kNoSlot && views.size() < most;
-         lock = store_.locks()[lock].in_session.next) {
+         lock = store_.next_of_session(lock)) {
       views.push_back(view(store_.locks()[lock]));
     }
   }
@@ -37,7 +49,7 @@ std::vector<LockView> Table::locks_of(SessionId id, std::size_t most) const {
 std::optional<LockView> Table::find(LockName name) const {
   const Slot slot = store_.find_lock(name);
   if (slot == kNoSlot) return std::nullopt;
-  return counted_view(store_.locks()[slot]);
+  return view(store_.locks()[slot]);
 }
 
 std::optional<ResourceView> Table::find(const ResourceName& name) const {
@@ -54,31 +66,37 @@ std::size_t Table::count_on(const ResourceName& name) const {
   return holders_of(resource) + (queues ? queues->waiters - queues->converters : 0);
 }
 
-// Rights hear of those who wait: beyond the last who does there is none.
 std::size_t Table::holders_of(const ResourceRecord& resource) const {
-  std::size_t holders = store_.count_held(resource);
-  Slot at = resource.granted.first;
-  for (std::uint32_t heard = 0; heard < resource.listeners;
-       at = store_.locks()[at].in_granted.next) {
-    const LockRecord& lock = store_.locks()[at];
-    heard += lock.has(base::lock_flag::notify) ? 1 : 0;
-    holders -= is_right(lock) ? 1 : 0;
-  }
-  return holders;
+  return store_.count_held(resource) - resource.rights;
 }
 
-std::size_t Table::resources_of_rights(const std::set<SessionId>& keepers) const {
-  std::size_t found = 0;
-  for (const SessionId keeper : keepers) {
-    const Slot session = store_.find_session(keeper);
-    Slot at = session == kNoSlot ? kNoSlot : store_.sessions()[session].granted.first;
-    for (; at != kNoSlot; at = store_.locks()[at].in_session.next) {
-      const ResourceRecord& resource = store_.resources()[store_.locks()[at].resource];
-      // Of several on one resource the first one counts.
-      const bool first = is_right(store_.locks()[at]) && resource.granted.first == at;
-      found += first && resource.queues == kNoSlot && holders_of(resource) == 0 ? 1 : 0;
+Table::FoundOrphan Table::find_orphan(const ResourceName& name, Mode mode,
+                                      const std::function<bool(SessionId)>& eligible) const {
+  FoundOrphan found;
+  const Slot resource = store_.find_resource(name);
+  if (resource == kNoSlot) return found;
+  const auto& locks = store_.locks();
+  const auto is_eligible = [&](Slot slot) {
+    store_.count_searched();
+    return locks[slot].orphan && eligible(store_.name_of(locks[slot]).session);
+  };
+  Slot oldest = kNoSlot;
+  for (const Slot slot : store_.first_of_groups(resource, Role::orphan)) {
+    if (!is_eligible(slot)) continue;
+    if (locks[slot].mode != mode) {
+      found.other_mode = true;
+    } else if (oldest == kNoSlot || locks[slot].token < locks[oldest].token) {
+      oldest = slot;
     }
   }
+  if (oldest == kNoSlot) return found;
+  // Among equal tokens the order of the holders decides.
+  for (Slot at = locks[oldest].in_granted.previous;
+       at != kNoSlot && locks[at].token == locks[oldest].token;
+       at = locks[at].in_granted.previous) {
+    if (is_eligible(at) && locks[at].mode == mode) oldest = at;
+  }
+  found.lock = store_.name_of(locks[oldest]);
   return found;
 }
 
@@ -95,26 +113,31 @@ void Table::visit_locks(const ResourceName& name, std::size_t skip, std::size_t 
   const Slot slot = store_.find_resource(name);
   if (slot == kNoSlot) return;
   const ResourceRecord& resource = store_.resources()[slot];
-  const auto take = [&](const LockRecord& lock) {
-    if (is_right(lock)) return;
-    if (skip > 0) {
-      --skip;
-    } else if (most > 0) {
-      visit(counted_view(lock));
-      --most;
-    }
-  };
-  for (Slot at = resource.granted.first; at != kNoSlot && most > 0;) {
+  std::vector<LockView> views;
+  std::map<Slot, std::size_t> converting;  // The waits of those views, with their indices.
+  const std::size_t holders = holders_of(resource);
+  for (Slot at = skip < holders ? resource.granted.first : kNoSlot, passed = 0;
+       at != kNoSlot && views.size() < most; at = store_.next_holder(at)) {
     const LockRecord& lock = store_.locks()[at];
-    at = lock.in_granted.next;
-    take(lock);
+    if (is_right(lock) || passed++ < skip) continue;
+    if (lock.wait != kNoSlot) converting.emplace(lock.wait, views.size());
+    views.push_back(view(lock));
   }
-  const QueuesRecord* queues = store_.queues_of(resource);
-  for (Slot at = queues ? queues->waiting.first : kNoSlot; at != kNoSlot && most > 0;) {
-    const WaitRecord& wait = store_.waits()[at];
-    at = wait.in_queue.next;
-    take(store_.locks()[wait.lock]);
+  if (const QueuesRecord* queues = store_.queues_of(resource)) {
+    std::size_t position = 1;
+    for (Slot at = queues->converting.first; !converting.empty();
+         at = store_.next_in_queue(at), ++position) {
+      if (const auto found = converting.extract(at)) views[found.mapped()].position = position;
+    }
+    position = 1;
+    for (Slot at = queues->waiting.first; at != kNoSlot && views.size() < most;
+         at = store_.next_in_queue(at), ++position) {
+      if (holders + position <= skip) continue;
+      views.push_back(view(store_.locks()[store_.waits()[at].lock]));
+      views.back().position = position;
+    }
   }
+  for (const LockView& one : views) visit(one);
 }
 
 LockView Table::view(const LockRecord& lock) const {
@@ -138,15 +161,6 @@ LockView Table::view(const LockRecord& lock) const {
   view.patience = wait.patience;
   if (!view.granted) view.mode = wait.mode;
   return view;
-}
-
-// With the position, for which it walks the queue in front of it.
-LockView Table::counted_view(const LockRecord& lock) const {
-  LockView counted = view(lock);
-  for (Slot at = lock.wait; at != kNoSlot; at = store_.waits()[at].in_queue.previous) {
-    ++counted.position;
-  }
-  return counted;
 }
 
 ResourceView Table::view(const ResourceRecord& resource) const {

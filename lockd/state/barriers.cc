@@ -94,7 +94,7 @@ barrier::Create State::creation_of(const Request& request, const barrier::Name& 
           settings,
           settings.auto_delete,
           settings.patience,
-          members_of(name.lockspace),
+          barriers_.needs_members(name) ? members_of(name.lockspace) : barrier::Membership{},
           owner,
           has_room,
           nullptr};
@@ -219,6 +219,7 @@ barrier::Membership State::members_of(const std::string& name) const {
   barrier::Membership members;
   const Lockspace* lockspace = lockspaces_.find(name);
   if (!lockspace) return members;
+  work_.others += lockspace->users.size();
   members.generation = lockspace->generation;
   for (const LockspaceMember& member : lockspace->members) {
     members.nodes.push_back(member.processor);
@@ -236,6 +237,13 @@ void State::change_barrier_members(const std::string& lockspace, std::vector<Pro
   if (!barriers_.watches(lockspace) || MUTANT("state_barrier_members_untold")) return;
   barrier::Effects told;
   barriers_.change_members({lockspace, members_of(lockspace), std::move(failed)}, told);
+  tell_barriers(told, effects);
+}
+
+void State::add_barrier_member(const std::string& lockspace, SessionId session, Effects& effects) {
+  if (MUTANT("state_barrier_members_untold")) return;
+  barrier::Effects told;
+  barriers_.add_member(lockspace, session, told);
   tell_barriers(told, effects);
 }
 

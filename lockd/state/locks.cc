@@ -336,21 +336,13 @@ bool State::reserve(const dlm::ResourceName& name) {
 base::Result<dlm::LockName, Status> State::find_orphan(base::NodeId node,
                                                        const dlm::ResourceName& name,
                                                        dlm::Mode mode) const {
-  const auto resource = locks_.find(name);
-  std::optional<dlm::LockName> found;
-  bool other_mode = false;
-  locks_.visit_locks(name, 0, resource ? resource->holders : 0, [&](const dlm::LockView& lock) {
-    const Session* session = lock.orphan ? sessions_.find(lock.lock.session) : nullptr;
-    if (!session || !session->bequeathed()) return;
-    if (session->at.node != node && !MUTANT("state_adopts_from_any_node")) return;
-    if (lock.mode != mode) {
-      other_mode = true;
-    } else if (!found) {
-      found = lock.lock;
-    }
+  const auto found = locks_.find_orphan(name, mode, [&](SessionId id) {
+    const Session* session = sessions_.find(id);
+    return session && session->bequeathed() &&
+           (session->at.node == node || MUTANT("state_adopts_from_any_node"));
   });
-  if (found) return *found;
-  return base::error(other_mode ? Status::busy : Status::not_found);
+  if (found.lock) return *found.lock;
+  return base::error(found.other_mode ? Status::busy : Status::not_found);
 }
 
 }  // namespace lockd

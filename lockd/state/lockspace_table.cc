@@ -12,9 +12,6 @@
 namespace lockd {
 namespace {
 
-// Members of a cluster; a snapshot that claims more is none.
-constexpr std::uint32_t kMembersMax = 1024;
-
 std::uint64_t digest_with(std::uint64_t digest, const std::vector<LockspaceMember>& members) {
   for (const LockspaceMember& member : members) {
     digest = dlm::mix(digest, base::value(member.processor.node));
@@ -22,16 +19,6 @@ std::uint64_t digest_with(std::uint64_t digest, const std::vector<LockspaceMembe
     digest = dlm::mix(digest, std::uint64_t{member.slot} << 32 | member.uses);
   }
   return dlm::mix(digest, members.size());
-}
-
-std::uint64_t digest_with(const std::string& name, const Lockspace& lockspace) {
-  std::uint64_t digest = dlm::hash_bytes(4, base::bytes_of(name));
-  digest = dlm::mix(digest, std::uint64_t{lockspace.uid} << 32 | lockspace.gid);
-  digest = dlm::mix(digest, lockspace.permissions);
-  digest = dlm::mix(digest, lockspace.generation);
-  digest = digest_with(digest_with(digest, lockspace.members), lockspace.gone);
-  for (const SessionId user : lockspace.users) digest = dlm::mix(digest, base::value(user));
-  return digest;
 }
 
 std::uint64_t digest_of_keeper(const Processor& gone, SessionId session) {
@@ -59,7 +46,7 @@ void put_members(base::ByteWriter& out, const std::vector<LockspaceMember>& memb
 
 std::vector<LockspaceMember> members_of(base::ByteReader& in) {
   std::vector<LockspaceMember> members;
-  const std::uint32_t count = in.count16(kMembersMax);
+  const std::uint32_t count = in.u16();
   for (std::uint32_t i = 0; i < count && !in.failed(); ++i) {
     members.push_back({in.processor(), in.u32(), in.u32()});
   }
@@ -96,12 +83,44 @@ bool LockspaceTable::full(SessionId session) const {
   return used >= limits_.per_session;
 }
 
+// Without the terms of single users.
+std::uint64_t LockspaceTable::digest_of(const std::string& name, const Lockspace& lockspace) {
+  std::uint64_t digest = dlm::hash_bytes(4, base::bytes_of(name));
+  digest = dlm::mix(digest, std::uint64_t{lockspace.uid} << 32 | lockspace.gid);
+  digest = dlm::mix(digest, lockspace.permissions);
+  digest = dlm::mix(digest, lockspace.generation);
+  digest = digest_with(digest_with(digest, lockspace.members), lockspace.gone);
+  if (digest_of_each_user_) return digest;
+  work_ += lockspace.users.size();
+  for (const SessionId user : lockspace.users) digest = dlm::mix(digest, base::value(user));
+  return digest;
+}
+
+std::uint64_t LockspaceTable::digest_of_user(const std::string& name, SessionId user) const {
+  if (!digest_of_each_user_) return 0;
+  return dlm::mix(dlm::hash_bytes(6, base::bytes_of(name)), base::value(user));
+}
+
+std::uint64_t LockspaceTable::whole_digest_of(const std::string& name, const Lockspace& lockspace) {
+  std::uint64_t digest = digest_of(name, lockspace);
+  work_ += lockspace.users.size();
+  for (const SessionId user : lockspace.users) digest += digest_of_user(name, user);
+  return digest;
+}
+
+void LockspaceTable::set_digest_of_each_user(bool each) {
+  if (each == digest_of_each_user_) return;
+  for (const auto& [name, lockspace] : lockspaces_) digest_ -= whole_digest_of(name, lockspace);
+  digest_of_each_user_ = each;
+  for (const auto& [name, lockspace] : lockspaces_) digest_ += whole_digest_of(name, lockspace);
+}
+
 template <typename Change>
 void LockspaceTable::edit(const std::string& name, Change change) {
   Lockspace& lockspace = lockspaces_.at(name);
-  digest_ -= digest_with(name, lockspace);
+  digest_ -= digest_of(name, lockspace);
   change(lockspace);
-  digest_ += digest_with(name, lockspace);
+  digest_ += digest_of(name, lockspace);
 }
 
 void LockspaceTable::join(const std::string& name, const Processor& processor, std::uint32_t uid,
@@ -111,7 +130,7 @@ void LockspaceTable::join(const std::string& name, const Processor& processor, s
     made.uid = uid;
     made.gid = gid;
     made.permissions = permissions;
-    digest_ += digest_with(name, made);
+    digest_ += digest_of(name, made);
     lockspaces_.emplace(name, std::move(made));
   }
   edit(name, [&](Lockspace& lockspace) {
@@ -153,19 +172,21 @@ void LockspaceTable::drop_if_unused(const std::string& name) {
   const auto found = lockspaces_.find(name);
   if (!found->second.members.empty() || !found->second.gone.empty()) return;
   for (const SessionId user : found->second.users) used_by_.erase({user, name});
-  digest_ -= digest_with(name, found->second);
+  digest_ -= whole_digest_of(name, found->second);
   lockspaces_.erase(found);
 }
 
 void LockspaceTable::add_user(const std::string& name, SessionId session) {
   edit(name, [&](Lockspace& lockspace) { lockspace.users.insert(session); });
-  used_by_.emplace(session, name);
+  if (used_by_.emplace(session, name).second) digest_ += digest_of_user(name, session);
 }
 
-void LockspaceTable::remove_user(SessionId session) {
-  while (true) {
+std::size_t LockspaceTable::remove_user(SessionId session) {
+  for (std::size_t removed = 0;; ++removed) {
     const auto at = used_by_.lower_bound({session, {}});
-    if (at == used_by_.end() || at->first != session) return;
+    if (at == used_by_.end() || at->first != session) return removed;
+    ++work_;
+    digest_ -= digest_of_user(at->second, session);
     edit(at->second, [&](Lockspace& lockspace) { lockspace.users.erase(session); });
     used_by_.erase(at);
   }
@@ -320,7 +341,7 @@ LockspaceTable LockspaceTable::deserialize(base::ByteReader& in, const Lockspace
     for (const LockspaceMember& member : lockspace.gone) {
       table.gone_from_[member.processor].insert(name);
     }
-    table.digest_ += digest_with(name, lockspace);
+    table.digest_ += table.whole_digest_of(name, lockspace);
     table.lockspaces_.emplace(name, std::move(lockspace));
   }
   for (std::uint32_t left = with_keepers ? in.u32() : 0; left > 0 && !in.failed(); --left) {

@@ -23,8 +23,10 @@ void State::on(const Step& step, const DropOrphans& drop) {
   const bool in_one = has(feature::shares) && !drop.lockspace.empty();
   std::vector<SessionId> dropped;
   bool permitted = true;
-  for (const auto& [id, session] : sessions_.sessions()) {
-    if (!session.bequeathed() || session.at.node != drop.node) continue;
+  for (const SessionId id : sessions_.bequeathed()) {
+    ++work_.others;
+    const Session& session = *sessions_.find(id);
+    if (session.at.node != drop.node) continue;
     if (drop.pid != 0 && session.pid != drop.pid) continue;
     if (may_speak_for(by, session.uid)) {
       dropped.push_back(id);
@@ -66,10 +68,11 @@ void State::on(const Step& step, const JoinLockspace& wanted) {
   const Status status = join(step, *sessions_.find(id), wanted);
   answer(step, wanted.request, status);
   if (status != Status::done) return;
-  change_barrier_members(wanted.lockspace, {}, step.effects);
   if (generation_of(wanted.lockspace) != before) {
+    change_barrier_members(wanted.lockspace, {}, step.effects);
     return tell_lockspace(wanted.lockspace, step.effects);
   }
+  add_barrier_member(wanted.lockspace, id, step.effects);
   step.effects.push_back(
       LockspaceChanged{step.origin, id, wanted.request.generation, wanted.lockspace});
 }
@@ -110,6 +113,7 @@ Status State::leave(const Step& step, const Session& session, const LeaveLockspa
   if (!member) return Status::not_found;
   if (!lockspace->lets(session.uid, session.is_in(lockspace->gid))) return Status::not_permitted;
   if (member->uses == 1) {
+    work_.others += lockspace->users.size();
     std::vector<SessionId> here;
     for (const SessionId id : lockspace->users) {
       const Session& user = *sessions_.find(id);
@@ -160,6 +164,7 @@ std::uint64_t State::generation_of(const std::string& name) const {
 void State::tell_lockspace(const std::string& name, Effects& effects) {
   const Lockspace* lockspace = lockspaces_.find(name);
   if (!lockspace) return;
+  work_.others += lockspace->users.size();
   for (const SessionId id : lockspace->users) {
     const Session& session = *sessions_.find(id);
     if (session.attached()) {
@@ -189,18 +194,19 @@ void State::keep_earlier_lives(const Processor& gone) {
   if (names.empty() || !has(feature::shares) || MUTANT("lockspace_earlier_lives_forgotten")) return;
   for (const std::set<SessionId>* left : {&sessions_.orphans(), &sessions_.dead()}) {
     for (const SessionId id : *left) {
+      ++work_.others;
       const Processor& at = sessions_.find(id)->at;
       if (at.node != gone.node || at == gone) continue;
-      std::set<std::string> locked = locked_by(id);
+      std::set<std::string> locked;
+      for (const std::string& name : names) {
+        if (locks_.holds_in(id, base::bytes_of(name))) locked.insert(name);
+      }
       std::vector<Processor> others = lockspaces_.kept_by(id);
       others.push_back(at);
       for (const Processor& other : others) {
         for (const std::string& name : lockspaces_.gone_from(other)) locked.erase(name);
       }
-      const bool keeps = std::any_of(names.begin(), names.end(), [&](const std::string& name) {
-        return locked.count(name) != 0;
-      });
-      if (keeps) lockspaces_.keep(gone, id);
+      if (!locked.empty()) lockspaces_.keep(gone, id);
     }
   }
 }
@@ -214,11 +220,9 @@ void State::return_to_lockspaces(SessionId id, const Processor& before, Effects&
   std::vector<Processor> lives = lockspaces_.kept_by(id);
   lives.insert(lives.begin(), before);
   const Processor now = sessions_.find(id)->at;
-  std::optional<std::set<std::string>> locked;
   for (const Processor& life : lives) {
     for (const std::string& name : lockspaces_.gone_from(life)) {
-      if (!locked) locked = locked_by(id);
-      const bool locks = locked->count(name) != 0;
+      const bool locks = locks_.holds_in(id, base::bytes_of(name));
       if (!locks && lockspaces_.find(name)->users.count(id) == 0) continue;
       const bool at_home = now.node == life.node || MUTANT("lockspace_return_from_anywhere");
       if (at_home && !MUTANT("lockspace_return_forgotten") &&
@@ -230,15 +234,6 @@ void State::return_to_lockspaces(SessionId id, const Processor& before, Effects&
       }
     }
   }
-}
-
-// The lockspaces in which it holds something.
-std::set<std::string> State::locked_by(SessionId id) const {
-  std::set<std::string> locked;
-  for (const dlm::LockView& lock : locks_.locks_of(id, locks_.count_of(id))) {
-    if (lock.granted) locked.emplace(base::text_of(lock.on.lockspace));
-  }
-  return locked;
 }
 
 // A member that failed is recovered when its locks are freed: those that its sessions have left,

@@ -1,6 +1,7 @@
 #include "lockd/state/session_table.h"
 
 #include <algorithm>
+#include <iterator>
 
 #include "base/check.h"
 #include "base/mutant.h"
@@ -212,11 +213,26 @@ const Session* SessionTable::find(SessionId id) const {
 }
 
 const Session* SessionTable::find_opened(const Processor& by, OpenNumber number) const {
-  // It is asked for new ones, and they are the last.
-  for (auto at = sessions_.rbegin(); at != sessions_.rend(); ++at) {
-    if (at->second.opened_by == by && at->second.number == number) return &at->second;
+  const auto end = opened_.upper_bound({by, number, SessionId{~std::uint64_t{0}}});
+  if (end == opened_.begin()) return nullptr;
+  const auto& [last_by, last_number, id] = *std::prev(end);
+  return last_by == by && last_number == number ? find(id) : nullptr;
+}
+
+std::vector<SessionId> SessionTable::served_by(const Processor& at) const {
+  std::vector<SessionId> found;
+  const auto add = [&](const std::set<SessionId>& ids) {
+    for (const SessionId id : ids) {
+      if (sessions_.at(id).at == at) found.push_back(id);
+    }
+  };
+  add(houses_);
+  for (auto user = per_user_.lower_bound({at.node, 0});
+       user != per_user_.end() && user->first.first == at.node; ++user) {
+    add(user->second);
   }
-  return nullptr;
+  std::sort(found.begin(), found.end());
+  return found;
 }
 
 OpenNumber SessionTable::highest_open(const Processor& by) const {
@@ -257,6 +273,7 @@ void SessionTable::add(Session session) {
   auto [at, added] = sessions_.emplace(id, std::move(session));
   CHECK(added);
   enter(at->second);
+  opened_.emplace(at->second.opened_by, at->second.number, id);
   for (const Reply& reply : at->second.replies) digest_ += digest_of(id, reply);
 }
 
@@ -316,6 +333,7 @@ void SessionTable::remove(SessionId id) {
   auto at = sessions_.find(id);
   CHECK(at != sessions_.end() && at->second.dead());
   withdraw(at->second);
+  opened_.erase({at->second.opened_by, at->second.number, id});
   sessions_.erase(at);
 }
 
@@ -401,6 +419,7 @@ void SessionTable::enter(Session& session) {
   }
   if (session.orphaned()) orphans_.insert(session.id);
   if (session.dead()) dead_.insert(session.id);
+  if (session.bequeathed()) bequeathed_.insert(session.id);
   if (session.orphaned() || session.dead()) ++left_[session.at];
 }
 
@@ -411,6 +430,7 @@ void SessionTable::withdraw(const Session& session) {
     user->second.erase(session.id);
     if (user->second.empty()) per_user_.erase(user);
   }
+  bequeathed_.erase(session.id);
   const bool left = orphans_.erase(session.id) + dead_.erase(session.id) > 0;
   if (!left) return;
   const auto at = left_.find(session.at);

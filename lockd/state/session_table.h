@@ -9,6 +9,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <tuple>
 #include <utility>
 #include <variant>
 #include <vector>
@@ -190,6 +191,10 @@ class SessionTable {
   const std::map<SessionId, Session>& sessions() const { return sessions_; }
   const std::set<SessionId>& orphans() const { return orphans_; }
   const std::set<SessionId>& dead() const { return dead_; }
+  const std::set<SessionId>& bequeathed() const { return bequeathed_; }
+
+  // The sessions that this daemon serves or served last, sorted.
+  std::vector<SessionId> served_by(const Processor& at) const;
 
   // The house that this daemon has; none if it is an orphan, or ended.
   std::optional<SessionId> house_of(const Processor& daemon) const;
@@ -258,7 +263,9 @@ class SessionTable {
   // Indices, rebuilt from the above.
   std::set<SessionId> orphans_;
   std::set<SessionId> dead_;
+  std::set<SessionId> bequeathed_;
   std::set<SessionId> houses_;
+  std::set<std::tuple<Processor, OpenNumber, SessionId>> opened_;
   std::map<std::pair<base::NodeId, std::uint32_t>, std::set<SessionId>> per_user_;
   std::map<Processor, std::size_t> left_;  // How many orphans and dead ones.
 };

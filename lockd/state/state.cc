@@ -47,12 +47,11 @@ State::State(const StateLimits& limits)
       barriers_(limits.barriers) {}
 
 void State::apply(Processor origin, const Command& command, Effects& effects) {
-  changes_.clear();
-  const std::uint64_t work_before = locks_.work();
+  begin_step();
   locks_.set_second(command.second);
-  if (has(feature::shares)) {
-    locks_.allow_looks(has(feature::rights) ? std::min(limits_.looks, kLooksForCommand)
-                                            : limits_.looks);
+  if (has(feature::shares)) locks_.allow_looks(looks_of_command());
+  if (const auto* publish = std::get_if<Publish>(&command.body)) {
+    for (const Publish::Right& right : publish->rights) work_.rights += 2 + right.holds.size();
   }
   barriers_.set_ring(command.ring);
   const Step step{origin, command.ring, effects};
@@ -60,13 +59,33 @@ void State::apply(Processor origin, const Command& command, Effects& effects) {
   std::visit([&](const auto& body) { on(step, body); }, command.body);
   if (lockspaces_.has_keepers()) settle_lockspaces(effects);
   if (watched_) locks_gone_ = locks_.take_gone();
-  work_ = locks_.work() - work_before;
+  end_step();
 }
 
-// Each change can lead to a scan, which compares each lock of a resource with each other one.
+// The tables count without end, so end_step() takes the difference from the counts noted here.
+void State::begin_step() {
+  changes_.clear();
+  if (has(feature::bounded_steps)) locks_.bound_step(limits_.purge_step);
+  work_ = {.locks = locks_.work(),
+           .others = 0 - lockspaces_.work() - barriers_.work(),
+           .sessions = sessions_.sessions().size(),
+           .lockspaces = lockspaces_.all().size(),
+           .parties = barriers_.places() + barriers_.remembered()};
+}
+
+void State::end_step() {
+  work_.locks = locks_.work() - work_.locks;
+  work_.others += lockspaces_.work() + barriers_.work();
+  last_work_ = work_;
+}
+
+std::size_t State::looks_of_command() const {
+  return has(feature::rights) ? std::min(limits_.looks, kLooksForCommand) : limits_.looks;
+}
+
 std::uint64_t State::work_bound() const {
-  const std::uint64_t locks = locks_.locks() + changes_.size() + 2;
-  return 4 * (changes_.size() + 1) * locks * locks;
+  return has(feature::bounded_steps) ? last_work_.bound(limits_.purge_step, looks_of_command())
+                                     : last_work_.bound();
 }
 
 void State::set_watched(bool watched) {
@@ -81,12 +100,13 @@ void State::set_watched(bool watched) {
 void State::apply_departures(const RingId& ring, std::span<const Departure> departures,
                              Effects& effects) {
   if (MUTANT("state_cold_flag_not_replicated")) cold_.reset();
-  changes_.clear();
+  begin_step();
+  if (has(feature::bounded_steps)) locks_.allow_looks(looks_of_command());
   barriers_.set_ring(ring);
   if (MUTANT("departures_forgotten")) return;
-  const std::uint64_t work_before = locks_.work();
   for (const Departure& departure : departures) {
     for (SessionId id : left_at(departure.processor)) {
+      ++work_.others;
       // What a dead one has not given up yet stays with nobody any more.
       if (sessions_.find(id)->dead()) {
         sessions_.kill_again(id, dlm::Ending::node_gone);
@@ -95,7 +115,10 @@ void State::apply_departures(const RingId& ring, std::span<const Departure> depa
       sessions_.orphan(id, departure.ring);
       const Session& session = *sessions_.find(id);
       effects.push_back(BecameOrphan{departure.processor, *session.mark()});
-      if (session.house()) strand_rights(id, effects);
+      if (session.house()) {
+        work_.rights += locks_.count_of(id);
+        strand_rights(id, effects);
+      }
       if (MUTANT("state_departure_frees_at_once") ||
           (MUTANT("right_freed_at_departure") && session.house())) {
         end_session(session, SessionEnded::Reason::expired, dlm::Ending::node_gone, effects);
@@ -105,7 +128,7 @@ void State::apply_departures(const RingId& ring, std::span<const Departure> depa
   std::vector<Processor> failed;
   for (const Departure& departure : departures) failed.push_back(departure.processor);
   depart_from_lockspaces(failed, effects);
-  work_ = locks_.work() - work_before;
+  end_step();
 }
 
 void State::start_cold(RingId ring, std::uint64_t token_base, base::Duration longest_lease) {
@@ -222,11 +245,16 @@ void State::end_session(const Session& session, SessionEnded::Reason reason, dlm
 }
 
 void State::on(const Step& step, const Purge&) {
+  if (locks_.has_postponed()) {
+    const std::size_t before = changes_.size();
+    locks_.continue_postponed(changes_);
+    settle(before, step.effects);
+  }
   std::size_t budget = limits_.purge_step;
   while (budget > 0 && !drops_.empty()) {
     budget -= std::min(budget, drop_some(budget, step.effects));
   }
-  while (budget > 0 && purge_pending()) {
+  while (budget > 0 && has_locks_to_free()) {
     const SessionId next = sessions_.dead().empty() ? kNobody : *sessions_.dead().begin();
     budget -= std::min(budget, free_some(next, budget, step.effects));
   }
@@ -258,6 +286,7 @@ void State::follow_format() {
   if (has(feature::shares)) limits.lockspaces = limits.resources;
   locks_.set_limits(limits);
   barriers_.set_shares(has(feature::shares));
+  lockspaces_.set_digest_of_each_user(has(feature::bounded_steps));
 }
 
 void State::on(const Step& step, const ColdEnd& end) {
@@ -302,20 +331,24 @@ std::size_t State::free_some(SessionId id, std::size_t budget, Effects& effects)
   const Session* session = sessions_.find(id);
   const dlm::Ending how =
       id == kNobody ? dlm::Ending::purged : std::get<Dead>(session->standing).how;
+  const std::size_t orphans_before = locks_.orphans_of(id);
   const bool all = locks_.release_some(id, how, budget, changes_);
   const std::size_t used = changes_.size() - before;
+  std::size_t without_effect =
+      how == dlm::Ending::closed ? locks_.orphans_of(id) - orphans_before : 0;
   settle(before, effects);
   if (all && id != kNobody) {
     if (locks_.count_of(id) > 0) {
       sessions_.bequeath(id);
     } else {
-      lockspaces_.remove_user(id);
+      without_effect += lockspaces_.remove_user(id);
       if (watched_) sessions_gone_.push_back(*session);
       sessions_.remove(id);
     }
     settle_lockspaces(effects);
   }
-  return std::max<std::size_t>(used, 1);
+  const bool counts_all = has(feature::bounded_steps) && !MUTANT("purge_counts_effects_only");
+  return std::max<std::size_t>(used + (counts_all ? without_effect : 0), 1);
 }
 
 const Session* State::find_opened(const Processor& by, OpenNumber number) const {
@@ -325,18 +358,17 @@ const Session* State::find_opened(const Processor& by, OpenNumber number) const 
 
 // Those for whom this processor speaks, or would.
 std::vector<SessionId> State::left_at(const Processor& at) const {
-  std::vector<SessionId> found;
-  for (const auto& [id, session] : sessions_.sessions()) {
-    if (!session.orphaned() && session.at == at) found.push_back(id);
-  }
+  std::vector<SessionId> found = sessions_.served_by(at);
+  std::erase_if(found, [&](SessionId id) { return sessions_.orphans().count(id) != 0; });
   return found;
 }
 
 std::vector<SessionId> State::attached_to(const Processor& at) const {
-  std::vector<SessionId> found;
-  for (const auto& [id, session] : sessions_.sessions()) {
-    if (session.attached() && session.at == at && !session.house()) found.push_back(id);
-  }
+  std::vector<SessionId> found = sessions_.served_by(at);
+  std::erase_if(found, [&](SessionId id) {
+    const Session& session = *sessions_.find(id);
+    return !session.attached() || session.house();
+  });
   return found;
 }
 
@@ -352,6 +384,10 @@ bool State::waits(const Mark& mark) const {
 }
 
 bool State::purge_pending() const {
+  return has_locks_to_free() || locks_.has_postponed();
+}
+
+bool State::has_locks_to_free() const {
   return !sessions_.dead().empty() || !drops_.empty() || (!cold_ && locks_.count_of(kNobody) > 0);
 }
 
@@ -366,7 +402,7 @@ StateCounts State::counts() const {
     counts.rights += locks_.count_of(house);
   }
   counts.locks -= counts.rights;
-  counts.resources -= locks_.resources_of_rights(sessions_.houses());
+  counts.resources -= locks_.resources_of_rights();
   counts.waiting = locks_.waiters();
   counts.barriers = barriers_.barriers();
   counts.outcomes = barriers_.outcomes();

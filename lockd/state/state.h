@@ -28,6 +28,7 @@
 #include "lockd/state/effects.h"
 #include "lockd/state/lockspace_table.h"
 #include "lockd/state/session_table.h"
+#include "lockd/state/work.h"
 
 namespace lockd {
 
@@ -52,6 +53,7 @@ struct StateLimits {
   barrier::Limits barriers;
 
   // About how many effects on locks one command may have by freeing those of an ended session.
+  // With bounded steps it also limits the grants and notifications that follow from one command.
   std::size_t purge_step = 512;
 
   // From kFormatOfShares on: how many places in queues and holders the search for deadlocks may
@@ -154,8 +156,8 @@ class State {
     return locks_.locks_of(session, most);
   }
 
-  // True while there is something left to free: somebody must order PURGE, again and again, also on
-  // an idle ring [safety rule 59].
+  // True while there is something left to free, or a postponed scan of a queue: somebody must order
+  // PURGE, again and again, also on an idle ring [safety rule 59].
   bool purge_pending() const;
 
   // The ring that made the table cold, while it is.
@@ -199,7 +201,7 @@ class State {
 
   // The work of the last apply() or apply_departures(): the number of records that it visited. A
   // command whose work exceeds work_bound() is a bug (docs/locks.md, "Work of one command").
-  std::uint64_t work() const { return work_; }
+  std::uint64_t work() const { return last_work_.total(); }
   std::uint64_t work_bound() const;
 
   // Whether somebody watches, and so wants to know by name what the last command has removed.
@@ -228,6 +230,12 @@ class State {
     RingId ring;
     Effects& effects;
   };
+
+  // These enclose each command, and the departures of an ACTIVATE.
+  void begin_step();
+  void end_step();
+  std::size_t looks_of_command() const;
+  bool has_locks_to_free() const;
 
   // Sessions: state.cc.
   void on(const Step& step, const Open& open);
@@ -312,7 +320,6 @@ class State {
   void depart_from_lockspaces(const std::vector<Processor>& failed, Effects& effects);
   void keep_earlier_lives(const Processor& gone);
   void return_to_lockspaces(SessionId id, const Processor& before, Effects& effects);
-  std::set<std::string> locked_by(SessionId id) const;
   bool is_waited_for(const Processor& gone);
   void settle_lockspaces(Effects& effects);
 
@@ -333,6 +340,7 @@ class State {
   barrier::Membership members_of(const std::string& lockspace) const;
   void change_barrier_members(const std::string& lockspace, std::vector<Processor> failed,
                               Effects& effects);
+  void add_barrier_member(const std::string& lockspace, SessionId session, Effects& effects);
   void end_at_barriers(const Session& session, Effects& effects);
 
   // The first of them is the answer to the request.
@@ -362,7 +370,10 @@ class State {
 
   // What the current command has changed in the lock table.
   dlm::Effects changes_;
-  std::uint64_t work_ = 0;
+
+  // Queries between two commands count into work_ too, so the result is kept apart.
+  mutable CommandWork work_;
+  CommandWork last_work_;
 
   std::deque<SeenDeadlock> deadlocks_;
 

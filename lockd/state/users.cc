@@ -24,6 +24,7 @@ bool State::lets_lock(const Session& session, std::size_t more) const {
   return lets_take(limits_.locks.locks, locks_.locks(), more, session.uid == kRoot, [&] {
     std::size_t own = 0;
     for (const SessionId id : sessions_.of_user(session.at.node, session.uid)) {
+      ++work_.others;
       own += locks_.count_of(id);
     }
     return own;

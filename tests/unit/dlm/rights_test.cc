@@ -262,9 +262,9 @@ TEST_CASE("people see locks and no rights") {
   table.visit_locks(in_default("a"), 0, 9,
                     [&](const LockView& view) { shown.push_back(view.lock); });
   CHECK(shown == std::vector{lock(2, 1)});
-  CHECK(table.resources_of_rights({kHouse}) == 0);
+  CHECK(table.resources_of_rights() == 0);
   release(table, lock(2, 1), token_of(table, lock(2, 1)));
-  CHECK(table.resources_of_rights({kHouse}) == 1);
+  CHECK(table.resources_of_rights() == 1);
   publish(table, right);
 }
 

@@ -1,0 +1,102 @@
+// An ordered index of the locks that the rules must find without walking a list. The store keeps it
+// up to date (dlm/store_index.cc). It is derived from the records, so neither the image nor the
+// digest contains it.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <iterator>
+#include <set>
+#include <tuple>
+
+#include "dlm/lock.h"
+#include "dlm/slots.h"
+
+namespace dlm {
+
+// What a lock is indexed as. The locks of one role are divided into groups that the rules treat
+// alike, so the first lock of a group stands for all of it. Unless stated otherwise, a role belongs
+// to a resource and has a small, fixed number of groups.
+enum class Role : std::uint8_t {
+  // Holders, ordered by token.
+  listener,     // It asked for notifications.
+  right,        // It is a right that is not stranded.
+  slot_holder,  // It holds a slot of a semaphore. The order is by the number of slots.
+  orphan,       // There is a group for each session and mode.
+
+  // Waits, ordered by their place in the queue.
+  conversion,
+  unordered_conversion,  // It has no_order.
+  demotable_conversion,  // It has demote_on_deadlock, and a mode to lose.
+  yielding_conversion,   // It has no_deadlock_wait, and can still be asked to give way.
+  unordered_request,     // It has no_order.
+  waiting_try,           // It has no_queue, and waits for a right to come back.
+
+  // Roles that belong to a session, ordered by token.
+  orphan_in_lockspace,  // There is a group for each lockspace.
+  sample,               // One of every 32 granted locks, as entry points into the session's list.
+};
+
+class Index {
+ public:
+  struct Group {
+    Slot of = kNoSlot;  // The resource or the session.
+    Role role{};
+    std::uint64_t number = 0;
+
+    friend auto operator<=>(const Group&, const Group&) = default;
+  };
+
+  struct Entry {
+    Group group;
+    std::uint64_t order = 0;
+    LockName name;  // Breaks ties in the same way on every node.
+    Slot lock = kNoSlot;
+
+    friend bool operator<(const Entry& a, const Entry& b) {
+      return std::tie(a.group, a.order, a.name) < std::tie(b.group, b.order, b.name);
+    }
+  };
+
+  // Adding an entry twice, or removing one that is absent, does nothing.
+  void add(const Entry& entry) { entries_.insert(entry); }
+  void remove(const Entry& entry) { entries_.erase(entry); }
+
+  // Each of these returns kNoSlot if the group has no such lock.
+  Slot first_from(const Group& group, std::uint64_t order) const {
+    return lock_at(entries_.lower_bound({group, order, {}}), group);
+  }
+  Slot next(const Entry& entry) const { return lock_at(entries_.upper_bound(entry), entry.group); }
+  Slot last(const Group& group) const {
+    const auto end = end_of(group);
+    return end == entries_.begin() ? kNoSlot : lock_at(std::prev(end), group);
+  }
+
+  // Visits the first lock of each group of a role. The visitor must not change the index.
+  template <typename Visit>
+  void visit_groups(Slot of, Role role, Visit visit) const {
+    for (auto at = entries_.lower_bound({{of, role, 0}, 0, {}});
+         at != entries_.end() && at->group.of == of && at->group.role == role;
+         at = end_of(at->group)) {
+      visit(at->lock);
+    }
+  }
+
+  // An estimate: a node of the tree has four words besides its entry.
+  std::size_t memory() const { return entries_.size() * (sizeof(Entry) + 4 * sizeof(void*)); }
+
+ private:
+  using Iterator = std::set<Entry>::const_iterator;
+
+  Iterator end_of(const Group& group) const {
+    return entries_.lower_bound({{group.of, group.role, group.number + 1}, 0, {}});
+  }
+
+  Slot lock_at(Iterator at, const Group& group) const {
+    return at != entries_.end() && at->group == group ? at->lock : kNoSlot;
+  }
+
+  std::set<Entry> entries_;
+};
+
+}  // namespace dlm
