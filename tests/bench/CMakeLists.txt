@@ -15,8 +15,9 @@ find_package(Threads REQUIRED)
 ringlock_program(two_mutexes SOURCES two_mutexes.cc LINKS liblock Threads::Threads)
 ringlock_program(deadlock_search SOURCES deadlock_search.cc LINKS dlm lockd_core)
 ringlock_program(many_sessions SOURCES many_sessions.cc LINKS lockd_core)
+ringlock_program(longest_step SOURCES longest_step.cc worst_shapes.cc LINKS lockd_state)
 # No test needs these: whoever measures builds them by name.
-set_target_properties(two_mutexes deadlock_search many_sessions PROPERTIES EXCLUDE_FROM_ALL ON)
+set_target_properties(two_mutexes deadlock_search many_sessions longest_step PROPERTIES EXCLUDE_FROM_ALL ON)
 
 ringlock_test(load_test SOURCES load_test.cc LINKS load_parts)
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
