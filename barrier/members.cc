@@ -39,7 +39,11 @@ void Table::set_members(Lockspaces::iterator at, const Membership& now) {
   Lockspace& lockspace = at->second;
   const std::uint64_t seed = digest_of_name(at->first);
   digest_ -= digest_of_header(at->first, lockspace);
+  lockspace.generation = now.generation;
+  lockspace.nodes = {now.nodes.begin(), now.nodes.end()};
+  digest_ += digest_of_header(at->first, lockspace);
   work_ += lockspace.sessions.size() + now.sessions.size();
+  if (std::ranges::equal(lockspace.sessions, now.sessions)) return;
   const std::set<SessionId> before =
       std::exchange(lockspace.sessions, {now.sessions.begin(), now.sessions.end()});
   std::vector<SessionId> changed;
@@ -52,9 +56,6 @@ void Table::set_members(Lockspaces::iterator at, const Membership& now) {
       digest_ += digest_of_user(seed, session);
     }
   }
-  lockspace.generation = now.generation;
-  lockspace.nodes = {now.nodes.begin(), now.nodes.end()};
-  digest_ += digest_of_header(at->first, lockspace);
 }
 
 bool Table::is_member(const Name& name, Unit unit, SessionId session, const Processor& at) const {
@@ -94,20 +95,21 @@ void Table::change_members(const MembersChanged& change, Effects& effects) {
   const auto lockspace = lockspaces_.find(change.lockspace);
   if (lockspace == lockspaces_.end()) return;
   const std::set<Processor> nodes = lockspace->second.nodes;
-  const std::set<SessionId> sessions = lockspace->second.sessions;
+  std::set<SessionId> new_sessions;
+  if (!std::ranges::equal(lockspace->second.sessions, change.now.sessions)) {
+    for (const SessionId session : change.now.sessions) {
+      if (lockspace->second.sessions.count(session) == 0) new_sessions.insert(session);
+    }
+  }
   set_members(lockspace, change.now);
   const std::set<Processor> failed{change.failed.begin(), change.failed.end()};
   std::vector<Processor> lost;
   for (const Processor& node : failed) {
     if (nodes.count(node) != 0 && lockspace->second.nodes.count(node) == 0) lost.push_back(node);
   }
-  const auto joined = [](const auto& now, const auto& before) {
-    return static_cast<std::size_t>(std::count_if(
-        now.begin(), now.end(), [&](const auto& member) { return before.count(member) == 0; }));
-  };
-  const std::size_t joined_nodes = joined(lockspace->second.nodes, nodes);
-  const std::size_t joined_sessions = joined(lockspace->second.sessions, sessions);
-  follow_members(change.lockspace, lost, joined_nodes, joined_sessions, effects);
+  const auto joined_nodes = static_cast<std::size_t>(std::ranges::count_if(
+      lockspace->second.nodes, [&](const Processor& node) { return nodes.count(node) == 0; }));
+  follow_members(change.lockspace, lost, joined_nodes, new_sessions.size(), effects);
 }
 
 void Table::add_member(const std::string& name, SessionId session, Effects& effects) {

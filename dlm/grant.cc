@@ -18,6 +18,16 @@ Slot earlier(const Store& store, Slot a, Slot b) {
   return store.wait_of(store.locks()[a]).place < store.wait_of(store.locks()[b]).place ? a : b;
 }
 
+// A queue of many conversions with special flags has many groups, and each scan and each grant has
+// to look at all of them. So they count as several changes.
+constexpr std::uint32_t kManyConversions = 8;
+constexpr std::size_t kCostOfManyGroups = 4;
+
+bool has_many_groups(const Store& store, Slot resource) {
+  const QueuesRecord& queues = *store.queues_of(store.resources()[resource]);
+  return queues.special > 0 && queues.converters > kManyConversions;
+}
+
 }  // namespace
 
 // Beside what all others hold on the resource, converting ones too.
@@ -132,9 +142,12 @@ void Table::enqueue(WaitRecord wait, const std::optional<ValueBlock>& value) {
 // After something has gone: grants what can go now, and lets the holders know of what can not.
 void Table::scan(Slot resource, Effects& effects) {
   if (store_.resources()[resource].queues == kNoSlot) return;
+  const bool costly = has_many_groups(store_, resource);
+  if (costly && changes_left_ == 0) return postpone(resource);
   const bool finished = grant_converting(resource, effects) && grant_waiting(resource, effects) &&
                         refuse_tries(resource, effects) &&
                         (MUTANT("dlm_scan_tells_nobody") || notify_of_waiting(resource, effects));
+  if (costly) spend(kCostOfManyGroups);
   if (!finished) return postpone(resource);
   if (store_.resources()[resource].queues != kNoSlot) store_.set_postponed(resource, 0);
 }
@@ -195,7 +208,7 @@ Slot Table::next_conversion(Slot resource) const {
 bool Table::grant_converting(Slot resource, Effects& effects) {
   for (Slot lock = next_conversion(resource); lock != kNoSlot; lock = next_conversion(resource)) {
     if (changes_left_ == 0) return false;
-    spend(1);
+    spend(has_many_groups(store_, resource) ? kCostOfManyGroups : 1);
     const WaitRecord wait = store_.wait_of(store_.locks()[lock]);
     Mode mode = wait.mode;
     if (judge(lock, mode, When::queued) == Verdict::demote) {

@@ -143,7 +143,6 @@ void Table::Loader::read_resource(base::ByteReader& in) {
     store_.invalidate_value(resource_);
   }
   last_drawn_ = std::max(last_drawn_, postponed_);
-  held_ = {};
   holders_ = granted_left_;
   first_holder_ = static_cast<std::uint32_t>(store_.locks().size());
   --resources_left_;
@@ -213,18 +212,16 @@ std::optional<Slot> Table::Loader::read_lock(base::ByteReader& in, bool granted)
   }
   const ResourceRecord& on = store_.resources()[resource_];
   const std::uint64_t before = on.granted.empty() ? 0 : store_.locks()[on.granted.last].token;
-  // Tokens can be equal, because clients report the tokens of their cached locks themselves. A
-  // stranded right only blocks others, and nobody relies on it, so any mode may stand beside it.
-  const bool stranded = (flags & base::lock_flag::stranded) != 0;
+  // Tokens can be equal, because clients report the tokens of their cached locks themselves.
   const bool in_order =
       token != 0 && (MUTANT("dlm_equal_tokens_not_loaded") ? token > before : token >= before);
-  const bool fits = stranded || fits_beside(held_, *mode) || store_.has_free_slot(resource_, slots);
+  const bool fits =
+      fits_beside(store_.held_on(on), *mode) || store_.has_free_slot(resource_, slots);
   if (store_.locks().size() == locks_ || store_.find_lock(name) != kNoSlot ||
       (granted && (!in_order || !fits))) {
     fail(LoadError::contradictory);
     return std::nullopt;
   }
-  if (granted && !stranded) ++held_[index_of(*mode)];
   last_drawn_ = std::max(last_drawn_, token);
   return store_.load_lock({name, resource_, flags, owner, slots}, *mode, token, since, *notified,
                           orphan != 0);

@@ -92,7 +92,6 @@ class Table::Loader {
   // Of the resource that is read.
   Slot resource_ = kNoSlot;
   std::uint64_t postponed_ = 0;
-  ModeCounts held_ = {};  // Without stranded rights.
   std::uint32_t holders_ = 0;
   std::uint32_t first_holder_ = 0;
   std::uint32_t granted_left_ = 0;

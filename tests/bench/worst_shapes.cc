@@ -20,7 +20,8 @@ using dlm::Mode;
 using lockd::Reply;
 using std::to_string;
 
-constexpr std::size_t kImagePieceBytes = std::size_t{64} * 1024;
+// The size of the chunks in which a daemon sends a snapshot.
+constexpr std::size_t kImagePieceBytes = std::size_t{16} * 1024;
 
 std::vector<Client> fill_name(ShapedState& s, std::size_t size, Mode mode, dlm::LockFlags flags) {
   return s.fill(size, [&](Client& c, std::size_t) { s.acquire({}, c, "x", mode, flags); });
@@ -175,7 +176,7 @@ void full_sessions(ShapedState& s, std::size_t size) {
   s.purge();
 }
 
-// All names were asked for while the table was cold.
+// The names are asked for while the table is cold. It takes as many as one session may lock.
 void cold(ShapedState& s, std::size_t size) {
   s.start_cold();
   s.fill(size, [&](Client& c, std::size_t i) { s.acquire({}, c, to_string(i), Mode::ex); });
@@ -211,22 +212,27 @@ void rights(ShapedState& s, std::size_t size) {
     s.release({}, keeper, s.acquire({}, keeper, i == 0 ? "x" : to_string(i), Mode::pr), flag::keep);
   }
   const std::vector<Client> clients = fill_name(s, size, Mode::pr, 0);
-  lockd::Publish publish{*s.state().houses().begin(), {}};
-  std::uint64_t id = ShapedState::kLocksOfSession;
-  for (const dlm::LockView& right : s.state().locks_of(publish.house, lockd::kRightsPublishedMax)) {
-    std::vector<lockd::Publish::Hold> holds;
-    while (holds.size() < 4) {
-      holds.push_back({clients.front().session,
-                       lockd::kFirstGeneration,
-                       base::RequestId{++id},
-                       base::Token{base::value(right.token) + 1 + holds.size()},
-                       Mode::pr,
-                       {}});
-    }
-    publish.rights.push_back({right.lock.acquired_by, holds});
-  }
   s.observe("counts", [&] { CHECK(s.state().counts().rights == rights); });
-  s.apply("publish", keeper.at, publish);
+  const base::SessionId house = *s.state().houses().begin();
+  std::uint64_t id = ShapedState::kLocksOfSession;
+  const auto publish = [&](base::SessionId holder, std::size_t holds_of_right) {
+    lockd::Publish command{house, {}};
+    for (const dlm::LockView& right : s.state().locks_of(house, lockd::kRightsPublishedMax)) {
+      std::vector<lockd::Publish::Hold> holds;
+      while (holds.size() < holds_of_right) {
+        holds.push_back({holder,
+                         lockd::kFirstGeneration,
+                         base::RequestId{++id},
+                         base::Token{base::value(right.token) + holds_of_right - holds.size()},
+                         Mode::pr,
+                         {}});
+      }
+      command.rights.push_back({right.lock.acquired_by, holds});
+    }
+    s.apply("publish", keeper.at, command);
+  };
+  publish(clients.front().session, 4);
+  publish(keeper.session, lockd::kHoldsMax);
   s.depart(2);
 }
 
