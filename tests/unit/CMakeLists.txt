@@ -60,6 +60,12 @@ ringlock_test(lockd_test MUTABLE
     lockd/daemon_test.cc
     lockd/test_cluster.cc
   LINKS lockd_core)
+ringlock_test(lockd_steps_test MUTABLE
+  SOURCES
+    lockd/state/bounded_steps_test.cc
+    lockd/state/every_table_loads_test.cc
+    ${PROJECT_SOURCE_DIR}/tests/bench/worst_shapes.cc
+  LINKS lockd_state)
 ringlock_test(lockd_members_test MUTABLE
   SOURCES
     lockd/clients/member_requests_test.cc
