@@ -58,6 +58,9 @@ inline constexpr Feature checked_adoption{6, 1, "checks of adoptions"};
 // Every step of the table has a bound on its work.
 inline constexpr Feature bounded_steps{6, 1, "bounded steps"};
 
+// A slow reader pauses only its own groups.
+inline constexpr Feature group_pauses{6, 1, "pauses of single groups"};
+
 }  // namespace feature
 
 }  // namespace base

@@ -84,7 +84,7 @@ bool knows_processes(const Replica& replica) {
 
 bool knows_group_pauses(const Replica& replica) {
   const MemberSetPtr set = replica.member_set();
-  return set != nullptr && set->format >= feature::bounded_steps.format;
+  return set != nullptr && set->format >= feature::group_pauses.format;
 }
 
 std::optional<protocol::EvsDenial> Instances::enter(ConnectionId connection,
