@@ -49,6 +49,7 @@ std::optional<Effect> Table::leave_right(Slot slot, SessionId keeper, bool busy)
 }
 
 bool Table::may_hold(const Hold& hold, const LockRecord& right) const {
+  if (is_placeholder(right.flags)) return false;  // It has no tokens to give.
   const std::uint64_t token = base::value(hold.token);
   return hold.mode != Mode::nl && covers(right.mode, hold.mode) && token > right.token &&
          token - right.token < tokens_of_right(right.flags) &&
