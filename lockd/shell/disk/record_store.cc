@@ -19,30 +19,54 @@ namespace {
 
 using liblock::Descriptor;
 
-// Zeros if the file system does not say.
+// The birth time is 0 if the file system does not report one, or a sandbox forbids statx().
 FileMark mark_of(int fd) {
+  struct stat basic {};
+  FileMark mark{fstat(fd, &basic) == 0 ? basic.st_ino : 0, 0};
   struct statx status {};
-  if (statx(fd, "", AT_EMPTY_PATH, STATX_INO | STATX_BTIME, &status) != 0) return {};
-  FileMark mark{status.stx_ino, 0};
-  if ((status.stx_mask & STATX_BTIME) != 0) {
+  if (statx(fd, "", AT_EMPTY_PATH, STATX_BTIME, &status) == 0 &&
+      (status.stx_mask & STATX_BTIME) != 0) {
     mark.born = static_cast<std::uint64_t>(status.stx_btime.tv_sec) * 1'000'000'000 +
                 status.stx_btime.tv_nsec;
   }
   return mark;
 }
 
-base::Buffer content_of(int fd) {
-  base::Buffer content(kSetRecordFileBytes);
+// An update of the kernel can make birth times appear on all nodes at once, so only what is known
+// on both sides is compared [safety rule 41].
+bool is_same_file(const FileMark& recorded, const FileMark& found) {
+  const auto agree = [](std::uint64_t a, std::uint64_t b) { return a == 0 || b == 0 || a == b; };
+  return agree(recorded.inode, found.inode) && agree(recorded.born, found.born);
+}
+
+struct FileContent {
+  base::Buffer bytes;
+  FileMark mark;
+};
+
+// Fails with errno. A file that is missing, or is a folder, has no bytes. Any other failure says
+// nothing about what the file holds, so the caller must not take it for a damaged record.
+base::Result<FileContent, int> read_content(const std::string& path) {
+  const Descriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK));
+  if (!file && errno == ENOENT) return FileContent{};
+  if (!file) return base::error(int{errno});
+  base::Buffer bytes(kSetRecordFileBytes);
   std::size_t size = 0;
-  while (size < content.size()) {
+  while (size < bytes.size()) {
     const ssize_t got =
-        pread(fd, content.data() + size, content.size() - size, static_cast<off_t>(size));
+        pread(file.get(), bytes.data() + size, bytes.size() - size, static_cast<off_t>(size));
     if (got < 0 && errno == EINTR) continue;
+    if (got < 0 && errno != EISDIR) return base::error(int{errno});
     if (got <= 0) break;
     size += static_cast<std::size_t>(got);
   }
-  content.resize(size);
-  return content;
+  bytes.resize(size);
+  return FileContent{std::move(bytes), mark_of(file.get())};
+}
+
+std::string read_failure(const std::string& path, int error) {
+  return "record " + path + " cannot be read: " + reason(error) +
+         "; check the disk and the permissions, and try again";
 }
 
 struct Found {
@@ -50,12 +74,12 @@ struct Found {
   bool is_original = false;  // It lies in the file that it was written into.
 };
 
-Found find_record(const std::string& path) {
-  const Descriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NOFOLLOW));
-  if (!file) return {};
-  std::optional<SetRecord> found = choose_set_record(content_of(file.get()));
-  if (!found) return {};
-  return {std::move(found->record), found->file == mark_of(file.get())};
+base::Result<Found, std::string> find_record(const std::string& path) {
+  const auto content = read_content(path);
+  if (!content) return base::error(read_failure(path, content.error()));
+  std::optional<SetRecord> found = choose_set_record(content->bytes);
+  if (!found) return Found{};
+  return Found{std::move(found->record), is_same_file(found->file, content->mark)};
 }
 
 // Errno of what failed; 0 if it is durable.
@@ -91,11 +115,12 @@ base::Buffer proof_of(const StoreId& store, const FileMark& file) {
 }
 
 // An inode alone proves nothing: a restored file often gets the number of the deleted one.
-bool proves(const std::string& path, const StoreId& store) {
-  const Descriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK));
-  if (!file) return false;
-  const FileMark mark = mark_of(file.get());
-  return mark.born != 0 && content_of(file.get()) == proof_of(store, mark);
+base::Result<bool, std::string> proves(const std::string& path, const StoreId& store) {
+  const auto content = read_content(path);
+  if (content) return content->mark.born != 0 && content->bytes == proof_of(store, content->mark);
+  // The daemon makes neither a link nor a file that it may not read.
+  if (content.error() == ELOOP || content.error() == EACCES) return false;
+  return base::error(read_failure(path, content.error()));
 }
 
 // True if it is durable.
@@ -128,22 +153,19 @@ base::Result<RecordStore, RecordFile::Error> RecordStore::examine(const std::str
   std::optional<Record> best = store.first_.record();
   store.uses_first_ = best.has_value() || access(store.proof_path().c_str(), F_OK) == 0;
 
-  const Descriptor second(::open(store.second_path().c_str(), O_RDONLY | O_CLOEXEC | O_NOFOLLOW));
-  if (second) {
-    std::optional<SetRecord> found = choose_set_record(content_of(second.get()));
-    if (found && (found->record.cluster != cluster || found->record.node != self)) {
+  auto second = find_record(store.second_path());
+  if (!second) return base::error(RecordFile::Error{Trouble::unusable, second.error()});
+  if (std::optional<Record>& found = second->record) {
+    if (found->cluster != cluster || found->node != self) {
       return base::error(RecordFile::Error{
           Trouble::foreign,
           "record " + store.second_path() +
               " is of another node or cluster; name another state_dir, or correct "
               "node_id and the uuid in [cluster]"});
     }
-    store.is_second_ = found && (!best || found->record.generation > best->generation);
-    if (store.is_second_ && found->file != mark_of(second.get())) store.loss_ = Loss::copied;
-    if (store.is_second_) best = std::move(found->record);
-  } else if (errno != ENOENT) {
-    return base::error(RecordFile::Error{
-        Trouble::unusable, "record " + store.second_path() + " cannot be read: " + reason(errno)});
+    store.is_second_ = !best || found->generation > best->generation;
+    if (store.is_second_ && !second->is_original) store.loss_ = Loss::copied;
+    if (store.is_second_) best = std::move(found);
   }
   if (!best) store.loss_ = Loss::damaged;
   store.record_ = best ? std::move(*best) : Record{};
@@ -193,7 +215,9 @@ base::Result<void, std::string> RecordStore::begin_anew(const ClusterId& cluster
 // its own slot, before the other one, which may have the last record that is there for certain.
 base::Result<void, std::string> RecordStore::renew_first() {
   if (auto again = first_.write(record_); !again) return again;
-  is_proven_ = proves(proof_path(), record_.store);
+  const auto proven = proves(proof_path(), record_.store);
+  if (!proven) return base::error(proven.error());
+  is_proven_ = *proven;
   if (is_proven_) return {};
   const auto store = draw_store();
   if (!store) return base::error(store.error());
@@ -283,11 +307,13 @@ base::Result<std::string, std::string> RecordStore::accept_copy(const std::strin
   RecordStore store(state_dir, std::move(*first));
   // A daemon that was started with the copy has put it aside, and begun a new record, which
   // promised nothing before it got the vote.
-  const Found second = find_record(store.second_path());
-  const Found copy = find_record(store.copy_path());
+  const auto second = find_record(store.second_path());
+  if (!second) return base::error(second.error());
+  const auto copy = find_record(store.copy_path());
+  if (!copy) return base::error(copy.error());
   const bool votes =
-      second.record && second.is_original && second.record->role == RecordRole::voter;
-  const Found& found = copy.record && !votes ? copy : second;
+      second->record && second->is_original && second->record->role == RecordRole::voter;
+  const Found& found = copy->record && !votes ? *copy : *second;
   if (!found.record || found.record->cluster != cluster || found.record->node != self) {
     return base::error("in " + state_dir + " is no record that was moved; nothing was changed");
   }
@@ -296,11 +322,13 @@ base::Result<std::string, std::string> RecordStore::accept_copy(const std::strin
                        " was not moved, and counts; nothing was changed");
   }
   store.record_ = *found.record;
-  for (const std::optional<Record>& begun : {store.first_.record(), second.record}) {
-    if (!begun) continue;
-    store.record_.generation = std::max(store.record_.generation, begun->generation + 1);
-    store.record_.token_ceiling = std::max(store.record_.token_ceiling, begun->token_ceiling);
-  }
+  const auto stay_above = [&record = store.record_](const std::optional<Record>& begun) {
+    if (!begun) return;
+    record.generation = std::max(record.generation, begun->generation + 1);
+    record.token_ceiling = std::max(record.token_ceiling, begun->token_ceiling);
+  };
+  stay_above(store.first_.record());
+  stay_above(second->record);
   if (const auto written = store.renew_second(); !written) return base::error(written.error());
   unlink(store.copy_path().c_str());
   return "the record in " + state_dir + " counts for node " + base::to_string(self) +

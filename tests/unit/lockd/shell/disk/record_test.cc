@@ -519,9 +519,45 @@ class Platter {
   bool failing_ = false;
 };
 
+// What the system calls below do wrong while it exists.
+struct FileSystemFaults {
+  FileSystemFaults() { in_use = this; }
+  ~FileSystemFaults() { in_use = nullptr; }
+  FileSystemFaults(const FileSystemFaults&) = delete;
+  FileSystemFaults& operator=(const FileSystemFaults&) = delete;
+
+  bool no_birth_times = false;
+  bool no_statx = false;
+  std::string unreadable;  // The name of a file.
+
+  static inline FileSystemFaults* in_use = nullptr;
+};
+
 }  // namespace
 
 extern "C" {
+
+int statx(int fd, const char* path, int flags, unsigned mask, struct statx* status) noexcept {
+  const FileSystemFaults* faults = FileSystemFaults::in_use;
+  if (faults != nullptr && faults->no_statx) {
+    errno = EPERM;
+    return -1;
+  }
+  const long result = syscall(SYS_statx, fd, path, flags, mask, status);
+  if (faults != nullptr && faults->no_birth_times) status->stx_mask &= ~STATX_BTIME;
+  return static_cast<int>(result);
+}
+
+ssize_t pread(int fd, void* bytes, size_t size, off_t at) {
+  const FileSystemFaults* faults = FileSystemFaults::in_use;
+  if (faults != nullptr &&
+      std::filesystem::read_symlink("/proc/self/fd/" + std::to_string(fd)).filename() ==
+          faults->unreadable) {
+    errno = EIO;
+    return -1;
+  }
+  return syscall(SYS_pread64, fd, bytes, size, at);
+}
 
 int fdatasync(int fd) {
   return Platter::in_use ? Platter::in_use->sync(fd) : static_cast<int>(syscall(SYS_fdatasync, fd));
@@ -560,6 +596,64 @@ Record with_itself(Record record) {
   set.members = {member};
   record.set = std::make_shared<const MemberSet>(set);
   return record;
+}
+
+TEST_CASE_FIXTURE(Stores, "a record keeps its vote when birth times come or go [safety rule 41]") {
+  const Record record = with_set(open().record(), 1);
+  REQUIRE(open().write(record));
+  FileSystemFaults faults;
+  for (bool* fault : {&faults.no_birth_times, &faults.no_statx}) {
+    for (const bool present : {true, true, false}) {
+      *fault = present;
+      CHECK(open().record() == record);
+    }
+  }
+}
+
+TEST_CASE_FIXTURE(Stores, "a record that 0.3.0 wrote without statx keeps its vote") {
+  const Record record = with_set(open().record(), 2);
+  REQUIRE(open().write(record));
+  folder.write("record2", base::text_of(encode_set_record(record, FileMark{})));
+  CHECK(open().record() == record);
+}
+
+TEST_CASE_FIXTURE(Stores, "without birth times a copy is still known by its inode") {
+  FileSystemFaults faults;
+  SUBCASE("the file system has none") {
+    faults.no_birth_times = true;
+  }
+  SUBCASE("statx is forbidden") {
+    faults.no_statx = true;
+  }
+  const Record record = with_set(open().record(), 1);
+  REQUIRE(open().write(record));
+  copy("record2", "backup");
+  std::filesystem::rename(file("backup"), file("record2"));
+  CHECK(open().loss() == RecordStore::Loss::copied);
+}
+
+TEST_CASE_FIXTURE(Stores, "a read error refuses the start, and costs no vote [safety rule 41]") {
+  Record record = open().record();
+  std::string name;
+  SUBCASE("in the first file") {
+    name = "record";
+  }
+  SUBCASE("in its proof") {
+    name = "record.id";
+  }
+  SUBCASE("in the second file") {
+    name = "record2";
+    record = with_set(record, 1);
+    REQUIRE(open().write(record));
+  }
+  {
+    FileSystemFaults faults;
+    faults.unreadable = name;
+    const auto store = RecordStore::open(folder.path(), kCluster, kSelf);
+    REQUIRE_FALSE(store);
+    CHECK(store.error().text.find(file(name) + " cannot be read") != std::string::npos);
+  }
+  CHECK(open().record() == record);
 }
 
 TEST_CASE("what was durable is there after failed writes, new starts and power cuts") {
