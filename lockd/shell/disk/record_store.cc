@@ -7,6 +7,10 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <charconv>
+#include <filesystem>
+#include <string_view>
+#include <system_error>
 #include <utility>
 #include <vector>
 
@@ -133,6 +137,43 @@ bool write_proof(const std::string& folder, const std::string& path, const Store
          fdatasync(file.get()) == 0 && sync_folder(folder) == 0;
 }
 
+// A generation marker is an empty file whose name has the store id and the generation of the last
+// durable record. A restore into the existing files ("cp -a") keeps their inodes and birth times,
+// but cannot take back a name that the backup does not have [safety rule 41].
+constexpr std::string_view kMarkerPrefix = "record.generation.";
+
+std::string marker_prefix(const StoreId& store) {
+  constexpr std::string_view kDigits = "0123456789abcdef";
+  std::string prefix(kMarkerPrefix);
+  for (const std::uint8_t byte : store) prefix += {kDigits[byte >> 4], kDigits[byte & 15]};
+  return prefix + ".";
+}
+
+base::Result<std::vector<std::string>, std::string> list_markers(const std::string& state_dir) {
+  std::vector<std::string> names;
+  std::error_code error;
+  for (std::filesystem::directory_iterator entry(state_dir, error), end; !error && entry != end;
+       entry.increment(error)) {
+    std::string name = entry->path().filename();
+    if (name.starts_with(kMarkerPrefix)) names.push_back(std::move(name));
+  }
+  if (error) return base::error(read_failure("folder " + state_dir, error.value()));
+  return names;
+}
+
+// Whether this disk has made a later record durable than this one.
+base::Result<bool, std::string> is_outdated(const std::string& state_dir, const Record& record) {
+  const auto names = list_markers(state_dir);
+  if (!names) return base::error(names.error());
+  const std::string prefix = marker_prefix(record.store);
+  return std::ranges::any_of(*names, [&](const std::string& name) {
+    if (!name.starts_with(prefix)) return false;
+    std::uint64_t generation = 0;
+    std::from_chars(name.data() + prefix.size(), name.data() + name.size(), generation);
+    return generation > record.generation;
+  });
+}
+
 }  // namespace
 
 base::Result<StoreId, std::string> draw_store() {
@@ -167,7 +208,13 @@ base::Result<RecordStore, RecordFile::Error> RecordStore::examine(const std::str
     if (store.is_second_ && !second->is_original) store.loss_ = Loss::copied;
     if (store.is_second_) best = std::move(found);
   }
-  if (!best) store.loss_ = Loss::damaged;
+  if (best) {
+    const auto outdated = is_outdated(state_dir, *best);
+    if (!outdated) return base::error(RecordFile::Error{Trouble::unusable, outdated.error()});
+    if (*outdated) store.loss_ = Loss::outdated;
+  } else {
+    store.loss_ = Loss::damaged;
+  }
   store.record_ = best ? std::move(*best) : Record{};
   store.record_.node = self;
   return store;
@@ -185,12 +232,14 @@ base::Result<RecordStore, RecordFile::Error> RecordStore::open(const std::string
     if (written && store->loss_ == Loss::copied) {
       rename(store->second_path().c_str(), store->copy_path().c_str());
     }
+    if (written && store->loss_ == Loss::outdated) unlink(store->second_path().c_str());
   } else {
     written = store->is_second_ ? store->renew_second() : store->renew_first();
   }
   if (!written) {
     return base::error(RecordFile::Error{RecordFile::Trouble::unusable, written.error()});
   }
+  store->move_marker(store->record_);
   return store;
 }
 
@@ -235,6 +284,12 @@ std::string RecordStore::advice() const {
            " is damaged in both slots, and with it what this node has promised. Check the disk." +
            then;
   }
+  if (loss_ == Loss::outdated) {
+    return "the record in " + state_dir_ +
+           " was copied or restored from a backup, or the disk has lost a write: this node has "
+           "written a newer record there." +
+           then;
+  }
   if (loss_ == Loss::copied) {
     return "the record in " + state_dir_ +
            " was copied or restored from a backup, and may not know what was promised since." +
@@ -247,18 +302,39 @@ std::string RecordStore::advice() const {
 }
 
 base::Result<void, std::string> RecordStore::write(const Record& record) {
-  if (!record.has_sets()) {
+  base::Result<void, std::string> written;
+  if (record.has_sets()) {
+    written = write_second(record);
+    if (written && uses_first_) {
+      written = leave_first();
+      uses_first_ = !written;
+    }
+  } else {
     uses_first_ = true;
     // A full disk may have no room for the proof. Then the next start draws a new id.
     if (!is_proven_) is_proven_ = write_proof(state_dir_, proof_path(), record.store);
-    return first_.write(record);
+    written = first_.write(record);
   }
-  base::Result<void, std::string> written = write_second(record);
-  if (written && uses_first_) {
-    written = leave_first();
-    uses_first_ = !written;
-  }
+  if (written) move_marker(record);
   return written;
+}
+
+// The marker must never be ahead of the disk, but it may lag behind. So it is not synced, and a
+// failure is no error: it only lets a restore go unnoticed.
+void RecordStore::move_marker(const Record& durable) {
+  const std::string name = marker_prefix(durable.store) + std::to_string(durable.generation);
+  const std::string path = state_dir_ + "/" + name;
+  if (!marker_.empty() && rename(marker_.c_str(), path.c_str()) == 0) {
+    marker_ = path;
+    return;
+  }
+  if (!Descriptor(::open(path.c_str(), O_RDONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600))) return;
+  marker_ = path;
+  const auto names = list_markers(state_dir_);
+  if (!names) return;
+  for (const std::string& other : *names) {
+    if (other != name) unlink((state_dir_ + "/" + other).c_str());
+  }
 }
 
 // Neither a copy of the first file nor an older version finds a vote after this [safety rule 46].
@@ -316,6 +392,15 @@ base::Result<std::string, std::string> RecordStore::accept_copy(const std::strin
   const Found& found = copy->record && !votes ? *copy : *second;
   if (!found.record || found.record->cluster != cluster || found.record->node != self) {
     return base::error("in " + state_dir + " is no record that was moved; nothing was changed");
+  }
+  const auto outdated = is_outdated(state_dir, *found.record);
+  if (!outdated) return base::error(outdated.error());
+  if (*outdated) {
+    return base::error("the record in " + state_dir +
+                       " is older than one that this node has written there, so it must not vote; "
+                       "nothing was changed. Start lockd, and run on a member: lockctl members "
+                       "replace " +
+                       base::to_string(self));
   }
   if (found.is_original) {
     return base::error("the record in " + state_dir +

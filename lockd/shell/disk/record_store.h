@@ -1,7 +1,7 @@
 // The record on disk, in whichever of its two files it is: `record` while the cluster uses the
 // first format, `record2` from the second one on. It owns which of them counts, and finds out when
-// a file is lost or a copy: then the node gets a new, empty record, and with it no vote. All calls
-// block on the disk: the daemon makes them from a worker thread.
+// a file is lost, outdated or a copy: then the node gets a new, empty record, and with it no vote.
+// All calls block on the disk: the daemon makes them from a worker thread.
 #pragma once
 
 #include <cstdint>
@@ -24,8 +24,9 @@ class RecordStore {
   // Why the record that was found does not count.
   enum class Loss : std::uint8_t {
     none,
-    damaged,  // No slot of either file is valid.
-    copied,   // It was written into another file: somebody has copied or restored it.
+    damaged,   // No slot of either file is valid.
+    copied,    // It was written into another file: somebody has copied or restored it.
+    outdated,  // A newer one was written in this folder: a backup was restored over it.
   };
 
   // The record in this folder, locked until the RecordStore goes. A copy gets a new store id.
@@ -60,6 +61,7 @@ class RecordStore {
   std::string second_path() const { return state_dir_ + "/record2"; }
   std::string copy_path() const { return state_dir_ + "/record2.copy"; }
   std::string proof_path() const { return state_dir_ + "/record.id"; }
+  void move_marker(const Record& durable);
   base::Result<void, std::string> leave_first();
   base::Result<void, std::string> write_second(const Record& record);
   base::Result<void, std::string> renew_first();
@@ -72,6 +74,7 @@ class RecordStore {
   bool uses_first_ = false;  // The first file may be valid, or its proof may be there.
   bool is_proven_ = false;   // `record.id` shows that the first file is no copy.
   bool is_second_ = false;   // The record was found in the second file.
+  std::string marker_;       // The path of the generation marker; empty before the first one.
   Record record_;
   Loss loss_ = Loss::none;
 };

@@ -381,6 +381,63 @@ TEST_CASE_FIXTURE(Stores, "a copy has no vote, and another store [safety rule 41
   CHECK(store.advice().find("lockctl members replace 2") != std::string::npos);
 }
 
+TEST_CASE_FIXTURE(Stores, "a backup restored into the same files has no vote [safety rule 41]") {
+  namespace fs = std::filesystem;
+  const TemporaryFolder backup;
+  Record record;
+  {
+    RecordStore running = open();
+    record = running.record();
+    SUBCASE("in the first format") {}
+    SUBCASE("with a member set") {
+      record = with_set(record, 1);
+      REQUIRE(running.write(record));
+    }
+    fs::copy(folder.path(), backup.path());
+    REQUIRE(running.write(next(record, 1000)));
+  }
+  fs::copy(backup.path(), folder.path(),
+           fs::copy_options::recursive | fs::copy_options::overwrite_existing);
+
+  CHECK_FALSE(RecordStore::accept_copy(folder.path(), kCluster, kSelf));
+  {
+    const RecordStore store = open();
+    CHECK(store.record().role == RecordRole::amnesiac);
+    CHECK(store.record().store != record.store);
+    CHECK(store.advice().find("restored from a backup") != std::string::npos);
+  }
+  CHECK_FALSE(RecordStore::accept_copy(folder.path(), kCluster, kSelf));
+  CHECK(open().loss() == RecordStore::Loss::none);
+  CHECK(open().record().role == RecordRole::amnesiac);
+}
+
+TEST_CASE_FIXTURE(Stores, "one generation marker is kept, and it may lag behind or be missing") {
+  const auto markers = [&] {
+    std::set<std::filesystem::path> found;
+    for (const auto& entry : std::filesystem::directory_iterator(folder.path())) {
+      if (entry.path().string().starts_with(file("record.generation."))) found.insert(entry);
+    }
+    return found;
+  };
+  const Record record = with_set(open().record(), 1);
+  const auto before = markers();
+  REQUIRE(before.size() == 1);
+  REQUIRE(open().write(record));
+  const auto after = markers();
+  REQUIRE(after.size() == 1);
+  SUBCASE("after a power cut, or a run of an older version") {
+    std::filesystem::rename(*after.begin(), *before.begin());
+  }
+  SUBCASE("after an update from an older version") {
+    std::filesystem::remove(*after.begin());
+  }
+  SUBCASE("beside the marker of an earlier disk") {
+    folder.write("record.generation." + std::string(32, '0') + ".1000", "");
+  }
+  CHECK(open().record() == record);
+  CHECK(markers() == after);
+}
+
 TEST_CASE_FIXTURE(Stores, "a copy counts again when a person accepts it") {
   const Record record = with_set(open().record(), 1);
   REQUIRE(open().write(record));
