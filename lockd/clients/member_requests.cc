@@ -181,8 +181,9 @@ protocol::ClusterView MemberRequests::answer(Instant now,
   protocol::ClusterView view;
   view.query = query.query;
   view.format = replica_.own_cluster().in_use;
-  view.waits =
-      advice_on_members(now, replica_, config_.listed).substr(0, protocol::kAdviceBytesMax);
+  std::string advice = advice_on_other_cluster(now, replica_);
+  if (advice.empty()) advice = advice_on_members(now, replica_, config_.listed);
+  view.waits = advice.substr(0, protocol::kAdviceBytesMax);
   view.settled = members.wanted == nullptr && (members.done || !members.in_epoch);
   std::map<base::NodeId, protocol::ClusterNode> nodes;
   if (members.in_force) {

@@ -60,9 +60,7 @@ bool Neighbours::is_stranger(const OwnCluster& own, base::NodeId node) const {
   const auto heard = heard_.find(node);
   if (heard == heard_.end()) return false;
   const Notice& notice = heard->second.notice;
-  const bool of_another =
-      notice.founded.sequence != 0 && own.founded.sequence != 0 && notice.founded != own.founded;
-  return of_another || notice.reads < own.in_use;
+  return is_of_another_cluster(own, notice) || notice.reads < own.in_use;
 }
 
 // A node that was removed while it was away still names itself, so only members are asked.

@@ -23,6 +23,11 @@ struct OwnCluster {
   bool settled = false;  // It is in an active epoch, and no change of members is under way.
 };
 
+// The sender has our key and uuid, but its cluster was founded separately.
+inline bool is_of_another_cluster(const OwnCluster& own, const Notice& notice) {
+  return notice.founded.sequence != 0 && own.founded.sequence != 0 && notice.founded != own.founded;
+}
+
 class Neighbours {
  public:
   // Of more than these the one that was not heard for the longest time is forgotten.

@@ -71,6 +71,10 @@ struct ReplicaConfig {
   // longer than members take to be heard again.
   Duration listen_first{0};
 
+  // Nobody has confirmed that this node was meant to found a new cluster. It gives up its vote if
+  // it hears the cluster that it should have joined [safety rule 27].
+  bool founding_unconfirmed = false;
+
   // A digest of the table is compared after this many deliveries.
   std::uint64_t digest_interval = 1024;
 

@@ -160,6 +160,7 @@ class Replica::Impl {
   bool wants_another_ring() const;
   bool holds_off() const;
   bool listens_first() const;
+  bool must_yield_to(const Notice& other) const;
 
   // The round.
   Exchange exchange() const;
@@ -238,6 +239,7 @@ class Replica::Impl {
   LastJoined last_joined_;
 
   bool removed_ = false;  // A change without this node is over.
+  bool yielded_ = false;  // To another cluster. The node counts as removed.
   Neighbours neighbours_;
   std::vector<base::NodeId> ring_nodes_;  // Who may be in a ring with this node. Sorted.
   bool new_ring_asked_ = false;           // In this ring.

@@ -69,6 +69,34 @@ std::string about_disks(const MembersStatus& members) {
 
 }  // namespace
 
+std::string advice_on_other_cluster(Instant now, const Replica& replica) {
+  const OwnCluster own = replica.own_cluster();
+  const Notice* other = nullptr;
+  for (const auto& [node, heard] : replica.neighbours().heard()) {
+    if (now.boot - heard.at.boot > kHeardLately || !is_of_another_cluster(own, heard.notice)) {
+      continue;
+    }
+    if (other == nullptr || (other->removed && !heard.notice.removed)) other = &heard.notice;
+  }
+  if (other == nullptr) return "";
+  const std::string found =
+      "two clusters have the same uuid, and may have granted the same locks: " +
+      nodes_in_words({&other->sender.node, 1}) + " belongs to the other one";
+  if (replica.status(now).removed) {
+    return found +
+           ". This node has stopped granting locks. To join the other cluster, stop lockd, run "
+           "\"lockd init --join --config FILE\", start lockd, and run on a member: lockctl members "
+           "replace " +
+           base::to_string(own.self.node);
+  }
+  if (other->removed) {
+    return found + ", and has stopped granting locks. Run \"lockctl status\" there for the remedy";
+  }
+  return found +
+         ". Stop lockd now on all nodes of the cluster that should not exist. See \"Two clusters\" "
+         "in operating.md";
+}
+
 std::string advice_on_members(Instant now, const Replica& replica,
                               std::span<const base::NodeId> listed) {
   const ReplicaStatus status = replica.status(now);
@@ -136,17 +164,17 @@ std::string what_keeps_out(Instant now, const Replica& replica, base::NodeId nod
   if (found == heard.end() || now.boot - found->second.at.boot > kHeardLately) return "";
   const Notice& notice = found->second.notice;
   const OwnCluster own = replica.own_cluster();
-  if (notice.removed) {
-    return nodes_in_words({&node, 1}) +
-           " was removed, and still has its record of that time. Stop lockd there, run \"lockd "
-           "init "
-           "--join --config FILE\", start it, and try again";
-  }
   if (notice.founded.sequence != 0 && notice.founded != own.founded) {
     return nodes_in_words({&node, 1}) +
            " is of another cluster. If that one is not needed any more, stop lockd there, remove "
            "its "
            "record, run \"lockd init --join --config FILE\", start it, and try again";
+  }
+  if (notice.removed) {
+    return nodes_in_words({&node, 1}) +
+           " was removed, and still has its record of that time. Stop lockd there, run \"lockd "
+           "init "
+           "--join --config FILE\", start it, and try again";
   }
   if (notice.reads < own.in_use) {
     return nodes_in_words({&node, 1}) + " runs version " + notice.program +

@@ -10,6 +10,9 @@
 
 namespace lockd {
 
+// Empty unless a node of a second cluster with the same uuid was heard lately.
+std::string advice_on_other_cluster(Instant now, const Replica& replica);
+
 // `listed` are the nodes of this node's file. Empty: there is nothing to do.
 std::string advice_on_members(Instant now, const Replica& replica,
                               std::span<const base::NodeId> listed);

@@ -68,7 +68,7 @@ SetsClaim Replica::Impl::sets_claim() const {
   if (const std::optional<Record>& record = keeper_.durable()) {
     claim.has_record = true;
     claim.store = record->store;
-    claim.role = record->role;
+    claim.role = yielded_ ? RecordRole::removed : record->role;
     claim.set = record->set;
     claim.overruled = record->overruled;
   }
@@ -239,7 +239,28 @@ Notice Replica::Impl::notice() const {
 void Replica::Impl::handle_notice(Instant now, const Notice& notice) {
   if (notice.sender.node == self_.node || config_.reads < kFormatOfSets) return;
   neighbours_.hear(now, notice);
+  if (!is_removed() && must_yield_to(notice)) {
+    yielded_ = removed_ = true;
+    record_removal();
+  }
   find_ring_nodes();
+}
+
+// Whether this cluster was founded by accident, beside the sender's. Both sides ask this, so the
+// answer must never be yes for the original: that one has the sender as a member, or has more
+// members or a longer history. A cluster without a majority may be the one that ours was meant to
+// replace [safety rule 27].
+bool Replica::Impl::must_yield_to(const Notice& other) const {
+  const MemberSetPtr set = member_set();
+  if (set == nullptr || !is_of_another_cluster(own_cluster(), other)) return false;
+  if (MUTANT("accidental_cluster_goes_on")) return false;
+  if (!config_.founding_unconfirmed && !MUTANT("deliberate_cluster_yields")) return false;
+  if (!other.done || other.removed || set->find(other.sender.node) != nullptr) return false;
+  const auto others = static_cast<std::size_t>(std::ranges::count_if(
+      other.members, [&](const Notice::Contact& one) { return set->find(one.node) == nullptr; }));
+  const std::size_t ours = set->members.size();
+  return others >= ours && other.version >= set->version &&
+         (others > ours || other.version > set->version);
 }
 
 // The lowest holder asks for all; if it fails the ring changes anyway.
@@ -251,6 +272,7 @@ bool Replica::Impl::poll_new_ring() {
 
 bool Replica::Impl::wants_another_ring() const {
   if (told_to_listen_ && !listens_first()) return true;
+  if (yielded_) return active_.has_value();
   if (serving()) {
     const Membership* membership = table_->state.membership();
     if (membership == nullptr) return held_off_ && !holds_off();

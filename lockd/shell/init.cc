@@ -58,6 +58,16 @@ int create_record(const std::string& state_dir, base::Bytes content) {
   return code;
 }
 
+// Returns errno, or 0. The change becomes durable together with the record.
+int note_founding(const std::string& state_dir, bool unconfirmed) {
+  const std::string path = unconfirmed_path(state_dir);
+  if (unlink(path.c_str()) != 0 && errno != ENOENT) return errno;
+  if (!unconfirmed) return 0;
+  const liblock::Descriptor file(
+      ::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
+  return file ? 0 : errno;
+}
+
 // So that a power cut does not take away the entry of a new one.
 void sync_folders_above(const std::string& state_dir) {
   std::error_code ignored;
@@ -126,7 +136,8 @@ base::Result<std::string, std::string> initialize(const std::string& state_dir,
   std::copy(
       slot.begin(), slot.end(),
       content.begin() + static_cast<std::ptrdiff_t>(slot_of(record.generation) * kRecordSlotBytes));
-  const int error = create_record(state_dir, content);
+  int error = note_founding(state_dir, role == RecordRole::voter && legacy.may_be_running);
+  if (error == 0) error = create_record(state_dir, content);
   if (error == EEXIST) {
     return base::error("record " + path + " was just created by somebody else");
   }

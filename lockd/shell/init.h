@@ -16,6 +16,9 @@ namespace lockd {
 struct Legacy {
   std::uint64_t token_ceiling = 0;
   base::Duration lease{0};
+
+  // Nobody has said that the earlier cluster is gone, so it may still be running [safety rule 27].
+  bool may_be_running = false;
 };
 
 // A ceiling above the tokens of earlier clusters, since each is newer than the one before: 2^32 for

@@ -45,6 +45,7 @@ struct Options {
   bool join = false;  // Also by its older name, --replace.
   bool moved = false;
   bool fresh = false;
+  bool new_cluster = false;
   std::optional<std::uint64_t> above;
 };
 
@@ -131,6 +132,7 @@ int initialize(const Options& options) {
     legacy.lease = config->lease;
   }
   legacy.token_ceiling = std::max(legacy.token_ceiling, options.above.value_or(0));
+  legacy.may_be_running = !options.new_cluster && !options.fresh && !options.above;
   const auto made = lockd::initialize(
       config->state_dir, config->cluster, config->self,
       options.join ? lockd::RecordRole::amnesiac : lockd::RecordRole::voter, legacy);
@@ -356,6 +358,11 @@ int main(int argc, char** argv) {
   init->add_option("--above", options.above,
                    "Tokens of the new cluster are above this one, which somebody has seen")
       ->type_name("TOKEN");
+  init->add_flag("--new-cluster", options.new_cluster,
+                 "An earlier cluster with this uuid is gone for good: the new one keeps granting "
+                 "locks even if it hears that one. --fresh and --above imply this")
+      ->excludes(join)
+      ->excludes(moved);
   moved->excludes(join)->excludes(fresh);
   app.footer(kFooter);
   try {

@@ -148,6 +148,7 @@ base::Result<void, std::string> Service::open(const Config& config, evs::net::Ke
   settings.members.broken_link = [this](base::NodeId node) { return member_->broken_link(node); };
   settings.members.addresses_of = [this](base::NodeId node) { return addresses_->book().of(node); };
   settings.replica.program = RINGLOCK_VERSION;
+  settings.replica.founding_unconfirmed = record_.is_founding_unconfirmed();
   settings.replica.name = config.own().name.empty() ? host_name() : config.own().name;
   settings.sessions.connections_max = config.connections_max;
   settings.sessions.agent_connections_max = config.agent_clients_max;

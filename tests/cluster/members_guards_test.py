@@ -8,6 +8,7 @@ other nodes go on.
 
 import concurrent.futures
 import contextlib
+import os
 import re
 import shutil
 
@@ -60,6 +61,26 @@ def a_restored_record_does_not_vote():
                     cluster.start(3)
                     cluster.await_service([3])
                 wait_until(lambda: votes(cluster, 1, 3), "node 3 votes again")
+
+
+def a_backup_restored_into_the_same_files_does_not_vote():
+    with founded(1, 2, 3) as cluster:
+        backup = cluster.path("backup")
+        for end in (cluster.stop, cluster.kill):
+            wait_until(lambda: h.run("cp", "-aT", cluster.state(3), backup).returncode == 0, "a backup is made while it runs")
+            cluster.stop(2)
+            cluster.start(2)
+            cluster.await_service([1, 2, 3])
+            wait_until(lambda: not set(os.listdir(cluster.state(3))) <= set(os.listdir(backup)), "node 3 has a newer record")
+            end(3)
+            cluster.done(h.run("cp", "-a", backup + "/.", cluster.state(3)))
+            shutil.rmtree(backup)
+            seen = len(cluster.log(3))
+            cluster.start(3)
+            wait_until(lambda since=seen: "restored from a backup" in cluster.log(3)[since:], "it notices the restore")
+            wait_until(lambda: cluster.is_here(3, by=1), "node 3 is in the ring")
+            check(not votes(cluster, 1, 3), "the restored record does not vote")
+            cluster.replace(3, by=1)
 
 
 def the_file_of_one_node_differs():
@@ -115,6 +136,51 @@ def the_founder_comes_back_without_its_disk():
             wait_until(lambda: cluster.is_here(1, 2), "node 1 finds the others")
             wait_until(lambda: cluster.ask(1, "status")["votes_configured"] == 3, "it belongs to them")
             cluster.replace(1, 2)
+
+
+@contextlib.contextmanager
+def founder_founds_again(*how):
+    """The cluster has grown from node 1, which loses its disk and founds a second cluster while it hears nobody."""
+    with founded(1) as cluster:
+        for node in (2, 3):
+            cluster.join(node, 1)
+        for node in (1, 2, 3):
+            cluster.stop(node)
+        cluster.lose_disk(1)
+        advice = h.run(h.LOCKD, "--check-config", cluster.config(1)).stderr
+        check(re.findall(r"lockd init( --\w+)?", advice) == [" --join"], f"only the safe command is suggested: {advice}")
+        cluster.init(1, *how)
+        cluster.start(1)
+        cluster.await_service([1])
+        for node in (2, 3):
+            cluster.start(node)
+        cluster.await_service([2, 3])
+        for node in (1, 2, 3):
+            await_word(cluster, node, "two clusters have the same uuid")
+            await_word(cluster, node, "two clusters have the same uuid", "status")
+        yield cluster
+
+
+def a_cluster_founded_by_accident_stops_granting():
+    with founder_founds_again() as cluster:
+        await_word(cluster, 1, "This node has stopped granting locks", "status")
+        wait_until(lambda: cluster.lockctl(1, "ready").returncode != 0, "node 1 is not ready")
+        check(not cluster.grants(1), "node 1 grants nothing")
+        cluster.await_service([2, 3])
+        cluster.stop(1)
+        cluster.init(1, "--join")
+        cluster.start(1)
+        cluster.replace(1, by=2)
+        wait_until(lambda: "two clusters" not in cluster.lockctl(2, "status").stdout, "the warning ends")
+
+
+def a_cluster_founded_on_purpose_never_yields():
+    with founder_founds_again("--new-cluster") as cluster:
+        wait_until(lambda: {node["node"] for node in cluster.members(1)["asking"]} == {2, 3}, "node 1 hears both")
+        # The old cluster can still change its members. That takes long enough for node 1 to hear that it is active.
+        cluster.join(4, by=2)
+        wait_until(lambda: 4 in {node["node"] for node in cluster.members(1)["asking"]}, "node 1 hears the new member")
+        check(cluster.grants(1), "node 1 still grants locks")
 
 
 def a_node_of_another_cluster_stays_outside():
@@ -225,7 +291,9 @@ def changes_that_can_not_be():
 
 if __name__ == "__main__":
     machines.enter()
-    h.main([a_restored_record_does_not_vote, the_file_of_one_node_differs, another_machine_has_the_id_of_a_member,
+    h.main([a_restored_record_does_not_vote, a_backup_restored_into_the_same_files_does_not_vote,
+            the_file_of_one_node_differs, another_machine_has_the_id_of_a_member,
+            a_cluster_founded_by_accident_stops_granting, a_cluster_founded_on_purpose_never_yields,
             the_founder_comes_back_without_its_disk, a_node_of_another_cluster_stays_outside,
             a_removed_node_comes_back_with_its_old_record, names_belong_to_the_cluster,
             changes_that_can_not_be])

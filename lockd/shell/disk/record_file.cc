@@ -59,8 +59,9 @@ base::Result<RecordFile, RecordFile::Error> RecordFile::open(const std::string& 
       return base::error(
           Error{Trouble::missing,
                 "record " + path +
-                    " is missing; run \"lockd init --config FILE\", with --replace if this node "
-                    "was a member of its cluster before and has lost it"});
+                    " is missing; run \"lockd init --join --config FILE\", which makes a record "
+                    "without a vote. Only if there is no cluster yet, see \"Install\" in "
+                    "operating.md instead"});
     }
     return base::error(Error{Trouble::unusable,
                              "record " + path + " cannot be opened for writing: " + reason(code) +

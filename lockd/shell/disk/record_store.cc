@@ -184,6 +184,14 @@ base::Result<StoreId, std::string> draw_store() {
   return store;
 }
 
+std::string unconfirmed_path(const std::string& state_dir) {
+  return state_dir + "/record.unconfirmed";
+}
+
+bool RecordStore::is_founding_unconfirmed() const {
+  return access(unconfirmed_path(state_dir_).c_str(), F_OK) == 0;
+}
+
 base::Result<RecordStore, RecordFile::Error> RecordStore::examine(const std::string& state_dir,
                                                                   const ClusterId& cluster,
                                                                   base::NodeId self) {

@@ -19,6 +19,10 @@ namespace lockd {
 // Names a disk as no other one.
 base::Result<StoreId, std::string> draw_store();
 
+// This file exists if `lockd init` made a voter, and nobody said that the cluster is meant to be a
+// new one [safety rule 27].
+std::string unconfirmed_path(const std::string& state_dir);
+
 class RecordStore {
  public:
   // Why the record that was found does not count.
@@ -49,6 +53,7 @@ class RecordStore {
 
   const Record& record() const { return record_; }
   Loss loss() const { return loss_; }
+  bool is_founding_unconfirmed() const;
   std::string advice() const;  // What a loss means, and what to do; empty without one.
 
   // Durable on success. After a failure a record of the same generation has to be written next.

@@ -21,6 +21,7 @@ class AdviceLog {
  public:
   static constexpr base::Duration kPatience = std::chrono::seconds(2);
   static constexpr base::Duration kPause = std::chrono::milliseconds(500);
+  static constexpr base::Duration kAlarmInterval = std::chrono::minutes(1);
 
   // Both outlive it. `listed` are the nodes of this node's file.
   AdviceLog(const Replica& replica, std::vector<ReplicaNode> listed, Log& log)
@@ -32,6 +33,7 @@ class AdviceLog {
  private:
   void compare_file();
   void watch_quorum(base::Instant now);
+  bool watch_other_cluster(base::Instant now);
 
   const Replica& replica_;
   std::vector<ReplicaNode> listed_;
@@ -43,6 +45,8 @@ class AdviceLog {
   bool compared_ = false;
   std::optional<base::Duration> no_quorum_since_;
   bool alarmed_ = false;
+  std::string other_cluster_;
+  base::Duration other_cluster_logged_at_{0};
 };
 
 inline void AdviceLog::attend(base::Instant now) {
@@ -50,6 +54,7 @@ inline void AdviceLog::attend(base::Instant now) {
   asked_at_ = now.boot;
   compare_file();
   watch_quorum(now);
+  if (watch_other_cluster(now)) return;
   std::vector<base::NodeId> nodes;
   for (const ReplicaNode& node : listed_) nodes.push_back(node.id);
   std::string advice = advice_on_members(now, replica_, nodes);
@@ -61,6 +66,17 @@ inline void AdviceLog::attend(base::Instant now) {
   if (told_ || now.boot < since_ + kPatience) return;
   told_ = true;
   log_.warning(advice_);
+}
+
+// Exclusion is broken, so this is an error: it is logged at once, and again while it lasts.
+inline bool AdviceLog::watch_other_cluster(base::Instant now) {
+  const std::string before = std::exchange(other_cluster_, advice_on_other_cluster(now, replica_));
+  if (other_cluster_.empty()) return false;
+  if (other_cluster_ != before || now.boot >= other_cluster_logged_at_ + kAlarmInterval) {
+    other_cluster_logged_at_ = now.boot;
+    log_.error(other_cluster_);
+  }
+  return true;
 }
 
 inline void AdviceLog::watch_quorum(base::Instant now) {

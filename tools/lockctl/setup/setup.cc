@@ -274,6 +274,7 @@ class Setup {
     if (ended.exit_code != 0) return refuse(ended.exit_code, told);
     const std::string record = options_.folder.empty() ? kStateFolder : folder_ + "/state";
     written.add_folder(record);
+    written.add(record + "/record.unconfirmed");
     written.add(record + "/record2");
     written.add(record + "/record");
     const Ended checked = run_program({lockd_, "--check-config", fresh}, account_);

@@ -102,6 +102,92 @@ TEST_CASE("who would found a cluster alone listens for its own first [safety rul
   }
 }
 
+// A cluster of the nodes 1 to `size` that hears another one with the same uuid.
+struct BesideAnother : World {
+  BesideAnother(std::uint32_t size, bool unconfirmed)
+      : World(size, [unconfirmed](ReplicaConfig& config) {
+          with_sets(config);
+          config.founding_unconfirmed = unconfirmed;
+        }) {
+    start_all();
+    carry_changes();
+    REQUIRE(phase(*this, 1) == ReplicaPhase::active);
+  }
+
+  // The last of the members sends it.
+  void hear(const std::vector<std::uint32_t>& members, std::uint32_t version, bool active = true) {
+    Notice notice;
+    notice.sender = {NodeId{members.back()}, base::Incarnation{7}};
+    notice.reads = notice.in_use = kFormatOfSets;
+    notice.founded = {99, NodeId{members.front()}, 99};
+    notice.epoch = 5;
+    notice.version = version;
+    notice.done = active;
+    for (const std::uint32_t node : members) notice.members.push_back({NodeId{node}, ""});
+    replica(1).handle_notice(now((*this)[1]), notice);
+    carry_changes();
+  }
+
+  bool says(const std::string& text) {
+    return advice_on_other_cluster(now((*this)[1]), replica(1)).find(text) != std::string::npos;
+  }
+};
+
+TEST_CASE("a cluster that was founded by accident stops granting for good [safety rule 27]") {
+  BesideAnother world(1, true);
+  SUBCASE("the original has grown from this node") {
+    world.hear({1, 2, 3}, 6);
+  }
+  SUBCASE("the original has never changed, and keeps this node out of its ring") {
+    world.hear({2, 3}, 1);
+  }
+  SUBCASE("the original has removed this node") {
+    world.hear({2}, 4);
+  }
+  CHECK(phase(world, 1) == ReplicaPhase::inactive);
+  CHECK(world.says("two clusters have the same uuid"));
+  CHECK(world.says("This node has stopped granting locks"));
+  world.crash(1);
+  world.start_all();
+  world.carry_changes();
+  CHECK(phase(world, 1) == ReplicaPhase::inactive);
+}
+
+TEST_CASE("a cluster that was founded on purpose never yields, and warns [safety rule 27]") {
+  BesideAnother world(1, false);
+  world.hear({1, 2, 3}, 6);
+  CHECK(phase(world, 1) == ReplicaPhase::active);
+  CHECK(world.says("two clusters have the same uuid"));
+  world.run(6s);
+  CHECK_FALSE(world.says("two clusters"));
+}
+
+TEST_CASE("no cluster yields to one that has lost its majority [safety rule 27]") {
+  BesideAnother world(1, true);
+  world.hear({1, 2, 3}, 6, false);
+  CHECK(phase(world, 1) == ReplicaPhase::active);
+  CHECK(world.says("two clusters have the same uuid"));
+}
+
+TEST_CASE("the original cluster does not yield to an accidental one [safety rule 27]") {
+  BesideAnother world(3, true);
+  SUBCASE("a member has founded it") {
+    world.hear({3}, 1);
+  }
+  SUBCASE("it has grown since") {
+    world.hear({4, 5, 6, 7, 3}, 9);
+  }
+  SUBCASE("a stranger has founded and changed it") {
+    world.hear({4}, 2);
+  }
+  SUBCASE("nothing tells the two apart") {
+    world.hear({4, 5, 6}, 1);
+  }
+  CHECK_FALSE(world.replica(1).status(world.now(world[1])).removed);
+  CHECK(phase(world, 1) == ReplicaPhase::active);
+  CHECK(world.says("two clusters have the same uuid"));
+}
+
 TEST_CASE("all who are listed found a cluster, and know its members [safety rule 27]") {
   World world(3, with_sets);
   world.start_all();

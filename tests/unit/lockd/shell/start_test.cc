@@ -165,7 +165,7 @@ TEST_CASE("what would make the start fail is found before it") {
   Files files;
   const Config config = files.config();
   CHECK(has(files.check(), "record " + files.folder.path() + "/state/record is missing; "));
-  CHECK(has(files.check(), "run \"lockd init --config FILE\""));
+  CHECK(has(files.check(), "run \"lockd init --join --config FILE\""));
   REQUIRE(initialize(config.state_dir, config.cluster, config.self, RecordRole::voter));
   CHECK(files.check().empty());
   CHECK(check_start(config).warnings.empty());
