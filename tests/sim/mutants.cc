@@ -278,6 +278,8 @@ constexpr Mutant kRareMutants[] = {
      "NER: an arrival of a session that has ended is told that it was taken back"},
     {"majority_founds", "safety rule 27: a majority of the list founds a cluster"},
     {"founds_without_listening", "safety rule 27: who has lost its disk founds without listening"},
+    {"accidental_cluster_goes_on", "safety rule 27: a cluster founded by accident keeps granting"},
+    {"deliberate_cluster_yields", "safety rule 27: a cluster founded on purpose stops granting"},
     {"majority_ends_a_founding", "safety rule 28: a majority ends an unfinished founding"},
     {"wanted_set_counts_at_once", "safety rule 29: the wanted set counts before its ACTIVATE"},
     {"old_set_left_out", "safety rule 30: the old set has no say in a change"},
