@@ -6,6 +6,8 @@
 #include <cstddef>
 #include <cstdint>
 #include <iterator>
+#include <memory>
+#include <memory_resource>
 #include <set>
 #include <tuple>
 
@@ -44,6 +46,7 @@ class Index {
     Role role{};
     std::uint64_t number = 0;
 
+    // NOLINTNEXTLINE(modernize-use-nullptr): clang-tidy 14 misreads the generated comparison.
     friend auto operator<=>(const Group&, const Group&) = default;
   };
 
@@ -59,44 +62,52 @@ class Index {
   };
 
   // Adding an entry twice, or removing one that is absent, does nothing.
-  void add(const Entry& entry) { entries_.insert(entry); }
-  void remove(const Entry& entry) { entries_.erase(entry); }
+  void add(const Entry& entry) { tree_->entries.insert(entry); }
+  void remove(const Entry& entry) { tree_->entries.erase(entry); }
 
   // Each of these returns kNoSlot if the group has no such lock.
   Slot first_from(const Group& group, std::uint64_t order) const {
-    return lock_at(entries_.lower_bound({group, order, {}}), group);
+    return lock_at(tree_->entries.lower_bound({group, order, {}}), group);
   }
-  Slot next(const Entry& entry) const { return lock_at(entries_.upper_bound(entry), entry.group); }
+  Slot next(const Entry& entry) const {
+    return lock_at(tree_->entries.upper_bound(entry), entry.group);
+  }
   Slot last(const Group& group) const {
     const auto end = end_of(group);
-    return end == entries_.begin() ? kNoSlot : lock_at(std::prev(end), group);
+    return end == tree_->entries.begin() ? kNoSlot : lock_at(std::prev(end), group);
   }
 
   // Visits the first lock of each group of a role. The visitor must not change the index.
   template <typename Visit>
   void visit_groups(Slot of, Role role, Visit visit) const {
-    for (auto at = entries_.lower_bound({{of, role, 0}, 0, {}});
-         at != entries_.end() && at->group.of == of && at->group.role == role;
+    for (auto at = tree_->entries.lower_bound({{of, role, 0}, 0, {}});
+         at != tree_->entries.end() && at->group.of == of && at->group.role == role;
          at = end_of(at->group)) {
       visit(at->lock);
     }
   }
 
   // An estimate: a node of the tree has four words besides its entry.
-  std::size_t memory() const { return entries_.size() * (sizeof(Entry) + 4 * sizeof(void*)); }
+  std::size_t memory() const { return tree_->entries.size() * (sizeof(Entry) + 4 * sizeof(void*)); }
 
  private:
-  using Iterator = std::set<Entry>::const_iterator;
+  using Iterator = std::pmr::set<Entry>::const_iterator;
 
   Iterator end_of(const Group& group) const {
-    return entries_.lower_bound({{group.of, group.role, group.number + 1}, 0, {}});
+    return tree_->entries.lower_bound({{group.of, group.role, group.number + 1}, 0, {}});
   }
 
   Slot lock_at(Iterator at, const Group& group) const {
-    return at != entries_.end() && at->group == group ? at->lock : kNoSlot;
+    return at != tree_->entries.end() && at->group == group ? at->lock : kNoSlot;
   }
 
-  std::set<Entry> entries_;
+  // The nodes come from a pool. malloc would put off merging the freed ones, and then merge
+  // millions of them in one step.
+  struct Tree {
+    std::pmr::unsynchronized_pool_resource pool;
+    std::pmr::set<Entry> entries{&pool};
+  };
+  std::unique_ptr<Tree> tree_ = std::make_unique<Tree>();
 };
 
 }  // namespace dlm
