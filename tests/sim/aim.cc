@@ -25,10 +25,10 @@ Aim::Aim(const RunOptions& options) : options_(options), random_(base::mix(optio
   while (options.aimed_faults && faults_.empty()) {
     for (std::size_t i = 0; i < kAimedFaultNames.size(); ++i) {
       const auto fault = static_cast<AimedFault>(i);
-      const bool possible = fault != AimedFault::agent_link_reset || options.agents > 0;
       // A fault of one client leaves the rest of the run intact, so more runs can afford it.
-      const bool of_client = fault <= AimedFault::client_pause;
-      if (possible && random_.chance(of_client ? 2 : 1, 4)) faults_.push_back(fault);
+      const bool drawn = random_.chance(fault <= AimedFault::client_pause ? 2 : 1, 4);
+      if (fault == AimedFault::agent_link_reset ? options.agents > 0 : drawn)
+        faults_.push_back(fault);
     }
   }
 }

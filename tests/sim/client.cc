@@ -10,13 +10,14 @@ namespace {
 
 using std::chrono::milliseconds;
 
-liblock::ClientConfig client_config(base::Random& random) {
+liblock::ClientConfig client_config(base::Random& random, const Traffic& traffic) {
   liblock::ClientConfig config;
   for (auto& byte : config.instance) byte = static_cast<std::byte>(random.below(256));
   config.command = "simulated";
   config.borrows = random.chance(2, 3);
   // Some act as the library of version 0.3.0, which knows no margin.
-  if (random.chance(1, 6)) config.version = base::feature::client_margin.version - 1;
+  if (random.chance(traffic.old_libraries ? 4 : 1, 6))
+    config.version = base::feature::client_margin.version - 1;
   // Some begin where 32 bits would end.
   if (random.chance(1, 4)) {
     config.last_request = base::RequestId{(std::uint64_t{1} << 32) - 1 - random.below(8)};
@@ -56,7 +57,7 @@ Client::Client(std::size_t machine, const VirtualClock& clock, base::Random rand
       resources_(resources),
       traffic_(traffic),
       number_(number),
-      wire_(client_config(random_)) {}
+      wire_(client_config(random_, traffic)) {}
 
 void Client::take_part(const BarrierPlan& plan, BarrierChecker& checker, Coverage& coverage) {
   barriers_.emplace(plan, clock_, random_, checker, coverage, wire_, number_);

@@ -70,6 +70,7 @@ class Client {
   // Whose clocks it has.
   std::size_t machine() const { return machine_; }
   liblock::ClientMachine& wire() { return wire_; }
+  bool is_old() const { return wire_.config().version < base::feature::client_margin.version; }
 
   // The script's next step, due at next_act().
   void act(Duration now);

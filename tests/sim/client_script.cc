@@ -195,7 +195,7 @@ void Client::release(Duration now, base::RequestId id) {
 }
 
 void Client::begin(Duration now) {
-  if (traffic_.writers && hoard == 0 && random_.chance(1, traffic_.own ? 32 : 6))
+  if (traffic_.writers && hoard == 0 && random_.chance(1, traffic_.own ? 16 : 4))
     return write_to_hoard(now);
   Request request;
   if (traffic_.own && random_.chance(4, 5)) {

@@ -20,6 +20,7 @@ std::unique_ptr<Client> World::new_client(std::size_t index) {
       lies ? liars_resources_ : resources_,
       lies ? Traffic{.own = true, .alone = true, .brief = true} : options_.traffic,
       ++clients_made_);
+  if (lies && (client->is_old() || !client->wire().config().borrows)) return new_client(index);
   client->lies = lies;
   client->time_in_call = [this, index] { return read_time_in_call(index); };
   if (index == 0) client->hoard = options_.many_holders;
@@ -61,7 +62,7 @@ void World::to_client(const Occurrence& occurrence) {
     case Happening::client_acts:
       client.act(now_);
       queue_.push(std::max(client.next_act(), now_), Happening::client_acts, occurrence.node);
-      if (client.paused || healed_ || !client.blocks_with_hoard() || !random_.chance(1, 8)) break;
+      if (client.paused || healed_ || !client.blocks_with_hoard() || !random_.chance(1, 3)) break;
       coverage_.add("client.ended_with_many");
       return kill_client(occurrence.node);
     default:

@@ -36,7 +36,11 @@ void World::strike(std::size_t node) {
 void World::crash_some() {
   const auto up = running();
   if (up.empty()) return;
-  const std::size_t node = up[random_.below(up.size())];
+  std::size_t node = up[random_.below(up.size())];
+  // A node with an agent has the most to hand over.
+  if (!agents_.empty() && machines_[agents_[0].node]->running() && random_.chance(1, 2)) {
+    node = agents_[0].node;
+  }
   if (options_.blackouts && random_.chance(1, 3)) {
     crash_all();
   } else if (options_.farewells && !machines_[node]->paused && random_.chance(1, 2)) {
@@ -159,8 +163,7 @@ void World::fail_client(std::size_t index) {
   Client& client = *clients_[index];
   if (client.paused || !client.connection || !client.wire().open()) return;
   // An old library would hang up within the margin (docs/safety.md, "Old libraries").
-  const bool knows_margin = client.wire().config().version >= base::feature::client_margin.version;
-  if (options_.nonsense && knows_margin && random_.chance(1, 2)) {
+  if (options_.nonsense && !client.is_old() && random_.chance(1, 2)) {
     coverage_.add("fault.client_nonsense");
     base::Buffer frame;
     base::ByteWriter(frame).bytes32(base::bytes_of("no message of ours"));

@@ -16,11 +16,11 @@ constexpr std::uint64_t kClaimedIds = 8;
 
 void World::lie() {
   if (healed_) return;
-  schedule(Happening::lie, std::chrono::milliseconds(20));
+  schedule(Happening::lie, std::chrono::milliseconds(4));
   Client& liar = *clients_[kLiar];
   if (liar.paused) return;
   // It never releases what it claims, so others get those locks only when it ends.
-  if (random_.chance(1, 25)) return kill_client(kLiar);
+  if (random_.chance(1, 150)) return kill_client(kLiar);
   if (!liar.page) return;
   for (liblock::protocol::LentPlace& place : *liar.page) {
     const liblock::protocol::LentWord word = place.look();

@@ -20,7 +20,7 @@ constexpr std::size_t kNodesWithDaemonsMax = 8;
 void draw_size(RunOptions& o, base::Random& random) {
   if (random.chance(1, 16)) {
     o.nodes = random.between(std::uint64_t{6}, std::uint64_t{8});
-  } else if (o.workload == Workload::ring && random.chance(1, 20)) {
+  } else if (o.workload == Workload::ring && random.chance(1, 6)) {
     o.nodes = random.between(std::uint64_t{9}, std::uint64_t{32});
     o.faulty_time = std::min<Duration>(o.faulty_time, milliseconds(1500));
     o.message_every = std::max<Duration>(o.message_every, milliseconds(20));
@@ -103,6 +103,7 @@ std::string text_of(const Traffic& traffic) {
   text += traffic.own ? " own" : "";
   text += traffic.alone ? " alone" : "";
   text += traffic.brief ? " brief" : "";
+  text += traffic.old_libraries ? " old-libraries" : "";
   text += traffic.slots ? " slots" : "";
   return text;
 }
@@ -203,7 +204,11 @@ RunOptions draw_focused(std::uint64_t seed, base::Random& random) {
   draw_clocks(o, random);
   o.floor_moves = random.chance(1, 2);
   o.one_way_cuts = random.chance(1, 3);
-  o.strike_at_delivery = random.chance(1, 4);
+  o.strike_at_delivery = random.chance(1, 2);
+  // Most promises are only put to the test when a node is cut off or a link ends.
+  if (random.chance(1, 3))
+    o.partition_every = random.between(milliseconds(200), milliseconds(1000));
+  if (random.chance(1, 6)) o.agents = 1;
   o.traffic.jumps = random.chance(1, 6);
   o.traffic.own = random.chance(1, 2);
   o.traffic.alone = o.traffic.own && random.chance(2, 3);

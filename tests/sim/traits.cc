@@ -88,6 +88,13 @@ constexpr Trait kTraits[] = {
     {kFeature, "process_groups", "processes.views",
      [](RunOptions& o, Random&) { o.processes = true; }},
     {kFeature, "agents", "client.behind_agent", with_agents},
+    {kFeature, "old_libraries", "client.old_library_grants",
+     [](RunOptions& o, Random& random) {
+       // They differ from today's library when a lock is lost, and the margin counts.
+       o.traffic.old_libraries = true;
+       o.lease_margin = o.lease / 5;
+       o.pause_every = every(random, 300, 1000);
+     }},
     {kFeature, "witness", "runs.with_witness", [](RunOptions& o, Random&) { o.witness = true; }},
     {kFeature, "users", "client.user_grants", [](RunOptions& o, Random&) { o.users = true; }},
     {kFeature, "access_rules", "rules.denied",

@@ -257,6 +257,7 @@ void World::count(const Machine& machine) {
 void World::count(const Client& client) {
   coverage_.add(client.counters);
   coverage_.add("client.grants", client.grants);
+  if (client.is_old()) coverage_.add("client.old_library_grants", client.grants);
   if (client.uid != 0) coverage_.add("client.user_grants", client.grants);
   coverage_.add("client.losses", client.losses);
   coverage_.add("client.conversions", client.conversions);
@@ -384,7 +385,8 @@ void World::to_world(const Occurrence& occurrence) {
     case Happening::client_pause:
       if (healed_) break;
       if (const std::size_t client = random_.below(clients_.size()); !clients_[client]->paused) {
-        pause_client(client, random_.between(milliseconds(1), milliseconds(2500)));
+        const Duration any = random_.between(milliseconds(1), milliseconds(2500));
+        pause_client(client, random_.chance(1, 2) ? about_a_lease() : any);
       }
       schedule(Happening::client_pause, options_.pause_every);
       break;
