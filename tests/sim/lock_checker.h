@@ -142,6 +142,10 @@ struct Applied {
 
   // For who listens to the order; none if nobody asks about barriers.
   std::shared_ptr<const OrderedBarriers> barriers{};
+
+  // The table has left grants or notifications to later steps (docs/locks.md, "Work of one
+  // command").
+  bool postponed = false;
 };
 
 // The content of the command that makes an epoch active.

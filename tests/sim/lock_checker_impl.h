@@ -376,8 +376,9 @@ class LockChecker::Impl {
   std::vector<LockspaceSeen> lockspaces_before_;         // All there were after the last command,
   std::uint16_t format_ = 1;                             // After the last command.
   Token highest_ok_{};
-  std::map<Token, Right> rights_;  // All that were ever given.
-  std::set<Token> published_;      // Those that the command ends which is looked at.
+  std::map<Token, Right> rights_;           // All that were ever given.
+  std::set<Token> published_;               // Those that the command ends which is looked at.
+  std::set<std::size_t> unchecked_queues_;  // Of resources that changed while work was postponed.
   Token highest_ordered_{};
   Token highest_before_{};  // Before the command that is looked at.
   std::uint64_t said_ = 0;  // By clients: what they asked for and gave up.

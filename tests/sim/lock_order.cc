@@ -141,7 +141,12 @@ void LockChecker::Impl::apply_in_order(const Applied& applied) {
   }
   check_parts(applied);
   check_deadlocks(applied, steps);
-  check_queues(applied, touched);
+  // Queues are checked after the step that finishes the postponed work.
+  unchecked_queues_.insert(touched.begin(), touched.end());
+  if (!applied.postponed) {
+    check_queues(applied, {unchecked_queues_.begin(), unchecked_queues_.end()});
+    unchecked_queues_.clear();
+  }
   lockspaces(applied);
 }
 

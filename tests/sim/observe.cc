@@ -215,6 +215,8 @@ void World::applied(const lockd::Epoch& epoch, const evs::Delivery& delivery,
   told.configuration = configuration.id;
   told.command = digest_of(delivery.payload);
   told.state = state.digest();
+  told.postponed = state.locks().has_postponed();
+  if (told.postponed) coverage_.add("locks.steps_postponed");
   check_work(state);
   if (told.by == told.sender) {
     check_table(state, told);

@@ -35,7 +35,7 @@ NAMED_COUNTERS = [
     "replica.applied_in_transition", "replica.attempts_refuted", "replica.observers",
     "replica.orphans_expired", "replica.orphans_resumed", "replica.digest_comparisons",
     "client.grants", "client.losses", "client.conversions", "client.conversion_deadlocks", "client.adoptions",
-    "client.blocks", "client.lockspace_changes", "locks.deadlocks", "locks.held_back",
+    "client.blocks", "client.lockspace_changes", "locks.deadlocks", "locks.held_back", "locks.steps_postponed",
     "rights.given", "rights.lent", "rights.granted_under", "rights.asked_back", "rights.published_lasting", "rights.published_needed",
     "rights.unused", "rights.doubted", "rights.locks_lost", "rights.placeholders",
     "files.old", "files.half_edited", "files.foreign", "files.foreign_record",
