@@ -35,13 +35,15 @@ Aim::Aim(const RunOptions& options) : options_(options), random_(base::mix(optio
 
 // Some moments come hundreds of times in a run and others once. So a moment has a good chance of a
 // fault, and is then spared for a while, in which the cluster can recover.
-std::optional<AimedFault> Aim::draw(std::string_view moment, Duration now) {
+std::optional<AimedFault> Aim::draw(std::string_view moment, Duration now, bool in_library) {
   if (faults_.empty() || base::hash_bytes(options_.seed, base::bytes_of(moment)) % 4 == 0) {
     return std::nullopt;
   }
   Duration& spared_until = spared_until_[moment];
   if (now < spared_until || !random_.chance(1, 2)) return std::nullopt;
   spared_until = now + random_.between(Duration(0), 2 * options_.lease);
+  // Only a pause can come between two steps of one library call.
+  if (in_library && random_.chance(1, 2)) return AimedFault::client_pause;
   return faults_[random_.below(faults_.size())];
 }
 

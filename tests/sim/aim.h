@@ -33,7 +33,7 @@ class Aim {
   explicit Aim(const RunOptions& options);
 
   // The fault for a moment that is reached now, if it gets one.
-  std::optional<AimedFault> draw(std::string_view moment, Duration now);
+  std::optional<AimedFault> draw(std::string_view moment, Duration now, bool in_library);
 
  private:
   const RunOptions& options_;

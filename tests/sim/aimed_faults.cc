@@ -13,7 +13,7 @@ using std::chrono::milliseconds;
 // The marked code is still running, so the fault is only put into the queue.
 void World::reached(std::string_view moment) {
   if (healed_) return;
-  const std::optional<AimedFault> fault = aim_.draw(moment, now_);
+  const std::optional<AimedFault> fault = aim_.draw(moment, now_, in_library_);
   if (!fault) return;
   const Duration longest = random_.chance(1, 2) ? microseconds(200) : milliseconds(5);
   const Duration delay = random_.chance(1, 2) ? Duration(0) : random_.between(Duration(0), longest);
@@ -88,7 +88,7 @@ std::optional<std::size_t> World::client_of(std::size_t node) {
 // The hardest pause ends after the client's deadline, and before its daemon gives the session up.
 Duration World::about_a_lease() {
   const Duration lease = options_.lease - options_.lease_margin;
-  return random_.between(lease * 3 / 4, lease * 5 / 4);
+  return random_.between(lease * 5 / 6, lease * 7 / 6);
 }
 
 // A client reads its clocks inside a library call. If a pause was aimed at that call, the world

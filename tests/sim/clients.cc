@@ -45,6 +45,7 @@ void World::to_client(const Occurrence& occurrence) {
   const Instant now = machines_[client.machine()]->clock().at(now_);
   acting_ = client.server;
   acting_client_ = occurrence.node;
+  in_library_ = true;
   switch (occurrence.what) {
     case Happening::daemon_bytes:
       if (client.connection != occurrence.number) return;

@@ -202,6 +202,7 @@ RunOptions draw_focused(std::uint64_t seed, base::Random& random) {
   o.lease = random.between(milliseconds(600), milliseconds(900));
   if (random.chance(3, 4)) o.drift_ppm = static_cast<std::uint32_t>(random.below(10000));
   draw_clocks(o, random);
+  if (random.chance(1, 4)) o.lease_margin = o.lease / 4;
   o.floor_moves = random.chance(1, 2);
   o.one_way_cuts = random.chance(1, 3);
   o.strike_at_delivery = random.chance(1, 2);

@@ -276,6 +276,7 @@ void World::step_to_next() {
 
 void World::step(Occurrence occurrence) {
   acting_client_.reset();
+  in_library_ = false;
   pause_in_call_.reset();
   if (occurrence.what <= Happening::client_gone) {
     Machine& machine = *machines_[occurrence.node];

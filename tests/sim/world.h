@@ -245,6 +245,7 @@ class World : public MachineObserver, private base::MomentListener {
   Duration now_{};
   std::size_t acting_ = 0;                    // The machine that is handling an input.
   std::optional<std::size_t> acting_client_;  // The client whose call or request is being handled.
+  bool in_library_ = false;                   // That client is running, and not its daemon.
   Aim aim_;
   std::vector<Shot> shots_;
   std::optional<std::string_view> pause_in_call_;  // The moment at which the acting client pauses.
