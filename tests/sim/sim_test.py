@@ -21,7 +21,8 @@ NAMED_COUNTERS = [
     "fault.crash_at.enter_gather", "fault.crash_at.enter_commit", "fault.crash_at.enter_recovery",
     "fault.crash_at.recovered", "fault.crash_at.install_transitional", "fault.crash_at.token_lost",
     "fault.partition", "fault.adjacency", "fault.flap", "fault.restart_before_token_loss", "fault.core",
-    "size.over_8", "size.over_24", "numbers.ring_over_32_bits", "numbers.packet_over_32_bits", "fault.pause", "fault.client_pause", "fault.blackout",
+    "size.over_8", "size.over_24", "numbers.ring_over_32_bits", "numbers.packet_over_32_bits",
+    "fault.pause", "fault.client_pause", "fault.blackout",
     "agents.links", "client.behind_agent", "fault.agent_link", "fault.agent_death",
     "fault.client_connection", "fault.client_nonsense", "fault.client_death", "fault.disk_loss",
     "ring.delivered_transitional", "ring.delivered_beyond_gap", "ring.recoveries_failed",
@@ -36,7 +37,8 @@ NAMED_COUNTERS = [
     "replica.orphans_expired", "replica.orphans_resumed", "replica.digest_comparisons",
     "client.grants", "client.losses", "client.conversions", "client.conversion_deadlocks", "client.adoptions",
     "client.blocks", "client.lockspace_changes", "locks.deadlocks", "locks.held_back", "locks.steps_postponed",
-    "rights.given", "rights.lent", "rights.granted_under", "rights.asked_back", "rights.published_lasting", "rights.published_needed",
+    "rights.given", "rights.lent", "rights.granted_under", "rights.asked_back",
+    "rights.published_lasting", "rights.published_needed",
     "rights.unused", "rights.doubted", "rights.locks_lost", "rights.placeholders",
     "files.old", "files.half_edited", "files.foreign", "files.foreign_record",
     "fault.farewell", "fault.aimed", "fault.pause_in_call", "fault.lie", "fault.disk_error", "fault.slow_disk",
@@ -54,7 +56,8 @@ BLOCK = 1000
 # sources mark must have been hit by each kind of aimed fault.
 LONG_RUN = 10000
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-MEMBER_COUNTERS = [name for name in NAMED_COUNTERS if name.startswith(("fault.", "members.", "files.", "rights."))]
+MEMBER_COUNTERS = [name for name in NAMED_COUNTERS if name.startswith(("fault.", "members.", "files.", "rights."))
+                   and name not in ("fault.lie", "fault.pause_in_call")]  # These need the quiet of focused runs.
 BARRIER_COUNTERS = [
     "barriers.released", "barriers.participant_died", "barriers.timed_out", "barriers.cancelled", "barriers.deleted",
     "barriers.left", "barriers.broken_inside", "barriers.withdrawn", "barriers.refused_or_lost",
@@ -99,7 +102,8 @@ def run_block(program, first, last, options):
     result = run([program, "--seeds", f"{first}-{last}", "--jobs", str(len(os.sched_getaffinity(0))), "--pairs",
                   *options])
     if result.returncode != 0:
-        fail("a seed failed; the command that repeats it stands above", result.stdout[-4000:])
+        told = [line for line in result.stdout.splitlines() if not line.startswith(("sometimes ", "pair "))]
+        fail("a seed failed; the command that repeats it stands above", "\n".join(told)[-4000:])
     *lines, summary = result.stdout.splitlines()
     if not summary.startswith(f"seeds={last - first + 1} violations=0 "):
         fail("the last line is not the summary", result.stdout[-4000:])
@@ -198,6 +202,8 @@ def canaries(program):
     for name, workload, property_name in CANARIES:
         for seed in CANARY_SEEDS:
             result = run([program, "--seed", str(seed), "--workload", workload, "--mutant", name])
+            if name == "canary_seal" and " nodes=1 " in result.stdout:
+                continue  # A ring of one sends no datagram.
             if result.returncode != 1 or f"VIOLATION {property_name}: " not in result.stdout:
                 fail(f"{name} was not reported with seed {seed}, workload {workload}", result.stdout[-2000:])
 
