@@ -193,7 +193,10 @@ void World::kill_client(std::size_t index) {
   coverage_.add("fault.client_death");
   count(client);
   client.die(now_);
-  if (client.connection) disconnect(index);
+  if (client.connection) {
+    wire_tap_.process_ended(now_, *client.connection);
+    disconnect(index);
+  }
   const std::uint64_t timer_number = client.timer_number;
   const std::vector<LeftBehind> left = client.left_behind();
   clients_[index] = new_client(index);

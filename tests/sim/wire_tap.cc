@@ -6,6 +6,12 @@ namespace sim {
 
 namespace protocol = liblock::protocol;
 
+void WireTap::process_ended(TrueTime at, std::uint64_t connection) {
+  Tap& tap = taps_[connection];
+  tap.process_ended = true;
+  if (tap.session) checker_.client_closed(at, *tap.session);
+}
+
 void WireTap::written(TrueTime at, const base::Processor& by, std::uint64_t connection,
                       const VirtualClock& clock, base::Bytes bytes) {
   Tap& tap = taps_[connection];
@@ -22,6 +28,7 @@ void WireTap::written(TrueTime at, const base::Processor& by, std::uint64_t conn
     CHECK(response.has_value());
     if (const auto* welcome = std::get_if<protocol::Welcome>(&*response)) {
       tap.session = welcome->session;
+      if (tap.process_ended) process_ended(at, connection);
       promise(welcome->note);
     } else if (const auto* reply = std::get_if<protocol::Reply>(&*response)) {
       promise(reply->note);

@@ -24,10 +24,14 @@ class WireTap {
                const VirtualClock& clock, base::Bytes bytes);
   void closed(std::uint64_t connection) { taps_.erase(connection); }
 
+  // The client's process has ended. It may not have read the Welcome that names its session.
+  void process_ended(TrueTime at, std::uint64_t connection);
+
  private:
   struct Tap {
     liblock::protocol::FrameCutter cutter{liblock::protocol::kResponseBytesMax};
     std::optional<base::SessionId> session;
+    bool process_ended = false;
   };
 
   LockChecker& checker_;
