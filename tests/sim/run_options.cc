@@ -231,6 +231,11 @@ void reconcile(RunOptions& o) {
     o.change_every = std::min<Duration>(o.change_every, milliseconds(300));
     o.faulty_time = std::max<Duration>(o.faulty_time, milliseconds(4000));
   }
+  // Locks are lent only after the update, so a liar needs a longer run to meet one.
+  if (o.updates && o.from_last_format && o.seed % 3 == 0) {
+    o.liars = o.traffic.own = o.traffic.alone = o.traffic.brief = true;
+    o.faulty_time = milliseconds(8000);
+  }
   if (o.limits) o.many_holders = 0;
   o.traffic.writers = o.many_holders > 0;
   if (o.clients > 0 && (o.liars || o.traffic.writers))
