@@ -7,7 +7,7 @@
 
 #include "base/ids.h"
 #include "base/time.h"
-#include "liblock/protocol/terms.h"
+#include "liblock/protocol/messages.h"
 
 namespace lockd {
 

@@ -10,7 +10,7 @@ namespace {
 
 std::string active_name;
 
-// Found by a judge within 2,000 seeds.
+// Found by a judge within 6,000 seeds.
 constexpr Mutant kMutants[] = {
     {"canary_ring", "a member tells a wrong place of each delivery: always reported"},
     {"canary_seal", "each datagram is sealed with one nonce: always reported"},
@@ -203,7 +203,7 @@ constexpr Mutant kMutants[] = {
     {"barriers_go_on_in_next_session", "EXO: what a lost session has asked is asked again"},
 };
 
-// Not found by 2,000 random seeds, or not yet tried that long: their rules are tested by the unit
+// Not found by 6,000 random seeds, or not yet tried that long: their rules are tested by the unit
 // tests alone.
 constexpr Mutant kRareMutants[] = {
     {"lasting_loan_unseen",

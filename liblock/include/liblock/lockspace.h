@@ -34,7 +34,8 @@ LOCK_API int lock_join_lockspace_async(lock_client* client, const char* lockspac
 /* Undoes one create of this node. The last one takes the node out of the lockspace: BUSY if
  * a user of it on this node, or this client, has locks; with `force` not 0, the sessions of its
  * other users on this node end, and they are told that their locks are lost. Others get those locks
- * when the lease is over. NOT_FOUND, PERMISSION; LOST: the session ended before there was a word. */
+ * when the lease is over. NOT_FOUND, PERMISSION; LOST: the session ended before there was a word.
+ */
 LOCK_API int lock_leave_lockspace(lock_client* client, const char* lockspace, int force);
 LOCK_API int lock_leave_lockspace_async(lock_client* client, const char* lockspace, int force,
                                         lock_done_fn* callback, void* arg);
