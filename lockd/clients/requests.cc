@@ -444,7 +444,12 @@ Requests::Next Requests::on(Instant now, SessionSlot& slot, const Reply& reply) 
   const bool tries = is_try(found->second);
   if (is_last_part(*found, request)) slot.unanswered.erase(found);
 
-  if (status == Status::already_answered && lock != RequestId{}) {
+  // A request that was granted from the cache, and is sent again after a reconnect, is new to the
+  // table. The table may refuse it, although PUBLISH has given the session that very lock.
+  const bool refused = status == Status::too_many_locks || status == Status::not_permitted;
+  const bool published = refused && lock == request && !MUTANT("retry_of_cached_lock_refused") &&
+                         replica_.table()->find_lock(slot.id, lock).has_value();
+  if (published || (status == Status::already_answered && lock != RequestId{})) {
     answer_from_table(now, slot, request, lock);
     return {};
   }

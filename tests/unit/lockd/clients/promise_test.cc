@@ -268,6 +268,23 @@ TEST_CASE("a lock that an old library gave up with its connection waits for its 
   promise.check_rival_waits();
 }
 
+TEST_CASE("the retry of a cached grant is granted, even if the table would refuse a new lock") {
+  RightsRig rig;
+  Client& client = rig.cluster.open(0, 1000, 1);
+  client.send(kCaches);
+  RightsRig::earn(client, "a");
+  const base::RequestId before = client.last_request;
+  const RightsRig::Lock first = RightsRig::take(client, "a");
+  REQUIRE(first.under_right);
+  rig.cluster.pass(50ms);
+  rig.cluster.open(0, 0, 2).send(protocol::JoinLockspace{
+      {base::RequestId{1}, {}, rig.cluster.now}, {protocol::JoinKind::create, 0600, "default"}});
+
+  client.last_request = before;
+  CHECK(RightsRig::take(client, "a").token == first.token);
+  CHECK(client.answer(client.acquire("b")).value().answer == protocol::Answer::not_permitted);
+}
+
 TEST_CASE("a session that nears its limit loses its loans first [safety rule 68]") {
   RightsRig rig;
   Borrower borrower(rig, 0, 1);
