@@ -22,7 +22,7 @@ namespace lockd::test {
 using namespace std::chrono_literals;
 
 // A client process on the machine of one node. It outlives the node's daemon.
-struct Client {
+struct HistoryClient {
   std::uint32_t node = 0;
   std::optional<SessionId> session;
   Generation generation{};
@@ -165,7 +165,7 @@ class History {
         write(host);
         deliver(host);
       }
-      for (Client& client : clients_) {
+      for (HistoryClient& client : clients_) {
         if (random_.chance(1, 2)) {
           act(client);
         }
@@ -257,7 +257,7 @@ class History {
             host.disk = host.writing->record;
           }
           world_.crash(node);
-          for (Client& client : clients_) {
+          for (HistoryClient& client : clients_) {
             if (client.node == node) {
               client.attached = client.opening = client.resuming = false;
               client.next_open = 1;
@@ -327,17 +327,17 @@ class History {
 
   // ---- Clients
 
-  bool alive(const Client& client) {
+  bool alive(const HistoryClient& client) {
     const Instant now = world_.now(world_[client.node]);
     return now.boot < client.deadline.boot && now.raw < client.deadline.raw;
   }
 
-  void submit(Client& client, const Command::Body& body) {
+  void submit(HistoryClient& client, const Command::Body& body) {
     Host& host = world_[client.node];
     static_cast<void>(host.replica->submit(world_.now(host), body));
   }
 
-  void refresh(Client& client) {
+  void refresh(HistoryClient& client) {
     Host& host = world_[client.node];
     const Duration left =
         host.replica->lease_left(world_.now(host), *client.session, client.generation);
@@ -348,7 +348,7 @@ class History {
     }
   }
 
-  void act(Client& client) {
+  void act(HistoryClient& client) {
     Host& host = world_[client.node];
     if (!runs(host)) {
       return;
@@ -410,12 +410,12 @@ class History {
   }
 
   // The deadline has passed: the client has stopped, and its daemon hangs up on it.
-  void give_up(Client& client) {
+  void give_up(HistoryClient& client) {
     submit(client, Detached{*client.session, client.generation});
     forget(client);
   }
 
-  void forget(Client& client) {
+  void forget(HistoryClient& client) {
     client.session.reset();
     client.attached = client.resuming = client.opening = false;
     client.locks.clear();
@@ -423,7 +423,7 @@ class History {
     client.deadline = {};
   }
 
-  void resume(Client& client) {
+  void resume(HistoryClient& client) {
     client.resuming = true;
     client.attached = false;
     Resume resume;
@@ -456,7 +456,7 @@ class History {
   // A table that is another: what sessions do for each of their clients.
   void look_up(Host& host) {
     const State& table = *host.replica->table();
-    for (Client& client : clients_) {
+    for (HistoryClient& client : clients_) {
       if (client.node != base::value(host.self.node) || !client.session) {
         continue;
       }
@@ -481,8 +481,8 @@ class History {
     }
   }
 
-  Client* client_of(std::uint32_t node, SessionId session, Generation generation) {
-    for (Client& client : clients_) {
+  HistoryClient* client_of(std::uint32_t node, SessionId session, Generation generation) {
+    for (HistoryClient& client : clients_) {
       if (client.node == node && client.session == session && client.generation == generation &&
           client.attached) {
         return &client;
@@ -491,7 +491,7 @@ class History {
     return nullptr;
   }
 
-  void rely(Client& client, RequestId request, Token token) {
+  void rely(HistoryClient& client, RequestId request, Token token) {
     const auto lock = client.locks.find(request);
     if (lock == client.locks.end() || lock->second.token) {
       return;
@@ -515,7 +515,7 @@ class History {
   }
 
   void on(std::uint32_t node, const Opened& e) {
-    for (Client& client : clients_) {
+    for (HistoryClient& client : clients_) {
       if (client.node == node && client.opening && e.number == OpenNumber{client.next_open}) {
         client.opening = false;
         if (e.outcome == Opened::Outcome::opened) {
@@ -532,7 +532,7 @@ class History {
   }
 
   void on(std::uint32_t node, const Resumed& e) {
-    for (Client& client : clients_) {
+    for (HistoryClient& client : clients_) {
       if (client.node != node || client.session != e.session || !client.resuming) {
         continue;
       }
@@ -567,7 +567,7 @@ class History {
   }
 
   void on(std::uint32_t node, const Replied& e) {
-    Client* client = client_of(node, e.session, e.generation);
+    HistoryClient* client = client_of(node, e.session, e.generation);
     if (client == nullptr) {
       return;
     }
@@ -579,13 +579,13 @@ class History {
   }
 
   void on(std::uint32_t node, const Settled& e) {
-    if (Client* client = client_of(node, e.session, e.generation)) {
+    if (HistoryClient* client = client_of(node, e.session, e.generation)) {
       if (e.reply.status == Status::granted) rely(*client, e.lock, e.reply.token);
     }
   }
 
   void on(std::uint32_t node, const SessionEnded& e) {
-    for (Client& client : clients_) {
+    for (HistoryClient& client : clients_) {
       if (client.node == node && client.session == e.session) {
         forget(client);
       }
@@ -606,7 +606,7 @@ class History {
 
   virtual void judge() {
     std::map<std::string, int> relying;
-    for (const Client& client : clients_) {
+    for (const HistoryClient& client : clients_) {
       // A client that saw its deadline ahead may act for the margin longer.
       const Instant now = world_.now(world_[client.node]);
       const Duration margin = world_[client.node].config.lease_margin;
@@ -682,7 +682,7 @@ class History {
   base::Random random_;
   Tally& tally_;
   World world_;
-  std::vector<Client> clients_;
+  std::vector<HistoryClient> clients_;
   std::uint64_t fickle_ = 0;
   int amnesiacs_ = 0;
   std::map<std::pair<RingId, Processor>, std::size_t> acknowledged_;

@@ -155,7 +155,7 @@ class MembersHistory : public History, private ReplicaObserver {
     if (!host.up) return;
     if (host.writing && random_.chance(1, 2)) host.disk = host.writing->record;
     world_.crash(base::value(host.self.node));
-    for (Client& client : clients_) {
+    for (HistoryClient& client : clients_) {
       if (client.node != base::value(host.self.node)) continue;
       client.attached = client.opening = client.resuming = false;
       client.next_open = 1;
