@@ -96,7 +96,11 @@ class Client {
 
   // It has no more use for its connection.
   void hang_up();
-  void hear_of(const std::vector<LeftBehind>& left) { left_behind_ = left; }
+
+  // A liar adopts nothing, because the checker of the others does not see what it asks for.
+  void hear_of(const std::vector<LeftBehind>& left) {
+    if (!lies) left_behind_ = left;
+  }
 
   // Whether a writer waits for most of its hoard.
   bool blocks_with_hoard() const;
