@@ -458,6 +458,9 @@ Requests::Next Requests::on(Instant now, SessionSlot& slot, const Reply& reply) 
   }
   if (status == Status::queued) {
     waits_.begin(now, slot, request, lock);
+    const bool retry = slot.repeats_up_to && request <= *slot.repeats_up_to;
+    if (retry && !MUTANT("retried_wait_not_searched"))
+      search_again(now, {{slot.id, lock}, request});
     if (tries) return {};  // For a right that is on its way back, no longer.
   }
   answers_.answer(now, slot, reply, answer_to(status, cancels), advice);
@@ -562,6 +565,11 @@ void Requests::search_again(Instant now, const dlm::Wait& wait) {
 }
 
 void Requests::tell_waiting(Instant now, SessionSlot& slot) {
+  // The table may have queued these too. It then repeats its answer, but not that a search is due.
+  for (const auto& [request, body] : slot.unanswered) {
+    const RequestId lock = lock_meant(body, request);
+    if (lock != RequestId{}) search_again(now, {{slot.id, lock}, request});
+  }
   const std::map<RequestId, RequestId> waiting = slot.waiting;
   for (const auto& [request, lock] : waiting) {
     const auto view = replica_.table()->find_lock(slot.id, lock);

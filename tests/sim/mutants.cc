@@ -245,6 +245,7 @@ constexpr Mutant kRareMutants[] = {
     {"cached_lock_confirmed_unseen", "safety rule 67: a daemon confirms a lock that it lacks"},
     {"placeholder_ends_early", "safety rule 67: a placeholder waits for half of the lease"},
     {"retry_of_cached_lock_refused", "safety rule 65: a retry is refused while its lock is held"},
+    {"retried_wait_not_searched", "a request that is queued and sent again stays in its deadlock"},
     {"placeholder_stays", "safety rule 67: a placeholder is never removed"},
     {"stop_abandons_cached_locks", "safety rule 67: a daemon stops before its PUBLISH is ordered"},
     {"old_library_gets_cached_locks", "safety rule 67: a daemon caches for an old library"},

@@ -265,7 +265,10 @@ TEST_CASE("a search for a deadlock that one daemon has not finished goes on at t
 
   Client& again = cluster.connect(1, 0, 2);
   again.resume(welcome);
-  again.acknowledged = base::RequestId{2};
+  SUBCASE("the client has acknowledged the answer") {
+    again.acknowledged = base::RequestId{2};
+  }
+  SUBCASE("the answer was lost, and the table repeats it") {}
   REQUIRE(ask(again, 2, "x") == Answer::queued);
   cluster.pass(200ms);
   CHECK(again.answer(base::RequestId{2}).value().answer == Answer::deadlock);
