@@ -62,7 +62,7 @@ void ClientMachine::begin(Instant now) {
   session_.end_margin_if_over();
   const std::size_t before = held();
   if (before > 0 && session_.left(now) == Duration::zero()) locks_.lose_grants();
-  locks_.lose(unconfirmed_.take_expired(now));
+  if (const auto expired = unconfirmed_.take_expired(now); !expired.empty()) locks_.lose(expired);
   if (held() < before) session_.begin_margin();
 }
 
