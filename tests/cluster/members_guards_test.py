@@ -73,6 +73,7 @@ def a_backup_restored_into_the_same_files_does_not_vote():
             cluster.await_service([1, 2, 3])
             wait_until(lambda: not set(os.listdir(cluster.state(3))) <= set(os.listdir(backup)), "node 3 has a newer record")
             end(3)
+            wait_until(lambda: not cluster.is_here(3, by=1), "node 1 has missed node 3")
             cluster.done(h.run("cp", "-a", backup + "/.", cluster.state(3)))
             shutil.rmtree(backup)
             seen = len(cluster.log(3))
