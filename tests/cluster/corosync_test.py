@@ -487,7 +487,8 @@ def the_socket_is_readable_as_long_as_events_wait():
     with Cluster(1) as cluster, programs(cluster, 1) as (one,):
         one.ask("c = Cpg()")
         one.expect("peer(c)", [cluster.pid(1), os.getuid()])
-        one.expect("(c.enter('chat'), c.dispatch(ONE), is_readable(c, 0))", [OK, OK, False])
+        # A message that is no event can follow the view. The answer to a question comes behind it.
+        one.expect("(c.enter('chat'), c.dispatch(ONE), len(c.found()), is_readable(c, 0))", [OK, OK, 1, False])
         # The answer to a question comes behind the messages, so they are read with it.
         one.expect("[c.send(text) for text in 'abc']", [OK] * 3)
         one.expect("len(c.found())", 1)
