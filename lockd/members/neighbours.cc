@@ -1,6 +1,7 @@
 #include "lockd/members/neighbours.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "base/mutant.h"
 
@@ -27,25 +28,30 @@ void Neighbours::meet(base::NodeId node) {
   if (found != heard_.end()) found->second.met = true;
 }
 
-void Neighbours::knows_sets(base::NodeId node, bool it_does) {
-  if (it_does) {
+void Neighbours::learn_format(base::NodeId node, Format reads) {
+  if (reads >= kFormatOfSets) {
     too_old_.erase(node);
   } else {
     too_old_.insert(node);
   }
+  if (const auto found = heard_.find(node); found != heard_.end()) {
+    found->second.notice.reads = reads;
+  }
 }
 
-// Of those who know a later epoch the one that knows the latest.
+// The notice with the latest epoch, if that is later than ours. Among notices of the same epoch the
+// most recent one counts, because the sender of an older one may have died.
 const Notice* Neighbours::knows_better(const OwnCluster& own) const {
-  const Notice* best = nullptr;
+  const Heard* best = nullptr;
+  const auto rank = [](const Heard& heard) { return std::pair(heard.notice.epoch, heard.at.boot); };
   for (const auto& [node, heard] : heard_) {
     const Notice& notice = heard.notice;
     const bool ours =
         notice.founded.sequence != 0 && (own.epoch == 0 || notice.founded == own.founded);
     if (!ours || notice.epoch <= own.epoch) continue;
-    if (best == nullptr || notice.epoch > best->epoch) best = &notice;
+    if (best == nullptr || rank(heard) > rank(*best)) best = &heard;
   }
-  return best;
+  return best == nullptr ? nullptr : &best->notice;
 }
 
 const Notice* Neighbours::keeps_out(const OwnCluster& own) const {

@@ -44,8 +44,9 @@ class Neighbours {
   // This node is in the ring.
   void meet(base::NodeId node);
 
-  // Whether a member of the ring knows member sets; if not, it runs an older version.
-  void knows_sets(base::NodeId node, bool it_does);
+  // A member of the ring has stated the highest format that it reads. This replaces the format in
+  // its last notice, which it may have sent before an update.
+  void learn_format(base::NodeId node, Format reads);
 
   // Changes `nodes`, who may be in a ring with this one, by what others know better. Somebody who
   // belongs to a later epoch of this cluster, or to a cluster while this node is in none, names the

@@ -42,7 +42,7 @@ void Replica::Impl::on(Instant now, const Processor& origin, Exchange&& m) {
     statistics_.amnesiacs_refused += votes ? 0 : 1;
   }
   for (const auto& [processor, told] : round_->exchanges()) {
-    neighbours_.knows_sets(processor.node, told.sets.has_value());
+    neighbours_.learn_format(processor.node, told.sets ? told.sets->reads : kFormatOfLists);
   }
   find_ring_nodes();
   if (round_->choice() != nullptr) {

@@ -166,13 +166,32 @@ TEST_CASE_FIXTURE(
   neighbours.hear(now, other);
   CHECK(corrected({NodeId{1}, NodeId{2}, NodeId{3}}) == Nodes{NodeId{2}, NodeId{3}});
 
-  neighbours.knows_sets(NodeId{2}, false);
+  neighbours.learn_format(NodeId{2}, kFormatOfLists);
   CHECK(corrected({NodeId{2}, NodeId{3}}) == Nodes{NodeId{3}});
   neighbours.hear(now, notice_of(2, 1, {}));  // It was updated.
   CHECK(corrected({NodeId{2}, NodeId{3}}) == Nodes{NodeId{2}, NodeId{3}});
 
   own.in_use = 3;
   CHECK(corrected({NodeId{2}, NodeId{3}}) == Nodes{NodeId{3}});
+}
+
+TEST_CASE_FIXTURE(Fixture, "a notice from before an update does not shut the updated node out") {
+  neighbours.hear(now, notice_of(2, 1, {}));
+  neighbours.learn_format(NodeId{2}, kFormatOfShares);
+  own.in_use = kFormatOfShares;
+  CHECK(corrected({NodeId{2}, NodeId{3}}) == Nodes{NodeId{2}, NodeId{3}});
+}
+
+TEST_CASE_FIXTURE(Fixture, "the most recent notice of an epoch counts, whoever sent it") {
+  for (const auto& [dead, alive] : {std::pair(1u, 5u), std::pair(5u, 1u)}) {
+    neighbours = {};
+    neighbours.hear(now, notice_of(dead, 9, {NodeId{1}, NodeId{5}}));
+    CHECK(neighbours.keeps_out(own) != nullptr);
+    now.boot += std::chrono::seconds(1);
+    neighbours.hear(now, notice_of(alive, 9, {NodeId{1}, NodeId{3}, NodeId{5}}));
+    CHECK(neighbours.keeps_out(own) == nullptr);
+    CHECK(corrected({NodeId{3}}) == Nodes{NodeId{1}, NodeId{3}, NodeId{5}});
+  }
 }
 
 TEST_CASE_FIXTURE(Fixture, "the longest silent is forgotten when too many have spoken") {
