@@ -61,6 +61,7 @@ ringlock_library(lockd_core MUTABLE
     clients/member_requests.cc
     clients/news.cc
     clients/old_libraries.cc
+    clients/permissions.cc
     clients/placeholders.cc
     clients/queries.cc
     clients/requests.cc

@@ -9,6 +9,70 @@ namespace lockd {
 
 namespace protocol = liblock::protocol;
 
+protocol::Answer answer_to(Status status, bool to_cancel) {
+  switch (status) {
+    case Status::granted:
+      return protocol::Answer::granted;
+    case Status::queued:
+      return protocol::Answer::queued;
+    case Status::busy:
+      return protocol::Answer::busy;
+    case Status::released:
+      return protocol::Answer::released;
+    case Status::cancelled:
+      return protocol::Answer::cancelled;
+    case Status::no_such_lock:
+    case Status::wrong_token:
+    case Status::still_waiting:
+    case Status::already_granted:
+      return to_cancel ? protocol::Answer::not_waiting : protocol::Answer::not_held;
+    case Status::too_many_locks:
+    case Status::too_many_requests:
+    case Status::too_many_arrivals:
+      return protocol::Answer::limit;
+    case Status::timed_out:
+      return protocol::Answer::timed_out;
+    case Status::deadlock:
+      return protocol::Answer::deadlock;
+    case Status::in_progress:
+      return protocol::Answer::in_progress;
+    case Status::invalid:
+      return protocol::Answer::invalid;
+    case Status::done:
+      return protocol::Answer::done;
+    case Status::not_found:
+      return protocol::Answer::not_found;
+    case Status::exists:
+      return protocol::Answer::exists;
+    case Status::not_permitted:
+      return protocol::Answer::not_permitted;
+    case Status::arrived:
+      return protocol::Answer::arrived;
+    case Status::too_late:
+      return protocol::Answer::too_late;
+    case Status::different:
+      return protocol::Answer::different;
+    case Status::in_use:
+      return protocol::Answer::in_use;
+    case Status::not_open:
+      return protocol::Answer::not_open;
+    case Status::not_member:
+      return protocol::Answer::not_member;
+    case Status::already_arrived:
+      return protocol::Answer::already_arrived;
+    case Status::inside:
+      return protocol::Answer::inside;
+    case Status::full:
+      return protocol::Answer::full;
+    case Status::already_answered:
+    case Status::not_attached:
+    case Status::stale_generation:
+    case Status::session_lost:
+      break;
+  }
+  return protocol::Answer::stale;
+}
+
 bool Answers::may_tell(Instant now) const {
   const bool live =
       replica_.lease_left(now) >= config_.remaining_min || MUTANT("grant_on_lapsed_lease");

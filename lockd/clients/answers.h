@@ -11,6 +11,9 @@
 
 namespace lockd {
 
+// The answer of the client protocol for a status of the table.
+liblock::protocol::Answer answer_to(Status status, bool to_cancel);
+
 class Answers {
  public:
   Answers(const SessionsConfig& config, Replica& replica, Connections& connections,

@@ -53,70 +53,6 @@ bool is_try(const Command::Body& body) {
       body);
 }
 
-protocol::Answer answer_to(Status status, bool to_cancel) {
-  switch (status) {
-    case Status::granted:
-      return protocol::Answer::granted;
-    case Status::queued:
-      return protocol::Answer::queued;
-    case Status::busy:
-      return protocol::Answer::busy;
-    case Status::released:
-      return protocol::Answer::released;
-    case Status::cancelled:
-      return protocol::Answer::cancelled;
-    case Status::no_such_lock:
-    case Status::wrong_token:
-    case Status::still_waiting:
-    case Status::already_granted:
-      return to_cancel ? protocol::Answer::not_waiting : protocol::Answer::not_held;
-    case Status::too_many_locks:
-    case Status::too_many_requests:
-    case Status::too_many_arrivals:
-      return protocol::Answer::limit;
-    case Status::timed_out:
-      return protocol::Answer::timed_out;
-    case Status::deadlock:
-      return protocol::Answer::deadlock;
-    case Status::in_progress:
-      return protocol::Answer::in_progress;
-    case Status::invalid:
-      return protocol::Answer::invalid;
-    case Status::done:
-      return protocol::Answer::done;
-    case Status::not_found:
-      return protocol::Answer::not_found;
-    case Status::exists:
-      return protocol::Answer::exists;
-    case Status::not_permitted:
-      return protocol::Answer::not_permitted;
-    case Status::arrived:
-      return protocol::Answer::arrived;
-    case Status::too_late:
-      return protocol::Answer::too_late;
-    case Status::different:
-      return protocol::Answer::different;
-    case Status::in_use:
-      return protocol::Answer::in_use;
-    case Status::not_open:
-      return protocol::Answer::not_open;
-    case Status::not_member:
-      return protocol::Answer::not_member;
-    case Status::already_arrived:
-      return protocol::Answer::already_arrived;
-    case Status::inside:
-      return protocol::Answer::inside;
-    case Status::full:
-      return protocol::Answer::full;
-    case Status::already_answered:
-    case Status::not_attached:
-    case Status::stale_generation:
-    case Status::session_lost:
-      break;
-  }
-  return protocol::Answer::stale;
-}
-
 // Answers come in order: what its release overtakes was taken back before it was ordered.
 void forget_withdrawn(SessionSlot& slot, const Release& release) {
   if ((release.flags & base::lock_flag::force) == 0) return;
@@ -180,47 +116,6 @@ bool Requests::is_vain_try(const SessionSlot& slot, RequestId request, base::Loc
   return true;
 }
 
-// Whether the lock that a process has left behind is another user's; root may have it. The table
-// can change before the request is ordered, so with feature::checked_adoption it checks again.
-bool Requests::adopts_of_another(const SessionSlot& slot, const protocol::Acquire& acquire) const {
-  const State* table = replica_.last_table();
-  if (slot.uid == 0 || table == nullptr) return false;
-  const dlm::ResourceName name{base::bytes_of(acquire.lockspace), base::bytes_of(acquire.resource)};
-  const auto orphan = table->find_orphan(self_.node, name, acquire.mode);
-  const Session* left_by = orphan ? table->find(orphan->session) : nullptr;
-  return left_by != nullptr && left_by->uid != slot.uid;
-}
-
-// Which rule keeps the client from this lock; none: it may have it. What the table shows it with
-// already was asked for before the rule, and is only asked again. Its name has to be the same: the
-// client chooses the numbers. The table of this node knows all that the session had when it came.
-std::optional<std::string> Requests::why_denied(ConnectionId id, const SessionSlot& slot,
-                                                RequestId request, const std::string& lockspace,
-                                                const std::string& resource) const {
-  if (access_.empty()) return std::nullopt;
-  auto why =
-      access_.refusal(connections_.find(id)->wire.peer(), base::Access::lock, lockspace, resource);
-  const State* table = why ? replica_.last_table() : nullptr;
-  const auto known = table ? table->find_lock(slot.id, request) : std::nullopt;
-  const bool again = known && base::text_of(known->on.lockspace) == lockspace &&
-                     base::text_of(known->on.resource) == resource;
-  return again ? std::nullopt : why;
-}
-
-std::optional<std::string> Requests::why_denied(ConnectionId id, const SessionSlot& slot,
-                                                RequestId request,
-                                                const liblock::operations::OnBarrier& on) const {
-  if (access_.empty()) return std::nullopt;
-  auto why = access_.refusal(connections_.find(id)->wire.peer(), base::Access::lock, on.lockspace,
-                             on.barrier);
-  const State* table = why ? replica_.last_table() : nullptr;
-  if (table == nullptr) return why;
-  const auto standing = table->barriers().standing_of(slot.id);
-  const bool again = std::ranges::any_of(
-      standing, [&](const barrier::Standing& one) { return one.request == request; });
-  return again ? std::nullopt : why;
-}
-
 void Requests::deny(Instant now, SessionSlot& slot, RequestId request, const std::string& why) {
   ++statistics_.requests_denied;
   answers_.answer(now, slot, Reply{request, {}, {}, {}}, protocol::Answer::not_permitted, why);
@@ -229,8 +124,8 @@ void Requests::deny(Instant now, SessionSlot& slot, RequestId request, const std
 void Requests::on(Instant now, ConnectionId id, const protocol::Acquire& acquire) {
   SessionSlot* slot = hear(now, id, acquire);
   if (slot == nullptr) return;
-  if (const auto why =
-          why_denied(id, *slot, acquire.request, acquire.lockspace, acquire.resource)) {
+  if (const auto why = permissions_.why_denied(id, *slot, acquire.request, acquire.lockspace,
+                                               acquire.resource)) {
     return deny(now, *slot, acquire.request, *why);
   }
   if ((acquire.flags & base::lock_flag::any_user) != 0) {
@@ -238,8 +133,9 @@ void Requests::on(Instant now, ConnectionId id, const protocol::Acquire& acquire
   }
   base::LockFlags permission = 0;
   if ((acquire.flags & base::lock_flag::adopt_orphan) != 0) {
-    const auto why = why_no_administrator(id, acquire.lockspace, acquire.resource);
-    if (why && adopts_of_another(*slot, acquire)) return deny(now, *slot, acquire.request, *why);
+    const auto why = permissions_.why_no_administrator(id, acquire.lockspace, acquire.resource);
+    if (why && permissions_.adopts_of_another(*slot, acquire))
+      return deny(now, *slot, acquire.request, *why);
     if (!why) permission = base::lock_flag::any_user;
   }
   if (is_vain_try(*slot, acquire.request, acquire.flags)) {
@@ -290,8 +186,8 @@ void Requests::on(Instant now, ConnectionId id, const protocol::AcquireAll& all)
   }
   for (std::size_t denied = 0; denied < all.parts.size(); ++denied) {
     const protocol::AcquirePart& part = all.parts[denied];
-    const auto why =
-        why_denied(id, *slot, base::part_of(all.request, denied), part.lockspace, part.resource);
+    const auto why = permissions_.why_denied(id, *slot, base::part_of(all.request, denied),
+                                             part.lockspace, part.resource);
     if (!why) continue;
     for (std::size_t i = 0; i < all.parts.size() && connections_.find(id) != nullptr; ++i) {
       deny(now, *slot, base::part_of(all.request, i), *why);
@@ -330,24 +226,11 @@ void Requests::on(Instant now, ConnectionId id, const protocol::DropOrphans& dro
   take(now, *slot, asked);
 }
 
-// Nodes join and leave by the will of who runs them, and of those whom a rule lets do it. Why this
-// one may not; none: he may.
-std::optional<std::string> Requests::why_no_administrator(ConnectionId id,
-                                                          const std::string& lockspace,
-                                                          const std::string& resource) const {
-  const Peer& peer = connections_.find(id)->wire.peer();
-  const auto judgement = access_.judge(peer, base::Access::administer, lockspace, resource);
-  if (judgement.verdict == AccessRules::Verdict::allowed) return std::nullopt;
-  if (MUTANT("sessions_anybody_administers")) return std::nullopt;
-  return access_.refusal(peer, base::Access::administer, lockspace, resource)
-      .value_or("only root, the user of lockd, and whom a rule allows it may do that");
-}
-
 void Requests::on(Instant now, ConnectionId id, const protocol::JoinLockspace& join) {
   SessionSlot* slot = hear(now, id, join);
   if (slot == nullptr) return;
   if (join.kind != protocol::JoinKind::open) {
-    if (const auto why = why_no_administrator(id, join.lockspace)) {
+    if (const auto why = permissions_.why_no_administrator(id, join.lockspace)) {
       return deny(now, *slot, join.request, *why);
     }
   }
@@ -373,7 +256,7 @@ bool Requests::ends_holders(const SessionSlot& slot, const protocol::LeaveLocksp
 void Requests::on(Instant now, ConnectionId id, const protocol::LeaveLockspace& leave) {
   SessionSlot* slot = hear(now, id, leave);
   if (slot == nullptr) return;
-  if (const auto why = why_no_administrator(id, leave.lockspace)) {
+  if (const auto why = permissions_.why_no_administrator(id, leave.lockspace)) {
     return deny(now, *slot, leave.request, *why);
   }
   if (ends_holders(*slot, leave)) {

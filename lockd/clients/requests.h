@@ -15,6 +15,7 @@
 #include "lockd/clients/lock_times.h"
 #include "lockd/clients/old_libraries.h"
 #include "lockd/clients/outbox.h"
+#include "lockd/clients/permissions.h"
 #include "lockd/clients/slots.h"
 #include "lockd/clients/waits.h"
 #include "lockd/replica/replica.h"
@@ -31,7 +32,7 @@ class Requests {
            OldLibraries& old_libraries, SessionsStatistics& statistics, LockTimes& times)
       : self_(self),
         replica_(replica),
-        access_(access),
+        permissions_(self.node, replica, access, connections),
         outbox_(outbox),
         rights_(rights),
         waits_(waits),
@@ -48,7 +49,7 @@ class Requests {
     SessionSlot* slot = hear(now, id, asked);
     if (slot == nullptr) return;
     if constexpr (kNeedsBarrier<What>) {
-      if (const auto why = why_denied(id, *slot, asked.request, asked)) {
+      if (const auto why = permissions_.why_denied(id, *slot, asked.request, asked)) {
         return deny(now, *slot, asked.request, *why);
       }
     }
@@ -107,15 +108,7 @@ class Requests {
   void submit(Instant now, const SessionSlot& slot, RequestId request, Command::Body& body);
   bool is_vain_try(const SessionSlot& slot, RequestId request, base::LockFlags flags);
   bool ends_holders(const SessionSlot& slot, const liblock::protocol::LeaveLockspace& leave);
-  bool adopts_of_another(const SessionSlot& slot, const liblock::protocol::Acquire& acquire) const;
-  std::optional<std::string> why_denied(ConnectionId id, const SessionSlot& slot, RequestId request,
-                                        const std::string& lockspace,
-                                        const std::string& resource) const;
-  std::optional<std::string> why_denied(ConnectionId id, const SessionSlot& slot, RequestId request,
-                                        const liblock::operations::OnBarrier& on) const;
   void deny(Instant now, SessionSlot& slot, RequestId request, const std::string& why);
-  std::optional<std::string> why_no_administrator(ConnectionId id, const std::string& lockspace,
-                                                  const std::string& resource = {}) const;
   const Feature* missing_feature(const Command::Body& asked) const;
   void note_times(Instant now, SessionSlot& slot, const Reply& reply, RequestId lock,
                   const Release* release);
@@ -126,7 +119,7 @@ class Requests {
 
   base::Processor self_;
   Replica& replica_;
-  const AccessRules& access_;
+  Permissions permissions_;
   Outbox& outbox_;
   Rights& rights_;
   Waits& waits_;
