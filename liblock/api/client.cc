@@ -66,9 +66,9 @@ void Client::work() {
 }
 
 // A program that takes lent locks all the time never waits, and has its lease kept all the same.
-void Client::work_if_due() {
+void Client::work_if_due(Instant now) {
   const std::optional<Duration> next = machine_.next_timeout();
-  if (next && *next <= read_clocks().boot && !polling_.active()) work();
+  if (next && *next <= now.boot && !polling_.active()) work();
 }
 
 void Client::read_all() {

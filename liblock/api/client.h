@@ -210,7 +210,7 @@ class Client {
   // work() the link has to be told whether there is anything to dispatch, as finish_turn() does.
   bool wait(Lock& lock, std::optional<Duration> until, const std::function<bool()>& done);
   void work();
-  void work_if_due();
+  void work_if_due(Instant now);
   void connect_if_wanted();
   void read_all();
   void finish_turn();

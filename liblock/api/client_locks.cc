@@ -37,10 +37,11 @@ int Client::acquire(const LockRequest& request, const Waiting& how, Notify notif
   Call lock(*this);
   const bool at_once = answered_at_once(request.flags);
   if (const int error = may_wait(how, at_once); error != 0) return outcome.error = error;
-  if (const auto lent = machine_.take_lent(read_clocks(), request, read_clocks)) {
+  const Instant now = read_clocks();
+  if (const auto lent = machine_.take_lent(now, request, read_clocks)) {
     if (how.id != nullptr) __atomic_store_n(how.id, base::value(lent->request), __ATOMIC_RELEASE);
     outcome = as_held(lent->request, 0);
-    work_if_due();
+    work_if_due(now);
     return 0;
   }
   const auto asked = machine_.acquire(read_clocks(), request);
