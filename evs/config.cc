@@ -1,7 +1,9 @@
 #include "evs/config.h"
 
 #include <algorithm>
+#include <bit>
 
+#include "base/mutant.h"
 #include "evs/frame.h"
 
 namespace evs {
@@ -57,6 +59,17 @@ base::Result<void, std::string> Config::validate() const {
     return wrong("send_queue_bytes_max: must hold one message of 1 MiB and 16 KiB");
   }
   return {};
+}
+
+bool Config::is_majority(NodeMask among) const {
+  if (votes.empty() || MUTANT("nodes_count_as_votes")) {
+    return 2 * std::popcount(among) > std::ssize(nodes);
+  }
+  std::int64_t lead = 0;
+  for (const auto& [node, count] : votes) {
+    lead += (among & mask_of(nodes, node)) != 0 ? count : -std::int64_t{count};
+  }
+  return lead > 0;
 }
 
 Config storm_config() {

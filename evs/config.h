@@ -5,12 +5,14 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <string>
 #include <vector>
 
 #include "base/ids.h"
 #include "base/result.h"
 #include "base/time.h"
+#include "evs/node_mask.h"
 
 namespace evs {
 
@@ -23,11 +25,18 @@ constexpr std::size_t kMembersMax = 32;
 // layers between put around it.
 constexpr std::size_t kMessageBytesMax = 1024 * 1024 + 16 * 1024;
 
+using Votes = std::map<base::NodeId, std::uint32_t>;
+
 struct Config {
   base::NodeId self{};
 
   // Every configured node, self included, sorted by id and without repetition. Only these may join.
   std::vector<base::NodeId> nodes;
+
+  // The votes of the cluster, which may include nodes that are not configured. If this is empty,
+  // each configured node has one vote. A ring with a majority protects itself from other nodes;
+  // order and delivery do not depend on votes.
+  Votes votes;
 
   // A token not seen for this long is lost. Loss of single datagrams is healed long before.
   Duration token_timeout = std::chrono::milliseconds(300);
@@ -51,10 +60,8 @@ struct Config {
   // How often a ring tells the configured nodes outside it that it exists.
   Duration presence_interval = std::chrono::milliseconds(200);
 
-  // A node that ended rings without being in the next one, three times and more, is not heard for
-  // this long, then twice as long and so on up to the maximum; a ring without a majority of the
-  // nodes waits for a fifth of that at most. As long as two maxima without a further time are
-  // forgiveness. A maximum of 0: every node is always heard.
+  // The shortest and the longest time for which a ring ignores a node that keeps dropping out
+  // (evs/probation.h; without heartbeats, evs/readmission.h). With a maximum of 0 no node waits.
   Duration readmission_pause = std::chrono::milliseconds(500);
   Duration readmission_pause_max = std::chrono::seconds(10);
 
@@ -103,6 +110,9 @@ struct Config {
   // 32 bits would not hold; all members have the same first_sequence.
   std::uint64_t first_sequence = 0;
   std::uint64_t first_ring_sequence = 0;
+
+  // Whether these configured nodes have more than half of the votes.
+  bool is_majority(NodeMask among) const;
 
   // The first thing wrong with these values, naming the field; or nothing.
   base::Result<void, std::string> validate() const;

@@ -65,6 +65,7 @@ bool Member::take_join(const JoinMessage& join) {
     if (join.leaving) trace(record);
     return false;
   }
+  if (outsider_accuses_member(join)) return false;
   ring_sequence_ = std::max(ring_sequence_, join.ring_sequence);
   const std::vector<Candidate> before = candidates_.sets();
   const bool changed = join.leaving

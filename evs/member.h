@@ -34,6 +34,7 @@ class Member {
 
   void set_datagram_bytes_max(std::size_t bytes);
   void let_floor_move(bool may) { config_.floor_moves = may; }
+  void set_votes(const Votes& votes) { config_.votes = votes; }
 
   // regroup.cc
   void set_nodes(Instant now, const std::vector<base::NodeId>& nodes);
@@ -172,6 +173,11 @@ class Member {
   void force_failure(Instant now, Gather& state);
   void send_join(Instant now, Gather& state);
   bool stale(const JoinMessage& join) const;
+
+  // blame.cc
+  bool has_majority() const;
+  std::vector<Processor> accused_by(const JoinMessage& join) const;
+  bool outsider_accuses_member(const JoinMessage& join) const;
 
   // commit.cc
   void enter_commit(Instant now, CommitMessage commit);

@@ -317,6 +317,7 @@ void Member::on_join(Instant now, const JoinMessage& join, Operational& state) {
   for (const Candidate& candidate : join.candidates) {
     if (candidate.failed && candidate.processor == self_) return;
   }
+  if (outsider_accuses_member(join)) return;
   if (!member && (join.leaving || !listens(now, join.sender, join.heard))) return;
   tell_token(TraceEvent::token_awaited, now, *ring_, state.pass);
   enter_gather(now, join.leaving ? Reason::member_leaves : Reason::join_came, join.sender, &join);

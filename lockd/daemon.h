@@ -50,6 +50,7 @@
 #include "lockd/clients/watchers.h"
 #include "lockd/record/record.h"
 #include "lockd/replica/replica.h"
+#include "lockd/replica/ring_policy.h"
 
 namespace lockd {
 
@@ -105,6 +106,11 @@ class Daemon {
   // Outside the order; see Replica::notice() and poll_new_ring().
   void handle_notice(Instant now, const Notice& notice) { replica_.handle_notice(now, notice); }
   bool poll_new_ring() { return replica_.poll_new_ring(); }
+
+  // It changes only with Replica::member_set().
+  RingPolicy ring_policy() const {
+    return lockd::ring_policy(replica_.member_set(), config_.replica.nodes);
+  }
 
   // Locks come first; groups use what they leave. `room` is Node::send_room().
   std::optional<Outgoing> poll_multicast(std::size_t room);

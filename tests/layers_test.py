@@ -73,7 +73,7 @@ DOORS = {
     "lockd/record": ["record", "record_keeper", "epoch", "set_record"],
     "lockd/state": ["state", "command", "barrier_uses", "image_loader", "image_writer", "limit_advice", "lockspace_table", "shares",
                     "table_watcher"],
-    "lockd/replica": ["replica", "config", "clock_watch", "member_advice"],
+    "lockd/replica": ["replica", "config", "clock_watch", "member_advice", "ring_policy"],
     "lockd/paths": ["sizes"],
     "lockd/clients": ["clients", "client_connection", "daemon_event", "fair_share", "instances", "member_requests", "queries", "watchers"],
     "lockd": ["daemon"],

@@ -160,6 +160,9 @@ class Member {
   // See Node::let_floor_move().
   void let_floor_move(bool may) { node_.let_floor_move(may); }
 
+  // See Node::set_votes().
+  void set_votes(const Votes& votes) { node_.set_votes(votes); }
+
   // Tells something to whoever listens at these addresses of a link, which may get lost.
   void notify(const std::vector<std::string>& addresses, base::Bytes text, std::size_t link = 0);
 

@@ -25,7 +25,9 @@ RingSteward::RingSteward(evs::net::Member& member, Daemon& daemon, RingAddresses
       log_(log),
       links_(member, log),
       paths_(member, log),
-      nodes_(member.node().config().nodes) {}
+      nodes_(member.node().config().nodes) {
+  apply_policy();
+}
 
 void RingSteward::attend(base::Instant now) {
   follow(now);
@@ -63,6 +65,7 @@ void RingSteward::follow(base::Instant now) {
   if (set && set->id != set_) {
     addresses_.book().learn(*set);
     set_ = set->id;
+    apply_policy();
     unplaced_ = true;
   }
   const std::vector<base::NodeId>& wanted = daemon_.replica().ring_nodes();
@@ -74,6 +77,11 @@ void RingSteward::follow(base::Instant now) {
   place(addresses_.of(nodes_));
   paths_.follow(now, placed_);
   if (others) log_.info("these nodes may be in the ring", {{"nodes", list_nodes(nodes_)}});
+}
+
+void RingSteward::apply_policy() {
+  const RingPolicy policy = daemon_.ring_policy();
+  member_.set_votes(policy.votes);
 }
 
 // An older program would take no token of a ring in which the floor moves. So all members have to

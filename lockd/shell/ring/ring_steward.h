@@ -51,6 +51,7 @@ class RingSteward {
 
  private:
   void follow(base::Instant now);
+  void apply_policy();
   void let_floor_move(base::Instant now);
   void place(std::vector<evs::net::NodeAddresses> nodes);
   std::string cannot_take(const std::vector<std::string>& own) const;

@@ -1,0 +1,29 @@
+// What the ring member must know of the cluster in order to protect a healthy majority.
+#pragma once
+
+#include <vector>
+
+#include "evs/config.h"
+#include "lockd/members/member_set.h"
+#include "lockd/replica/config.h"
+
+namespace lockd {
+
+struct RingPolicy {
+  evs::Votes votes;
+};
+
+// The nodes of the configuration file count only while this node knows no member set.
+inline RingPolicy ring_policy(const MemberSetPtr& set, const std::vector<ReplicaNode>& listed) {
+  RingPolicy policy;
+  if (set == nullptr) {
+    for (const ReplicaNode& node : listed) policy.votes[node.id] = node.votes;
+    return policy;
+  }
+  for (const Member& member : set->members) {
+    policy.votes[member.id] = member.joining ? 0 : member.votes;
+  }
+  return policy;
+}
+
+}  // namespace lockd
