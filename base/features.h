@@ -15,7 +15,7 @@ using Format = std::uint16_t;
 // The feature level of one daemon towards its clients, which it states in its Welcome.
 using ProtocolVersion = std::uint16_t;
 
-inline constexpr Format kNewestFormat = 6;
+inline constexpr Format kNewestFormat = 7;
 inline constexpr ProtocolVersion kNewestProtocolVersion = 5;
 
 struct Feature {
@@ -60,6 +60,9 @@ inline constexpr Feature bounded_steps{6, 1, "bounded steps"};
 
 // A slow reader pauses only its own groups.
 inline constexpr Feature group_pauses{6, 1, "pauses of single groups"};
+
+// Nodes exchange heartbeats, and a healthy majority removes sick nodes (docs/protocol.md).
+inline constexpr Feature heartbeats{7, 1, "heartbeats"};
 
 }  // namespace feature
 

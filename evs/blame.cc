@@ -1,4 +1,5 @@
-// Decides which accusations the ring believes.
+// Decides which candidate fails when the ring is in trouble, and which nodes the ring ignores
+// (docs/protocol.md, "Sick nodes").
 #include <algorithm>
 
 #include "base/mutant.h"
@@ -8,6 +9,40 @@ namespace evs {
 
 bool Member::has_majority() const {
   return config_.is_majority(mask_of(ring_->members));
+}
+
+// A ring without a majority looks for one among all nodes that have not failed in this round.
+Core Member::find_core(Duration now) const {
+  NodeMask failed = 0;
+  for (const Candidate& candidate : candidates_.sets()) {
+    if (candidate.failed) failed |= mask_of(candidate.processor.node);
+  }
+  const NodeMask alive = mask_of(candidates_.alive());
+  return {config_, links_, now, has_majority() ? alive : alive | ~failed, mask_of(ring_->members)};
+}
+
+void Member::fail_for_bad_links(const std::vector<Processor>& sick) {
+  const std::vector<Candidate> before = candidates_.sets();
+  for (const Processor& processor : sick) candidates_.fail(processor);
+  statistics_.sick_nodes_removed += sick.size();
+  tell_candidates(before, Reason::bad_links);
+}
+
+// A time-out points at the place where the ring stopped, which need not be the node that stopped
+// it. If it points only at trusted nodes, the suspects of the core fail in their place. Returns the
+// nodes that the caller must fail.
+std::vector<Processor> Member::redirect_blame(Duration now, std::vector<Processor> accused) {
+  const Core core = find_core(now);
+  if (!core.exists() || MUTANT("core_is_blamed")) return accused;
+  std::vector<Processor> untrusted = accused;
+  std::erase_if(untrusted, [&](const Processor& one) {
+    return core.standing(one) == Core::Standing::trusted;
+  });
+  if (!untrusted.empty() || accused.empty()) return untrusted;
+  const std::vector<Processor> suspects = core.suspects(candidates_.alive());
+  if (suspects.empty()) return accused;
+  fail_for_bad_links(suspects);
+  return {};
 }
 
 // The other nodes that the Join declares failed, and that have not failed here.
@@ -25,6 +60,35 @@ bool Member::outsider_accuses_member(const JoinMessage& join) const {
   if (ring_->contains(join.sender) || !has_majority() || MUTANT("outsider_believed")) return false;
   return std::ranges::any_of(accused_by(join),
                              [&](const Processor& accused) { return ring_->contains(accused); });
+}
+
+bool Member::accuses_healthier_node(Duration now, const JoinMessage& join) const {
+  const std::vector<Processor> accused = accused_by(join);
+  if (accused.empty() || MUTANT("accuser_believed")) return false;
+  const Core core = find_core(now);
+  return std::ranges::any_of(accused, [&](const Processor& one) {
+    return core.standing(one) > core.standing(join.sender);
+  });
+}
+
+// A ring without a majority has nothing to protect, so it admits at once if a majority is in reach.
+bool Member::ignores(Duration now, base::NodeId node) const {
+  if (config_.uses_heartbeats() && (has_majority() || MUTANT("probation_without_majority"))) {
+    return probation_.holds(now, node) && !MUTANT("no_probation");
+  }
+  return readmission_.barred(now, node, ring_->size()) &&
+         (!find_core(now).exists() || MUTANT("fragments_bar_each_other"));
+}
+
+// Called at an install, before the new ring replaces the old one.
+void Member::start_probations(Duration now, const Ring& next) {
+  if (!config_.uses_heartbeats() || !config_.is_majority(mask_of(next.members))) return;
+  for (const auto& [processor, failed] : candidates_.sets()) {
+    if (!failed || mask_of(processor.node) == 0 || processor.node == self_.node) continue;
+    // A node that was away may name a life that ended long ago.
+    if (next.index_of(processor.node) && !ring_->contains(processor)) continue;
+    probation_.dropped_out(now, processor, recorder_.why_failed(processor));
+  }
 }
 
 }  // namespace evs

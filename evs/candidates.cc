@@ -99,11 +99,14 @@ Processor Candidates::hindmost(std::uint32_t own_forwarded) const {
   return hindmost;
 }
 
-void Candidates::fail_silent() {
-  for (Candidate& candidate : sets_) {
-    if (!candidate.failed && !agrees(candidate.processor)) candidate.failed = true;
-  }
-  consenting_.clear();
+bool Candidates::any_forwarded_nothing() const {
+  return std::ranges::any_of(consenting_, [](const auto& one) { return one.second == 0; });
+}
+
+std::vector<Processor> Candidates::silent() const {
+  std::vector<Processor> silent = alive();
+  std::erase_if(silent, [&](const Processor& processor) { return agrees(processor); });
+  return silent;
 }
 
 std::vector<Processor> Candidates::alive() const {

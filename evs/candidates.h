@@ -39,8 +39,11 @@ class Candidates {
   // In consensus: the first on the token's path of those who passed on the fewest tokens.
   Processor hindmost(std::uint32_t own_forwarded) const;
 
-  // Those who have not said the same are taken to have failed.
-  void fail_silent();
+  // In consensus: whether another candidate has passed on no token.
+  bool any_forwarded_nothing() const;
+
+  // The candidates that have neither failed nor agreed.
+  std::vector<Processor> silent() const;
 
   // Who has not failed, sorted.
   std::vector<Processor> alive() const;

@@ -255,6 +255,50 @@ void write(ByteWriter& out, const FloorWantedMessage& m) {
   out.ring(m.ring);
 }
 
+void write(ByteWriter& out, const HeartbeatMessage& m) {
+  out.processor(m.sender);
+  out.u64(m.number);
+  out.u32(m.interval_us);
+  out.u32(m.stamp_us);
+  out.u8(m.asks ? 1 : 0);
+  out.u8(m.steady ? 1 : 0);
+  out.u8(static_cast<std::uint8_t>(m.reports.size()));
+  for (const LinkReport& report : m.reports) {
+    out.node(report.node);
+    out.u8(static_cast<std::uint8_t>(report.grade));
+    out.u8(report.loss_percent);
+    out.u32(report.echo_us);
+  }
+  out.bytes(Buffer(m.padding));
+}
+
+HeartbeatMessage read_heartbeat(ByteReader& in) {
+  HeartbeatMessage m;
+  m.sender = in.processor();
+  m.number = in.u64();
+  m.interval_us = in.u32();
+  m.stamp_us = in.u32();
+  m.asks = read_flag(in);
+  m.steady = read_flag(in);
+  m.reports.resize(in.count8(kMembersMax));
+  for (LinkReport& report : m.reports) {
+    report.node = in.node();
+    report.grade = LinkGrade{in.u8()};
+    report.loss_percent = in.u8();
+    report.echo_us = in.u32();
+    if (report.grade > LinkGrade::steady || report.loss_percent > 100) in.fail();
+  }
+  const base::Bytes padding = in.rest();
+  m.padding = padding.size();
+  const bool zeros = std::ranges::all_of(padding, [](std::byte b) { return b == std::byte{0}; });
+  const bool sorted = strictly_sorted(m.reports, [](const LinkReport& r) { return r.node; });
+  if (m.interval_us == 0 || !zeros || !sorted) in.fail();
+  return m;
+}
+
+Type type_of(const HeartbeatMessage&) {
+  return Type::heartbeat;
+}
 Type type_of(const TokenMessage& m) {
   return m.floor ? Type::token_without_floor : Type::token;
 }
@@ -324,6 +368,8 @@ Message read_body(Type type, ByteReader& in) {
       return read_floor_message(in);
     case Type::floor_wanted:
       return FloorWantedMessage{in.ring()};
+    case Type::heartbeat:
+      return read_heartbeat(in);
   }
   in.fail();
   return WakeMessage{};
@@ -345,7 +391,8 @@ MessageKind kind_of(base::Bytes message) {
 }
 
 bool is_among_members(MessageKind kind) {
-  return kind != MessageKind::join && kind != MessageKind::commit && kind != MessageKind::presence;
+  return kind != MessageKind::join && kind != MessageKind::commit &&
+         kind != MessageKind::presence && kind != MessageKind::heartbeat;
 }
 
 std::optional<Message> decode(base::Bytes bytes) {

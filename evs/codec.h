@@ -32,6 +32,7 @@ enum class MessageKind : std::uint8_t {
   token_without_floor = 9,
   floor = 10,
   floor_wanted = 11,
+  heartbeat = 12,
 };
 MessageKind kind_of(base::Bytes message);
 

@@ -86,6 +86,7 @@ Config storm_config() {
   config.consensus_timeout = seconds(12);
   config.presence_interval = seconds(1);
   config.fail_to_receive_timeout = seconds(60);
+  config.expects_heavy_loss = true;
   // Who breaks rings does so by chance here.
   config.readmission_pause_max = seconds(0);
   // Each packet has to be repeated a thousand times, so few of them, and full ones.

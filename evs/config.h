@@ -38,6 +38,13 @@ struct Config {
   // order and delivery do not depend on votes.
   Votes votes;
 
+  // The members exchange heartbeats, and use them to remove sick nodes and to put them on probation
+  // (docs/protocol.md, "Sick nodes"). Every configured node must be able to read heartbeats.
+  bool heartbeats = false;
+
+  // The network loses nearly all datagrams, so heartbeats would prove nothing and are never used.
+  bool expects_heavy_loss = false;
+
   // A token not seen for this long is lost. Loss of single datagrams is healed long before.
   Duration token_timeout = std::chrono::milliseconds(300);
 
@@ -110,6 +117,9 @@ struct Config {
   // 32 bits would not hold; all members have the same first_sequence.
   std::uint64_t first_sequence = 0;
   std::uint64_t first_ring_sequence = 0;
+
+  bool uses_heartbeats() const { return heartbeats && !expects_heavy_loss; }
+  Duration heartbeat_interval() const { return token_timeout / 6; }
 
   // Whether these configured nodes have more than half of the votes.
   bool is_majority(NodeMask among) const;

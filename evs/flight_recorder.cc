@@ -60,4 +60,13 @@ std::vector<FlightRecord> FlightRecorder::records(std::uint64_t since, std::size
   return found;
 }
 
+Reason FlightRecorder::why_failed(const base::Processor& processor) const {
+  for (std::uint64_t back = 0; back < std::min<std::uint64_t>(last_, kRecordsMax); ++back) {
+    const TraceRecord& what = at(last_ - back).what;
+    if (what.event == TraceEvent::candidate_failed && what.processor == processor)
+      return what.reason;
+  }
+  return Reason::not_known;
+}
+
 }  // namespace evs

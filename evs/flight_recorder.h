@@ -42,6 +42,9 @@ class FlightRecorder {
   // Those with a number above `since`, oldest first, `most` of them.
   std::vector<FlightRecord> records(std::uint64_t since = 0, std::size_t most = kRecordsMax) const;
 
+  // The reason in the latest record of this failure; Reason::not_known if there is none.
+  Reason why_failed(const base::Processor& processor) const;
+
  private:
   FlightRecord& at(std::uint64_t number) { return records_[(number - 1) % kRecordsMax]; }
   const FlightRecord& at(std::uint64_t number) const {

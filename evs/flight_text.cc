@@ -43,14 +43,6 @@ std::string in_words(Duration duration) {
   return ms < 10000 ? number(ms) + "ms" : number(ms / 1000) + "s";
 }
 
-std::vector<NodeId> nodes_of(const std::vector<NodeId>& nodes, std::uint32_t members) {
-  std::vector<NodeId> found;
-  for (std::size_t i = 0; i < nodes.size() && i < 32; ++i) {
-    if ((members >> i & 1) != 0) found.push_back(nodes[i]);
-  }
-  return found;
-}
-
 std::string nodes_in_words(const std::vector<NodeId>& nodes, std::uint32_t members) {
   std::string text = "nodes";
   for (NodeId node : nodes_of(nodes, members)) text += " " + base::to_string(node);

@@ -7,6 +7,7 @@
 
 #include "base/ids.h"
 #include "base/time.h"
+#include "evs/node_mask.h"
 #include "evs/trace.h"
 
 namespace evs {
@@ -19,8 +20,7 @@ std::string name_of(base::NodeId node);
 std::string boot_of(const base::Processor& processor);
 std::string in_words(base::Duration duration);
 
-// The nodes of a record's `members`, as ids and in words.
-std::vector<base::NodeId> nodes_of(const std::vector<base::NodeId>& nodes, std::uint32_t members);
+// The nodes of a record's `members`, in words.
 std::string nodes_in_words(const std::vector<base::NodeId>& nodes, std::uint32_t members);
 
 // Whether it is about one processor.

@@ -28,7 +28,7 @@ void Member::enter_gather(Instant now, Reason reason, const Processor& by,
   state.forwarded = std::exchange(forwarded_, 0);
   state_ = std::move(state);
   candidates_.forget_consensus();
-  if (join != nullptr) take_join(*join);
+  if (join != nullptr) take_join(now, *join);
   send_join(now, std::get<Gather>(state_));
   after_join(now, std::get<Gather>(state_));
 }
@@ -56,7 +56,8 @@ void Member::start_round(const std::vector<Processor>& proposed) {
 }
 
 // True if it changed what I think.
-bool Member::take_join(const JoinMessage& join) {
+bool Member::take_join(Instant now, const JoinMessage& join) {
+  if (join.leaving) probation_.excuse(join.sender);
   if (candidates_.has_failed(join.sender)) {
     // Another one, whom it reached first, may have told me already that it is gone, but not why.
     TraceRecord record{TraceEvent::candidate_failed, ring_->id};
@@ -65,19 +66,34 @@ bool Member::take_join(const JoinMessage& join) {
     if (join.leaving) trace(record);
     return false;
   }
+  const std::vector<Candidate> before = candidates_.sets();
+  const auto is_unwelcome = [&](const Processor& one) {
+    if (!has_majority() || std::ranges::binary_search(before, Candidate{one, false})) return false;
+    return mask_of(one.node) == 0 || (config_.uses_heartbeats() && ignores(now.boot, one.node));
+  };
+  if (is_unwelcome(join.sender) && !MUTANT("gather_is_open")) return false;
+  if (accuses_healthier_node(now.boot, join)) {
+    fail_for_bad_links({join.sender});
+    return true;
+  }
   if (outsider_accuses_member(join)) return false;
   ring_sequence_ = std::max(ring_sequence_, join.ring_sequence);
-  const std::vector<Candidate> before = candidates_.sets();
   const bool changed = join.leaving
                            ? candidates_.fail(join.sender)
                            : candidates_.merge(join.sender, join.candidates, join.forwarded);
+  // An outsider cannot bring along a node that is on probation or no longer configured.
+  if (!ring_->contains(join.sender) && !MUTANT("outsider_vouches")) {
+    for (const Processor& candidate : candidates_.alive()) {
+      if (is_unwelcome(candidate)) candidates_.fail(candidate);
+    }
+  }
   if (changed) tell_candidates(before, Reason::told, &join);
   return changed;
 }
 
 void Member::on_join(Instant now, const JoinMessage& join, Gather& state) {
   if (stale(join)) return;
-  if (take_join(join)) {
+  if (take_join(now, join)) {
     state.consensus_at = now.boot + config_.consensus_timeout;
     state.commit_lost_at.reset();
     send_join(now, state);
@@ -86,8 +102,10 @@ void Member::on_join(Instant now, const JoinMessage& join, Gather& state) {
 }
 
 void Member::on_consensus_timeout(Instant now, Gather& state) {
+  const std::vector<Processor> failed = redirect_blame(now.boot, candidates_.silent());
   const std::vector<Candidate> before = candidates_.sets();
-  candidates_.fail_silent();
+  for (const Processor& processor : failed) candidates_.fail(processor);
+  candidates_.forget_consensus();
   tell_candidates(before, Reason::silent);
   state.consensus_at = now.boot + config_.consensus_timeout;
   send_join(now, state);
@@ -101,6 +119,7 @@ void Member::after_join(Instant now, Gather& state) {
   // for a moment; the silent ones fail by time.
   const auto same_node = [](const Processor& a, const Processor& b) { return a.node == b.node; };
   if (std::adjacent_find(alive.begin(), alive.end(), same_node) != alive.end()) return;
+  if (alive == state.previous && lost_attempt_was_installed(state)) state.previous.clear();
   if (alive.size() > 1 && alive == state.previous && !MUTANT("same_consensus_again")) {
     force_failure(now, state);
     return;
@@ -121,15 +140,24 @@ void Member::after_join(Instant now, Gather& state) {
   enter_commit(now, std::move(commit));
 }
 
+// This member got as far as Recovery, so all others have passed on the Commit token. One that now
+// reports no token at all has installed that ring, and has given it up for a reason of its own. The
+// same members may then try again, but only once.
+bool Member::lost_attempt_was_installed(const Gather& state) {
+  if (state.forwarded < 2 || !candidates_.any_forwarded_nothing()) return false;
+  return !std::exchange(consensus_repeated_, true) && !MUTANT("installer_is_blamed");
+}
+
 // All agree a second time on what came to nothing the first time: Joins arrive where the token does
 // not. It got lost on its way to the first of those who passed on the fewest; this one fails
 // [Agarwal94]. If it is me, I go on alone.
 void Member::force_failure(Instant now, Gather& state) {
   ++statistics_.failures_forced;
-  const std::vector<Candidate> before = candidates_.sets();
   const Processor hindmost = candidates_.hindmost(state.forwarded);
+  const bool blamed = !redirect_blame(now.boot, {hindmost}).empty();
+  const std::vector<Candidate> before = candidates_.sets();
   for (const Processor& processor : candidates_.alive()) {
-    if (hindmost == self_ || processor == hindmost) candidates_.fail(processor);
+    if (blamed && (hindmost == self_ || processor == hindmost)) candidates_.fail(processor);
   }
   tell_candidates(before, Reason::token_stops);
   state.previous.clear();

@@ -17,11 +17,13 @@ void Member::install(Instant now, TokenMessage token) {
   announce_transitional(state);  // (b)
   deliver_transitional(state);   // (c')
   if (!MUTANT("message_goes_on_in_next_ring")) send_queue_.restart_message();
+  start_probations(now.boot, state.ring);
   ring_ = std::move(state.ring);
   ring_->delivered = state.install_sequence;
   readmission_.installed(now.boot, ring_->id, candidates_.sets(), ring_->members);
   agreed_.clear();
   forwarded_ = 0;
+  consensus_repeated_ = false;
   start_round(ring_->members);
   announce_regular(now);  // (d)
   enter_operational(now, std::move(state.pass), std::move(token));

@@ -25,6 +25,9 @@ Member::Member(const Config& config, base::Incarnation incarnation, base::Random
       trace_(trace),
       candidates_(self_),
       readmission_(config_),
+      links_(config_),
+      probation_(config_),
+      stall_budget_(config_),
       windows_(config_),
       send_queue_(config.send_queue_bytes_max),
       acquaintances_(config_.nodes),
@@ -33,6 +36,7 @@ Member::Member(const Config& config, base::Incarnation incarnation, base::Random
   ring_sequence_ = config_.first_ring_sequence + kFirstRingSequence;
   ring_.emplace(RingId{ring_sequence_, self_.node, random_.u64()}, std::vector<Processor>{self_},
                 self_, config_);
+  use_heartbeats(now, config_.heartbeats);
   announce_regular(now);
   TokenMessage token;
   token.ring = ring_->id;
@@ -106,6 +110,12 @@ void Member::dispatch(Instant now, base::NodeId from, Message message) {
       return;
     }
     if (operational) on_presence(now, *presence, *operational);
+  } else if (auto* heartbeat = std::get_if<HeartbeatMessage>(&message)) {
+    if (heartbeat->sender.node != from) {
+      ++statistics_.datagrams_malformed;
+      return;
+    }
+    on_heartbeat(now, *heartbeat);
   }
 }
 
@@ -122,6 +132,7 @@ void Member::handle_timeout(Instant now) {
   now_ = now;
   const auto due = [&](const Deadline& deadline) { return deadline && *deadline <= now.boot; };
 
+  if (due(heartbeat_at_)) on_heartbeat_timeout(now);
   if (auto* state = std::get_if<Operational>(&state_)) {
     if (due(state->pass.lost_at)) {
       ++statistics_.token_losses;
@@ -215,6 +226,7 @@ void Member::leave(Instant now) {
   send_queue_.clear();
   loopback_.clear();
   state_.emplace<Left>();
+  heartbeat_at_.reset();
   trace(TraceEvent::left, ring_->id);
 }
 
@@ -226,7 +238,7 @@ std::optional<Transmit> Member::poll_transmit() {
 }
 
 Deadline Member::next_timeout() const {
-  Deadline least;
+  Deadline least = heartbeat_at_;
   if (const auto* state = std::get_if<Operational>(&state_)) {
     earliest(least, state->pass.lost_at);
     earliest(least, state->pass.retransmit_at);

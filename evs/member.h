@@ -10,9 +10,13 @@
 #include "evs/acquaintances.h"
 #include "evs/candidates.h"
 #include "evs/codec.h"
+#include "evs/core.h"
 #include "evs/flight_recorder.h"
+#include "evs/link_monitor.h"
 #include "evs/node.h"
+#include "evs/probation.h"
 #include "evs/readmission.h"
+#include "evs/stall_budget.h"
 #include "evs/state.h"
 #include "evs/windows.h"
 
@@ -35,6 +39,7 @@ class Member {
   void set_datagram_bytes_max(std::size_t bytes);
   void let_floor_move(bool may) { config_.floor_moves = may; }
   void set_votes(const Votes& votes) { config_.votes = votes; }
+  void use_heartbeats(Instant now, bool use);  // heartbeat.cc
 
   // regroup.cc
   void set_nodes(Instant now, const std::vector<base::NodeId>& nodes);
@@ -163,7 +168,8 @@ class Member {
   // gather.cc
   void enter_gather(Instant now, Reason reason, const Processor& by = {},
                     const JoinMessage* join = nullptr);
-  bool take_join(const JoinMessage& join);
+  bool take_join(Instant now, const JoinMessage& join);
+  bool lost_attempt_was_installed(const Gather& state);
   void start_round(const std::vector<Processor>& proposed);
   void on_packet(Instant now, PacketMessage packet, Gather& state);
   void on_join(Instant now, const JoinMessage& join, Gather& state);
@@ -174,10 +180,23 @@ class Member {
   void send_join(Instant now, Gather& state);
   bool stale(const JoinMessage& join) const;
 
+  // heartbeat.cc
+  void start_heartbeats(Instant now);
+  void on_heartbeat(Instant now, const HeartbeatMessage& heartbeat);
+  void on_heartbeat_timeout(Instant now);
+  void send_heartbeat(Instant now, bool stalled);
+  StallBudget::Sample sample_ring(Instant now) const;
+
   // blame.cc
   bool has_majority() const;
+  Core find_core(Duration now) const;
+  void fail_for_bad_links(const std::vector<Processor>& sick);
+  std::vector<Processor> redirect_blame(Duration now, std::vector<Processor> accused);
   std::vector<Processor> accused_by(const JoinMessage& join) const;
   bool outsider_accuses_member(const JoinMessage& join) const;
+  bool accuses_healthier_node(Duration now, const JoinMessage& join) const;
+  bool ignores(Duration now, base::NodeId node) const;
+  void start_probations(Duration now, const Ring& next);
 
   // commit.cc
   void enter_commit(Instant now, CommitMessage commit);
@@ -202,7 +221,7 @@ class Member {
   void announce_transitional(const Recovery& state);
   void announce_regular(Instant now);
 
-  Config config_;  // Constant but for its nodes, the size of datagrams and floor_moves.
+  Config config_;  // Constant but for what the public functions set.
   const Processor self_;
   base::Random random_;
   TraceSink* trace_;
@@ -214,11 +233,17 @@ class Member {
   TokenEvidence evidence_;
   Candidates candidates_;
   Readmission readmission_;
+  LinkMonitor links_;
+  Probation probation_;
+  StallBudget stall_budget_;
+  Deadline heartbeat_at_;
+  NodeMask alive_at_heartbeat_ = 0;  // The candidates that had not failed then.
   std::uint64_t ring_sequence_ = 0;  // The highest heard of.
 
   // Of the present attempt: who agreed on it, and how many tokens this member passed on in it.
   std::vector<Processor> agreed_;
   std::uint32_t forwarded_ = 0;
+  bool consensus_repeated_ = false;  // Since the last install, without a forced failure.
 
   State state_;
 

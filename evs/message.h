@@ -11,6 +11,7 @@
 #include "base/bytes.h"
 #include "base/ids.h"
 #include "evs/config.h"
+#include "evs/link_grade.h"
 
 namespace evs {
 
@@ -147,8 +148,28 @@ struct PresenceMessage {
   std::vector<base::NodeId> heard;  // As in a Join.
 };
 
+// How the sender of a heartbeat hears another node.
+struct LinkReport {
+  base::NodeId node{};
+  LinkGrade grade = LinkGrade::down;
+  std::uint8_t loss_percent = 0;
+  std::uint32_t echo_us = 0;  // The stamp of that node's last heartbeat, plus the time since then.
+};
+
+// Every node sends this to all others at a fixed interval, in every state.
+struct HeartbeatMessage {
+  Processor sender;
+  std::uint64_t number = 0;  // It grows by one with each heartbeat of this life.
+  std::uint32_t interval_us = 0;
+  std::uint32_t stamp_us = 0;       // The sender's boot clock, modulo 2^32.
+  bool asks = false;                // The sender uses heartbeats, and does not merely answer them.
+  bool steady = false;              // The sender has steady links with a majority.
+  std::vector<LinkReport> reports;  // Sorted by node.
+  std::size_t padding = 0;          // This many zero bytes follow.
+};
+
 using Message = std::variant<TokenMessage, TokenReceiptMessage, WakeMessage, PacketMessage,
                              JoinMessage, CommitMessage, PresenceMessage, AcknowledgementMessage,
-                             FloorMessage, FloorWantedMessage>;
+                             FloorMessage, FloorWantedMessage, HeartbeatMessage>;
 
 }  // namespace evs

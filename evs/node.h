@@ -79,7 +79,8 @@ class Node {
   // See Config::floor_moves. Members may be told at different times.
   void let_floor_move(bool may);
 
-  // See Config::votes. Members may be told at different times.
+  // See Config::heartbeats and Config::votes. Members may be told at different times.
+  void use_heartbeats(Instant now, bool use);
   void set_votes(const Votes& votes);
 
   // Gives up the ring that stands, and forms one anew of all who are there. Does nothing while one

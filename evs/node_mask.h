@@ -19,6 +19,14 @@ inline NodeMask mask_of(const std::vector<base::NodeId>& nodes, base::NodeId nod
   return NodeMask{1} << (found - nodes.begin());
 }
 
+inline std::vector<base::NodeId> nodes_of(const std::vector<base::NodeId>& nodes, NodeMask mask) {
+  std::vector<base::NodeId> found;
+  for (std::size_t i = 0; i < nodes.size(); ++i) {
+    if ((mask >> i & 1) != 0) found.push_back(nodes[i]);
+  }
+  return found;
+}
+
 // The same nodes as `mask` has among `before`, by their places among `after`. Who is gone is left
 // out.
 inline NodeMask renumbered(NodeMask mask, const std::vector<base::NodeId>& before,

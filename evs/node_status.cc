@@ -39,7 +39,12 @@ NodeStatus Member::status(Instant now) const {
       peer.acknowledged = ring_->acknowledged[*index];
     }
     if (const auto heard = acquaintances_.last_heard(peer.node)) peer.heard = now.boot - *heard;
-    peer.barred = readmission_.barred(now.boot, peer.node, ring_->size());
+    peer.barred = ignores(now.boot, peer.node);
+    if (config_.uses_heartbeats() && peer.node != self_.node) {
+      peer.link = links_.status(now.boot, peer.node);
+      peer.barred = peer.barred && !peer.member;
+      if (peer.barred && has_majority()) peer.probation = probation_.status(now.boot, peer.node);
+    }
     status.peers.push_back(peer);
   }
   return status;

@@ -10,6 +10,8 @@
 
 #include "base/ids.h"
 #include "base/time.h"
+#include "evs/link_grade.h"
+#include "evs/trace.h"
 
 namespace evs {
 
@@ -25,13 +27,33 @@ struct RotationTimes {
   base::Duration shortest() const;  // Of the recent ones.
 };
 
+// The link between this node and another one. Loss is the share of the last 64 heartbeats that did
+// not arrive in time.
+struct LinkStatus {
+  LinkGrade grade = LinkGrade::down;  // The worse of both directions.
+  std::uint8_t loss_in_percent = 100;
+  std::optional<std::uint8_t> loss_out_percent;  // Unknown while the other node is not heard.
+  std::optional<base::Duration> round_trip;      // The shortest of the last eight.
+  bool other_timeouts = false;                   // The other node has another token time-out.
+};
+
+struct ProbationStatus {
+  Reason reason = Reason::none;  // Why the node dropped out.
+  std::uint32_t relapses = 0;
+  base::Duration elapsed{0};
+  base::Duration remaining{0};  // The node waits at least this long.
+  base::NodeId blocked_by{};    // Its link with this member is not good enough; 0 if all links are.
+};
+
 // What is known of one configured node.
 struct PeerStatus {
   base::NodeId node{};
   std::optional<base::Processor> member;  // Of the regular configuration, if it is one.
   std::uint64_t acknowledged = 0;         // Of a member: it is known to have everything up to here.
   std::optional<base::Duration> heard;    // So long ago; none if never, and for this node.
-  bool barred = false;  // Not heard for a while (docs/protocol.md, "Coming back").
+  bool barred = false;             // Not heard for a while (docs/protocol.md, "Coming back").
+  std::optional<LinkStatus> link;  // Absent for this node, and without heartbeats.
+  std::optional<ProbationStatus> probation;
 };
 
 struct NodeStatus {

@@ -278,7 +278,7 @@ void Member::send_presence(Instant now, Operational& state) {
   for (const Processor& member : ring_->members) outside &= ~mask_of(member.node);
   // Whom I would not hear I do not call.
   for (base::NodeId node : config_.nodes) {
-    if (readmission_.barred(now.boot, node, ring_->size())) outside &= ~mask_of(node);
+    if (ignores(now.boot, node)) outside &= ~mask_of(node);
   }
   if (outside == 0) return;
   transmits_.push_back({outside, encode(PresenceMessage{self_, ring_->id, heard(now)})});
@@ -296,7 +296,7 @@ void Member::on_presence(Instant now, const PresenceMessage& presence, Operation
 // not hear me: that one gets an answer, and will say so once he has heard it.
 bool Member::listens(Instant now, const Processor& stranger,
                      const std::vector<base::NodeId>& heard_by_stranger) {
-  if (readmission_.barred(now.boot, stranger.node, ring_->size())) {
+  if (ignores(now.boot, stranger.node)) {
     ++statistics_.strangers_barred;
     TraceRecord record{TraceEvent::stranger_barred, ring_->id};
     record.processor = stranger;

@@ -16,7 +16,9 @@ void Member::set_nodes(Instant now, const std::vector<base::NodeId>& nodes) {
   std::erase_if(transmits_, [](const Transmit& waiting) { return waiting.to == 0; });
   recorder_.renumber(config_.nodes, nodes);
   acquaintances_.set_nodes(nodes);
+  alive_at_heartbeat_ = renumbered(alive_at_heartbeat_, config_.nodes, nodes);
   config_.nodes = nodes;
+  links_.prune();
   CHECK(config_.validate().has_value());
 
   const std::vector<Candidate> before = candidates_.sets();

@@ -28,6 +28,11 @@ struct Statistics {
   std::uint64_t gathers = 0;
   std::uint64_t failures_forced = 0;  // The same consensus twice without a ring.
   std::uint64_t strangers_barred = 0;
+  std::uint64_t heartbeats_sent = 0;
+  std::uint64_t heartbeats_received = 0;
+  std::uint64_t heartbeats_late = 0;            // Dropped, because a later one had arrived.
+  std::uint64_t heartbeats_other_interval = 0;  // Their sender has another token time-out.
+  std::uint64_t sick_nodes_removed = 0;         // Failures that this member declared for bad links.
   std::uint64_t recoveries = 0;
   std::uint64_t recoveries_failed = 0;
   std::uint64_t recoveries_with_obligation = 0;

@@ -160,9 +160,11 @@ void Member::watch_progress(Instant now, const Ring& ring, std::vector<Progress>
       progress = {acknowledged, now.boot, false};
     } else if (i != ring.self_index && stood > config_.fail_to_receive_timeout) {
       ++statistics_.failures_to_receive;
-      tell_acknowledgement(TraceEvent::candidate_failed, ring, i, stood);
       const Processor member = ring.members[i];
-      candidates_.fail(member);
+      if (!redirect_blame(now.boot, {member}).empty()) {
+        tell_acknowledgement(TraceEvent::candidate_failed, ring, i, stood);
+        candidates_.fail(member);
+      }
       enter_gather(now, Reason::fails_to_receive, member);
       return;
     } else if (!progress.told && stood > config_.fail_to_receive_timeout / 4) {

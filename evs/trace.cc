@@ -106,6 +106,8 @@ std::string_view to_string(Reason reason) {
       return "it is back";
     case Reason::not_known:
       return "not known why";
+    case Reason::bad_links:
+      return "its links are worse than those of the majority";
   }
   return "";
 }

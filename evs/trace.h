@@ -75,6 +75,10 @@ enum class Reason : std::uint8_t {
   started_again,
   back_again,  // The same life was in a ring with this member before.
   not_known,
+
+  // Why a ring was given up, and why a candidate failed: the node held up the ring, or accused a
+  // healthier one, while its links were worse than those of a majority.
+  bad_links,
 };
 
 std::string_view to_string(Reason reason);

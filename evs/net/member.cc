@@ -172,6 +172,11 @@ void Member::form_anew() {
   if (!in_turn_) wait();
 }
 
+void Member::use_heartbeats(bool use) {
+  node_.use_heartbeats(now_, use);
+  if (!in_turn_) wait();
+}
+
 void Member::notify(const std::vector<std::string>& addresses, base::Bytes text, std::size_t link) {
   UdpSocket& socket = links_->socket(link);
   base::Buffer datagram;
@@ -248,6 +253,8 @@ void Member::receive(const Ear& ear) {
         continue;
       }
       node_.handle_datagram(now_, (*opened)->sender(), (*opened)->plaintext);
+      // A heartbeat changes nothing that the listener could see.
+      if (kind_of((*opened)->plaintext) == MessageKind::heartbeat) continue;
       unsettled_ = true;
       transmit();  // A token does not wait for what came behind it.
     }

@@ -160,7 +160,8 @@ class Member {
   // See Node::let_floor_move().
   void let_floor_move(bool may) { node_.let_floor_move(may); }
 
-  // See Node::set_votes().
+  // See Node::use_heartbeats() and Node::set_votes().
+  void use_heartbeats(bool use);
   void set_votes(const Votes& votes) { node_.set_votes(votes); }
 
   // Tells something to whoever listens at these addresses of a link, which may get lost.

@@ -11,6 +11,7 @@ namespace lockd {
 
 struct RingPolicy {
   evs::Votes votes;
+  bool heartbeats = false;
 };
 
 // The nodes of the configuration file count only while this node knows no member set.
@@ -23,6 +24,7 @@ inline RingPolicy ring_policy(const MemberSetPtr& set, const std::vector<Replica
   for (const Member& member : set->members) {
     policy.votes[member.id] = member.joining ? 0 : member.votes;
   }
+  policy.heartbeats = set->format >= feature::heartbeats.format;
   return policy;
 }
 

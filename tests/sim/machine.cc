@@ -345,6 +345,12 @@ void Machine::drain(Instant now) {
 // Who may be in the ring, and whether it is to form anew; what follows is handed to the daemon too.
 bool Machine::follow_members(Instant now) {
   if (reads_ < lockd::kFormatOfSets || life_->node.state() == evs::NodeState::left) return false;
+  if (lockd::MemberSetPtr set = life_->daemon->replica().member_set(); life_->policy_of != set) {
+    life_->policy_of = std::move(set);
+    const lockd::RingPolicy policy = life_->daemon->ring_policy();
+    life_->node.set_votes(policy.votes);
+    life_->node.use_heartbeats(now, policy.heartbeats);
+  }
   const std::vector<base::NodeId>& nodes = life_->daemon->replica().ring_nodes();
   const bool others = nodes != life_->node.config().nodes;
   if (others) {

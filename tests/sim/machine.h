@@ -114,6 +114,7 @@ class Machine : private evs::TraceSink {
     PlainWire plain_wire;
     evs::Node node;
     std::optional<lockd::Daemon> daemon;
+    std::optional<lockd::MemberSetPtr> policy_of;  // The ring member has the policy of this set.
   };
 
   void record(const evs::TraceRecord& record) override;

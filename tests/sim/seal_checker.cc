@@ -137,7 +137,7 @@ void SealChecker::sealed_as_offered(const Salt& salt, base::NodeId to, base::Byt
   }
   const evs::MessageKind kind = evs::kind_of(message);
   if (kind == evs::MessageKind::join || kind == evs::MessageKind::commit ||
-      kind == evs::MessageKind::presence) {
+      kind == evs::MessageKind::presence || kind == evs::MessageKind::heartbeat) {
     report("nodes that look for each other do not use the cipher that all know");
   }
 }

@@ -82,6 +82,7 @@ void RingSteward::follow(base::Instant now) {
 void RingSteward::apply_policy() {
   const RingPolicy policy = daemon_.ring_policy();
   member_.set_votes(policy.votes);
+  member_.use_heartbeats(policy.heartbeats);
 }
 
 // An older program would take no token of a ring in which the floor moves. So all members have to

@@ -132,7 +132,7 @@ TEST_CASE("who stays silent fails, who agreed stays") {
   candidates.propose(kA);
   candidates.propose(kC);
   candidates.merge(kA, candidates.sets());
-  candidates.fail_silent();
+  for (const Processor& silent : candidates.silent()) candidates.fail(silent);
   CHECK_FALSE(candidates.has_failed(kA));
   CHECK(candidates.has_failed(kC));
   CHECK_FALSE(candidates.consensus());  // The sets changed: it has to be said again.

@@ -1,0 +1,220 @@
+#include "evs/link_monitor.h"
+
+#include <algorithm>
+#include <bit>
+#include <chrono>
+#include <limits>
+
+#include "base/mutant.h"
+
+namespace evs {
+
+namespace {
+
+using std::chrono::microseconds;
+
+constexpr std::int64_t kHistorySlots = 64;
+constexpr std::uint64_t kDownSlots = 0x7;
+constexpr std::uint64_t kUsableSlots = 0xfff;
+constexpr int kUsableArrivalsMin = 7;
+
+std::uint32_t stamp_of(Duration time) {
+  return static_cast<std::uint32_t>(std::chrono::duration_cast<microseconds>(time).count());
+}
+
+std::uint32_t interval_us_of(const Config& config) {
+  constexpr microseconds kMost{std::numeric_limits<std::uint32_t>::max()};
+  return stamp_of(std::clamp<Duration>(config.heartbeat_interval(), microseconds(1), kMost));
+}
+
+std::uint64_t aged(std::uint64_t arrivals, std::int64_t slots) {
+  return slots < kHistorySlots ? arrivals << slots : 0;
+}
+
+LinkGrade grade_of(std::uint64_t arrivals) {
+  if ((arrivals & kDownSlots) == 0) return LinkGrade::down;
+  if (std::popcount(~arrivals) <= 1) return LinkGrade::steady;
+  const std::uint64_t missing = ~arrivals & kUsableSlots;
+  const bool outage = (missing & missing >> 1 & missing >> 2) != 0;
+  const bool enough = std::popcount(arrivals & kUsableSlots) >= kUsableArrivalsMin;
+  return enough && !outage ? LinkGrade::usable : LinkGrade::poor;
+}
+
+}  // namespace
+
+std::int64_t LinkMonitor::Peer::slots_since(Duration now) const {
+  const Duration interval = microseconds(last.interval_us);
+  return std::max<std::int64_t>(0, (now - slot_at + interval / 2) / interval);
+}
+
+std::int64_t LinkMonitor::Peer::overdue_slots(Duration now) const {
+  return std::max<std::int64_t>(0, slots_since(now) - 1);
+}
+
+std::uint64_t LinkMonitor::Peer::history(Duration now) const {
+  return aged(arrivals, overdue_slots(now));
+}
+
+std::uint8_t LinkMonitor::Peer::loss_percent(Duration now) const {
+  const std::int64_t observed = std::min(kHistorySlots, slots + overdue_slots(now));
+  return static_cast<std::uint8_t>(100 * (observed - std::popcount(history(now))) / observed);
+}
+
+// The shortest one, because a pause of either node makes single samples long.
+std::optional<Duration> LinkMonitor::Peer::round_trip() const {
+  std::optional<Duration> shortest;
+  for (const std::optional<Duration>& sample : round_trips) {
+    if (sample && (!shortest || *sample < *shortest)) shortest = sample;
+  }
+  return shortest;
+}
+
+const LinkReport* LinkMonitor::Peer::report_on(base::NodeId node) const {
+  const auto found = std::ranges::lower_bound(last.reports, node, {}, &LinkReport::node);
+  return found != last.reports.end() && found->node == node ? &*found : nullptr;
+}
+
+LinkMonitor::Arrival LinkMonitor::take(Duration now, const HeartbeatMessage& heartbeat) {
+  const auto [at, first] = peers_.try_emplace(heartbeat.sender.node);
+  Peer& peer = at->second;
+  const bool new_life = first || peer.last.sender != heartbeat.sender;
+  if (!new_life && heartbeat.number <= peer.last.number) return Arrival::late;
+  if (new_life) peer = {};
+  peer.last = heartbeat;
+  peer.received_at = now;
+
+  // Heartbeats that queued up while this node was paused arrive together, and fill only one slot.
+  if (const std::int64_t slots = new_life ? 1 : peer.slots_since(now); slots > 0) {
+    peer.arrivals = aged(peer.arrivals, slots) | 1;
+    peer.slots = std::min(kHistorySlots, peer.slots + slots);
+    peer.slot_at = now;
+  }
+
+  const LinkReport* report = peer.report_on(config_.self);
+  if (report != nullptr && report->grade != LinkGrade::down) {
+    // A clock that runs faster there can make the difference negative.
+    const auto elapsed = static_cast<std::int32_t>(stamp_of(now) - report->echo_us);
+    std::shift_right(peer.round_trips.begin(), peer.round_trips.end(), 1);
+    peer.round_trips.front() = microseconds(std::max(elapsed, 0));
+  }
+  return has_other_interval(peer) ? Arrival::other_interval : Arrival::normal;
+}
+
+HeartbeatMessage LinkMonitor::next_heartbeat(Duration now, const Processor& self) {
+  HeartbeatMessage heartbeat;
+  heartbeat.sender = self;
+  heartbeat.number = ++sent_;
+  heartbeat.interval_us = interval_us_of(config_);
+  heartbeat.stamp_us = stamp_of(now);
+  heartbeat.asks = config_.uses_heartbeats();
+  heartbeat.steady = is_steady(now, self.node);
+  for (const auto& [node, peer] : peers_) {
+    heartbeat.reports.push_back({node, inbound_grade(now, peer), peer.loss_percent(now),
+                                 peer.last.stamp_us + stamp_of(now - peer.received_at)});
+  }
+  return heartbeat;
+}
+
+void LinkMonitor::prune() {
+  std::erase_if(peers_, [&](const auto& peer) { return mask_of(config_.nodes, peer.first) == 0; });
+}
+
+const LinkMonitor::Peer* LinkMonitor::find(base::NodeId node) const {
+  const auto found = peers_.find(node);
+  return found == peers_.end() ? nullptr : &found->second;
+}
+
+bool LinkMonitor::has_other_interval(const Peer& peer) const {
+  return peer.last.interval_us != interval_us_of(config_);
+}
+
+LinkGrade LinkMonitor::inbound_grade(Duration now, const Peer& peer) const {
+  const LinkGrade grade = grade_of(peer.history(now));
+  // Over such a distance even an idle ring loses its token.
+  if (peer.round_trip() >= config_.token_timeout - config_.token_hold_max) {
+    return std::min(grade, LinkGrade::poor);
+  }
+  // A node with shorter time-outs accuses others too early, and one with longer time-outs shows its
+  // faults too late. So the majority that agrees on the time-outs is trusted first.
+  if (has_other_interval(peer) && !MUTANT("other_timeouts_are_trusted")) {
+    return std::min(grade, LinkGrade::usable);
+  }
+  return grade;
+}
+
+LinkGrade LinkMonitor::one_way_grade(Duration now, base::NodeId from, base::NodeId to) const {
+  const bool inbound = to == config_.self;
+  const Peer* peer = find(inbound ? from : to);
+  if (peer == nullptr) return LinkGrade::down;
+  if (inbound) return inbound_grade(now, *peer);
+  const LinkReport* report = peer->report_on(from);
+  return report == nullptr ? LinkGrade::down : report->grade;
+}
+
+LinkGrade LinkMonitor::grade(Duration now, base::NodeId one, base::NodeId other) const {
+  if (one == other) return LinkGrade::steady;
+  return std::min(one_way_grade(now, one, other), one_way_grade(now, other, one));
+}
+
+bool LinkMonitor::is_steady(Duration now, base::NodeId node) const {
+  if (node != config_.self) {
+    const Peer* peer = find(node);
+    return peer != nullptr && peer->last.steady;
+  }
+  NodeMask steady = 0;
+  for (const base::NodeId other : config_.nodes) {
+    if (grade(now, node, other) == LinkGrade::steady) steady |= mask_of(config_.nodes, other);
+  }
+  return config_.is_majority(steady);
+}
+
+bool LinkMonitor::is_current(const Processor& processor) const {
+  const Peer* peer = find(processor.node);
+  return peer != nullptr && peer->last.sender == processor;
+}
+
+bool LinkMonitor::is_overdue(Duration now, base::NodeId node) const {
+  const Peer* peer = find(node);
+  return peer != nullptr && peer->overdue_slots(now) > 0;
+}
+
+NodeMask LinkMonitor::heard(Duration now) const {
+  NodeMask heard = 0;
+  for (const auto& [node, peer] : peers_) {
+    if ((peer.history(now) & kDownSlots) != 0) heard |= mask_of(config_.nodes, node);
+  }
+  return heard;
+}
+
+NodeMask LinkMonitor::asking(Duration now) const {
+  NodeMask asking = 0;
+  for (const auto& [node, peer] : peers_) {
+    if (peer.last.asks && peer.history(now) != 0) asking |= mask_of(config_.nodes, node);
+  }
+  return asking;
+}
+
+Duration LinkMonitor::longest_round_trip(NodeMask nodes) const {
+  Duration longest{};
+  for (const auto& [node, peer] : peers_) {
+    if ((nodes & mask_of(config_.nodes, node)) == 0) continue;
+    longest = std::max(longest, peer.round_trip().value_or(Duration{}));
+  }
+  return longest;
+}
+
+LinkStatus LinkMonitor::status(Duration now, base::NodeId node) const {
+  LinkStatus status;
+  const Peer* peer = find(node);
+  if (peer == nullptr) return status;
+  status.grade = grade(now, config_.self, node);
+  status.loss_in_percent = peer->loss_percent(now);
+  status.other_timeouts = has_other_interval(*peer);
+  if (inbound_grade(now, *peer) == LinkGrade::down) return status;
+  const LinkReport* report = peer->report_on(config_.self);
+  status.loss_out_percent = report == nullptr ? 100 : report->loss_percent;
+  if (status.grade != LinkGrade::down) status.round_trip = peer->round_trip();
+  return status;
+}
+
+}  // namespace evs

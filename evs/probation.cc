@@ -1,0 +1,87 @@
+#include "evs/probation.h"
+
+#include <algorithm>
+
+#include "base/mutant.h"
+
+namespace evs {
+
+void Probation::excuse(const Processor& processor) {
+  excused_[processor.node] = processor.incarnation;
+}
+
+void Probation::dropped_out(Duration now, const Processor& processor, Reason reason) {
+  const auto excused = excused_.find(processor.node);
+  if (excused != excused_.end() && excused->second == processor.incarnation) return;
+  const auto [at, first] = records_.try_emplace(processor.node);
+  Record& record = at->second;
+  if (!first && !record.passed) return;
+  const std::uint32_t relapses = first || MUTANT("relapses_are_free") ? 0 : record.relapses + 1;
+  record = {reason, relapses, now, now, std::nullopt, config_.self, false};
+}
+
+void Probation::review(Duration now, const LinkMonitor& links,
+                       const std::vector<Processor>& members) {
+  const auto is_gone = [&](const auto& entry) { return mask_of(config_.nodes, entry.first) == 0; };
+  std::erase_if(records_, is_gone);
+  std::erase_if(excused_, is_gone);
+  // On a network that is bad for everybody no node could show usable links, so nodes only wait.
+  const bool strict = !records_.empty() && links.is_steady(now, config_.self);
+
+  for (auto at = records_.begin(); at != records_.end();) {
+    const base::NodeId node = at->first;
+    Record& record = at->second;
+    const bool is_member = std::ranges::binary_search(members, node, {}, &Processor::node);
+    const auto link = [&](const Processor& member) { return links.grade(now, node, member.node); };
+    const Processor& worst = *std::ranges::min_element(members, {}, link);
+    const LinkGrade grade =
+        MUTANT("probation_by_one_member") ? links.grade(now, node, config_.self) : link(worst);
+    const bool judged = strict && record.relapses > 0;
+    const bool well = grade >= (judged ? LinkGrade::usable : LinkGrade::poor);
+    record.blocked_by = well ? base::NodeId{} : worst.node;
+    if (judged && !well) {
+      record.well_since.reset();
+    } else if (!record.well_since) {
+      record.well_since = now;
+    }
+    record.passed = record.passed || is_member || !holds(now, node);
+
+    // The relapses are forgotten when the node has been a member, or unreachable, for long enough.
+    if (!is_member && grade != LinkGrade::down) record.unstable_at = now;
+    const bool forgiven = now - record.unstable_at > 2 * config_.readmission_pause_max;
+    if (forgiven) record.relapses = 0;
+    at = forgiven && is_member ? records_.erase(at) : std::next(at);
+  }
+}
+
+// By default a node must be well for 0, 2, 8 and 10 s after its first, second, third and any later
+// relapse.
+Duration Probation::remaining(Duration now, const Record& record) const {
+  Duration required = record.relapses < 2 ? Duration{} : config_.readmission_pause;
+  for (std::uint32_t i = 1; i < record.relapses && required < config_.readmission_pause_max; ++i) {
+    required *= 4;
+  }
+  required = std::min(required, config_.readmission_pause_max);
+  return std::max(Duration{}, required - (now - record.well_since.value_or(now)));
+}
+
+bool Probation::holds(Duration now, base::NodeId node) const {
+  const auto found = records_.find(node);
+  if (found == records_.end() || config_.readmission_pause_max == Duration{}) return false;
+  const Record& record = found->second;
+  return record.blocked_by != base::NodeId{} || remaining(now, record) > Duration{};
+}
+
+bool Probation::has_relapsed(base::NodeId node) const {
+  const auto found = records_.find(node);
+  return found != records_.end() && found->second.relapses > 0;
+}
+
+std::optional<ProbationStatus> Probation::status(Duration now, base::NodeId node) const {
+  if (!holds(now, node)) return std::nullopt;
+  const Record& record = records_.at(node);
+  return ProbationStatus{record.reason, record.relapses, now - record.dropped_at,
+                         remaining(now, record), record.blocked_by};
+}
+
+}  // namespace evs

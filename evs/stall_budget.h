@@ -1,0 +1,49 @@
+// Limits the time for which suspect nodes may hold up the ring. The ring is sampled once in each
+// heartbeat interval, so the path of messages pays nothing for it.
+#pragma once
+
+#include <cstddef>
+#include <optional>
+#include <utility>
+
+#include "evs/config.h"
+#include "evs/message.h"
+
+namespace evs {
+
+class StallBudget {
+ public:
+  explicit StallBudget(const Config& config) : config_(config) {}
+
+  struct Sample {
+    bool forming = false;                  // The member is not in the state Operational.
+    bool has_work = false;                 // Something waits to be sent or delivered.
+    std::pair<RingId, Sequence> position;  // The last packet that was delivered.
+    Duration token_unanswered{};           // The successor has not shown that it got the token.
+    std::size_t members = 0;
+    Duration round_trip{};  // The longest to any of the members.
+  };
+
+  // Whether the ring stands still for longer than its round trips explain.
+  bool is_stalled(Duration now, const Sample& sample);
+
+  // Charges one interval of a stall, or three if a suspect has relapsed before. Returns true if the
+  // budget is used up.
+  bool charge(bool relapsed);
+
+  // An interval has passed without a charge.
+  void refill();
+
+  // A candidate has failed. It may have caused the stalls, so the others get some time back.
+  void forgive();
+
+ private:
+  Duration limit() const;
+
+  const Config& config_;
+  Duration spent_{};
+  std::pair<RingId, Sequence> position_;
+  std::optional<Duration> waiting_since_;  // At that position.
+};
+
+}  // namespace evs
