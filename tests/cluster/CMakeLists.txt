@@ -154,6 +154,10 @@ if(TARGET lockd AND TARGET lockctl)
   add_test(NAME links COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/links_test.py)
   set_tests_properties(links PROPERTIES TIMEOUT 600 SKIP_RETURN_CODE 77
     ENVIRONMENT "RINGLOCK_BUILD=${PROJECT_BINARY_DIR};PYTHONDONTWRITEBYTECODE=1")
+  # Its healthy nodes must not be short of processor time, so it runs alone.
+  add_test(NAME sick_nodes COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/sick_nodes_test.py)
+  set_tests_properties(sick_nodes PROPERTIES TIMEOUT 600 SKIP_RETURN_CODE 77 RUN_SERIAL TRUE
+    ENVIRONMENT "RINGLOCK_BUILD=${PROJECT_BINARY_DIR};PYTHONDONTWRITEBYTECODE=1")
   # What the manual tells administrators, typed on machines of their own.
   foreach(page operating networks agents corosync)
     add_test(NAME manual_${page} COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/operating_test.py ${page})
