@@ -58,9 +58,7 @@ bool OldLibraries::delays(base::Instant now, SessionId session, RequestId reques
   if (found == clients_.end() || !found->second.wait) return false;
   Client& client = found->second;
   if (client.delayed.empty() && (!is_release || client.wait->over(now))) return false;
-  if (std::ranges::find(client.delayed, request) == client.delayed.end()) {
-    client.delayed.push_back(request);
-  }
+  client.delayed.insert(request);
   wake_at(client.wait->due(now));
   return true;
 }

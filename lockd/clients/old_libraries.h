@@ -5,6 +5,7 @@
 
 #include <map>
 #include <optional>
+#include <set>
 #include <vector>
 
 #include "base/minimum_wait.h"
@@ -48,7 +49,10 @@ class OldLibraries {
     LapseDetector detector;
     RequestId before_connection{};  // The last request that it made before this connection.
     std::optional<base::MinimumWait> wait;
-    std::vector<RequestId> delayed;  // Unanswered requests, so at most kInFlightMax.
+
+    // Unanswered requests, so at most kInFlightMax. They are sorted, because a resume submits
+    // earlier requests again, and a release must not overtake its acquire.
+    std::set<RequestId> delayed;
   };
 
   void extend_wait(base::Instant now, Client& client, base::Duration length);

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "lockd/clients/old_libraries.h"
 #include "tests/unit/lockd/clients/rights_rig.h"
 
 namespace lockd::test {
@@ -315,6 +316,30 @@ TEST_CASE("the table refuses an adoption that the daemon could not check") {
     CHECK(adopter.answer(request).value().answer ==
           (heir == 1001 ? protocol::Answer::not_permitted : protocol::Answer::granted));
   }
+}
+
+TEST_CASE("delayed requests of an old library keep their order when a resume repeats them") {
+  Promise promise;
+  SessionsConfig config;
+  config.margin = 200ms;
+  OldLibraries old(config, promise.cluster.daemon(0).replica());
+  const SessionId session{7};
+  base::Instant now;
+  old.add(session);
+  protocol::Release lost;
+  lost.request = RequestId{3};
+  lost.flags = base::lock_flag::invalidate_value;
+  old.on(now, session, lost);
+  REQUIRE(old.delays(now, session, RequestId{3}, true));
+
+  // Request 1 is an acquire whose answer was lost, and request 4 releases that lock by force.
+  for (const std::uint64_t request : {4u, 1u, 3u, 4u}) {
+    CHECK(old.delays(now, session, RequestId{request}, request != 1));
+  }
+  now = now + 1s;
+  std::vector<std::uint64_t> order;
+  for (const auto& due : old.take_due(now)) order.push_back(base::value(due.request));
+  CHECK(order == std::vector<std::uint64_t>{1, 3, 4});
 }
 
 }  // namespace
