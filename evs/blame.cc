@@ -71,11 +71,16 @@ bool Member::accuses_healthier_node(Duration now, const JoinMessage& join) const
   });
 }
 
-// A ring without a majority has nothing to protect, so it admits at once if a majority is in reach.
+// A ring without a majority has nothing to protect.
+bool Member::on_probation(Duration now, base::NodeId node) const {
+  if (!config_.uses_heartbeats() || MUTANT("no_probation")) return false;
+  return (has_majority() || MUTANT("probation_without_majority")) && probation_.holds(now, node);
+}
+
+// The pauses of Readmission remain for rings that have no heartbeats, or no majority in reach.
 bool Member::ignores(Duration now, base::NodeId node) const {
-  if (config_.uses_heartbeats() && (has_majority() || MUTANT("probation_without_majority"))) {
-    return probation_.holds(now, node) && !MUTANT("no_probation");
-  }
+  if (on_probation(now, node)) return true;
+  if (config_.uses_heartbeats() && has_majority()) return false;
   return readmission_.barred(now, node, ring_->size()) &&
          (!find_core(now).exists() || MUTANT("fragments_bar_each_other"));
 }

@@ -259,6 +259,7 @@ void write(ByteWriter& out, const HeartbeatMessage& m) {
   out.processor(m.sender);
   out.u64(m.number);
   out.u32(m.interval_us);
+  out.u32(m.consensus_timeout_us);
   out.u32(m.stamp_us);
   out.u8(m.asks ? 1 : 0);
   out.u8(m.steady ? 1 : 0);
@@ -277,6 +278,7 @@ HeartbeatMessage read_heartbeat(ByteReader& in) {
   m.sender = in.processor();
   m.number = in.u64();
   m.interval_us = in.u32();
+  m.consensus_timeout_us = in.u32();
   m.stamp_us = in.u32();
   m.asks = read_flag(in);
   m.steady = read_flag(in);

@@ -6,6 +6,7 @@
 #include <tuple>
 
 #include "base/mutant.h"
+#include "evs/ring.h"
 
 namespace evs {
 
@@ -13,34 +14,45 @@ namespace {
 
 // A branch-and-bound search for the best clique with a majority.
 struct CliqueSearch {
-  // The search is exact for up to 12 nodes, and for more nodes unless very many links are bad. At
+  // The search is exact for up to 13 nodes, and for more nodes unless very many links are bad. At
   // this limit it returns the best majority that it has found.
-  static constexpr int kStepsMax = 4096;
+  static constexpr int kStepsMax = 8192;
 
   const Config& config;
   NodeMask ring = 0;
   NodeMask steady = 0;
-  std::array<NodeMask, kMembersMax> neighbours{};
+  std::array<NodeMask, kMembersMax> unlinked{};
   NodeMask best = 0;
   int steps = 0;
 
-  auto score(NodeMask nodes) const {
-    return std::tuple(std::popcount(nodes & steady), std::popcount(nodes),
-                      std::popcount(nodes & ring));
+  bool beats_best(NodeMask nodes) const {
+    const NodeMask different = nodes ^ best;
+    const NodeMask lowest_different = different & (0 - different);
+    const auto score = [&](NodeMask set) {
+      return std::tuple(std::popcount(set & steady), std::popcount(set), std::popcount(set & ring),
+                        set & lowest_different);
+    };
+    return score(nodes) > score(best);
   }
 
-  // All of `open` are neighbours of all of `chosen`. Lower ids are tried first, and so win a tie.
-  void extend(NodeMask chosen, NodeMask open) {
-    if (++steps > kStepsMax || score(chosen | open) <= score(best)) return;
-    if (!config.is_majority(chosen | open)) return;
-    if (open == 0) {
-      best = chosen;
+  // Either the node that lacks the most links is left out, or all the nodes that it lacks are.
+  void narrow(NodeMask nodes) {
+    if (++steps > kStepsMax || !beats_best(nodes) || !config.is_majority(nodes)) return;
+    NodeMask worst = 0;
+    NodeMask lacked = 0;
+    for (std::size_t i = 0; i < config.nodes.size(); ++i) {
+      if ((nodes >> i & 1) == 0 || std::popcount(unlinked[i] & nodes) <= std::popcount(lacked)) {
+        continue;
+      }
+      worst = NodeMask{1} << i;
+      lacked = unlinked[i] & nodes;
+    }
+    if (lacked == 0) {
+      best = nodes;
       return;
     }
-    const NodeMask rest = open & (open - 1);
-    const NodeMask linked = neighbours[static_cast<std::size_t>(std::countr_zero(open))];
-    extend(chosen | (open ^ rest), rest & linked);
-    if ((rest & ~linked) != 0) extend(chosen, rest);
+    narrow(nodes & ~worst);
+    narrow(nodes & ~lacked);
   }
 };
 
@@ -56,13 +68,14 @@ Core::Core(const Config& config, const LinkMonitor& links, Duration now, NodeMas
       search.steady |= NodeMask{1} << i;
     }
     for (std::size_t k = 0; k < i; ++k) {
-      if (links.grade(now, config.nodes[i], config.nodes[k]) < LinkGrade::usable) continue;
-      search.neighbours[i] |= NodeMask{1} << k;
-      search.neighbours[k] |= NodeMask{1} << i;
+      if (links.grade(now, config.nodes[i], config.nodes[k]) >= LinkGrade::usable) continue;
+      search.unlinked[i] |= NodeMask{1} << k;
+      search.unlinked[k] |= NodeMask{1} << i;
     }
   }
   const NodeMask self = mask_of(config.nodes, config.self);
-  search.extend(self, among & search.neighbours[static_cast<std::size_t>(std::countr_zero(self))]);
+  const NodeMask reachable = ~search.unlinked[static_cast<std::size_t>(std::countr_zero(self))];
+  search.narrow(self | (among & reachable & all_of(config.nodes.size())));
   nodes_ = search.best;
   const NodeMask steady = nodes_ & search.steady;
   trusted_ = (steady & self) != 0 && config.is_majority(steady) ? steady : nodes_;

@@ -67,11 +67,13 @@ bool Member::take_join(Instant now, const JoinMessage& join) {
     return false;
   }
   const std::vector<Candidate> before = candidates_.sets();
-  const auto is_unwelcome = [&](const Processor& one) {
-    if (!has_majority() || std::ranges::binary_search(before, Candidate{one, false})) return false;
-    return mask_of(one.node) == 0 || (config_.uses_heartbeats() && ignores(now.boot, one.node));
+  const auto is_new = [&](const Processor& one) {
+    return !std::ranges::binary_search(before, Candidate{one, false});
   };
-  if (is_unwelcome(join.sender) && !MUTANT("gather_is_open")) return false;
+  if (is_new(join.sender) && on_probation(now.boot, join.sender.node) &&
+      !MUTANT("gather_is_open")) {
+    return false;
+  }
   if (accuses_healthier_node(now.boot, join)) {
     fail_for_bad_links({join.sender});
     return true;
@@ -81,10 +83,13 @@ bool Member::take_join(Instant now, const JoinMessage& join) {
   const bool changed = join.leaving
                            ? candidates_.fail(join.sender)
                            : candidates_.merge(join.sender, join.candidates, join.forwarded);
-  // An outsider cannot bring along a node that is on probation or no longer configured.
-  if (!ring_->contains(join.sender) && !MUTANT("outsider_vouches")) {
-    for (const Processor& candidate : candidates_.alive()) {
-      if (is_unwelcome(candidate)) candidates_.fail(candidate);
+  // A node that is not configured here could never agree. And only a member can end a probation.
+  const bool vouches = ring_->contains(join.sender) || MUTANT("outsider_vouches");
+  for (const Processor& candidate : candidates_.alive()) {
+    if (!is_new(candidate)) continue;
+    const bool unknown = mask_of(candidate.node) == 0 && !MUTANT("unknown_node_is_awaited");
+    if ((unknown && has_majority()) || (!vouches && on_probation(now.boot, candidate.node))) {
+      candidates_.fail(candidate);
     }
   }
   if (changed) tell_candidates(before, Reason::told, &join);

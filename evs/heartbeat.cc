@@ -21,7 +21,7 @@ void Member::on_heartbeat(Instant now, const HeartbeatMessage& heartbeat) {
   const LinkMonitor::Arrival arrival = links_.take(now.boot, heartbeat);
   ++statistics_.heartbeats_received;
   if (arrival == LinkMonitor::Arrival::late) ++statistics_.heartbeats_late;
-  if (arrival == LinkMonitor::Arrival::other_interval) ++statistics_.heartbeats_other_interval;
+  if (arrival == LinkMonitor::Arrival::other_timeouts) ++statistics_.heartbeats_other_interval;
   if (heartbeat.asks) start_heartbeats(now);
 }
 

@@ -97,7 +97,7 @@ LinkMonitor::Arrival LinkMonitor::take(Duration now, const HeartbeatMessage& hea
     std::shift_right(peer.round_trips.begin(), peer.round_trips.end(), 1);
     peer.round_trips.front() = microseconds(std::max(elapsed, 0));
   }
-  return has_other_interval(peer) ? Arrival::other_interval : Arrival::normal;
+  return has_other_timeouts(peer) ? Arrival::other_timeouts : Arrival::normal;
 }
 
 HeartbeatMessage LinkMonitor::next_heartbeat(Duration now, const Processor& self) {
@@ -105,6 +105,7 @@ HeartbeatMessage LinkMonitor::next_heartbeat(Duration now, const Processor& self
   heartbeat.sender = self;
   heartbeat.number = ++sent_;
   heartbeat.interval_us = interval_us_of(config_);
+  heartbeat.consensus_timeout_us = stamp_of(config_.consensus_timeout);
   heartbeat.stamp_us = stamp_of(now);
   heartbeat.asks = config_.uses_heartbeats();
   heartbeat.steady = is_steady(now, self.node);
@@ -124,8 +125,9 @@ const LinkMonitor::Peer* LinkMonitor::find(base::NodeId node) const {
   return found == peers_.end() ? nullptr : &found->second;
 }
 
-bool LinkMonitor::has_other_interval(const Peer& peer) const {
-  return peer.last.interval_us != interval_us_of(config_);
+bool LinkMonitor::has_other_timeouts(const Peer& peer) const {
+  return peer.last.interval_us != interval_us_of(config_) ||
+         peer.last.consensus_timeout_us != stamp_of(config_.consensus_timeout);
 }
 
 LinkGrade LinkMonitor::inbound_grade(Duration now, const Peer& peer) const {
@@ -136,7 +138,7 @@ LinkGrade LinkMonitor::inbound_grade(Duration now, const Peer& peer) const {
   }
   // A node with shorter time-outs accuses others too early, and one with longer time-outs shows its
   // faults too late. So the majority that agrees on the time-outs is trusted first.
-  if (has_other_interval(peer) && !MUTANT("other_timeouts_are_trusted")) {
+  if (has_other_timeouts(peer) && !MUTANT("other_timeouts_are_trusted")) {
     return std::min(grade, LinkGrade::usable);
   }
   return grade;
@@ -209,7 +211,7 @@ LinkStatus LinkMonitor::status(Duration now, base::NodeId node) const {
   if (peer == nullptr) return status;
   status.grade = grade(now, config_.self, node);
   status.loss_in_percent = peer->loss_percent(now);
-  status.other_timeouts = has_other_interval(*peer);
+  status.other_timeouts = has_other_timeouts(*peer);
   if (inbound_grade(now, *peer) == LinkGrade::down) return status;
   const LinkReport* report = peer->report_on(config_.self);
   status.loss_out_percent = report == nullptr ? 100 : report->loss_percent;

@@ -17,7 +17,7 @@ class LinkMonitor {
  public:
   explicit LinkMonitor(const Config& config) : config_(config) {}
 
-  enum class Arrival : std::uint8_t { normal, late, other_interval };
+  enum class Arrival : std::uint8_t { normal, late, other_timeouts };
 
   // The sender is a configured node. A late heartbeat changes nothing.
   Arrival take(Duration now, const HeartbeatMessage& heartbeat);
@@ -72,7 +72,7 @@ class LinkMonitor {
   };
 
   const Peer* find(base::NodeId node) const;
-  bool has_other_interval(const Peer& peer) const;
+  bool has_other_timeouts(const Peer& peer) const;
   LinkGrade inbound_grade(Duration now, const Peer& peer) const;
   LinkGrade one_way_grade(Duration now, base::NodeId from, base::NodeId to) const;
 

@@ -159,8 +159,9 @@ struct LinkReport {
 // Every node sends this to all others at a fixed interval, in every state.
 struct HeartbeatMessage {
   Processor sender;
-  std::uint64_t number = 0;  // It grows by one with each heartbeat of this life.
-  std::uint32_t interval_us = 0;
+  std::uint64_t number = 0;       // It grows by one with each heartbeat of this life.
+  std::uint32_t interval_us = 0;  // A sixth of the sender's token time-out.
+  std::uint32_t consensus_timeout_us = 0;
   std::uint32_t stamp_us = 0;       // The sender's boot clock, modulo 2^32.
   bool asks = false;                // The sender uses heartbeats, and does not merely answer them.
   bool steady = false;              // The sender has steady links with a majority.

@@ -69,8 +69,8 @@ class Node {
 
   // From now on these may be in a ring with this member, and no others: sorted, without repetition,
   // this node among them, at most kMembersMax. If somebody in the ring is none of them, the ring
-  // forms anew without him. All members should be told the same at about the same time: who is
-  // known to some of them only can hold up a ring that forms, until he is given up as silent.
+  // forms anew without him. All members should be told the same at about the same time: a node
+  // that only some of them know is left out of the ring.
   void set_nodes(Instant now, const std::vector<base::NodeId>& nodes);
 
   // Packets that are numbered from now on are no longer than this; see Config.

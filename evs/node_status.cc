@@ -43,7 +43,8 @@ NodeStatus Member::status(Instant now) const {
     if (config_.uses_heartbeats() && peer.node != self_.node) {
       peer.link = links_.status(now.boot, peer.node);
       peer.barred = peer.barred && !peer.member;
-      if (peer.barred && has_majority()) peer.probation = probation_.status(now.boot, peer.node);
+      if (peer.barred && on_probation(now.boot, peer.node))
+        peer.probation = probation_.status(now.boot, peer.node);
     }
     status.peers.push_back(peer);
   }

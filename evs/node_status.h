@@ -34,7 +34,7 @@ struct LinkStatus {
   std::uint8_t loss_in_percent = 100;
   std::optional<std::uint8_t> loss_out_percent;  // Unknown while the other node is not heard.
   std::optional<base::Duration> round_trip;      // The shortest of the last eight.
-  bool other_timeouts = false;                   // The other node has another token time-out.
+  bool other_timeouts = false;                   // The other node has other time-outs.
 };
 
 struct ProbationStatus {

@@ -31,7 +31,7 @@ struct Statistics {
   std::uint64_t heartbeats_sent = 0;
   std::uint64_t heartbeats_received = 0;
   std::uint64_t heartbeats_late = 0;            // Dropped, because a later one had arrived.
-  std::uint64_t heartbeats_other_interval = 0;  // Their sender has another token time-out.
+  std::uint64_t heartbeats_other_interval = 0;  // Their sender has other time-outs.
   std::uint64_t sick_nodes_removed = 0;         // Failures that this member declared for bad links.
   std::uint64_t recoveries = 0;
   std::uint64_t recoveries_failed = 0;

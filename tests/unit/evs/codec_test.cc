@@ -84,7 +84,16 @@ std::vector<Message> one_of_each() {
           AcknowledgementMessage{kRing, 77},
           token_without_floor(),
           FloorMessage{kRing, Floor{9, 2, 31, 5}},
-          FloorWantedMessage{kRing}};
+          FloorWantedMessage{kRing},
+          HeartbeatMessage{processor(5, 50),
+                           3,
+                           50'000,
+                           360'000,
+                           7,
+                           true,
+                           false,
+                           {{base::NodeId{2}, LinkGrade::usable, 9, 11}},
+                           0}};
 }
 
 void check_refused(const Message& message) {

@@ -1,0 +1,289 @@
+// A healthy majority stays together, whatever a sick node does (docs/protocol.md, "Sick nodes").
+#include <doctest/doctest.h>
+
+#include <algorithm>
+
+#include "tests/unit/evs/test_ring.h"
+
+namespace evs {
+namespace {
+
+using namespace std::chrono_literals;
+
+struct WatchedRing : TestRing {
+  explicit WatchedRing(Number count, bool heartbeats = true) : TestRing(count) {
+    config.heartbeats = heartbeats;
+    for (Number node = 1; node <= count; ++node) all.push_back(node);
+  }
+
+  // Forms the ring, and waits until all links are steady.
+  void begin() {
+    start_all();
+    REQUIRE(run_until([&] { return formed(all); }));
+    run_for(4s);
+  }
+
+  // From now on every regular configuration of these nodes must contain all of them.
+  void keep_together(const std::vector<Number>& healthy) {
+    told = [healthy](Number node, const Event& event) {
+      const auto* change = std::get_if<ConfigurationChange>(&event);
+      if (change == nullptr || change->configuration.kind != ConfigurationKind::regular) return;
+      if (!std::ranges::binary_search(healthy, node)) return;
+      CHECK(std::ranges::includes(numbers_of(change->configuration.members), healthy));
+    };
+  }
+
+  void work_for(Duration time, Number sender, std::size_t bytes = 10) {
+    for (const Duration end = now().boot + time; now().boot < end; run_for(25ms)) {
+      REQUIRE(multicast(sender, Service::safe, std::string(bytes, 'x')).has_value());
+    }
+  }
+
+  void drop_out(Number sick) {
+    std::vector<Number> rest = all;
+    std::erase(rest, sick);
+    stop(sick);
+    REQUIRE(run_until([&] { return formed(rest); }));
+    run_for(200ms);
+  }
+
+  Duration time_until_whole() {
+    const Duration began = now().boot;
+    REQUIRE(run_until([&] { return formed(all); }, 30s));
+    return now().boot - began;
+  }
+
+  void inject_join(Number from, Number to, const std::vector<Number>& failed) {
+    JoinMessage join{node(from).self(), node(to).regular().id.sequence, false, 0, {}, {}};
+    for (const Number one : all) {
+      join.candidates.push_back({node(one).self(), std::ranges::count(failed, one) > 0});
+      join.heard.push_back(base::NodeId{one});
+    }
+    inject(from, to, encode(join));
+  }
+
+  PeerStatus peer(Number at, Number other) { return node(at).status(now()).peers.at(other - 1); }
+
+  std::vector<Number> all;
+};
+
+TEST_CASE("a ring with a majority ignores an outsider that accuses a member") {
+  for (const bool gathering : {false, true}) {
+    WatchedRing ring(3, false);
+    ring.begin();
+    ring.drop_out(3);
+    ring.keep_together({1, 2});
+    const RingId before = ring.node(1).regular().id;
+    if (gathering) ring.form_anew(1);
+    ring.inject_join(3, 1, {2});
+    ring.run_for(2s);
+    CHECK(ring.formed({1, 2}));
+    CHECK((ring.node(1).regular().id != before) == gathering);
+  }
+}
+
+TEST_CASE("a member that accuses a healthier one fails in its place") {
+  WatchedRing ring(3);
+  ring.begin();
+  ring.keep_together({2, 3});
+  ring.stop(1);
+  ring.run_for(150ms);
+  ring.go_on(1);
+  ring.run_for(100ms);
+  ring.inject_join(1, 2, {3});
+  ring.run_for(2s);
+  CHECK(ring.node(2).statistics().sick_nodes_removed == 1);
+}
+
+TEST_CASE("short stalls that recur cost a node its place") {
+  WatchedRing ring(3);
+  ring.begin();
+  ring.keep_together({1, 3});
+  for (int i = 0; i < 10 && !ring.peer(1, 2).probation; ++i) {
+    ring.pause(2);
+    ring.work_for(150ms, 1);
+    if (ring.peer(1, 2).probation) break;
+    ring.resume(2);
+    ring.work_for(350ms, 1);
+  }
+  CHECK(ring.node(1).statistics().sick_nodes_removed +
+            ring.node(3).statistics().sick_nodes_removed >
+        0);
+}
+
+TEST_CASE("a node that loses only large datagrams is removed, and stays out") {
+  for (const bool inbound : {false, true}) {
+    WatchedRing ring(3);
+    ring.begin();
+    ring.keep_together({2, 3});
+    ring.fate = [&](Number from, Number to, const Message& message) {
+      const bool lost = (inbound ? to : from) == 1 && encode(message).size() > 600;
+      return lost ? Fate::drop : Fate::deliver;
+    };
+    ring.work_for(2s, inbound ? 2 : 1, 1000);
+    REQUIRE(ring.formed({2, 3}));
+    const RingId without = ring.node(2).regular().id;
+    ring.work_for(15s, 2);
+    CHECK(ring.node(2).regular().id == without);
+    ring.fate = nullptr;
+    CHECK(ring.time_until_whole() < 1s);
+  }
+}
+
+TEST_CASE("a dead link that does no harm costs no node its place") {
+  WatchedRing ring(4);
+  ring.begin();
+  ring.keep_together(ring.all);
+  ring.cut(1, 3);
+  ring.work_for(10s, 2);
+  CHECK(ring.peer(1, 3).link->grade == LinkGrade::down);
+}
+
+TEST_CASE("a slow ring keeps a node that has missed some heartbeats") {
+  WatchedRing ring(5);
+  ring.delay = [](Number, Number, const Message&) -> Duration { return 25ms; };
+  ring.begin();
+  ring.keep_together(ring.all);
+  ring.fate = [](Number from, Number, const Message& message) {
+    const auto* heartbeat = std::get_if<HeartbeatMessage>(&message);
+    return from == 2 && heartbeat && heartbeat->number % 10 == 0 ? Fate::drop : Fate::deliver;
+  };
+  for (int i = 0; i < 40; ++i) {
+    ring.work_for(25ms, ring.all[static_cast<std::size_t>(i % 5)]);
+    ring.run_for(300ms);
+  }
+  CHECK(ring.formed(ring.all));
+}
+
+TEST_CASE("each relapse makes the probation longer, and a healthy time resets it") {
+  WatchedRing ring(3);
+  ring.begin();
+  ring.keep_together({1, 2});
+  std::uint32_t relapses = 0;
+  for (const Duration least : {0ms, 500ms, 2000ms, 8000ms, 10'000ms, 10'000ms}) {
+    ring.drop_out(3);
+    ring.run_for(500ms);
+    const ProbationStatus probation = ring.peer(1, 3).probation.value();
+    CHECK(probation.relapses == relapses++);
+    CHECK(probation.blocked_by != base::NodeId{});
+    ring.go_on(3);
+    const Duration took = ring.time_until_whole();
+    CHECK(took >= least);
+    CHECK(took < least + 1s);
+    CHECK_FALSE(ring.peer(1, 3).probation.has_value());
+    ring.run_for(100ms);
+  }
+  ring.run_for(21s);
+  ring.drop_out(3);
+  CHECK(ring.peer(1, 3).probation.value().relapses == 0);
+}
+
+TEST_CASE("a node that leaves in good order is not put on probation") {
+  WatchedRing ring(3);
+  ring.begin();
+  for (int i = 0; i < 5; ++i) {
+    ring.leave(3);
+    REQUIRE(ring.run_until([&] { return ring.formed({1, 2}); }));
+    ring.run_for(100ms);
+    CHECK_FALSE(ring.peer(1, 3).probation.has_value());
+    ring.start(3);
+    CHECK(ring.time_until_whole() < 500ms);
+  }
+}
+
+TEST_CASE("a node stays on probation until it reaches every member, also while the ring forms") {
+  WatchedRing ring(3);
+  ring.begin();
+  ring.drop_out(3);
+  ring.keep_together({1, 2});
+  ring.cut(2, 3);
+  ring.go_on(3);
+  const std::uint64_t gathers = ring.node(1).statistics().gathers;
+  ring.run_for(5s);
+  CHECK(ring.node(1).statistics().gathers == gathers);
+  CHECK(ring.peer(1, 3).probation.value().blocked_by == base::NodeId{2});
+
+  ring.form_anew(1);
+  ring.inject_join(3, 1, {});
+  CHECK(ring.run_until([&] { return ring.formed({1, 2}); }, 50ms));
+}
+
+TEST_CASE("a ring without a majority admits a node on probation at once") {
+  WatchedRing ring(3);
+  ring.begin();
+  for (int i = 0; i < 4; ++i) {
+    ring.drop_out(3);
+    ring.go_on(3);
+    if (i < 3) ring.time_until_whole();
+  }
+  ring.run_for(1s);
+  REQUIRE(ring.peer(1, 3).probation.value().remaining > 5s);
+  ring.kill(2);
+  CHECK(ring.run_until([&] { return ring.formed({1, 3}); }, 1s));
+}
+
+TEST_CASE("a stale member cannot bring a removed node along") {
+  WatchedRing ring(4, false);
+  ring.begin();
+  for (const Number away : {3u, 4u}) {
+    for (const Number stays : {1u, 2u}) ring.cut(away, stays);
+  }
+  for (const Number node : {1u, 2u}) ring.set_nodes(node, {1, 2, 3});
+  REQUIRE(ring.run_until([&] { return ring.formed({1, 2}) && ring.formed({3, 4}); }));
+  ring.keep_together({1, 2});
+  ring.mend_all();
+  Duration interrupted{};
+  for (int i = 0; i < 300; ++i) {
+    ring.run_for(10ms);
+    if (ring.node(1).state() != NodeState::operational) interrupted += 10ms;
+  }
+  CHECK(ring.run_until([&] { return ring.formed({1, 2, 3}); }));
+  CHECK(interrupted < 100ms);
+}
+
+TEST_CASE("a member that asks for a new ring right after its install is not blamed") {
+  for (const Number hasty : {1u, 2u, 3u}) {
+    WatchedRing ring(3, false);
+    ring.begin();
+    ring.keep_together(ring.all);
+    const RingId before = ring.node(hasty).regular().id;
+    // The token that would make the next member install is late.
+    ring.fate = [&](Number from, Number, const Message& message) {
+      const auto* token = std::get_if<TokenMessage>(&message);
+      const RingId own = ring.node(hasty).regular().id;
+      const bool first = own.sequence == before.sequence + 2;
+      return token && from == hasty && first && token->ring == own ? Fate::drop : Fate::deliver;
+    };
+    ring.form_anew(1);
+    REQUIRE(ring.run_until([&] { return ring.node(hasty).regular().id != before; }));
+    ring.form_anew(hasty);
+    ring.run_for(2s);
+    CHECK(ring.formed(ring.all));
+  }
+}
+
+TEST_CASE("a node that does not use heartbeats answers them, and sends none unasked") {
+  WatchedRing ring(3, false);
+  ring.begin();
+  CHECK(ring.node(1).statistics().heartbeats_sent == 0);
+  ring.node(1).use_heartbeats(ring.now(), true);
+  ring.run_for(4s);
+  CHECK(ring.peer(1, 2).link->grade == LinkGrade::steady);
+  CHECK_FALSE(ring.peer(2, 1).link.has_value());
+
+  ring.kill(1);
+  ring.run_for(4s);
+  const std::uint64_t sent = ring.node(2).statistics().heartbeats_sent;
+  ring.run_for(1s);
+  CHECK(ring.node(2).statistics().heartbeats_sent == sent);
+}
+
+TEST_CASE("the storm profile sends no heartbeats") {
+  WatchedRing ring(2);
+  ring.config.expects_heavy_loss = true;
+  ring.begin();
+  CHECK(ring.node(1).statistics().heartbeats_sent == 0);
+}
+
+}  // namespace
+}  // namespace evs
