@@ -26,9 +26,11 @@ sys.path.append(DRILL)
 
 import nodes  # noqa: E402 (found through the line above)
 import report  # noqa: E402
+import sick_story  # noqa: E402
 import story  # noqa: E402
 from faults import KINDS, Faults, Replay  # noqa: E402
 from lock_records import Belief  # noqa: E402
+from probe import Service, service  # noqa: E402
 from story import HOLDER, NEXT, Moment  # noqa: E402
 
 
@@ -58,6 +60,27 @@ def the_story_is_told_as_it_was():
         check(len(holders) == (0 if then is None else 2 if wrong == "at once" else 1), f"who holds it then: {holders}")
     check("before the network split" in story.tell([first], 14 * SECOND, True)["wrong"], "lost too early")
     check(story.tell([], None, True)["steps"] == [], "nobody got it")
+
+
+def long_gaps_count_in_full():
+    grants = [tick / 16 for tick in range(200) if not 32 < tick < 48]
+    check(service(grants, 0, 10) == Service(0.9, 1), f"one gap of a second: {service(grants, 0, 10)}")
+    check(service(grants, 2.5, 3.5) == Service(0.5, 0.5), "a gap counts from the beginning of the period")
+    check(service([], 0, 10) == Service(0, 10), "nothing was granted")
+
+
+def the_sick_story_is_told_as_it_was():
+    calm = sick_story.Scene(sick_story.WELL, None, 100, 2, Service(1, 0.03), [], 0)
+    good = sick_story.Scene(sick_story.ILLNESSES[0], 2, 104, 10, Service(0.93, 0.7), [], 0.4)
+    told = sick_story.tell([calm, good])
+    check([step["at"] for step in told["steps"]] == [0, 4] and told["wrong"] == "", f"all went well: {told}")
+    check(all(words in told["steps"][1]["text"] for words in ("node 2 stops", "93 %", "0.70 s", "lost no lock", "0.4 s after")),
+          f"the figures are told: {told}")
+    told = sick_story.tell([calm, good._replace(lost=[3, 5], back=None)])
+    check("lost on nodes 3 and 5" in told["steps"][1]["text"] and "served again" not in told["steps"][1]["text"], f"{told}")
+    check("lost its lock" in told["wrong"] and "Not all nodes" in told["wrong"], f"what went wrong is said: {told}")
+    holders = [holder["node"] for lock in told["steps"][1]["network"]["locks"] for holder in lock["holders"]]
+    check(holders == [1, 4], f"who still holds a lock: {holders}")
 
 
 def two_holders_are_found():
@@ -114,6 +137,8 @@ def faults_come_again():
 def made_up():
     """The story that went another way, two holders at once, and the faults of one system that come again with another one."""
     the_story_is_told_as_it_was()
+    long_gaps_count_in_full()
+    the_sick_story_is_told_as_it_was()
     two_holders_are_found()
     faults_come_again()
 
@@ -144,8 +169,8 @@ return Math.min(...[...texts].map((one) => {
 
 
 def shortest(folder):
-    """The story, and a few seconds in which nothing goes wrong."""
-    ended = drill("--seconds", "0", "--report", folder)
+    """The stories, and a few seconds in which nothing goes wrong."""
+    ended = drill("--seconds", "0", "--sick-seconds", "2", "--report", folder)
     check(ended.returncode == 0 and ended.stdout.splitlines()[-1].startswith("RESULT checks="), f"the drill: {ended}")
     return os.path.join(folder, "report.html")
 
@@ -176,6 +201,15 @@ def shows_story(browser, data):
     told = browser.text(".steps")
     check(all(step["text"] in told and f"{step['at']:.2f} s" in told for step in steps), f"the page tells it: {told}")
     check(browser.text(".alarm") == "" and f"token {second['token']}" in told, f"and nothing else: {told}")
+
+
+def shows_sick_story(browser, data):
+    """The healthy nodes kept their locks, the sick one came back, and the page says so."""
+    story = data["systems"][0]["sick_story"]
+    check(story["wrong"] == "" and [step["sick"] for step in story["steps"]] == [None, 1, 1], f"the sick node: {story}")
+    check(all(step["granting"] < 1 for step in story["steps"][1:]), f"each fault had an effect: {story}")
+    told = browser.text(".steps")
+    check(all(step["title"] in told and step["text"] in told for step in story["steps"]), f"the page tells it: {told}")
 
 
 def is_explored(browser):
@@ -270,6 +304,7 @@ def browser():
         with Browser() as window:
             window.open(page)
             shows_story(window, data)
+            shows_sick_story(window, data)
             is_explored(window)
             is_readable(window, page, "report")
             is_readable(window, bad, "two-systems")

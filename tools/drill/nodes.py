@@ -239,6 +239,11 @@ class Nodes:
     def set_links(self, settings):
         self.relay.ask(f"set * * {settings}")
 
+    def set_links_of(self, node, settings):
+        """Changes both directions of each link of this node."""
+        self.relay.ask(f"set {node} * {settings}")
+        self.relay.ask(f"set * {node} {settings}")
+
     def heal(self):
         self.groups = None
         self.relay.ask("reset")

@@ -3,11 +3,15 @@
 the score. tools/demo partition builds and starts it.
 
   tools/demo partition [--seconds N] [--seed S] [--profile default|fast] [--script FILE] [--report FOLDER]
-                       [--against etcd|redlock|redlock-fsync] [--story | --no-story]
+                       [--against etcd|redlock|redlock-fsync] [--story | --no-story] [--sick-seconds N]
 
-It begins with a story of a few seconds: the network splits, the program that holds a lock on the small side stops, and only
-then does the large side get the lock. Then faults go on for --seconds. They are drawn, or come from a script. With --seed or
---script they come alone, unless --story is given too.
+It begins with two stories. In one, the leading node gets sick: first it keeps freezing, and then it loses 90 % of its packets.
+The report says whether the other nodes kept their locks and went on granting new ones. Each of the two faults lasts
+--sick-seconds (10), and 0 leaves this story out. It always uses the default time-outs. In the other story the network splits,
+the program that holds a lock on the small side stops, and only then does the large side get the lock.
+
+Then faults go on for --seconds. They are drawn, or come from a script. With --seed or --script they come without the stories,
+unless --story is given too.
 
 A script has a line for each fault, SECONDS KIND [ARGUMENT...]; tools/drill/partition.script is one, with those that hurt:
 
@@ -256,13 +260,23 @@ def parse():
     parser.add_argument("--report", default="partition-report")
     parser.add_argument("--against", choices=[name for name in SYSTEMS if name != "ringlock"])
     parser.add_argument("--story", action=argparse.BooleanOptionalAction)
+    parser.add_argument("--sick-seconds", type=float, default=10)
     options = parser.parse_args()
+    if not 0 <= options.sick_seconds < float("inf"):
+        parser.error("--sick-seconds needs a number of seconds, or 0 to leave out the story of the sick node")
     system = SYSTEMS[options.against or "ringlock"]
     if options.profile and options.profile not in system.leases:
         parser.error(f"{system.title} has no profile {options.profile}: its leases last {system.leases['default']:.0f} s")
     if options.story is None:
         options.story = options.seed is None and options.script is None
     return options
+
+
+def announcement(options):
+    if not options.story:
+        return ""
+    sick = ", one of them gets sick" if options.sick_seconds > 0 else ""
+    return f"{sick}, and the network splits while a program holds a lock"
 
 
 def main():
@@ -278,8 +292,7 @@ def main():
     performances = []
     with single_keys() as keys:
         for one in [SYSTEMS["ringlock"], system] if options.against else [system]:
-            print(f"\n{one.title}: five nodes start" +
-                  (", and the network splits while a program holds a lock." if options.story else "."), flush=True)
+            print(f"\n{one.title}: five nodes start{announcement(options)}.", flush=True)
             performance = Performance(one, options, script)
             performance.run(lambda drill, steps, seconds, replay: play(drill, steps, seconds, keys, replay), *performances)
             performances.append(performance)
@@ -289,19 +302,24 @@ def main():
         file.write(report.page({"systems": [performance.data for performance in performances]}))
     verdict = performance.verdict
     with open(os.path.join(options.report, "report.json"), "w", encoding="utf-8") as file:
-        json.dump({"system": system.name, "story": performance.data["story"], **verdict.as_json()}, file)
+        json.dump({"system": system.name, "story": performance.data["story"], "sick_story": performance.data["sick_story"],
+                   **verdict.as_json()}, file)
     return conclude(system, verdict, options.report)
 
 
 def tell(performance):
-    """The story, as the page has it."""
-    counters, story = performance.verdict.counters, performance.data["story"]
+    """The stories, as the page has them."""
+    counters = performance.verdict.counters
     print(f"\n{performance.system.title}: {counters['granted']} locks granted, {counters['lost']} lost, "
           f"{counters['taken_over']} taken over, {counters['violations']} violations.")
-    for step in story["steps"] if story else []:
-        print(textwrap.fill(f"{step['at']:6.2f} s  {step['text']}", LINE, subsequent_indent=" " * 10))
-    if story and story["wrong"]:
-        print(f"This is not how it should go. {story['wrong']}")
+    for title, story in (("The network splits", performance.data["story"]), ("One node is sick", performance.data["sick_story"])):
+        if not story:
+            continue
+        print(f"\n{title}:")
+        for step in story["steps"]:
+            print(textwrap.fill(f"{step['at']:6.2f} s  {step['text']}", LINE, subsequent_indent=" " * 10))
+        if story["wrong"]:
+            print(f"This is not how it should go. {story['wrong']}")
 
 
 def conclude(system, verdict, folder):

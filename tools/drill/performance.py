@@ -7,6 +7,7 @@ import time
 import typing
 
 import report
+import sick_story
 from drill import Drill
 from faults import KINDS, Event, Replay
 from history import now
@@ -25,6 +26,7 @@ class Options(typing.Protocol):
     profile: str | None
     against: str | None
     story: bool
+    sick_seconds: float
 
 
 class Performance:
@@ -43,6 +45,9 @@ class Performance:
         profile = self.options.profile or ("default" if self.options.against else next(iter(leases)))
         seed = SEED if self.options.seed is None else self.options.seed
         try:
+            scenes = None
+            if self.options.story and self.options.sick_seconds > 0:
+                scenes = sick_story.play(self.system, os.environ["RINGLOCK_BUILD"], seed, self.options.sick_seconds)
             drill = Drill(os.environ["RINGLOCK_BUILD"], folder, profile=profile, seed=seed,
                           system=self.system.name, compared=self.options.against is not None)
             drill.nodes.preferred = True
@@ -53,6 +58,7 @@ class Performance:
             about = f"leases of {leases[profile]:g} s, faults {faults}"
             self.data = report.system(report.Run(self.system.title, about, has_tokens(self.system), drill.nodes.ids,
                                                  self.verdict, report.read_faults(drill.history)), self.began)
+            self.data["sick_story"] = scenes and sick_story.tell(scenes)
         finally:
             shutil.rmtree(folder, ignore_errors=True)
 

@@ -1,9 +1,10 @@
-// The page of `tools/demo partition`: a story of three steps, and below it the whole run. tools/drill/report.py puts this,
-// with all that it imports, and the data into one file.
+// The page of `tools/demo partition`: two stories of three steps, and below them the whole run. tools/drill/report.py puts
+// this, with all that it imports, and the data into one file.
 //
-// The element #data has { systems: [{ name, about, tokens, story, timeline, counters, kinds, violations }] }, the first one
-// Ringlock, perhaps with another one under the same faults.
+// The element #data has { systems: [{ name, about, tokens, story, sick_story, timeline, counters, kinds, violations }] }, the
+// first one Ringlock, perhaps with another one under the same faults.
 //   story: { steps: [{ at, title, text, network }], wrong } or null    network: as in network.js; wrong: empty if all went well
+//   sick_story: the same, about a sick node
 //   timeline: as in timeline.js, with `locks`, their names, and `left_out`, how many bars are not in it
 //   counters, kinds: { name: number }    violations: [text]
 
@@ -22,10 +23,10 @@ function heading({ systems }) {
       other ? `, first with ${ours.name}, then with ${other.name}. ` : ". ", "All times here were measured in that run."));
 }
 
-function story({ name, story: told }, isOneOfTwo) {
+function story(told, label, title) {
   if (!told) return null;
-  return element("section", { class: "story", "aria-label": `The story with ${name}` },
-    isOneOfTwo && element("h2", {}, name),
+  return element("section", { class: "story", "aria-label": label },
+    title && element("h2", {}, title),
     told.steps.length > 0 && element("ol", { class: "steps" }, told.steps.map((step, at) =>
       element("li", { class: at === told.steps.length - 1 && told.wrong ? "wrong" : null },
         element("p", { class: "when" }, inSeconds(step.at)),
@@ -34,6 +35,15 @@ function story({ name, story: told }, isOneOfTwo) {
         element("div", { class: "picture" }, networkPicture(step.network)),
         lockList(step.network.locks)))),
     told.wrong && element("p", { class: "alarm" }, element("b", {}, "This is not how it should go. "), told.wrong));
+}
+
+function stories(systems) {
+  const isCompared = systems.length > 1;
+  return [
+    ...systems.map(({ name, story: told }) => story(told, `The story with ${name}`, isCompared && name)),
+    ...systems.map(({ name, sick_story: told }) =>
+      story(told, `A sick node with ${name}`, isCompared ? `One node is sick: ${name}` : "One node is sick")),
+  ];
 }
 
 function score({ counters, tokens }) {
@@ -114,5 +124,4 @@ function counts(numbers) {
 }
 
 const { systems } = JSON.parse(document.getElementById("data").textContent);
-document.body.append(element("main", {}, heading({ systems }), systems.map((system) => story(system, systems.length > 1)),
-  run(systems), notes(systems)));
+document.body.append(element("main", {}, heading({ systems }), stories(systems), run(systems), notes(systems)));
