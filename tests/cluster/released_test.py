@@ -28,7 +28,8 @@ SAMPLES = os.path.join(h.BUILD, "tests", "cluster", "released")
 PROGRAMS = os.environ.get("RINGLOCK_RELEASED") or os.path.join(h.BUILD, "released")
 
 # The last fencing token of each stored cluster.
-LAST_TOKEN = {"08ab684": 4294967302, "392f7d5": 3145730, "6117cbc": 3145730, "e05dc84": 3145730, "7cd6cbb": 3145730}
+LAST_TOKEN = {"08ab684": 4294967302, "392f7d5": 3145730, "6117cbc": 3145730, "e05dc84": 3145730, "7cd6cbb": 3145730,
+              "04d7fec": 3145730}
 
 # Whose records know the files that they lie in.
 KNOWS_COPIES = [commit for commit in LAST_TOKEN if commit != "08ab684"]
