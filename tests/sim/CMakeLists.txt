@@ -35,6 +35,15 @@ add_library(sim_barrier_checker STATIC barrier_checker.cc barrier_order.cc barri
 target_link_libraries(sim_barrier_checker PUBLIC base PRIVATE ringlock_warnings)
 ringlock_test(barrier_checker_test SOURCES barrier_checker_test.cc LINKS sim_barrier_checker)
 
+# The checker of the healthy majority.
+add_library(sim_majority_checker STATIC majority_checker.cc)
+target_link_libraries(sim_majority_checker PUBLIC base PRIVATE ringlock_warnings)
+ringlock_test(majority_checker_test SOURCES majority_checker_test.cc LINKS sim_majority_checker)
+
+# The fault plans of the workloads sick, slow and links.
+add_library(sim_plans STATIC dead_link_plans.cc fault_plan.cc sick_plans.cc slow_plans.cc)
+target_link_libraries(sim_plans PUBLIC base PRIVATE ringlock_warnings)
+
 # The planted bugs by name. What links a mutable library links this.
 add_library(sim_mutants STATIC mutants.cc)
 target_link_libraries(sim_mutants PRIVATE base ringlock_warnings)
@@ -45,11 +54,13 @@ ringlock_test(virtual_clock_test SOURCES virtual_clock_test.cc LINKS base)
 
 # The simulated world and its program. It links the mutable variants: planted bugs are switched in by name.
 add_library(sim_world STATIC
-  agents.cc aim.cc aimed_faults.cc barrier_script.cc client.cc client_hoard.cc client_script.cc client_timeouts.cc
-  clients.cc disk.cc faults.cc files.cc lasting_partition.cc liars.cc lossy_ring.cc machine.cc members.cc network.cc
-  observe.cc process_checker.cc process_play.cc read_barriers.cc run_options.cc traits.cc users.cc wire_tap.cc world.cc)
+  agents.cc aim.cc aimed_faults.cc barrier_script.cc client.cc client_hoard.cc client_probe.cc client_script.cc
+  client_timeouts.cc clients.cc disk.cc faults.cc files.cc lasting_partition.cc liars.cc lossy_ring.cc machine.cc
+  members.cc network.cc observe.cc process_checker.cc process_play.cc read_barriers.cc run_options.cc
+  sick_nodes.cc traits.cc users.cc wire_tap.cc world.cc)
 target_link_libraries(sim_world
   PUBLIC lockd_core_mutable liblock_core_mutable sim_mutants sim_barrier_checker sim_evs_checker sim_lock_checker sim_seal_checker
+    sim_majority_checker sim_plans
   PRIVATE ringlock_warnings)
 
 ringlock_program(ringlock-sim SOURCES runner.cc sim_main.cc LINKS sim_world)

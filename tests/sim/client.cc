@@ -86,6 +86,7 @@ void Client::hear(Duration now, const liblock::Event& event) {
     for (const liblock::Granted& part : all->parts) granted(now, part);
   } else if (const auto* lost = std::get_if<liblock::GrantLost>(&event)) {
     ++losses;
+    lost_a_lock = true;
     last_event = "lost";
     const auto found = requests_.find(lost->request);
     if (found == requests_.end()) return;
@@ -134,6 +135,7 @@ void Client::granted(Duration now, const liblock::Granted& granted) {
   if (found == requests_.end()) return;
   Request& request = found->second;
   ++grants;
+  probe_granted |= request.role == Role::probe;
   if ((request.flags & base::lock_flag::adopt_orphan) != 0) ++adoptions;
   last_event = "granted " + request.resource;
   request.granted = true;

@@ -128,6 +128,9 @@ class Client {
   std::uint32_t uid = 0;
   std::size_t hoard = 0;  // So many shared locks it keeps on one name (client_hoard.cc).
   bool lies = false;
+  Duration probe_every{};      // If not zero, it is a probe (client_probe.cc).
+  bool probe_granted = false;  // Since the world last looked, as is the next.
+  bool lost_a_lock = false;
   std::shared_ptr<liblock::protocol::LentPlaces>
       page;                       // The last one that a daemon shared with it.
   bool at_session_limit = false;  // Its daemon refused it for that reason.
@@ -148,7 +151,9 @@ class Client {
     transaction,
     several,
     thread,
-    hoard
+    hoard,
+    probe,
+    kept
   };
 
   struct Request {
@@ -177,7 +182,7 @@ class Client {
   std::optional<liblock::Granted> take_lent(Duration& now, const liblock::LockRequest& asked,
                                             bool may_pause);
   void note_use(const Request& request);
-  void begin_several(Duration now);
+  void begin_several(Duration now, const std::vector<std::string>& resources);
   void begin_transaction(Duration now);
   void go_on(Duration now);
   void end_transaction();
@@ -198,6 +203,9 @@ class Client {
   std::size_t hoarded() const;
   void fill_hoard(Duration now);
   void write_to_hoard(Duration now);
+
+  // client_probe.cc
+  void probe(Duration now);
 
   // client_timeouts.cc
   void time_out(Duration now, base::RequestId id);
@@ -229,6 +237,7 @@ class Client {
   std::optional<base::SessionId> session_;
   std::map<base::RequestId, Request> requests_;
   Duration next_act_{};
+  Duration large_request_at_{};
   std::set<base::RequestId> operations_;  // Conversions and others, without an answer.
   std::optional<Transaction> transaction_;
   std::vector<LeftBehind> left_behind_;

@@ -39,6 +39,7 @@ bool writes(dlm::Mode mode) {
 }  // namespace
 
 void Client::act(Duration now) {
+  if (probe_every > Duration(0)) return probe(now);
   if (barriers_) {
     barriers_->act(now);
     next_act_ = now + random_.between(milliseconds(5), milliseconds(120));
@@ -227,7 +228,8 @@ void Client::begin(Duration now) {
   if (traffic_.several) roles.push_back(Role::several);
   if (traffic_.time_outs) roles.insert(roles.end(), 4, Role::thread);
   request.role = roles[random_.below(roles.size())];
-  if (request.role == Role::several) return begin_several(now);
+  if (request.role == Role::several)
+    return begin_several(now, {std::begin(kResources), std::end(kResources)});
   if (request.role == Role::transaction) return begin_transaction(now);
   request.mode = random_.chance(2, 3) ? dlm::Mode::ex : dlm::Mode::pr;
   if (request.role == Role::any_mode) request.mode = static_cast<dlm::Mode>(random_.below(6));
@@ -309,10 +311,10 @@ std::optional<liblock::Granted> Client::take_lent(Duration& now, const liblock::
   return lent;
 }
 
-void Client::begin_several(Duration now) {
+void Client::begin_several(Duration now, const std::vector<std::string>& resources) {
   liblock::AllRequest asked;
-  for (const char* resource : kResources) {
-    if (asked.parts.size() < 2 || random_.chance(1, 2)) {
+  for (const std::string& resource : resources) {
+    if (asked.parts.size() < 2 || traffic_.large_requests || random_.chance(1, 2)) {
       asked.parts.push_back(
           {lockspace_of(resource), resource, random_.chance(1, 2) ? dlm::Mode::ex : dlm::Mode::pr});
     }

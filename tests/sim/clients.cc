@@ -14,12 +14,17 @@ std::unique_ptr<Client> World::new_client(std::size_t index) {
   // locks, because the checker does not learn the flags of its requests.
   const bool lies = options_.liars && index == kLiar && !healed_;
   const bool on_first = options_.lone_sender ? index < 5 : options_.liars && index <= 2;
-  const std::size_t machine = on_first ? 0 : index % serving();
+  const bool anywhere = options_.plan && index >= serving();
+  const std::size_t machine = on_first   ? 0
+                              : anywhere ? random_.below(serving())
+                                         : index % serving();
+  const bool probes = options_.plan && index < serving();
+  Traffic traffic = options_.traffic;
+  if (lies) traffic = {.own = true, .alone = true, .brief = true};
+  if (probes) traffic = {.large_requests = options_.plan->large_requests};
   auto client = std::make_unique<Client>(
       machine, machines_[machine]->clock(), random_.fork(), lies ? liars_checker_ : lock_checker_,
-      lies ? liars_resources_ : resources_,
-      lies ? Traffic{.own = true, .alone = true, .brief = true} : options_.traffic,
-      ++clients_made_);
+      lies ? liars_resources_ : resources_, traffic, ++clients_made_);
   if (lies && (client->is_old() || !client->wire().config().borrows)) return new_client(index);
   client->lies = lies;
   client->time_in_call = [this, index] { return read_time_in_call(index); };
@@ -27,7 +32,11 @@ std::unique_ptr<Client> World::new_client(std::size_t index) {
   if (options_.limits && random_.chance(2, 3))
     client->hoard = options_.limits->locks_per_session - 1;
   choose_user(*client);
-  client->roams = random_.chance(1, 3);
+  client->roams = random_.chance(1, 3) && !probes;
+  if (probes) {
+    const bool judged = contains(options_.plan->judged(), machine);
+    client->probe_every = options_.plan->probe_every * (judged ? 1 : 4);
+  }
   if (options_.agents > 0 && index % 2 == 0) client->agent = index / 2 % options_.agents;
   if (index >= options_.clients) {
     client->take_part(barrier_plan_, barrier_checker_, coverage_);
@@ -85,7 +94,7 @@ void World::after_client(std::size_t index) {
   if (const auto session = client.wire().session(); session && client.lies) {
     lock_checker_.client_closed(now_, *session);  // A liar is promised nothing.
   }
-  if (trace_ && !client.last_event.empty()) {
+  if (traces_traffic() && !client.last_event.empty()) {
     say(client.machine(), "client " + std::to_string(index) + " " + client.last_event);
     client.last_event.clear();
   }
@@ -103,6 +112,7 @@ void World::after_client(std::size_t index) {
     }
   }
   client.take_events(now_);
+  if (majority_checker_) judge_client(client);
   ++client.timer_number;
   if (const auto deadline = client.next_timeout()) {
     queue_.push(std::max(*deadline, now_ + Duration(1)), Happening::client_timer, index,

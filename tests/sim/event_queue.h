@@ -44,19 +44,22 @@ enum class Happening : std::uint8_t {
   pause,
   resume,
   heal,
-  notices,        // Daemons tell each other of themselves.
-  member_change,  // Somebody wants other members.
-  put_right,      // All are to be members in the end.
-  agent_links,    // Agent `node` looks for a daemon.
-  agent_bytes,    // `bytes` come to it over link `number`.
-  agent_cut,      // Its link is at its end.
-  agent_fault,    // To any agent.
-  link_look,      // Both ends of link `number` look for each other.
-  process_acts,   // One that is in groups, at any machine.
-  aimed_fault,    // Fault `number`, which was aimed at a moment of machine `node`.
-  network_heals,  // An aimed partition ends.
-  rule_change,    // Somebody wants other access rules.
-  lie,            // The lying client writes into its shared page.
+  notices,         // Daemons tell each other of themselves.
+  member_change,   // Somebody wants other members.
+  put_right,       // All are to be members in the end.
+  agent_links,     // Agent `node` looks for a daemon.
+  agent_bytes,     // `bytes` come to it over link `number`.
+  agent_cut,       // Its link is at its end.
+  agent_fault,     // To any agent.
+  link_look,       // Both ends of link `number` look for each other.
+  process_acts,    // One that is in groups, at any machine.
+  aimed_fault,     // Fault `number`, which was aimed at a moment of machine `node`.
+  network_heals,   // An aimed partition ends.
+  rule_change,     // Somebody wants other access rules.
+  lie,             // The lying client writes into its shared page.
+  episode,         // Episode `number` of the fault plan begins.
+  sick_turn,       // Sick machine `node` goes away or comes back, if its turn is still `number`.
+  planned_change,  // The fault plan changes the members.
 };
 
 struct Occurrence {

@@ -229,6 +229,7 @@ void World::heal() {
   healed_ = true;
   network_.become_perfect();
   if (options_.core) choose_core();
+  if (options_.plan) end_plan();
   say(0, partition_lasts_ ? "the core heals" : "everything heals");
   for (std::size_t i = 0; i < machines_.size(); ++i) {
     if (machines_[i]->running() && machines_[i]->paused) resume(i);

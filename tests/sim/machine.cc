@@ -46,6 +46,10 @@ evs::Config ring_config(std::size_t index, const RunOptions& options) {
   }
   // Some members are told later than others; here one is not told at all.
   config.floor_moves = options.floor_moves && (options.seed + index) % 8 != 0;
+  if (options.plan) {
+    config.floor_moves = true;
+    config.window_growth = 8;  // As in lockd/shell/config.cc.
+  }
   // A solo lasts half of it, and simulated senders are slow.
   if (options.lone_sender) config.token_retransmit = milliseconds(30);
   if (options.turns) config.token_retransmit = milliseconds(60);
@@ -72,6 +76,7 @@ lockd::ReplicaConfig replica_config(std::size_t index, const RunOptions& options
   config.lease = options.lease;
   config.lease_margin = options.lease_margin;
   config.clock_drift_ppm = std::max<std::uint32_t>(options.drift_ppm, 1);
+  if (options.plan) return config;
   config.digest_interval = options.lone_sender ? 64 : 8;
   config.token_range = 64;
   config.chunk_bytes = 256;
@@ -113,7 +118,7 @@ base::NodeId node_id(std::size_t index) {
 std::vector<lockd::ReplicaNode> all_listed(const RunOptions& options) {
   std::vector<lockd::ReplicaNode> listed;
   for (std::size_t i = 0; i < options.nodes; ++i) {
-    listed.push_back({node_id(i), 1, options.witness && i + 1 == options.nodes});
+    listed.push_back({node_id(i), options.votes_of(i), options.witness && i + 1 == options.nodes});
   }
   return listed;
 }
@@ -207,6 +212,19 @@ void Machine::leave(Duration true_time) {
   if (writing_ && !write_failed_) disk_.write(writing_->record);
   writing_.reset();
   crash();
+}
+
+// The ratios are those of lockd/shell/config.cc.
+void Machine::set_token_timeout(Duration timeout) {
+  CHECK(!running());
+  const Duration token = timeout > Duration(0) ? timeout : evs::Config().token_timeout;
+  config_.token_timeout = token;
+  config_.token_retransmit = std::max<Duration>(token / 150, milliseconds(1));
+  config_.token_hold_max = std::min(token / 3, options_.lease / 8);
+  config_.consensus_timeout = token * 6 / 5;
+  config_.join_interval = token / 12;
+  config_.presence_interval = 2 * token / 3;
+  config_.fail_to_receive_timeout = 3 * token;
 }
 
 void Machine::new_disk(lockd::RecordRole role) {

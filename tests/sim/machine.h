@@ -59,6 +59,10 @@ class Machine : private evs::TraceSink {
   void list(std::vector<lockd::ReplicaNode> listed);
   bool lists(const std::vector<lockd::ReplicaNode>& nodes) const;
 
+  // While down: this token time-out, and the other times as lockd derives them. Zero is the
+  // default.
+  void set_token_timeout(Duration timeout);
+
   // While down: another version of the daemon.
   void update(lockd::Format reads) { reads_ = reads; }
   void update_at_next_start() { update_installed_ = true; }

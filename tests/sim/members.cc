@@ -29,12 +29,13 @@ void World::found_before() {
   set->founded = {1, node_id(0), 1};
   const bool by_the_last_version =
       options_.from_last_format ||
-      (options_.seed % 4 == 0 && options_.workload != Workload::focused);
+      (options_.seed % 4 == 0 && options_.workload != Workload::focused && !options_.plan);
   set->format = by_the_last_version ? lockd::kNewestFormat - 1 : lockd::kNewestFormat;
   for (std::size_t i = 0; i < machines_.size(); ++i) {
     lockd::Member member;
     member.id = node_id(i);
     member.store = machines_[i]->disk().record()->store;
+    member.votes = options_.votes_of(i);
     member.witness = options_.witness && i + 1 == machines_.size();
     set->members.push_back(member);
   }
@@ -108,7 +109,7 @@ bool World::wish(std::size_t at, MemberWish wish) {
                                    "members.weighed"};
   if (wish.kind == MemberWish::Kind::set_rules) {
     coverage_.add("rules.changed");
-  } else {
+  } else if (wish.kind != MemberWish::Kind::set_sessions) {
     coverage_.add(kChanges[static_cast<std::size_t>(wish.kind)]);
     if (!healed_ || partition_lasts_) coverage_.add("members.changed");
   }
@@ -219,8 +220,8 @@ bool World::format_rises() const {
   });
 }
 
-// After everything has healed: all machines become members again, with a vote each. One step at a
-// time.
+// After everything has healed: all machines become members again, with the votes that they began
+// with. One step at a time.
 void World::put_members_right() {
   queue_.push(now_ + kPutRightEvery, Happening::put_right, 0);
   if (partition_lasts_) return remove_absent_member();
@@ -258,12 +259,13 @@ void World::put_members_right() {
     const lockd::Member* member = status.in_force->find(node_id(i));
     MemberWish next;
     next.node = node_id(i);
+    next.votes = options_.votes_of(i);
     if (member == nullptr) {
       next.kind = MemberWish::Kind::add;
       next.witness = options_.witness && i + 1 == machines_.size();
     } else if (member->joining) {
       return;
-    } else if (member->votes != 1) {
+    } else if (member->votes != next.votes) {
       next.kind = MemberWish::Kind::set_votes;
     } else if (member->store != machines_[i]->disk().record()->store) {
       next.kind = MemberWish::Kind::replace;

@@ -9,9 +9,10 @@ namespace sim {
 struct Mutant {
   std::string_view name;
   std::string_view breaks;
+  std::string_view workload{};  // The one that finds it; empty for the default mix.
 };
 
-// Each is found by a judge within 6,000 seeds.
+// Each is found by a judge within 6,000 seeds of its workload.
 std::span<const Mutant> mutants();
 
 // Those that random runs find too rarely to be asked for.

@@ -10,7 +10,11 @@ constexpr std::size_t kRecordedMax = 256;
 }
 
 Network::Network(const RunOptions& options, base::Random random)
-    : options_(options), random_(random), nodes_(options.nodes), links_(nodes_ * nodes_, true) {}
+    : options_(options),
+      random_(random),
+      nodes_(options.nodes),
+      links_(nodes_ * nodes_, true),
+      faults_(nodes_) {}
 
 void Network::send(Duration now, std::size_t from, std::size_t to, const base::Buffer& datagram,
                    EventQueue& queue) {
@@ -29,6 +33,7 @@ void Network::send(Duration now, std::size_t from, std::size_t to, const base::B
     if (drawn(options_.attack)) attack(now, queue);
   }
   if (!connected(from, to) || drawn(options_.loss)) return;
+  if (faults_.drops(from, to, datagram.size(), random_)) return;
   Duration at = now + random_.between(options_.delay_min, options_.delay_max);
   if (drawn(options_.straggling)) at += random_.between(Duration(0), options_.straggle_max);
   if (drawn(options_.duplication)) {

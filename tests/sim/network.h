@@ -9,6 +9,7 @@
 #include "base/bytes.h"
 #include "base/random.h"
 #include "tests/sim/event_queue.h"
+#include "tests/sim/link_faults.h"
 #include "tests/sim/run_options.h"
 
 namespace sim {
@@ -36,9 +37,12 @@ class Network {
   void isolate(const std::vector<bool>& core);
 
   bool connected(std::size_t from, std::size_t to) const {
-    return links_[from * nodes_ + to] && !(flapped_ && is_flapping(from, to));
+    return links_[from * nodes_ + to] && !(flapped_ && is_flapping(from, to)) &&
+           !faults_.dead(from, to);
   }
   bool cut() const;
+
+  LinkFaults& faults() { return faults_; }
 
  private:
   bool is_flapping(std::size_t from, std::size_t to) const {
@@ -54,6 +58,7 @@ class Network {
   std::size_t nodes_;
   bool perfect_ = false;
   std::vector<bool> links_;
+  LinkFaults faults_;
   bool flapped_ = false;
   std::size_t flapping_from_ = 0;
   std::size_t flapping_to_ = 0;

@@ -3,6 +3,7 @@
 #include <bit>
 #include <chrono>
 
+#include "evs/flight_recorder.h"
 #include "evs/ring.h"
 #include "lockd/replica/ring_message.h"
 #include "tests/sim/read_barriers.h"
@@ -65,11 +66,12 @@ void World::on_trace(std::size_t node, const evs::TraceRecord& record) {
     coverage_.add("fault.crash_at." + std::string(evs::to_string(*crash_at_)));
     crash_at_.reset();
   }
-  if (!trace_) return;
+  if (!trace_ || (!traces_traffic() && !evs::FlightRecorder::keeps(record.event))) return;
   std::string line(evs::to_string(record.event));
   line += " ring=" + base::to_string(record.ring) + " seq=" + std::to_string(record.sequence);
   if (record.reason != evs::Reason::none) line += " " + std::string(evs::to_string(record.reason));
   if (record.processor.node != base::NodeId{}) line += " " + base::to_string(record.processor);
+  if (record.teller != base::NodeId{}) line += " told by " + base::to_string(record.teller);
   say(node, line);
 }
 
@@ -86,13 +88,14 @@ void World::on_event(std::size_t node, const evs::Event& event) {
       say(node, line + " }");
     }
     evs_checker_.configuration(at, *change);
+    if (majority_checker_) judge_configuration(node, change->configuration);
     if (with_daemons()) lock_checker_.installed(now_, at, change->configuration);
     return;
   }
   const auto& delivery = std::get<evs::Delivery>(event);
   const bool safe = delivery.service == evs::Service::safe;
   if (safe && temptation_ == 0) temptation_ = 60;
-  if (trace_) {
+  if (traces_traffic()) {
     say(node, "deliver " + base::to_string(delivery.ring) + " seq=" +
                   std::to_string(delivery.sequence) + "/" + std::to_string(delivery.index) +
                   " from " + base::to_string(delivery.sender) + (safe ? " safe" : " agreed"));
@@ -223,7 +226,7 @@ void World::applied(const lockd::Epoch& epoch, const evs::Delivery& delivery,
     if (options_.traffic.force && leaves_by_force(delivery.payload))
       coverage_.add("locks.forced_leaves");
   }
-  if (trace_) {
+  if (traces_traffic()) {
     say(acting_, "applied " + std::to_string(delivery.sequence) + "/" +
                      std::to_string(delivery.index) + " state " + std::to_string(told.state));
   }
@@ -252,7 +255,7 @@ void World::applied(const lockd::Epoch& epoch, const evs::Delivery& delivery,
       }
     }
     told.effects.push_back({change, resource, houses_.count(change.lock.session) != 0, tokens});
-    if (trace_) {
+    if (traces_traffic()) {
       say(acting_, "applied " + std::to_string(delivery.sequence) + " lock " +
                        std::to_string(base::value(change.lock.session)) + "/" +
                        std::to_string(base::value(change.lock.acquired_by)) + " " +

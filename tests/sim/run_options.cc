@@ -4,6 +4,7 @@
 #include <chrono>
 
 #include "base/random.h"
+#include "lockd/replica/config.h"
 #include "tests/sim/traits.h"
 
 namespace sim {
@@ -220,6 +221,42 @@ RunOptions draw_focused(std::uint64_t seed, base::Random& random) {
   return o;
 }
 
+// Of the default mix. A run with a plan costs as much as some dozen others, so few seeds have one.
+std::optional<Workload> planned_workload(std::uint64_t seed) {
+  if (seed % 101 == 50) return Workload::sick;
+  if (seed % 404 == 100) return Workload::slow;
+  return std::nullopt;
+}
+
+// The cluster is configured as the product is by default.
+RunOptions draw_planned(std::uint64_t seed, Workload workload, base::Random& random) {
+  RunOptions o;
+  o.seed = seed;
+  o.workload = workload;
+  o.plan = workload == Workload::sick   ? draw_sick_plan(random)
+           : workload == Workload::slow ? draw_slow_plan(random)
+                                        : dead_link_plan(seed);
+  o.nodes = o.plan->nodes();
+  o.witness = o.plan->promise.witnesses != 0;
+  o.faulty_time = o.plan->promise.until;
+  o.sets = o.floor_moves = true;
+  o.sealed = workload == Workload::sick && random.chance(1, 8);
+  o.delay_min = o.plan->delay + random.between(microseconds(30), microseconds(200));
+  o.delay_max = o.delay_min + random.between(microseconds(0), microseconds(300));
+  const lockd::ReplicaConfig defaults;
+  o.lease = defaults.lease;
+  o.lease_margin = defaults.lease_margin;
+  o.drift_ppm = defaults.clock_drift_ppm;
+  o.clients = o.nodes - (o.witness ? 1 : 0);
+  if (workload != Workload::links && random.chance(1, 2)) {
+    o.clients += 2;
+    o.traffic.own = random.chance(1, 4);
+    o.traffic.modes = random.chance(1, 2);
+    o.traffic.cached = random.chance(1, 2);
+  }
+  return o;
+}
+
 // Drops what was drawn but does not go together with the rest.
 void reconcile(RunOptions& o) {
   // The others have to be a majority. People who change members lose one disk at a time.
@@ -262,11 +299,11 @@ void set_workload(RunOptions& o, Workload other) {
 }  // namespace
 
 const std::map<std::string, Workload>& workloads() {
-  static const std::map<std::string, Workload> by_name = {{"ring", Workload::ring},
-                                                          {"cluster", Workload::cluster},
-                                                          {"barriers", Workload::barriers},
-                                                          {"members", Workload::members},
-                                                          {"focused", Workload::focused}};
+  static const std::map<std::string, Workload> by_name = {
+      {"ring", Workload::ring},         {"cluster", Workload::cluster},
+      {"barriers", Workload::barriers}, {"members", Workload::members},
+      {"focused", Workload::focused},   {"sick", Workload::sick},
+      {"slow", Workload::slow},         {"links", Workload::links}};
   return by_name;
 }
 
@@ -277,6 +314,8 @@ std::string to_string(Workload workload) {
 
 RunOptions RunOptions::from_seed(std::uint64_t seed, std::optional<Workload> workload) {
   base::Random random(seed ^ 0x72696e676c6f636bu);
+  if (!workload) workload = planned_workload(seed);
+  if (workload >= Workload::sick) return draw_planned(seed, *workload, random);
   const bool drawn_focused = random.chance(2, 3);
   const bool focused = workload ? workload == Workload::focused : drawn_focused;
   RunOptions o = focused ? draw_focused(seed, random) : draw(seed, random);
@@ -296,6 +335,7 @@ std::string RunOptions::to_string() const {
   std::string text = "seed=" + std::to_string(seed);
   text += " workload=" + sim::to_string(workload);
   text += " nodes=" + std::to_string(nodes);
+  if (plan) text += " " + plan->to_string();
   text += " faulty_ms=" + ms(faulty_time);
   text += " loss=" + std::to_string(loss) + " duplication=" + std::to_string(duplication);
   text += " straggling=" + std::to_string(straggling) + " attack=" + std::to_string(attack);

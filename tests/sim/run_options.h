@@ -10,6 +10,7 @@
 #include <string>
 
 #include "base/time.h"
+#include "tests/sim/fault_plan.h"
 #include "tests/sim/virtual_clock.h"
 
 namespace sim {
@@ -20,6 +21,11 @@ enum class Workload : std::uint8_t {
   barriers,  // Whole daemons, with clients at barriers alone.
   members,   // As `cluster`, but each run changes members and has locks that earn rights.
   focused,   // A small cluster of today's format with a few features and faults (traits.h).
+
+  // These have a fault plan, and the product's default time-outs and lease.
+  sick,   // A minority of the votes is half alive.
+  slow,   // All links are lossy or long, or all nodes are busy.
+  links,  // Some links are dead; the seeds go through all such graphs.
 };
 
 // By the names that people type.
@@ -42,9 +48,10 @@ struct Traffic {
   bool own = false;           // Mostly one that a machine has for itself, and for a moment.
   bool alone = false;  // With `own`: each client has such a lock, and asks for one at a time.
   bool brief = false;  // With `own`: such a lock is seldom held for long, so it stays cached.
-  bool old_libraries = false;  // Most clients, not only a few, act as an older library does.
-  bool slots = false;          // Semaphores, also within transactions.
-  bool writers = false;        // Clients ask for an exclusive lock on the name that others hoard.
+  bool old_libraries = false;   // Most clients, not only a few, act as an older library does.
+  bool slots = false;           // Semaphores, also within transactions.
+  bool writers = false;         // Clients ask for an exclusive lock on the name that others hoard.
+  bool large_requests = false;  // Some requests of a probe fill a datagram.
 
   bool plain() const {
     return !modes && !values && !cached && !transactions && !several && !orphans && !lockspaces &&
@@ -145,6 +152,12 @@ struct RunOptions {
   std::size_t barrier_clients = 0;  // Beside them.
   bool large_messages = false;
 
+  // With a plan, the first client of each node is a probe, and no other faults are drawn.
+  std::optional<FaultPlan> plan;
+
+  // The trace of a run with a plan leaves out messages and locks unless this is set.
+  bool trace_traffic = false;
+
   // Our own reasoning is checked too; switched off where a planted bug is to be found by a judge.
   bool check_invariants = true;
 
@@ -153,7 +166,11 @@ struct RunOptions {
 
   bool with_daemons() const { return workload != Workload::ring; }
   // Whether the member set changes. Access rules are a part of it.
-  bool changes() const { return change_every > Duration(0) || rule_change_every > Duration(0); }
+  bool changes() const {
+    const bool planned = plan && (plan->change_every > Duration(0) || plan->removed != 0);
+    return planned || change_every > Duration(0) || rule_change_every > Duration(0);
+  }
+  std::uint8_t votes_of(std::size_t node) const { return plan ? plan->votes[node] : 1; }
   std::string to_string() const;
 };
 

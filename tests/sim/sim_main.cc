@@ -21,10 +21,11 @@ void print_coverage(const sim::Coverage& coverage) {
   }
 }
 
-int replay(std::uint64_t seed, const sim::RunnerOptions& runner, bool trace) {
+int replay(std::uint64_t seed, const sim::RunnerOptions& runner, bool trace, bool traffic) {
   sim::RunOptions options = sim::RunOptions::from_seed(seed, runner.workload);
   options.check_invariants = !runner.judged_only;
-  const sim::RunResult result = sim::World(options, trace).run();
+  options.trace_traffic = traffic;
+  const sim::RunResult result = sim::World(options, trace || traffic).run();
   std::printf("%s\n", options.to_string().c_str());
   print_coverage(result.coverage);
   for (const sim::Violation& violation : result.violations) {
@@ -90,11 +91,14 @@ int main(int argc, char** argv) {
   std::string mutant;
   sim::RunnerOptions options;
   bool trace = false;
+  bool trace_traffic = false;
   bool list = false;
   bool pairs = false;
   auto* one = app.add_option("--seed", seed, "Run this one seed");
   app.add_option("--seeds", seeds, "Run the seeds A-B")->excludes(one);
   app.add_flag("--trace", trace, "With --seed: print what happens");
+  app.add_flag("--trace-traffic", trace_traffic,
+               "Like --trace, with messages and locks also in the workloads sick, slow and links");
   app.add_flag("--pairs", pairs,
                "With --seeds: count the runs in which two features or faults met");
   app.add_option("--jobs", options.jobs, "Worker processes")->check(CLI::Range(1u, 64u));
@@ -161,7 +165,12 @@ int main(int argc, char** argv) {
   if (!workload_name.empty()) options.workload = sim::workloads().at(workload_name);
   if (!mutant.empty()) {
     bool known = false;
-    for (const sim::Mutant& m : sim::mutants()) known |= m.name == mutant;
+    for (const sim::Mutant& m : sim::mutants()) {
+      if (m.name != mutant) continue;
+      known = true;
+      if (!options.workload && !m.workload.empty())
+        options.workload = sim::workloads().at(std::string(m.workload));
+    }
     for (const sim::Mutant& m : sim::rare_mutants()) known |= m.name == mutant;
     if (!known) {
       std::fprintf(stderr, "ringlock-sim: no mutant '%s'; --list-mutants names them\n",
@@ -172,7 +181,7 @@ int main(int argc, char** argv) {
     options.judged_only = true;
     if (seeds.empty() && one->empty()) seeds = "1-6000";
   }
-  if (!one->empty()) return replay(seed, options, trace);
+  if (!one->empty()) return replay(seed, options, trace, trace_traffic);
   sim::SeedRange range;
   unsigned long long first = 0;
   unsigned long long last = 0;

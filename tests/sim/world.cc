@@ -43,6 +43,7 @@ World::World(const RunOptions& options, bool trace)
       lock_checker_(options.nodes, options.clocks != Clocks::astray, options.lease_margin),
       barrier_checker_(VirtualClock::fastest_ppm(options.clocks, options.drift_ppm),
                        options.faultless),
+      sickness_(options.nodes),
       liars_checker_(options.nodes),
       deferred_(options.nodes),
       wire_tap_(lock_checker_, barrier_checker_),
@@ -56,6 +57,7 @@ World::World(const RunOptions& options, bool trace)
         std::make_unique<Machine>(i, options_, random_.fork(), seal_checker_, *this));
   }
   lock_checker_.set_listener(&barrier_checker_);
+  if (options_.plan) majority_checker_.emplace(options_.plan->promise);
   begin_members();
   if (options_.barrier_clients > 0) {
     barrier_plan_ =
@@ -81,6 +83,7 @@ RunResult World::run() {
   if (trace_) std::printf("%s\n", options_.to_string().c_str());
   MomentListener::current = this;
   for (std::size_t i = 0; i < machines_.size(); ++i) restart(i);
+  if (options_.plan) begin_plan();
   if (options_.agents > 0) begin_agents();
   if (options_.processes) {
     processes_.emplace(options_.seed);
@@ -103,7 +106,8 @@ RunResult World::run() {
   if (options_.liars) queue_.push(now_, Happening::lie, 0);
   queue_.push(options_.faulty_time, Happening::heal, 0);
 
-  const Duration traffic = with_daemons() ? 2 * options_.lease : kTrafficAfterHeal;
+  const Duration traffic =
+      with_daemons() && !options_.plan ? 2 * options_.lease : kTrafficAfterHeal;
   Duration look_at = options_.faultless ? kRestStep : options_.faulty_time + kRestStep;
   int restful = 0;
   bool rested = false;
@@ -114,7 +118,7 @@ RunResult World::run() {
         look_at += kRestStep;
         continue;
       }
-      if (traffic_) wind_down();
+      if (traffic_ && (!options_.plan || whole_for_ > 0)) wind_down();
       tidy_up();
       restful = at_rest() ? restful + 1 : 0;
       if (restful == 3) {
@@ -160,6 +164,9 @@ RunResult World::run() {
     coverage_.add("processes.views", processes_->checker().views());
   }
   if (seal_checker_.violation()) found.push_back({"seal", *seal_checker_.violation()});
+  if (majority_checker_ && majority_checker_->violation()) {
+    found.push_back({"HM", *majority_checker_->violation()});
+  }
   if (found.empty() && !rested) {
     found.push_back({kRest, "healed and without traffic, the run did not come to rest"});
   }
@@ -169,7 +176,8 @@ RunResult World::run() {
 
 bool World::violated() {
   return !violations_.empty() || lock_checker_.violated() || barrier_checker_.violated() ||
-         seal_checker_.violation() || (processes_ && !processes_->checker().violations().empty());
+         seal_checker_.violation() || (processes_ && !processes_->checker().violations().empty()) ||
+         (majority_checker_ && majority_checker_->violation());
 }
 
 void World::collect_coverage() {
@@ -443,6 +451,15 @@ void World::to_world(const Occurrence& occurrence) {
     case Happening::lie:
       lie();
       break;
+    case Happening::episode:
+      if (!healed_) begin_episode(options_.plan->episodes[occurrence.number]);
+      break;
+    case Happening::sick_turn:
+      take_turn(occurrence.node, occurrence.number);
+      break;
+    case Happening::planned_change:
+      change_as_planned();
+      break;
     default:
       break;
   }
@@ -542,6 +559,7 @@ bool World::whole() const {
 }
 
 void World::look() {
+  if (majority_checker_) majority_checker_->advance(now_);
   whole_for_ = whole() ? whole_for_ + 1 : 0;
   barrier_checker_.whole(whole_for_ > 0 ? std::optional(now_ - (whole_for_ - 1) * kRestStep)
                                         : std::nullopt);

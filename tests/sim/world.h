@@ -23,6 +23,7 @@
 #include "tests/sim/evs_checker.h"
 #include "tests/sim/lock_checker.h"
 #include "tests/sim/machine.h"
+#include "tests/sim/majority_checker.h"
 #include "tests/sim/network.h"
 #include "tests/sim/process_play.h"
 #include "tests/sim/run_options.h"
@@ -93,6 +94,21 @@ class World : public MachineObserver, private base::MomentListener {
   std::optional<std::size_t> client_of(std::size_t node);
   Duration about_a_lease();
   Duration read_time_in_call(std::size_t client);
+
+  // Runs with a fault plan: sick_nodes.cc.
+  struct Sickness {
+    Episode episode;
+    bool away = false;
+    std::uint64_t turn = 0;  // Counts the changes of `away`.
+  };
+  void begin_plan();
+  void begin_episode(const Episode& episode);
+  void set_away(std::size_t node, bool away);
+  void take_turn(std::size_t node, std::uint64_t turn);
+  void change_as_planned();
+  void end_plan();
+  void judge_configuration(std::size_t node, const evs::Configuration& configuration);
+  void judge_client(Client& client);
 
   // Partitions that never heal: lasting_partition.cc.
   void choose_core();
@@ -191,6 +207,7 @@ class World : public MachineObserver, private base::MomentListener {
   // it need not be missed. None if the core is not there.
   std::vector<std::size_t> resting() const;
   bool with_daemons() const { return options_.with_daemons(); }
+  bool traces_traffic() const { return trace_ && (!options_.plan || options_.trace_traffic); }
 
   void on_trace(std::size_t node, const evs::TraceRecord& record) override;
   void on_event(std::size_t node, const evs::Event& event) override;
@@ -220,6 +237,8 @@ class World : public MachineObserver, private base::MomentListener {
   SealChecker seal_checker_;
   LockChecker lock_checker_;
   BarrierChecker barrier_checker_;
+  std::optional<MajorityChecker> majority_checker_;  // In runs with a fault plan.
+  std::vector<Sickness> sickness_;
   BarrierPlan barrier_plan_;
   Resources resources_;
   LockChecker liars_checker_;  // Its verdict is ignored.
