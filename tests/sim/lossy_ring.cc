@@ -47,6 +47,7 @@ OpenAead& open_aead() {
 evs::Config config_at(std::size_t index, const LossOptions& options) {
   evs::Config config = options.ring;
   config.self = base::NodeId{static_cast<std::uint32_t>(index + 1)};
+  config.heartbeats = true;
   config.nodes.clear();
   for (std::size_t i = 0; i < options.nodes; ++i) {
     config.nodes.push_back(base::NodeId{static_cast<std::uint32_t>(i + 1)});

@@ -46,6 +46,7 @@ evs::Config ring_config(std::size_t index, const RunOptions& options) {
   }
   // Some members are told later than others; here one is not told at all.
   config.floor_moves = options.floor_moves && (options.seed + index) % 8 != 0;
+  config.heartbeats = options.ring_heartbeats();
   if (options.plan) {
     config.floor_moves = true;
     config.window_growth = 8;  // As in lockd/shell/config.cc.

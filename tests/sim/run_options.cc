@@ -380,6 +380,7 @@ std::string RunOptions::to_string() const {
           : clocks == Clocks::one_far ? " one-clock-far"
           : clocks == Clocks::astray  ? " clocks-astray"
                                       : "";
+  text += ring_heartbeats() ? " heartbeats" : "";
   text += multicast ? " multicast" : "";
   text += floor_moves ? " floor-moves" : "";
   text += lone_sender ? " lone-sender" : "";

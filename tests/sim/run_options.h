@@ -165,6 +165,8 @@ struct RunOptions {
   static RunOptions from_seed(std::uint64_t seed, std::optional<Workload> workload);
 
   bool with_daemons() const { return workload != Workload::ring; }
+  // Daemons decide this themselves, by the format of the cluster.
+  bool ring_heartbeats() const { return !with_daemons() && seed / 4 % 4 != 0; }
   // Whether the member set changes. Access rules are a part of it.
   bool changes() const {
     const bool planned = plan && (plan->change_every > Duration(0) || plan->removed != 0);
