@@ -2,12 +2,13 @@
 """Runs the simulator as a test: many seeds without a violation and with everything rare seen, the same bytes for
 the same seed, exit codes as documented, and planted bugs found by a judge.
 
-usage: sim_test.py PATH-OF-RINGLOCK-SIM seeds SEEDS | members SEEDS | barriers SEEDS | replay | usage | canaries
-                                        | mutants | all-mutants | loss
+usage: sim_test.py PATH-OF-RINGLOCK-SIM seeds SEEDS | members SEEDS | barriers SEEDS | sick SEEDS | slow SEEDS
+                                        | links ROUNDS | replay | usage | canaries | mutants | all-mutants | loss
 
-SEEDS is a count, or FIRST-LAST.
+SEEDS is a count, or FIRST-LAST. In each of ROUNDS, every graph of dead links is run once.
 """
 import collections
+import itertools
 import os
 import pathlib
 import re
@@ -62,6 +63,17 @@ BARRIER_COUNTERS = [
     "barriers.released", "barriers.participant_died", "barriers.timed_out", "barriers.cancelled", "barriers.deleted",
     "barriers.left", "barriers.broken_inside", "barriers.withdrawn", "barriers.refused_or_lost",
 ]
+SICK_COUNTERS = [
+    "plan.lasting", "plan.changing", "plan.bad_links", "plan.lossy_pair", "plan.stale_member",
+    "plan.nodes_3", "plan.nodes_5", "plan.nodes_7", "plan.witness", "plan.unequal_votes",
+    "sick.loss", "sick.large_loss", "sick.pauses", "sick.outages", "sick.restarts", "sick.relapsed", "sick.dead_links",
+    "sick.dead_from_start", "sick.shorter_time_outs", "sick.longer_time_outs", "sick.member_removed",
+    "sick.members_changed", "ring.sick_nodes_removed",
+]
+SLOW_COUNTERS = ["plan.far", "plan.busy", "plan.lossy", "sick.single_pause"]
+
+# The sizes of the workload `links`, and whether a link can be dead in one direction only.
+GRAPHS = [(3, True), (4, True), (5, False)]
 
 # A sample over the layers, each found within few seeds; docs/testing.md tells of all.
 SAMPLE_MUTANTS = [
@@ -159,8 +171,26 @@ def seeds(program, which, wanted, *options):
     print(f"RESULT seeds={last - first + 1} violations=0")
 
 
+def graphs_with_majority(nodes, one_way):
+    """How many sets of dead links leave a majority in which every two nodes reach each other."""
+    pairs = itertools.permutations if one_way else itertools.combinations
+    every_link = list(pairs(range(nodes), 2))
+    majorities = [set(pairs(some, 2)) for some in itertools.combinations(range(nodes), nodes // 2 + 1)]
+    return sum(any(needed.isdisjoint(dead) for needed in majorities)
+               for count in range(len(every_link) + 1) for dead in itertools.combinations(every_link, count))
+
+
+def links(program, rounds):
+    expected = {f"plan.nodes_{nodes}": rounds * graphs_with_majority(nodes, one_way) for nodes, one_way in GRAPHS}
+    seen, _ = run_block(program, 1, sum(expected.values()), ["--workload", "links"])
+    if any(seen[name] != count for name, count in expected.items()):
+        fail(f"the simulator did not run these numbers of graphs: {expected}")
+    print(f"RESULT graphs={sum(expected.values()) // rounds} rounds={rounds} violations=0")
+
+
 def replay(program):
-    for seed, *options in (["3"], ["11"], ["42"], ["3", "--workload", "barriers"]):
+    for seed, *options in (["3"], ["11"], ["42"], ["3", "--workload", "barriers"],
+                           ["3", "--workload", "sick"]):
         first = run([program, "--seed", seed, "--trace", *options])
         second = run([program, "--seed", seed, "--trace", *options])
         if first.returncode != 0:
@@ -250,6 +280,11 @@ def loss(program):
         rate = float(result.stdout.split("messages_per_second=")[1].split()[0])
         if rate < 250:
             fail(f"of 300 messages a second only {rate} were delivered")
+    # A ring that is as busy as it can be keeps its members.
+    for percent in ("0", "30"):
+        result = run([program, "--loss", percent, "--nodes", "5", "--rate", "0", "--size", "1300", "--minutes", "0.05"])
+        if result.returncode != 0:
+            fail(f"a ring at full load did not stay whole at {percent} % loss", result.stdout)
     # A storm: five safe messages a second in every minute of ten.
     result = run([program, "--loss", "99.9", "--storm", "--nodes", "3", "--minutes", "10", "--rate", "10", "--size", "64",
                   "--at-least", "5"])
@@ -272,6 +307,12 @@ if __name__ == "__main__":
         seeds(program, sys.argv[3], MEMBER_COUNTERS, "--workload", "members")
     elif what == "barriers":
         seeds(program, sys.argv[3], BARRIER_COUNTERS, "--workload", "barriers")
+    elif what == "sick":
+        seeds(program, sys.argv[3], SICK_COUNTERS, "--workload", "sick")
+    elif what == "slow":
+        seeds(program, sys.argv[3], SLOW_COUNTERS, "--workload", "slow")
+    elif what == "links":
+        links(program, int(sys.argv[3]))
     else:
         {"replay": replay, "usage": usage, "canaries": canaries, "mutants": mutants,
          "all-mutants": all_mutants, "loss": loss}[what](program)

@@ -212,6 +212,7 @@ void World::count(const Machine& machine) {
   coverage_.add("ring.tokens_refused", s.tokens_refused);
   coverage_.add("ring.failures_to_receive", s.failures_to_receive);
   coverage_.add("ring.failures_forced", s.failures_forced);
+  coverage_.add("ring.sick_nodes_removed", s.sick_nodes_removed);
   coverage_.add("ring.strangers_barred", s.strangers_barred);
   coverage_.add("ring.acknowledgements_sent", s.acknowledgements_sent);
   coverage_.add("ring.safe_by_acknowledgement", s.safe_by_acknowledgement);
