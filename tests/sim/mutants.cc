@@ -224,6 +224,7 @@ constexpr Mutant kMutants[] = {
     {"distance_is_a_stall", "the round trip between distant nodes counts as a stall", "sick"},
     {"only_the_token_stalls", "only a token that stands still counts as a stall", "sick"},
     {"stalls_are_free", "a member may stall the ring without limit", "sick"},
+    {"unknown_node_is_awaited", "a majority waits for a candidate that it does not know", "sick"},
 };
 
 // Not found by 6,000 random seeds, or not yet tried that long: their rules are tested by the unit
