@@ -66,8 +66,11 @@ StallBudget::Sample Member::sample_ring(Instant now) const {
   const std::vector<Processor> alive = candidates_.alive();
   StallBudget::Sample sample;
   sample.forming = state == nullptr;
-  sample.has_work = ring_->delivered < ring_->store.highest() || !send_queue_.empty();
-  sample.position = {ring_->id, ring_->delivered};
+  sample.ring = ring_->id;
+  sample.delivered = ring_->delivered;
+  sample.highest = ring_->store.highest();
+  sample.has_queued = !send_queue_.empty();
+  sample.packets_sent = statistics_.packets_sent;
   if (state != nullptr && state->pass.retransmit_at) {
     sample.token_unanswered = now.boot - state->pass.passed_at.boot;
   }

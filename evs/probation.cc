@@ -26,7 +26,10 @@ void Probation::review(Duration now, const LinkMonitor& links,
   std::erase_if(records_, is_gone);
   std::erase_if(excused_, is_gone);
   // On a network that is bad for everybody no node could show usable links, so nodes only wait.
-  const bool strict = !records_.empty() && links.is_steady(now, config_.self);
+  const bool strict =
+      !records_.empty() && std::ranges::any_of(members, [&](const Processor& member) {
+        return links.is_steady(now, member.node);
+      });
 
   for (auto at = records_.begin(); at != records_.end();) {
     const base::NodeId node = at->first;

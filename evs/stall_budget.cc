@@ -16,22 +16,33 @@ constexpr int kRelapseFactor = 3;
 // A new ring needs about six rotations, and a safe message two.
 constexpr int kFormingFactor = 3;
 
+// A ring that delivers this many packets is busy, however far it is behind.
+constexpr Sequence kBusyPackets = 16;
+
+// A ring can crawl: it delivers a packet now and then, but every request waits too long. So it is
+// not enough that something was delivered.
+bool has_caught_up(const StallBudget::Sample& then, const StallBudget::Sample& now) {
+  if (now.ring != then.ring || now.delivered >= then.delivered + kBusyPackets) return true;
+  if (MUTANT("crawling_is_progress") && now.delivered != then.delivered) return true;
+  const bool sent = !then.has_queued || now.packets_sent != then.packets_sent;
+  return !now.forming && sent && now.delivered >= then.highest;
+}
+
 }  // namespace
 
 bool StallBudget::is_stalled(Duration now, const Sample& sample) {
-  if (!sample.forming && !sample.has_work) {
-    waiting_since_.reset();
-  } else if (!waiting_since_ || position_ != sample.position) {
+  if (waiting_ && has_caught_up(*waiting_, sample)) waiting_.reset();
+  if (!waiting_ && (sample.forming || sample.has_queued || sample.delivered < sample.highest)) {
+    waiting_ = sample;
     waiting_since_ = now;
   }
-  position_ = sample.position;
 
   const Duration slack = std::max(config_.heartbeat_interval() / 2, 2 * config_.token_retransmit);
   const Duration round_trip = MUTANT("distance_is_a_stall") ? Duration{} : sample.round_trip;
   if (sample.token_unanswered > slack + round_trip) return true;
-  if (!waiting_since_ || (!sample.forming && MUTANT("only_the_token_stalls"))) return false;
+  if (!waiting_ || (!sample.forming && MUTANT("only_the_token_stalls"))) return false;
   const Duration two_rotations = static_cast<int>(sample.members) * round_trip;
-  return now - *waiting_since_ > slack + (sample.forming ? kFormingFactor : 1) * two_rotations;
+  return now - waiting_since_ > slack + (sample.forming ? kFormingFactor : 1) * two_rotations;
 }
 
 // A suspect gets about as long as a silent node gets from the time-outs, less the time that it

@@ -3,8 +3,8 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <optional>
-#include <utility>
 
 #include "evs/config.h"
 #include "evs/message.h"
@@ -16,10 +16,13 @@ class StallBudget {
   explicit StallBudget(const Config& config) : config_(config) {}
 
   struct Sample {
-    bool forming = false;                  // The member is not in the state Operational.
-    bool has_work = false;                 // Something waits to be sent or delivered.
-    std::pair<RingId, Sequence> position;  // The last packet that was delivered.
-    Duration token_unanswered{};           // The successor has not shown that it got the token.
+    bool forming = false;  // The member is not in the state Operational.
+    RingId ring;
+    Sequence delivered = 0;
+    Sequence highest = 0;  // Of the packets that the member holds.
+    bool has_queued = false;
+    std::uint64_t packets_sent = 0;
+    Duration token_unanswered{};  // The successor has not shown that it got the token.
     std::size_t members = 0;
     Duration round_trip{};  // The longest to any of the members.
   };
@@ -42,8 +45,8 @@ class StallBudget {
 
   const Config& config_;
   Duration spent_{};
-  std::pair<RingId, Sequence> position_;
-  std::optional<Duration> waiting_since_;  // At that position.
+  std::optional<Sample> waiting_;  // The work that was pending then has not been done yet.
+  Duration waiting_since_{};
 };
 
 }  // namespace evs

@@ -15,7 +15,7 @@ ringlock_test(evs_test MUTABLE
   SOURCES
     evs/codec_test.cc evs/membership_parts_test.cc evs/packets_test.cc evs/ring_acknowledgement_test.cc
     evs/ring_faults_test.cc evs/ring_floor_test.cc evs/ring_flow_test.cc evs/ring_member_test.cc evs/ring_membership_test.cc evs/ring_recovery_test.cc
-    evs/link_monitor_test.cc evs/sick_nodes_test.cc evs/status_test.cc evs/test_ring.cc
+    evs/link_monitor_test.cc evs/sick_nodes_test.cc evs/stall_budget_test.cc evs/status_test.cc evs/test_ring.cc
   LINKS evs)
 ringlock_test(evs_net_test
   SOURCES

@@ -1,0 +1,59 @@
+// What counts as a stall, and how much of it a suspect may cause.
+#include "evs/stall_budget.h"
+
+#include <doctest/doctest.h>
+
+namespace evs {
+namespace {
+
+using namespace std::chrono_literals;
+
+struct Budget {
+  bool stalls_at(Sequence delivered, Sequence highest) {
+    sample.delivered = delivered;
+    sample.highest = highest;
+    return budget.is_stalled(now += 50ms, sample);
+  }
+
+  int intervals_left(bool relapsed) {
+    int intervals = 1;
+    while (!budget.charge(relapsed) && intervals < 100) ++intervals;
+    return intervals;
+  }
+
+  Config config;
+  StallBudget budget{config};
+  StallBudget::Sample sample;
+  Duration now{};
+};
+
+TEST_CASE_FIXTURE(Budget, "a ring that crawls stalls, and a busy one does not") {
+  CHECK_FALSE(stalls_at(0, 3));
+  CHECK(stalls_at(1, 3));
+  CHECK(stalls_at(2, 5));
+  CHECK_FALSE(stalls_at(3, 1000));
+  for (Sequence delivered = 100; delivered < 1000; delivered += 100) {
+    CHECK_FALSE(stalls_at(delivered, 1000));
+  }
+}
+
+TEST_CASE_FIXTURE(Budget, "a message that does not get its number is a stall") {
+  sample.has_queued = true;
+  CHECK_FALSE(stalls_at(0, 0));
+  CHECK(stalls_at(1, 1));
+  ++sample.packets_sent;
+  CHECK_FALSE(stalls_at(2, 2));
+}
+
+TEST_CASE_FIXTURE(Budget, "the budget lasts 550 ms, and less after a failure or a relapse") {
+  CHECK(intervals_left(false) == 11);
+  budget.forgive();
+  CHECK(intervals_left(false) == 6);
+  budget.forgive();
+  CHECK(intervals_left(true) == 2);
+  for (int i = 0; i < 600; ++i) budget.refill();
+  CHECK(intervals_left(false) == 11);
+}
+
+}  // namespace
+}  // namespace evs
