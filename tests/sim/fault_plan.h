@@ -76,6 +76,9 @@ struct FaultPlan {
 // A minority of the votes is sick (sick_plans.cc).
 FaultPlan draw_sick_plan(base::Random& random);
 
+// The same faults for a few seconds, with few requests and many changes of the member set.
+FaultPlan draw_onset_plan(base::Random& random);
+
 // The network is slow or lossy for all, and no node may be removed (slow_plans.cc).
 FaultPlan draw_slow_plan(base::Random& random);
 

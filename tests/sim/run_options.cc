@@ -221,10 +221,11 @@ RunOptions draw_focused(std::uint64_t seed, base::Random& random) {
   return o;
 }
 
-// Of the default mix. A run with a plan costs as much as some dozen others, so few seeds have one.
+// Of the default mix. A simulated minute costs as much as some dozen other runs, so it is rare.
 std::optional<Workload> planned_workload(std::uint64_t seed) {
-  if (seed % 101 == 50) return Workload::sick;
-  if (seed % 404 == 100) return Workload::slow;
+  if (seed % 199 == 50) return Workload::sick;
+  if (seed % 199 == 150) return Workload::slow;
+  if (seed % 41 == 20) return Workload::onset;
   return std::nullopt;
 }
 
@@ -233,14 +234,15 @@ RunOptions draw_planned(std::uint64_t seed, Workload workload, base::Random& ran
   RunOptions o;
   o.seed = seed;
   o.workload = workload;
-  o.plan = workload == Workload::sick   ? draw_sick_plan(random)
-           : workload == Workload::slow ? draw_slow_plan(random)
-                                        : dead_link_plan(seed);
+  o.plan = workload == Workload::sick    ? draw_sick_plan(random)
+           : workload == Workload::onset ? draw_onset_plan(random)
+           : workload == Workload::slow  ? draw_slow_plan(random)
+                                         : dead_link_plan(seed);
   o.nodes = o.plan->nodes();
   o.witness = o.plan->promise.witnesses != 0;
   o.faulty_time = o.plan->promise.until;
   o.sets = o.floor_moves = true;
-  o.sealed = workload == Workload::sick && random.chance(1, 8);
+  o.sealed = workload != Workload::links && random.chance(1, 8);
   o.delay_min = o.plan->delay + random.between(microseconds(30), microseconds(200));
   o.delay_max = o.delay_min + random.between(microseconds(0), microseconds(300));
   const lockd::ReplicaConfig defaults;
@@ -248,7 +250,7 @@ RunOptions draw_planned(std::uint64_t seed, Workload workload, base::Random& ran
   o.lease_margin = defaults.lease_margin;
   o.drift_ppm = defaults.clock_drift_ppm;
   o.clients = o.nodes - (o.witness ? 1 : 0);
-  if (workload != Workload::links && random.chance(1, 2)) {
+  if (workload != Workload::links && random.chance(1, workload == Workload::onset ? 8 : 2)) {
     o.clients += 2;
     o.traffic.own = random.chance(1, 4);
     o.traffic.modes = random.chance(1, 2);
@@ -303,7 +305,8 @@ const std::map<std::string, Workload>& workloads() {
       {"ring", Workload::ring},         {"cluster", Workload::cluster},
       {"barriers", Workload::barriers}, {"members", Workload::members},
       {"focused", Workload::focused},   {"sick", Workload::sick},
-      {"slow", Workload::slow},         {"links", Workload::links}};
+      {"onset", Workload::onset},       {"slow", Workload::slow},
+      {"links", Workload::links}};
   return by_name;
 }
 

@@ -1,5 +1,5 @@
-// The plans of the workload `sick`: a majority of the votes has a perfect network, and the other
-// nodes draw faults.
+// The plans of the workloads `sick` and `onset`: a majority of the votes has a perfect network, and
+// the other nodes draw faults.
 #include <algorithm>
 #include <bit>
 #include <chrono>
@@ -18,7 +18,8 @@ using std::chrono::seconds;
 
 class SickPlanner {
  public:
-  explicit SickPlanner(base::Random& random) : random_(random), plan_("", 0, {}) {}
+  SickPlanner(base::Random& random, Duration length)
+      : random_(random), length_(length), plan_("", 0, {}) {}
 
   FaultPlan draw() {
     using Draw = void (SickPlanner::*)();
@@ -37,16 +38,16 @@ class SickPlanner {
 
   // Each sick node keeps one fault. In half of these runs all have the same kind.
   void lasting_faults() {
-    draw_cluster("lasting", 1, seconds(60));
+    draw_cluster("lasting", 1, length_);
     const bool same = random_.chance(1, 2);
     const Fault common = any_fault();
     for (const std::size_t node : sick_) add(node, onset(), same ? common : any_fault());
   }
 
   void changing_faults() {
-    draw_cluster("changing", 1, seconds(60));
+    draw_cluster("changing", 1, length_);
     for (const std::size_t node : sick_) {
-      for (Duration at = onset(); at < plan_.promise.until; at += span(seconds(1), seconds(20))) {
+      for (Duration at = onset(); at < plan_.promise.until; at += span(length_ / 60, length_ / 3)) {
         add(node, at, random_.chance(1, 8) ? &SickPlanner::recover : any_fault());
       }
     }
@@ -55,7 +56,7 @@ class SickPlanner {
   // Either end of a bad link can be called sick, so any connected majority may keep the promise.
   // The links stay as they are: a later fault could hit the majority that the cluster has chosen.
   void bad_links() {
-    draw_cluster("bad_links", 1, seconds(60));
+    draw_cluster("bad_links", 1, length_);
     const bool from_start = random_.chance(1, 3);
     const bool one_way = random_.chance(1, 2);
     const std::uint32_t percent = random_.chance(1, 4) ? loss_between(50, 99) : 100;
@@ -70,7 +71,7 @@ class SickPlanner {
 
   // A mildly lossy node beside a badly lossy one.
   void lossy_pair() {
-    draw_cluster("lossy_pair", 2, seconds(60));
+    draw_cluster("lossy_pair", 2, length_);
     for (const std::size_t node : sick_) {
       Episode episode{"loss", node, onset()};
       lose(episode, node == sick_[0] ? loss_between(10, 55) : loss_between(75, 99));
@@ -80,7 +81,7 @@ class SickPlanner {
 
   // One node is removed while it is away with another one. Then both return, and neither knows.
   void stale_member() {
-    draw_cluster("stale_member", 2, seconds(12));
+    draw_cluster("stale_member", 2, seconds(9));
     plan_.removed = only(sick_[0]);
     plan_.removal_at = plan_.promise.from + seconds(3);
     const bool down = random_.chance(1, 2);
@@ -226,6 +227,7 @@ class SickPlanner {
   }
 
   base::Random& random_;
+  const Duration length_;
   FaultPlan plan_;
   NodeSet healthy_ = 0;
   std::vector<std::size_t> sick_;
@@ -234,7 +236,15 @@ class SickPlanner {
 }  // namespace
 
 FaultPlan draw_sick_plan(base::Random& random) {
-  return SickPlanner(random).draw();
+  return SickPlanner(random, seconds(60)).draw();
+}
+
+FaultPlan draw_onset_plan(base::Random& random) {
+  FaultPlan plan = SickPlanner(random, seconds(5)).draw();
+  plan.probe_every = milliseconds(200);
+  plan.promise.gap_free = 2 * plan.probe_every;
+  if (random.chance(1, 2)) plan.change_every = random.between(milliseconds(20), milliseconds(500));
+  return plan;
 }
 
 }  // namespace sim

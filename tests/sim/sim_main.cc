@@ -98,7 +98,7 @@ int main(int argc, char** argv) {
   app.add_option("--seeds", seeds, "Run the seeds A-B")->excludes(one);
   app.add_flag("--trace", trace, "With --seed: print what happens");
   app.add_flag("--trace-traffic", trace_traffic,
-               "Like --trace, with messages and locks also in the workloads sick, slow and links");
+               "Like --trace, with messages and locks also in runs with sick nodes");
   app.add_flag("--pairs", pairs,
                "With --seeds: count the runs in which two features or faults met");
   app.add_option("--jobs", options.jobs, "Worker processes")->check(CLI::Range(1u, 64u));
