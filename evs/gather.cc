@@ -67,11 +67,8 @@ bool Member::take_join(Instant now, const JoinMessage& join) {
     return false;
   }
   const std::vector<Candidate> before = candidates_.sets();
-  const auto is_new = [&](const Processor& one) {
-    return !std::ranges::binary_search(before, Candidate{one, false});
-  };
-  if (is_new(join.sender) && on_probation(now.boot, join.sender.node) &&
-      !MUTANT("gather_is_open")) {
+  const bool admitted = std::ranges::binary_search(before, Candidate{join.sender, false});
+  if (!admitted && on_probation(now.boot, join.sender.node) && !MUTANT("gather_is_open")) {
     return false;
   }
   if (accuses_healthier_node(now.boot, join)) {
@@ -83,17 +80,27 @@ bool Member::take_join(Instant now, const JoinMessage& join) {
   const bool changed = join.leaving
                            ? candidates_.fail(join.sender)
                            : candidates_.merge(join.sender, join.candidates, join.forwarded);
+  if (changed) screen_newcomers(now, join.sender, before);
+  if (changed) tell_candidates(before, Reason::told, &join);
+  return changed;
+}
+
+// Examines the candidates that a Join of `sender` has added to those of `before`.
+void Member::screen_newcomers(Instant now, const Processor& sender,
+                              const std::vector<Candidate>& before) {
+  if (candidates_.sets().size() == before.size()) return;
+  // A member that learns of a newcomer drops the Commit token, so the last attempt proves nothing.
+  if (!MUTANT("newcomer_causes_blame")) std::get<Gather>(state_).previous.clear();
+
   // A node that is not configured here could never agree. And only a member can end a probation.
-  const bool vouches = ring_->contains(join.sender) || MUTANT("outsider_vouches");
+  const bool vouches = ring_->contains(sender) || MUTANT("outsider_vouches");
   for (const Processor& candidate : candidates_.alive()) {
-    if (!is_new(candidate)) continue;
+    if (std::ranges::binary_search(before, Candidate{candidate, false})) continue;
     const bool unknown = mask_of(candidate.node) == 0 && !MUTANT("unknown_node_is_awaited");
     if ((unknown && has_majority()) || (!vouches && on_probation(now.boot, candidate.node))) {
       candidates_.fail(candidate);
     }
   }
-  if (changed) tell_candidates(before, Reason::told, &join);
-  return changed;
 }
 
 void Member::on_join(Instant now, const JoinMessage& join, Gather& state) {

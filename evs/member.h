@@ -169,6 +169,7 @@ class Member {
   void enter_gather(Instant now, Reason reason, const Processor& by = {},
                     const JoinMessage* join = nullptr);
   bool take_join(Instant now, const JoinMessage& join);
+  void screen_newcomers(Instant now, const Processor& sender, const std::vector<Candidate>& before);
   bool lost_attempt_was_installed(const Gather& state);
   void start_round(const std::vector<Processor>& proposed);
   void on_packet(Instant now, PacketMessage packet, Gather& state);
