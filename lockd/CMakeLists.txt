@@ -40,6 +40,7 @@ ringlock_library(lockd_replica MUTABLE
     replica/ring_message.cc
     replica/round.cc
     replica/snapshot_transfer.cc
+    replica/stopping.cc
     replica/table.cc
     replica/united.cc
   LINKS lockd_state evs)
@@ -87,6 +88,7 @@ ringlock_library(lockd_shell
     shell/client_server.cc
     shell/config.cc
     shell/config_table.cc
+    shell/disk/disk_probe.cc
     shell/disk/record_file.cc
     shell/disk/record_store.cc
     shell/disk/record_writer.cc

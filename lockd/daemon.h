@@ -142,6 +142,11 @@ class Daemon {
   void handle_timeout(Instant now);
   std::optional<base::Duration> next_timeout() const;
 
+  // The first step of an orderly stop; see Replica::prepare_stop(). Clients are served as before.
+  // The driver calls stop() when may_stop() is true.
+  void prepare_stop(Instant now) { replica_.prepare_stop(now); }
+  bool may_stop(Instant now) const { return replica_.may_stop(now); }
+
   // A clean shutdown: clients are told and hung up on. When may_leave() says so the driver writes
   // what is left to write, calls Node::leave() and sends what that gives. What clients hold stays
   // theirs until the last duration that they were told has run out: the others wait for it.

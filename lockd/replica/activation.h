@@ -27,6 +27,7 @@ class Round {
   void add(const base::Processor& origin, const Persisted& persisted);
 
   const Exchanges& exchanges() const { return exchanges_; }
+  const std::set<base::Processor>& persisted() const { return persisted_; }
 
   // Null until everybody has spoken, and if there is no choice to be made.
   const Choice* choice() const;

@@ -122,6 +122,10 @@ struct ReplicaConfig {
   std::uint32_t all_votes() const;
   std::uint32_t majority() const;  // Votes that are more than half of all.
 
+  // A disk is slow if a write takes longer. The leases must outlast two writes in a row, because
+  // the record of an attempt can wait behind an earlier write.
+  Duration disk_limit() const { return lease / 4; }
+
   // A number that is equal on nodes whose clusters, nodes, votes and state limits are.
   std::uint64_t fingerprint() const;
 

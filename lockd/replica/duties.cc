@@ -39,6 +39,7 @@ void Replica::Impl::handle_evidence(Instant now, const evs::TokenEvidence* evide
       }
     }
   }
+  test_disks(now);
   may_tell_ = operational_ && serving() &&
               (lease_.left(now) > Duration::zero() || MUTANT("grant_on_lapsed_lease"));
   if (!may_tell_) {
@@ -80,8 +81,11 @@ bool Replica::Impl::tokens_reserved() const {
   return follows() && table_->state.next_token() <= active_->token_ceiling + 1;
 }
 
-void Replica::Impl::on(Instant, const Processor&, Raise&& m) {
-  if (!active_ || m.token_ceiling <= std::max(active_->raise_to, active_->token_ceiling)) {
+void Replica::Impl::on(Instant now, const Processor& origin, Raise&& m) {
+  const bool higher =
+      active_ && m.token_ceiling > std::max(active_->raise_to, active_->token_ceiling);
+  if (stopping_) stopping_->check.raise_delivered(now.boot, origin == self_, higher);
+  if (!higher) {
     return;
   }
   active_->raise_to = m.token_ceiling;
@@ -94,7 +98,7 @@ void Replica::Impl::on(Instant, const Processor&, Raise&& m) {
   }
 }
 
-void Replica::Impl::on(Instant, const Processor& origin, Raised&& m) {
+void Replica::Impl::on(Instant now, const Processor& origin, Raised&& m) {
   if (!active_ || m.token_ceiling != active_->raise_to ||
       m.token_ceiling <= active_->token_ceiling) {
     return;
@@ -108,6 +112,7 @@ void Replica::Impl::on(Instant, const Processor& origin, Raised&& m) {
     active_->token_ceiling = m.token_ceiling;
     active_->raise_sent = false;
     ++statistics_.ceilings_raised;
+    if (stopping_) stopping_->check.majority_wrote(now.boot);
   }
 }
 
@@ -226,6 +231,7 @@ void Replica::Impl::handle_timeout(Instant now) {
       hold_off_ = std::max(config_.hold_off, 2 * hold_off_);
     }
   }
+  test_disks(now);
   replay_some();
   keep_house(now);
 }
@@ -245,6 +251,11 @@ std::optional<Duration> Replica::Impl::next_timeout() const {
   };
   if (chosen_at_ && !active_ && patience_ && regular_.members.front() == self_) {
     at(*chosen_at_, config_.persist_timeout);
+  }
+  if (stopping_) {
+    const std::optional<Duration> due = in_epoch() ? stopping_->check.next_timeout()
+                                                   : stopping_->last_in_epoch.boot + config_.lease;
+    if (due > now_.boot) at(now_, *due - now_.boot);
   }
   if (serving()) {
     if (waits_.taken() < config_.housekeeping_under_way) {

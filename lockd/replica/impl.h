@@ -23,6 +23,7 @@
 #include "lockd/replica/replica.h"
 #include "lockd/replica/ring_message.h"
 #include "lockd/replica/snapshot_transfer.h"
+#include "lockd/replica/stop_check.h"
 
 namespace lockd {
 
@@ -64,6 +65,10 @@ class Replica::Impl {
   const ReplicaStatistics& statistics() const { return statistics_; }
   const std::vector<base::NodeId>& ring_nodes() const { return ring_nodes_; }
   bool poll_new_ring();
+  void prepare_stop(Instant now);
+  bool may_stop(Instant now) const;
+  std::vector<base::NodeId> disks_delaying_stop() const;
+  std::vector<base::NodeId> disks_delaying_epoch(Instant now) const;
   MemberSetPtr member_set() const;
   MembersStatus members() const;
   Notice notice() const;
@@ -124,6 +129,13 @@ class Replica::Impl {
     Duration lease{0};
   };
 
+  // An orderly stop that has been asked for.
+  struct Stopping {
+    StopCheck check;
+    Instant last_in_epoch;  // It is the time of the request at first.
+    std::vector<base::NodeId> late_disks;
+  };
+
   // Configurations.
   void on_transitional(evs::ConfigurationChange&& change);
   void on_regular(evs::ConfigurationChange&& change);
@@ -169,6 +181,8 @@ class Replica::Impl {
   void begin_persisting();
   void after_written();
   void propose();
+  bool is_observer(Instant now) const;
+  std::vector<base::NodeId> voters_without(const std::set<Processor>& written) const;
   void begin_epoch(Instant now, const Activate& activate);
   void confirm_epoch();
   void remember_delivered(Attempt attempt);
@@ -178,6 +192,11 @@ class Replica::Impl {
   void replay_some();
   void tell_ready(bool was_complete);
   Staging::Replayed replayed() const;
+
+  // An orderly stop.
+  bool in_epoch() const { return operational_ && active_ && active_->confirmed; }
+  bool stop_may_cost_locks() const;
+  void test_disks(Instant now);
 
   // The table.
   bool follows() const;
@@ -268,6 +287,7 @@ class Replica::Impl {
   BarrierClocks barrier_clocks_;
   OrphanWaits waits_;
   std::optional<ColdWait> cold_wait_;
+  std::optional<Stopping> stopping_;
 
   std::deque<base::Buffer> control_;
   OwnCommands own_;

@@ -93,6 +93,10 @@ void Replica::Impl::on_regular(evs::ConfigurationChange&& change) {
   patience_ = true;
   persisted_sent_ = false;
   activate_sent_ = false;
+  if (stopping_) {
+    stopping_->check.restart();
+    stopping_->late_disks.clear();
+  }
   keeper_.forget_wanted();
   record_removal();
   control_.clear();
@@ -244,8 +248,7 @@ ReplicaStatus Replica::Impl::status(Instant now) const {
   if (status.phase == ReplicaPhase::active || status.phase == ReplicaPhase::loading) {
     status.epoch = active_->epoch;
     status.holders = active_->holders.size();
-    status.observer = keeper_.voter() &&
-                      !std::binary_search(active_->voters.begin(), active_->voters.end(), self_);
+    status.observer = is_observer(now);
   }
   return status;
 }
@@ -342,6 +345,18 @@ const std::vector<base::NodeId>& Replica::ring_nodes() const {
 }
 bool Replica::poll_new_ring() {
   return impl_->poll_new_ring();
+}
+void Replica::prepare_stop(Instant now) {
+  impl_->prepare_stop(now);
+}
+bool Replica::may_stop(Instant now) const {
+  return impl_->may_stop(now);
+}
+std::vector<base::NodeId> Replica::disks_delaying_stop() const {
+  return impl_->disks_delaying_stop();
+}
+std::vector<base::NodeId> Replica::disks_delaying_epoch(Instant now) const {
+  return impl_->disks_delaying_epoch(now);
 }
 MemberSetPtr Replica::member_set() const {
   return impl_->member_set();

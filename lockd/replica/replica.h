@@ -62,7 +62,7 @@ struct ReplicaStatus {
   std::uint32_t votes_present = 0;   // Of its members; amnesiacs count 0.
   std::uint32_t votes_needed = 0;
   bool amnesiac = false;     // No valid record was found: this node has no vote.
-  bool observer = false;     // Could not write its record in time: no vote in this epoch.
+  bool observer = false;     // Has no vote in this epoch, or is late in writing its record.
   bool record_full = false;  // Too many unrefuted attempts: this node attempts no more.
   bool different_configuration =
       false;                  // A member has other nodes, votes or limits: nothing is attempted.
@@ -240,6 +240,21 @@ class Replica {
   // True once when the ring is to form anew, so that a change of members comes into force: for
   // Node::form_anew().
   bool poll_new_ring();
+
+  // Begins to find out whether this node can stop without costing other nodes their locks
+  // (lockd/replica/stop_check.h). The node goes on working as before.
+  void prepare_stop(Instant now);
+
+  // Whether it can, after prepare_stop(). This stays false for as long as programs have sessions
+  // and the other nodes need a slow disk for their majority.
+  bool may_stop(Instant now) const;
+
+  // The nodes whose disks were too slow in the last test of prepare_stop().
+  std::vector<base::NodeId> disks_delaying_stop() const;
+
+  // The nodes that have not written the attempt of this ring, once it has waited for them for
+  // longer than ReplicaConfig::disk_limit().
+  std::vector<base::NodeId> disks_delaying_epoch(Instant now) const;
 
   MembersStatus members() const;
 

@@ -126,7 +126,9 @@ void Replica::Impl::after_written() {
   }
   tell_confirmed();
   find_ring_nodes();
-  if (active_ && active_->raise_to > active_->token_ceiling && !active_->raised_sent &&
+  const bool delayed =
+      stopping_ && stopping_->check.delays_vote() && !MUTANT("stop_counts_own_disk");
+  if (active_ && active_->raise_to > active_->token_ceiling && !active_->raised_sent && !delayed &&
       record.token_ceiling >= active_->raise_to) {
     active_->raised_sent = true;
     send(Raised{active_->raise_to});
@@ -149,6 +151,31 @@ void Replica::Impl::propose() {
     activate_sent_ = true;
     send(std::move(*activate));
   }
+}
+
+std::vector<base::NodeId> Replica::Impl::voters_without(const std::set<Processor>& written) const {
+  std::vector<base::NodeId> nodes;
+  for (const Processor& voter : round_->choice()->voters) {
+    if (!written.contains(voter)) nodes.push_back(voter.node);
+  }
+  return nodes;
+}
+
+std::vector<base::NodeId> Replica::Impl::disks_delaying_epoch(Instant now) const {
+  if (active_ || in_transition_ || !chosen_at_ ||
+      base::elapsed_at_least(*chosen_at_, now) < config_.disk_limit() || round_->proposal(false)) {
+    return {};
+  }
+  return voters_without(round_->persisted());
+}
+
+// A voter that the ACTIVATE does not list still counts for RAISE and CONFIRMED. So it is only shown
+// as an observer while its write is overdue.
+bool Replica::Impl::is_observer(Instant now) const {
+  if (!keeper_.voter() || std::ranges::binary_search(active_->voters, self_)) return false;
+  if (!std::ranges::binary_search(round_->choice()->voters, self_)) return true;
+  return keeper_.durable()->last_active != active_->epoch &&
+         base::elapsed_at_least(*chosen_at_, now) >= config_.persist_timeout;
 }
 
 void Replica::Impl::on(Instant now, const Processor&, Activate&& m) {

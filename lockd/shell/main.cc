@@ -192,6 +192,7 @@ struct Signals {
         [](uv_timer_t* handle) {
           const auto& self = *static_cast<Signals*>(handle->data);
           self.manager.alive(self.service.status());
+          if (self.service.is_waiting_to_stop()) self.manager.needs_more_time();
         },
         ms, ms);
   }
@@ -282,7 +283,7 @@ int run(const Options& options) {
 }
 
 constexpr const char* kFooter = R"(Signals:
-  SIGTERM, SIGINT   End lockd.
+  SIGTERM, SIGINT   End lockd when the other nodes can go on without it. A second one ends it at once.
   SIGHUP            Read the keys, the addresses, datagram_bytes and refused agents again.
 
 Exit codes:

@@ -18,6 +18,7 @@
 #include "evs/net/close.h"
 #include "evs/net/entropy.h"
 #include "evs/net/key_file.h"
+#include "lockd/members/member_change.h"
 #include "lockd/paths/sizes.h"
 #include "lockd/shell/log/event_log.h"
 #include "lockd/shell/ring/ring_counters.h"
@@ -174,6 +175,8 @@ base::Result<void, std::string> Service::open(const Config& config, evs::net::Ke
   settings.queries.more_counters = [this](auto& counters) {
     add_counters(*member_, counters);
     counters.push_back({"record_writes_failed", writer_.failures()});
+    const auto sync_time = std::chrono::ceil<std::chrono::microseconds>(probe_->sync_time());
+    counters.push_back({"disk_sync_microseconds", static_cast<std::uint64_t>(sync_time.count())});
     if (agents_ != nullptr) {
       counters.push_back({"agents", agents_->agents()});
       counters.push_back({"agent_clients", agents_->clients()});
@@ -197,6 +200,8 @@ base::Result<void, std::string> Service::open(const Config& config, evs::net::Ke
 
   steward_.emplace(*member_, *daemon_, *addresses_, RINGLOCK_VERSION, log_);
   advice_.emplace(daemon_->replica(), settings.replica.nodes, log_);
+  probe_.emplace(loop_, config.state_dir, log_, [this] { stop_loop_if_done(); });
+  slow_disks_.emplace(daemon_->replica(), config.state_dir, settings.replica.disk_limit(), log_);
 
   auto clients =
       ClientServer::open(loop_, {config.socket, config.socket_mode, inherited_socket()}, *this);
@@ -287,6 +292,11 @@ void Service::before_waiting() {
     unsettled_ = true;
   }
   if (unsettled_) pump(now);
+  // A node that another one has ordered to end may be broken, so it does not wait for disks.
+  if (is_waiting_to_stop() && (daemon_->may_stop(now) || daemon_->stop_order())) {
+    begin_leaving(now);
+    pump(now);
+  }
   write_trace();
   write_tree();
   if (agents_ != nullptr) agents_->set_serves(daemon_->clients().may_tell(now));
@@ -297,10 +307,11 @@ void Service::before_waiting() {
   write_record();
   steward_->attend(now);
   advice_->attend(now);
+  watch_disk(now);
   write_events();
   shed_memory(now);
   obey();
-  if (daemon_->failure() || (stopping_ && daemon_->may_leave(now))) return end();
+  if (daemon_->failure() || (stage_ == Stage::leaving && daemon_->may_leave(now))) return end();
 
   // Rounded up: the loop's clock is another one, so before_waiting() asks again.
   const base::Duration due =
@@ -322,7 +333,7 @@ void Service::poll_for_input() {
 
 // Whoever waits for the signal hears of it, as if it came from outside.
 void Service::obey() {
-  if (stopping_ || obeyed_ || !daemon_->stop_order()) return;
+  if (stage_ != Stage::serving || obeyed_ || !daemon_->stop_order()) return;
   obeyed_ = true;
   log_.warning("told to end", {{"by", *daemon_->stop_order()}});
   ::kill(::getpid(), SIGTERM);
@@ -412,7 +423,12 @@ void Service::write_record() {
 void Service::on_record(std::uint64_t id, bool durable) {
   daemon_->handle_record_written(base::read_clocks(), id, durable);
   unsettled_ = true;
-  if (ended_) uv_stop(&loop_);
+  stop_loop_if_done();
+}
+
+void Service::watch_disk(Instant now) {
+  probe_->attend(now.boot, writer_.writing_for(now.boot));
+  slow_disks_->attend(now, probe_->sync_time());
 }
 
 // Before clients are told what follows from it.
@@ -436,6 +452,10 @@ void Service::write_tree() {
 }
 
 std::string Service::status() const {
+  if (const auto slow = daemon_->replica().disks_delaying_stop();
+      is_waiting_to_stop() && !slow.empty()) {
+    return "the stop waits for the slow disk of " + nodes_in_words(slow);
+  }
   const ReplicaStatus status = daemon_->replica().status(base::read_clocks());
   const std::string votes = std::to_string(status.votes_present) + " votes here, " +
                             std::to_string(status.votes_needed) + " needed";
@@ -444,12 +464,22 @@ std::string Service::status() const {
 }
 
 void Service::stop() {
-  if (stopping_) return end();
-  stopping_ = true;
+  const Instant now = base::read_clocks();
+  if (stage_ == Stage::serving && !ended_) {
+    stage_ = Stage::waiting_to_stop;
+    daemon_->prepare_stop(now);
+    unsettled_ = true;
+    return;
+  }
+  if (is_waiting_to_stop() && !ended_) begin_leaving(now);
+  end();
+}
+
+void Service::begin_leaving(Instant now) {
+  stage_ = Stage::leaving;
   clients_->stop_listening();
   if (agents_ != nullptr) agents_->stop_listening();
-  daemon_->stop(base::read_clocks());
-  unsettled_ = true;
+  daemon_->stop(now);
 }
 
 void Service::reread() {
@@ -519,7 +549,11 @@ void Service::end() {
   clients_.reset();
   agents_.reset();
   writer_.give_up();
-  if (!writer_.busy()) uv_stop(&loop_);
+  stop_loop_if_done();
+}
+
+void Service::stop_loop_if_done() {
+  if (ended_ && !writer_.busy() && !probe_->busy()) uv_stop(&loop_);
 }
 
 }  // namespace lockd

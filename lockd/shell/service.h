@@ -18,9 +18,11 @@
 #include "lockd/shell/busy_polling.h"
 #include "lockd/shell/client_server.h"
 #include "lockd/shell/config.h"
+#include "lockd/shell/disk/disk_probe.h"
 #include "lockd/shell/disk/record_store.h"
 #include "lockd/shell/disk/record_writer.h"
 #include "lockd/shell/disk/ring_log_file.h"
+#include "lockd/shell/disk/slow_disk_log.h"
 #include "lockd/shell/dlm_tree.h"
 #include "lockd/shell/idle_memory.h"
 #include "lockd/shell/log/advice_log.h"
@@ -46,8 +48,10 @@ class Service : private evs::net::Member::Listener, private ClientServer::Listen
   Service(const Service&) = delete;
   Service& operator=(const Service&) = delete;
 
-  // Leaves cleanly and then ends the loop; a second call ends it at once.
+  // Waits until the other nodes can go on without this one, leaves cleanly, and ends the loop. A
+  // second call ends it at once.
   void stop();
+  bool is_waiting_to_stop() const { return stage_ == Stage::waiting_to_stop; }
 
   // Reads the key file and the configuration again, and uses the keys, the addresses, the size of
   // datagrams and the list of refused agents in them from now on. If a file is not as it has to be,
@@ -61,6 +65,8 @@ class Service : private evs::net::Member::Listener, private ClientServer::Listen
   const std::optional<std::string>& failure() const { return daemon_->failure(); }
 
  private:
+  enum class Stage : std::uint8_t { serving, waiting_to_stop, leaving };
+
   Service(uv_loop_t& loop, RecordStore& record, Log& log, EvsTrace* trace);
 
   base::Result<void, std::string> open(const Config& config, evs::net::Keyring keys);
@@ -95,7 +101,10 @@ class Service : private evs::net::Member::Listener, private ClientServer::Listen
   void on_record(std::uint64_t id, bool durable);
   void write_trace();
   void write_tree();
+  void watch_disk(Instant now);
+  void begin_leaving(Instant now);
   void end();
+  void stop_loop_if_done();
 
   uv_loop_t& loop_;
   RecordStore& record_;
@@ -103,6 +112,7 @@ class Service : private evs::net::Member::Listener, private ClientServer::Listen
   EvsTrace* trace_;  // Null: nothing is recorded.
   RefusalLog refusals_;
   RecordWriter writer_;
+  std::optional<DiskProbe> probe_;
   std::optional<RingAddresses> addresses_;
   std::unique_ptr<evs::net::Member> member_;
   ClockWatch clock_watch_;
@@ -112,6 +122,7 @@ class Service : private evs::net::Member::Listener, private ClientServer::Listen
   std::unique_ptr<Daemon> daemon_;
   std::optional<RingSteward> steward_;
   std::optional<AdviceLog> advice_;
+  std::optional<SlowDiskLog> slow_disks_;
   std::unique_ptr<ClientServer> clients_;
   std::unique_ptr<AgentListener> agents_;  // Null: none is let in.
   std::optional<DlmTree> tree_;
@@ -125,7 +136,7 @@ class Service : private evs::net::Member::Listener, private ClientServer::Listen
 
   // The daemon had an input that was not carried on yet.
   bool unsettled_ = true;
-  bool stopping_ = false;
+  Stage stage_ = Stage::serving;
   bool obeyed_ = false;  // An order to end.
   bool ended_ = false;
 };

@@ -63,6 +63,10 @@ void ServiceManager::stopping() const {
   tell("STOPPING=1\nSTATUS=leaving the ring");
 }
 
+void ServiceManager::needs_more_time() const {
+  tell("EXTEND_TIMEOUT_USEC=30000000");
+}
+
 // Never waits. What is lost comes again with the next alive().
 void ServiceManager::tell(const std::string& words) const {
   sockaddr_un address{};

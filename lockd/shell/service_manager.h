@@ -28,6 +28,9 @@ class ServiceManager {
   void reloading() const;
   void stopping() const;
 
+  // Asks systemd not to kill the daemon in the next half minute, whatever TimeoutStopSec says.
+  void needs_more_time() const;
+
  private:
   void tell(const std::string& words) const;
 

@@ -85,6 +85,7 @@ ringlock_test(lockd_replica_test MUTABLE
     lockd/replica/lease_test.cc
     lockd/record/record_test.cc
     lockd/replica/random_test.cc
+    lockd/replica/slow_disk_test.cc
     lockd/replica/snapshot_test.cc
     lockd/replica/transition_test.cc
   LINKS lockd_core)

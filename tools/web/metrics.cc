@@ -113,6 +113,14 @@ void add_ring(Exposition& out, const lockctl::FullStatus& full) {
             static_cast<double>(ring.waiting_bytes_max));
 }
 
+void add_disk(Exposition& out, const protocol::Status& status) {
+  const auto found =
+      std::ranges::find(status.counters, "disk_sync_microseconds", &protocol::Counter::name);
+  if (found == status.counters.end()) return;  // An older daemon does not measure it.
+  out.gauge("disk_sync_seconds", "How long the latest synced write to the state folder took.",
+            seconds(std::chrono::microseconds(found->value)));
+}
+
 void add_refusals(Exposition& out, const protocol::Status& status) {
   out.metric("datagrams_refused_total", MetricType::counter,
              "Datagrams that this node did not accept, by reason.");
@@ -158,6 +166,7 @@ std::string metrics_of(const Reading& reading) {
             seconds(status.lease));
   add_ring(out, *reading.status);
   for (const Row& row : kCounters) out.counter(row.metric, row.help, counter(status, row.counter));
+  add_disk(out, status);
   add_refusals(out, status);
   if (reading.meters) add_meters(out, *reading.meters);
   return out.text();

@@ -41,6 +41,11 @@ class RecordWriter {
   // How long each write took, until it was on the disk.
   const base::Histogram& times() const { return times_; }
 
+  // The age of the write that a worker is doing, or zero.
+  base::Duration writing_for(base::Duration now) const {
+    return working_ ? now - begun_ : base::Duration::zero();
+  }
+
  private:
   void begin();
   void end();

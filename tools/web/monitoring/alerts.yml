@@ -59,6 +59,14 @@ groups:
           summary: "{{ $labels.instance }} can not write its record"
           description: "Make room in /var/lib/lockd, or replace the disk. The vote comes back by itself."
 
+      - alert: RinglockDiskSlow
+        expr: ringlock_disk_sync_seconds > ringlock_lease_seconds / 4
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} is slow: the loss of another node can cost locks"
+          description: "Take other load off the disk of /var/lib/lockd, or move the folder to a faster disk."
+
       - alert: RinglockRingUnstable
         expr: increase(ringlock_ring_changes_total[10m]) > 6
         labels: {severity: warning}

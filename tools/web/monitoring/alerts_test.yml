@@ -37,6 +37,7 @@ tests:
       - {series: 'ringlock_member_info{instance="b",member="2",version="1"}', values: "1x430"}
       - {series: 'ringlock_member_info{instance="b",member="3",version="2"}', values: "1x430"}
       - {series: 'ringlock_record_write_failures_total{instance="b"}', values: "0+1x430"}
+      - {series: 'ringlock_disk_sync_seconds{instance="b"}', values: "2x430"}
       - {series: 'ringlock_ring_changes_total{instance="b"}', values: "0+2x430"}
       - {series: 'ringlock_sessions_lost_total{instance="b"}', values: "0+1x430"}
       - {series: 'ringlock_lease_left_seconds{instance="b"}', values: "0.2x430"}
@@ -48,6 +49,7 @@ tests:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 7h
         exp_samples:
+          - {labels: '{alertname="RinglockDiskSlow"}', value: 1}
           - {labels: '{alertname="RinglockDown"}', value: 1}
           - {labels: '{alertname="RinglockLeaseShort"}', value: 1}
           - {labels: '{alertname="RinglockMemberAbsent"}', value: 1}
