@@ -64,6 +64,10 @@ inline constexpr Feature group_pauses{6, 1, "pauses of single groups"};
 // Nodes exchange heartbeats, and a healthy majority removes sick nodes (docs/protocol.md).
 inline constexpr Feature heartbeats{7, 1, "heartbeats"};
 
+// An epoch begins as soon as a majority has written it. An older node would report that it has no
+// vote whenever its write is not among the first.
+inline constexpr Feature prompt_epochs{7, 1, "epochs that do not wait for slow disks"};
+
 }  // namespace feature
 
 }  // namespace base

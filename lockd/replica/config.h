@@ -60,7 +60,8 @@ struct ReplicaConfig {
   // more.
   std::uint32_t clock_drift_ppm = 1000;
 
-  // A voter that has not written its record this long after the choice is an observer in the epoch.
+  // A voter that has not written its record this long after the choice is an observer until it has.
+  // Before feature::prompt_epochs the ACTIVATE waits this long for it.
   Duration persist_timeout = std::chrono::milliseconds(500);
 
   // The first format goes on this long after a disk was missing that its end needs; then it is

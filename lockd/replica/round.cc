@@ -147,7 +147,9 @@ void Replica::Impl::propose() {
   if (in_transition_ || active_ || activate_sent_ || regular_.members.front() != self_) {
     return;
   }
-  if (std::optional<Activate> activate = round_->proposal(patience_)) {
+  const bool prompt = round_->choice() != nullptr && format() >= feature::prompt_epochs.format &&
+                      !MUTANT("epoch_waits_for_slow_disk");
+  if (std::optional<Activate> activate = round_->proposal(patience_ && !prompt)) {
     activate_sent_ = true;
     send(std::move(*activate));
   }

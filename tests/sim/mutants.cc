@@ -273,6 +273,7 @@ constexpr Mutant kRareMutants[] = {
     {"placeholder_stays", "safety rule 67: a placeholder is never removed"},
     {"stop_abandons_cached_locks", "safety rule 67: a daemon stops before its PUBLISH is ordered"},
     {"stop_counts_own_disk", "a daemon stops although the others need a slow disk without it"},
+    {"epoch_waits_for_slow_disk", "an epoch waits for a disk that its majority does not need"},
     {"old_library_gets_cached_locks", "safety rule 67: a daemon caches for an old library"},
     {"old_cached_lock_released_early",
      "safety rule 67: an old library releases what an old daemon had cached"},

@@ -157,6 +157,30 @@ TEST_CASE("an epoch that waits for a slow disk names its node") {
   CHECK(world.replica(1).disks_delaying_epoch(world.time_at(1)).empty());
 }
 
+TEST_CASE("an epoch does not wait for a slow disk that its majority does not need") {
+  for (const std::uint32_t slow : {1U, 2U, 3U}) {
+    CAPTURE(slow);
+    DiskWorld world(3);
+    world[slow].disk_stuck = true;
+    world.install({1, 2, 3});
+    world.settle();
+    for (const std::uint32_t node : {1U, 2U, 3U}) {
+      CHECK(phase(world, node) == ReplicaPhase::active);
+      CHECK_FALSE(world.replica(node).status(world.time_at(node)).observer);
+    }
+  }
+}
+
+TEST_CASE("in an older format an epoch waits a while for every disk") {
+  DiskWorld world(3, feature::prompt_epochs.format - 1);
+  world[2].disk_stuck = true;
+  world.install({1, 2, 3});
+  world.run(400ms);
+  CHECK(phase(world, 1) == ReplicaPhase::activating);
+  world.run(200ms);
+  CHECK(phase(world, 1) == ReplicaPhase::active);
+}
+
 TEST_CASE("a node is shown without a vote only while its record is overdue") {
   DiskWorld world(3);
   world[2].disk_stuck = true;
