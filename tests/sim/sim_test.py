@@ -2,8 +2,9 @@
 """Runs the simulator as a test: many seeds without a violation and with everything rare seen, the same bytes for
 the same seed, exit codes as documented, and planted bugs found by a judge.
 
-usage: sim_test.py PATH-OF-RINGLOCK-SIM seeds SEEDS | members SEEDS | barriers SEEDS | sick SEEDS | slow SEEDS
-                                        | links ROUNDS | replay | usage | canaries | mutants | all-mutants | loss
+usage: sim_test.py PATH-OF-RINGLOCK-SIM seeds SEEDS | members SEEDS | barriers SEEDS | sick SEEDS | onset SEEDS
+                                        | slow SEEDS | links ROUNDS | replay | usage | canaries | mutants
+                                        | all-mutants | loss
 
 SEEDS is a count, or FIRST-LAST. In each of ROUNDS, every graph of dead links is run once.
 """
@@ -80,7 +81,7 @@ SAMPLE_MUTANTS = [
     "safe_when_received_here", "before_gap_only_from_deliver", "gap_ignored", "seal_no_replay_window",
     "barrier_released_early", "state_barrier_death_untold",
     "dlm_token_repeats", "dlm_grant_incompatible", "state_departure_frees_at_once", "wait_two_percent_short",
-    "file_has_a_say", "right_is_no_obstacle",
+    "file_has_a_say", "right_is_no_obstacle", "core_is_blamed", "stalls_are_free",
 ]
 
 # For each rule of the judge of process groups a bug that it has to report by this rule.
@@ -190,7 +191,7 @@ def links(program, rounds):
 
 def replay(program):
     for seed, *options in (["3"], ["11"], ["42"], ["3", "--workload", "barriers"],
-                           ["3", "--workload", "sick"]):
+                           ["3", "--workload", "onset"]):
         first = run([program, "--seed", seed, "--trace", *options])
         second = run([program, "--seed", seed, "--trace", *options])
         if first.returncode != 0:
@@ -307,8 +308,8 @@ if __name__ == "__main__":
         seeds(program, sys.argv[3], MEMBER_COUNTERS, "--workload", "members")
     elif what == "barriers":
         seeds(program, sys.argv[3], BARRIER_COUNTERS, "--workload", "barriers")
-    elif what == "sick":
-        seeds(program, sys.argv[3], SICK_COUNTERS, "--workload", "sick")
+    elif what in ("sick", "onset"):
+        seeds(program, sys.argv[3], SICK_COUNTERS, "--workload", what)
     elif what == "slow":
         seeds(program, sys.argv[3], SLOW_COUNTERS, "--workload", "slow")
     elif what == "links":
