@@ -8,8 +8,9 @@ namespace evs {
 
 namespace {
 
-// In the long run suspects may stall the ring for one part in this many.
-constexpr int kRefillDivisor = 50;
+// In the long run suspects may stall the ring for one part in this many. The samples see only about
+// a third of a stall that lasts two intervals, so this is far below the tenth that is promised.
+constexpr int kRefillDivisor = 100;
 
 constexpr int kRelapseFactor = 3;
 

@@ -51,7 +51,7 @@ TEST_CASE_FIXTURE(Budget, "the budget lasts 550 ms, and less after a failure or 
   CHECK(intervals_left(false) == 6);
   budget.forgive();
   CHECK(intervals_left(true) == 2);
-  for (int i = 0; i < 600; ++i) budget.refill();
+  for (int i = 0; i < 1200; ++i) budget.refill();
   CHECK(intervals_left(false) == 11);
 }
 
