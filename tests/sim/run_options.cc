@@ -223,8 +223,8 @@ RunOptions draw_focused(std::uint64_t seed, base::Random& random) {
 
 // Of the default mix. A simulated minute costs as much as some dozen other runs, so it is rare.
 std::optional<Workload> planned_workload(std::uint64_t seed) {
-  if (seed % 199 == 50) return Workload::sick;
-  if (seed % 199 == 150) return Workload::slow;
+  if (seed % 397 == 50) return Workload::sick;
+  if (seed % 397 == 150) return Workload::slow;
   if (seed % 41 == 20) return Workload::onset;
   return std::nullopt;
 }
