@@ -77,12 +77,11 @@ bool Member::on_probation(Duration now, base::NodeId node) const {
   return (has_majority() || MUTANT("probation_without_majority")) && probation_.holds(now, node);
 }
 
-// The pauses of Readmission remain for rings that have no heartbeats, or no majority in reach.
+// The pauses of Readmission remain for rings that have no heartbeats or no majority.
 bool Member::ignores(Duration now, base::NodeId node) const {
   if (on_probation(now, node)) return true;
   if (config_.uses_heartbeats() && has_majority()) return false;
-  return readmission_.barred(now, node, ring_->size()) &&
-         (!find_core(now).exists() || MUTANT("fragments_bar_each_other"));
+  return readmission_.barred(now, node, ring_->size());
 }
 
 // Called at an install, before the new ring replaces the old one.

@@ -67,10 +67,6 @@ bool Member::take_join(Instant now, const JoinMessage& join) {
     return false;
   }
   const std::vector<Candidate> before = candidates_.sets();
-  const bool admitted = std::ranges::binary_search(before, Candidate{join.sender, false});
-  if (!admitted && on_probation(now.boot, join.sender.node) && !MUTANT("gather_is_open")) {
-    return false;
-  }
   if (accuses_healthier_node(now.boot, join)) {
     fail_for_bad_links({join.sender});
     return true;
@@ -85,13 +81,9 @@ bool Member::take_join(Instant now, const JoinMessage& join) {
   return changed;
 }
 
-// Examines the candidates that a Join of `sender` has added to those of `before`.
+// Examines the candidates that a Join has added to those of `before`, which may include its sender.
 void Member::screen_newcomers(Instant now, const Processor& sender,
                               const std::vector<Candidate>& before) {
-  if (candidates_.sets().size() == before.size()) return;
-  // A member that learns of a newcomer drops the Commit token, so the last attempt proves nothing.
-  if (!MUTANT("newcomer_causes_blame")) std::get<Gather>(state_).previous.clear();
-
   // A node that is not configured here could never agree. And only a member can end a probation.
   const bool vouches = ring_->contains(sender) || MUTANT("outsider_vouches");
   for (const Processor& candidate : candidates_.alive()) {
@@ -131,7 +123,10 @@ void Member::after_join(Instant now, Gather& state) {
   // for a moment; the silent ones fail by time.
   const auto same_node = [](const Processor& a, const Processor& b) { return a.node == b.node; };
   if (std::adjacent_find(alive.begin(), alive.end(), same_node) != alive.end()) return;
-  if (alive == state.previous && lost_attempt_was_installed(state)) state.previous.clear();
+  if (alive == state.previous && deserves_another_try(now.boot, state)) {
+    ++retries_;
+    state.previous.clear();
+  }
   if (alive.size() > 1 && alive == state.previous && !MUTANT("same_consensus_again")) {
     force_failure(now, state);
     return;
@@ -152,12 +147,17 @@ void Member::after_join(Instant now, Gather& state) {
   enter_commit(now, std::move(commit));
 }
 
-// This member got as far as Recovery, so all others have passed on the Commit token. One that now
-// reports no token at all has installed that ring, and has given it up for a reason of its own. The
-// same members may then try again, but only once.
-bool Member::lost_attempt_was_installed(const Gather& state) {
-  if (state.forwarded < 2 || !candidates_.any_forwarded_nothing()) return false;
-  return !std::exchange(consensus_repeated_, true) && !MUTANT("installer_is_blamed");
+// An attempt can fail without a dead link, and the same members then try again. A member drops the
+// Commit token when a sick node appears for a moment; the heartbeats show that its links work. Or a
+// member installs the ring and gives it up at once; it then reports that it passed on no token,
+// although this member has reached Recovery.
+bool Member::deserves_another_try(Duration now, const Gather& state) const {
+  constexpr std::uint32_t kRetriesMax = 3;
+  if (retries_ == kRetriesMax || MUTANT("lost_attempt_proves_dead_link")) return false;
+  if (state.forwarded >= 2 && candidates_.any_forwarded_nothing()) return true;
+  const Core core = find_core(now);
+  return core.standing(candidates_.hindmost(state.forwarded)) == Core::Standing::trusted &&
+         core.suspects(candidates_.alive()).empty();
 }
 
 // All agree a second time on what came to nothing the first time: Joins arrive where the token does

@@ -23,7 +23,7 @@ void Member::install(Instant now, TokenMessage token) {
   readmission_.installed(now.boot, ring_->id, candidates_.sets(), ring_->members);
   agreed_.clear();
   forwarded_ = 0;
-  consensus_repeated_ = false;
+  retries_ = 0;
   start_round(ring_->members);
   announce_regular(now);  // (d)
   enter_operational(now, std::move(state.pass), std::move(token));

@@ -170,7 +170,7 @@ class Member {
                     const JoinMessage* join = nullptr);
   bool take_join(Instant now, const JoinMessage& join);
   void screen_newcomers(Instant now, const Processor& sender, const std::vector<Candidate>& before);
-  bool lost_attempt_was_installed(const Gather& state);
+  bool deserves_another_try(Duration now, const Gather& state) const;
   void start_round(const std::vector<Processor>& proposed);
   void on_packet(Instant now, PacketMessage packet, Gather& state);
   void on_join(Instant now, const JoinMessage& join, Gather& state);
@@ -245,7 +245,7 @@ class Member {
   // Of the present attempt: who agreed on it, and how many tokens this member passed on in it.
   std::vector<Processor> agreed_;
   std::uint32_t forwarded_ = 0;
-  bool consensus_repeated_ = false;  // Since the last install, without a forced failure.
+  std::uint32_t retries_ = 0;  // Repeated attempts of the same members since the last install.
 
   State state_;
 
