@@ -208,7 +208,6 @@ constexpr Mutant kMutants[] = {
     {"nodes_count_as_votes", "a majority is counted in nodes, not in votes", "onset"},
     {"heartbeats_stay_small", "no heartbeat tests whether large datagrams arrive", "sick"},
     {"relapses_are_free", "probation does not grow with each relapse", "sick"},
-    {"probation_by_one_member", "probation ends when one member hears the node well", "links"},
     {"distance_is_a_stall", "the round trip between distant nodes counts as a stall", "slow"},
     {"only_the_token_stalls", "only a token that stands still counts as a stall", "sick"},
     {"stalls_are_free", "a member may stall the ring without limit", "sick"},
@@ -419,6 +418,7 @@ constexpr Mutant kRareMutants[] = {
     {"fragments_bar_each_other",
      "rings without a majority bar each other although there is a core"},
     {"probation_without_majority", "a ring without a majority keeps nodes on probation"},
+    {"probation_by_one_member", "probation ends when one member hears the node well"},
 };
 
 }  // namespace
