@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <set>
 
 #include "evs/flight_text.h"
 
@@ -32,6 +33,14 @@ class Window {
     return nullptr;
   }
 
+  std::vector<TraceRecord> all(TraceEvent event) const {
+    std::vector<TraceRecord> found;
+    for (const FlightRecord& one : *this) {
+      if (one.what.event == event) found.push_back(one.what);
+    }
+    return found;
+  }
+
   At begin() const { return begin_; }
   At end() const { return end_; }
 
@@ -45,6 +54,54 @@ const TraceRecord* missing_token(const Window& window) {
   const FlightRecord* lost = window.first(TraceEvent::token_lost);
   if (lost == nullptr) lost = window.first(TraceEvent::token_awaited);
   return lost == nullptr ? nullptr : &lost->what;
+}
+
+// The result is "node 3" or "nodes 3, 4 and 5". There must be at least one record.
+std::string names_of(const std::vector<TraceRecord>& records) {
+  std::string text = records.size() == 1 ? "node " : "nodes ";
+  for (std::size_t i = 0; i < records.size(); ++i) {
+    if (i > 0) text += i + 1 == records.size() ? " and " : ", ";
+    text += base::to_string(records[i].processor.node);
+  }
+  return text;
+}
+
+// Returns a clause that names the nodes with lossy links, or nothing if there were none.
+std::string lossy_links(const Window& window) {
+  const auto lossy = window.all(TraceEvent::link_lossy);
+  if (lossy.empty()) return "";
+  if (lossy.size() > 1) return "; the links to " + names_of(lossy) + " were losing heartbeats";
+  return "; the link to " + names_of(lossy) + " had " + link_in_words(lossy.front());
+}
+
+// Returns a clause that names the candidates that are in neither the old ring nor the new one.
+std::string failed_joins(const Window& window, const std::vector<NodeId>& members) {
+  std::set<NodeId> named(members.begin(), members.end());
+  for (const TraceRecord& departed : window.all(TraceEvent::member_departed)) {
+    named.insert(departed.processor.node);
+  }
+  std::vector<TraceRecord> outsiders;
+  for (const TraceRecord& failed : window.all(TraceEvent::candidate_failed)) {
+    if (named.insert(failed.processor.node).second) outsiders.push_back(failed);
+  }
+  return outsiders.empty() ? "" : "; " + names_of(outsiders) + " failed to join";
+}
+
+// A Join does not give its sender's reason, but it shows which members the sender has given up.
+std::string request_of(const Window& window, const Processor& sender, const std::string& token) {
+  const std::string asked = name_of(sender.node) + " asked for a new ring";
+  if (!token.empty()) return asked + "; here " + token;
+  auto dropped = window.all(TraceEvent::member_departed);
+  std::erase_if(dropped, [&](const TraceRecord& departed) {
+    const TraceRecord* failed = window.last(TraceEvent::candidate_failed, departed.processor);
+    return failed == nullptr || failed->teller != sender.node;
+  });
+  if (!dropped.empty()) return asked + " without " + names_of(dropped);
+  if (window.last(TraceEvent::member_joined, sender) != nullptr) {
+    return name_of(sender.node) + " asked to join the ring";
+  }
+  const auto joined = window.all(TraceEvent::member_joined);
+  return joined.empty() ? asked : asked + " with " + names_of(joined);
 }
 
 std::string trigger(const Window& window) {
@@ -62,13 +119,14 @@ std::string trigger(const Window& window) {
   switch (what.reason) {
     case Reason::token_lost:
       return token;
+    case Reason::bad_links:
+      return who + " held up the ring while its links were worse than the majority's";
     case Reason::ring_present:
       return who + " was heard, which was in another ring";
     case Reason::member_leaves:
       return who + " took its leave";
     case Reason::join_came:
-      return who + " asked for a new ring; " +
-             (token.empty() ? "why, it knows itself" : "here " + token);
+      return request_of(window, what.processor, token);
     case Reason::fails_to_receive:
       return who + " did not receive";
     case Reason::nodes_changed:
@@ -128,11 +186,21 @@ std::string why_left(const Window& window, const FlightRecord& record) {
              (silent ? seen_of(window, departed)
                      : "it was heard here " + in_words(departed.span) + " before");
     }
+    case Reason::bad_links:
+      return std::string(drop_out(failed->reason).clause);
     case Reason::silent:
       return seen_of(window, departed);
     default:
       return "not known why";
   }
+}
+
+// The link does not matter if the member left on purpose.
+std::string link_of(const Window& window, const Processor& member) {
+  const TraceRecord* failed = window.last(TraceEvent::candidate_failed, member);
+  if (failed != nullptr && failed->reason == Reason::said_so) return "";
+  const TraceRecord* lossy = window.last(TraceEvent::link_lossy, member);
+  return lossy == nullptr ? "" : "; the link to it had " + link_in_words(*lossy);
 }
 
 }  // namespace
@@ -159,10 +227,17 @@ Explanation explain(const std::vector<NodeId>& nodes, const std::vector<FlightRe
   const bool whole = before != records.rend();
   found.trigger = whole ? trigger(window) : "not known";
   const FlightRecord* gather = window.first(TraceEvent::enter_gather);
-  if (whole && gather != nullptr) found.took = last->at - gather->at;
+  if (whole && gather != nullptr) {
+    found.took = last->at - gather->at;
+    if (gather->what.reason != Reason::member_leaves) {
+      found.trigger += failed_joins(window, found.members) + lossy_links(window);
+    }
+  }
   for (const FlightRecord& one : window) {
-    if (one.what.event == TraceEvent::member_departed)
-      found.changes.push_back({one.what.processor, false, why_left(window, one)});
+    if (one.what.event == TraceEvent::member_departed) {
+      const Processor& member = one.what.processor;
+      found.changes.push_back({member, false, why_left(window, one) + link_of(window, member)});
+    }
   }
   for (const FlightRecord& one : window) {
     if (one.what.event == TraceEvent::member_joined)

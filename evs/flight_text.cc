@@ -79,6 +79,36 @@ std::string why_came(const TraceRecord& joined) {
   }
 }
 
+std::string link_in_words(const TraceRecord& lossy) {
+  std::string text = number(lossy.sequence) + "% loss in";
+  if (lossy.index != kUnknownLoss) text += ", " + number(lossy.index) + "% out";
+  if (lossy.span != kNever) text += ", round trip " + in_words(lossy.span);
+  return text;
+}
+
+DropOut drop_out(Reason reason) {
+  switch (reason) {
+    case Reason::bad_links:
+      return {"bad_links", "it disrupted the ring while its links were worse than the majority's"};
+    case Reason::silent:
+      return {"silent", "it did not answer in time"};
+    case Reason::started_anew:
+      return {"restarted", "its daemon restarted"};
+    case Reason::said_so:
+      return {"shut_down", "it was shut down"};
+    case Reason::refuses_me:
+      return {"accused_this_node", "it declared this node failed"};
+    case Reason::told:
+      return {"reported", "another member declared it failed"};
+    case Reason::token_stops:
+      return {"token_lost", "the token did not reach it"};
+    case Reason::fails_to_receive:
+      return {"not_receiving", "it did not receive the ring's messages"};
+    default:
+      return {"unknown", "it dropped out of the ring"};
+  }
+}
+
 std::string describe(const std::vector<NodeId>& nodes, const TraceRecord& record) {
   const std::string who = is_about_one(record) ? name_of(record.processor.node) : "";
   const std::string teller =
@@ -115,6 +145,8 @@ std::string describe(const std::vector<NodeId>& nodes, const TraceRecord& record
       return number(record.sequence) + " packets sent again in " + in_words(record.span);
     case TraceEvent::stranger_barred:
       return who + " is not heard for a while";
+    case TraceEvent::link_lossy:
+      return who + ": " + link_in_words(record);
     default:
       return "";
   }

@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "base/ids.h"
@@ -30,5 +31,15 @@ bool is_about_one(const TraceRecord& record);
 std::string not_heard(const TraceRecord& departed);
 std::string sent_again(const TraceRecord& lost);
 std::string why_came(const TraceRecord& joined);
+
+// The measurements of a link_lossy record, such as "75% loss in, 0% out, round trip 210us".
+std::string link_in_words(const TraceRecord& lossy);
+
+// Why a node dropped out of the ring. Programs and metrics rely on the keywords.
+struct DropOut {
+  std::string_view keyword;
+  std::string_view clause;
+};
+DropOut drop_out(Reason reason);
 
 }  // namespace evs

@@ -13,6 +13,13 @@ namespace {
 constexpr std::uint64_t kManyAgain = 200;
 constexpr Duration kManyAgainWithin = std::chrono::seconds(1);
 
+// A pause that is long enough to lose the token costs a link more than this.
+constexpr std::uint8_t kLossyPercent = 5;
+
+bool is_lossy(const LinkStatus& link) {
+  return std::max(link.loss_in_percent, link.loss_out_percent.value_or(0)) >= kLossyPercent;
+}
+
 }  // namespace
 
 std::uint32_t Member::mask_of(const std::vector<Processor>& processors) const {
@@ -76,7 +83,22 @@ void Member::tell_acknowledgement(TraceEvent event, const Ring& ring, std::size_
   trace(record);
 }
 
+// Lossy links are recorded for all old members and all failed candidates. A node can break a ring
+// and still be in the next one, and it can break a ring by a failed attempt to join it.
 void Member::tell_departed(const std::vector<Processor>& departed) {
+  for (const PeerStatus& peer : status(now_).peers) {
+    std::optional<Processor> involved = peer.member;
+    for (const auto& [processor, failed] : candidates_.sets()) {
+      if (!involved && failed && processor.node == peer.node) involved = processor;
+    }
+    if (!involved || !peer.link || !is_lossy(*peer.link)) continue;
+    TraceRecord record{TraceEvent::link_lossy, ring_->id};
+    record.processor = *involved;
+    record.sequence = peer.link->loss_in_percent;
+    record.index = peer.link->loss_out_percent ? *peer.link->loss_out_percent : kUnknownLoss;
+    record.span = peer.link->round_trip.value_or(kNever);
+    trace(record);
+  }
   for (const Processor& processor : departed) {
     const auto at = std::lower_bound(ring_->members.begin(), ring_->members.end(), processor);
     const Sequence acknowledged =

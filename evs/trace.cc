@@ -52,6 +52,8 @@ std::string_view to_string(TraceEvent event) {
       return "stranger_barred";
     case TraceEvent::left:
       return "left";
+    case TraceEvent::link_lossy:
+      return "link_lossy";
   }
   return "unknown";
 }

@@ -40,6 +40,11 @@ enum class TraceEvent : std::uint8_t {
   retransmissions,         // `sequence` packets were sent again in `span`: unusually many.
   stranger_barred,         // `processor`
   left,
+
+  // The link to `processor`, an old member or a failed candidate, lost `sequence` percent of its
+  // heartbeats inbound and `index` percent outbound (or kUnknownLoss). `span` is the round trip, or
+  // kNever.
+  link_lossy,
 };
 
 std::string_view to_string(TraceEvent event);
@@ -85,6 +90,8 @@ std::string_view to_string(Reason reason);
 
 // The value of `span` for what has never been.
 constexpr base::Duration kNever = base::Duration::max();
+
+constexpr std::uint32_t kUnknownLoss = 0xffffffff;
 
 struct TraceRecord {
   TraceEvent event{};

@@ -8,6 +8,7 @@
 #include "evs/flight_text.h"
 #include "evs/node_status.h"
 #include "tests/unit/evs/formed_ring.h"
+#include "tests/unit/has.h"
 
 namespace evs {
 namespace {
@@ -443,6 +444,131 @@ TEST_CASE("a ring that forms again with the same members has a cause and no chan
   CHECK(ask(ring, 1).changed);
   CHECK(ask(ring, 1).changes.empty());
   CHECK(ask(ring, 2).changes.empty());
+}
+
+// Forms a ring of all nodes, and runs it until each link has a full history of heartbeats.
+void form_with_heartbeats(TestRing& ring) {
+  ring.config.heartbeats = true;
+  form(ring);
+  ring.run_for(seconds(4));
+}
+
+TEST_CASE("every healthy node names the member that loses most datagrams") {
+  for (std::uint64_t seed = 1; seed <= 10; ++seed) {
+    CAPTURE(seed);
+    TestRing ring(3);
+    form_with_heartbeats(ring);
+    base::Random random(seed);
+    ring.fate = [&](Number from, Number to, const Message&) {
+      return (from == 3 || to == 3) && random.chance(3, 4) ? Fate::drop : Fate::deliver;
+    };
+    for (int i = 0; i < 2000 && !ring.formed({1, 2}); ++i) {
+      CHECK(ring.multicast(1, Service::safe, "work"));
+      ring.run_for(milliseconds(5));
+    }
+    REQUIRE(ring.formed({1, 2}));
+    for (Number number : {1U, 2U}) {
+      const std::string trigger = ask(ring, number).trigger;
+      CAPTURE(trigger);
+      CHECK(has(trigger, "; the link to node 3 had "));
+      CHECK(has(left(ring, number, 3), "; the link to it had "));
+    }
+  }
+}
+
+TEST_CASE("a member that breaks the ring and stays in it is named") {
+  TestRing ring(3);
+  form_with_heartbeats(ring);
+  ring.stop(3);
+  REQUIRE(ring.run_until([&] { return ring.node(1).state() == NodeState::gather; }));
+  ring.go_on(3);
+  REQUIRE(ring.run_until([&] { return ring.formed({1, 2, 3}); }));
+  const Explanation explained = ask(ring, 1);
+  CAPTURE(explained.trigger);
+  CHECK(explained.changes.empty());
+  CHECK(has(explained.trigger, "; the link to node 3 had "));
+}
+
+TEST_CASE("a node that breaks the ring by a failed attempt to join it is named") {
+  TestRing ring(3);
+  form_with_heartbeats(ring);
+  ring.cut_off(3);
+  REQUIRE(ring.run_until([&] { return ring.formed({1, 2}) && ring.formed({3}); }));
+  ring.mend_all();
+  REQUIRE(ring.run_until([&] { return ring.node(1).state() == NodeState::gather; }));
+  ring.cut_off(3);
+  REQUIRE(ring.run_until([&] { return ring.formed({1, 2}); }));
+  for (Number number : {1U, 2U}) {
+    const Explanation explained = ask(ring, number);
+    CAPTURE(explained.trigger);
+    CHECK(explained.changes.empty());
+    CHECK(has(explained.trigger, "; node 3 failed to join; the link to node 3 had "));
+  }
+}
+
+TEST_CASE("no link is blamed if none lost heartbeats") {
+  TestRing ring(3);
+  form_with_heartbeats(ring);
+  ring.form_anew(2);
+  ring.run_for(seconds(1));
+  CHECK(told(ring, 1, TraceEvent::link_lossy).empty());
+  CHECK(ask(ring, 1).trigger == "node 2 asked for a new ring");
+}
+
+// Explains a change that consists of these records.
+Explanation explain_change(std::vector<TraceRecord> events) {
+  events.insert(events.begin(), TraceRecord{TraceEvent::install_regular, {}});
+  events.push_back(events.front());
+  std::vector<FlightRecord> records;
+  for (const TraceRecord& event : events) records.push_back({records.size() + 1, {}, {}, 1, event});
+  return explain(kThreeNodes, records);
+}
+
+TEST_CASE("the reason for a change names the sick node and its link") {
+  TraceRecord gather = about(3, TraceEvent::enter_gather);
+  TraceRecord failed = about(3);
+  TraceRecord lossy = about(3, TraceEvent::link_lossy);
+  lossy.sequence = 75;
+  lossy.span = milliseconds(2);
+  const TraceRecord departed = about(3, TraceEvent::member_departed);
+
+  SUBCASE("on the node that removed it") {
+    gather.reason = failed.reason = Reason::bad_links;
+    const Explanation explained = explain_change({failed, gather, lossy, departed});
+    CHECK(explained.trigger ==
+          "node 3 held up the ring while its links were worse than the majority's; the link to "
+          "node 3 had 75% loss in, 0% out, round trip 2ms");
+    CHECK(why(explained, 3, false) ==
+          "it disrupted the ring while its links were worse than the majority's; the link to it "
+          "had 75% loss in, 0% out, round trip 2ms");
+  }
+  SUBCASE("unless the node left on purpose") {
+    gather.reason = Reason::member_leaves;
+    failed.reason = Reason::said_so;
+    const Explanation explained = explain_change({gather, failed, lossy, departed});
+    CHECK(explained.trigger == "node 3 took its leave");
+    CHECK(why(explained, 3, false) == "it said so");
+  }
+  SUBCASE("on a node that only received a Join") {
+    gather = about(2, TraceEvent::enter_gather);
+    gather.reason = Reason::join_came;
+    failed.reason = Reason::told;
+    failed.teller = base::NodeId{2};
+    CHECK(explain_change({gather, failed, departed}).trigger ==
+          "node 2 asked for a new ring without node 3");
+    lossy.index = kUnknownLoss;
+    lossy.span = kNever;
+    CHECK(explain_change({gather, failed, lossy, departed}).trigger ==
+          "node 2 asked for a new ring without node 3; the link to node 3 had 75% loss in");
+    CHECK(explain_change({gather, about(2, TraceEvent::link_lossy), lossy}).trigger ==
+          "node 2 asked for a new ring; the links to nodes 2 and 3 were losing heartbeats");
+    CHECK(explain_change({gather, about(2, TraceEvent::member_joined)}).trigger ==
+          "node 2 asked to join the ring");
+    CHECK(explain_change({gather, about(3, TraceEvent::member_joined)}).trigger ==
+          "node 2 asked for a new ring with node 3");
+    CHECK(explain_change({gather, failed, failed, lossy}).trigger ==
+          "node 2 asked for a new ring; node 3 failed to join; the link to node 3 had 75% loss in");
+  }
 }
 
 TEST_CASE("what is not recorded is called not known") {
