@@ -16,7 +16,7 @@ using Format = std::uint16_t;
 using ProtocolVersion = std::uint16_t;
 
 inline constexpr Format kNewestFormat = 7;
-inline constexpr ProtocolVersion kNewestProtocolVersion = 5;
+inline constexpr ProtocolVersion kNewestProtocolVersion = 6;
 
 struct Feature {
   Format format;
@@ -67,6 +67,9 @@ inline constexpr Feature heartbeats{7, 1, "heartbeats"};
 // An epoch begins as soon as a majority has written it. An older node would report that it has no
 // vote whenever its write is not among the first.
 inline constexpr Feature prompt_epochs{7, 1, "epochs that do not wait for slow disks"};
+
+// The daemon reports the quality of its links and the nodes on probation.
+inline constexpr Feature link_health{1, 6, "the health of links"};
 
 }  // namespace feature
 

@@ -62,6 +62,7 @@ const base::Feature* feature_of(const protocol::Request& question) {
   if (std::holds_alternative<protocol::EvsProcessesQuery>(question)) {
     return &base::feature::process_groups;
   }
+  if (std::holds_alternative<protocol::HealthQuery>(question)) return &base::feature::link_health;
   return nullptr;
 }
 

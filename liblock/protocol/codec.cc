@@ -70,6 +70,7 @@ template <> constexpr std::uint8_t kType<NameMember> = 55;
 template <> constexpr std::uint8_t kType<EvsPosted> = 56;
 template <> constexpr std::uint8_t kType<Capabilities> = 57;
 template <> constexpr std::uint8_t kType<ConfirmHold> = 58;
+template <> constexpr std::uint8_t kType<HealthQuery> = 59;
 template <> constexpr std::uint8_t kType<Welcome> = 65;
 template <> constexpr std::uint8_t kType<Refused> = 66;
 template <> constexpr std::uint8_t kType<Reply> = 67;
@@ -119,6 +120,7 @@ template <> constexpr std::uint8_t kType<NodeAnswer> = 111;
 template <> constexpr std::uint8_t kType<Keys> = 112;
 template <> constexpr std::uint8_t kType<Names> = 113;
 template <> constexpr std::uint8_t kType<Margin> = 114;
+template <> constexpr std::uint8_t kType<Health> = 115;
 
 // A message that has grown has a second type for its new form: a program that does not know the new
 // one takes the old one as it always was.
@@ -175,6 +177,9 @@ static_assert(kMembersMax * (64 + kTextBytesMax) < kResponseBytesMax);
 static_assert(64 + kMembersMax * (8 + base::kNodeNameBytesMax) < kResponseBytesMax);
 static_assert(64 + kTextBytesMax + kMembersMax * (12 + 16 + kTextBytesMax) < kResponseBytesMax);
 static_assert(64 + kMetersMax * (64 + kTextBytesMax + 2 * kMeterStepsMax * 8) < kResponseBytesMax);
+static_assert(64 + kMembersMax * (64 + 2 * kTextBytesMax) +
+                  kHealthCountersMax * (16 + kTextBytesMax) <
+              kResponseBytesMax);
 static_assert(kRingEventsMax * (80 + 2 * kTextBytesMax) < kResponseBytesMax);
 static_assert(64 + 3 * kMembersMax * 12 < kResponseBytesMax);
 static_assert(128 + 2 * kViewProcessesMax * (18 + kProcessNameBytesMax) < kEvsFrameBytesMax);

@@ -16,7 +16,7 @@
 // `arrived` counts as answered, too; the outcome is confirmed by a message of its own.
 //
 // The messages that carry the work are in lock_messages.h, barrier_messages.h, query_messages.h,
-// ring_queries.h, watch_messages.h and evs_messages.h.
+// ring_queries.h, health_messages.h, watch_messages.h and evs_messages.h.
 #pragma once
 
 #include <array>
@@ -27,6 +27,7 @@
 
 #include "liblock/protocol/barrier_messages.h"
 #include "liblock/protocol/evs_messages.h"
+#include "liblock/protocol/health_messages.h"
 #include "liblock/protocol/lock_messages.h"
 #include "liblock/protocol/member_messages.h"
 #include "liblock/protocol/node_messages.h"
@@ -148,7 +149,7 @@ using Request =
                  BarrierDelete, BarrierConfirm, BarrierMore, BarriersQuery, LastCallQuery,
                  ClusterQuery, ChangeMember, MetersQuery, UnderRights, RulesQuery, EvsEnter,
                  EvsExit, EvsFollow, EvsProcessesQuery, StopNode, ChangeKey, KeysQuery, NamesQuery,
-                 NameMember, EvsPosted, Capabilities, ConfirmHold>;
+                 NameMember, EvsPosted, Capabilities, ConfirmHold, HealthQuery>;
 
 // ---- Daemon to client ----
 
@@ -256,6 +257,6 @@ using Response =
                  LockspaceWatched, ConfigurationWatched, QuorumWatched, BarrierOutcome,
                  BarriersPage, LastCall, ClusterView, ChangeAnswer, Meters, HoldSettled, Lent,
                  Rules, EvsDenied, EvsView, EvsSettled, EvsQuorum, EvsProcesses, NodeAnswer, Keys,
-                 Names, Margin>;
+                 Names, Margin, Health>;
 
 }  // namespace liblock::protocol

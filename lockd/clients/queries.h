@@ -82,6 +82,9 @@ class Queries {
   liblock::protocol::Why answer(Instant now, const liblock::protocol::WhyQuery& query) const {
     return lockd::answer(now, config_.ring, query);
   }
+  liblock::protocol::Health answer(Instant now, const liblock::protocol::HealthQuery& query) const {
+    return lockd::answer(now, config_.ring, query);
+  }
 
   // For the victim.
   liblock::protocol::Deadlock describe(const dlm::Deadlock& deadlock) const;

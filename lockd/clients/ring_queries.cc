@@ -36,6 +36,24 @@ std::string text_of(std::string text) {
   return text;
 }
 
+protocol::PeerLink link_of(base::NodeId node, const evs::LinkStatus& from) {
+  protocol::PeerLink link;
+  link.node = node;
+  link.grade = static_cast<protocol::LinkGrade>(from.grade);
+  link.loss_in_percent = from.loss_in_percent;
+  link.loss_out_percent = from.loss_out_percent;
+  if (from.round_trip) link.round_trip = not_negative(*from.round_trip);
+  link.other_timeouts = from.other_timeouts;
+  return link;
+}
+
+protocol::PeerProbation probation_of(base::NodeId node, const evs::ProbationStatus& from) {
+  const evs::DropOut cause = evs::drop_out(from.reason);
+  return {node,           std::string(cause.keyword), std::string(cause.clause),
+          from.relapses,  not_negative(from.elapsed), not_negative(from.remaining),
+          from.blocked_by};
+}
+
 }  // namespace
 
 protocol::RingStatus answer(base::Instant now, const RingQueriesConfig& config,
@@ -110,6 +128,24 @@ protocol::Why answer(base::Instant now, const RingQueriesConfig& config,
     if (answer.changes.size() == protocol::kMembersMax) break;
     answer.changes.push_back({change.processor, change.came, text_of(change.why)});
   }
+  return answer;
+}
+
+protocol::Health answer(base::Instant now, const RingQueriesConfig& config,
+                        const protocol::HealthQuery& query) {
+  protocol::Health answer;
+  answer.query = query.query;
+  if (config.node == nullptr) return answer;
+  for (const evs::PeerStatus& peer : config.node->status(now).peers) {
+    if (peer.link) answer.links.push_back(link_of(peer.node, *peer.link));
+    if (peer.probation) answer.probation.push_back(probation_of(peer.node, *peer.probation));
+  }
+  const evs::Statistics& counted = config.node->statistics();
+  answer.counters = {{"ring_heartbeats_sent", counted.heartbeats_sent},
+                     {"ring_heartbeats_received", counted.heartbeats_received},
+                     {"ring_heartbeats_late", counted.heartbeats_late},
+                     {"ring_heartbeats_other_interval", counted.heartbeats_other_interval},
+                     {"ring_sick_nodes_removed", counted.sick_nodes_removed}};
   return answer;
 }
 

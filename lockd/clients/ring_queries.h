@@ -29,5 +29,7 @@ liblock::protocol::RingLogPage answer(base::Instant now, const RingQueriesConfig
                                       const liblock::protocol::RingLogQuery& query);
 liblock::protocol::Why answer(base::Instant now, const RingQueriesConfig& config,
                               const liblock::protocol::WhyQuery& query);
+liblock::protocol::Health answer(base::Instant now, const RingQueriesConfig& config,
+                                 const liblock::protocol::HealthQuery& query);
 
 }  // namespace lockd

@@ -362,6 +362,7 @@ void of_requests(Seeds& seeds) {
        EvsGroupsQuery{8, group},
        EvsProcessesQuery{8, {group, kThree, 7}},
        MetersQuery{9},
+       HealthQuery{9},
        UnderRights{RequestId{9}},
        Capabilities{RequestId{9}, true, true},
        ConfirmHold{RequestId{9}},

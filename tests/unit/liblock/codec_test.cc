@@ -65,6 +65,7 @@ std::vector<Request> requests() {
       RingStatusQuery{7},
       RingLogQuery{8, 99},
       WhyQuery{9, 3},
+      HealthQuery{9},
       DeadlockQuery{10, 2},
       LastCallQuery{10, SessionId{7}},
       MetersQuery{10},
@@ -179,6 +180,13 @@ std::vector<Response> responses(bool full) {
   Why why{10, true, {5, NodeId{1}, 6}, base::Duration{7}, base::Duration{8}, longest, {}, {}};
   why.members.assign(count(kMembersMax), NodeId{4});
   why.changes.assign(count(kMembersMax), WhyMember{kProcessor, true, longest});
+  Health health{11, {}, {}, {}};
+  health.links.assign(count(kMembersMax),
+                      {NodeId{2}, LinkGrade::steady, 3, 4, base::Duration{5}, true});
+  health.links.back() = {NodeId{3}, LinkGrade::down, 100, std::nullopt, std::nullopt, false};
+  health.probation.assign(count(kMembersMax), {NodeId{3}, longest, longest, 4, base::Duration{5},
+                                               base::Duration{6}, NodeId{7}});
+  health.counters.assign(count(kHealthCountersMax), Counter{longest, 8});
   const LockspaceState lockspace{std::string(kLockspaceBytesMax, 's'), 5, true, slots, slots};
   const std::vector<NodeId> nodes(count(kMembersMax), NodeId{4});
   BarrierOutcome outcome{RequestId{7},
@@ -282,6 +290,7 @@ std::vector<Response> responses(bool full) {
       ring,
       log,
       why,
+      health,
       outcome,
       barriers,
       detailed};

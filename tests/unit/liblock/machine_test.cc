@@ -790,6 +790,21 @@ TEST_CASE("an older daemon gets no message about names of nodes") {
   }
 }
 
+TEST_CASE("an older daemon is not asked for the health of its links") {
+  ClientConfig config;
+  config.query_only = true;
+  for (const std::uint16_t version :
+       {base::feature::cached_locks.version, base::feature::link_health.version}) {
+    Wire wire(config);
+    REQUIRE(wire.machine.query(wire.now, protocol::HealthQuery{}).has_value());
+    wire.connect();
+    wire.welcome(false, 7, version);
+    const bool knows = version == base::feature::link_health.version;
+    CHECK(std::holds_alternative<protocol::HealthQuery>(wire.sent.back()) == knows);
+    CHECK(wire.all_events<QueryAnswered>().size() == (knows ? 0U : 1U));
+  }
+}
+
 TEST_CASE("questions are answered, and asked again after a reconnect") {
   ClientConfig config;
   config.query_only = true;

@@ -311,6 +311,7 @@ TEST_CASE("without a ring below there is nothing to tell") {
   CHECK(answer(now, {}, protocol::RingLogQuery{4, 0}).events.empty());
   CHECK_FALSE(answer(now, {}, protocol::WhyQuery{5, 0}).changed);
   CHECK(answer(now, {}, protocol::WhyQuery{5, 0}).query == 5);
+  CHECK(answer(now, {}, protocol::HealthQuery{6}) == protocol::Health{6, {}, {}, {}});
 }
 
 TEST_CASE_FIXTURE(Fixture, "the ring's status has what the member and its driver know") {
