@@ -99,6 +99,7 @@ ringlock_library(lockd_shell
     shell/log/event_log.cc
     shell/log/evs_trace.cc
     shell/log/network_log.cc
+    shell/log/probation_log.cc
     shell/log/log.cc
     shell/ring/name_resolver.cc
     shell/ring/ring_addresses.cc

@@ -308,6 +308,7 @@ void Service::before_waiting() {
   steward_->attend(now);
   advice_->attend(now);
   watch_disk(now);
+  probation_log_.attend(now, member_->node());
   write_events();
   shed_memory(now);
   obey();

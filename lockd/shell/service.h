@@ -29,6 +29,7 @@
 #include "lockd/shell/log/evs_trace.h"
 #include "lockd/shell/log/log.h"
 #include "lockd/shell/log/network_log.h"
+#include "lockd/shell/log/probation_log.h"
 #include "lockd/shell/ring/ring_steward.h"
 
 namespace lockd {
@@ -123,6 +124,7 @@ class Service : private evs::net::Member::Listener, private ClientServer::Listen
   std::optional<RingSteward> steward_;
   std::optional<AdviceLog> advice_;
   std::optional<SlowDiskLog> slow_disks_;
+  ProbationLog probation_log_{log_};
   std::unique_ptr<ClientServer> clients_;
   std::unique_ptr<AgentListener> agents_;  // Null: none is let in.
   std::optional<DlmTree> tree_;

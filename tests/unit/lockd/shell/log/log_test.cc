@@ -14,6 +14,7 @@
 #include "lockd/shell/log/evs_trace.h"
 #include "lockd/shell/log/log.h"
 #include "lockd/shell/log/network_log.h"
+#include "lockd/shell/log/probation_log.h"
 #include "tests/unit/lockd/lives.h"
 
 namespace lockd {
@@ -135,6 +136,11 @@ struct Fixture {
   std::string told(base::Duration now, Passage passage) {
     path.passage = passage;
     log_of_paths.attend(now, {path});
+    return written();
+  }
+
+  // Returns the new text in the log, without the time of its first line.
+  std::string written() {
     std::array<char, 4096> text{};
     const ssize_t size = read(ends[0], text.data(), text.size());
     const std::string line(text.data(), size > 0 ? static_cast<std::size_t>(size) : 0);
@@ -179,6 +185,44 @@ TEST_CASE("if no size fits it is for the network to be mended") {
   fixture.path.fits = 0;
   CHECK(fixture.told(0s, Passage::narrow).find("advice=\"look after the network") !=
         std::string::npos);
+}
+
+TEST_CASE("the log has one line when a probation begins and one when it ends") {
+  Fixture fixture;
+  ProbationLog probation(fixture.log);
+  evs::PeerStatus peer;
+  peer.node = base::NodeId{3};
+  const auto logged = [&](base::Duration now) {
+    probation.update(now, {peer});
+    return fixture.written();
+  };
+  CHECK(logged(1s).empty());
+  peer.probation.emplace().reason = evs::Reason::said_so;
+  CHECK(
+      logged(2s).starts_with("info     a node is on probation node=3 cause=\"it was shut down\""));
+  CHECK(logged(3s).empty());
+  peer.probation->elapsed = 18s;
+  CHECK(logged(20s).empty());
+  peer.probation.reset();
+  CHECK(logged(21s).empty());  // The node may rejoin, but it has not done so yet.
+  peer.member.emplace();
+  CHECK(logged(22s) == "info     a node is no longer on probation node=3 after=20s\n");
+  CHECK(logged(23s).empty());
+  peer.member.reset();
+
+  SUBCASE("a relapse is a warning") {
+    peer.probation.emplace().relapses = 1;
+  }
+  SUBCASE("bad links are a warning") {
+    peer.probation.emplace().reason = evs::Reason::bad_links;
+  }
+  CHECK(logged(24s).starts_with("warning  a node is on probation node=3 "));
+
+  // The node was admitted and dropped out again between two calls.
+  ++peer.probation->relapses;
+  const std::string lines = logged(25s);
+  CHECK(lines.starts_with("info     a node is no longer on probation node=3 "));
+  CHECK(lines.find("warning  a node is on probation node=3 ") != std::string::npos);
 }
 
 TEST_CASE("a machine with the id of another one is named, and one that has just started is not") {
