@@ -7,6 +7,7 @@ ringlock_library(lockctl_parts
     lockctl/ask/deadlocks.cc
     lockctl/ask/evs_text.cc
     lockctl/ask/happenings.cc
+    lockctl/ask/health.cc
     lockctl/ask/leader.cc
     lockctl/ask/lists.cc
     lockctl/ask/members.cc
@@ -82,7 +83,7 @@ ringlock_program(lockctl
 set_target_properties(lockctl PROPERTIES PORTABLE ON)
 
 # Metrics, health checks and the live page, with its files inside.
-set(page_files live.html live.css live.js live_words.js lock_table.js dom.js locks.js network.js page.css)
+set(page_files live.html live.css live.js live_words.js health.js lock_table.js dom.js locks.js network.js page.css)
 list(TRANSFORM page_files PREPEND ${CMAKE_CURRENT_SOURCE_DIR}/page/ OUTPUT_VARIABLE page_paths)
 list(JOIN page_files "," page_names)
 add_custom_command(OUTPUT files.cc

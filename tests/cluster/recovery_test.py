@@ -8,6 +8,7 @@ has restarted anything.
 import contextlib
 import json
 import os
+import re
 import resource
 import signal
 
@@ -15,6 +16,7 @@ import bad_input_harness as h
 import machines
 from bad_input_harness import check, wait_until
 from members_harness import site
+from relay_test import RelayedCluster
 
 
 def disks_are_full_for_a_while():
@@ -238,6 +240,35 @@ def a_daemon_that_stands_still():
             check(text.startswith("it is back (boot ") and "it was cut off, or stood still" in text, text)
 
 
+def a_daemon_with_a_bad_network():
+    with RelayedCluster(3) as cluster:
+        def link(node, verb, to):
+            return next((one for one in ask(cluster, node, verb)["links"] if one["node"] == to), {})
+
+        wait_until(lambda: link(1, "status", 3).get("grade") == "steady", "the link to node 3 is steady")
+        check(cluster.counter(1, "ring_heartbeats_received") > 0, "heartbeats are counted")
+        logged = len(cluster.log(1))
+        cluster.relay.ask("set 3 * loss=90")
+        for node in (1, 2):
+            for verb in ("status", "members", "why"):
+                wait_until(lambda n=node, v=verb: [one["node"] for one in ask(cluster, n, v)["probation"]] == [3],
+                           f"{verb} on node {node} lists the probation")
+                wait_until(lambda n=node, v=verb: "node 3 has been on probation for " in cluster.lockctl(n, v).stdout,
+                           f"{verb} on node {node} explains it")
+            wait_until(lambda n=node: link(n, "members", 3)["loss_in_percent"] > 50, "the loss is shown")
+            wait_until(lambda n=node: link(n, "why", 3 - n)["round_trip_seconds"] is not None, "a round trip is shown")
+            removal = next(one for one in changes(cluster, node) if one["nodes"] == [1, 2])
+            check(re.search(r"the links? to nodes? (\d and )?3 ", removal["trigger"]), f"node 3 is named: {removal}")
+
+        cluster.relay.ask("reset")
+        wait_until(lambda: cluster.status(1)["votes"] == 3 and not cluster.status(1)["probation"], "node 3 is back")
+
+        def log_is_balanced():
+            lines = re.findall(r"a node is (no longer )?on probation node=3", cluster.log(1)[logged:])
+            return lines and lines == ["", "no longer "] * (len(lines) // 2)
+        wait_until(log_is_balanced, "the log has one line for each beginning and each end")
+
+
 def a_daemon_that_is_new():
     """The third one starts for the first time when the others are a ring already."""
     with h.Cluster(3) as cluster:
@@ -275,4 +306,5 @@ if __name__ == "__main__":
     machines.enter()
     h.main({"recovery": [disks_are_full_for_a_while, it_is_told_whether_locks_are_granted,
                          another_key_or_cipher_is_told_on_both_sides, large_datagrams_get_lost],
-            "why": [a_daemon_that_is_killed, a_daemon_that_ends, a_daemon_that_stands_still, a_daemon_that_is_new, the_log]})
+            "why": [a_daemon_that_is_killed, a_daemon_that_ends, a_daemon_that_stands_still, a_daemon_with_a_bad_network,
+                    a_daemon_that_is_new, the_log]})

@@ -99,6 +99,8 @@ def what_it_tells():
         check("backup" not in text, "names are no labels")
         check((web.metric("up"), web.metric("ready"), web.metric("votes")) == (1, 1, 3), text)
         check(web.metric("lock_wait_seconds_count") == 2, text)
+        h.wait_until(lambda: 'ringlock_link_round_trip_seconds{member="2"} ' in web.get("metrics")[1], "a round trip")
+        check(web.metric("heartbeats_received_total") > 0, "heartbeats are counted")
 
         check(web.get("health/live") == web.get("health/ready") == (200, "ok\n"), "well")
         locks = web.api("locks?sort=held")
@@ -211,6 +213,7 @@ def the_live_page():
         for width, dark in ((1440, False), (360, False), (1440, True)):
             page.open(web.address, width=width, dark=dark)
             page.wait_for("return document.querySelectorAll('.lock-table li').length === 2", "two locks")
+            page.wait_for("return document.querySelectorAll('.links tbody tr').length === 2", "two links")
             check(HOSTILE in page.text(".lock-table"), "names stay text")
             check(page.overlaps() == [], f"{width}: {page.overlaps()}")
             page.picture(f"live-{width}{'-dark' if dark else ''}")
@@ -225,6 +228,11 @@ def the_live_page():
         cluster.tool("kill", cluster.folder, "2")
         page.wait_for("return document.querySelector('.members').innerText.includes('absent')", "a member is gone")
         page.wait_for("return document.querySelector('.happenings').innerText.includes('Node 2 left the ring')", "it says so")
+        page.wait_for("return document.querySelector('.probation').innerText.includes('Node 2 has been on')", "probation")
+        page.wait_for("return /Node 2\\s+down\\s+\\d+ %/.test(document.querySelector('.links').innerText)", "its link is down")
+        page.picture("live-probation")
+        check(page.overlaps() == [], f"{page.overlaps()}")
+        check(web.metric('member_on_probation{member="2"}') == 1, "the metrics show the probation")
         cluster.tool("kill", cluster.folder, "3")
         page.wait_for("return document.querySelector('h1').innerText === 'No locks are granted here'", "no quorum")
         page.picture("live-no-quorum")

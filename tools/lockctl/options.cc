@@ -123,6 +123,10 @@ class Parser {
     show_->add_option("NAME", show_options_.name, "The lock")->required()->check(checked_name);
     add_lockspace(show_);
     status_ = app_.add_subcommand("status", "This machine's daemon and its cluster");
+    status_->footer(
+        "The last table shows each link of this node: its grade (steady, usable, poor or down),\n"
+        "the share of heartbeats lost in each direction, and the round trip. Lines below it name\n"
+        "the nodes on probation, which dropped out and may rejoin when their links are good.");
     auto* ring = status_->add_flag("--ring", status_options_.ring,
                                    "The ring in detail: its members, its counters");
     status_->add_flag("--counters", status_options_.counters, "All counters too")->excludes(ring);
@@ -138,6 +142,7 @@ class Parser {
         "its state_dir: in ring-log.1, or in .2 to .4 if there was one.");
     why_ =
         app_.add_subcommand("why", "Who waits for a lock, and why; or why the ring changed last");
+    why_->footer("Without NAME it also shows the links of this node and the nodes on probation.");
     auto* name = why_->add_option("NAME", why_options_.name,
                                   "The lock; without it, the ring and its last change");
     name->check(checked_name);

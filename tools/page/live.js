@@ -2,6 +2,7 @@
 // /api/v1/ once a second while somebody looks at it. The server searches, sorts and pages.
 
 import { element } from "./dom.js";
+import { linkRows, probationNotes, shownLinks, shownProbation } from "./health.js";
 import { LockTable } from "./lock_table.js";
 import { networkPicture } from "./network.js";
 import { ago, ask, count, nodesInWords } from "./live_words.js";
@@ -77,6 +78,9 @@ function shownMembers(members) {
     ({ node, self, state, votes, address, last_seen: state === "absent" ? (seconds === null ? null : Math.floor(seconds / 60)) : 0 }));
 }
 
+const linkTable = new Part("table", { class: "links", "aria-label": "Links from this node" }, linkRows);
+const probation = new Part("div", { class: "probation" }, probationNotes);
+
 const advice = new Part("p", { class: "note" }, (text) => text);
 
 // ---- What happens ----
@@ -105,7 +109,7 @@ const section = (title, ...parts) => element("section", { class: "card" }, eleme
 document.body.append(element("main", {},
   silence, state.element, numbers.element,
   element("div", { class: "cards" },
-    section("Members", picture.element, memberList.element, advice.element),
+    section("Members", picture.element, memberList.element, probation.element, linkTable.element, advice.element),
     section("What happens", happeningList.element, element("h3", {}, "Last changes of the ring"), changeList.element)),
   section("Locks", locks.element)));
 
@@ -118,6 +122,8 @@ async function refresh() {
   numbers.show(numbersOf(status));
   picture.show(networkOf({ members: members.members, status }));
   memberList.show(shownMembers(members.members));
+  probation.show(shownProbation(members.probation));
+  linkTable.show(shownLinks(members.links));
   advice.show(members.waits ?? "");
   changeList.show(shownChanges(changes.changes));
   const news = await ask("events", { after: last });

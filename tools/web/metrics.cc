@@ -38,6 +38,15 @@ constexpr Row kCounters[] = {
     {"ring_packets_sent", "ring_packets_sent_total", "Packets of the ring sent by this node."},
     {"ring_packets_retransmitted", "ring_packets_retransmitted_total",
      "Packets of the ring sent again by this node."},
+    {"ring_heartbeats_sent", "heartbeats_sent_total", "Heartbeats that this node has sent."},
+    {"ring_heartbeats_received", "heartbeats_received_total",
+     "Heartbeats that this node has received."},
+    {"ring_heartbeats_late", "heartbeats_late_total",
+     "Heartbeats that arrived late or more than once."},
+    {"ring_heartbeats_other_interval", "heartbeats_other_interval_total",
+     "Heartbeats from nodes with different time-outs."},
+    {"ring_sick_nodes_removed", "sick_nodes_removed_total",
+     "Times that this node removed another from the ring because of its bad links."},
     {"datagrams_received", "datagrams_received_total", "Datagrams received."},
     {"datagrams_dropped", "datagrams_dropped_total", "Datagrams dropped for want of room."},
     {"datagrams_not_sent", "datagrams_not_sent_total", "Datagrams that the network refused."},
@@ -121,6 +130,56 @@ void add_disk(Exposition& out, const protocol::Status& status) {
             seconds(std::chrono::microseconds(found->value)));
 }
 
+void add_links(Exposition& out, const std::vector<protocol::PeerLink>& links) {
+  if (links.empty()) return;
+  constexpr double kPercent = 100;
+  out.metric("link_grade", MetricType::gauge,
+             "The quality of the link to the member: 0 down, 1 poor, 2 usable, 3 steady.");
+  for (const protocol::PeerLink& link : links) {
+    out.sample(static_cast<std::uint64_t>(link.grade), {{"member", base::to_string(link.node)}});
+  }
+  out.metric("link_loss_ratio", MetricType::gauge,
+             "The share of recent heartbeats that were lost from (in) or to (out) the member.");
+  for (const protocol::PeerLink& link : links) {
+    const std::string member = base::to_string(link.node);
+    out.sample(link.loss_in_percent / kPercent, {{"member", member}, {"direction", "in"}});
+    if (!link.loss_out_percent) continue;
+    out.sample(*link.loss_out_percent / kPercent, {{"member", member}, {"direction", "out"}});
+  }
+  out.metric("link_round_trip_seconds", MetricType::gauge, "The round-trip time to the member.");
+  for (const protocol::PeerLink& link : links) {
+    if (!link.round_trip) continue;
+    out.sample(seconds(*link.round_trip), {{"member", base::to_string(link.node)}});
+  }
+}
+
+void add_probation(Exposition& out, const protocol::Health& health) {
+  if (health.links.empty()) return;
+  out.metric("member_on_probation", MetricType::gauge,
+             "Whether this node keeps the member out of its ring until the member is well again.");
+  for (const protocol::PeerLink& link : health.links) {
+    const bool waits =
+        std::ranges::count(health.probation, link.node, &protocol::PeerProbation::node) != 0;
+    out.sample(waits ? 1.0 : 0.0, {{"member", base::to_string(link.node)}});
+  }
+  out.metric("probation_elapsed_seconds", MetricType::gauge,
+             "How long the member has been on probation, and why it dropped out.");
+  for (const protocol::PeerProbation& one : health.probation) {
+    out.sample(seconds(one.elapsed),
+               {{"member", base::to_string(one.node)}, {"reason", one.reason}});
+  }
+  out.metric("probation_remaining_seconds", MetricType::gauge,
+             "The least time that the member must still wait before it can rejoin.");
+  for (const protocol::PeerProbation& one : health.probation) {
+    out.sample(seconds(one.remaining), {{"member", base::to_string(one.node)}});
+  }
+  out.metric("probation_relapses", MetricType::gauge,
+             "How often the member on probation has dropped out again soon after it rejoined.");
+  for (const protocol::PeerProbation& one : health.probation) {
+    out.sample(std::uint64_t{one.relapses}, {{"member", base::to_string(one.node)}});
+  }
+}
+
 void add_refusals(Exposition& out, const protocol::Status& status) {
   out.metric("datagrams_refused_total", MetricType::counter,
              "Datagrams that this node did not accept, by reason.");
@@ -165,6 +224,8 @@ std::string metrics_of(const Reading& reading) {
   out.gauge("lease_seconds", "How long a lock lasts after the last word of its node.",
             seconds(status.lease));
   add_ring(out, *reading.status);
+  add_links(out, reading.status->health.links);
+  add_probation(out, reading.status->health);
   for (const Row& row : kCounters) out.counter(row.metric, row.help, counter(status, row.counter));
   add_disk(out, status);
   add_refusals(out, status);

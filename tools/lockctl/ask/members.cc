@@ -4,6 +4,7 @@
 #include <chrono>
 
 #include "tools/lockctl/ask/columns.h"
+#include "tools/lockctl/ask/health.h"
 #include "tools/lockctl/duration.h"
 #include "tools/lockctl/name.h"
 
@@ -14,12 +15,15 @@ namespace {
 struct KnownMember : protocol::Member {
   std::optional<protocol::ClusterNode> known;
   std::optional<std::string> name;  // Empty: it has none.
+  std::optional<protocol::PeerLink> link;
 };
 
 std::vector<KnownMember> known_members(const MemberList& list) {
   std::vector<KnownMember> members;
   for (const protocol::Member& member : list.members) {
-    members.push_back({member, std::nullopt, std::nullopt});
+    members.push_back({member, std::nullopt, std::nullopt, std::nullopt});
+    const auto link = std::ranges::find(list.health.links, member.node, &protocol::PeerLink::node);
+    if (link != list.health.links.end()) members.back().link = *link;
     if (list.names) members.back().name = name_in(*list.names, member.node);
     if (!list.cluster) continue;
     const auto& nodes = list.cluster->nodes;
@@ -88,6 +92,10 @@ bool has_name(const KnownMember& member) {
   return member.name && !member.name->empty();
 }
 
+bool has_link(const KnownMember& member) {
+  return member.link.has_value();
+}
+
 // What programs get of a member that the cluster knows.
 template <typename Value>
 Cell if_known(const KnownMember& member, Value protocol::ClusterNode::*value) {
@@ -111,6 +119,10 @@ const Column<KnownMember> kMembers[] = {
     {nullptr, "votes_with_its_disk",
      [](auto& v) { return if_known(v, &protocol::ClusterNode::has_disk); }},
     {"LAST SEEN", "seen_seconds", [](auto& v) { return seen(v); }},
+    {"LOSS IN/OUT", nullptr, [](auto& v) { return Cell{v.link ? loss_text(*v.link) : "-"}; },
+     has_link},
+    {"RTT", nullptr, [](auto& v) { return Cell{v.link ? round_trip_text(*v.link) : "-"}; },
+     has_link},
     {"NAME", "name", [](auto& v) { return name(v); }, has_name},
     {"ADDRESS", nullptr, [](auto& v) { return Cell{addresses(v)}; }},
 };
@@ -139,7 +151,7 @@ std::string name_in(const protocol::Names& names, protocol::NodeId node) {
 }
 
 std::string text_of(const MemberList& list) {
-  std::string out = table(kMembers, known_members(list));
+  std::string out = table(kMembers, known_members(list)) + health_notes(list.health);
   if (!list.cluster) return out;
   const protocol::ClusterView& cluster = *list.cluster;
   for (const protocol::ClusterNode& node : strangers(cluster)) {
@@ -165,7 +177,7 @@ std::string json_of(const MemberList& list) {
     all["change"] = text(list.cluster->change);
     all["waits"] = text(list.cluster->waits);
   }
-  return line(all);
+  return line(with_health(all, list.health));
 }
 
 }  // namespace tools::lockctl

@@ -15,6 +15,7 @@ struct MemberList {
   std::vector<protocol::Member> members;
   std::optional<protocol::ClusterView> cluster;  // None: an older daemon.
   std::optional<protocol::Names> names{};        // Likewise.
+  protocol::Health health{};                     // An older daemon leaves it empty.
 };
 
 // Empty: the node has none.

@@ -225,6 +225,8 @@ base::Result<FullStatus, Failure> Query::full_status() {
   if (const auto cluster = this->cluster()) full.advice = cluster->waits;
   if (const auto names = this->names()) full.name = name_in(*names, full.status.node);
   full.narrow_paths = narrow_paths(full.status);
+  full.health = health();
+  std::ranges::copy(full.health.counters, std::back_inserter(full.status.counters));
   return full;
 }
 
@@ -255,6 +257,7 @@ base::Result<Reasons, Failure> Query::why(bool all) {
     reasons.broken_links = broken_links_of(told->counters);
     reasons.narrow_paths = narrow_paths(*told);
   }
+  reasons.health = health();
   return reasons;
 }
 
@@ -270,10 +273,15 @@ std::optional<protocol::Names> Query::names() const {
   return names ? std::optional(std::move(*names)) : std::nullopt;
 }
 
+protocol::Health Query::health() const {
+  auto health = ask<protocol::Health>(protocol::HealthQuery{});
+  return health ? std::move(*health) : protocol::Health{};
+}
+
 base::Result<MemberList, Failure> Query::members() {
   auto members = ask<protocol::Members>(protocol::MembersQuery{});
   if (!members) return base::error(members.error());
-  return MemberList{std::move(members->members), cluster(), names()};
+  return MemberList{std::move(members->members), cluster(), names(), health()};
 }
 
 base::Result<RuleList, Failure> Query::rules() {

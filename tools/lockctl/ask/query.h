@@ -111,6 +111,9 @@ class Query {
   std::optional<protocol::ClusterView> cluster() const;
   std::optional<protocol::Names> names() const;
 
+  // The result is empty if the daemon is too old for the query.
+  protocol::Health health() const;
+
   void add_last_calls(Showing& showing) const;
 
   // `ask` wishes for a change of this version of the members, 0: of any; its error is one of

@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "tools/lockctl/ask/columns.h"
+#include "tools/lockctl/ask/health.h"
 #include "tools/lockctl/duration.h"
 #include "tools/lockctl/name.h"
 
@@ -169,13 +170,15 @@ std::vector<Row> ring_rows(const protocol::Status& status, const protocol::RingS
   return rows;
 }
 
-std::string ring_details(const protocol::Status& status, const protocol::RingStatus& ring) {
+std::string ring_details(const FullStatus& full) {
+  const protocol::Status& status = full.status;
+  const protocol::RingStatus& ring = full.ring;
   std::vector<Row> rows = ring_rows(status, ring);
   rows.push_back({"last", format_duration(ring.rotation) + " for the last rotation"});
   rows.push_back({"order", "packets to " + n(ring.highest) + " known, " + n(ring.received) +
                                " received, " + n(ring.delivered) + " delivered, " + n(ring.stable) +
                                " stable"});
-  return table(rows) + "\n" + table(kPeers, peers_of(ring)) + "\n" +
+  return table(rows) + "\n" + table(kPeers, peers_of(ring)) + health_section(full.health) + "\n" +
          counters_table(status.counters, &is_of_the_ring);
 }
 
@@ -183,7 +186,7 @@ std::string ring_details(const protocol::Status& status, const protocol::RingSta
 
 std::string text_of(const FullStatus& full) {
   const protocol::Status& status = full.status;
-  if (full.only_ring) return ring_details(status, full.ring);
+  if (full.only_ring) return ring_details(full);
   std::string out = "node " + n(value(status.node)) + " of cluster " + printable(status.cluster) +
                     ": " + printable(status.state) +
                     (status.primary ? ", in the primary component" : ", no quorum") +
@@ -203,7 +206,7 @@ std::string text_of(const FullStatus& full) {
   const std::vector<Row> of_ring = ring_rows(status, full.ring);
   rows.insert(rows.begin() + 2, of_ring.begin(), of_ring.end());
   if (!full.name.empty()) rows.insert(rows.begin(), {"name", printable(full.name)});
-  out += table(rows);
+  out += table(rows) + health_section(full.health);
   if (!full.counters) return out;
   return out + "\n" + counters_table(status.counters, [](std::string_view) { return true; });
 }
@@ -229,7 +232,7 @@ std::string text_of(const Reasons& reasons) {
   const std::string broken = in_words(reasons.broken_links);
   if (!broken.empty()) out += "\nbroken: " + broken + "\n";
   if (!reasons.narrow_paths.empty()) out += "\n" + in_words(reasons.narrow_paths) + "\n";
-  return out;
+  return out + health_section(reasons.health);
 }
 
 std::string json_of(const FullStatus& full) {
@@ -237,59 +240,61 @@ std::string json_of(const FullStatus& full) {
   const protocol::RingStatus& ring = full.ring;
   Json counters = Json::object();
   for (const auto& [name, value] : status.counters) counters[text(name)] = value;
-  return line({{"cluster", text(status.cluster)},
-               {"node", value(status.node)},
-               {"name", or_null(!full.name.empty(), text(full.name))},
-               {"state", text(status.state)},
-               {"primary", status.primary},
-               {"voter", status.voter},
-               {"epoch", status.epoch},
-               {"ring", ring_json(status.ring)},
-               {"votes", status.votes},
-               {"quorum", status.quorum},
-               {"votes_configured", status.votes_configured},
-               {"holders", status.holders},
-               {"lease_seconds", seconds(status.lease)},
-               {"sessions", status.sessions},
-               {"orphaned", status.orphaned},
-               {"resources", status.resources},
-               {"locks", status.locks},
-               {"waiting", status.waiting},
-               {"daemon", text(status.daemon)},
-               {"advice", text(full.advice)},
-               {"ring_state", ring_state(ring)},
-               {"token",
-                {{"rotation_seconds", seconds(ring.rotation)},
-                 {"rotation_average_seconds", seconds(ring.rotation_average)},
-                 {"rotation_longest_seconds", seconds(ring.rotation_longest)}}},
-               {"order",
-                {{"highest", ring.highest},
-                 {"received", ring.received},
-                 {"stable", ring.stable},
-                 {"delivered", ring.delivered}}},
-               {"windows",
-                {{"personal", ring.personal_window},
-                 {"rotation", ring.rotation_window},
-                 {"accelerated", ring.accelerated_window},
-                 {"outstanding_max", ring.outstanding_max}}},
-               {"queues",
-                {{"messages", ring.waiting_messages},
-                 {"bytes", ring.waiting_bytes},
-                 {"bytes_max", ring.waiting_bytes_max},
-                 {"datagrams", ring.waiting_datagrams},
-                 {"packets_stored", ring.stored}}},
-               {"peers", json_of(kPeers, peers_of(ring))},
-               {"broken_links", links_json(broken_links_of(status.counters))},
-               {"narrow_paths", paths_json(full.narrow_paths)},
-               {"counters", counters}});
+  const Json all = {{"cluster", text(status.cluster)},
+                    {"node", value(status.node)},
+                    {"name", or_null(!full.name.empty(), text(full.name))},
+                    {"state", text(status.state)},
+                    {"primary", status.primary},
+                    {"voter", status.voter},
+                    {"epoch", status.epoch},
+                    {"ring", ring_json(status.ring)},
+                    {"votes", status.votes},
+                    {"quorum", status.quorum},
+                    {"votes_configured", status.votes_configured},
+                    {"holders", status.holders},
+                    {"lease_seconds", seconds(status.lease)},
+                    {"sessions", status.sessions},
+                    {"orphaned", status.orphaned},
+                    {"resources", status.resources},
+                    {"locks", status.locks},
+                    {"waiting", status.waiting},
+                    {"daemon", text(status.daemon)},
+                    {"advice", text(full.advice)},
+                    {"ring_state", ring_state(ring)},
+                    {"token",
+                     {{"rotation_seconds", seconds(ring.rotation)},
+                      {"rotation_average_seconds", seconds(ring.rotation_average)},
+                      {"rotation_longest_seconds", seconds(ring.rotation_longest)}}},
+                    {"order",
+                     {{"highest", ring.highest},
+                      {"received", ring.received},
+                      {"stable", ring.stable},
+                      {"delivered", ring.delivered}}},
+                    {"windows",
+                     {{"personal", ring.personal_window},
+                      {"rotation", ring.rotation_window},
+                      {"accelerated", ring.accelerated_window},
+                      {"outstanding_max", ring.outstanding_max}}},
+                    {"queues",
+                     {{"messages", ring.waiting_messages},
+                      {"bytes", ring.waiting_bytes},
+                      {"bytes_max", ring.waiting_bytes_max},
+                      {"datagrams", ring.waiting_datagrams},
+                      {"packets_stored", ring.stored}}},
+                    {"peers", json_of(kPeers, peers_of(ring))},
+                    {"broken_links", links_json(broken_links_of(status.counters))},
+                    {"narrow_paths", paths_json(full.narrow_paths)},
+                    {"counters", counters}};
+  return line(with_health(all, full.health));
 }
 
 std::string json_of(const Reasons& reasons) {
   Json list = Json::array();
   for (const protocol::Why& why : reasons.changes) list.push_back(change_json(why));
-  return line({{"changes", list},
-               {"broken_links", links_json(reasons.broken_links)},
-               {"narrow_paths", paths_json(reasons.narrow_paths)}});
+  const Json all = {{"changes", list},
+                    {"broken_links", links_json(reasons.broken_links)},
+                    {"narrow_paths", paths_json(reasons.narrow_paths)}};
+  return line(with_health(all, reasons.health));
 }
 
 }  // namespace tools::lockctl

@@ -15,7 +15,8 @@ struct FullStatus {
   protocol::RingStatus ring;
   std::string advice;  // What the members of the cluster lack; empty: nothing, or not known.
   std::vector<NarrowPath> narrow_paths{};
-  std::string name{};  // Of this node; empty: it has none, or an older daemon.
+  std::string name{};         // Of this node; empty: it has none, or an older daemon.
+  protocol::Health health{};  // An older daemon leaves it empty.
   bool only_ring = false;
   bool counters = false;
 };
@@ -24,6 +25,7 @@ struct Reasons {
   std::vector<protocol::Why> changes;  // The last one first. None: nothing has changed yet.
   std::vector<BrokenLink> broken_links{};
   std::vector<NarrowPath> narrow_paths{};
+  protocol::Health health{};
 };
 
 std::string text_of(const FullStatus& status);

@@ -97,6 +97,23 @@ groups:
           summary: "The network of {{ $labels.instance }} loses more than 5 % of the ring's packets"
           description: "Look at its interface, its switch, and the size of datagrams (docs/networks.md)."
 
+      # A member that sends nothing at all is left to RinglockMemberAbsent.
+      - alert: RinglockMemberOnProbation
+        expr: max by (member) (avg_over_time(ringlock_member_on_probation[5m]) > 0.5 and on (instance, member) min_over_time(ringlock_link_loss_ratio{direction="in"}[2m]) < 1)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Member {{ $labels.member }} is sick, and the others keep it out of the ring"
+          description: "Run \"lockctl why\" on a healthy node. Check the member for packet loss, CPU limits, swapping and restarts."
+
+      - alert: RinglockLinkLossy
+        expr: avg_over_time(ringlock_link_loss_ratio{direction="in"}[5m]) > 0.1 and min_over_time(ringlock_link_loss_ratio{direction="in"}[2m]) < 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} misses more than 10 % of the heartbeats of member {{ $labels.member }}"
+          description: "\"lockctl status\" shows the loss on each link. Check the network between the two nodes, and their load."
+
       - alert: RinglockStrangeDatagrams
         expr: sum by (instance, reason) (increase(ringlock_datagrams_refused_total{reason=~"forged|wrong_key_id|wrong_cipher|unknown_sender"}[5m])) > 10
         labels: {severity: warning}

@@ -19,8 +19,18 @@ tests:
       - {series: 'ringlock_lease_seconds{instance="a"}', values: "1.8x60"}
       - {series: 'ringlock_ring_packets_sent_total{instance="a"}', values: "0+6000x60"}
       - {series: 'ringlock_ring_packets_retransmitted_total{instance="a"}', values: "0+6x60"}
+      - {series: 'ringlock_member_on_probation{instance="a",member="2"}', values: "0x60"}
+      - {series: 'ringlock_link_loss_ratio{instance="a",member="2",direction="in"}', values: "0.02x60"}
     promql_expr_test:
       - {expr: "count(ALERTS)", eval_time: 59m, exp_samples: []}
+
+  - name: a member that is switched off for a while is not sick
+    interval: 1m
+    input_series:
+      - {series: 'ringlock_member_on_probation{instance="a",member="2"}', values: "0x10 1x30 0x30"}
+      - {series: 'ringlock_link_loss_ratio{instance="a",member="2",direction="in"}', values: "0x10 1x30 0x30"}
+    promql_expr_test:
+      - {expr: 'count(max_over_time(ALERTS{alertstate="firing"}[70m]))', eval_time: 70m, exp_samples: []}
 
   - name: everything is wrong
     interval: 1m
@@ -45,6 +55,8 @@ tests:
       - {series: 'ringlock_ring_packets_sent_total{instance="b"}', values: "0+6000x430"}
       - {series: 'ringlock_ring_packets_retransmitted_total{instance="b"}', values: "0+600x430"}
       - {series: 'ringlock_datagrams_refused_total{instance="b",reason="forged"}', values: "0+60x430"}
+      - {series: 'ringlock_member_on_probation{instance="b",member="3"}', values: "1x430"}
+      - {series: 'ringlock_link_loss_ratio{instance="b",member="3",direction="in"}', values: "0.75x430"}
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 7h
@@ -52,7 +64,9 @@ tests:
           - {labels: '{alertname="RinglockDiskSlow"}', value: 1}
           - {labels: '{alertname="RinglockDown"}', value: 1}
           - {labels: '{alertname="RinglockLeaseShort"}', value: 1}
+          - {labels: '{alertname="RinglockLinkLossy"}', value: 1}
           - {labels: '{alertname="RinglockMemberAbsent"}', value: 1}
+          - {labels: '{alertname="RinglockMemberOnProbation"}', value: 1}
           - {labels: '{alertname="RinglockNoQuorum"}', value: 1}
           - {labels: '{alertname="RinglockNoSpareVote"}', value: 1}
           - {labels: '{alertname="RinglockNoVote"}', value: 1}

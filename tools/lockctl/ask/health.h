@@ -1,0 +1,28 @@
+// Formats the quality of a node's links and the nodes that it keeps on probation. The commands
+// status, members and why all show them.
+#pragma once
+
+#include <string>
+
+#include "liblock/protocol/messages.h"
+#include "tools/lockctl/ask/columns.h"
+
+namespace tools::lockctl {
+
+namespace protocol = liblock::protocol;
+
+// The loss in both directions, such as "75%/0%", and the round trip. "-" stands for an unknown
+// value.
+std::string loss_text(const protocol::PeerLink& link);
+std::string round_trip_text(const protocol::PeerLink& link);
+
+// One line for each node on probation, and for each node with different time-outs.
+std::string health_notes(const protocol::Health& health);
+
+// An empty line, a table of the links, and the notes. The result is empty if there are no links.
+std::string health_section(const protocol::Health& health);
+
+// Adds the keys "links" and "probation" to the object.
+Json with_health(Json object, const protocol::Health& health);
+
+}  // namespace tools::lockctl
