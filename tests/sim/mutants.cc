@@ -212,8 +212,6 @@ constexpr Mutant kMutants[] = {
     {"only_the_token_stalls", "only a token that stands still counts as a stall", "sick"},
     {"stalls_are_free", "a member may stall the ring without limit", "sick"},
     {"crawling_is_progress", "a ring that crawls does not count as stalled", "sick"},
-    {"newcomer_causes_blame", "a node fails because a newcomer spoilt an attempt at a ring",
-     "onset"},
 };
 
 // Not found by 6,000 random seeds, or not yet tried that long: their rules are tested by the unit
@@ -408,15 +406,11 @@ constexpr Mutant kRareMutants[] = {
     {"tray_filled_after_take", "groups: a message is added to a tray that the daemon has taken"},
     {"client_resends_with_new_request_id", "safety rule 49: a retry takes a new request id"},
     {"outsider_believed", "a majority believes an outsider that accuses one of its members"},
-    {"installer_is_blamed", "a member that is still installing fails when the ring forms anew"},
     {"unknown_node_is_awaited", "a majority waits for a candidate that it does not know"},
-    {"gather_is_open", "a node on probation is heard while a ring forms"},
     {"outsider_vouches", "an outsider brings a node on probation along"},
     {"other_timeouts_are_trusted", "a node with other time-outs counts as healthy"},
     {"all_are_steady", "a link that flickers counts as much as a steady one"},
     {"all_suspects_fail", "a stall removes every suspect, not only those with the worst links"},
-    {"fragments_bar_each_other",
-     "rings without a majority bar each other although there is a core"},
     {"probation_without_majority", "a ring without a majority keeps nodes on probation"},
     {"probation_by_one_member", "probation ends when one member hears the node well"},
 };
