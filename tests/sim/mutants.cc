@@ -211,6 +211,7 @@ constexpr Mutant kMutants[] = {
     {"distance_is_a_stall", "the round trip between distant nodes counts as a stall", "slow"},
     {"only_the_token_stalls", "only a token that stands still counts as a stall", "sick"},
     {"stalls_are_free", "a member may stall the ring without limit", "sick"},
+    {"lost_attempt_proves_dead_link", "a lost attempt fails a member whose links work", "onset"},
     {"crawling_is_progress", "a ring that crawls does not count as stalled", "sick"},
 };
 
