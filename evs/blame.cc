@@ -71,17 +71,33 @@ bool Member::accuses_healthier_node(Duration now, const JoinMessage& join) const
   });
 }
 
+// A node on probation must reach every member. But a ring can stand although its members are no
+// core, as long as the token avoids their dead links. Such members cannot keep a core from forming.
+std::vector<Processor> Member::members_to_reach(Duration now) const {
+  std::vector<Processor> members = ring_->members;
+  const NodeMask ring = mask_of(members);
+  const NodeMask outsiders = links_.heard(now) & ~ring;
+  if (outsiders == 0 || Core(config_, links_, now, ring, ring).exists()) return members;
+  const Core wider(config_, links_, now, ring | outsiders, ring);
+  if (!wider.exists() || MUTANT("broken_ring_keeps_core_apart")) return members;
+  std::erase_if(members, [&](const Processor& member) {
+    return wider.standing(member) == Core::Standing::outside;
+  });
+  return members;
+}
+
 // A ring without a majority has nothing to protect.
 bool Member::on_probation(Duration now, base::NodeId node) const {
   if (!config_.uses_heartbeats() || MUTANT("no_probation")) return false;
   return (has_majority() || MUTANT("probation_without_majority")) && probation_.holds(now, node);
 }
 
-// The pauses of Readmission remain for rings that have no heartbeats or no majority.
+// The pauses of Readmission remain for rings that have no heartbeats, or no majority in reach.
 bool Member::ignores(Duration now, base::NodeId node) const {
   if (on_probation(now, node)) return true;
   if (config_.uses_heartbeats() && has_majority()) return false;
-  return readmission_.barred(now, node, ring_->size());
+  return readmission_.barred(now, node, ring_->size()) &&
+         (!find_core(now).exists() || MUTANT("fragments_bar_each_other"));
 }
 
 // Called at an install, before the new ring replaces the old one.

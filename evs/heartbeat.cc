@@ -30,7 +30,7 @@ void Member::on_heartbeat_timeout(Instant now) {
   const bool stalled = stall_budget_.is_stalled(now.boot, sample_ring(now));
   send_heartbeat(now, stalled);
   if (!config_.uses_heartbeats()) return;
-  probation_.review(now.boot, links_, ring_->members);
+  probation_.review(now.boot, links_, ring_->members, members_to_reach(now.boot));
 
   const NodeMask alive = mask_of(candidates_.alive());
   if ((std::exchange(alive_at_heartbeat_, alive) & ~alive) != 0) stall_budget_.forgive();

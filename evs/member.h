@@ -196,6 +196,7 @@ class Member {
   std::vector<Processor> accused_by(const JoinMessage& join) const;
   bool outsider_accuses_member(const JoinMessage& join) const;
   bool accuses_healthier_node(Duration now, const JoinMessage& join) const;
+  std::vector<Processor> members_to_reach(Duration now) const;
   bool on_probation(Duration now, base::NodeId node) const;
   bool ignores(Duration now, base::NodeId node) const;
   void start_probations(Duration now, const Ring& next);

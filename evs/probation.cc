@@ -21,7 +21,8 @@ void Probation::dropped_out(Duration now, const Processor& processor, Reason rea
 }
 
 void Probation::review(Duration now, const LinkMonitor& links,
-                       const std::vector<Processor>& members) {
+                       const std::vector<Processor>& members,
+                       const std::vector<Processor>& required) {
   const auto is_gone = [&](const auto& entry) { return mask_of(config_.nodes, entry.first) == 0; };
   std::erase_if(records_, is_gone);
   std::erase_if(excused_, is_gone);
@@ -36,7 +37,7 @@ void Probation::review(Duration now, const LinkMonitor& links,
     Record& record = at->second;
     const bool is_member = std::ranges::binary_search(members, node, {}, &Processor::node);
     const auto link = [&](const Processor& member) { return links.grade(now, node, member.node); };
-    const Processor& worst = *std::ranges::min_element(members, {}, link);
+    const Processor& worst = *std::ranges::min_element(required, {}, link);
     const LinkGrade grade =
         MUTANT("probation_by_one_member") ? links.grade(now, node, config_.self) : link(worst);
     const bool judged = strict && record.relapses > 0;

@@ -23,8 +23,10 @@ class Probation {
   // A ring with a majority was installed without this life.
   void dropped_out(Duration now, const Processor& processor, Reason reason);
 
-  // To be called once in each heartbeat interval, with the members of the ring.
-  void review(Duration now, const LinkMonitor& links, const std::vector<Processor>& members);
+  // To be called once in each heartbeat interval. A node needs good links with `required`, which
+  // are some or all of the members of the ring.
+  void review(Duration now, const LinkMonitor& links, const std::vector<Processor>& members,
+              const std::vector<Processor>& required);
 
   // Whether the ring must still ignore the node.
   bool holds(Duration now, base::NodeId node) const;

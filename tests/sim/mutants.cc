@@ -408,6 +408,8 @@ constexpr Mutant kRareMutants[] = {
     {"client_resends_with_new_request_id", "safety rule 49: a retry takes a new request id"},
     {"outsider_believed", "a majority believes an outsider that accuses one of its members"},
     {"unknown_node_is_awaited", "a majority waits for a candidate that it does not know"},
+    {"broken_ring_keeps_core_apart", "members that are no core keep a node of the core out"},
+    {"fragments_bar_each_other", "a ring without a majority bars a node although there is a core"},
     {"outsider_vouches", "an outsider brings a node on probation along"},
     {"other_timeouts_are_trusted", "a node with other time-outs counts as healthy"},
     {"all_are_steady", "a link that flickers counts as much as a steady one"},

@@ -208,6 +208,20 @@ TEST_CASE("a node stays on probation until it reaches every member, also while t
   CHECK(ring.run_until([&] { return ring.formed({1, 2}); }, 50ms));
 }
 
+TEST_CASE("members that do not reach each other cannot keep the only core apart") {
+  WatchedRing ring(5);
+  ring.begin();
+  ring.drop_out(2);
+  // The token of the ring 1, 3, 4, 5 uses none of these links. The only core is 2, 4, 5.
+  for (const auto& [one, other] : {std::pair(1u, 2u), {1u, 4u}, {2u, 3u}, {3u, 5u}}) {
+    ring.cut(one, other);
+  }
+  ring.run_for(1s);
+  REQUIRE(ring.formed({1, 3, 4, 5}));
+  ring.go_on(2);
+  CHECK(ring.run_until([&] { return ring.formed({2, 4, 5}); }, 3s));
+}
+
 TEST_CASE("a ring without a majority admits a node on probation at once") {
   WatchedRing ring(3);
   ring.begin();
