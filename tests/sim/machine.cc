@@ -194,7 +194,7 @@ void Machine::stop(Duration true_time) {
   leaving_ = true;
   if (!life_->daemon) return;
   const Instant now = clock_.at(true_time);
-  life_->daemon->stop(now);
+  life_->daemon->prepare_stop(now);
   drain(now);
 }
 
@@ -414,6 +414,7 @@ void Machine::drain_into_daemon(Instant now) {
     }
     const bool operational = life_->node.state() == evs::NodeState::operational;
     daemon.handle_evidence(now, operational ? &life_->node.evidence() : nullptr);
+    if (leaving_ && daemon.may_stop(now)) daemon.stop(now);
     again = false;
     while (auto message = daemon.poll_multicast(life_->node.send_room())) {
       observer_.on_multicast(index_, message->service, message->payload);
