@@ -171,7 +171,6 @@ def steps(text):
 def plain(line):
     """The line without what differs from run to run."""
     line = re.sub(r"\b[0-9a-f]{12,16}$", "HEX", line.rstrip())
-    line = re.sub(r"\b[\d.]+[um]s\b", "TIME", line)
     return re.sub(r"\s+", " ", re.sub(r"\d+", "N", line))
 
 

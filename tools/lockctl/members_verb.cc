@@ -6,7 +6,7 @@ namespace tools::lockctl {
 namespace {
 
 constexpr const char* kFooter = R"(Without a verb it shows who the members are, and how they are.
-LOSS IN/OUT is the share of heartbeats lost from and to each member, and RTT is the round trip.
+A second table shows the links of this node, as lockctl status does.
 
 To let a new machine in:
   1. There: write lockd.toml with a [[node]] entry for itself and one for each member,

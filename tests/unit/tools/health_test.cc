@@ -46,11 +46,10 @@ TEST_CASE("status and why end with the links and the nodes on probation") {
   CHECK(text_of(Reasons{{}, {}, {}, full.health}).ends_with(expected));
 }
 
-TEST_CASE("members shows the loss and the round trip in the row of each member") {
-  const std::string text = text_of(members_with(health_with_a_sick_node()));
-  CHECK(has(text, "LAST SEEN  LOSS IN/OUT  RTT    ADDRESS\n"));
-  CHECK(has(text, "  0%/1%        210us\n"));
-  CHECK(has(text, "  75%/-        -\n" + kProbationNote));
+TEST_CASE("members adds the links below its table, whose columns scripts may rely on") {
+  const protocol::Health health = health_with_a_sick_node();
+  CHECK(text_of(members_with(health)) == text_of(members_with({})) + health_section(health));
+  CHECK(has(text_of(members_with(health)), kProbationNote));
 }
 
 TEST_CASE("the note on a probation says what the node still waits for") {

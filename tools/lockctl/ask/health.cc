@@ -78,14 +78,6 @@ std::string probation_note(const protocol::PeerProbation& probation) {
 
 }  // namespace
 
-std::string loss_text(const protocol::PeerLink& link) {
-  return percent(link.loss_in_percent).text + "/" + percent(link.loss_out_percent).text;
-}
-
-std::string round_trip_text(const protocol::PeerLink& link) {
-  return round_trip(link).text;
-}
-
 std::string health_notes(const protocol::Health& health) {
   std::string out;
   for (const protocol::PeerProbation& probation : health.probation) {

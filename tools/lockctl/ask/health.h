@@ -11,11 +11,6 @@ namespace tools::lockctl {
 
 namespace protocol = liblock::protocol;
 
-// The loss in both directions, such as "75%/0%", and the round trip. "-" stands for an unknown
-// value.
-std::string loss_text(const protocol::PeerLink& link);
-std::string round_trip_text(const protocol::PeerLink& link);
-
 // One line for each node on probation, and for each node with different time-outs.
 std::string health_notes(const protocol::Health& health);
 

@@ -15,15 +15,12 @@ namespace {
 struct KnownMember : protocol::Member {
   std::optional<protocol::ClusterNode> known;
   std::optional<std::string> name;  // Empty: it has none.
-  std::optional<protocol::PeerLink> link;
 };
 
 std::vector<KnownMember> known_members(const MemberList& list) {
   std::vector<KnownMember> members;
   for (const protocol::Member& member : list.members) {
-    members.push_back({member, std::nullopt, std::nullopt, std::nullopt});
-    const auto link = std::ranges::find(list.health.links, member.node, &protocol::PeerLink::node);
-    if (link != list.health.links.end()) members.back().link = *link;
+    members.push_back({member, std::nullopt, std::nullopt});
     if (list.names) members.back().name = name_in(*list.names, member.node);
     if (!list.cluster) continue;
     const auto& nodes = list.cluster->nodes;
@@ -92,10 +89,6 @@ bool has_name(const KnownMember& member) {
   return member.name && !member.name->empty();
 }
 
-bool has_link(const KnownMember& member) {
-  return member.link.has_value();
-}
-
 // What programs get of a member that the cluster knows.
 template <typename Value>
 Cell if_known(const KnownMember& member, Value protocol::ClusterNode::*value) {
@@ -119,10 +112,6 @@ const Column<KnownMember> kMembers[] = {
     {nullptr, "votes_with_its_disk",
      [](auto& v) { return if_known(v, &protocol::ClusterNode::has_disk); }},
     {"LAST SEEN", "seen_seconds", [](auto& v) { return seen(v); }},
-    {"LOSS IN/OUT", nullptr, [](auto& v) { return Cell{v.link ? loss_text(*v.link) : "-"}; },
-     has_link},
-    {"RTT", nullptr, [](auto& v) { return Cell{v.link ? round_trip_text(*v.link) : "-"}; },
-     has_link},
     {"NAME", "name", [](auto& v) { return name(v); }, has_name},
     {"ADDRESS", nullptr, [](auto& v) { return Cell{addresses(v)}; }},
 };
@@ -151,8 +140,8 @@ std::string name_in(const protocol::Names& names, protocol::NodeId node) {
 }
 
 std::string text_of(const MemberList& list) {
-  std::string out = table(kMembers, known_members(list)) + health_notes(list.health);
-  if (!list.cluster) return out;
+  std::string out = table(kMembers, known_members(list));
+  if (!list.cluster) return out + health_section(list.health);
   const protocol::ClusterView& cluster = *list.cluster;
   for (const protocol::ClusterNode& node : strangers(cluster)) {
     out += "asks to be let in: node " + std::to_string(value(node.node)) + " from " +
@@ -164,7 +153,8 @@ std::string text_of(const MemberList& list) {
     if (!cluster.change.empty()) out += ": " + printable(cluster.change);
     out += cluster.settled ? "\n" : " (under way)\n";
   }
-  return cluster.waits.empty() ? out : out + printable(cluster.waits) + "\n";
+  if (!cluster.waits.empty()) out += printable(cluster.waits) + "\n";
+  return out + health_section(list.health);
 }
 
 std::string json_of(const MemberList& list) {
