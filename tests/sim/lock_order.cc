@@ -178,6 +178,9 @@ std::size_t LockChecker::Impl::right(const Applied& applied, const OrderedEffect
   const Right right{effect.lock, effect.mode, effect.token, on, ordered.tokens};
   resource.rights.push_back(right);
   if (placeholder) return on;
+  // Rights that no disk had reserved are forgotten by a cold start, and their tokens are used
+  // again.
+  rights_.erase(rights_.lower_bound(effect.token), rights_.end());
   rights_.emplace(effect.token, right);
   highest_ordered_ =
       std::max(highest_ordered_, Token{base::value(effect.token) + ordered.tokens - 1});
