@@ -4,6 +4,7 @@
 #include <array>
 #include <bit>
 #include <tuple>
+#include <utility>
 
 #include "base/mutant.h"
 #include "evs/ring.h"
@@ -22,15 +23,24 @@ struct CliqueSearch {
   NodeMask ring = 0;
   NodeMask steady = 0;
   std::array<NodeMask, kMembersMax> unlinked{};
+  std::array<NodeMask, kMembersMax> steady_links{};
   NodeMask best = 0;
   int steps = 0;
+
+  int steady_links_in(NodeMask nodes) const {
+    int count = 0;
+    for (std::size_t i = 0; i < config.nodes.size(); ++i) {
+      if ((nodes >> i & 1) != 0) count += std::popcount(steady_links[i] & nodes);
+    }
+    return count;
+  }
 
   bool beats_best(NodeMask nodes) const {
     const NodeMask different = nodes ^ best;
     const NodeMask lowest_different = different & (0 - different);
     const auto score = [&](NodeMask set) {
-      return std::tuple(std::popcount(set & steady), std::popcount(set), std::popcount(set & ring),
-                        set & lowest_different);
+      return std::tuple(std::popcount(set & steady), std::popcount(set), steady_links_in(set),
+                        std::popcount(set & ring), set & lowest_different);
     };
     return score(nodes) > score(best);
   }
@@ -68,7 +78,9 @@ Core::Core(const Config& config, const LinkMonitor& links, Duration now, NodeMas
       search.steady |= NodeMask{1} << i;
     }
     for (std::size_t k = 0; k < i; ++k) {
-      if (links.grade(now, config.nodes[i], config.nodes[k]) >= LinkGrade::usable) continue;
+      const LinkGrade grade = links.grade(now, config.nodes[i], config.nodes[k]);
+      if (grade == LinkGrade::steady) search.steady_links[i] |= NodeMask{1} << k;
+      if (grade >= LinkGrade::usable) continue;
       search.unlinked[i] |= NodeMask{1} << k;
       search.unlinked[k] |= NodeMask{1} << i;
     }
@@ -99,21 +111,27 @@ LinkGrade Core::worst_link(const Processor& processor) const {
 
 std::vector<Processor> Core::suspects(const std::vector<Processor>& candidates) const {
   if (!exists()) return {};
-  std::vector<Processor> suspects;
-  LinkGrade worst = LinkGrade::usable;
-  for (const Processor& candidate : candidates) {
-    if (standing(candidate) == Standing::trusted) continue;
-    const LinkGrade grade = MUTANT("all_suspects_fail") ? LinkGrade::down : worst_link(candidate);
-    if (grade < worst) suspects.clear();
-    worst = std::min(worst, grade);
-    if (grade == worst) suspects.push_back(candidate);
-  }
+  std::vector<Processor> untrusted = candidates;
+  std::erase_if(untrusted,
+                [&](const Processor& one) { return standing(one) == Standing::trusted; });
+  if (untrusted.empty() || MUTANT("all_suspects_fail")) return untrusted;
+
+  // A node that looks steady from here may only be at the other end of a sick node's link.
+  const auto health = [&](const Processor& one) {
+    const bool steady = links_.is_current(one) && links_.is_steady(now_, one.node) &&
+                        links_.grade(now_, config_.self, one.node) == LinkGrade::steady;
+    return std::pair(steady, worst_link(one));
+  };
+  const auto worst = health(*std::ranges::min_element(untrusted, {}, health));
+  std::erase_if(untrusted, [&](const Processor& one) { return health(one) != worst; });
+
   // A trusted node that has just died stays trusted for three more heartbeats.
   const auto overdue = [&](base::NodeId node) { return links_.is_overdue(now_, node); };
-  if (worst != LinkGrade::down && std::ranges::any_of(nodes_of(config_.nodes, trusted_), overdue)) {
+  if (worst.second != LinkGrade::down &&
+      std::ranges::any_of(nodes_of(config_.nodes, trusted_), overdue)) {
     return {};
   }
-  return suspects;
+  return untrusted;
 }
 
 }  // namespace evs

@@ -14,8 +14,9 @@ namespace evs {
 class Core {
  public:
   // Searches among the nodes of `among`. Of several majorities it takes the one with the most
-  // steady nodes, then the largest, then the one with the most nodes of `ring`, then the lowest
-  // ids. The members of the best majority in the cluster therefore all choose that one.
+  // steady nodes, then the largest, then the one with the most steady links, then with the most
+  // nodes of `ring`, then the lowest ids. The members of the best majority in the cluster therefore
+  // all choose that one.
   Core(const Config& config, const LinkMonitor& links, Duration now, NodeMask among, NodeMask ring);
 
   bool exists() const { return nodes_ != 0; }
@@ -25,7 +26,7 @@ class Core {
   enum class Standing : std::uint8_t { outside, unsteady, trusted };
   Standing standing(const Processor& processor) const;
 
-  // The candidates that are not trusted and have the worst link with a trusted node. There are none
+  // The least healthy of the candidates that are not trusted. There are none
   // without a core, or while a trusted node may be the one that is failing.
   std::vector<Processor> suspects(const std::vector<Processor>& candidates) const;
 

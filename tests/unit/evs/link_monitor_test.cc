@@ -160,6 +160,27 @@ TEST_CASE("only the nodes with the worst links are suspects") {
   CHECK(mesh.suspects(3) == std::vector<Number>{5});
 }
 
+TEST_CASE("a healthy node at the end of a link that has just turned bad is no suspect") {
+  Mesh mesh(5);
+  mesh.beat(70);
+  // Node 1 does not know yet that its heartbeats get lost, and still reports that it is steady.
+  mesh.lost = [&](Number from, Number to) { return from == 1 && (to == 5 || mesh.round < 73); };
+  const HeartbeatMessage old = mesh.at(1).next_heartbeat(mesh.now, processor(1));
+  mesh.beat(5);
+  HeartbeatMessage unaware = old;
+  unaware.number += 10;
+  mesh.at(3).take(mesh.now, unaware);
+  CHECK(mesh.suspects(3) == std::vector<Number>{1});
+
+  // A node that is bad for all comes before either end of a single link.
+  Mesh other(5);
+  other.lost = [](Number from, Number to) { return from == 1 && to == 4; };
+  other.beat(70);
+  other.lost = [](Number from, Number to) { return from == 5 || (from == 1 && to == 4); };
+  other.beat(5);
+  CHECK(other.suspects(3) == std::vector<Number>{5});
+}
+
 TEST_CASE("the search for the core finds a bare majority among 32 nodes") {
   Mesh mesh(32);
   // Each of the nodes 1 to 15 lacks two of the others, and they all reach each other.
