@@ -12,13 +12,18 @@ bool Member::has_majority() const {
 }
 
 // A ring without a majority looks for one among all nodes that have not failed in this round.
+// If the round cannot yield a core any more, it should at least keep the nodes of a later one
+// together.
 Core Member::find_core(Duration now) const {
   NodeMask failed = 0;
   for (const Candidate& candidate : candidates_.sets()) {
     if (candidate.failed) failed |= mask_of(candidate.processor.node);
   }
   const NodeMask alive = mask_of(candidates_.alive());
-  return {config_, links_, now, has_majority() ? alive : alive | ~failed, mask_of(ring_->members)};
+  const NodeMask ring = mask_of(ring_->members);
+  const Core core(config_, links_, now, has_majority() ? alive : alive | ~failed, ring);
+  if (core.exists() || MUTANT("spoilt_round_has_no_core")) return core;
+  return {config_, links_, now, all_of(config_.nodes.size()), ring};
 }
 
 void Member::fail_for_bad_links(const std::vector<Processor>& sick) {

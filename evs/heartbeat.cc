@@ -38,9 +38,11 @@ void Member::on_heartbeat_timeout(Instant now) {
   if (stalled) suspects = find_core(now.boot).suspects(candidates_.alive());
   if (suspects.empty()) return stall_budget_.refill();
   const auto relapsed = [&](const Processor& one) { return probation_.has_relapsed(one.node); };
-  if (!stall_budget_.charge(std::ranges::all_of(suspects, relapsed))) return;
-  fail_for_bad_links(suspects);
-  enter_gather(now, Reason::bad_links, suspects.front());
+  const std::vector<Processor> sick =
+      stall_budget_.charge(suspects, std::ranges::all_of(suspects, relapsed));
+  if (sick.empty()) return;
+  fail_for_bad_links(sick);
+  enter_gather(now, Reason::bad_links, sick.front());
 }
 
 // Some links lose only large datagrams. While the ring stalls, or another node could join it,

@@ -52,13 +52,25 @@ Duration StallBudget::limit() const {
   return (config_.token_timeout + config_.consensus_timeout) * 5 / 6;
 }
 
-bool StallBudget::charge(bool relapsed) {
-  spent_ += (relapsed ? kRelapseFactor : 1) * config_.heartbeat_interval();
-  return spent_ >= limit() && !MUTANT("stalls_are_free");
+std::vector<Processor> StallBudget::charge(std::vector<Processor> suspects, bool relapsed) {
+  const Duration amount = (relapsed ? kRelapseFactor : 1) * config_.heartbeat_interval();
+  spent_ += amount;
+  for (const Processor& suspect : suspects) {
+    Duration& charged = charged_[suspect.node];
+    charged = std::min(charged + amount, limit());
+  }
+  if (spent_ < limit() || MUTANT("stalls_are_free")) return {};
+  std::erase_if(suspects, [&](const Processor& suspect) {
+    return charged_[suspect.node] < limit() / 3 && !MUTANT("new_suspect_pays_for_all");
+  });
+  return suspects;
 }
 
 void StallBudget::refill() {
-  spent_ = std::max(Duration{}, spent_ - config_.heartbeat_interval() / kRefillDivisor);
+  const Duration amount = config_.heartbeat_interval() / kRefillDivisor;
+  spent_ = std::max(Duration{}, spent_ - amount);
+  for (auto& [node, charged] : charged_) charged -= amount;
+  std::erase_if(charged_, [](const auto& entry) { return entry.second <= Duration{}; });
 }
 
 void StallBudget::forgive() {

@@ -4,7 +4,9 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <optional>
+#include <vector>
 
 #include "evs/config.h"
 #include "evs/message.h"
@@ -30,9 +32,10 @@ class StallBudget {
   // Whether the ring stands still for longer than its round trips explain.
   bool is_stalled(Duration now, const Sample& sample);
 
-  // Charges one interval of a stall, or three if a suspect has relapsed before. Returns true if the
-  // budget is used up.
-  bool charge(bool relapsed);
+  // Charges these suspects for one interval of a stall, or for three if they have relapsed before.
+  // Once the budget is used up, it returns those that have been charged for a third of it. A node
+  // that has only just become a suspect may be at the healthy end of a new fault.
+  std::vector<Processor> charge(std::vector<Processor> suspects, bool relapsed);
 
   // An interval has passed without a charge.
   void refill();
@@ -45,6 +48,7 @@ class StallBudget {
 
   const Config& config_;
   Duration spent_{};
+  std::map<base::NodeId, Duration> charged_;  // An entry is erased when it has been refilled.
   std::optional<Sample> waiting_;  // The work that was pending then has not been done yet.
   Duration waiting_since_{};
 };

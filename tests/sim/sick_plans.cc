@@ -54,17 +54,18 @@ class SickPlanner {
   }
 
   // Either end of a bad link can be called sick, so any connected majority may keep the promise.
-  // The links stay as they are: a later fault could hit the majority that the cluster has chosen.
+  // All links fail at once, and stay as they are: a later fault could hit the majority that the
+  // cluster has chosen (docs/safety.md, "A healthy majority").
   void bad_links() {
     draw_cluster("bad_links", 1, length_);
     const bool from_start = random_.chance(1, 3);
     const bool one_way = random_.chance(1, 2);
     const std::uint32_t percent = random_.chance(1, 4) ? loss_between(50, 99) : 100;
+    const Duration begin = from_start ? Duration(0) : onset();
     for (const std::size_t node : sick_) {
       const NodeSet out = some_peers(node) | only(any_of(healthy_));
       const LinkFault links{{out, percent}, {one_way ? some_peers(node) : out, percent}};
-      plan_.episodes.push_back({from_start ? "dead_from_start" : "bad_links", node,
-                                from_start ? Duration(0) : onset(), links});
+      plan_.episodes.push_back({from_start ? "dead_from_start" : "bad_links", node, begin, links});
     }
     plan_.promise.majorities = plan_.connected_majorities();
   }

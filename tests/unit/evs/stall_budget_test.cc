@@ -17,10 +17,11 @@ struct Budget {
 
   int intervals_left(bool relapsed) {
     int intervals = 1;
-    while (!budget.charge(relapsed) && intervals < 100) ++intervals;
+    while (budget.charge({suspect}, relapsed).empty() && intervals < 100) ++intervals;
     return intervals;
   }
 
+  Processor suspect{base::NodeId{1}, {}};
   Config config;
   StallBudget budget{config};
   StallBudget::Sample sample;
@@ -43,6 +44,12 @@ TEST_CASE_FIXTURE(Budget, "a message that does not get its number is a stall") {
   CHECK(stalls_at(1, 1));
   ++sample.packets_sent;
   CHECK_FALSE(stalls_at(2, 2));
+}
+
+TEST_CASE_FIXTURE(Budget, "a new suspect does not pay for the stalls of another one") {
+  CHECK(intervals_left(false) == 11);
+  suspect.node = base::NodeId{2};
+  CHECK(intervals_left(false) == 4);
 }
 
 TEST_CASE_FIXTURE(Budget, "the budget lasts 550 ms, and less after a failure or a relapse") {
