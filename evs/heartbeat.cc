@@ -35,7 +35,11 @@ void Member::on_heartbeat_timeout(Instant now) {
   const NodeMask alive = mask_of(candidates_.alive());
   if ((std::exchange(alive_at_heartbeat_, alive) & ~alive) != 0) stall_budget_.forgive();
   std::vector<Processor> suspects;
-  if (stalled) suspects = find_core(now.boot).suspects(candidates_.alive());
+  if (stalled || stall_budget_.was_slow())
+    suspects = find_core(now.boot).suspects(candidates_.alive());
+  if (!stalled)
+    std::erase_if(suspects,
+                  [&](const Processor& one) { return !links_.is_lossy(now.boot, one.node); });
   if (suspects.empty()) return stall_budget_.refill();
   const auto relapsed = [&](const Processor& one) { return probation_.has_relapsed(one.node); };
   const std::vector<Processor> sick =

@@ -17,6 +17,7 @@ constexpr std::int64_t kHistorySlots = 64;
 constexpr std::uint64_t kDownSlots = 0x7;
 constexpr std::uint64_t kUsableSlots = 0xfff;
 constexpr int kUsableArrivalsMin = 7;
+constexpr int kSlowingLossPercent = 10;
 
 std::uint32_t stamp_of(Duration time) {
   return static_cast<std::uint32_t>(std::chrono::duration_cast<microseconds>(time).count());
@@ -168,6 +169,13 @@ bool LinkMonitor::is_steady(Duration now, base::NodeId node) const {
     if (grade(now, node, other) == LinkGrade::steady) steady |= mask_of(config_.nodes, other);
   }
   return config_.is_majority(steady);
+}
+
+bool LinkMonitor::is_lossy(Duration now, base::NodeId node) const {
+  const LinkStatus link = status(now, node);
+  const int loss = std::max(link.loss_in_percent, link.loss_out_percent.value_or(0));
+  return link.grade < LinkGrade::usable && loss >= kSlowingLossPercent &&
+         is_steady(now, config_.self) && !MUTANT("lossy_node_may_slow_the_ring");
 }
 
 bool LinkMonitor::is_current(const Processor& processor) const {

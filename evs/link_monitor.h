@@ -33,6 +33,10 @@ class LinkMonitor {
   // Whether the node has steady links with a majority, by its own last report.
   bool is_steady(Duration now, base::NodeId node) const;
 
+  // Whether this node is steady, while its link with the other one is not usable and loses a tenth
+  // of the heartbeats or more.
+  bool is_lossy(Duration now, base::NodeId node) const;
+
   // Whether the node's last heartbeat came from this life.
   bool is_current(const Processor& processor) const;
 

@@ -133,6 +133,7 @@ void Member::handle_timeout(Instant now) {
   const auto due = [&](const Deadline& deadline) { return deadline && *deadline <= now.boot; };
 
   if (due(heartbeat_at_)) on_heartbeat_timeout(now);
+  if (due(stall_budget_.recheck_at())) stall_budget_.recheck(sample_ring(now));
   if (auto* state = std::get_if<Operational>(&state_)) {
     if (due(state->pass.lost_at)) {
       ++statistics_.token_losses;
@@ -239,6 +240,7 @@ std::optional<Transmit> Member::poll_transmit() {
 
 Deadline Member::next_timeout() const {
   Deadline least = heartbeat_at_;
+  if (heartbeat_at_) earliest(least, stall_budget_.recheck_at());
   if (const auto* state = std::get_if<Operational>(&state_)) {
     earliest(least, state->pass.lost_at);
     earliest(least, state->pass.retransmit_at);

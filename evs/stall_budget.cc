@@ -32,6 +32,8 @@ bool has_caught_up(const StallBudget::Sample& then, const StallBudget::Sample& n
 }  // namespace
 
 bool StallBudget::is_stalled(Duration now, const Sample& sample) {
+  was_slow_ = slow_from_ && sample.delivered < *slow_from_ + kBusyPackets;
+  slow_from_.reset();
   if (waiting_ && has_caught_up(*waiting_, sample)) waiting_.reset();
   if (!waiting_ && (sample.forming || sample.has_queued || sample.delivered < sample.highest)) {
     waiting_ = sample;
@@ -40,10 +42,17 @@ bool StallBudget::is_stalled(Duration now, const Sample& sample) {
 
   const Duration slack = std::max(config_.heartbeat_interval() / 2, 2 * config_.token_retransmit);
   const Duration round_trip = MUTANT("distance_is_a_stall") ? Duration{} : sample.round_trip;
+  const Duration two_rotations = static_cast<int>(sample.members) * round_trip;
+  recheck_at_.reset();
+  if (waiting_ && !sample.forming) recheck_at_ = now + slack / 2 + two_rotations;
   if (sample.token_unanswered > slack + round_trip) return true;
   if (!waiting_ || (!sample.forming && MUTANT("only_the_token_stalls"))) return false;
-  const Duration two_rotations = static_cast<int>(sample.members) * round_trip;
   return now - waiting_since_ > slack + (sample.forming ? kFormingFactor : 1) * two_rotations;
+}
+
+void StallBudget::recheck(const Sample& sample) {
+  recheck_at_.reset();
+  if (waiting_ && !has_caught_up(*waiting_, sample)) slow_from_ = waiting_->delivered;
 }
 
 // A suspect gets about as long as a silent node gets from the time-outs, less the time that it

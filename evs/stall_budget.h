@@ -1,4 +1,4 @@
-// Limits the time for which suspect nodes may hold up the ring. The ring is sampled once in each
+// Limits the time for which suspect nodes may hold up the ring. The ring is sampled in each
 // heartbeat interval, so the path of messages pays nothing for it.
 #pragma once
 
@@ -32,6 +32,15 @@ class StallBudget {
   // Whether the ring stands still for longer than its round trips explain.
   bool is_stalled(Duration now, const Sample& sample);
 
+  // A lossy member can slow every request down without ever stalling the ring for a whole interval.
+  // So pending work is checked again after a quarter of the interval.
+  std::optional<Duration> recheck_at() const { return recheck_at_; }
+  void recheck(const Sample& sample);
+
+  // Whether the work was still pending then, although the ring was not busy. It describes the
+  // interval that ended with the last call of is_stalled().
+  bool was_slow() const { return was_slow_; }
+
   // Charges these suspects for one interval of a stall, or for three if they have relapsed before.
   // Once the budget is used up, it returns those that have been charged for a third of it. A node
   // that has only just become a suspect may be at the healthy end of a new fault.
@@ -51,6 +60,9 @@ class StallBudget {
   std::map<base::NodeId, Duration> charged_;  // An entry is erased when it has been refilled.
   std::optional<Sample> waiting_;  // The work that was pending then has not been done yet.
   Duration waiting_since_{};
+  std::optional<Duration> recheck_at_;
+  std::optional<Sequence> slow_from_;  // What had been delivered when a recheck failed.
+  bool was_slow_ = false;
 };
 
 }  // namespace evs

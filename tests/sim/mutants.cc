@@ -206,6 +206,7 @@ constexpr Mutant kMutants[] = {
     {"accuser_believed", "an accuser with worse links than the accused is believed", "onset"},
     {"spoilt_round_has_no_core", "a round that has lost a node of the core blames the others",
      "onset"},
+    {"lossy_node_may_slow_the_ring", "a lossy node stays while it delays every request", "sick"},
     {"no_probation", "a node that dropped out is admitted at once", "sick"},
     {"nodes_count_as_votes", "a majority is counted in nodes, not in votes", "onset"},
     {"heartbeats_stay_small", "no heartbeat tests whether large datagrams arrive", "sick"},

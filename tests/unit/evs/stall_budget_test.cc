@@ -38,6 +38,19 @@ TEST_CASE_FIXTURE(Budget, "a ring that crawls stalls, and a busy one does not") 
   }
 }
 
+TEST_CASE_FIXTURE(Budget,
+                  "work that outlasts a quarter of the interval is slow, unless the ring is busy") {
+  for (const auto& [more, slow] : {std::pair(1u, true), std::pair(100u, false)}) {
+    const Sequence start = sample.delivered;
+    CHECK_FALSE(stalls_at(start, start + 1));
+    CHECK(budget.recheck_at() == now + 12'500us);
+    budget.recheck(sample);
+    CHECK_FALSE(stalls_at(start + more, start + more));
+    CHECK(budget.was_slow() == slow);
+    CHECK_FALSE(budget.recheck_at().has_value());
+  }
+}
+
 TEST_CASE_FIXTURE(Budget, "a message that does not get its number is a stall") {
   sample.has_queued = true;
   CHECK_FALSE(stalls_at(0, 0));
