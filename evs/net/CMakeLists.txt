@@ -43,6 +43,7 @@ foreach(header
     evs/explanation.h
     evs/flight_recorder.h
     evs/net/embedded_member.h
+    evs/link_grade.h
     evs/node.h
     evs/node_mask.h
     evs/node_status.h

@@ -235,6 +235,8 @@ def canaries(program):
             result = run([program, "--seed", str(seed), "--workload", workload, "--mutant", name])
             if name == "canary_seal" and " nodes=1 " in result.stdout:
                 continue  # A ring of one sends no datagram.
+            if name == "canary_locks" and "client.grants=0\n" in result.stdout and result.returncode == 0:
+                continue  # Nothing was granted in this run.
             if result.returncode != 1 or f"VIOLATION {property_name}: " not in result.stdout:
                 fail(f"{name} was not reported with seed {seed}, workload {workload}", result.stdout[-2000:])
 

@@ -211,7 +211,9 @@ TEST_CASE("a message cut short anywhere, or with a byte too many, is refused") {
     }
     if (as_packet != nullptr) continue;
     Buffer longer = whole;
-    longer.push_back(std::byte{0});
+    // Zero bytes are the padding of a heartbeat.
+    longer.push_back(std::holds_alternative<HeartbeatMessage>(message) ? std::byte{1}
+                                                                       : std::byte{0});
     CHECK_FALSE(decode(longer).has_value());
   }
 }
