@@ -68,7 +68,15 @@ bool Member::outsider_accuses_member(const JoinMessage& join) const {
 }
 
 bool Member::accuses_healthier_node(Duration now, const JoinMessage& join) const {
-  const std::vector<Processor> accused = accused_by(join);
+  std::vector<Processor> accused = accused_by(join);
+  // A member that has heard a new life of a node knows better than the heartbeats of the old one.
+  const auto has_restarted = [&](const Processor& one) {
+    return std::ranges::any_of(join.candidates, [&](const Candidate& other) {
+      return other.processor.node == one.node && other.processor != one;
+    });
+  };
+  if (ring_->contains(join.sender) && !MUTANT("news_of_a_restart_is_an_accusation"))
+    std::erase_if(accused, has_restarted);
   if (accused.empty() || MUTANT("accuser_believed")) return false;
   const Core core = find_core(now);
   return std::ranges::any_of(accused, [&](const Processor& one) {

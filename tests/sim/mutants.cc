@@ -207,6 +207,8 @@ constexpr Mutant kMutants[] = {
     {"spoilt_round_has_no_core", "a round that has lost a node of the core blames the others",
      "onset"},
     {"lossy_node_may_slow_the_ring", "a lossy node stays while it delays every request", "sick"},
+    {"news_of_a_restart_is_an_accusation",
+     "a member fails because it is the first to hear of a restart", "onset"},
     {"no_probation", "a node that dropped out is admitted at once", "sick"},
     {"nodes_count_as_votes", "a majority is counted in nodes, not in votes", "onset"},
     {"heartbeats_stay_small", "no heartbeat tests whether large datagrams arrive", "sick"},
