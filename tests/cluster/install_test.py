@@ -41,7 +41,7 @@ get_target_property(include ringlock::evs INTERFACE_INCLUDE_DIRECTORIES)
 message("files: ${archive};${include}")
 """
 FOUND = {"": True, "0.1": True, "0.1.0": True, "0.0.9": True, "0.2": True, "0.1.999": True, "0.3": True, "0.4": True,
-         "0.5": False, "1.0": False}
+         "0.5": True, "0.6": False, "1.0": False}
 
 
 def run(*command, **options):
