@@ -76,6 +76,8 @@ void LockChecker::Impl::value_of_released(LockName name) {
     resource.marked = false;
   } else if (lock.lost && writes_when_leaving(lock.told_mode)) {
     resource.marked = true;  // Its client may have been at it.
+  } else if (!lock.asked && resource.marked == false) {
+    resource.marked.reset();  // A lying client reports neither its requests nor its losses here.
   }
 }
 
