@@ -31,7 +31,7 @@ from ringlock_locks import Locks  # noqa: E402
 # Asks for the package as programs do, and says what it got.
 PACKAGE_USER = """cmake_minimum_required(VERSION 3.25)
 project(user C)
-foreach(version "" 0.1 0.1.0 0.0.9 0.2 0.1.999 0.3 0.4 0.5 1.0)
+foreach(version "" 0.1 0.1.0 0.0.9 0.2 0.1.999 0.3 0.4 0.5 0.6 1.0)
   find_package(ringlock ${version} QUIET)
   message("version '${version}': ${ringlock_FOUND}")
 endforeach()
