@@ -82,16 +82,13 @@ bool Member::take_join(Instant now, const JoinMessage& join) {
 }
 
 // Examines the candidates that a Join has added to those of `before`, which may include its sender.
+// Only a member can end a probation.
 void Member::screen_newcomers(Instant now, const Processor& sender,
                               const std::vector<Candidate>& before) {
-  // A node that is not configured here could never agree. And only a member can end a probation.
-  const bool vouches = ring_->contains(sender) || MUTANT("outsider_vouches");
+  if (ring_->contains(sender) || MUTANT("outsider_vouches")) return;
   for (const Processor& candidate : candidates_.alive()) {
     if (std::ranges::binary_search(before, Candidate{candidate, false})) continue;
-    const bool unknown = mask_of(candidate.node) == 0 && !MUTANT("unknown_node_is_awaited");
-    if ((unknown && has_majority()) || (!vouches && on_probation(now.boot, candidate.node))) {
-      candidates_.fail(candidate);
-    }
+    if (on_probation(now.boot, candidate.node)) candidates_.fail(candidate);
   }
 }
 

@@ -83,6 +83,7 @@ std::string FaultPlan::to_string() const {
   if (removed != 0) text += " removed=" + ids_of(removed);
   text += change_every > Duration(0) ? " member-changes" : "";
   text += large_requests ? " large-requests" : "";
+  text += heartbeats ? "" : " no-heartbeats";
   return text;
 }
 

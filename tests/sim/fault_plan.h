@@ -51,6 +51,7 @@ struct FaultPlan {
   // The nodes that may have to keep the promise ask for a lock this often, the others seldom.
   Duration probe_every = std::chrono::milliseconds(25);
   bool large_requests = false;  // Now and then a request fills a datagram.
+  bool heartbeats = true;       // Without them the ring behaves as before cluster format 7.
   Duration delay{};             // Between any two nodes; zero for a local network.
 
   Duration change_every{};  // The member set changes this often, and so the ring forms anew.
@@ -78,6 +79,10 @@ FaultPlan draw_sick_plan(base::Random& random);
 
 // The same faults for a few seconds, with few requests and many changes of the member set.
 FaultPlan draw_onset_plan(base::Random& random);
+
+// Situations for which single rules exist, one for each number from 1 on. After the last one they
+// repeat (staged_plans.cc).
+FaultPlan draw_staged_plan(std::uint64_t number, base::Random& random);
 
 // The network is slow or lossy for all, and no node may be removed (slow_plans.cc).
 FaultPlan draw_slow_plan(base::Random& random);

@@ -368,7 +368,8 @@ bool Machine::follow_members(Instant now) {
     life_->policy_of = std::move(set);
     const lockd::RingPolicy policy = life_->daemon->ring_policy();
     life_->node.set_votes(policy.votes);
-    life_->node.use_heartbeats(now, policy.heartbeats);
+    life_->node.use_heartbeats(now,
+                               policy.heartbeats && (!options_.plan || options_.plan->heartbeats));
   }
   const std::vector<base::NodeId>& nodes = life_->daemon->replica().ring_nodes();
   const bool others = nodes != life_->node.config().nodes;

@@ -218,6 +218,21 @@ constexpr Mutant kMutants[] = {
     {"stalls_are_free", "a member may stall the ring without limit", "sick"},
     {"lost_attempt_proves_dead_link", "a lost attempt fails a member whose links work", "onset"},
     {"crawling_is_progress", "a ring that crawls does not count as stalled", "sick"},
+    {"outsider_believed", "a majority believes an outsider that accuses one of its members",
+     "staged"},
+    {"broken_ring_keeps_core_apart", "members that are no core keep a node of the core out",
+     "onset"},
+    {"fragments_bar_each_other", "a ring without a majority bars a node although there is a core",
+     "onset"},
+    {"new_suspect_pays_for_all", "a node that has just become a suspect fails for earlier stalls",
+     "onset"},
+    {"outsider_vouches", "an outsider brings a node on probation along", "staged"},
+    {"other_timeouts_are_trusted", "a node with other time-outs counts as healthy", "staged"},
+    {"all_are_steady", "a link that flickers counts as much as a steady one", "staged"},
+    {"all_suspects_fail", "a stall removes every suspect, not only those with the worst links",
+     "staged"},
+    {"probation_without_majority", "a ring without a majority keeps nodes on probation", "staged"},
+    {"probation_by_one_member", "probation ends when one member hears the node well", "staged"},
 };
 
 // Not found by 6,000 random seeds, or not yet tried that long: their rules are tested by the unit
@@ -411,17 +426,6 @@ constexpr Mutant kRareMutants[] = {
     {"tray_overtakes", "groups: a message is added to a tray although something was said since"},
     {"tray_filled_after_take", "groups: a message is added to a tray that the daemon has taken"},
     {"client_resends_with_new_request_id", "safety rule 49: a retry takes a new request id"},
-    {"outsider_believed", "a majority believes an outsider that accuses one of its members"},
-    {"unknown_node_is_awaited", "a majority waits for a candidate that it does not know"},
-    {"broken_ring_keeps_core_apart", "members that are no core keep a node of the core out"},
-    {"fragments_bar_each_other", "a ring without a majority bars a node although there is a core"},
-    {"new_suspect_pays_for_all", "a node that has just become a suspect fails for earlier stalls"},
-    {"outsider_vouches", "an outsider brings a node on probation along"},
-    {"other_timeouts_are_trusted", "a node with other time-outs counts as healthy"},
-    {"all_are_steady", "a link that flickers counts as much as a steady one"},
-    {"all_suspects_fail", "a stall removes every suspect, not only those with the worst links"},
-    {"probation_without_majority", "a ring without a majority keeps nodes on probation"},
-    {"probation_by_one_member", "probation ends when one member hears the node well"},
 };
 
 }  // namespace

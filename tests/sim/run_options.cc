@@ -234,10 +234,11 @@ RunOptions draw_planned(std::uint64_t seed, Workload workload, base::Random& ran
   RunOptions o;
   o.seed = seed;
   o.workload = workload;
-  o.plan = workload == Workload::sick    ? draw_sick_plan(random)
-           : workload == Workload::onset ? draw_onset_plan(random)
-           : workload == Workload::slow  ? draw_slow_plan(random)
-                                         : dead_link_plan(seed);
+  o.plan = workload == Workload::sick     ? draw_sick_plan(random)
+           : workload == Workload::onset  ? draw_onset_plan(random)
+           : workload == Workload::staged ? draw_staged_plan(seed, random)
+           : workload == Workload::slow   ? draw_slow_plan(random)
+                                          : dead_link_plan(seed);
   o.nodes = o.plan->nodes();
   o.witness = o.plan->promise.witnesses != 0;
   o.faulty_time = o.plan->promise.until;
@@ -306,7 +307,7 @@ const std::map<std::string, Workload>& workloads() {
       {"barriers", Workload::barriers}, {"members", Workload::members},
       {"focused", Workload::focused},   {"sick", Workload::sick},
       {"onset", Workload::onset},       {"slow", Workload::slow},
-      {"links", Workload::links}};
+      {"links", Workload::links},       {"staged", Workload::staged}};
   return by_name;
 }
 

@@ -23,10 +23,11 @@ enum class Workload : std::uint8_t {
   focused,   // A small cluster of today's format with a few features and faults (traits.h).
 
   // These have a fault plan, and the product's default time-outs and lease.
-  sick,   // A minority of the votes is half alive.
-  onset,  // The same for a few seconds: most splits happen when a fault begins or ends.
-  slow,   // All links are lossy or long, or all nodes are busy.
-  links,  // Some links are dead; the seeds go through all such graphs.
+  sick,    // A minority of the votes is half alive.
+  onset,   // The same for a few seconds: most splits happen when a fault begins or ends.
+  staged,  // Situations for which single rules exist.
+  slow,    // All links are lossy or long, or all nodes are busy.
+  links,   // Some links are dead; the seeds go through all such graphs.
 };
 
 // By the names that people type.

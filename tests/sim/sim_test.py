@@ -3,8 +3,8 @@
 the same seed, exit codes as documented, and planted bugs found by a judge.
 
 usage: sim_test.py PATH-OF-RINGLOCK-SIM seeds SEEDS | members SEEDS | barriers SEEDS | sick SEEDS | onset SEEDS
-                                        | slow SEEDS | links ROUNDS | replay | usage | canaries | mutants
-                                        | all-mutants | loss
+                                        | staged SEEDS | slow SEEDS | links ROUNDS | replay | usage | canaries
+                                        | mutants | all-mutants | loss
 
 SEEDS is a count, or FIRST-LAST. In each of ROUNDS, every graph of dead links is run once.
 """
@@ -71,6 +71,7 @@ SICK_COUNTERS = [
     "sick.dead_from_start", "sick.shorter_time_outs", "sick.longer_time_outs", "sick.member_removed",
     "sick.members_changed", "ring.sick_nodes_removed",
 ]
+STAGED_COUNTERS = ["sick.relapsed", "sick.member_removed", "sick.members_changed", "ring.sick_nodes_removed"]
 SLOW_COUNTERS = ["plan.far", "plan.busy", "plan.lossy", "sick.single_pause"]
 
 # The sizes of the workload `links`, and whether a link can be dead in one direction only.
@@ -314,6 +315,8 @@ if __name__ == "__main__":
         seeds(program, sys.argv[3], SICK_COUNTERS, "--workload", what)
     elif what == "slow":
         seeds(program, sys.argv[3], SLOW_COUNTERS, "--workload", "slow")
+    elif what == "staged":
+        seeds(program, sys.argv[3], STAGED_COUNTERS, "--workload", "staged")
     elif what == "links":
         links(program, int(sys.argv[3]))
     else:

@@ -246,13 +246,10 @@ TEST_CASE("a stale member cannot bring a removed node along") {
   REQUIRE(ring.run_until([&] { return ring.formed({1, 2}) && ring.formed({3, 4}); }));
   ring.keep_together({1, 2});
   ring.mend_all();
-  Duration interrupted{};
-  for (int i = 0; i < 300; ++i) {
-    ring.run_for(10ms);
-    if (ring.node(1).state() != NodeState::operational) interrupted += 10ms;
-  }
-  CHECK(ring.run_until([&] { return ring.formed({1, 2, 3}); }));
-  CHECK(interrupted < 100ms);
+  ring.run_for(3s);
+  CHECK_FALSE(ring.formed({1, 2, 3, 4}));
+  ring.set_nodes(3, {1, 2, 3});
+  CHECK(ring.run_until([&] { return ring.formed({1, 2, 3}); }, 30s));
 }
 
 TEST_CASE("a member that asks for a new ring right after its install is not blamed") {
