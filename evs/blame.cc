@@ -90,7 +90,8 @@ std::vector<Processor> Member::members_to_reach(Duration now) const {
   std::vector<Processor> members = ring_->members;
   const NodeMask ring = mask_of(members);
   const NodeMask outsiders = links_.heard(now) & ~ring;
-  if (outsiders == 0 || Core(config_, links_, now, ring, ring).exists()) return members;
+  if (outsiders == 0 || !probation_.has_records()) return members;
+  if (Core(config_, links_, now, ring, ring).exists()) return members;
   const Core wider(config_, links_, now, ring | outsiders, ring);
   if (!wider.exists() || MUTANT("broken_ring_keeps_core_apart")) return members;
   std::erase_if(members, [&](const Processor& member) {

@@ -340,11 +340,7 @@ NodeMask Member::mask_of(base::NodeId node) const {
 }
 
 std::vector<base::NodeId> Member::nodes_of(NodeMask mask) const {
-  std::vector<base::NodeId> nodes;
-  for (const base::NodeId node : nodes_) {
-    if ((mask_of(node) & mask) != 0) nodes.push_back(node);
-  }
-  return nodes;
+  return evs::nodes_of(nodes_, mask);
 }
 
 void Member::wait() {
