@@ -1,16 +1,20 @@
 # doctest's main takes seconds to compile, so it is compiled once.
 add_library(doctest_main STATIC doctest_main.cc)
 
+find_package(Python3 REQUIRED COMPONENTS Interpreter)
+
 add_subdirectory(unit)
 add_subdirectory(model)
 add_subdirectory(sim)
 add_subdirectory(scenarios)
 add_subdirectory(cluster)
+add_subdirectory(machines)
+add_subdirectory(building)
+add_subdirectory(containers)
 add_subdirectory(bench)
 add_subdirectory(fuzz)
 
 # The layers of STYLE.md, the rules' own test, and that no planted bug ships.
-find_package(Python3 REQUIRED COMPONENTS Interpreter)
 set(layers_test ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/layers_test.py)
 add_test(NAME layers COMMAND ${layers_test} sources ${PROJECT_SOURCE_DIR})
 add_test(NAME layers_find_planted_violations COMMAND ${layers_test} planted)
@@ -21,8 +25,6 @@ endif()
 add_test(NAME jumbo_files_find_planted_violations COMMAND ${jumbo_test} planted)
 add_test(NAME lint_finds_planted_faults COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/lint_test.py)
 set_tests_properties(lint_finds_planted_faults PROPERTIES SKIP_RETURN_CODE 77)
-add_test(NAME other_compilers
-  COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/other_compilers_test.py ${CMAKE_CXX_COMPILER})
 set(documents_test ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/documents_test.py)
 add_test(NAME readme_names COMMAND ${documents_test} names)
 add_test(NAME rule_table COMMAND ${documents_test} rules)

@@ -74,9 +74,6 @@ if(TARGET lockd AND TARGET lockctl)
   foreach(name transport keys)
     add_test(NAME ${name} COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/transport_test.py ${name})
   endforeach()
-  foreach(name demo_tools install_deps)
-    add_test(NAME ${name} COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/demo_tools_test.py ${name})
-  endforeach()
   foreach(group scripts logins)
     add_test(NAME lock_${group} COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/lock_scripts_test.py ${group})
   endforeach()
@@ -89,7 +86,6 @@ if(TARGET lockd AND TARGET lockctl)
   add_test(NAME promise COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/promise_test.py)
   set_tests_properties(released released_update promise PROPERTIES FIXTURES_REQUIRED released)
   set_tests_properties(released_update PROPERTIES SKIP_RETURN_CODE 77)
-  add_test(NAME package COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/install_test.py upgrade)
   foreach(name members members_guards rules setup python)
     add_test(NAME ${name} COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.py)
   endforeach()
@@ -136,9 +132,9 @@ if(TARGET lockd AND TARGET lockctl)
       COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/../documents_test.py commands docs/tutorials/${name}.md)
   endforeach()
   set_tests_properties(chaos demo_partition demo_against_etcd demo_against_redlock browser web monitoring
-    agent workers elect lockctl commands released members members_guards recovery released_update rules package python consumers lock_commands lock_scripts lock_logins typed_words barrier watch long_job value_examples journal_recovery
+    agent workers elect lockctl commands released members members_guards recovery released_update rules python consumers lock_commands lock_scripts lock_logins typed_words barrier watch long_job value_examples journal_recovery
     journal_plants demo_recovery keys why transport relay
-    relay_tcp evs evs_trace demo_tools install_deps completion demo readme setup promise PROPERTIES
+    relay_tcp evs evs_trace completion demo readme setup promise PROPERTIES
     TIMEOUT 600
     ENVIRONMENT "RINGLOCK_BUILD=${PROJECT_BINARY_DIR};PYTHONDONTWRITEBYTECODE=1")
   set_tests_properties(tutorial_locks tutorial_barriers tutorial_groups tutorial_journal-recovery tutorial_drop-ins PROPERTIES
@@ -161,12 +157,6 @@ if(TARGET lockd AND TARGET lockctl)
   add_test(NAME sick_nodes COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/sick_nodes_test.py)
   set_tests_properties(sick_nodes PROPERTIES TIMEOUT 600 SKIP_RETURN_CODE 77 RUN_SERIAL TRUE
     ENVIRONMENT "RINGLOCK_BUILD=${PROJECT_BINARY_DIR};PYTHONDONTWRITEBYTECODE=1")
-  # What the manual tells administrators, typed on machines of their own.
-  foreach(page operating networks agents corosync)
-    add_test(NAME manual_${page} COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/operating_test.py ${page})
-    set_tests_properties(manual_${page} PROPERTIES TIMEOUT 600 SKIP_RETURN_CODE 77
-      ENVIRONMENT "RINGLOCK_BUILD=${PROJECT_BINARY_DIR};PYTHONDONTWRITEBYTECODE=1")
-  endforeach()
   # The drop-ins for libdlm, and a real program that uses one, if it is there (tools/install-deps --ci).
   foreach(name libdlm lvmlockd ctdb pacemaker)
     add_test(NAME ${name} COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/${name}_test.py)
@@ -177,8 +167,6 @@ if(TARGET lockd AND TARGET lockctl)
   add_test(NAME corosync COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/corosync_test.py)
   set_tests_properties(corosync PROPERTIES TIMEOUT 600
     ENVIRONMENT "RINGLOCK_BUILD=${PROJECT_BINARY_DIR};PYTHONDONTWRITEBYTECODE=1")
-  add_test(NAME install
-    COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/install_test.py ${PROJECT_BINARY_DIR})
 endif()
 
 # Bad input of every kind, each test with daemons of its own.

@@ -1,0 +1,1 @@
+# Daemons as developers and containers run them.
