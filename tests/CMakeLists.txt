@@ -2,6 +2,7 @@
 add_library(doctest_main STATIC doctest_main.cc)
 
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
+include(${PROJECT_SOURCE_DIR}/cmake/pytest.cmake)
 
 add_subdirectory(unit)
 add_subdirectory(model)
@@ -13,6 +14,10 @@ add_subdirectory(building)
 add_subdirectory(containers)
 add_subdirectory(bench)
 add_subdirectory(fuzz)
+
+if(TARGET lockd AND TARGET lockctl)
+  ringlock_pytest(harness harness/harness_test.py)
+endif()
 
 # The layers of STYLE.md, the rules' own test, and that no planted bug ships.
 set(layers_test ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/layers_test.py)

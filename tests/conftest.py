@@ -1,0 +1,90 @@
+"""The fixtures of tests with real processes, and the rules for skips and failures. docs/testing.md describes both."""
+
+import contextlib
+import os
+import shlex
+import signal
+
+import pytest
+
+import harness
+
+ALL_SKIPPED = 77  # CTest reports this exit code as a skip.
+
+
+@pytest.fixture
+def seed(request):
+    """The seed for everything that a test chooses at random."""
+    return request.config.getoption("seed")
+
+
+@pytest.fixture
+def namespace():
+    """Runs the test in network and mount namespaces of its own, or skips it."""
+    with harness.own_namespace():
+        yield
+
+
+@pytest.fixture
+def networks(namespace):
+    """Two networks without hosts."""
+    with harness.Networks((1, 2)) as made:
+        yield made
+
+
+@pytest.fixture
+def start_cluster():
+    """A function that takes the arguments of harness.Cluster, and returns a cluster that runs until the test ends.
+
+    A test that also uses `namespace` or `networks` must name that fixture first."""
+    with contextlib.ExitStack() as stack:
+        def start(*arguments, kind=harness.Cluster, **options):
+            made = stack.enter_context(kind(*arguments, **options))
+            stack.callback(made.print_logs)  # pytest shows the output only if the test has failed.
+            return made
+        yield start
+
+
+@pytest.fixture
+def cluster(start_cluster):
+    """Three daemons that grant locks."""
+    return start_cluster(3)
+
+
+def pytest_addoption(parser):
+    parser.addoption("--seed", type=int, default=1, help="the seed of tests that choose at random (default: 1)")
+
+
+def pytest_configure():
+    harness.raise_descriptor_limit()
+    signal.signal(signal.SIGTERM, signal.default_int_handler)  # Tests then stop their daemons, as they do after Ctrl-C.
+
+
+def pytest_collection_modifyitems(items):
+    # Only root can return from a namespace to the machine's own network and users, so these tests run last.
+    if not harness.is_real_root():
+        items.sort(key=lambda item: "namespace" in item.fixturenames)
+
+
+def command_to_repeat(item):
+    _, _, name = item.nodeid.partition("::")
+    return shlex.join(["env", f"RINGLOCK_BUILD={harness.BUILD}", os.path.join(harness.ROOT, "tests", "pytest"),
+                       f"{item.path}::{name}", f"--seed={item.config.getoption('seed')}"])
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_runtest_makereport(item):
+    report = (yield).get_result()
+    is_required = os.environ.get("RINGLOCK_REQUIRE_ALL") == "1" and item.get_closest_marker("required_in_ci")
+    if report.skipped and is_required and not hasattr(report, "wasxfail"):
+        report.outcome = "failed"
+        report.longrepr = f"RINGLOCK_REQUIRE_ALL=1 does not allow this test to be skipped. {report.longrepr[2]}"
+    if report.failed:
+        report.sections.append(("To repeat this test", command_to_repeat(item)))
+
+
+def pytest_sessionfinish(session):
+    outcomes = session.config.pluginmanager.get_plugin("terminalreporter").stats
+    if session.exitstatus in (pytest.ExitCode.OK, pytest.ExitCode.NO_TESTS_COLLECTED):
+        if outcomes.get("skipped") and not outcomes.get("passed"):
+            session.exitstatus = ALL_SKIPPED

@@ -1,0 +1,84 @@
+"""Runs one long-lived process, with its output in a log file."""
+
+import contextlib
+import os
+import signal
+import subprocess
+import sys
+
+from .waiting import DEADLINE, check, wait_until
+
+NICENESS = -10
+STOP_SECONDS = 10
+LOG_LINES = 25
+
+
+def prefer(pid):
+    """Raises the priority of a process, and of its session if it leads one, provided that this user may do so.
+
+    A cluster removes a daemon that gets no processor time, so on a busy machine daemons must run before other work.
+    Where the kernel schedules by session (autogroup), only the priority of the session has that effect."""
+    with contextlib.suppress(OSError):
+        os.setpriority(os.PRIO_PROCESS, pid, NICENESS)
+        if os.getsid(pid) == pid:
+            with open(f"/proc/{pid}/autogroup", "w", encoding="ascii") as file:
+                file.write(str(NICENESS))
+
+
+def print_log(path):
+    with open(path, encoding="utf-8", errors="replace") as file:
+        sys.stderr.write(f"--- the end of {path}\n" + "".join(file.readlines()[-LOG_LINES:]))
+
+
+class Daemon(subprocess.Popen):
+    """A process with a raised priority that appends its output to the file `log`.
+
+    The end of a `with` ends the process, and prints the end of the log if there was an exception."""
+
+    def __init__(self, command, log, **options):
+        self.log_path = log
+        with open(log, "ab") as file:
+            super().__init__(command, **{"stdin": subprocess.DEVNULL, "stdout": file, "stderr": file, **options},
+                             start_new_session=True)
+        prefer(self.pid)
+
+    def __exit__(self, kind, *error):
+        if kind is not None:
+            print_log(self.log_path)
+        self.end()
+        super().__exit__(kind, *error)
+
+    def is_running(self):
+        return self.poll() is None
+
+    def log(self):
+        with open(self.log_path, encoding="utf-8", errors="replace") as file:
+            return file.read()
+
+    def wait_until(self, condition, what):
+        """Waits for an event, but fails at once if the process exits before it."""
+        def happened():
+            was_running = self.is_running()
+            result = condition()
+            check(result or was_running, f"{self.args[0]} exited with {self.returncode} before this happened: {what}")
+            return result
+        return wait_until(happened, what)
+
+    def await_log(self, *parts):
+        """Waits for a line of the log that contains all of these parts."""
+        self.wait_until(lambda: any(all(part in line for part in parts) for line in self.log().splitlines()),
+                        f"{self.log_path} has a line with {parts}")
+
+    def stop(self, how=signal.SIGTERM):
+        """Sends the signal, waits for the exit, and returns the exit code."""
+        self.send_signal(how)
+        return self.wait(DEADLINE)
+
+    def end(self):
+        """Cleans up: asks the process to stop, even if it is paused, and kills it if it does not."""
+        self.terminate()
+        self.send_signal(signal.SIGCONT)
+        try:
+            self.wait(STOP_SECONDS)
+        except subprocess.TimeoutExpired:
+            self.stop(signal.SIGKILL)

@@ -1,0 +1,82 @@
+"""Tests the harness itself, and the rules of conftest.py for skips and failures."""
+
+import os
+import shutil
+
+import pytest
+
+import harness as h
+
+TESTS = os.path.join(h.ROOT, "tests")
+
+SAMPLE = """
+import pytest
+import harness
+
+def test_passes():
+    pass
+
+def test_optional():
+    harness.require_programs("no-such-program", remedy="install it")
+
+@pytest.mark.required_in_ci
+def test_required():
+    raise harness.Unavailable("containers do not start here")
+
+def test_fails(start_cluster, seed):
+    start_cluster(1)
+    assert seed != 42
+"""
+
+
+@pytest.fixture
+def run_sample(tmp_path):
+    for name in ("conftest.py", "pytest.ini"):
+        shutil.copy(os.path.join(TESTS, name), tmp_path)
+    (tmp_path / "sample_test.py").write_text(SAMPLE)
+
+    def run(*arguments, require_all=""):
+        return h.run(os.path.join(TESTS, "pytest"), tmp_path / "sample_test.py", *arguments,
+                     env={**os.environ, "PYTHONPATH": TESTS, "RINGLOCK_REQUIRE_ALL": require_all})
+    return run
+
+
+@pytest.mark.parametrize("selection, require_all, code, reason", [
+    ("test_optional or test_required", "", 77, "containers do not start here"),
+    ("test_optional or test_passes", "1", 0, "PATH has no no-such-program; install it"),
+    ("test_required", "1", 1, "containers do not start here"),
+])
+def test_a_skip_gives_its_reason_and_exit_code(run_sample, selection, require_all, code, reason):
+    ended = run_sample("-k", selection, require_all=require_all)
+    assert ended.returncode == code and reason in ended.stdout, ended
+
+
+def test_a_failure_prints_the_logs_and_the_command_that_repeats_it(run_sample):
+    ended = run_sample("-k", "test_fails", "--seed=42")
+    assert ended.returncode == 1
+    assert "ring formed" in ended.stdout
+    assert "sample_test.py::test_fails --seed=42" in ended.stdout
+
+
+def test_a_daemon_that_exits_ends_the_wait_for_it():
+    with pytest.raises(AssertionError, match="exited with 78"), h.Cluster(1) as cluster:
+        cluster.restart_with({"timing": {"no_such_setting": 1}})
+
+
+def test_a_namespace_is_left_with_its_interfaces_and_mounts(tmp_path):
+    if not h.is_real_root():
+        pytest.skip("only root can return from a namespace")
+    before = h.call("ip", "-brief", "link", "show", "type", "bridge")
+    with h.own_namespace():
+        h.call("ip", "link", "add", "left-behind", "type", "bridge")
+        h.call("mount", "-t", "tmpfs", "none", tmp_path)
+    assert h.call("ip", "-brief", "link", "show", "type", "bridge") == before
+    assert not os.path.ismount(tmp_path)
+
+
+def test_daemons_on_hosts_of_their_own_can_be_separated(networks, start_cluster):
+    cluster = start_cluster(3, networks=networks)
+    networks.part(1, [3])
+    h.wait_until(lambda: not cluster.serves(3), "node 3 loses the quorum")
+    networks.heal()
+    cluster.await_service([1, 2, 3])
