@@ -30,14 +30,16 @@ int fail(int code, const std::string& text) {
   return code;
 }
 
-int check(const std::string& path) {
+int check(const std::string& path, bool running) {
   const auto config = lockd::load_agent_config(path);
   if (!config) return fail(EX_CONFIG, config.error());
   const auto identity = lockd::TlsIdentity::create(config->identity, lockd::Role::agent);
   const std::string advice = lockd::advice_on_end((*identity)->subject(), std::time(nullptr));
   if (!advice.empty()) std::fprintf(stderr, "%s: %s\n", path.c_str(), advice.c_str());
-  if (const auto free = lockd::ClientServer::check(config->socket); !free)
-    return fail(EX_CONFIG, path + ": " + free.error());
+  if (!running) {
+    if (const auto free = lockd::ClientServer::check(config->socket); !free)
+      return fail(EX_CONFIG, path + ": " + free.error());
+  }
   std::printf("%s: good; agent %s of %zu nodes\n", path.c_str(), config->name.c_str(),
               config->nodes.size());
   return EX_OK;
@@ -154,6 +156,7 @@ int main(int argc, char** argv) {
   std::string config = kDefaultConfig;
   std::string checked;
   std::string log_format;
+  bool running = false;
   app.set_version_flag("--version", std::string("lockd-agent ") + RINGLOCK_VERSION);
   auto* run_option =
       app.add_option("--config", config,
@@ -165,6 +168,9 @@ int main(int argc, char** argv) {
           ->type_name("FILE")
           ->expected(0, 1)
           ->default_str(kDefaultConfig);
+  app.add_flag("--running", running,
+               "With --check-config: the agent is running, so its socket may be in use")
+      ->needs(check_option);
   app.add_option("--log-format", log_format, "Form of the log's lines: text or json")
       ->check(CLI::IsMember({"text", "json"}));
   check_option->excludes(run_option);
@@ -174,6 +180,6 @@ int main(int argc, char** argv) {
   } catch (const CLI::ParseError& error) {
     return app.exit(error) == 0 ? EX_OK : EX_USAGE;
   }
-  if (check_option->count() > 0) return check(checked);
+  if (check_option->count() > 0) return check(checked, running);
   return run(config, log_format);
 }
