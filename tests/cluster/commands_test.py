@@ -13,7 +13,7 @@ import time
 
 import bad_input_harness as h
 from bad_input_harness import LOCKCTL, Cluster, check, wait_until
-from lockctl_harness import Terminal, is_running, line, run, running, waiters
+from lockctl_users import Terminal, is_running, line, run, running, waiters
 
 LOST, OUTLIVED = 79, 80
 

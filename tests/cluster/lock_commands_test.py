@@ -13,7 +13,7 @@ import subprocess
 
 import bad_input_harness as h
 from bad_input_harness import LOCKCTL, check, wait_until
-from lockctl_harness import Cluster, fails, succeeds, waiting
+from lockctl_users import Cluster, fails, succeeds, waiting
 
 
 def a_lock_outlives_its_command():

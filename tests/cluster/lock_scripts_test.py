@@ -13,7 +13,7 @@ import subprocess
 
 import bad_input_harness as h
 from bad_input_harness import LOCKCTL, check, wait_until
-from lockctl_harness import Cluster, TypedShell, fails, shells, succeeds
+from lockctl_users import Cluster, TypedShell, fails, shells, succeeds
 
 NOBODY = 65534
 

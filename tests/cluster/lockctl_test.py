@@ -11,7 +11,7 @@ import time
 
 import bad_input_harness as h
 from bad_input_harness import LOCKCTL, Cluster, check, wait_until
-from lockctl_harness import Terminal, is_running, line, run, running, waiters
+from lockctl_users import Terminal, is_running, line, run, running, waiters
 
 
 # What a shell does that waits for a signal: one that comes right before it would read is not seen until it has read.

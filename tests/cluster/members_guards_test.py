@@ -15,7 +15,7 @@ import shutil
 import bad_input_harness as h
 import machines
 from bad_input_harness import check, wait_until
-from members_harness import Load, site
+from member_site import Load, site
 
 
 @contextlib.contextmanager

@@ -10,7 +10,7 @@ import subprocess
 import bad_input_harness as h
 import machines
 from bad_input_harness import check
-from members_harness import Load, site
+from member_site import Load, site
 
 
 def one_grows_to_five_and_shrinks_to_three():

@@ -15,7 +15,7 @@ import time
 
 import bad_input_harness as h
 from bad_input_harness import check, wait_until
-from promise_harness import LIBRARIES, NODES, OLD, OLD_COMMIT, TODAY, Contest, cluster_with, decide
+from promise_contests import LIBRARIES, NODES, OLD, OLD_COMMIT, TODAY, Contest, cluster_with, decide
 
 from ringlock_locks import LIMIT, MODES, Grant, Request
 from ringlock_nodes import OUTSIDE

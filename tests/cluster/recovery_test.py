@@ -15,7 +15,7 @@ import signal
 import bad_input_harness as h
 import machines
 from bad_input_harness import check, wait_until
-from members_harness import site
+from member_site import site
 from relay_test import RelayedCluster
 
 

@@ -22,7 +22,7 @@ import tempfile
 import bad_input_harness as h
 import machines
 from bad_input_harness import LOCKCTL, check, wait_until
-from members_harness import TODAY, Load, Version, site
+from member_site import TODAY, Load, Version, site
 
 SAMPLES = os.path.join(h.BUILD, "tests", "cluster", "released")
 PROGRAMS = os.environ.get("RINGLOCK_RELEASED") or os.path.join(h.BUILD, "released")

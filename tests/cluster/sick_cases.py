@@ -3,7 +3,7 @@ cluster of five nodes in which nodes 4 and 5 lose 90 % of their datagrams. The t
 
 import itertools
 
-from sick_harness import Case  # It makes the modules of tools/drill visible, so it comes first.
+from sick_runs import Case  # It makes the modules of tools/drill visible, so it comes first.
 import sick_faults as f
 
 # Node 1 is the representative of the ring.

@@ -1,4 +1,4 @@
-"""The faults that make nodes sick. Each one is a context manager that takes the cluster (sick_harness.py) and the sick
+"""The faults that make nodes sick. Each one is a context manager that takes the cluster (sick_runs.py) and the sick
 nodes, and it lasts as long as its `with`. The firewall rules apply only to the network namespace of that cluster."""
 
 import contextlib

@@ -9,7 +9,7 @@ import sys
 
 from bad_input_harness import BUILD
 from sick_cases import CASES
-from sick_harness import Unavailable, enter, run_all
+from sick_runs import Unavailable, enter, run_all
 
 SKIPPED = 77
 SECONDS = 10

@@ -11,7 +11,7 @@ import tempfile
 
 import bad_input_harness as h
 from bad_input_harness import check, wait_until
-from members_harness import LEASE, Site
+from member_site import LEASE, Site
 from web_test import Web
 
 SHIM = os.path.join(h.ROOT, "tests", "cluster", "slow_sync.c")

@@ -14,7 +14,7 @@ import threading
 
 import bad_input_harness as h
 from bad_input_harness import LOCKCTL, check, wait_until
-from lockctl_harness import is_running, line, waiters
+from lockctl_users import is_running, line, waiters
 
 JOIN, LEAVE = 20, 21
 DONE = 15

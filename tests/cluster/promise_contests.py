@@ -9,7 +9,7 @@ import time
 
 import bad_input_harness as h
 from bad_input_harness import check, wait_until
-from members_harness import Site, Version
+from member_site import Site, Version
 
 from history import now
 from ringlock_locks import MODES, Grant, Options, load_file
