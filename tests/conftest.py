@@ -33,10 +33,23 @@ def networks(namespace):
 
 
 @pytest.fixture
+def networks_if_possible():
+    """One network without hosts. It is None where there are no namespaces, so that a cluster uses the loopback interface."""
+    with contextlib.ExitStack() as stack:
+        try:
+            stack.enter_context(harness.own_namespace())
+        except harness.Unavailable:
+            made = None
+        else:
+            made = stack.enter_context(harness.Networks())
+        yield made
+
+
+@pytest.fixture
 def start_cluster():
     """A function that takes the arguments of harness.Cluster, and returns a cluster that runs until the test ends.
 
-    A test that also uses `namespace` or `networks` must name that fixture first."""
+    `kind` can name a subclass. A test that also uses a namespace must name that fixture first."""
     with contextlib.ExitStack() as stack:
         def start(*arguments, kind=harness.Cluster, **options):
             made = stack.enter_context(kind(*arguments, **options))
@@ -63,7 +76,7 @@ def pytest_configure():
 def pytest_collection_modifyitems(items):
     # Only root can return from a namespace to the machine's own network and users, so these tests run last.
     if not harness.is_real_root():
-        items.sort(key=lambda item: "namespace" in item.fixturenames)
+        items.sort(key=lambda item: not {"namespace", "networks_if_possible"}.isdisjoint(item.fixturenames))
 
 
 def command_to_repeat(item):
@@ -76,9 +89,12 @@ def command_to_repeat(item):
 def pytest_runtest_makereport(item):
     report = (yield).get_result()
     is_required = os.environ.get("RINGLOCK_REQUIRE_ALL") == "1" and item.get_closest_marker("required_in_ci")
-    if report.skipped and is_required and not hasattr(report, "wasxfail"):
-        report.outcome = "failed"
-        report.longrepr = f"RINGLOCK_REQUIRE_ALL=1 does not allow this test to be skipped. {report.longrepr[2]}"
+    if report.skipped and not hasattr(report, "wasxfail"):
+        _, _, reason = report.longrepr
+        report.longrepr = str(item.path), item.location[1] + 1, reason  # For Unavailable, pytest names a file of its own.
+        if is_required:
+            report.outcome = "failed"
+            report.longrepr = f"RINGLOCK_REQUIRE_ALL=1 does not allow this test to be skipped. {reason}"
     if report.failed:
         report.sections.append(("To repeat this test", command_to_repeat(item)))
 

@@ -13,8 +13,8 @@ import tempfile
 import uuid
 
 from .configuration import merged, node_entry, read_configuration, write_configuration
-from .daemon import Daemon, prefer, print_log
-from .programs import BUILD, LOCKCTL, LOCKD, TODAY, call, run
+from .daemon import NICENESS, Daemon, prefer, print_log
+from .programs import BUILD, TODAY, Version, call, run
 from .waiting import check, wait_until
 
 from nodes import Relay  # programs.py has put tools/drill on the path.
@@ -45,22 +45,27 @@ class Cluster:
     settings  Additions to each node's configuration, such as {"timing": {"lease_ms": 500}}.
     networks  Networks on which each daemon gets a host of its own. Without them, all share a loopback address.
     relayed   Whether the nodes reach each other through the fault relay (tools/relay), which is then `relay`.
-    key       A key file to use instead of a new one."""
+    key       A key file to use instead of a new one.
+    build     The build folder whose programs are used."""
 
-    def __init__(self, count=0, settings=None, networks=None, relayed=False, key=None):
-        check(os.path.exists(LOCKD), f"{LOCKD} does not exist; run tools/build, or set RINGLOCK_BUILD")
+    def __init__(self, count=0, settings=None, networks=None, relayed=False, key=None, build=BUILD):
+        self.build = build
+        self.programs = TODAY if build == BUILD else Version(build, build=build)
+        check(os.path.exists(self.programs.lockd), f"{self.programs.lockd} does not exist; run tools/build")
+        self.keep = bool(os.environ.get("RINGLOCK_KEEP"))
         self.count = count
         self.settings = merged({"cluster": {"name": "local", "uuid": str(uuid.uuid4())}}, settings or {})
         self.networks = networks
         self.relayed = relayed
         self.relay = None
         self.key = key
+        self.parent = None  # The temporary folder. Tests can put their own files here.
         self.daemons = {}  # The latest Daemon of each node that has been started.
         self.versions = {}  # The Version of each node that does not run the programs of the build.
 
     def __enter__(self):
         self._claim = _claim_loopback_address()
-        self.parent = tempfile.mkdtemp(prefix="ringlock-")  # Tests can put their own files here.
+        self.parent = tempfile.mkdtemp(prefix="ringlock-")
         self.folder = os.path.join(self.parent, "cluster")
         try:
             os.mkdir(self.folder)
@@ -77,9 +82,7 @@ class Cluster:
             self.tear_down()
         finally:
             self._claim.close()
-            if os.environ.get("RINGLOCK_KEEP"):
-                print(f"The files of the cluster are kept in {self.folder}", file=sys.stderr)
-            else:
+            if not self.keep:
                 shutil.rmtree(self.parent, ignore_errors=True)
 
     def set_up(self):
@@ -87,11 +90,13 @@ class Cluster:
         if self.key:
             os.chmod(shutil.copy(self.key, self.path("key")), 0o600)
         else:
-            call(LOCKCTL, "keygen", self.path("key"))
+            call(self.programs.lockctl, "keygen", self.path("key"))
         nodes = range(1, self.count + 1)
         if self.relayed:
-            self.relay = Relay(BUILD, self.path("relay.sock"), {node: self.address(node) for node in nodes})
-            prefer(self.relay.process.pid)
+            self.relay = Relay(self.build, self.path("relay.sock"), {node: self.address(node) for node in nodes},
+                               own_session=True)
+            # The relay carries the datagrams of all daemons, so it needs as much processor time as all of them.
+            prefer(self.relay.process.pid, NICENESS)
         self.found(nodes)
 
     def tear_down(self):
@@ -104,6 +109,8 @@ class Cluster:
     def print_logs(self):
         for path in sorted(glob.glob(os.path.join(glob.escape(self.folder), "*.log"))):
             print_log(path)
+        if self.keep:
+            print(f"The files of the cluster are kept in {self.folder}", file=sys.stderr)
 
     # Files and addresses
 
@@ -130,6 +137,11 @@ class Cluster:
 
     def address(self, node):
         return "%s:%d" % self.endpoint(node)
+
+    def open_to_users(self):
+        """Lets other users reach the folder. The modes of the sockets still apply."""
+        for folder in (self.parent, self.folder):
+            os.chmod(folder, 0o755)
 
     def log(self, node):
         return self.daemons[node].log()
@@ -169,7 +181,7 @@ class Cluster:
     # Processes
 
     def version(self, node):
-        return self.versions.get(node, TODAY)
+        return self.versions.get(node, self.programs)
 
     def command(self, node):
         return [self.version(node).lockd, "--config", self.config(node)]
@@ -195,6 +207,7 @@ class Cluster:
             self.spawn(node)
         if 2 * sum(map(self.is_running, self.nodes)) > len(self.nodes):
             self.await_service(nodes)
+            return
         for node in nodes:
             self.daemons[node].wait_until(lambda: self.ask(node, "status"), f"node {node} answers")
 
@@ -210,6 +223,12 @@ class Cluster:
             check(self.is_running(node), f"node {node} has already exited with {self.daemons[node].returncode}")
             self.stop(node, signal.SIGKILL)
 
+    def pause(self, node):
+        self.daemons[node].send_signal(signal.SIGSTOP)
+
+    def resume(self, node):
+        self.daemons[node].send_signal(signal.SIGCONT)
+
     def restart_with(self, changes):
         """Kills all daemons, changes their configurations, and waits until they grant locks again."""
         self.kill(*self.nodes)
@@ -220,7 +239,7 @@ class Cluster:
     # Queries
 
     def lockctl(self, node, *arguments, **options):
-        return run(LOCKCTL, "--socket", self.socket(node), *arguments, **options)
+        return run(self.programs.lockctl, "--socket", self.socket(node), *arguments, **options)
 
     def ask(self, node, *question):
         """The JSON answer of lockctl, or None if lockctl fails."""
@@ -229,7 +248,7 @@ class Cluster:
 
     def answer(self, node, *question):
         """The JSON answer of lockctl, which must succeed."""
-        return json.loads(call(LOCKCTL, "--socket", self.socket(node), "--json", *question))
+        return json.loads(call(self.programs.lockctl, "--socket", self.socket(node), "--json", *question))
 
     def status(self, node):
         return self.answer(node, "status")

@@ -9,11 +9,12 @@ import sys
 from .waiting import DEADLINE, check, wait_until
 
 NICENESS = -10
+SESSION_NICENESS = -5  # All tests and their clients share one session, which must not starve beside a few busy daemons.
 STOP_SECONDS = 10
 LOG_LINES = 25
 
 
-def prefer(pid):
+def prefer(pid, session_niceness=SESSION_NICENESS):
     """Raises the priority of a process, and of its session if it leads one, provided that this user may do so.
 
     A cluster removes a daemon that gets no processor time, so on a busy machine daemons must run before other work.
@@ -22,7 +23,7 @@ def prefer(pid):
         os.setpriority(os.PRIO_PROCESS, pid, NICENESS)
         if os.getsid(pid) == pid:
             with open(f"/proc/{pid}/autogroup", "w", encoding="ascii") as file:
-                file.write(str(NICENESS))
+                file.write(str(session_niceness))
 
 
 def print_log(path):
@@ -54,6 +55,10 @@ class Daemon(subprocess.Popen):
     def log(self):
         with open(self.log_path, encoding="utf-8", errors="replace") as file:
             return file.read()
+
+    def resident_kib(self):
+        with open(f"/proc/{self.pid}/status", encoding="ascii") as file:
+            return next(int(line.split()[1]) for line in file if line.startswith("VmRSS:"))
 
     def wait_until(self, condition, what):
         """Waits for an event, but fails at once if the process exits before it."""

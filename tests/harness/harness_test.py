@@ -63,6 +63,16 @@ def test_a_daemon_that_exits_ends_the_wait_for_it():
         cluster.restart_with({"timing": {"no_such_setting": 1}})
 
 
+def test_daemons_run_before_other_work(start_cluster):
+    if h.run("nice", "-n", "-20", "true").stderr:
+        pytest.skip("this user cannot raise priorities")
+    cluster = start_cluster(2, relayed=True)
+    for pid in (cluster.pid(1), cluster.relay.process.pid):
+        assert os.getpriority(os.PRIO_PROCESS, pid) < 0
+        if os.path.exists(f"/proc/{pid}/autogroup"):
+            assert "nice -" in h.call("cat", f"/proc/{pid}/autogroup") and os.getsid(pid) == pid
+
+
 def test_a_namespace_is_left_with_its_interfaces_and_mounts(tmp_path):
     if not h.is_real_root():
         pytest.skip("only root can return from a namespace")

@@ -19,6 +19,11 @@ def is_real_root():
         return os.geteuid() == 0 and int(file.read().split()[2]) > 1
 
 
+def require_root(why):
+    if not is_real_root():
+        raise Unavailable(f"the test needs root, {why}")
+
+
 def _succeed(result):
     if result != 0:
         raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))

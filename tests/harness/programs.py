@@ -42,12 +42,12 @@ def call(*command, **options):
 
 
 class Version:
-    """The programs of a released version in `folder`, or those of the build."""
+    """The programs of a released version in `folder`, or else those of a build."""
 
-    def __init__(self, name, folder=None):
+    def __init__(self, name, folder=None, build=BUILD):
         self.name = name
-        self.lockd = os.path.join(folder, "lockd") if folder else LOCKD
-        self.lockctl = os.path.join(folder, "lockctl") if folder else LOCKCTL
+        self.lockd = os.path.join(folder or os.path.join(build, "lockd"), "lockd")
+        self.lockctl = os.path.join(folder or os.path.join(build, "tools"), "lockctl")
         self.folder = folder
 
     @property
@@ -59,6 +59,14 @@ class Version:
 
 
 TODAY = Version("today's")
+RELEASED = os.environ.get("RINGLOCK_RELEASED") or os.path.join(BUILD, "released")
+
+
+def released(commit):
+    """The Version of a release. Raises Unavailable if its programs are not there."""
+    if not os.path.exists(os.path.join(RELEASED, commit)):
+        raise Unavailable(f"the programs of {commit} are not in {RELEASED}; see tests/cluster/released/programs")
+    return Version(commit, os.path.join(RELEASED, commit))
 
 
 def copy_checkout(folder):

@@ -74,7 +74,7 @@ class Relay:
     """The fault relay as a child of this process, between all pairs of `nodes`, {id: "HOST:PORT"}, over UDP or TCP. Its commands
     are in tools/relay/README.md."""
 
-    def __init__(self, build, control, nodes, seed=1, tcp=False, listen="127.0.0.1"):
+    def __init__(self, build, control, nodes, seed=1, tcp=False, listen="127.0.0.1", own_session=False):
         self.control = control
         command = [os.path.join(build, "tools", "relay"), "run", "--control", control, "--seed", str(seed),
                    "--listen", listen]
@@ -82,7 +82,7 @@ class Relay:
             command.append("--tcp")
         for node, address in nodes.items():
             command += ["--node", f"{node}={address}"]
-        self.process = subprocess.Popen(command, stdout=subprocess.PIPE, text=True)
+        self.process = subprocess.Popen(command, stdout=subprocess.PIPE, text=True, start_new_session=own_session)
         self.links = {}  # (from, to): where the relay takes what goes that way.
         self.proxies = {}  # from: where it takes connections that say by SOCKS5 where they go.
         for line in self.process.stdout:
