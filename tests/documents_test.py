@@ -127,7 +127,7 @@ def has_test(root, test):
         if os.path.exists(path):
             # A title may be cut over several lines; a test in Python is a function.
             source = re.sub(r'"\s*\n\s*"', "", read(path))
-            return not title or f'"{title}"' in source or f"def {title}(" in source
+            return not title or f'"{title}"' in source or re.search(rf"def (test_)?{re.escape(title)}\(", source)
     return False
 
 

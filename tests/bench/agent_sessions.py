@@ -11,10 +11,10 @@ import sys
 import time
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
-sys.path += [os.path.join(ROOT, "tests", "cluster"), os.path.join(ROOT, "tools")]
+sys.path += [os.path.join(ROOT, "tests"), os.path.join(ROOT, "tests", "cluster"), os.path.join(ROOT, "tools")]
 
-import bad_input_harness as h  # noqa: E402
-from agent_test import NODES, Site  # noqa: E402
+import harness as h  # noqa: E402
+from agent_site import NODES, AgentSite  # noqa: E402
 from evs_crew import resident_megabytes  # noqa: E402
 
 OF_ONE_PROCESS = 1000
@@ -25,12 +25,11 @@ SECONDS = 600
 def main():
     wanted = int(sys.argv[1]) if sys.argv[1:] else 10_000
     h.raise_descriptor_limit()
-    h.DEADLINE = SECONDS
-    with Site(LEASE_MS) as site, site.agent() as agent:
+    with AgentSite(LEASE_MS) as site, site.agent() as agent:
         def raised():
             return site.lockctl(1, "members", "set-sessions", str(max(wanted, 256))).returncode == 0
 
-        h.wait_until(raised, "one user may have so many sessions")
+        h.wait_until(raised, "one user may have so many sessions", SECONDS)
         node = site.where()
         processes = {"agent": agent.pid, "its node": site.pid(node), "another node": site.pid(node % len(NODES) + 1)}
         before = {name: resident_megabytes(pid) for name, pid in processes.items()}
@@ -47,11 +46,11 @@ def main():
                 grown = resident_megabytes(pid) - before[name]
                 print(f"{name}: {before[name]:.1f} MiB before, {grown * 2**20 / wanted:.0f} bytes for each session")
 
-            site.tool("kill", site.folder, str(node))
+            site.kill(node)
             begin = time.monotonic()
-            h.wait_until(lambda: site.where() is not None, "the agent is at another node")
+            h.wait_until(lambda: site.where() is not None, "the agent is at another node", SECONDS)
             other = site.where()
-            h.wait_until(lambda: site.status(other)["counters"]["sessions_resumed"] >= wanted, "all sessions go on")
+            h.wait_until(lambda: site.status(other)["counters"]["sessions_resumed"] >= wanted, "all sessions go on", SECONDS)
             print(f"resumed_seconds={time.monotonic() - begin:.1f} after the node was killed")
             lost = 0
             for holder in holders:

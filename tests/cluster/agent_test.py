@@ -1,134 +1,20 @@
-#!/usr/bin/env python3
 """Programs of a machine that is no node use the locks of a cluster through lockd-agent: three daemons, an agent, and what
-becomes of locks when one of them dies, also while programs on all machines work under one lock.
-
-  agent_test.py [agent | workers | TEST...]      the programs are those of RINGLOCK_BUILD, else of build/
-"""
+becomes of locks when one of them dies, also while programs on all machines work under one lock."""
 
 import contextlib
 import json
 import os
 import signal
-import socket
 import struct
 import subprocess
 import sys
 
-import bad_input_harness as h
-from bad_input_harness import LOCKCTL, check, wait_until
+import pytest
 
-AGENT = os.path.join(h.BUILD, "lockd", "lockd-agent")
-NAME = "db7"
-NODES = (1, 2, 3)
-
-# Longer than a loaded machine stands still, and than these tests wait for anything: what is free again was freed.
-LONG = 300_000
-
-
-def openssl(folder, *words):
-    ended = h.run("openssl", *words, cwd=folder)
-    check(ended.returncode == 0, f"openssl {words}: {ended.stderr}")
-
-
-def read(path):
-    with open(path, encoding="utf-8") as file:
-        return file.read()
-
-
-def write(path, text):
-    with open(path, "w", encoding="utf-8", opener=lambda name, flags: os.open(name, flags, 0o600)) as file:
-        file.write(text)
-
-
-class Site(h.Cluster):
-    """Nodes that let agents in, and the files of an agent."""
-
-    def __init__(self, lease_ms=LONG):
-        super().__init__(len(NODES))
-        self.lease_ms = lease_ms
-
-    def __enter__(self):
-        super().__enter__()
-        try:
-            self.sign()
-            self.listen()
-        except BaseException as error:
-            self.__exit__(type(error), error, error.__traceback__)
-            raise
-        return self
-
-    def sign(self):
-        new_key = ("-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes")
-        openssl(self.folder, "req", "-x509", *new_key, "-days", "20", "-subj", "/OU=authority/CN=demo", "-keyout", "ca.key",
-                "-out", "ca.pem")
-        write(self.path("agents.pem"), read(self.path("ca.key")) + read(self.path("ca.pem")))
-        openssl(self.folder, "req", *new_key, "-subj", f"/OU=agent/CN={NAME}", "-keyout", "agent.key", "-out", "agent.csr")
-        openssl(self.folder, "x509", "-req", "-in", "agent.csr", "-CA", "ca.pem", "-CAkey", "ca.key", "-CAcreateserial",
-                "-days", "20", "-out", "agent.pem")
-
-    def listen(self):
-        probes = [socket.create_server(("127.0.0.1", 0)) for _ in NODES]
-        self.ports = [probe.getsockname()[1] for probe in probes]
-        for probe in probes:
-            probe.close()
-        for node in NODES:
-            write(self.path(f"{node}.toml"), f"{self.configuration(node)}[timing]\nlease_ms = {self.lease_ms}\n"
-                  f"[agents]\nlisten = \"127.0.0.1:{self.ports[node - 1]}\"\nauthority = \"agents.pem\"\n")
-        for node in NODES:
-            self.tool("kill", self.folder, str(node))
-        for node in NODES:
-            self.tool("start", self.folder, str(node))
-        wait_until(lambda: all(self.lockctl(node, "status").returncode == 0 and self.status(node)["holders"] == 3
-                               for node in NODES), "all nodes serve again")
-        nodes = ", ".join(f'"127.0.0.1:{port}"' for port in self.ports)
-        pem = {part: read(self.path(file)) for part, file in
-               (("certificate", "agent.pem"), ("key", "agent.key"), ("authority", "ca.pem"))}
-        write(self.path("agent.toml"), f'name = "{NAME}"\nnodes = [{nodes}]\nsocket = "agent.sock"\n' +
-              "".join(f'{part} = """\n{text}"""\n' for part, text in pem.items()))
-
-    @property
-    def outside(self):
-        """The socket of the agent."""
-        return self.path("agent.sock")
-
-    @contextlib.contextmanager
-    def agent(self):
-        process = self.start_agent()
-        try:
-            wait_until(lambda: process.poll() is not None or self.where() is not None, "the agent is linked")
-            check(process.poll() is None, f"the agent runs: {read(self.path('agent.log'))}")
-            yield process
-        finally:
-            process.kill()
-            process.wait()
-
-    def start_agent(self):
-        with open(self.path("agent.log"), "ab") as log:
-            return subprocess.Popen([AGENT, "--config", self.path("agent.toml")], stdout=log, stderr=log)
-
-    def where(self):
-        """The node that has the agent."""
-        for node in NODES:
-            answer = self.lockctl(node, "--json", "status")
-            if answer.returncode == 0 and json.loads(answer.stdout)["counters"].get("agents"):
-                return node
-        return None
-
-    def ask(self, *words):
-        """lockctl on the machine of the agent."""
-        environment = {**os.environ, "XDG_RUNTIME_DIR": self.parent, "LOCKCTL_SESSION": "a script"}
-        return h.run(LOCKCTL, "--socket", self.outside, *words, env=environment)
-
-    def succeed(self, *words):
-        answer = self.ask(*words)
-        check(answer.returncode == 0, f"lockctl {words}: {answer}")
-        return answer.stdout
-
-    def held(self, node, name):
-        """(token, command) of who holds the lock, as a node knows it."""
-        answer = self.lockctl(node, "--json", "show", name)
-        check(answer.returncode == 0, f"show {name}: {answer}")
-        return [(lock["token"], lock["command"]) for lock in json.loads(answer.stdout)["holders"]]
+import client_protocol as wire
+import harness as h
+from agent_site import NAME, NODES, AgentSite, read
+from harness import LOCKCTL, check, wait_until
 
 
 class Holder:
@@ -155,8 +41,8 @@ class Holder:
         return self.process.wait(timeout=h.DEADLINE)
 
 
-def programs_work_unchanged():
-    with Site() as site, site.agent():
+def test_programs_work_unchanged():
+    with AgentSite() as site, site.agent():
         check(site.succeed("run", "job", "--", "echo", "done") == "done\n", "a command runs under a lock")
         token = int(site.succeed("lock", "precious", "--follow", str(os.getpid())))
         (held, command), = site.held(1, "precious")
@@ -185,10 +71,10 @@ def programs_work_unchanged():
             reader.communicate()
 
 
-def a_lock_outlives_the_node_of_the_agent():
-    with Site(20_000) as site, site.agent(), Holder(site.outside, "precious") as holder:
+def test_a_lock_outlives_the_node_of_the_agent():
+    with AgentSite(20_000) as site, site.agent(), Holder(site.outside, "precious") as holder:
         first = site.where()
-        site.tool("kill", site.folder, str(first))
+        site.kill(first)
         wait_until(lambda: site.where() is not None, "the agent is at another node")
         second = site.where()
         check(second != first, "another one")
@@ -199,9 +85,9 @@ def a_lock_outlives_the_node_of_the_agent():
         check(holder.end() == 0, "nobody has heard of a loss")
 
 
-def a_lock_outlives_a_node_that_stands_still():
+def test_a_lock_outlives_a_node_that_stands_still():
     """Nothing ends the connection: the agent has to notice by itself, while its clients still have time."""
-    with Site(30_000) as site, site.agent(), Holder(site.outside, "precious") as holder:
+    with AgentSite(30_000) as site, site.agent(), Holder(site.outside, "precious") as holder:
         first = site.where()
         others = [node for node in NODES if node != first]
         os.kill(site.pid(first), signal.SIGSTOP)
@@ -216,8 +102,8 @@ def a_lock_outlives_a_node_that_stands_still():
         check(holder.end() == 0, "nobody has heard of a loss")
 
 
-def a_lock_outlives_the_agent():
-    with Site(60_000) as site:
+def test_a_lock_outlives_the_agent():
+    with AgentSite(60_000) as site:
         with site.agent() as agent:
             holder = Holder(site.outside, "precious")
             with holder:
@@ -235,8 +121,8 @@ def a_lock_outlives_the_agent():
                     check(holder.end() == 0, "nobody has heard of a loss")
 
 
-def nobody_gets_the_lock_of_a_client_without_an_agent_too_early():
-    with Site(6_000) as site, site.agent() as agent, Holder(site.outside, "precious") as holder:
+def test_nobody_gets_the_lock_of_a_client_without_an_agent_too_early():
+    with AgentSite(6_000) as site, site.agent() as agent, Holder(site.outside, "precious") as holder:
         agent.kill()
         agent.wait()
         # Its command has ended before another one begins.
@@ -246,65 +132,64 @@ def nobody_gets_the_lock_of_a_client_without_an_agent_too_early():
         check(holder.process.wait(timeout=h.DEADLINE) == 79, "the first one knows that it has lost the lock")
 
 
-def the_lock_of_a_client_that_dies_is_free_at_once():
-    with Site() as site, site.agent():
-        with h.Connection(site.outside) as client:
-            client.send(h.hello(h.OPEN))
-            client.read_until(h.WELCOME)
-            client.send(h.acquire(1, b"precious"))
-            check(client.read_reply()[1] == h.GRANTED, "granted")
+def test_the_lock_of_a_client_that_dies_is_free_at_once():
+    with AgentSite() as site, site.agent():
+        with wire.Connection(site.outside) as client:
+            client.send(wire.hello(wire.OPEN))
+            client.read_until(wire.WELCOME)
+            client.send(wire.acquire(1, b"precious"))
+            check(client.read_reply()[1] == wire.GRANTED, "granted")
             check(len(site.held(1, "precious")) == 1, "held")
         check(site.lockctl(2, "run", "precious", "--", "echo", "next").stdout == "next\n", "the next one gets it")
 
 
-def one_that_does_not_read_holds_up_no_other():
-    with Site() as site, site.agent():
-        with h.Connection(site.outside) as idle:
-            idle.send(h.hello(h.QUERY))
-            idle.read_until(h.WELCOME)
-            idle.send(b"".join(h.frame(h.STATUS, struct.pack("<I", n)) for n in range(1000)))
+def test_one_that_does_not_read_holds_up_no_other():
+    with AgentSite() as site, site.agent():
+        with wire.Connection(site.outside) as idle:
+            idle.send(wire.hello(wire.QUERY))
+            idle.read_until(wire.WELCOME)
+            idle.send(b"".join(wire.frame(wire.STATUS, struct.pack("<I", n)) for n in range(1000)))
             wait_until(lambda: site.status(site.where())["counters"]["clients_slow"] == 1, "the node gives it up")
             check(site.succeed("run", "job", "--", "echo", "done") == "done\n", "others go on")
 
 
-def an_agent_is_refused_and_let_in_again():
-    with Site() as site, site.agent(), Holder(site.outside, "precious") as holder:
+def test_an_agent_is_refused_and_let_in_again():
+    with AgentSite() as site, site.agent(), Holder(site.outside, "precious") as holder:
         def refuse(names):
             for node in NODES:
-                text = site.configuration(node).split("refuse = ")[0]
-                write(site.path(f"{node}.toml"), f"{text}refuse = {names}\n")
+                site.configure(node, {"agents": {"refuse": names}})
                 os.kill(site.pid(node), signal.SIGHUP)
 
-        refuse(f'["{NAME}"]')
+        refuse([NAME])
         wait_until(lambda: f"refuse has {NAME}" in read(site.path("agent.log")), "the agent hears why")
         wait_until(lambda: site.where() is None, "it is out")
         check(site.held(1, "precious")[0][0] == holder.token, "the lock waits for its deadline")
-        refuse("[]")
+        refuse([])
         wait_until(lambda: site.where() is not None, "it is in again")
         check(holder.end() == 0, "and its client goes on")
 
 
-def rules_know_programs_by_their_agent():
+def test_rules_know_programs_by_their_agent():
     """A rule for a user of the nodes is none for who claims to be him elsewhere."""
-    with Site() as site, site.agent():
+    with AgentSite() as site, site.agent():
         user = os.geteuid()
         for who, name in (("agent:db7", "agent/*"), (f"user:{user}@db7", "user/*"), (f"user:{user + 1}@db7", "*")):
             changed = site.lockctl(1, "rules", "add", "deny", who, "lock", name, "--wait", "100s")
             check(changed.returncode == 0, f"{changed}")
         for number, name in ((1, "agent/a"), (2, "user/a")):
-            wait_until(lambda n=number, a=name: f"rule {n} denies it" in site.ask("run", a, "--", "true").stderr,
+            wait_until(lambda n=number, a=name: f"rule {n} denies it" in site.ask_outside("run", a, "--", "true").stderr,
                        f"{name} is denied")
         site.succeed("run", "other", "--", "true")
 
 
-def without_a_cluster_a_program_hears_why():
-    with Site(2_000) as site:
+def test_without_a_cluster_a_program_hears_why():
+    with AgentSite(2_000) as site:
         for node in NODES:
-            site.tool("kill", site.folder, str(node))
+            site.kill(node)
         agent = site.start_agent()
         try:
             wait_until(lambda: os.path.exists(site.outside), "the agent listens")
-            answer = site.ask("status")
+            answer = site.ask_outside("status")
             check(answer.returncode == 69 and "reaches no node" in answer.stderr, f"{answer}")
         finally:
             agent.kill()
@@ -362,9 +247,10 @@ def workers(site, file):
             worker.wait()
 
 
-def nothing_is_counted_twice():
+@pytest.mark.workers
+def test_nothing_is_counted_twice():
     """No number is lost or used twice, and the tokens of the lock only grow."""
-    with Site(lease_ms=2000) as site, contextlib.ExitStack() as agents:
+    with AgentSite(lease_ms=2000) as site, contextlib.ExitStack() as agents:
         file = site.path("counter")
         with open(file, "w", encoding="ascii") as begin:
             begin.write("0 0 nobody\n")
@@ -374,10 +260,10 @@ def nothing_is_counted_twice():
                 seen = len(read(file).splitlines())
                 wait_until(lambda n=seen: len(read(file).splitlines()) >= n + 5, "they count")
                 node = NODES[turn]
-                site.tool("kill", site.folder, str(node))
+                site.kill(node)
                 agent.kill()
                 agent.wait()
-                site.tool("start", site.folder, str(node))
+                site.start(node)
                 agent = agents.enter_context(site.agent())
             for worker in running:
                 wait_until(lambda one=worker: one.poll() is not None, "all have counted")
@@ -389,13 +275,3 @@ def nothing_is_counted_twice():
         for worker in range(12):
             counted = sum(1 for _, _, by in lines if by == worker)
             check(counted >= COUNTS, f"worker {worker} has counted {counted} times, and knows of {COUNTS}")
-
-
-if __name__ == "__main__":
-    h.main({"agent": [programs_work_unchanged, a_lock_outlives_the_node_of_the_agent,
-                      a_lock_outlives_a_node_that_stands_still, a_lock_outlives_the_agent,
-                      nobody_gets_the_lock_of_a_client_without_an_agent_too_early,
-                      the_lock_of_a_client_that_dies_is_free_at_once, one_that_does_not_read_holds_up_no_other,
-                      an_agent_is_refused_and_let_in_again, rules_know_programs_by_their_agent,
-                      without_a_cluster_a_program_hears_why],
-            "workers": [nothing_is_counted_twice]})

@@ -1,8 +1,4 @@
-#!/usr/bin/env python3
-"""Bad clients of a real daemon: none of them harms it, or anybody else's lock.
-
-  bad_input_client_test.py [TEST...]      the programs are those of RINGLOCK_BUILD, else of build/
-"""
+"""Bad clients of a real daemon: none of them harms it, or anybody else's lock."""
 
 import contextlib
 import os
@@ -12,15 +8,24 @@ import struct
 import tempfile
 import threading
 
-import bad_input_harness as h
-from bad_input_harness import check
+import pytest
 
-RANDOM = random.Random(1)
+import client_protocol as wire
+import harness as h
+from harness import check
+
+RANDOM = random.Random()
 
 SESSIONS_OF_A_USER = 256
 CONNECTIONS_OF_A_USER = 1200
 CONNECTIONS = 4096
 LOCKS_OF_A_SESSION = 65536
+
+
+@pytest.fixture(autouse=True)
+def reseed(seed):
+    """Each test draws the same bytes, whichever tests have run before it."""
+    RANDOM.seed(seed)
 
 
 def check_hangs_up(connection):
@@ -29,46 +34,47 @@ def check_hangs_up(connection):
         pass
 
 
-def garbage():
-    with h.Cluster(1) as cluster, h.holder(cluster, 1, "precious"):
-        good = h.acquire(1, b"x")
+def test_garbage(start_cluster):
+    cluster = start_cluster(1)
+    with h.holder(cluster, 1, "precious"):
+        good = wire.acquire(1, b"x")
         bad_streams = [
             b"\0\0\0\0",                                       # A frame of nothing.
             b"\xff\xff\xff\xff",                               # A frame of 4 GiB.
             struct.pack("<I", 24577) + bytes(24577),           # One byte more than a request may have.
-            h.frame(0),
-            h.frame(99),
-            h.frame(h.WELCOME),                                # What only the daemon says.
+            wire.frame(0),
+            wire.frame(99),
+            wire.frame(wire.WELCOME),                                # What only the daemon says.
             good,                                              # No Hello before it.
-            h.hello(7),
-            h.hello(h.OPEN) + h.hello(h.OPEN),
-            h.hello(h.QUERY) + good,                           # No session to have a lock in.
-            h.hello(h.OPEN) + good[:4] + bytes(len(good) - 4),
-            h.hello(h.OPEN) + struct.pack("<I", 30) + good[4:34],
-            h.hello(h.OPEN) + h.acquire(1, b""),
-            h.hello(h.OPEN) + h.acquire(1, bytes(256)),
-            h.hello(h.OPEN) + h.acquire(1, b"x", lockspace=b""),
-            h.hello(h.OPEN) + h.acquire(1, b"x", lockspace=bytes(65)),
-            h.hello(h.OPEN) + h.frame(h.ACQUIRE, good[5:] + b"\0"),
+            wire.hello(7),
+            wire.hello(wire.OPEN) + wire.hello(wire.OPEN),
+            wire.hello(wire.QUERY) + good,                           # No session to have a lock in.
+            wire.hello(wire.OPEN) + good[:4] + bytes(len(good) - 4),
+            wire.hello(wire.OPEN) + struct.pack("<I", 30) + good[4:34],
+            wire.hello(wire.OPEN) + wire.acquire(1, b""),
+            wire.hello(wire.OPEN) + wire.acquire(1, bytes(256)),
+            wire.hello(wire.OPEN) + wire.acquire(1, b"x", lockspace=b""),
+            wire.hello(wire.OPEN) + wire.acquire(1, b"x", lockspace=bytes(65)),
+            wire.hello(wire.OPEN) + wire.frame(wire.ACQUIRE, good[5:] + b"\0"),
         ]
         for stream in bad_streams:
-            with h.Connection(cluster.socket(1)) as connection:
+            with wire.Connection(cluster.socket(1)) as connection:
                 connection.send(stream)
                 kinds = []
                 while (message := connection.read()) is not None:
                     kinds.append(message[0])
                     last = message
-                check(kinds and kinds[-1] == h.REFUSED, f"{stream[:40]} is refused in words, not by {kinds}")
-                check(last[1][0] == h.MALFORMED_REFUSAL and len(last[1]) > 3, f"{stream[:40]} is said to be malformed")
+                check(kinds and kinds[-1] == wire.REFUSED, f"{stream[:40]} is refused in words, not by {kinds}")
+                check(last[1][0] == wire.MALFORMED_REFUSAL and len(last[1]) > 3, f"{stream[:40]} is said to be malformed")
 
-        with h.Connection(cluster.socket(1)) as connection:
-            connection.send(h.hello(h.OPEN, version=77))
+        with wire.Connection(cluster.socket(1)) as connection:
+            connection.send(wire.hello(wire.OPEN, version=77))
             reason, advice = connection.read_refusal()
-            check(reason == h.VERSION_REFUSAL and "version" in advice, f"the version is refused: {advice}")
+            check(reason == wire.VERSION_REFUSAL and "version" in advice, f"the version is refused: {advice}")
 
         for _ in range(300):
-            with h.Connection(cluster.socket(1)) as connection:
-                stream = RANDOM.choice([b"", h.hello(h.OPEN), h.hello(h.QUERY)]) + RANDOM.randbytes(RANDOM.randint(1, 300))
+            with wire.Connection(cluster.socket(1)) as connection:
+                stream = RANDOM.choice([b"", wire.hello(wire.OPEN), wire.hello(wire.QUERY)]) + RANDOM.randbytes(RANDOM.randint(1, 300))
                 try:
                     connection.send(stream)
                     connection.socket.shutdown(socket.SHUT_WR)
@@ -76,11 +82,11 @@ def garbage():
                     pass  # It has hung up already.
                 check_hangs_up(connection)
         # One bit of a good stream changed.
-        whole = h.hello(h.OPEN) + good + h.release(2, 1, 5, acknowledged=1)
+        whole = wire.hello(wire.OPEN) + good + wire.release(2, 1, 5, acknowledged=1)
         for _ in range(300):
             bad = bytearray(whole)
             bad[RANDOM.randrange(len(bad))] ^= 1 << RANDOM.randrange(8)
-            with h.Connection(cluster.socket(1)) as connection:
+            with wire.Connection(cluster.socket(1)) as connection:
                 try:
                     connection.send(bytes(bad))
                     connection.socket.shutdown(socket.SHUT_WR)
@@ -90,92 +96,96 @@ def garbage():
         cluster.check_well()
 
 
-def names():
-    with h.Cluster(1) as cluster:
-        with h.session(cluster, 1) as client:
-            for request, name in enumerate([b"\0", bytes(range(256))[1:], b"\xff" * 255, b"a/b\n"], start=1):
-                client.send(h.acquire(request, name))
-                check(client.read_reply()[:2] == (request, h.GRANTED), f"{name[:8]} is a good name")
-        for name in ["", "a\nb", "\x1b[2J", "n" * 256, "\udcff"]:
-            ended = cluster.lockctl(1, "run", name, "--", "true")
-            check(ended.returncode == 64, f"lockctl refuses {name[:8]!r} with 64, not {ended.returncode}")
-            check("name" in ended.stderr and "\x1b" not in ended.stderr, f"lockctl says why: {ended.stderr!r}")
-        check(cluster.lockctl(1, "run", "n" * 255, "--", "true").returncode == 0, "255 bytes are a good name")
+def test_names(start_cluster):
+    cluster = start_cluster(1)
+    with wire.session(cluster, 1) as client:
+        for request, name in enumerate([b"\0", bytes(range(256))[1:], b"\xff" * 255, b"a/b\n"], start=1):
+            client.send(wire.acquire(request, name))
+            check(client.read_reply()[:2] == (request, wire.GRANTED), f"{name[:8]} is a good name")
+    for name in ["", "a\nb", "\x1b[2J", "n" * 256, "\udcff"]:
+        ended = cluster.lockctl(1, "run", name, "--", "true")
+        check(ended.returncode == 64, f"lockctl refuses {name[:8]!r} with 64, not {ended.returncode}")
+        check("name" in ended.stderr and "\x1b" not in ended.stderr, f"lockctl says why: {ended.stderr!r}")
+    check(cluster.lockctl(1, "run", "n" * 255, "--", "true").returncode == 0, "255 bytes are a good name")
 
 
-def release_of_what_is_not_held():
-    with h.Cluster(1) as cluster, h.session(cluster, 1) as client, h.session(cluster, 1) as other:
+def test_release_of_what_is_not_held(start_cluster):
+    cluster = start_cluster(1)
+    with wire.session(cluster, 1) as client, wire.session(cluster, 1) as other:
         def reply_to(connection, request):
             connection.send(request)
             return connection.read_reply()
 
-        check(reply_to(client, h.release(1, 77, 1))[1] == h.NOT_HELD, "never acquired")
-        _, answer, token, _ = reply_to(client, h.acquire(2, b"mine"))
-        check(answer == h.GRANTED, "granted")
-        check(reply_to(client, h.release(3, 2, token + 1))[1] == h.NOT_HELD, "held, but with another token")
-        check(reply_to(other, h.release(1, 2, token))[1] == h.NOT_HELD, "held by another session")
+        check(reply_to(client, wire.release(1, 77, 1))[1] == wire.NOT_HELD, "never acquired")
+        _, answer, token, _ = reply_to(client, wire.acquire(2, b"mine"))
+        check(answer == wire.GRANTED, "granted")
+        check(reply_to(client, wire.release(3, 2, token + 1))[1] == wire.NOT_HELD, "held, but with another token")
+        check(reply_to(other, wire.release(1, 2, token))[1] == wire.NOT_HELD, "held by another session")
         check(cluster.status(1)["locks"] == 1, "none of this released it")
-        check(reply_to(client, h.release(4, 2, token))[1] == h.RELEASED, "released by its holder")
-        check(reply_to(client, h.release(5, 2, token))[1] == h.NOT_HELD, "released already")
+        check(reply_to(client, wire.release(4, 2, token))[1] == wire.RELEASED, "released by its holder")
+        check(reply_to(client, wire.release(5, 2, token))[1] == wire.NOT_HELD, "released already")
 
 
-def a_client_that_stops_reading():
-    with h.Cluster(1) as cluster, h.holder(cluster, 1, "precious"), h.session(cluster, 1) as reader:
-        before = cluster.resident_kib(1)
-        with h.session(cluster, 1) as deaf:
+def test_a_client_that_stops_reading(start_cluster):
+    cluster = start_cluster(1)
+    with h.holder(cluster, 1, "precious"), wire.session(cluster, 1) as reader:
+        before = cluster.daemons[1].resident_kib()
+        with wire.session(cluster, 1) as deaf:
             # More questions than all buffers between us can have answers.
-            questions = b"".join(h.frame(h.STATUS, struct.pack("<I", n)) for n in range(1000))
+            questions = b"".join(wire.frame(wire.STATUS, struct.pack("<I", n)) for n in range(1000))
             sent, request = 0, 0
             try:
                 while sent < 1000:
                     deaf.send(questions)
                     sent += 1
                     request += 1
-                    reader.send(h.acquire(request, b"other %d" % request, acknowledged=request - 1))
-                    check(reader.read_reply()[1] == h.GRANTED, "others are served meanwhile")
+                    reader.send(wire.acquire(request, b"other %d" % request, acknowledged=request - 1))
+                    check(reader.read_reply()[1] == wire.GRANTED, "others are served meanwhile")
             except (BrokenPipeError, ConnectionResetError):
                 pass
             check(sent < 1000, "the daemon hangs up on a client that does not read")
-        grown = cluster.resident_kib(1) - before
+        grown = cluster.daemons[1].resident_kib() - before
         check(grown < 16 * 1024, f"the daemon has grown by {grown} KiB")
         cluster.check_well()
 
 
-def a_client_that_says_nothing():
-    with h.Cluster(1) as cluster, h.Connection(cluster.socket(1)) as silent, h.Connection(cluster.socket(1)) as slow:
-        slow.send(h.hello(h.OPEN)[:9])
+def test_a_client_that_says_nothing(start_cluster):
+    cluster = start_cluster(1)
+    with wire.Connection(cluster.socket(1)) as silent, wire.Connection(cluster.socket(1)) as slow:
+        slow.send(wire.hello(wire.OPEN)[:9])
         for connection in (silent, slow):
             check_hangs_up(connection)
         cluster.check_well()
 
 
-def a_thousand_connections():
-    with h.Cluster(1) as cluster, h.holder(cluster, 1, "precious"):
+def test_a_thousand_connections(start_cluster):
+    cluster = start_cluster(1)
+    with h.holder(cluster, 1, "precious"):
         connections = []
 
         def connect(kind):
-            connection = h.Connection(cluster.socket(1))
+            connection = wire.Connection(cluster.socket(1))
             connections.append(connection)
-            connection.send(h.hello(kind))
-            return connection.read_until(h.WELCOME) if kind == h.QUERY else connection
+            connection.send(wire.hello(kind))
+            return connection.read_until(wire.WELCOME) if kind == wire.QUERY else connection
 
         try:
             for _ in range(1000):
-                connect(h.QUERY)
+                connect(wire.QUERY)
             sessions = 1  # The holder's.
             while True:
-                client = connect(h.OPEN)
+                client = connect(wire.OPEN)
                 kind, body = client.read()
                 while kind == 68:
                     kind, body = client.read()
-                if kind != h.WELCOME:
+                if kind != wire.WELCOME:
                     break
                 sessions += 1
                 if sessions == 150:  # Leave room for the connections that are limited by themselves.
                     for connection in connections[:500]:
                         connection.socket.close()
             check(sessions == SESSIONS_OF_A_USER, f"{sessions} sessions of one user were opened")
-            check(kind == h.REFUSED and body[0] == h.LIMIT_REFUSAL, "the next session is refused")
+            check(kind == wire.REFUSED and body[0] == wire.LIMIT_REFUSAL, "the next session is refused")
             advice = body[3:].decode()
             check("256 sessions" in advice and "close" in advice, f"the refusal says what to do: {advice}")
 
@@ -191,16 +201,16 @@ def a_thousand_connections():
         connections = []
         try:
             for _ in range(CONNECTIONS_OF_A_USER):
-                connection = h.Connection(cluster.socket(1))
+                connection = wire.Connection(cluster.socket(1))
                 connections.append(connection)
                 try:
-                    connection.send(h.hello(h.QUERY))
+                    connection.send(wire.hello(wire.QUERY))
                 except BrokenPipeError:
                     pass  # Refused before that; the reason can still be read.
                 message = connection.read()
-                if message is None or message[0] != h.WELCOME:
+                if message is None or message[0] != wire.WELCOME:
                     break
-            check(message is not None and message[0] == h.REFUSED, "one user can not have all connections")
+            check(message is not None and message[0] == wire.REFUSED, "one user can not have all connections")
             advice = message[1][3:].decode()
             check("connections" in advice and "close" in advice, f"the refusal says what to do: {advice}")
             check(len(connections) > 1000, f"only after {len(connections)} connections")
@@ -210,22 +220,23 @@ def a_thousand_connections():
         cluster.check_well()
 
 
-def too_many_locks():
-    with h.Cluster(1) as cluster, h.holder(cluster, 1, "precious"):
-        with h.session(cluster, 1) as client:
+def test_too_many_locks(start_cluster):
+    cluster = start_cluster(1)
+    with h.holder(cluster, 1, "precious"):
+        with wire.session(cluster, 1) as client:
             batch = 100
             request = 0
-            answer, advice = h.GRANTED, ""
-            while answer == h.GRANTED and request < LOCKS_OF_A_SESSION + batch:
+            answer, advice = wire.GRANTED, ""
+            while answer == wire.GRANTED and request < LOCKS_OF_A_SESSION + batch:
                 first = request + 1
-                client.send(b"".join(h.acquire(first + i, b"lock %d" % (first + i), acknowledged=request)
+                client.send(b"".join(wire.acquire(first + i, b"lock %d" % (first + i), acknowledged=request)
                                      for i in range(batch)))
                 for i in range(batch):
                     got, answer, _, advice = client.read_reply()
-                    if answer != h.GRANTED:
+                    if answer != wire.GRANTED:
                         break
                     request = got
-            check(answer == h.LIMIT, f"after {request} locks the answer is {answer}")
+            check(answer == wire.LIMIT, f"after {request} locks the answer is {answer}")
             check(request == LOCKS_OF_A_SESSION, f"{request} locks of one session were granted")
             check(len(advice) > 10, f"the refusal says what to do: {advice!r}")
         h.wait_until(lambda: cluster.status(1)["locks"] == 1, "the locks go with their session")
@@ -236,7 +247,7 @@ class Honest:
     """Somebody who takes and gives back locks as one should, while others misbehave."""
 
     def __init__(self, cluster, node=1):
-        self.session, self.request, self.kept = h.session(cluster, node), 0, None
+        self.session, self.request, self.kept = wire.session(cluster, node), 0, None
 
     def __enter__(self):
         self.kept = self.acquire(b"kept")
@@ -245,24 +256,24 @@ class Honest:
     def __exit__(self, kind, *_):
         if kind is None:
             self.work(1)
-            check(self.release(*self.kept) == h.RELEASED, "what was kept all the time was held until now")
+            check(self.release(*self.kept) == wire.RELEASED, "what was kept all the time was held until now")
         self.session.socket.close()
 
     def acquire(self, name):
         self.request += 1
-        self.session.send(h.acquire(self.request, name, acknowledged=self.request - 1))
+        self.session.send(wire.acquire(self.request, name, acknowledged=self.request - 1))
         request, answer, token, _ = self.session.read_reply()
-        check((request, answer) == (self.request, h.GRANTED), f"honest work goes on: {answer}")
+        check((request, answer) == (self.request, wire.GRANTED), f"honest work goes on: {answer}")
         return request, token
 
     def release(self, lock, token):
         self.request += 1
-        self.session.send(h.release(self.request, lock, token, acknowledged=self.request - 1))
+        self.session.send(wire.release(self.request, lock, token, acknowledged=self.request - 1))
         return self.session.read_reply()[1]
 
     def work(self, cycles):
         for _ in range(cycles):
-            check(self.release(*self.acquire(b"turn")) == h.RELEASED, "released")
+            check(self.release(*self.acquire(b"turn")) == wire.RELEASED, "released")
 
 
 def send_what_goes(connection, data):
@@ -279,12 +290,13 @@ def send_what_goes(connection, data):
     return True
 
 
-def ids_of_others():
+def test_ids_of_others(start_cluster):
     """A session's locks are its own, whoever knows their numbers and tokens; and its secret is not enough."""
-    with h.Cluster(1) as cluster, h.Connection(cluster.socket(1)) as victim, h.session(cluster, 1) as thief:
+    cluster = start_cluster(1)
+    with wire.Connection(cluster.socket(1)) as victim, wire.session(cluster, 1) as thief:
         instance = os.urandom(16)
-        victim.send(h.frame(h.HELLO, struct.pack("<HB", 1, h.OPEN) + instance + h.text(b"victim") + h.STAMP))
-        welcome = victim.read_until(h.WELCOME)
+        victim.send(wire.frame(wire.HELLO, struct.pack("<HB", 1, wire.OPEN) + instance + wire.text(b"victim") + wire.STAMP))
+        welcome = victim.read_until(wire.WELCOME)
         session, secret = struct.unpack_from("<Q", welcome, 7)[0], welcome[15:31]
         generation = struct.unpack_from("<Q", welcome, 31)[0]
 
@@ -292,54 +304,55 @@ def ids_of_others():
             connection.send(request)
             return connection.read_reply()
 
-        _, answer, token, _ = reply_to(victim, h.acquire(1, b"held"))
-        check(answer == h.GRANTED, "granted")
+        _, answer, token, _ = reply_to(victim, wire.acquire(1, b"held"))
+        check(answer == wire.GRANTED, "granted")
         with h.holder(cluster, 1, "wanted"):
-            check(reply_to(victim, h.acquire(2, b"wanted", no_queue=False))[1] == 2, "the victim waits, too")
-            for request, attack, wanted in ((1, h.release(1, 1, token), h.NOT_HELD),
-                                            (2, h.release(2, 1, token, flags=h.FORCE), h.NOT_HELD),
-                                            (3, h.release(3, 2, 0, flags=h.FORCE), h.NOT_HELD),
-                                            (4, h.convert(4, 1, 0), h.NOT_HELD),
-                                            (5, h.cancel(5, 2), h.NOT_WAITING)):
+            check(reply_to(victim, wire.acquire(2, b"wanted", no_queue=False))[1] == 2, "the victim waits, too")
+            for request, attack, wanted in ((1, wire.release(1, 1, token), wire.NOT_HELD),
+                                            (2, wire.release(2, 1, token, flags=wire.FORCE), wire.NOT_HELD),
+                                            (3, wire.release(3, 2, 0, flags=wire.FORCE), wire.NOT_HELD),
+                                            (4, wire.convert(4, 1, 0), wire.NOT_HELD),
+                                            (5, wire.cancel(5, 2), wire.NOT_WAITING)):
                 check(reply_to(thief, attack)[:2] == (request, wanted), f"request {request} of another session's lock")
             status = cluster.status(1)
             check((status["locks"], status["waiting"]) == (3, 1), f"nothing of that has had an effect: {status}")
-            check(reply_to(victim, h.cancel(3, 2))[1] == 4, "the victim has its wait")
-        for how, hello in (("another secret", h.resume(session, os.urandom(16), generation, instance)),
-                           ("another process", h.resume(session, secret, generation, os.urandom(16))),
-                           ("another session", h.resume(session + 1, secret, generation, instance))):
-            with h.Connection(cluster.socket(1)) as connection:
+            check(reply_to(victim, wire.cancel(3, 2))[1] == 4, "the victim has its wait")
+        for how, hello in (("another secret", wire.resume(session, os.urandom(16), generation, instance)),
+                           ("another process", wire.resume(session, secret, generation, os.urandom(16))),
+                           ("another session", wire.resume(session + 1, secret, generation, instance))):
+            with wire.Connection(cluster.socket(1)) as connection:
                 connection.send(hello)
                 message = connection.read()
-                while message[0] == h.STATE:
+                while message[0] == wire.STATE:
                     message = connection.read()
-                check(message[0] == h.REFUSED and message[1][0] == h.LOST_REFUSAL, f"resumed with {how}: {message}")
-        check(reply_to(victim, h.release(4, 1, token))[1] == h.RELEASED, "the victim has its lock and its connection")
+                check(message[0] == wire.REFUSED and message[1][0] == wire.LOST_REFUSAL, f"resumed with {how}: {message}")
+        check(reply_to(victim, wire.release(4, 1, token))[1] == wire.RELEASED, "the victim has its lock and its connection")
 
 
-def halves_that_never_end():
-    with h.Cluster(1) as cluster, Honest(cluster) as honest:
-        before = cluster.resident_kib(1)
-        whole = h.acquire(1, b"x" * 255)
-        longest = struct.pack("<I", 24576) + bytes([h.ACQUIRE]) + bytes(24570)  # A byte is missing.
+def test_halves_that_never_end(start_cluster):
+    cluster = start_cluster(1)
+    with Honest(cluster) as honest:
+        before = cluster.daemons[1].resident_kib()
+        whole = wire.acquire(1, b"x" * 255)
+        longest = struct.pack("<I", 24576) + bytes([wire.ACQUIRE]) + bytes(24570)  # A byte is missing.
         halves = []
         try:
             for i in range(200):
-                halves.append(h.session(cluster, 1))
+                halves.append(wire.session(cluster, 1))
                 halves[-1].send(longest if i % 2 else whole[:RANDOM.randrange(1, len(whole))])
                 honest.work(1)
-            grown = cluster.resident_kib(1) - before
+            grown = cluster.daemons[1].resident_kib() - before
             check(grown < 16 * 1024, f"the daemon has grown by {grown} KiB")
             status = cluster.status(1)
             check(status["sessions"] == 201, f"they count as what they are, sessions: {status['sessions']}")
             # Byte by byte is slow, but right.
             for byte in whole[len(whole) - 1:]:
-                slow = h.session(cluster, 1)
+                slow = wire.session(cluster, 1)
                 halves.append(slow)
                 for one in whole[:-1]:
                     slow.send(bytes([one]))
                 slow.send(bytes([byte]))
-                check(slow.read_reply()[1] == h.GRANTED, "a request in pieces of one byte is a request")
+                check(slow.read_reply()[1] == wire.GRANTED, "a request in pieces of one byte is a request")
         finally:
             for connection in halves:
                 connection.socket.close()
@@ -347,32 +360,33 @@ def halves_that_never_end():
         cluster.check_well()
 
 
-def floods():
+def test_floods(start_cluster):
     """Of requests that nobody may have so many of, of questions, of connections, and of events for the deaf."""
-    with h.Cluster(1) as cluster, Honest(cluster) as honest:
-        before, first = cluster.resident_kib(1), cluster.status(1)["counters"]
-        acquires = b"".join(h.acquire(n, b"flood %d" % (n % 7), no_queue=False) for n in range(1, 500))
-        questions = b"".join(h.frame(h.STATUS, struct.pack("<I", n)) for n in range(500))
-        alive = b"".join(h.frame(h.KEEPALIVE, struct.pack("<Q", 0) + h.STAMP) for _ in range(500))
-        kinds = [(h.OPEN, acquires), (h.OPEN, alive), (h.QUERY, questions), (h.OPEN, h.watch() * 100),
-                 (h.QUERY, RANDOM.randbytes(4096))]
+    cluster = start_cluster(1)
+    with Honest(cluster) as honest:
+        before, first = cluster.daemons[1].resident_kib(), cluster.status(1)["counters"]
+        acquires = b"".join(wire.acquire(n, b"flood %d" % (n % 7), no_queue=False) for n in range(1, 500))
+        questions = b"".join(wire.frame(wire.STATUS, struct.pack("<I", n)) for n in range(500))
+        alive = b"".join(wire.frame(wire.KEEPALIVE, struct.pack("<Q", 0) + wire.STAMP) for _ in range(500))
+        kinds = [(wire.OPEN, acquires), (wire.OPEN, alive), (wire.QUERY, questions), (wire.OPEN, wire.watch() * 100),
+                 (wire.QUERY, RANDOM.randbytes(4096))]
         flooders = [None] * len(kinds)
-        deaf = h.session(cluster, 1)
-        deaf.send(h.watch())
+        deaf = wire.session(cluster, 1)
+        deaf.send(wire.watch())
         ended = 0
         try:
             for _ in range(1500):
                 for i, (kind, data) in enumerate(kinds):
                     if flooders[i] is None:
-                        flooders[i] = h.Connection(cluster.socket(1))
-                        flooders[i].send(h.hello(kind))
+                        flooders[i] = wire.Connection(cluster.socket(1))
+                        flooders[i].send(wire.hello(kind))
                     if not send_what_goes(flooders[i], data):
                         flooders[i].socket.close()
                         flooders[i] = None
                         ended += 1
-                h.Connection(cluster.socket(1)).socket.close()
+                wire.Connection(cluster.socket(1)).socket.close()
                 honest.work(1)
-            grown = cluster.resident_kib(1) - before
+            grown = cluster.daemons[1].resident_kib() - before
             check(grown < 24 * 1024, f"the daemon has grown by {grown} KiB")
             check(ended > 20, f"flooders are hung up on: {ended}")
             now = cluster.status(1)["counters"]
@@ -387,38 +401,35 @@ def floods():
         cluster.check_well()
 
 
-def all_connections():
+def test_all_connections():
     """As many as the daemon takes, by four users: those that it has are served all the same."""
-    if os.geteuid() != 0:
-        print("  all_connections: skipped, it needs root to be several users")
-        return
+    h.require_root("to be several users")
     with h.Cluster(1) as cluster, Honest(cluster) as honest:
-        for folder in (cluster.parent, cluster.folder):
-            os.chmod(folder, 0o755)
+        cluster.open_to_users()
         os.chmod(cluster.socket(1), 0o666)
-        before, connections, refused = cluster.resident_kib(1), [], []
+        before, connections, refused = cluster.daemons[1].resident_kib(), [], []
         try:
             for number in range(CONNECTIONS + 50):
                 user = 40000 + number // 1100
                 os.seteuid(user)
                 try:
-                    connection = h.Connection(cluster.socket(1))
+                    connection = wire.Connection(cluster.socket(1))
                 finally:
                     os.seteuid(0)
                 connections.append(connection)
                 try:
-                    connection.send(h.hello(h.QUERY))
+                    connection.send(wire.hello(wire.QUERY))
                 except BrokenPipeError:
                     pass
                 message = connection.read()
-                if message is None or message[0] != h.WELCOME:
+                if message is None or message[0] != wire.WELCOME:
                     refused.append(message)
                 if number % 200 == 0:
                     honest.work(5)
             check(len(refused) >= 50, f"{len(refused)} of {len(connections)} were refused")
-            check(all(message and message[1][0] == h.LIMIT_REFUSAL for message in refused), "with the reason")
+            check(all(message and message[1][0] == wire.LIMIT_REFUSAL for message in refused), "with the reason")
             honest.work(100)
-            grown = cluster.resident_kib(1) - before
+            grown = cluster.daemons[1].resident_kib() - before
             check(grown < 32 * 1024, f"the daemon has grown by {grown} KiB")
         finally:
             for connection in connections:
@@ -427,7 +438,7 @@ def all_connections():
         cluster.check_well()
 
 
-def no_daemon():
+def test_no_daemon():
     missing = "/nonexistent/lockd.sock"
     ended = h.run(h.LOCKCTL, "--socket", missing, "run", "x", "-n", "--", "true")
     check(ended.returncode == 69, f"no daemon is 69, not {ended.returncode}")
@@ -458,7 +469,7 @@ def server(path, answer):
             thread.join()
 
 
-def sockets_that_are_no_daemons():
+def test_sockets_that_are_no_daemons():
     """Each is told apart, with its path, and is as it was afterwards."""
     with tempfile.TemporaryDirectory() as folder:
         def at(name):
@@ -491,8 +502,3 @@ def sockets_that_are_no_daemons():
             refused(at("silent"), 69, "does not answer", [["run", "a", "-n", "--", "true"], ["ls"]])
         with open(at("file"), encoding="ascii") as file:
             check(file.read() == "precious", "nothing was written")
-
-
-h.main([garbage, names, release_of_what_is_not_held, a_client_that_stops_reading, a_client_that_says_nothing,
-        a_thousand_connections, too_many_locks, ids_of_others, halves_that_never_end, floods, all_connections, no_daemon,
-        sockets_that_are_no_daemons])

@@ -1,25 +1,24 @@
-#!/usr/bin/env python3
 """Bad input for real daemons. Configurations and other files: each is refused with a word that says where and what to do.
 Datagrams without the key, with it, and of another cluster: no daemon dies, no lock is lost. Bad clients are in
-bad_input_client_test.py.
-
-  bad_input_test.py [files | datagram | TEST...]      the programs are those of RINGLOCK_BUILD, else of build/
-"""
+bad_input_client_test.py."""
 
 import os
 import random
 import shutil
 import socket
-import subprocess
 import tempfile
 import uuid
 
-import bad_input_harness as h
-from bad_input_harness import check
+import pytest
+
+import harness as h
+from harness import check
+from sealed_datagrams import Sealer, open_record
 
 EX_UNAVAILABLE, EX_CANTCREAT, EX_CONFIG = 69, 73, 78
-RANDOM = random.Random(2)
+RANDOM = random.Random()
 
+# It is text, because the tests check the line and the column of each error.
 GOOD = """node_id = 1
 key_file = "key"
 state_dir = "state"
@@ -41,6 +40,12 @@ addresses = ["127.3.2.1:7002"]
 id = 3
 addresses = ["127.3.2.1:7003"]
 """
+
+
+@pytest.fixture(autouse=True)
+def reseed(seed):
+    """Each test draws the same bytes, whichever tests have run before it."""
+    RANDOM.seed(seed)
 
 
 class Node:
@@ -81,7 +86,7 @@ class Node:
         self.refused(EX_CONFIG, *words)
 
 
-def good_files():
+def test_good_files():
     with Node() as node:
         ended = h.run(h.LOCKD, "--check-config", node.config)
         check(ended.returncode == 0, f"--check-config: {ended.stderr}")
@@ -89,7 +94,7 @@ def good_files():
         check(printed.returncode == 0 and "lease_ms = 2000  # default" in printed.stdout, printed.stdout)
 
 
-def configurations():
+def test_configurations():
     cases = [
         ("key_file", "keyfile", ":2:1: ", "unknown key", 'did you mean "key_file"?'),
         ('name = "test"', 'name = "test"\nlease_ms = 5', ":8:1: ", "it belongs into [timing]"),
@@ -109,7 +114,7 @@ def configurations():
         node.refused_by_check(node.config + ": is missing")
 
 
-def key_files():
+def test_key_files():
     with Node() as node:
         key = node.path("key")
         os.chmod(key, 0o644)
@@ -122,7 +127,7 @@ def key_files():
         node.refused_by_check(key, "is missing", "lockctl keygen")
 
 
-def state_folders():
+def test_state_folders():
     with Node() as node:
         record = node.path("state/record")
         again = h.run(h.LOCKD, "init", "--config", node.config)
@@ -142,7 +147,7 @@ def state_folders():
         check(made.returncode == EX_CANTCREAT and "cannot be created" in made.stderr, f"init: {made.stderr}")
 
 
-def another_node_s_record():
+def test_another_node_s_record():
     with Node() as node:
         node.write(GOOD.replace("node_id = 1", "node_id = 2"))
         node.refused_by_check("is of node 1")
@@ -150,7 +155,7 @@ def another_node_s_record():
         node.refused_by_check("is of another cluster")
 
 
-def addresses_in_use():
+def test_addresses_in_use():
     with Node() as node, socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as taken:
         taken.bind(("127.3.2.1", 7001))
         node.refused(EX_UNAVAILABLE, "127.3.2.1:7001", "in use")
@@ -159,10 +164,9 @@ def addresses_in_use():
         node.refused(EX_UNAVAILABLE, "192.0.2.77:7001")
 
 
-def two_daemons_with_one_folder():
+def test_two_daemons_with_one_folder():
     with Node() as node:
-        with open(node.path("log"), "wb") as log:
-            daemon = subprocess.Popen([h.LOCKD, "--config", node.config], stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+        daemon = h.Daemon([h.LOCKD, "--config", node.config], node.path("log"))
         try:
             h.wait_until(lambda: os.path.exists(node.path("lockd.sock")), "the daemon serves")
             node.refused(EX_UNAVAILABLE, "in use by another lockd")
@@ -182,7 +186,7 @@ def two_daemons_with_one_folder():
             check(daemon.wait(timeout=h.DEADLINE) == 0, "a clean end")
 
 
-def a_socket_path_that_is_something_else():
+def test_a_socket_path_that_is_something_else():
     with Node() as node:
         with open(node.path("lockd.sock"), "w", encoding="ascii") as file:
             file.write("precious")
@@ -191,15 +195,15 @@ def a_socket_path_that_is_something_else():
             check(file.read() == "precious", "it is not touched")
 
 
-def a_corrupt_record():
+def test_a_corrupt_record(cluster):
     """The node goes on without a vote, and says so; the others, and all locks, are not concerned."""
-    with h.Cluster(3) as cluster, h.holder(cluster, 1, "precious"):
+    with h.holder(cluster, 1, "precious"):
         for damage in (b"", b"\0" * 8192, os.urandom(8192)):
-            cluster.tool("kill", cluster.folder, "3")
+            cluster.kill(3)
             for name in ("record", "record2"):
                 with open(cluster.path("3.state/" + name), "wb") as file:
                     file.write(damage)
-            cluster.tool("start", cluster.folder, "3")
+            cluster.start(3)
             check("damaged in both slots" in cluster.log(3), "the log says what is wrong")
         cluster.check_well()
 
@@ -212,8 +216,7 @@ def secret_of(cluster):
 
 
 def cluster_of(cluster):
-    line = next(line for line in cluster.configuration(1).splitlines() if line.startswith("uuid"))
-    return uuid.UUID(line.split('"')[1]).bytes
+    return uuid.UUID(cluster.settings["cluster"]["uuid"]).bytes
 
 
 def send_to_all(cluster, datagrams):
@@ -221,7 +224,7 @@ def send_to_all(cluster, datagrams):
     count = 0
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sender:
         for datagram in datagrams:
-            for address in cluster.addresses():
+            for address in map(cluster.endpoint, cluster.nodes):
                 sender.sendto(datagram, address)
             count += 1
             if count % 50 == 0:
@@ -233,19 +236,21 @@ def random_bytes(longest):
     return RANDOM.randbytes(RANDOM.choice([0, 1, 7, 47, 48, 49, 100, RANDOM.randint(0, longest)]))
 
 
-def the_sealing_of_this_test():
+@pytest.mark.datagram
+def test_the_sealing_of_this_test():
     """It seals as the example of docs/wire.md says, so that what it calls a valid seal is one."""
-    sealer = h.Sealer(bytes(range(32)), bytes(range(0xc0, 0xd0)), 3, salt=bytes(range(0xa0, 0xb0)), key_id=258)
+    sealer = Sealer(bytes(range(32)), bytes(range(0xc0, 0xd0)), 3, salt=bytes(range(0xa0, 0xb0)), key_id=258)
     check(sealer.key.hex() == "5e3562c80b53453f1365aabf24e473ae3a25d62253e440d8de2b7df94be45414", "the key")
     record = sealer.seal(b"token").hex()
     check(record.endswith("267221bd4f" + "85e62610b1c00604d3e486991fe7ab19"), f"text and tag: {record}")
 
 
-def without_a_valid_seal():
-    with h.Cluster(3) as cluster, h.holder(cluster, 1, "precious"):
+@pytest.mark.datagram
+def test_without_a_valid_seal(cluster):
+    with h.holder(cluster, 1, "precious"):
         before = [cluster.counter(node, "datagrams_refused") for node in (1, 2, 3)]
-        sealer = h.Sealer(secret_of(cluster), cluster_of(cluster), 2)
-        stranger = h.Sealer(os.urandom(32), cluster_of(cluster), 2)
+        sealer = Sealer(secret_of(cluster), cluster_of(cluster), 2)
+        stranger = Sealer(os.urandom(32), cluster_of(cluster), 2)
         bad = [random_bytes(1500) for _ in range(300)]
         for _ in range(200):
             record = sealer.seal(random_bytes(200))
@@ -272,12 +277,13 @@ def bad_texts():
     return texts + [b"", RANDOM.randbytes(8000)]
 
 
-def of_lives_that_prove_nothing():
+@pytest.mark.datagram
+def test_of_lives_that_prove_nothing(cluster):
     """Recordings are like that: their seal is valid, and nobody is there who could answer a challenge."""
-    with h.Cluster(3) as cluster, h.holder(cluster, 1, "precious"):
+    with h.holder(cluster, 1, "precious"):
         secret, name = secret_of(cluster), cluster_of(cluster)
         before = [cluster.counter(node, "datagrams_refused") for node in (1, 2, 3)]
-        lives = [h.Sealer(secret, name, node) for node in (1, 2, 3, 4, 0)]
+        lives = [Sealer(secret, name, node) for node in (1, 2, 3, 4, 0)]
         texts = bad_texts()
         send_to_all(cluster, (RANDOM.choice(lives).seal(plain, kind=RANDOM.choice([1, 1, 2, 3])) for plain in texts))
         for node in (1, 2, 3):
@@ -286,83 +292,65 @@ def of_lives_that_prove_nothing():
         cluster.check_well()
 
 
-def of_a_node_that_has_the_key():
+@pytest.mark.datagram
+def test_of_a_node_that_has_the_key(cluster):
     """Node 3 is ours: it answers challenges, is taken for alive, and then says what is no message."""
-    with h.Cluster(3) as cluster, h.holder(cluster, 1, "precious"):
+    with h.holder(cluster, 1, "precious"):
         secret, name = secret_of(cluster), cluster_of(cluster)
-        cluster.tool("kill", cluster.folder, "3")
-        life = h.Sealer(secret, name, 3)
+        cluster.kill(3)
+        life = Sealer(secret, name, 3)
         received = cluster.counter(1, "datagrams_received")
         refused = cluster.counter(1, "datagrams_refused")
         texts = bad_texts()
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as puppet:
-            puppet.bind(cluster.addresses()[2])
+            puppet.bind(cluster.endpoint(3))
             puppet.settimeout(0.02)
             proved = set()
             while len(proved) < 2:
-                for address in cluster.addresses()[:2]:
+                for address in map(cluster.endpoint, (1, 2)):
                     puppet.sendto(life.seal(b"no message"), address)
                 try:
-                    kind, node, plain = h.open_record(secret, name, puppet.recv(65536))
+                    kind, node, plain = open_record(secret, name, puppet.recv(65536))
                 except socket.timeout:
                     continue
                 if kind == 2:
                     puppet.sendto(life.seal(node.to_bytes(4, "little") + plain[4:], kind=3),
-                                  cluster.addresses()[node - 1])
+                                  cluster.endpoint(node))
                     proved.add(node)
             for count, plain in enumerate(texts):
-                for address in cluster.addresses()[:2]:
+                for address in map(cluster.endpoint, (1, 2)):
                     puppet.sendto(life.seal(plain), address)
                 if count % 50 == 0:
                     cluster.status(1)
             # What was accepted once is not accepted again.
             record = life.seal(b"\x01\x01")
             for _ in range(100):
-                puppet.sendto(record, cluster.addresses()[0])
+                puppet.sendto(record, cluster.endpoint(1))
             h.wait_until(lambda: cluster.counter(1, "datagrams_received") > received + len(texts) / 2, "they arrive")
             h.wait_until(lambda: cluster.counter(1, "datagrams_refused") > refused + 50, "the copies are refused")
-        cluster.tool("start", cluster.folder, "3")
+        cluster.start(3)
         cluster.check_well()
 
 
-def a_daemon_of_another_cluster():
+@pytest.mark.datagram
+@pytest.mark.parametrize("own_key", [False, True], ids=["our key", "its own key"])
+def test_a_daemon_of_another_cluster(cluster, start_cluster, own_key):
     """One that is told our addresses, with our key by mistake or with its own: nobody takes it for a member."""
-    with h.Cluster(3) as cluster, h.holder(cluster, 1, "precious"):
-        foreign = os.path.join(cluster.parent, "foreign")
-        for own_key in (False, True):
-            os.mkdir(foreign)
-            if own_key:
-                check(h.run(h.LOCKCTL, "keygen", os.path.join(foreign, "key")).returncode == 0, "keygen")
-            else:
-                shutil.copy2(cluster.path("key"), foreign)
-            # Its node 3 listens on a port of its own; its nodes 1 and 2 are ours.
-            text = cluster.configuration(3).replace(str(uuid.UUID(bytes=cluster_of(cluster))), str(uuid.uuid4()))
-            host, port = cluster.addresses()[2]
-            text = text.replace(f"{host}:{port}", f"{host}:{port + 100}")
-            config = os.path.join(foreign, "3.toml")
-            with open(config, "w", encoding="utf-8") as file:
-                file.write(text)
-            made = h.run(h.LOCKD, "init", "--config", config)
-            check(made.returncode == 0, f"init: {made.stderr}")
-            before = [cluster.counter(node, "datagrams_refused") for node in (1, 2)]
-            with open(os.path.join(foreign, "log"), "wb") as log:
-                daemon = subprocess.Popen([h.LOCKD, "--config", config], stdin=subprocess.DEVNULL, stdout=log, stderr=log)
-            try:
-                for node in (1, 2):
-                    h.wait_until(lambda n=node: cluster.counter(n, "datagrams_refused") > before[n - 1] + 5,
-                                 f"node {node} refuses what the stranger sends")
-                check(daemon.poll() is None, "the stranger runs")
-                answer = h.run(h.LOCKCTL, "--socket", os.path.join(foreign, "3.sock"), "run", "x", "-n", "--", "true")
-                check(answer.returncode == 69, f"the stranger has no quorum and says so: {answer.returncode}")
-                check(cluster.status(1)["votes"] == 3, "all of ours are still together")
-            finally:
-                daemon.terminate()
-                daemon.wait()
-            shutil.rmtree(foreign)
+    with h.holder(cluster, 1, "precious"):
+        foreign = start_cluster(key=None if own_key else cluster.path("key"))
+        # Its node 3 listens on a port of its own; its nodes 1 and 2 are ours.
+        host, port = cluster.endpoint(3)
+        foreign.write(3, [3])
+        foreign.configure(3, {"node": [cluster.entry(1, 3), cluster.entry(2, 3), h.node_entry(3, f"{host}:{port + 100}")]})
+        foreign.init(3)
+        before = [cluster.counter(node, "datagrams_refused") for node in (1, 2)]
+        foreign.spawn(3)
+        for node in (1, 2):
+            h.wait_until(lambda n=node: cluster.counter(n, "datagrams_refused") > before[n - 1] + 5,
+                         f"node {node} refuses what the stranger sends")
+        check(foreign.is_running(3), "the stranger runs")
+        answer = foreign.lockctl(3, "run", "x", "-n", "--", "true")
+        check(answer.returncode == 69, f"the stranger has no quorum and says so: {answer.returncode}")
+        check(cluster.status(1)["votes"] == 3, "all of ours are still together")
+        foreign.stop(3)
         cluster.check_well()
-
-
-h.main({"files": [good_files, configurations, key_files, state_folders, another_node_s_record, addresses_in_use,
-                  two_daemons_with_one_folder, a_socket_path_that_is_something_else, a_corrupt_record],
-        "datagram": [the_sealing_of_this_test, without_a_valid_seal, of_lives_that_prove_nothing, of_a_node_that_has_the_key,
-                     a_daemon_of_another_cluster]})

@@ -6,10 +6,9 @@ import os
 import shutil
 import sys
 import tempfile
-import time
 
-SKIPPED = 77
-DEADLINE = 60
+from harness import Unavailable, wait_until
+
 DEBIAN = "/usr/lib/python3/dist-packages"  # A Python that is not Debian's does not look there by itself.
 FLAGS = ("--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",
          "--disable-component-update", "--disable-sync")
@@ -38,8 +37,8 @@ return found;
 """
 
 
-def missing():
-    """What is not there, and how to get it; nothing if a browser can be started."""
+def require():
+    """Raises Unavailable unless a browser can be started."""
     try:
         import selenium  # noqa: F401
     except ImportError:
@@ -47,12 +46,12 @@ def missing():
     with contextlib.suppress(ImportError):
         import selenium.webdriver  # noqa: F401
         if all(shutil.which(program) for program in ("chromium", "chromedriver")):
-            return ""
-    return "there is no chromium with its driver and selenium (tools/install-deps --ci)"
+            return
+    raise Unavailable("there is no chromium with its driver and selenium; run tools/install-deps --ci")
 
 
 class Browser:
-    """Ends with its `with`. `missing` has to be asked before."""
+    """Ends with its `with`. Call require() first."""
 
     def __enter__(self):
         from selenium import webdriver
@@ -98,11 +97,7 @@ class Browser:
                         ".map((one) => one.innerText).join('\\n')", selector)
 
     def wait_for(self, script, what):
-        end = time.monotonic() + DEADLINE
-        while not self.run(script):
-            if time.monotonic() > end:
-                raise AssertionError(f"deadline: {what}")
-            time.sleep(0.02)
+        wait_until(lambda: self.run(script), what)
 
     def press(self, *keys):
         """With names of the standard, such as ArrowLeft; for the element that has the focus."""

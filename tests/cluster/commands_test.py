@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """What happens to commands under `lockctl run` (docs/commands.md), against real daemons: all that they start is ended
 before anybody else gets their lock, what they leave behind otherwise lives on, signals find them, and cron is quiet."""
 
@@ -11,8 +10,8 @@ import subprocess
 import sys
 import time
 
-import bad_input_harness as h
-from bad_input_harness import LOCKCTL, Cluster, check, wait_until
+import harness as h
+from harness import LOCKCTL, Cluster, check, wait_until
 from lockctl_users import Terminal, is_running, line, run, running, waiters
 
 LOST, OUTLIVED = 79, 80
@@ -96,47 +95,45 @@ def lose(cluster, path, process, name="a"):
     """Kills the daemon of node 3. Answers who lives of those noted when the next one has the lock."""
     with running(cluster, 1, "--wait", "60s", name, "--", sys.executable, "-c", WHO_LIVES, path) as other:
         wait_until(lambda: waiters(cluster, 1, name), "another waits")
-        cluster.tool("kill", cluster.folder, "3")
+        cluster.kill(3)
         alive = line(other).split()[1:]
         check(other.wait(timeout=h.DEADLINE) == 0, "the next holder ran")
     code = process.wait(timeout=h.DEADLINE)
     return [int(pid) for pid in alive], code
 
 
-def all_that_it_started_ends_with_the_lock():
-    with Cluster(3) as cluster:
-        for name, way in ways(cluster):
-            with noted(cluster, name.replace(" ", "-")) as path:
-                script = f"""
-                    note='echo $$ >> {path}; exec sleep 1000'
-                    sh -c "$note" &
-                    setsid sh -c "$note" &
-                    setsid sh -c "trap '' TERM; $note" &
-                    set -m; sh -c "$note" & set +m
-                    {sys.executable} -c '{DAEMON}' {path}
-                    wait"""
-                count = 5
-                if os.geteuid() == 0:
-                    script = f"touch {path}; chmod 666 {path}; chmod 755 {cluster.parent} {cluster.folder}; " \
-                             f"su nobody -s /bin/sh -c 'echo $$ >> {path}; sleep 1000' & {script}"
-                    count += 1
-                with running(cluster, 3, "a", "--", "sh", "-c", script, before=way) as process:
-                    wait_until(lambda p=path, n=count: len(numbers(p)) == n, "all have started")
-                    check(all(map(is_running, numbers(path))), "all run")
-                    alive, code = lose(cluster, path, process)
-                    check(alive == [], f"{name}: the next has the lock, and {alive} of {numbers(path)} live")
-                    check(code == LOST, f"{name}: {code}")
-                    check("ended in time" in process.stderr.read(), "it says so")
-            cluster.tool("start", cluster.folder, "3")
+def test_all_that_it_started_ends_with_the_lock(cluster):
+    for name, way in ways(cluster):
+        with noted(cluster, name.replace(" ", "-")) as path:
+            script = f"""
+                note='echo $$ >> {path}; exec sleep 1000'
+                sh -c "$note" &
+                setsid sh -c "$note" &
+                setsid sh -c "trap '' TERM; $note" &
+                set -m; sh -c "$note" & set +m
+                {sys.executable} -c '{DAEMON}' {path}
+                wait"""
+            count = 5
+            if os.geteuid() == 0:
+                script = f"touch {path}; chmod 666 {path}; chmod 755 {cluster.parent} {cluster.folder}; " \
+                         f"su nobody -s /bin/sh -c 'echo $$ >> {path}; sleep 1000' & {script}"
+                count += 1
+            with running(cluster, 3, "a", "--", "sh", "-c", script, before=way) as process:
+                wait_until(lambda p=path, n=count: len(numbers(p)) == n, "all have started")
+                check(all(map(is_running, numbers(path))), "all run")
+                alive, code = lose(cluster, path, process)
+                check(alive == [], f"{name}: the next has the lock, and {alive} of {numbers(path)} live")
+                check(code == LOST, f"{name}: {code}")
+                check("ended in time" in process.stderr.read(), "it says so")
+        cluster.start(3)
 
 
-def hundreds_end_in_time():
+def test_hundreds_end_in_time(cluster):
     """In sessions of their own, and none of them wants to."""
-    with Cluster(3) as cluster:
-        for name, way in ways(cluster):
-            for on_lost in ("term", "kill"):
-                with noted(cluster, f"{name}-{on_lost}".replace(" ", "-")) as path:
-                    many = f"""
+    for name, way in ways(cluster):
+        for on_lost in ("term", "kill"):
+            with noted(cluster, f"{name}-{on_lost}".replace(" ", "-")) as path:
+                many = f"""
 import os, signal, time
 signal.signal(signal.SIGTERM, signal.SIG_IGN)
 for _ in range(300):
@@ -146,49 +143,45 @@ for _ in range(300):
             file.write(f"{{os.getpid()}}\\n")
         time.sleep(1000)
 time.sleep(1000)"""
-                    with running(cluster, 3, "--on-lost", on_lost, "a", "--", sys.executable, "-c", many, before=way) as process:
-                        wait_until(lambda p=path: len(numbers(p)) == 300, "all have started")
-                        alive, code = lose(cluster, path, process)
-                        check((alive, code) == ([], LOST), f"{name}, {on_lost}: {len(alive)} live, {code}")
-                cluster.tool("start", cluster.folder, "3")
+                with running(cluster, 3, "--on-lost", on_lost, "a", "--", sys.executable, "-c", many, before=way) as process:
+                    wait_until(lambda p=path: len(numbers(p)) == 300, "all have started")
+                    alive, code = lose(cluster, path, process)
+                    check((alive, code) == ([], LOST), f"{name}, {on_lost}: {len(alive)} live, {code}")
+            cluster.start(3)
 
 
-def whoever_of_us_is_killed_or_stopped():
+def test_whoever_of_us_is_killed_or_stopped(cluster):
     """The daemon that the command has started is dead before the next has the lock."""
-    with Cluster(3) as cluster:
-        for way_name, way in ways(cluster):
-            for number, whom in ((signal.SIGKILL, "lockctl"), (signal.SIGKILL, "guard"), (signal.SIGSTOP, "lockctl")):
-                with noted(cluster, f"{way_name}-{whom}-{number}".replace(" ", "-")) as path:
-                    script = f"{sys.executable} -c '{DAEMON}' {path}; sleep 1000"
-                    with running(cluster, 3, "a", "--", "sh", "-c", script, before=way) as process:
-                        wait_until(lambda p=path: numbers(p), "the daemon runs")
-                        os.kill(process.pid if whom == "lockctl" else below(process.pid)[0], number)
-                        after = run(cluster, 1, "--wait", "60s", "a", "--", sys.executable, "-c", WHO_LIVES, path)
-                        check(after.stdout == "alive\n", f"{way_name}: {whom} {number}: {after}")
+    for way_name, way in ways(cluster):
+        for number, whom in ((signal.SIGKILL, "lockctl"), (signal.SIGKILL, "guard"), (signal.SIGSTOP, "lockctl")):
+            with noted(cluster, f"{way_name}-{whom}-{number}".replace(" ", "-")) as path:
+                script = f"{sys.executable} -c '{DAEMON}' {path}; sleep 1000"
+                with running(cluster, 3, "a", "--", "sh", "-c", script, before=way) as process:
+                    wait_until(lambda p=path: numbers(p), "the daemon runs")
+                    os.kill(process.pid if whom == "lockctl" else below(process.pid)[0], number)
+                    after = run(cluster, 1, "--wait", "60s", "a", "--", sys.executable, "-c", WHO_LIVES, path)
+                    check(after.stdout == "alive\n", f"{way_name}: {whom} {number}: {after}")
 
 
-def an_interactive_shell_takes_its_jobs_along():
-    with Cluster(3) as cluster, Terminal({"LOCKD_SOCKET": cluster.socket(3), "L": LOCKCTL}) as terminal:
+def test_an_interactive_shell_takes_its_jobs_along(cluster):
+    with Terminal({"LOCKD_SOCKET": cluster.socket(3), "L": LOCKCTL}) as terminal:
         with noted(cluster) as path:
             terminal.type(f"$L run a -- bash --norc -i\nsleep 1000 &\necho $! >> {path}; echo r''uns\n")
             terminal.read_until("runs\r\n")
             with running(cluster, 1, "--wait", "60s", "a", "--", sys.executable, "-c", WHO_LIVES, path) as other:
                 wait_until(lambda: waiters(cluster, 1, "a"), "another waits")
-                cluster.tool("kill", cluster.folder, "3")
+                cluster.kill(3)
                 check(line(other) == "alive", "its background job is dead")
             terminal.read_until("ended in time")
             terminal.type("echo co''de-$?\n")  # The terminal is the first shell's again.
             terminal.read_until("code-79")
 
 
-def who_can_not_be_ended_is_named():
+def test_who_can_not_be_ended_is_named():
     """Without root's rights, what became another user's process can not be killed."""
-    if os.geteuid() != 0:
-        print("NOT RUN who_can_not_be_ended_is_named: needs root, to be somebody who may change to another user only")
-        return
+    h.require_root("to be somebody who may change to another user only")
     with Cluster(3) as cluster:
-        os.chmod(cluster.parent, 0o755)
-        os.chmod(cluster.folder, 0o755)
+        cluster.open_to_users()
         somebody = ["setpriv", "--reuid", "12345", "--regid", "0", "--clear-groups", "--inh-caps", "+setuid",
                     "--ambient-caps", "+setuid", "--bounding-set", "-all,+setuid"]
         other = "setpriv --reuid 12346 --inh-caps -all --ambient-caps -all sh -c 'echo $$; exec sleep 1001'"
@@ -196,7 +189,7 @@ def who_can_not_be_ended_is_named():
             with running(cluster, 3, *options, "a", "--", "sh", "-c", f"{other} & wait", before=somebody) as process:
                 pid = int(line(process))
                 try:
-                    cluster.tool("kill", cluster.folder, "3")
+                    cluster.kill(3)
                     check(process.wait(timeout=h.DEADLINE) == OUTLIVED, f"80: {process.returncode}")
                     said = process.stderr.readline()  # Not to the end: the survivor has it too.
                     if options:
@@ -206,22 +199,21 @@ def who_can_not_be_ended_is_named():
                         check(f"{pid} (sleep 1001)" in said and "in time" not in said, said)
                 finally:
                     os.kill(pid, signal.SIGKILL)
-            cluster.tool("start", cluster.folder, "3")
+            cluster.start(3)
 
 
-def what_is_hidden_is_ended_by_the_cgroup_or_told():
+def test_what_is_hidden_is_ended_by_the_cgroup_or_told(cluster):
     """The command takes /proc away, so that nobody finds what it has started."""
-    with Cluster(3) as cluster:
-        for name, way in ways(cluster):
-            with noted(cluster, name.replace(" ", "-")) as path:
-                script = f"{sys.executable} -c '{DAEMON}' {path}; umount -l /proc && sleep 1000"
-                with running(cluster, 3, "a", "--", "sh", "-c", script, before=way) as process:
-                    first = os.path.join(f"/proc/{process.pid}/root", "proc/1")
-                    wait_until(lambda p=path, f=first: numbers(p) and not os.path.exists(f), "hidden")
-                    alive, code = lose(cluster, path, process)
-                    ended = name.startswith("with ")
-                    check((alive == [], code) == (ended, LOST if ended else OUTLIVED), f"{name}: {alive} {code}")
-            cluster.tool("start", cluster.folder, "3")
+    for name, way in ways(cluster):
+        with noted(cluster, name.replace(" ", "-")) as path:
+            script = f"{sys.executable} -c '{DAEMON}' {path}; umount -l /proc && sleep 1000"
+            with running(cluster, 3, "a", "--", "sh", "-c", script, before=way) as process:
+                first = os.path.join(f"/proc/{process.pid}/root", "proc/1")
+                wait_until(lambda p=path, f=first: numbers(p) and not os.path.exists(f), "hidden")
+                alive, code = lose(cluster, path, process)
+                ended = name.startswith("with ")
+                check((alive == [], code) == (ended, LOST if ended else OUTLIVED), f"{name}: {alive} {code}")
+        cluster.start(3)
 
 
 def below(pid):
@@ -235,23 +227,24 @@ def is_in_cgroup_of_lockctl(pid):
         return "/lockctl-" in file.read()
 
 
-def what_it_leaves_behind_lives_on():
-    with Cluster(1) as cluster:
-        for name, way in ways(cluster):
-            with noted(cluster, name.replace(" ", "-")) as path:
-                script = f"{sys.executable} -c '{DAEMON}' {path}; sleep 1000 & echo $! >> {path}; exit 3"
-                # So that lockctl is there for longer than its command.
-                options = ["-n", "--hold-at-least", "1h"]
-                with running(cluster, 1, *options, "a", "--", "sh", "-c", script, before=way) as process:
-                    wait_until(lambda p=path: len(numbers(p)) == 2 and not below(process.pid), "they are not lockctl's")
-                    wait_until(lambda p=path: not any(map(is_in_cgroup_of_lockctl, numbers(p))), "they are where lockctl is")
-                    process.terminate()
-                    process.wait(timeout=h.DEADLINE)
-                    check(all(map(is_running, numbers(path))), f"{name}: they live on")
+def test_what_it_leaves_behind_lives_on(start_cluster):
+    cluster = start_cluster(1)
+    for name, way in ways(cluster):
+        with noted(cluster, name.replace(" ", "-")) as path:
+            script = f"{sys.executable} -c '{DAEMON}' {path}; sleep 1000 & echo $! >> {path}; exit 3"
+            # So that lockctl is there for longer than its command.
+            options = ["-n", "--hold-at-least", "1h"]
+            with running(cluster, 1, *options, "a", "--", "sh", "-c", script, before=way) as process:
+                wait_until(lambda p=path: len(numbers(p)) == 2 and not below(process.pid), "they are not lockctl's")
+                wait_until(lambda p=path: not any(map(is_in_cgroup_of_lockctl, numbers(p))), "they are where lockctl is")
+                process.terminate()
+                process.wait(timeout=h.DEADLINE)
+                check(all(map(is_running, numbers(path))), f"{name}: they live on")
 
 
-def the_lock_is_held_until_all_end():
-    with Cluster(1) as cluster, noted(cluster) as path:
+def test_the_lock_is_held_until_all_end(start_cluster):
+    cluster = start_cluster(1)
+    with noted(cluster) as path:
         script = f"{sys.executable} -c '{DAEMON}' {path}; exit 3"
         for by_signal in (False, True):
             with running(cluster, 1, "--until-all-end", "a", "--", "sh", "-c", script) as process:
@@ -295,38 +288,39 @@ def state(pid):
         return file.read().rsplit(")", 1)[1].split()[0]
 
 
-def signals_do_what_they_would_do_by_way_of_env():
-    with Cluster(1) as cluster:
-        under_lock = [LOCKCTL, "--socket", cluster.socket(1), "run", "a", "--"]
-        sleeper = ["sh", "-c", "echo $$; exec sleep 1000"]
-        for number in sorted(signal.valid_signals() - {signal.SIGKILL, signal.SIGSTOP}):
-            # In a session of its own there is no shell that could continue a stopped job: the system does not stop it.
-            for alone in (False, True) if number in STOPS else (False,):
-                results = []
-                for way in (["env"], under_lock):
-                    apart = {"start_new_session": True} if alone else {"preexec_fn": os.setpgrp}
-                    with subprocess.Popen([*way, *sleeper], stdout=subprocess.PIPE, text=True, **apart) as process:
-                        try:
-                            pid = int(line(process))
-                            process.send_signal(number)
-                            if number in STOPS and not alone:
-                                wait_until(lambda p=pid: state(p) == "T", f"{number!r} stops the command")
-                                wait_until(lambda p=process: state(p.pid) == "T", f"{number!r}: whoever waits sees that")
-                                process.send_signal(signal.SIGCONT)
-                                wait_until(lambda p=pid: state(p) == "S", f"{number!r}: it goes on")
-                            if number in IGNORED | STOPS:
-                                process.terminate()
-                            code = process.wait(timeout=h.DEADLINE)
-                            results.append(128 - code if code < 0 else code)
-                        finally:
-                            process.kill()
-                ended_by = signal.SIGTERM if number in IGNORED | STOPS else number
-                # ^C ends who waits for the command, too, if that has a terminal.
-                check(results == [128 + ended_by] * 2, f"{number!r}, alone: {alone}: {results}")
+def test_signals_do_what_they_would_do_by_way_of_env(start_cluster):
+    cluster = start_cluster(1)
+    under_lock = [LOCKCTL, "--socket", cluster.socket(1), "run", "a", "--"]
+    sleeper = ["sh", "-c", "echo $$; exec sleep 1000"]
+    for number in sorted(signal.valid_signals() - {signal.SIGKILL, signal.SIGSTOP}):
+        # In a session of its own there is no shell that could continue a stopped job: the system does not stop it.
+        for alone in (False, True) if number in STOPS else (False,):
+            results = []
+            for way in (["env"], under_lock):
+                apart = {"start_new_session": True} if alone else {"preexec_fn": os.setpgrp}
+                with subprocess.Popen([*way, *sleeper], stdout=subprocess.PIPE, text=True, **apart) as process:
+                    try:
+                        pid = int(line(process))
+                        process.send_signal(number)
+                        if number in STOPS and not alone:
+                            wait_until(lambda p=pid: state(p) == "T", f"{number!r} stops the command")
+                            wait_until(lambda p=process: state(p.pid) == "T", f"{number!r}: whoever waits sees that")
+                            process.send_signal(signal.SIGCONT)
+                            wait_until(lambda p=pid: state(p) == "S", f"{number!r}: it goes on")
+                        if number in IGNORED | STOPS:
+                            process.terminate()
+                        code = process.wait(timeout=h.DEADLINE)
+                        results.append(128 - code if code < 0 else code)
+                    finally:
+                        process.kill()
+            ended_by = signal.SIGTERM if number in IGNORED | STOPS else number
+            # ^C ends who waits for the command, too, if that has a terminal.
+            check(results == [128 + ended_by] * 2, f"{number!r}, alone: {alone}: {results}")
 
 
-def signals_are_not_lost_nor_changed():
-    with Cluster(1) as cluster, running(cluster, 1, "a", "--", sys.executable, "-c", RECORDER) as process:
+def test_signals_are_not_lost_nor_changed(start_cluster):
+    cluster = start_cluster(1)
+    with running(cluster, 1, "a", "--", sys.executable, "-c", RECORDER) as process:
         check(line(process) == "up", "it runs")
         for number in sorted(signal.valid_signals() - {signal.SIGKILL, signal.SIGSTOP, signal.SIGTERM}):
             process.send_signal(number)
@@ -341,23 +335,24 @@ def signals_are_not_lost_nor_changed():
         check(process.wait(timeout=h.DEADLINE) == 5, "its own exit code")
 
 
-def an_ignored_signal_is_the_commands_affair():
+def test_an_ignored_signal_is_the_commands_affair(start_cluster):
     """As after nohup: the command may handle it all the same."""
-    with Cluster(1) as cluster:
-        ignoring = {"preexec_fn": lambda: [signal.signal(number, signal.SIG_IGN) for number in (signal.SIGHUP, signal.SIGCHLD)]}
-        with running(cluster, 1, "a", "--", sys.executable, "-c", RECORDER, **ignoring) as process:
-            check(line(process) == "up", "it runs")
-            process.send_signal(signal.SIGHUP)
-            check(line(process).split() == ["1"], "it comes")
-            process.terminate()
-            check(process.wait(timeout=h.DEADLINE) == 5, "how it ended is heard, though children are ignored")
-        with running(cluster, 1, "a", "--", "grep", "SigIgn", "/proc/self/status", **ignoring) as process:
-            ignored = int(line(process).split()[1], 16)
-            check(ignored & 1 and ignored >> (signal.SIGCHLD - 1) & 1, "the command ignores what we did")
+    cluster = start_cluster(1)
+    ignoring = {"preexec_fn": lambda: [signal.signal(number, signal.SIG_IGN) for number in (signal.SIGHUP, signal.SIGCHLD)]}
+    with running(cluster, 1, "a", "--", sys.executable, "-c", RECORDER, **ignoring) as process:
+        check(line(process) == "up", "it runs")
+        process.send_signal(signal.SIGHUP)
+        check(line(process).split() == ["1"], "it comes")
+        process.terminate()
+        check(process.wait(timeout=h.DEADLINE) == 5, "how it ended is heard, though children are ignored")
+    with running(cluster, 1, "a", "--", "grep", "SigIgn", "/proc/self/status", **ignoring) as process:
+        ignored = int(line(process).split()[1], 16)
+        check(ignored & 1 and ignored >> (signal.SIGCHLD - 1) & 1, "the command ignores what we did")
 
 
-def a_key_sends_its_signal_once():
-    with Cluster(1) as cluster, Terminal({"LOCKD_SOCKET": cluster.socket(1), "L": LOCKCTL}) as terminal:
+def test_a_key_sends_its_signal_once(start_cluster):
+    cluster = start_cluster(1)
+    with Terminal({"LOCKD_SOCKET": cluster.socket(1), "L": LOCKCTL}) as terminal:
         recorder = cluster.path("recorder.py")
         with open(recorder, "w", encoding="ascii") as file:
             file.write(RECORDER)
@@ -376,16 +371,16 @@ def a_key_sends_its_signal_once():
 
 # ---- Cron ----
 
-def a_label_hides_the_command_line():
-    with Cluster(1) as cluster:
-        show = f"{LOCKCTL} --socket {cluster.socket(1)} show a"
-        for hide, environment in ((["--label", "nightly"], {}), ([], {"LOCKCTL_LABEL": "nightly"})):
-            ended = cluster.lockctl(1, "run", *hide, "a", "--", "sh", "-c", show, "password=hunter2",
-                                    env={**os.environ, **environment})
-            check("nightly" in ended.stdout and "hunter2" not in ended.stdout, f"{ended}")
+def test_a_label_hides_the_command_line(start_cluster):
+    cluster = start_cluster(1)
+    show = f"{LOCKCTL} --socket {cluster.socket(1)} show a"
+    for hide, environment in ((["--label", "nightly"], {}), ([], {"LOCKCTL_LABEL": "nightly"})):
+        ended = cluster.lockctl(1, "run", *hide, "a", "--", "sh", "-c", show, "password=hunter2",
+                                env={**os.environ, **environment})
+        check("nightly" in ended.stdout and "hunter2" not in ended.stdout, f"{ended}")
 
 
-def quiet_says_nothing_but_errors():
+def test_quiet_says_nothing_but_errors():
     with Cluster(1) as cluster:
         with h.holder(cluster, 1, "busy"):
             ended = run(cluster, 1, "--quiet", "-n", "busy", "--", "true")
@@ -405,8 +400,8 @@ def quiet_says_nothing_but_errors():
     check(ended.returncode == 69 and "/nonexistent/socket" in ended.stderr, f"{ended}")
 
 
-def a_short_job_that_all_start_together_runs_once():
-    with Cluster(3) as cluster, noted(cluster, "ran") as path:
+def test_a_short_job_that_all_start_together_runs_once(cluster):
+    with noted(cluster, "ran") as path:
         command = ["-n", "--hold-at-least", "3s", "job", "--", "sh", "-c", f"echo $$ >> {path}; exit 4"]
         with contextlib.ExitStack() as all_of_them:
             jobs = [all_of_them.enter_context(running(cluster, node, *command)) for node in (1, 2, 3)]
@@ -419,27 +414,18 @@ def a_short_job_that_all_start_together_runs_once():
         check(run(cluster, 2, *command[:2], "1ms", *command[3:]).returncode == 4, "then it is free")
 
 
-def who_holds_on_can_be_ended():
-    with Cluster(1) as cluster:
-        for number in (signal.SIGHUP, signal.SIGINT, signal.SIGQUIT, signal.SIGTERM):
-            with running(cluster, 1, "-n", "--hold-at-least", "1h", "a", "--", "echo", "ran") as process:
-                check(line(process) == "ran", "it runs")
-                wait_until(lambda p=process: not below(p.pid), "the command has ended")
-                check(run(cluster, 1, "-n", "a", "--", "true").returncode == 75, "the lock is held")
-                process.send_signal(number)
-                check(process.wait(timeout=h.DEADLINE) == -number, f"it dies of {number!r}")
-            check(run(cluster, 1, "-n", "a", "--", "true").returncode == 0, "the lock is free at once")
-        # Who ends the command does not mean to wait.
-        with running(cluster, 1, "-n", "--hold-at-least", "1h", "a", "--", "sh", "-c", "echo up; exec sleep 1000") as process:
-            check(line(process) == "up", "it runs")
-            process.terminate()
-            check(process.wait(timeout=h.DEADLINE) == 128 + signal.SIGTERM, "it ends with its command")
-
-
-h.main([all_that_it_started_ends_with_the_lock, hundreds_end_in_time, whoever_of_us_is_killed_or_stopped,
-        an_interactive_shell_takes_its_jobs_along, who_can_not_be_ended_is_named,
-        what_is_hidden_is_ended_by_the_cgroup_or_told, what_it_leaves_behind_lives_on, the_lock_is_held_until_all_end,
-        signals_do_what_they_would_do_by_way_of_env, signals_are_not_lost_nor_changed,
-        an_ignored_signal_is_the_commands_affair, a_key_sends_its_signal_once, a_label_hides_the_command_line,
-        quiet_says_nothing_but_errors,
-        a_short_job_that_all_start_together_runs_once, who_holds_on_can_be_ended])
+def test_who_holds_on_can_be_ended(start_cluster):
+    cluster = start_cluster(1)
+    for number in (signal.SIGHUP, signal.SIGINT, signal.SIGQUIT, signal.SIGTERM):
+        with running(cluster, 1, "-n", "--hold-at-least", "1h", "a", "--", "echo", "ran") as process:
+            check(line(process) == "ran", "it runs")
+            wait_until(lambda p=process: not below(p.pid), "the command has ended")
+            check(run(cluster, 1, "-n", "a", "--", "true").returncode == 75, "the lock is held")
+            process.send_signal(number)
+            check(process.wait(timeout=h.DEADLINE) == -number, f"it dies of {number!r}")
+        check(run(cluster, 1, "-n", "a", "--", "true").returncode == 0, "the lock is free at once")
+    # Who ends the command does not mean to wait.
+    with running(cluster, 1, "-n", "--hold-at-least", "1h", "a", "--", "sh", "-c", "echo up; exec sleep 1000") as process:
+        check(line(process) == "up", "it runs")
+        process.terminate()
+        check(process.wait(timeout=h.DEADLINE) == 128 + signal.SIGTERM, "it ends with its command")

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Unmodified ctdbd (Debian's ctdb) with our helper as its cluster lock: three of them on addresses of 127.0.0.0/8, each
 with a folder of its own and beside a lockd of its own. CTDB's own test mode (CTDB_TEST_MODE) is what lets several run
 on one machine.
@@ -8,15 +7,15 @@ Without root or the package it is skipped, and says so."""
 import contextlib
 import json
 import os
-import shutil
 import signal
 import subprocess
 import sys
 
-import bad_input_harness as h
-from bad_input_harness import BUILD, Cluster, check, wait_until
+import pytest
 
-SKIPPED = 77
+import harness as h
+from harness import check, wait_until
+
 HELPER = os.path.join(h.ROOT, "examples", "ctdb", "ctdb_lock")
 LOCK = "ctdb"
 
@@ -36,14 +35,10 @@ CTDB_CONF = """
 """
 
 
-def why_not():
-    """What is missing for this test, in words; None if nothing is."""
-    if os.geteuid() != 0:
-        return "it needs root, as ctdbd does"
-    for program in ("ctdbd", "ctdb"):
-        if shutil.which(program) is None:
-            return f"there is no {program}: apt-get install ctdb"
-    return None
+@pytest.fixture(autouse=True)
+def ctdb_installed():
+    h.require_root("as ctdbd does")
+    h.require_programs("ctdbd", "ctdb", remedy="install the package ctdb")
 
 
 class Node:
@@ -151,7 +146,7 @@ def finish(process):
     return said
 
 
-def helper_by_itself(cluster):
+def test_helper_by_itself(cluster):
     """What CTDB is promised of a helper."""
     first, character = helper(cluster, 1, "alone")
     check(character == "0", f"it holds the lock: {character}")
@@ -194,11 +189,11 @@ def lockd_dies(cluster, nodes):
     """The lock is lost with it, and the leader hears that although its ctdbd is well. That one can not check the lock,
     as CTDB does at the end of a recovery. So all of them recover again and again until its lockd is back."""
     leader, token = settled(cluster, nodes, 1)
-    cluster.tool("kill", cluster.folder, str(leader))
+    cluster.kill(leader)
     left = others(nodes, leader)
     following, later = settled(cluster, left, left[0].number, well=False)
     check(following != leader and later > token, f"another leads, by a later grant: {following}, {token}, {later}")
-    cluster.tool("start", cluster.folder, str(leader))
+    cluster.start(leader)
     wait_until(lambda: cluster.lockctl(leader, "status").returncode == 0 and cluster.status(leader)["primary"],
                "the daemon is back")
     settled(cluster, nodes, leader)
@@ -219,37 +214,25 @@ def lockd_stands_still(cluster, nodes):
     settled(cluster, nodes, leader)
 
 
-def main():
-    reason = why_not()
-    if reason:
-        print(f"skipped: {reason}")
-        return SKIPPED
+@pytest.fixture
+def nodes(cluster):
+    """Three running ctdbd."""
     # Other runs of this test are on other addresses.
-    net = os.getpid() % 250 + 1
-    addresses = [f"127.88.{net}.{node}" for node in (1, 2, 3)]
-    with Cluster(3) as cluster, contextlib.ExitStack() as stack:
-        nodes = []
-        for number in (1, 2, 3):
-            nodes.append(Node(cluster, number, addresses))
-            stack.callback(nodes[-1].end)
-        try:
-            helper_by_itself(cluster)
-            print("helper_by_itself", flush=True)
-            for node in nodes:
-                node.start()
-            for work in (ctdbd_dies, lockd_dies, lockd_stands_still):
-                work(cluster, nodes)
-                print(work.__name__, flush=True)
-        except BaseException:
-            for node in nodes:
-                for name in ("out", "log"):
-                    with contextlib.suppress(FileNotFoundError), open(os.path.join(node.base, name), encoding="utf-8",
-                                                                      errors="replace") as file:
-                        sys.stderr.write(f"--- {name} of ctdbd {node.number}\n" + "".join(file.readlines()[-40:]))
-            raise
-    print("ctdb_test: all passed")
-    return 0
+    addresses = [f"127.88.{os.getpid() % 250 + 1}.{number}" for number in (1, 2, 3)]
+    with contextlib.ExitStack() as stack:
+        made = [Node(cluster, number, addresses) for number in (1, 2, 3)]
+        for node in made:
+            stack.callback(node.end)
+            node.start()
+        yield made
+        for node in made:
+            for name in ("out", "log"):
+                with contextlib.suppress(FileNotFoundError):
+                    h.print_log(os.path.join(node.base, name))
 
 
-if __name__ == "__main__":
-    sys.exit(main())
+def test_the_lock_moves_when_the_leader_fails(cluster, nodes):
+    """The faults share one CTDB cluster, because it takes long to start."""
+    ctdbd_dies(cluster, nodes)
+    lockd_dies(cluster, nodes)
+    lockd_stands_still(cluster, nodes)

@@ -1,9 +1,7 @@
-#!/usr/bin/env python3
 """The judge of traces (evs_judge.py) is judged: histories made by hand, right ones in which it finds nothing, and for
 each property wrong ones, each a right one with a change that breaks it."""
 
-import sys
-import traceback
+import pytest
 
 import evs_judge
 
@@ -192,28 +190,20 @@ def judged(changes):
     return evs_judge.judge_lines(files, rest={1, 2})
 
 
-def main():
-    failures = 0
-    for name, changes in RIGHT.items():
-        violations, _ = judged(changes)
-        if violations:
-            failures += 1
-            print(f"FAILED right: {name}: {violations}")
-    for name, what, changes in WRONG:
-        try:
-            found = [f"{violation[0]}: {violation[1]}" for violation in judged(changes)[0]]
-        except Exception:  # pylint: disable=broad-except
-            traceback.print_exc()
-            found = []
-        name, _, words = name.partition(": ")
-        if not any(text.startswith(name + ": ") and words in text for text in found):
-            failures += 1
-            print(f"FAILED {name}: {what}: found {found}")
+@pytest.mark.parametrize("name", RIGHT)
+def test_a_right_history_has_no_violation(name):
+    assert not judged(RIGHT[name])[0]
+
+
+@pytest.mark.parametrize("violation, changes",
+                         [pytest.param(name, changes, id=f"{name}: {what}") for name, what, changes in WRONG])
+def test_a_wrong_history_has_its_violation(violation, changes):
+    name, _, words = violation.partition(": ")
+    found = [f"{one[0]}: {one[1]}" for one in judged(changes)[0]]
+    assert any(text.startswith(name + ": ") and words in text for text in found), found
+
+
+def test_deliveries_are_counted():
     violations, counts = judged(())
-    properties = {name.partition(":")[0] for name, _, _ in WRONG}
-    print(f"{len(RIGHT)} right histories, {len(WRONG)} wrong ones of {len(properties)} properties; {failures} failures")
+    assert not violations
     assert counts["safe_deliveries_judged"] == 3 and counts["deliveries"] == 17, counts
-    sys.exit(1 if failures or violations else 0)
-
-
-main()

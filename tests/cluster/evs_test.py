@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Groups over real daemons, by lockctl: one order everywhere, configurations told, with a quorum and without, and what
 becomes of who does not read."""
 
@@ -11,8 +10,8 @@ import subprocess
 import threading
 import time
 
-import bad_input_harness as h
-from bad_input_harness import LOCKCTL, Cluster, check, wait_until
+import harness as h
+from harness import LOCKCTL, Cluster, check, wait_until
 
 
 class Joiner:
@@ -91,8 +90,8 @@ def send(cluster, node, *messages, groups=("chat",), guarantee="agreed"):
     check(ended.returncode == 0, f"evs send: {ended}")
 
 
-def one_order_everywhere():
-    with Cluster(3) as cluster, joined(cluster, 1, 2, 3) as joiners:
+def test_one_order_everywhere(cluster):
+    with joined(cluster, 1, 2, 3) as joiners:
         for joiner in joiners:
             check(nodes_of(joiner.events[0]["members"]) == [1, 2, 3], f"the first event: {joiner.events[0]}")
         senders = []
@@ -118,11 +117,10 @@ def one_order_everywhere():
             check(own == [f"{node} says {number}" for number in range(300)], "not as it was sent")
 
 
-def configurations_are_told_and_groups_need_no_quorum():
-    with Cluster(3) as cluster, joined(cluster, 1) as (one,):
+def test_configurations_are_told_and_groups_need_no_quorum(cluster):
+    with joined(cluster, 1) as (one,):
         first = one.events[0]
-        for node in (2, 3):
-            cluster.tool("kill", cluster.folder, str(node))
+        cluster.kill(2, 3)
         alone = one.wait_for_configuration("regular", [1])
         transitional = [event for event in one.events if event.get("kind") == "transitional"]
         check(sorted(sum((nodes_of(event["left"]) for event in transitional), [])) == [2, 3], f"left: {transitional}")
@@ -132,7 +130,7 @@ def configurations_are_told_and_groups_need_no_quorum():
         send(cluster, 1, "in a minority", guarantee="safe")
         check(one.wait_for_message("in a minority")["ring"] == alone["ring"], "the ring of the message")
 
-        cluster.tool("start", cluster.folder, "2")
+        cluster.start(2)
         together = one.wait_for("the merge", lambda event: event.get("kind") == "regular"
                                 and nodes_of(event["joined"]) == [2])
         check(nodes_of(together["members"]) == [1, 2], f"{together}")
@@ -145,8 +143,9 @@ def configurations_are_told_and_groups_need_no_quorum():
         check(members["self"] == together["members"][1], f"{members}")
 
 
-def only_who_joined_and_once():
-    with Cluster(1) as cluster, joined(cluster, 1, groups=("a", "b")) as (both,), joined(cluster, 1, groups=("b",)) as (b,):
+def test_only_who_joined_and_once(start_cluster):
+    cluster = start_cluster(1)
+    with joined(cluster, 1, groups=("a", "b")) as (both,), joined(cluster, 1, groups=("b",)) as (b,):
         send(cluster, 1, "to a", groups=("a",))
         send(cluster, 1, "to c", groups=("c",))
         send(cluster, 1, "to all", groups=("a", "b", "c"))
@@ -157,8 +156,9 @@ def only_who_joined_and_once():
         check(both.messages()[-1]["groups"] == ["a", "b", "c"], "the groups of a message")
 
 
-def long_messages_and_slow_readers():
-    with Cluster(2) as cluster, joined(cluster, 1, 2) as (slow, quick):
+def test_long_messages_and_slow_readers(start_cluster):
+    cluster = start_cluster(2)
+    with joined(cluster, 1, 2) as (slow, quick):
         longest = "x" * (1024 * 1024 - 2)
         slow.process.send_signal(signal.SIGSTOP)
         for number in range(12):
@@ -179,13 +179,13 @@ def long_messages_and_slow_readers():
         cluster.check_well()
 
 
-def ends_and_exit_codes():
+def test_ends_and_exit_codes():
     with Cluster(1) as cluster:
         with joined(cluster, 1) as (joiner,):
-            cluster.tool("kill", cluster.folder, "1")
+            cluster.kill(1)
             code, words = joiner.ended()
             check(code == 69, f"the daemon is gone: {code} {words}")
-        cluster.tool("start", cluster.folder, "1")
+        cluster.start(1)
         wait_until(lambda: cluster.lockctl(1, "evs", "members").returncode == 0, "it is back")
         counted = Joiner(cluster, 1, "-c", "2", "chat")
 
@@ -203,39 +203,39 @@ def ends_and_exit_codes():
         check(ended.returncode == 69 and "/nonexistent/socket" in ended.stderr, f"69 no daemon: {ended}")
 
 
-def programs():
+def test_programs(start_cluster):
     """The library's own interfaces."""
-    with Cluster(2) as cluster:
-        for program in ("evs_api", "evs_compat"):
-            ended = h.run(os.path.join(h.BUILD, "tests", "cluster", program),
-                          env={**os.environ, "LOCKD_SOCKET": cluster.socket(1)})
-            check(ended.returncode == 0, f"{program}: {ended}")
-        cluster.check_well()
+    cluster = start_cluster(2)
+    for program in ("evs_api", "evs_compat"):
+        ended = h.run(os.path.join(h.BUILD, "tests", "cluster", program),
+                      env={**os.environ, "LOCKD_SOCKET": cluster.socket(1)})
+        check(ended.returncode == 0, f"{program}: {ended}")
+    cluster.check_well()
 
 
-def a_program_of_old_sees_changes_as_it_always_did():
-    with Cluster(2) as cluster:
-        watch = subprocess.Popen([os.path.join(h.BUILD, "tests", "cluster", "evs_compat"), "watch"], text=True,
-                                 stdout=subprocess.PIPE, env={**os.environ, "LOCKD_SOCKET": cluster.socket(1)})
-        try:
-            check(watch.stdout.readline() == " members 1 2 left joined\n", "the initial configuration")
-            cluster.tool("kill", cluster.folder, "2")
-            check(watch.stdout.readline() == " members 1 left 2 joined\n", "first who goes on")
-            check(watch.stdout.readline() == " members 1 left joined\n", "then who is there")
-            cluster.tool("start", cluster.folder, "2")
-            check(watch.stdout.readline() == " members 1 left joined\n", "first who goes on")
-            check(watch.stdout.readline() == " members 1 2 left joined 2\n", "then who is there")
-            send(cluster, 2, "hello, old one", groups=("old",))
-            check(watch.stdout.readline() == "message of 2: hello, old one\n", "a message")
-            check(watch.wait(timeout=h.DEADLINE) == 0, "the end")
-        finally:
-            watch.kill()
-            watch.wait()
-            watch.stdout.close()
+def test_a_program_of_old_sees_changes_as_it_always_did(start_cluster):
+    cluster = start_cluster(2)
+    watch = subprocess.Popen([os.path.join(h.BUILD, "tests", "cluster", "evs_compat"), "watch"], text=True,
+                             stdout=subprocess.PIPE, env={**os.environ, "LOCKD_SOCKET": cluster.socket(1)})
+    try:
+        check(watch.stdout.readline() == " members 1 2 left joined\n", "the initial configuration")
+        cluster.kill(2)
+        check(watch.stdout.readline() == " members 1 left 2 joined\n", "first who goes on")
+        check(watch.stdout.readline() == " members 1 left joined\n", "then who is there")
+        cluster.start(2)
+        check(watch.stdout.readline() == " members 1 left joined\n", "first who goes on")
+        check(watch.stdout.readline() == " members 1 2 left joined 2\n", "then who is there")
+        send(cluster, 2, "hello, old one", groups=("old",))
+        check(watch.stdout.readline() == "message of 2: hello, old one\n", "a message")
+        check(watch.wait(timeout=h.DEADLINE) == 0, "the end")
+    finally:
+        watch.kill()
+        watch.wait()
+        watch.stdout.close()
 
 
-def programs_in_a_group_see_each_other():
-    with Cluster(3) as cluster, joined(cluster, 1, 2, groups=("--views", "workers")) as (one, two):
+def test_programs_in_a_group_see_each_other(cluster):
+    with joined(cluster, 1, 2, groups=("--views", "workers")) as (one, two):
         def who(event):
             return [(member["node"], member["pid"], member["name"]) for member in event["members"]]
 
@@ -246,7 +246,7 @@ def programs_in_a_group_see_each_other():
         check([(p["group"], p["node"], p["pid"], p["name"]) for p in json.loads(told.stdout)["processes"]]
               == [("workers", *process) for process in both], f"evs groups: {told}")
         check("workers  2" in cluster.lockctl(3, "evs", "groups").stdout, "as a table")
-        cluster.tool("kill", cluster.folder, "2")
+        cluster.kill(2)
         gone = one.wait_for("the node is lost", lambda event: event.get("cause") == "node lost")
         check(who(gone) == both[:1] and gone["left"][0]["pid"] == two.process.pid, f"{gone}")
         with joined(cluster, 3, groups=("--views", "workers")) as (three,):
@@ -256,16 +256,10 @@ def programs_in_a_group_see_each_other():
         check(who(ended) == both[:1], f"{ended}")
 
 
-def killed_clients_leave_nothing():
-    with Cluster(1) as cluster:
-        for _ in range(60):  # More than there may be instances at a time.
-            with joined(cluster, 1):
-                pass
-        wait_until(lambda: cluster.counter(1, "evs_instances") == 0, "all are gone")
-        cluster.check_well()
-
-
-h.main([one_order_everywhere, configurations_are_told_and_groups_need_no_quorum, only_who_joined_and_once,
-        long_messages_and_slow_readers, ends_and_exit_codes, programs,
-        programs_in_a_group_see_each_other,
-        a_program_of_old_sees_changes_as_it_always_did, killed_clients_leave_nothing])
+def test_killed_clients_leave_nothing(start_cluster):
+    cluster = start_cluster(1)
+    for _ in range(60):  # More than there may be instances at a time.
+        with joined(cluster, 1):
+            pass
+    wait_until(lambda: cluster.counter(1, "evs_instances") == 0, "all are gone")
+    cluster.check_well()

@@ -1,12 +1,5 @@
-#!/usr/bin/env python3
 """examples/ and the example of README.md as strangers use them: most are built outside the tree against what was installed.
-The programs of other examples have tests of their own.
-
-  examples_test.py chat | consumers BUILD-FOLDER CXX [FLAGS]
-  examples_test.py shared_value BUILD-FOLDER CC CXX [FLAGS]
-  examples_test.py shared_value --programs FOLDER            built already
-  examples_test.py long_job                                  those of RINGLOCK_BUILD, else of build/
-"""
+The programs of other examples have tests of their own."""
 
 import json
 import os
@@ -15,19 +8,17 @@ import re
 import shutil
 import socket
 import subprocess
-import sys
 import tempfile
 import threading
 import time
 
-import bad_input_harness as h
-from bad_input_harness import LOCKCTL, ROOT, check, wait_until
+import harness as h
+from harness import LOCKCTL, ROOT, check, wait_until
+from toolchain import CC, CXX, FLAGS
 
 
 def run(*command, **options):
-    ended = subprocess.run(command, capture_output=True, text=True, **options)
-    check(ended.returncode == 0, f"{' '.join(command)} ended with {ended.returncode}:\n{ended.stdout}{ended.stderr}")
-    return ended.stdout
+    return h.call(*command, timeout=None, **options)  # A compiler can take longer than any event.
 
 
 # ---- examples/chat ----
@@ -151,10 +142,10 @@ def refuses(program, folder):
     check(ended.returncode == 1 and "self" in ended.stderr, f"not one of the nodes: {ended}")
 
 
-def chat(tree, cxx, flags=""):
+def test_chat():
     """Three print the same lines in the same order. The program is moved after it was installed."""
     with tempfile.TemporaryDirectory(prefix="ringlock-chat.") as folder:
-        program = build_chat(tree, folder, cxx, flags)
+        program = build_chat(h.BUILD, folder, CXX, FLAGS)
         talk(program, folder)
         refuses(program, folder)
 
@@ -194,14 +185,10 @@ def counting(programs):
         check(h.run(count, env=environments[1]).stdout == "1\n", "from the beginning")
 
 
-def shared_value(*arguments):
+def test_shared_value():
     """The value goes from one program to the other, and who follows it is notified and makes way."""
-    if arguments[0] == "--programs":
-        counting(arguments[1])
-        return
-    tree, cc, cxx, *flags = arguments
     with tempfile.TemporaryDirectory(prefix="ringlock-values.") as folder:
-        counting(build_counters(tree, folder, cc, cxx, " ".join(flags)))
+        counting(build_counters(h.BUILD, folder, CC, CXX, FLAGS))
 
 
 # ---- examples/long_job, in C and in C++ ----
@@ -245,20 +232,19 @@ def holds_while_it_computes(cluster, program):
 def ends_when_it_is_lost(cluster):
     with started(cluster, "long_job", 3600) as holder:
         try:
-            cluster.tool("kill", cluster.folder, "1")
+            cluster.kill(1)
             check(holder.stdout.readline() == "the lock was lost\n", "it hears of the loss without a call")
             check(holder.wait(timeout=h.DEADLINE) == 1, "and ends")
         finally:
             holder.kill()
 
 
-def long_job():
+def test_long_job(cluster):
     """It computes for several leases without a call of the library, and holds its lock while somebody on another node waits for
     it; and it ends when the lock is lost."""
-    with h.Cluster(3) as cluster:
-        for program in ("long_job_c", "long_job"):
-            holds_while_it_computes(cluster, program)
-        ends_when_it_is_lost(cluster)
+    for program in ("long_job_c", "long_job"):
+        holds_while_it_computes(cluster, program)
+    ends_when_it_is_lost(cluster)
 
 
 # ---- The C++ example of README.md in programs outside of the checkout ----
@@ -314,9 +300,10 @@ def by_cmake(folder, ringlock, cxx, flags, *options):
     return os.path.join(build, "job")
 
 
-def consumers(build, cxx, flags=""):
+def test_consumers():
     """They get the library in three ways: by find_package and by pkg-config what was installed, and by FetchContent the source.
     Each takes a lock."""
+    build, cxx, flags = h.BUILD, CXX, FLAGS
     with open(os.path.join(h.ROOT, "README.md"), encoding="utf-8") as file:
         example = re.search(r"^```cpp\n(.*?)^```$", file.read(), re.M | re.S).group(1)
     folder = os.path.join(build, "consumers")  # Always the same, for the compiler cache.
@@ -351,7 +338,3 @@ def consumers(build, cxx, flags=""):
         run("cmake", "-DRINGLOCK_EVS=ON", "-DCMAKE_DISABLE_FIND_PACKAGE_PkgConfig=OFF", os.path.dirname(fetched))
         run("ninja", "-C", os.path.dirname(fetched), "-n", "chat")  # What it needs is there; building it takes long.
     shutil.rmtree(folder)
-
-
-if __name__ == "__main__":
-    {"chat": chat, "shared_value": shared_value, "long_job": long_job, "consumers": consumers}[sys.argv[1]](*sys.argv[2:])

@@ -1,31 +1,24 @@
-#!/usr/bin/env python3
 """examples/file_store and examples/sql_table, built outside the tree against what was installed: a holder whose turn is
-over is refused, also after the resource was started anew, and after it was killed in the middle of writes.
-
-  fence_examples_test.py BUILD-FOLDER CXX [FLAGS]"""
+over is refused, also after the resource was started anew, and after it was killed in the middle of writes."""
 
 import os
 import signal
 import socket
 import subprocess
-import sys
 import tempfile
 import threading
 
-ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
-DEADLINE = 120
+import pytest
+
+from harness import BUILD, DEADLINE, ROOT, call, check
+from toolchain import CXX, FLAGS
+
 ROUNDS = 5     # Of killing.
 TOLD_MIN = 20  # Writes of each round that were told before the kill.
 
 
-def check(condition, what):
-    if not condition:
-        sys.exit(f"FAILED: {what}")
-
-
 def run(*command, **options):
-    ended = subprocess.run(command, capture_output=True, text=True, **options)
-    check(ended.returncode == 0, f"{' '.join(command)} ended with {ended.returncode}:\n{ended.stdout}{ended.stderr}")
+    call(*command, timeout=None, **options)  # A compiler can take longer than any event.
 
 
 def build(tree, folder, cxx, flags):
@@ -230,24 +223,23 @@ def survives_kills(resource):
         first = last
 
 
-def main(tree, cxx, flags=""):
+@pytest.fixture(scope="module")
+def programs(tmp_path_factory):
+    return build(BUILD, str(tmp_path_factory.mktemp("fence")), CXX, FLAGS)
+
+
+@pytest.fixture(params=["file_store", "sql_table compare", "sql_table beside"])
+def resource(request, programs):
+    file_store, sql_table = programs
+    _, *how = request.param.split()
     with tempfile.TemporaryDirectory(prefix="ringlock-fence.") as folder:
-        file_store, sql_table = build(tree, folder, cxx, flags)
-        resources = []
-        try:
-            for kind, *arguments in ((FileStore, file_store), (SqlTable, sql_table, "compare"),
-                                     (SqlTable, sql_table, "beside")):
-                own = tempfile.mkdtemp(dir=folder)
-                resource = kind(arguments[0], own, *arguments[1:])
-                resources.append(resource)
-                refuses_stale_holders(resource)
-                if kind is FileStore:
-                    asks(resource)
-                survives_kills(resource)
-                print(f"{os.path.basename(arguments[0])} {' '.join(arguments[1:])}: well".replace(" :", ":"), flush=True)
-        finally:
-            for resource in resources:
-                resource.stop()
+        made = SqlTable(sql_table, folder, *how) if how else FileStore(file_store, folder)
+        yield made
+        made.stop()
 
 
-main(*sys.argv[1:])
+def test_stale_holders_are_refused_also_after_kills(resource):
+    refuses_stale_holders(resource)
+    if isinstance(resource, FileStore):
+        asks(resource)
+    survives_kills(resource)

@@ -1,13 +1,8 @@
-#!/usr/bin/env python3
 """examples/journal_recovery over real daemons: a node dies, stands still or is cut off at the worst moments, the others
 recover its journal once and go on, and the checker finds nothing wrong.
 
-  journal_recovery_test.py [TEST...]      the programs are those of RINGLOCK_BUILD, else of build/
-  journal_recovery_test.py plants BUILD-FOLDER CXX [FLAGS]
-
-With `plants` the example is built outside the tree against what was installed, and with each rule removed: the checker says
-what went wrong.
-"""
+In the tests marked `plants` the example is built outside the tree against what was installed, and with each rule removed:
+the checker says what went wrong."""
 
 import functools
 import glob
@@ -18,11 +13,12 @@ import shutil
 import signal
 import subprocess
 import sys
-import tempfile
 
-import bad_input_harness as h
-from bad_input_harness import Cluster, check
-from relay_test import RelayedCluster
+import pytest
+
+import harness as h
+from harness import Cluster, check
+from toolchain import CXX, FLAGS
 
 sys.path.append(os.path.join(h.ROOT, "tools", "demos"))
 
@@ -74,37 +70,37 @@ def killed(point, **wanted):
         judged(crew_, recoveries=1, interrupted=0, refused=0, **wanted)
 
 
-def killed_before_the_intent():
+def test_killed_before_the_intent():
     killed("intent", replayed=0, dropped=0)
 
 
-def killed_before_the_commit():
+def test_killed_before_the_commit():
     killed("commit", replayed=0, dropped=1)
 
 
-def killed_after_the_commit():
+def test_killed_after_the_commit():
     killed("block", replayed=1, dropped=0)
 
 
-def killed_between_the_blocks():
+def test_killed_between_the_blocks():
     killed("second", replayed=1, dropped=0)
 
 
-def killed_before_it_was_called_done():
+def test_killed_before_it_was_called_done():
     killed("done", replayed=1, dropped=0)
 
 
-def killed_with_its_node():
+def test_killed_with_its_node(cluster):
     """As by the power: the locks stay the dead node's until its lease is over."""
-    with Cluster(3) as cluster, crew(cluster) as crew_:
+    with crew(cluster) as crew_:
         one, _, three = mount_all(crew_, node2=("--stop-at", f"second:{LATER}"))
         since = one.mark(), three.mark()
         crew_.nodes[2].wait_to_stand_still("second")
-        cluster.tool("kill", cluster.folder, "2")
+        cluster.kill(2)
         crew_.nodes[2].kill()
         one.wait_for("node 2 failed", since[0])
         go_on((one, three), since)
-        cluster.tool("start", cluster.folder, "2")
+        cluster.start(2)
         crew_.mount(2).wait_for("is done")
         judged(crew_, recoveries=1, replayed=1, dropped=0, interrupted=0, refused=0)
 
@@ -123,17 +119,17 @@ def paused(point):
         judged(crew_, recoveries=1, interrupted=0, refused=1)
 
 
-def paused_before_the_commit():
+def test_paused_before_the_commit():
     paused("commit")
 
 
-def paused_between_the_blocks():
+def test_paused_between_the_blocks():
     paused("second")
 
 
-def stopped_anywhere():
+def test_stopped_anywhere(cluster):
     """By its own clock its session is over; or a write was just on its way."""
-    with Cluster(3) as cluster, crew(cluster) as crew_:
+    with crew(cluster) as crew_:
         one, two, three = mount_all(crew_)
         two.wait_for("is done")
         since = one.mark(), three.mark()
@@ -168,21 +164,21 @@ def second_failure(times, pause, **wanted):
         judged(crew_, **wanted)
 
 
-def recoverer_killed_before_it_replays():
+def test_recoverer_killed_before_it_replays():
     second_failure(1, False, recoveries=2, interrupted=1, replayed=1)
 
 
-def recoverer_killed_in_the_middle():
+def test_recoverer_killed_in_the_middle():
     second_failure(2, False, recoveries=2, interrupted=1, replayed=1)
 
 
-def recoverer_paused():
+def test_recoverer_paused():
     """Even who recovers may come too late."""
     second_failure(2, True, recoveries=2, interrupted=1, replayed=1, refused=1)
 
 
-def cut_off():
-    with RelayedCluster(3) as cluster, crew(cluster) as crew_:
+def test_cut_off():
+    with Cluster(3, relayed=True) as cluster, crew(cluster) as crew_:
         one, two, three = mount_all(crew_, node2=("--stop-at", f"second:{LATER}"))
         since = one.mark(), three.mark()
         crew_.nodes[2].wait_to_stand_still("second")
@@ -198,17 +194,17 @@ def cut_off():
         judged(crew_, recoveries=1)
 
 
-def all_at_once():
+def test_all_at_once(cluster):
     """Of the whole cluster nothing is left but the disk. Who comes back first recovers all journals."""
-    with Cluster(3) as cluster, crew(cluster) as crew_:
+    with crew(cluster) as crew_:
         mount_all(crew_, node3=("--stop-at", f"second:{LATER}"))
         crew_.nodes[3].wait_to_stand_still("second")
         for node in NODES:
             crew_.nodes[node].kill()
         for node in NODES:
-            cluster.tool("kill", cluster.folder, str(node))
+            cluster.kill(node)
         for node in NODES:
-            cluster.tool("start", cluster.folder, str(node))
+            cluster.start(node)
         one = crew_.mount(1)
         one.wait_for("is done")
         for node in NODES:
@@ -217,9 +213,9 @@ def all_at_once():
         judged(crew_, recoveries=3)
 
 
-def come_and_go():
+def test_come_and_go(cluster):
     """Who leaves in good order leaves nothing to recover."""
-    with Cluster(3) as cluster, crew(cluster) as crew_:
+    with crew(cluster) as crew_:
         one, two, three = mount_all(crew_)
         for _ in range(3):
             two.wait_for("is done")
@@ -380,26 +376,21 @@ def complaints(program, scenario, planted):
         return lines
 
 
-def find_plants(tree, cxx, *flags):
-    """As the example is, the checker has nothing to say. With each rule removed it says what went wrong."""
-    with tempfile.TemporaryDirectory(prefix="ringlock-journal.") as folder:
-        builder = Builder(tree, folder, cxx, " ".join(flags))
-        for scenario in dict.fromkeys(scenario for _, scenario, _, _ in PLANTS):
-            lines = complaints(builder.program, scenario, False)
-            check(result(lines)["wrong"] == 0, f"{scenario.__name__}, nothing planted:\n" + "\n".join(lines))
-            print(f"well: {scenario.__name__}: {lines[-1]}", flush=True)
-        for number, (what, scenario, complaint, changes) in enumerate(PLANTS):
-            lines = complaints(builder.plant(number, changes), scenario, True)
-            found = [line for line in lines if complaint in line]
-            check(found, f"{what}: not found:\n" + "\n".join(lines))
-            print(f"found: {what}: {found[0]}", flush=True)
+@pytest.fixture(scope="module")
+def builder(tmp_path_factory):
+    return Builder(h.BUILD, str(tmp_path_factory.mktemp("journal")), CXX, FLAGS)
 
 
-if __name__ == "__main__":
-    if sys.argv[1:2] == ["plants"]:
-        find_plants(*sys.argv[2:])
-        sys.exit(0)
-    h.main([killed_before_the_intent, killed_before_the_commit, killed_after_the_commit, killed_between_the_blocks,
-            killed_before_it_was_called_done, killed_with_its_node, paused_before_the_commit, paused_between_the_blocks,
-            stopped_anywhere, recoverer_killed_before_it_replays, recoverer_killed_in_the_middle, recoverer_paused,
-            cut_off, all_at_once, come_and_go])
+@pytest.mark.plants
+@pytest.mark.parametrize("scenario", dict.fromkeys(scenario for _, scenario, _, _ in PLANTS))
+def test_the_checker_finds_nothing_in_the_example(builder, scenario):
+    lines = complaints(builder.program, scenario, False)
+    check(result(lines)["wrong"] == 0, "\n".join(lines))
+
+
+@pytest.mark.plants
+@pytest.mark.parametrize("number", range(len(PLANTS)), ids=[what for what, _, _, _ in PLANTS])
+def test_the_checker_finds_a_removed_rule(builder, number):
+    _, scenario, complaint, changes = PLANTS[number]
+    lines = complaints(builder.plant(number, changes), scenario, True)
+    check(any(complaint in line for line in lines), "not found:\n" + "\n".join(lines))

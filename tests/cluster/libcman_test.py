@@ -1,20 +1,17 @@
-#!/usr/bin/env python3
 """The barriers of libcman: a program (libcman_program.c) that is compiled for our header, at several nodes: what each call
-does, and that what was wrong with CMAN's barriers is not so here.
-
-  libcman_test.py [TEST...]      the programs are those of RINGLOCK_BUILD, else of build/
-"""
+does, and that what was wrong with CMAN's barriers is not so here."""
 
 import json
 import os
 import select
 import subprocess
-import sys
 import tempfile
 import time
 
-import bad_input_harness as h
-from bad_input_harness import BUILD, DEADLINE, ROOT, check, wait_until
+import pytest
+
+import harness as h
+from harness import BUILD, DEADLINE, ROOT, check, wait_until
 
 COMPAT = os.path.join(BUILD, "liblock", "compat")
 HEADERS = os.path.join(ROOT, "liblock", "compat")
@@ -28,16 +25,11 @@ FOLDER = tempfile.TemporaryDirectory(prefix="ringlock-libcman.")
 PROGRAM = os.path.join(FOLDER.name, "program")
 
 
-def done(*command):
-    ended = h.run(*command)
-    check(ended.returncode == 0, f"{' '.join(command)}: {ended.stdout}{ended.stderr}")
-    return ended.stdout
-
-
+@pytest.fixture(scope="module", autouse=True)
 def compile_program():
     library = os.path.join(COMPAT, "libcman.so")
-    done("cc", "-std=c11", "-D_DEFAULT_SOURCE", "-Wall", "-Wextra", "-Werror", "-I", HEADERS, SOURCE, library,
-         f"-Wl,-rpath-link,{os.path.join(BUILD, 'liblock')}", "-o", PROGRAM)
+    h.call("cc", "-std=c11", "-D_DEFAULT_SOURCE", "-Wall", "-Wextra", "-Werror", "-I", HEADERS, SOURCE, library,
+           f"-Wl,-rpath-link,{os.path.join(BUILD, 'liblock')}", "-o", PROGRAM)
 
 
 class Node:
@@ -116,16 +108,17 @@ def wait_for_members(cluster, count, node=1):
     wait_until(lambda: members() == count, f"{count} nodes are members")
 
 
-def symbols():
+def test_symbols():
     path = os.path.join(COMPAT, "libcman.so")
-    listed = [line.split() for line in done("nm", "-D", "--defined-only", path).splitlines()]
+    listed = [line.split() for line in h.call("nm", "-D", "--defined-only", path).splitlines()]
     check({words[2] for words in listed} == SYMBOLS and {words[1] for words in listed} == {"T"}, listed)
-    check("[libcman.so.0]" in next(line for line in done("readelf", "-dW", path).splitlines() if "SONAME" in line), path)
-    done("c++", "-Wall", "-Wextra", "-fsyntax-only", "-xc++", "-include", os.path.join(HEADERS, "libcman.h"), "/dev/null")
+    check("[libcman.so.0]" in next(line for line in h.call("readelf", "-dW", path).splitlines() if "SONAME" in line), path)
+    h.call("c++", "-Wall", "-Wextra", "-fsyntax-only", "-xc++", "-include", os.path.join(HEADERS, "libcman.h"), "/dev/null")
 
 
-def the_calls():
-    with h.Cluster(1) as cluster, Node(cluster, 1) as node:
+def test_the_calls(start_cluster):
+    cluster = start_cluster(1)
+    with Node(cluster, 1) as node:
         node.call("wrong")
         node.call("register", "b", 0, 1)
         node.call("wait", "b")
@@ -149,8 +142,8 @@ def the_calls():
         node.call("finish")
 
 
-def nodes_go_on_together():
-    with h.Cluster(3) as cluster, Nodes(cluster, 3) as nodes:
+def test_nodes_go_on_together(cluster):
+    with Nodes(cluster, 3) as nodes:
         for flags in (0, AUTODELETE):
             for round_ in range(3):
                 for node in nodes:
@@ -170,8 +163,9 @@ def nodes_go_on_together():
                 check(arrived(cluster, "b") == 0, "nobody is there any more")
 
 
-def nodes_are_counted_and_not_messages():
-    with h.Cluster(2) as cluster, Node(cluster, 1) as first, Node(cluster, 1) as same, Node(cluster, 2) as other:
+def test_nodes_are_counted_and_not_messages(start_cluster):
+    cluster = start_cluster(2)
+    with Node(cluster, 1) as first, Node(cluster, 1) as same, Node(cluster, 2) as other:
         for node in (first, same, other):
             node.call("register", "b", 0, 2)
         for _ in range(3):
@@ -186,8 +180,9 @@ def nodes_are_counted_and_not_messages():
         check((first.result(), same.result()) == ("0", "0"), "all are told")
 
 
-def an_arrival_is_for_one_use():
-    with h.Cluster(2) as cluster, Nodes(cluster, 2) as (a, b):
+def test_an_arrival_is_for_one_use(start_cluster):
+    cluster = start_cluster(2)
+    with Nodes(cluster, 2) as (a, b):
         # There, the message of an arrival that was given up was counted in the next use.
         for node in (a, b):
             node.call("register", "b", 0, 2)
@@ -226,8 +221,8 @@ def an_arrival_is_for_one_use():
         check(a.result() == "ECONNRESET", "nobody has died for it")
 
 
-def who_registers_late_misses_nothing():
-    with h.Cluster(3) as cluster, Nodes(cluster, 3) as (a, b, c):
+def test_who_registers_late_misses_nothing(cluster):
+    with Nodes(cluster, 3) as (a, b, c):
         # There, an arrival told before this node had registered was lost, and this node waited for ever.
         for node in (a, b):
             node.call("register", "b", AUTODELETE, 3)
@@ -250,8 +245,8 @@ def who_registers_late_misses_nothing():
             check([node.result() for node in (a, b, c)] == ["0", "0", "0"], "all of them")
 
 
-def a_time_out_is_told_to_all():
-    with h.Cluster(3) as cluster, Nodes(cluster, 3) as (a, b, c):
+def test_a_time_out_is_told_to_all(cluster):
+    with Nodes(cluster, 3) as (a, b, c):
         for node in (a, b, c):
             node.call("register", "b", 0, 3)
             node.call("change", "b", TIMEOUT, 1000 if node == b else 1)
@@ -280,8 +275,8 @@ def a_time_out_is_told_to_all():
         check((a.result(), c.result()) == ("0", "0"), "three")
 
 
-def a_death_is_told_to_all():
-    with h.Cluster(3) as cluster, Nodes(cluster, 3) as (a, b, c):
+def test_a_death_is_told_to_all(cluster):
+    with Nodes(cluster, 3) as (a, b, c):
         wait_for_members(cluster, 3)
         # Of a program.
         for node in (a, b, c):
@@ -298,7 +293,7 @@ def a_death_is_told_to_all():
             node.begin("wait", "fixed")
         wait_for_arrivals(cluster, "fixed", 2)
         wait_for_arrivals(cluster, "all", 2)
-        cluster.tool("kill", cluster.folder, "3")
+        cluster.kill(3)
         check((a.result(), b.result()) == ("ESRCH", "ESRCH"), "both decide anew")
         for node in (a, b):
             node.call("wait", "all")
@@ -308,11 +303,11 @@ def a_death_is_told_to_all():
             node.call("register", "next", AUTODELETE, 2)
             node.begin("wait", "next")
         check((a.result(), b.result()) == ("0", "0"), "two are left")
-        cluster.tool("start", cluster.folder, "3")
+        cluster.start(3)
 
 
-def all_nodes():
-    with h.Cluster(3) as cluster, Nodes(cluster, 2) as (a, b):
+def test_all_nodes(cluster):
+    with Nodes(cluster, 2) as (a, b):
         wait_for_members(cluster, 2)
         for node in (a, b):
             node.call("register", "b", 0, 0)
@@ -329,8 +324,9 @@ def all_nodes():
             check((a.result(), b.result()) == ("0", "0"), "all")
 
 
-def signals_and_operators():
-    with h.Cluster(2) as cluster, Nodes(cluster, 2) as (a, b):
+def test_signals_and_operators(start_cluster):
+    cluster = start_cluster(2)
+    with Nodes(cluster, 2) as (a, b):
         for node in (a, b):
             node.call("register", "b", 0, 2)
         a.call("alarm", 200)
@@ -347,8 +343,9 @@ def signals_and_operators():
         check(ended.returncode == 0 and a.result() == "ECONNRESET", ended)
 
 
-def an_idle_program_stays_arrived():
-    with h.Cluster(2) as cluster, Nodes(cluster, 2) as (a, b):
+def test_an_idle_program_stays_arrived(start_cluster):
+    cluster = start_cluster(2)
+    with Nodes(cluster, 2) as (a, b):
         for node in (a, b):
             node.call("register", "b", 0, 2)
         a.call("change", "b", ENABLED, 1)
@@ -361,49 +358,31 @@ def an_idle_program_stays_arrived():
         a.call("wait", "b")
 
 
-def without_a_daemon():
-    with h.Cluster(3) as cluster:
-        with Nodes(cluster, 1) as (a,):
-            a.call("register", "b", 0, 2)
-            a.begin("wait", "b")
-            wait_for_arrivals(cluster, "b", 1)
-            for node in (2, 3):
-                cluster.tool("kill", cluster.folder, str(node))
-            check(a.result() == "ENOTCONN", "without a quorum nobody is released")
-            cluster.tool("kill", cluster.folder, "1")
-            with Node(cluster, 1, init=False) as late:
-                late.call("init", gives="ECONNREFUSED")
-        for node in (1, 2, 3):
-            cluster.tool("start", cluster.folder, str(node))
+def test_without_a_daemon(cluster):
+    with Nodes(cluster, 1) as (a,):
+        a.call("register", "b", 0, 2)
+        a.begin("wait", "b")
+        wait_for_arrivals(cluster, "b", 1)
+        cluster.kill(2, 3)
+        check(a.result() == "ENOTCONN", "without a quorum nobody is released")
+        cluster.kill(1)
+        with Node(cluster, 1, init=False) as late:
+            late.call("init", gives="ECONNREFUSED")
 
 
-def a_restart_of_lockd_is_survived():
-    with h.Cluster(3) as cluster:
-        cluster.restart_with("lease_ms = 60000")
-        with Nodes(cluster, 3) as (a, b, c):
-            wait_for_members(cluster, 3)
-            for node in (a, b):
-                node.call("register", "b", 0, 2)
-            cluster.tool("kill", cluster.folder, "1")
-            cluster.tool("start", cluster.folder, "1")
-            for node in (a, b):
-                node.begin("wait", "b")
-            check((a.result(), b.result()) == ("0", "0"), "with the handles of before")
-            wait_for_members(cluster, 3)
-            for node in (a, b, c):
-                node.call("register", "all", AUTODELETE, 0)
-                node.begin("wait", "all")
-            check([node.result() for node in (a, b, c)] == ["0", "0", "0"], "a node that is back is one of all")
-
-
-def main():
-    if not os.path.exists(h.LOCKD):
-        sys.exit(f"{h.LOCKD} is not built; run tools/build")
-    compile_program()
-    h.main([symbols, the_calls, nodes_go_on_together, nodes_are_counted_and_not_messages, an_arrival_is_for_one_use,
-            who_registers_late_misses_nothing, a_time_out_is_told_to_all, a_death_is_told_to_all, all_nodes,
-            signals_and_operators, an_idle_program_stays_arrived, without_a_daemon, a_restart_of_lockd_is_survived])
-
-
-if __name__ == "__main__":
-    main()
+def test_a_restart_of_lockd_is_survived(start_cluster):
+    cluster = start_cluster(3, {"timing": {"lease_ms": 60_000}})
+    with Nodes(cluster, 3) as (a, b, c):
+        wait_for_members(cluster, 3)
+        for node in (a, b):
+            node.call("register", "b", 0, 2)
+        cluster.kill(1)
+        cluster.start(1)
+        for node in (a, b):
+            node.begin("wait", "b")
+        check((a.result(), b.result()) == ("0", "0"), "with the handles of before")
+        wait_for_members(cluster, 3)
+        for node in (a, b, c):
+            node.call("register", "all", AUTODELETE, 0)
+            node.begin("wait", "all")
+        check([node.result() for node in (a, b, c)] == ["0", "0", "0"], "a node that is back is one of all")

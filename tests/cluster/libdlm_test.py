@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """The drop-ins for libdlm: their symbols, a program (libdlm_program.c) that is compiled for our header and, if it is
 there, for Debian's, linked with Debian's library where that is there, and run on ours; what stays of processes that are
 killed; blocking callbacks across nodes; and the loss of lockd."""
@@ -8,12 +7,12 @@ import json
 import os
 import signal
 import subprocess
-import sys
-import tempfile
 import time
 
-import bad_input_harness as h
-from bad_input_harness import BUILD, ROOT, Cluster, check, wait_until
+import pytest
+
+import harness as h
+from harness import BUILD, ROOT, check, wait_until
 
 COMPAT = os.path.join(BUILD, "liblock", "compat")
 DEBIAN_HEADER = "/usr/include/libdlm.h"
@@ -28,23 +27,18 @@ THREADED = {"lock_resource", "unlock_resource", "dlm_pthread_init", "dlm_pthread
 PR, EX, PERSISTENT, NOQUEUE = "3", "5", "0x80", "0x1"
 
 
-def done(*command, **options):
-    ended = h.run(*command, **options)
-    check(ended.returncode == 0, f"{' '.join(command)}: {ended.returncode} {ended.stdout}{ended.stderr}")
-    return ended.stdout
-
-
-def symbols():
+def test_symbols():
     for name, wanted in (("libdlm", COMMON | THREADED), ("libdlm_lt", COMMON)):
         path = os.path.join(COMPAT, f"{name}.so.3")
-        listed = [line.split() for line in done("nm", "-D", "--defined-only", path).splitlines()]
+        listed = [line.split() for line in h.call("nm", "-D", "--defined-only", path).splitlines()]
         check({words[2] for words in listed} == wanted and {words[1] for words in listed} == {"T"}, f"{name}: {listed}")
-        check(f"[{name}.so.3]" in next(line for line in done("readelf", "-dW", path).splitlines() if "SONAME" in line), name)
+        check(f"[{name}.so.3]" in next(line for line in h.call("readelf", "-dW", path).splitlines() if "SONAME" in line), name)
 
 
-def programs(folder):
+@pytest.fixture(scope="module")
+def programs(tmp_path_factory):
     """{name: path}: for each library, with each header. With Debian's also its library is linked."""
-    made = {}
+    folder, made = tmp_path_factory.mktemp("libdlm"), {}
     for kind, flags, library in (("", ["-DTHREADED", "-D_REENTRANT", "-pthread"], "dlm"), ("_lt", [], "dlm_lt")):
         headers = {"ours": ["-I", os.path.join(ROOT, "liblock", "compat"), os.path.join(COMPAT, f"lib{library}.so.3"),
                             f"-Wl,-rpath-link,{os.path.join(BUILD, 'liblock')}"]}
@@ -52,10 +46,19 @@ def programs(folder):
             headers["debian"] = ["-I", os.path.dirname(DEBIAN_HEADER), f"-l{library}"]
         for header, how in headers.items():
             made[header + kind] = os.path.join(folder, header + kind)
-            done("cc", "-Wall", "-Wextra", "-Werror", *flags, SOURCE, *how, "-o", made[header + kind])
-    done("c++", "-Wall", "-Wextra", "-fsyntax-only", "-xc++", "-include",
-         os.path.join(ROOT, "liblock", "compat", "libdlm.h"), "/dev/null")
+            h.call("cc", "-Wall", "-Wextra", "-Werror", *flags, SOURCE, *how, "-o", made[header + kind])
+    h.call("c++", "-Wall", "-Wextra", "-fsyntax-only", "-xc++", "-include",
+           os.path.join(ROOT, "liblock", "compat", "libdlm.h"), "/dev/null")
     return made
+
+
+@pytest.fixture
+def program(request, programs):
+    """The one that the test's parameter names, or else ours_lt."""
+    name = getattr(request, "param", "ours_lt")
+    if name not in programs:
+        pytest.skip(f"there is no {DEBIAN_HEADER}; run tools/install-deps --ci")
+    return programs[name]
 
 
 def environment(cluster, node, **more):
@@ -77,11 +80,13 @@ def holds(process):
     check(process.stdout.readline() == "held\n", "it has the lock")
 
 
-def alone(cluster, program):
-    done(program, "alone", env=environment(cluster, 1))
+@pytest.mark.parametrize("program", ["ours", "ours_lt", "debian", "debian_lt"], indirect=True)
+def test_alone(cluster, program):
+    h.call(program, "alone", env=environment(cluster, 1))
 
 
-def killed(cluster, program):
+@pytest.mark.parametrize("program", ["ours", "ours_lt"], indirect=True)
+def test_killed(cluster, program):
     """What a process that was killed has left, and who may take it over."""
     with running(cluster, 1, program, "hold", "plain", EX, "0") as process:
         holds(process)
@@ -99,7 +104,7 @@ def killed(cluster, program):
             holds(next_one)
 
 
-def purged(cluster, program):
+def test_purged(cluster, program):
     """Purging ends what ended processes left in one lockspace: one of them, or all; and nothing elsewhere."""
     def leave(name, mode, orphans):
         with running(cluster, 1, program, "leave", name, mode) as process:
@@ -110,11 +115,11 @@ def purged(cluster, program):
 
     for name, of_all in (("of one", False), ("of all", True)):
         pid = leave(name, EX, 1)
-        done(program, "purge-here", name, "0" if of_all else pid, env=environment(cluster, 1))
+        h.call(program, "purge-here", name, "0" if of_all else pid, env=environment(cluster, 1))
     pid = leave("alike", PR, 1)
     leave("alike", PR, 2)
-    done(program, "purge-one", "alike", pid, env=environment(cluster, 1))
-    done(program, "purge-here", "alike", "0", env=environment(cluster, 1))
+    h.call(program, "purge-one", "alike", pid, env=environment(cluster, 1))
+    h.call(program, "purge-here", "alike", "0", env=environment(cluster, 1))
 
 
 def left(cluster, space, name):
@@ -123,15 +128,16 @@ def left(cluster, space, name):
     return sum(lock["orphan"] for lock in json.loads(shown.stdout)["holders"])
 
 
-def cached(cluster, program):
+@pytest.mark.parametrize("program", ["ours", "ours_lt"], indirect=True)
+def test_cached(cluster, program):
     """A lock that is kept until somebody on another node wants it."""
     with running(cluster, 1, program, "cache", "cached") as process:
         holds(process)
-        done(program, "want", "cached", env=environment(cluster, 2))
+        h.call(program, "want", "cached", env=environment(cluster, 2))
         check(process.stdout.readline() == "read\n" and process.wait(timeout=h.DEADLINE) == 0, "it reads the other's value")
 
 
-def idle(cluster, program):
+def test_idle(cluster, program):
     """A program that is busy elsewhere keeps its locks: several leases pass."""
     with running(cluster, 1, program, "hold", "idle", EX, "0") as process:
         holds(process)
@@ -141,13 +147,13 @@ def idle(cluster, program):
         check(refused.returncode == 1, "and has its lock")
 
 
-def lost(cluster, program):
+def test_lost(cluster, program):
     """Without lockd for longer than a lease."""
     with running(cluster, 3, program, "hold", "lost", EX, "0") as ends, \
             running(cluster, 3, program, "hold", "ignored", EX, "0", LIBDLM_ON_LOST="ignore") as goes_on:
         holds(ends)
         holds(goes_on)
-        cluster.tool("kill", cluster.folder, "3")
+        cluster.kill(3)
         check(ends.wait(timeout=h.DEADLINE) == -signal.SIGABRT, "it ends, before others have the lock")
         for name in ("lost", "ignored"):
             with running(cluster, 1, program, "hold", name, EX, "0") as next_one:
@@ -155,22 +161,3 @@ def lost(cluster, program):
         check(goes_on.poll() is None, "it was told to go on")
     ended = h.run(program, "hold", "none", EX, "0", env=environment(cluster, 3))
     check(ended.returncode == 1 and "errno 49" in ended.stderr, f"EUNATCH: {ended.stderr}")
-    cluster.tool("start", cluster.folder, "3")
-
-
-def main():
-    symbols()
-    with tempfile.TemporaryDirectory(prefix="ringlock-libdlm.") as folder, Cluster(3) as cluster:
-        for name, program in programs(folder).items():
-            alone(cluster, program)
-            print(f"alone: {name}", flush=True)
-        for test in (killed, purged, cached, idle, lost):
-            for name in ("ours_lt", "ours") if test in (killed, cached) else ("ours_lt",):
-                test(cluster, os.path.join(folder, name))
-            print(test.__name__, flush=True)
-    print("libdlm_test: all passed")
-    return 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())

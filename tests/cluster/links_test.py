@@ -1,59 +1,33 @@
-#!/usr/bin/env python3
 """Real daemons on two networks, while programs take locks: host names that come late, addresses that change, either
 network cut, and link 1 of one node with link 2 of another.
-Without namespaces (machines.py) it is skipped."""
+It needs network namespaces."""
 
-import json
-import os
-import shutil
+import pathlib
 import signal
-import sys
-import tempfile
-import uuid
 
-from bad_input_harness import Background
-import bad_input_harness as h
-import machines
-from bad_input_harness import LOCKCTL, LOCKD, check, wait_until
-from machines import call
+import harness as h
+from harness import LOCKD, Background, check, wait_until
 
-SKIPPED = 77
 NODES = (1, 2, 3)
 NETWORKS = {1: "192.0.2.", 2: "198.51.100."}
 
 
-class Cluster:
-    """Three daemons that know each other by name, on two bridges."""
+class NamedCluster(h.Cluster):
+    """Three daemons that know each other by name. None of them has been started."""
 
-    def __init__(self):
-        self.folder = tempfile.mkdtemp(prefix="ringlock-")
-        self.processes = {}
-        self.networks = machines.Networks(NETWORKS)
+    def set_up(self):
+        super().set_up()
         self.name_nodes(1, 2)
-        call("mount", "--bind", self.path("hosts"), "/etc/hosts")
-        call(LOCKCTL, "keygen", self.path("key"))
-        entries = "".join(f'\n[[node]]\nid = {node}\naddresses = ["node{node}.ring:5500"]\n' for node in NODES)
-        cluster = uuid.uuid4()
+        h.call("mount", "--bind", self.path("hosts"), "/etc/hosts")
         for node in NODES:
-            self.write(node, f'node_id = {node}\nkey_file = "key"\nstate_dir = "{node}.state"\nsocket = "{node}.sock"\n'
-                             f'\n[cluster]\nname = "linked"\nuuid = "{cluster}"\n{entries}')
-            call(LOCKD, "init", "--fresh", "--config", self.path(f"{node}.toml"))
+            self.write(node, NODES)
+            self.init(node, "--fresh")
 
-    def __enter__(self):
-        return self
+    def entry(self, node, seen_by):
+        return h.node_entry(node, f"node{node}.ring:5500")
 
-    def __exit__(self, kind, error, _):
-        for node, process in self.processes.items():
-            process.kill()
-            process.wait()
-            if error is not None:
-                words = "".join(self.log(node).splitlines(True)[-25:])
-                sys.stderr.write(f"--- the last words of node {node}\n{words}")
-        call("umount", "/etc/hosts")
-        shutil.rmtree(self.folder, ignore_errors=True)
-
-    def path(self, name):
-        return os.path.join(self.folder, name)
+    def list_node_3_at(self, address, in_file_of):
+        self.configure(in_file_of, {"node": [self.entry(1, in_file_of), self.entry(2, in_file_of), h.node_entry(3, address)]})
 
     def name_nodes(self, *nodes, more=""):
         """In the place of a name service."""
@@ -61,43 +35,14 @@ class Cluster:
             names = [f"{NETWORKS[1]}{node} node{node}.ring\n" for node in nodes]
             file.write(f"127.0.0.1 localhost\n{more}\n" + "".join(names))
 
-    def read(self, node):
-        with open(self.path(f"{node}.toml"), encoding="utf-8") as file:
-            return file.read()
-
-    def write(self, node, text):
-        with open(self.path(f"{node}.toml"), "w", encoding="utf-8") as file:
-            file.write(text)
-
-    def log(self, node):
-        with open(self.path(f"{node}.log"), encoding="utf-8", errors="replace") as file:
-            return file.read()
-
-    def start(self, node, links=None, host=None):
-        with open(self.path(f"{node}.log"), "ab") as log:
-            self.processes[node] = self.networks.start(node, [LOCKD, "--config", self.path(f"{node}.toml")], log, links, host)
-
     def cut(self, link, *nodes):
         self.networks.cut(link, nodes or NODES)
 
-    def heal(self):
-        self.networks.heal()
-
     def end(self, node):
-        process = self.processes[node]
-        process.terminate()
-        check(process.wait(timeout=h.DEADLINE) == 0, f"node {node} ended with {process.returncode}")
-        self.networks.forget(node)
+        check(self.stop(node) == 0, f"node {node} ended with {self.daemons[node].returncode}")
 
-    def socket(self, node):
-        return self.path(f"{node}.sock")
-
-    def lockctl(self, node, *arguments):
-        return h.run(LOCKCTL, "--socket", self.socket(node), *arguments)
-
-    def json(self, node, *arguments):
-        answer = self.lockctl(node, "--json", *arguments)
-        return json.loads(answer.stdout) if answer.returncode == 0 else {}
+    def json(self, node, *question):
+        return self.ask(node, *question) or {}
 
     def members(self, node):
         """The nodes in the ring that this one stands in, and the ring."""
@@ -141,15 +86,15 @@ class Programs(Background):
 def names_come_late(cluster):
     """A name of another node that nobody knows stops neither start nor ring, and is told once."""
     for node in (1, 2):
-        cluster.start(node)
+        cluster.spawn(node)
     wait_until(lambda: cluster.members(1)[0] == [1, 2], "those who are known meet")
     for node in (1, 2):
         wait_until(lambda n=node: "node3.ring" in cluster.log(n), "the name is told")
     cluster.name_nodes(1, 2, more="127.0.1.1 node3.ring")
-    refused = h.run(LOCKD, "--config", cluster.path("3.toml"))
+    refused = h.run(LOCKD, "--config", cluster.config(3))
     check(refused.returncode == 69 and "correct /etc/hosts" in refused.stderr, f"its own name is a loopback: {refused}")
     cluster.name_nodes(*NODES)
-    cluster.start(3)
+    cluster.spawn(3)
     cluster.wait_for_all()
     for node in (1, 2):
         check(cluster.log(node).count("a host name can not be looked up") == 1, f"told once: {cluster.log(node)}")
@@ -159,22 +104,23 @@ def files_are_read_again(cluster, programs):
     """A node moves to another port, node by node, the one that moves first; then a file is spoilt."""
     ring = cluster.members(1)
     for node in (3, 1, 2):
-        cluster.write(node, cluster.read(node).replace("node3.ring:5500", "node3.ring:5600"))
-        cluster.processes[node].send_signal(signal.SIGHUP)
+        cluster.list_node_3_at("node3.ring:5600", in_file_of=node)
+        cluster.daemons[node].send_signal(signal.SIGHUP)
         wait_until(lambda n=node: "addresses reread" in cluster.log(n), "the file is read")
         programs.wait_for_more()
     check(cluster.members(1) == ring, "the ring stays")
     check("node3.ring:5600" in cluster.lockctl(1, "members").stdout, "the address is shown")
 
-    good = cluster.read(1)
-    cluster.write(1, good + "[timing\n")
-    cluster.processes[1].send_signal(signal.SIGHUP)
+    config = pathlib.Path(cluster.config(1))
+    good = config.read_text()
+    config.write_text(good + "[timing\n")
+    cluster.daemons[1].send_signal(signal.SIGHUP)
     wait_until(lambda: "configuration not reread" in cluster.log(1), "a spoilt file is told")
-    cluster.write(1, good + "[log]\nlevel = \"debug\"\n")
-    cluster.processes[1].send_signal(signal.SIGHUP)
+    config.write_text(good + "[log]\nlevel = \"debug\"\n")
+    cluster.daemons[1].send_signal(signal.SIGHUP)
     wait_until(lambda: "takes effect at the next start" in cluster.log(1), "other keys are named")
     check('keys="[log] level"' in cluster.log(1), cluster.log(1))
-    cluster.write(1, good)
+    config.write_text(good)
     check(cluster.members(1) == ring, "the ring stays")
 
 
@@ -218,7 +164,7 @@ def either_network(cluster, programs):
         told = f"node=2 link={link}"
         broken = f"a link is broken, and the other one goes on {told}"
         wait_until(lambda t=broken: t in cluster.log(1), "the log has it")
-        cluster.heal()
+        cluster.networks.heal()
         wait_until(lambda: not any(cluster.broken(node) for node in NODES), "both links work again")
         wait_until(lambda t=told: f"a link works again {t}" in cluster.log(1), "the log has it")
     check(cluster.members(1) == ring, "the ring stays")
@@ -240,7 +186,7 @@ def crosswise(cluster, programs):
     check(programs.granted[without] == before, f"node {without} grants nothing")
     wait_until(lambda: f"link {without} to node 3" in cluster.lockctl(without, "why", "job 0").stdout,
                "the reason names the broken link")
-    cluster.heal()
+    cluster.networks.heal()
     cluster.wait_for_all()
     programs.wait_for_more()
 
@@ -249,7 +195,7 @@ def start_without_a_network(cluster, programs):
     """A machine that comes up with one of its networks only."""
     for link, other in ((1, 2), (2, 1)):
         cluster.end(3)
-        cluster.start(3, [other])
+        cluster.spawn(3, [other])
         cluster.wait_for_all()
         programs.wait_for_more()
         check(f"link {link}: this machine does not have the address" in cluster.log(3), "it is told")
@@ -262,8 +208,8 @@ def machine_moves(cluster, programs):
     moved = f"{NETWORKS[1]}33:5500"
     done = cluster.lockctl(1, "members", "set-addresses", "3", moved)
     check(done.returncode == 0, f"{done}")
-    cluster.write(3, cluster.read(3).replace("node3.ring:5600", moved))
-    cluster.start(3, [1], host=33)
+    cluster.list_node_3_at(moved, in_file_of=3)
+    cluster.spawn(3, [1], last_octet=33)
     cluster.wait_for_all()
     programs.wait_for_more()
     check("none of the addresses that the cluster knows" in cluster.log(3), "it is told")
@@ -271,25 +217,18 @@ def machine_moves(cluster, programs):
     check(moved in shown and f"{NETWORKS[2]}3:5500" not in shown, shown)
 
 
-def main():
-    with Cluster() as cluster:
-        names_come_late(cluster)
-        with Programs(cluster) as programs:
-            # No holder loses its lock by a change of addresses, or with a network.
-            with h.holder(cluster, 1, "held 1"), h.holder(cluster, 2, "held 2"), h.holder(cluster, 3, "held 3"):
-                for part in (files_are_read_again, second_links, either_network):
-                    print(part.__name__, flush=True)
-                    part(cluster, programs)
-            for part in (crosswise, start_without_a_network, machine_moves):
+def test_names_addresses_and_links_change_under_load(networks, start_cluster):
+    """Each part goes on with the cluster as the part before has left it."""
+    cluster = start_cluster(kind=NamedCluster, networks=networks)
+    names_come_late(cluster)
+    with Programs(cluster) as programs:
+        # No holder loses its lock by a change of addresses, or with a network.
+        with h.holder(cluster, 1, "held 1"), h.holder(cluster, 2, "held 2"), h.holder(cluster, 3, "held 3"):
+            for part in (files_are_read_again, second_links, either_network):
                 print(part.__name__, flush=True)
                 part(cluster, programs)
-        for node in NODES:
-            check("large datagrams" not in cluster.log(node), f"what was cut had nothing to do with sizes: {cluster.log(node)}")
-
-
-if __name__ == "__main__":
-    if machines.enter():
-        main()
-    else:
-        print("skipped: no network namespaces for this user here", flush=True)
-        sys.exit(SKIPPED)
+        for part in (crosswise, start_without_a_network, machine_moves):
+            print(part.__name__, flush=True)
+            part(cluster, programs)
+    for node in NODES:
+        check("large datagrams" not in cluster.log(node), f"what was cut had nothing to do with sizes: {cluster.log(node)}")

@@ -1,24 +1,17 @@
-#!/usr/bin/env python3
 """The judge of locks (lock_judge.py) on many histories that are drawn: it finds nothing in those of a model that breaks
 no rule, finds what is planted into them, and agrees, on histories of pure chance, with the definitions written down
-plainly.
-
-  lock_judge_random_test.py [SEEDS]
-"""
+plainly. RINGLOCK_SEEDS sets the number of histories."""
 
 import collections
 import copy
 import os
 import random
-import sys
 import tempfile
-
-sys.path.append(os.path.join(os.path.dirname(os.path.realpath(__file__)), "..", "..", "tools", "drill"))
 
 import lock_judge
 from lock_model import LEASE, MODES, MS, SETTLE, History, Teller, World, compatible
 
-SEEDS = 20
+SEEDS = int(os.environ.get("RINGLOCK_SEEDS") or 20)
 
 
 def judged(history):
@@ -502,19 +495,16 @@ def defined(seeds):
     return failures, orders
 
 
-def main():
-    count = int(sys.argv[1]) if len(sys.argv) > 1 else SEEDS
-    failures, counts = lawful(range(count))
-    print(f"{count} lawful histories:", " ".join(f"{name}={value}" for name, value in counts.items() if value))
-    more, plants, kinds = planted(range(count))
-    failures += more
-    print("planted:", " ".join(f"{name}={value}" for name, value in plants.items()))
-    print("found:", " ".join(f"{name}={value}" for name, value in kinds.items()))
-    more, orders = defined(range(20 * count))
-    failures += more
-    print(f"by definition: {dict(orders)}")
-    print(f"failures={failures}")
-    sys.exit(1 if failures else 0)
+def test_lawful_histories_have_no_violation():
+    failures, counts = lawful(range(SEEDS))
+    assert failures == 0, counts
 
 
-main()
+def test_planted_violations_are_found():
+    failures, plants, kinds = planted(range(SEEDS))
+    assert failures == 0, (plants, kinds)
+
+
+def test_the_judge_agrees_with_the_definitions():
+    failures, orders = defined(range(20 * SEEDS))
+    assert failures == 0, orders

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """The judge of locks (lock_judge.py) is judged: histories made by hand, lawful ones in which it finds nothing, and for
 each property wrong ones in which it finds just that. Times are in milliseconds here, but for what is just beside."""
 
@@ -12,7 +11,7 @@ import sys
 import tempfile
 import traceback
 
-sys.path.append(os.path.join(os.path.dirname(os.path.realpath(__file__)), "..", "..", "tools", "drill"))
+import pytest
 
 import lock_judge
 from lock_model import MODES, MS, History, Teller, compatible
@@ -1057,7 +1056,7 @@ def judged(tell, expected, counters):
     return None
 
 
-def margin():
+def test_margin():
     """Who was promised the lock until 150 loses it at 70. The margin is 20."""
     def found(granted, then=lambda a, faults: None, modes=("EX", "EX")):
         def tell(h):
@@ -1083,7 +1082,7 @@ def margin():
     assert found(100, lambda _, faults: faults.fault(75, 300, "pause_client", client="a")) == broken
 
 
-def canary():
+def test_canary():
     """As anybody calls it. If this is not found, nothing that was not found means anything."""
     with tempfile.TemporaryDirectory() as folder:
         written(two_believe_for_an_instant, folder)
@@ -1092,7 +1091,7 @@ def canary():
         assert run.stdout.splitlines()[-1].startswith("RESULT ") and " violations=1 " in run.stdout, run
 
 
-def as_program():
+def test_as_program():
     """Exit codes, the lines that are printed, the report."""
     with tempfile.TemporaryDirectory() as folder:
         written(one_believes_when_the_other_has_just_ended, folder)
@@ -1144,28 +1143,20 @@ def malformed(words, files):
     return None if code == 2 and not output and words in errors else f"exit code {code}, {output}{errors}"
 
 
-def main():
-    failures = 0
-    cases = [(tell, {}, counters) for tell, counters in RIGHT]
-    cases += [(tell, {name: count}, counters) for tell, name, count, counters in WRONG]
-    for tell, expected, counters in cases:
-        trouble = judged(tell, expected, counters)
-        if trouble:
-            failures += 1
-            print(f"FAILED {tell.__name__}: expected {expected}: {trouble}")
-    for words, files in MALFORMED:
-        trouble = malformed(words, files)
-        if trouble:
-            failures += 1
-            print(f"FAILED {words}: {files}: {trouble}")
-    margin()
-    canary()
-    as_program()
-    names = {name for _, name, _, _ in WRONG}
-    missing = set(lock_judge.PROPERTIES) - names
-    print(f"{len(RIGHT)} lawful histories, {len(WRONG)} wrong ones of {len(names)} properties, {len(MALFORMED)} that "
-          f"are none; {failures} failures; without a history: {sorted(missing)}")
-    sys.exit(1 if failures or missing else 0)
+@pytest.mark.parametrize("tell, counters", RIGHT)
+def test_a_lawful_history_has_no_violation(tell, counters):
+    assert judged(tell, {}, counters) is None
 
 
-main()
+@pytest.mark.parametrize("tell, name, count, counters", WRONG)
+def test_a_wrong_history_has_only_its_violation(tell, name, count, counters):
+    assert judged(tell, {name: count}, counters) is None
+
+
+@pytest.mark.parametrize("words, files", MALFORMED)
+def test_a_malformed_history_is_refused(words, files):
+    assert malformed(words, files) is None
+
+
+def test_each_property_has_a_wrong_history():
+    assert set(lock_judge.PROPERTIES) <= {name for _, name, _, _ in WRONG}

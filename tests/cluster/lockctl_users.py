@@ -11,8 +11,8 @@ import signal
 import subprocess
 import time
 
-import bad_input_harness as h
-from bad_input_harness import LOCKCTL, check, wait_until
+import harness as h
+from harness import LOCKCTL, check, wait_until
 
 SHELLS = {"bash": ["bash"], "dash": ["dash"], "busybox": ["busybox", "sh"], "zsh": ["zsh"]}
 
@@ -87,10 +87,10 @@ class Terminal:
 
 # ---- Locks that scripts hold ----
 
-class Cluster(h.Cluster):
+class ScriptCluster(h.Cluster):
     """Its users are those of this machine; what they hold is told apart by the sockets of the daemons."""
 
-    def environment(self, node, session=None):
+    def user_environment(self, node, session=None):
         environment = {**os.environ, "XDG_RUNTIME_DIR": self.parent, "LOCKD_SOCKET": self.socket(node),
                        "PATH": os.path.dirname(LOCKCTL) + ":" + os.environ["PATH"]}
         environment.pop("LOCKCTL_SESSION", None)
@@ -99,17 +99,12 @@ class Cluster(h.Cluster):
     def of(self, session, node, *arguments):
         """lockctl as a script of that name would call it. All scripts end with this process."""
         arguments = [*arguments, "--follow", str(os.getpid())] if arguments[0] == "lock" else arguments
-        return h.run(LOCKCTL, *arguments, env=self.environment(node, session))
+        return h.run(LOCKCTL, *arguments, env=self.user_environment(node, session))
 
     def sh(self, script, shell="sh", **options):
         """Runs a script. `shell` is a word, or the words of SHELLS."""
         shell = [shell] if isinstance(shell, str) else shell
-        return h.run(*shell, "-c", script, env=self.environment(1), **options)
-
-    def ask(self, node, *verb):
-        answer = self.lockctl(node, "--json", *verb)
-        check(answer.returncode == 0, f"lockctl {verb}: {answer.stderr}")
-        return json.loads(answer.stdout)
+        return h.run(*shell, "-c", script, env=self.user_environment(1), **options)
 
     def keepers(self):
         """What the keepers of this cluster's locks have in their folders."""
@@ -149,7 +144,7 @@ def waiting(cluster, session, node, *arguments):
     if arguments[0] == "lock":
         arguments = [*arguments, "--follow", str(os.getpid())]
     process = subprocess.Popen([LOCKCTL, *arguments], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
-                               env=cluster.environment(node, session))
+                               env=cluster.user_environment(node, session))
     try:
         yield process
     finally:
@@ -176,7 +171,7 @@ class TypedShell:
     def __init__(self, cluster, name):
         self.said = b""
         self.command = [*SHELLS[name], *self.ARGUMENTS[name]]
-        self.environment = {**cluster.environment(1), "PS1": "$ ", "TERM": "dumb"}
+        self.environment = {**cluster.user_environment(1), "PS1": "$ ", "TERM": "dumb"}
 
     def __enter__(self):
         self.pid, self.master = pty.fork()

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Unmodified lvmlockd (Debian's lvm2-lockd) on our libdlm: three hosts, each with a lockd and an lvmlockd of its own in
 a mount namespace, share a volume group on one loop device. There is no device mapper in it: volume groups and their
 metadata, not active volumes.
@@ -8,16 +7,16 @@ Without root, a loop device or the package it is skipped, and says so."""
 import contextlib
 import errno
 import os
-import shutil
 import socket
 import subprocess
 import sys
 import time
 
-import bad_input_harness as h
-from bad_input_harness import BUILD, Cluster, check, wait_until
+import pytest
 
-SKIPPED = 77
+import harness as h
+from harness import BUILD, check, wait_until
+
 LIBRARIES = ":".join(os.path.join(BUILD, "liblock", folder) for folder in ("compat", ""))
 SECONDS = 60  # For a command of LVM.
 
@@ -93,18 +92,11 @@ int ioctl(int fd, unsigned long request, ...) {
 """
 
 
-def why_not():
-    """What is missing for this test, in words; None if nothing is."""
-    if os.geteuid() != 0:
-        return "it needs root, for mount namespaces and a loop device"
-    for program, package in (("lvmlockd", "lvm2-lockd"), ("vgcreate", "lvm2"), ("losetup", "mount")):
-        if shutil.which(program) is None:
-            return f"there is no {program}: apt-get install {package}"
-    if subprocess.run(["unshare", "-m", "true"], capture_output=True).returncode != 0:
-        return "mount namespaces cannot be made here"
-    if subprocess.run(["losetup", "-f"], capture_output=True).returncode != 0:
-        return "there is no loop device"
-    return None
+def require_lvm():
+    h.require_root("for mount namespaces and a loop device")
+    h.require_programs("lvmlockd", "vgcreate", "losetup", remedy="install the packages lvm2-lockd and mount")
+    if h.run("unshare", "-m", "true").returncode != 0:
+        pytest.skip("mount namespaces cannot be made here")
 
 
 @contextlib.contextmanager
@@ -113,8 +105,7 @@ def loop_device(path):
         file.truncate(64 << 20)
     made = h.run("losetup", "-f", "--show", path)
     if made.returncode != 0:
-        print(f"skipped: there is no loop device: {made.stderr.strip()}")
-        sys.exit(SKIPPED)
+        pytest.skip(f"there is no loop device: {made.stderr.strip()}")
     device = made.stdout.strip()
     try:
         yield device
@@ -164,10 +155,9 @@ class Host:
         return ended.stdout + ended.stderr
 
     def begin(self, *arguments):
-        with open(os.path.join(self.folder, "lvmlockd.log"), "ab") as log:
-            self.lvmlockd = subprocess.Popen(self.inside("lvmlockd", "-f", "-D", "-g", "dlm", *arguments),
-                                             stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-                                             env={**self.environment, "LD_PRELOAD": self.no_devices})
+        self.lvmlockd = h.Daemon(self.inside("lvmlockd", "-f", "-D", "-g", "dlm", *arguments),
+                                 self.cluster.path(f"lvmlockd{self.node}.log"),
+                                 env={**self.environment, "LD_PRELOAD": self.no_devices})
         wait_until(lambda: self.run("lvmlockctl", "--info").returncode == 0, f"lvmlockd of host {self.node} answers")
 
     def kill(self):
@@ -235,23 +225,6 @@ class Host:
             process.stdout.close()
 
 
-def show_trees(cluster):
-    """All daemons anew, with a tree each."""
-    for node in range(1, cluster.count + 1):
-        cluster.tool("kill", cluster.folder, str(node))
-        with open(cluster.path(f"{node}.toml"), "a", encoding="utf-8") as file:
-            file.write(f'[compat]\ndlm_tree = "{node}.dlm"\n')
-    for node in range(1, cluster.count + 1):
-        cluster.tool("start", cluster.folder, str(node))
-    for node in range(1, cluster.count + 1):
-        serves(cluster, node)
-
-
-def serves(cluster, node):
-    wait_until(lambda: cluster.lockctl(node, "status").returncode == 0 and cluster.status(node)["state"] == "active",
-               f"node {node} serves")
-
-
 def tags(host):
     return host.do("vgs", "--noheadings", "-o", "tags", "vg1").strip()
 
@@ -282,12 +255,11 @@ def refused_while_held(one, two, three):
 
 def lockd_dies(cluster, one, two):
     """An lvmlockd that holds nothing goes on when its lockd is back, however late that is."""
-    cluster.tool("kill", cluster.folder, "2")
+    cluster.kill(2)
     one.do("vgchange", "--addtag", "meanwhile", "vg1")
     wait_until(lambda: one.spaces()["lvm_vg1"] == ["1", "3"], "the others see that it is gone")
     time.sleep(4)  # Longer than its lease lasts.
-    cluster.tool("start", cluster.folder, "2")
-    serves(cluster, 2)
+    cluster.start(2)
     wait_until(lambda: two.spaces() == {"lvm_global": ["1", "2", "3"], "lvm_vg1": ["1", "2", "3"]}, "it is in them again")
     check(two.lvmlockd.poll() is None, "lvmlockd has survived")
     check("meanwhile" in tags(two), "and sees what happened meanwhile")
@@ -322,34 +294,24 @@ def the_end(one, two, three):
         check(host.lvmlockd.wait(timeout=h.DEADLINE) == 0, "it ends well")
 
 
-def main():
-    reason = why_not()
-    if reason:
-        print(f"skipped: {reason}")
-        return SKIPPED
-    with Cluster(3) as cluster, contextlib.ExitStack() as stack:
-        show_trees(cluster)
-        device = stack.enter_context(loop_device(cluster.path("disk")))
+def test_three_hosts_share_a_volume_group(start_cluster):
+    """Each part goes on with the volume group as the part before has left it."""
+    require_lvm()
+    cluster = start_cluster()
+    for node in (1, 2, 3):
+        cluster.write(node, (1, 2, 3))
+        cluster.configure(node, {"compat": {"dlm_tree": f"{node}.dlm"}})
+        cluster.init(node, "--fresh")
+    cluster.start(1, 2, 3)
+    with loop_device(cluster.path("disk")) as device, contextlib.ExitStack() as stack:
         hosts = []
         for node in (1, 2, 3):
             hosts.append(Host(cluster, node, device))
             stack.callback(hosts[-1].end)
-        try:
-            for host in hosts:
-                host.begin("--adopt", "1")
-            for work in (lambda: shared_volume_group(*hosts, device), lambda: refused_while_held(*hosts),
-                         lambda: lockd_dies(cluster, hosts[0], hosts[1]), lambda: lvmlockd_dies(hosts[0], hosts[2]),
-                         lambda: the_end(*hosts)):
-                work()
-                print(work.__code__.co_names[0], flush=True)
-        except BaseException:
-            for host in hosts:
-                with open(os.path.join(host.folder, "lvmlockd.log"), encoding="utf-8", errors="replace") as file:
-                    sys.stderr.write(f"--- lvmlockd of host {host.node}\n" + "".join(file.readlines()[-40:]))
-            raise
-    print("lvmlockd_test: all passed")
-    return 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+        for host in hosts:
+            host.begin("--adopt", "1")
+        shared_volume_group(*hosts, device)
+        refused_while_held(*hosts)
+        lockd_dies(cluster, hosts[0], hosts[1])
+        lvmlockd_dies(hosts[0], hosts[2])
+        the_end(*hosts)

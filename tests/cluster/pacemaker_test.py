@@ -1,37 +1,43 @@
-#!/usr/bin/env python3
 """tools/demo pacemaker: the guard that keeps pacemakerd from restarting the machine, and the demonstration in its short form.
 
-  pacemaker_test.py [ringlock|corosync]      which system Pacemaker stands on, Ringlock if it is not said
-
+Pacemaker runs on Ringlock, or on corosync if RINGLOCK_PACEMAKER_ON=corosync is set.
 Without root, namespaces or Pacemaker it is skipped, and says so."""
 
 import contextlib
 import os
 import re
-import shutil
 import signal
 import subprocess
 import sys
 import time
 
-import bad_input_harness as h
-from bad_input_harness import check, wait_until
+import pytest
+
+import harness as h
+from harness import check, wait_until
 
 DEMOS = os.path.join(h.ROOT, "tools", "demos")
-sys.path += [DEMOS, os.path.join(h.ROOT, "tools", "drill")]
+sys.path.append(DEMOS)
 
 from demo_pacemaker import NODES  # noqa: E402
 from harmless_node import MACHINE, REFUSED, WITHOUT_HARMFUL, HarmlessNode  # noqa: E402
-from interfaces import INSIDE, Interfaces, enter  # noqa: E402
+from interfaces import Interfaces  # noqa: E402
 
-SKIPPED = 77
 SECONDS = 500  # For a demonstration; it takes 20 where nobody else uses the machine.
 GUARD = [sys.executable, os.path.join(DEMOS, "harmless_node.py")]
+SYSTEM = os.environ.get("RINGLOCK_PACEMAKER_ON") or "ringlock"
 START = ["echo", "started"]  # In the place of pacemakerd.
 
 # The same guard, which takes another file for the trigger: not every kernel has that.
 GUARD_OF = [sys.executable, "-c", "import sys, harmless_node; harmless_node.TRIGGER = sys.argv[1]; "
             "sys.exit(harmless_node.main(sys.argv[2:]))"]
+
+
+@pytest.fixture(autouse=True)
+def as_root_in_a_namespace():
+    h.require_root("as pacemakerd does")
+    with h.own_namespace():
+        yield
 
 
 # ---- The guard ----
@@ -41,7 +47,7 @@ def refused(why, *command):
     check(ended.returncode == REFUSED and ended.stdout == "" and why in ended.stderr, f"{why}: {ended}")
 
 
-def guard_refuses():
+def test_guard_refuses():
     """It starts the program in a node of the demonstration, and nowhere where one of the conditions is missing."""
     interfaces = Interfaces([1])
     node = HarmlessNode(1, interfaces)
@@ -74,9 +80,8 @@ class Demonstration:
     def __init__(self, system):
         name, value = "RINGLOCK_DEMONSTRATION", f"{os.getpid()}.{time.monotonic_ns()}"
         self.mark = f"{name}={value}".encode()
-        environment = {name: value for name, value in os.environ.items() if name != INSIDE}
         self.process = subprocess.Popen([sys.executable, os.path.join(DEMOS, "demo_pacemaker.py"), "--only", system],
-                                        text=True, stdout=subprocess.PIPE, env={**environment, name: value})
+                                        text=True, stdout=subprocess.PIPE, env={**os.environ, name: value})
 
     def left(self):
         """The processes that are still there."""
@@ -104,7 +109,14 @@ class Demonstration:
             self.process.communicate()
 
 
-def service_moves(system):
+@pytest.fixture
+def system():
+    h.require_programs("pacemakerd", remedy="run tools/install-deps --against pacemaker")
+    test_guard_refuses()  # Pacemaker must not be started behind a broken guard.
+    return SYSTEM
+
+
+def test_service_moves(system):
     with Demonstration(system) as demonstration:
         said = demonstration.end(0)
     print(said)
@@ -115,31 +127,10 @@ def service_moves(system):
     check(f"the service runs no more on {lost}" in said, "and nowhere else")
 
 
-def interrupted(system):
+def test_interrupted(system):
     with Demonstration(system) as demonstration:
         while "Pacemaker starts" not in (line := demonstration.process.stdout.readline()):
             check(line, "the demonstration begins")
         check(len(demonstration.left()) > len(NODES), "there are daemons")
         demonstration.process.terminate()
         demonstration.end(128 + signal.SIGTERM)
-
-
-def main(system="ringlock"):
-    if os.geteuid() != 0:
-        print("skipped: it needs root, as pacemakerd does")
-        return SKIPPED
-    if not enter():
-        print("skipped: there are no namespaces to be had, or no programs ip, unshare and nsenter")
-        return SKIPPED
-    guard_refuses()
-    if shutil.which("pacemakerd") is None:
-        print("skipped: there is no pacemakerd in PATH; tools/install-deps --against pacemaker")
-        return SKIPPED
-    service_moves(system)
-    interrupted(system)
-    print("pacemaker_test: all passed")
-    return 0
-
-
-if __name__ == "__main__":
-    sys.exit(main(*sys.argv[1:]))

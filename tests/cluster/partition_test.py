@@ -1,37 +1,29 @@
-#!/usr/bin/env python3
-"""tools/demo partition: its page, and the drill against other systems.
-
-  partition_test.py report                     what its page makes of facts that are made up here
-  partition_test.py browser                    the page in a browser. RINGLOCK_PICTURES=FOLDER keeps pictures.
-  partition_test.py against etcd | redlock     the same drill with another system
-
-It ends with 77, and says why, if there is no browser, or that system is not installed.
-"""
+"""tools/demo partition: its page, and the drill against other systems. RINGLOCK_PICTURES=FOLDER keeps pictures of the page."""
 
 import copy
 import json
 import os
 import re
-import shutil
 import subprocess
 import sys
 import tempfile
 
-import bad_input_harness as h
-from bad_input_harness import check
-from browser import SKIPPED, Browser, missing
+import pytest
+
+import browser as chromium
+import harness as h
+from harness import check
+
+import nodes
+import report
+import sick_story
+import story
+from faults import KINDS, Faults, Replay
+from lock_records import Belief
+from probe import Service, service
+from story import HOLDER, NEXT, Moment
 
 DRILL = os.path.join(h.ROOT, "tools", "drill")
-sys.path.append(DRILL)
-
-import nodes  # noqa: E402 (found through the line above)
-import report  # noqa: E402
-import sick_story  # noqa: E402
-import story  # noqa: E402
-from faults import KINDS, Faults, Replay  # noqa: E402
-from lock_records import Belief  # noqa: E402
-from probe import Service, service  # noqa: E402
-from story import HOLDER, NEXT, Moment  # noqa: E402
 
 
 def drill(*arguments, path=os.environ["PATH"]):
@@ -45,7 +37,7 @@ SECOND = 10 ** 9
 LIKELY_STEPS = 200  # In which every kind of fault comes.
 
 
-def the_story_is_told_as_it_was():
+def test_the_story_is_told_as_it_was():
     first = Moment(HOLDER, 10 * SECOND, 13 * SECOND, 7)
     for then, words, wrong in (
             (Moment(NEXT, 14 * SECOND, 15 * SECOND, 8), "only then, 1.00 s later, the program on node 4 got the lock, with", ""),
@@ -62,14 +54,14 @@ def the_story_is_told_as_it_was():
     check(story.tell([], None, True)["steps"] == [], "nobody got it")
 
 
-def long_gaps_count_in_full():
+def test_long_gaps_count_in_full():
     grants = [tick / 16 for tick in range(200) if not 32 < tick < 48]
     check(service(grants, 0, 10) == Service(0.9, 1), f"one gap of a second: {service(grants, 0, 10)}")
     check(service(grants, 2.5, 3.5) == Service(0.5, 0.5), "a gap counts from the beginning of the period")
     check(service([], 0, 10) == Service(0, 10), "nothing was granted")
 
 
-def the_sick_story_is_told_as_it_was():
+def test_the_sick_story_is_told_as_it_was():
     calm = sick_story.Scene(sick_story.WELL, None, 100, 2, Service(1, 0.03), [], 0)
     good = sick_story.Scene(sick_story.ILLNESSES[0], 2, 104, 10, Service(0.93, 0.7), [], 0.4)
     told = sick_story.tell([calm, good])
@@ -83,7 +75,7 @@ def the_sick_story_is_told_as_it_was():
     check(holders == [1, 4], f"who still holds a lock: {holders}")
 
 
-def two_holders_are_found():
+def test_two_holders_are_found():
     def belief(start, end, mode):
         return Belief(start, end, "release", f"1.{start}.1", start, mode)
 
@@ -116,7 +108,7 @@ class Made:
         return True
 
 
-def faults_come_again():
+def test_faults_come_again():
     first, again = Made(), Made()
     faults = Faults(first, first, first, 3, 1)
     for step in range(LIKELY_STEPS):
@@ -132,15 +124,6 @@ def faults_come_again():
     def told(made):
         return [" ".join(map(str, entry)) for entry in made.done if entry[0] != "write"]
     check(told(first) == told(again), "the same is done to the same, in the same order")
-
-
-def made_up():
-    """The story that went another way, two holders at once, and the faults of one system that come again with another one."""
-    the_story_is_told_as_it_was()
-    long_gaps_count_in_full()
-    the_sick_story_is_told_as_it_was()
-    two_holders_are_found()
-    faults_come_again()
 
 
 # ---- In a browser ----
@@ -289,19 +272,18 @@ def is_harmless(browser):
     check(HOSTILE in browser.text(".details") and TOKEN in browser.text(".details"), "in details too")
 
 
-def browser():
+@pytest.mark.browser
+def test_the_page():
     """The story that was really played, the run by pointer, touch and keyboard, three widths, light and dark, and names that want
     to be more than text."""
-    if missing():
-        print(f"skipped: {missing()}")
-        return SKIPPED
+    chromium.require()
     with tempfile.TemporaryDirectory() as folder:
         page = shortest(folder)
         data = data_of(page)
         bad = os.path.join(folder, "bad.html")
         with open(bad, "w", encoding="utf-8") as file:
             file.write(report.page(worst(data)))
-        with Browser() as window:
+        with chromium.Browser() as window:
             window.open(page)
             shows_story(window, data)
             shows_sick_story(window, data)
@@ -310,7 +292,6 @@ def browser():
             is_readable(window, bad, "two-systems")
             is_harmless(window)
             check(window.errors() == [], "the console is quiet")
-    return 0
 
 
 # ---- Against other systems ----
@@ -332,7 +313,7 @@ SCRIPT = """
 """
 
 
-def ports_are_not_the_kernels():
+def test_ports_are_not_the_kernels():
     """A daemon found its port taken by a connection that another one had made meanwhile."""
     with open("/proc/sys/net/ipv4/ip_local_port_range", encoding="ascii") as file:
         first = int(file.read().split()[0])
@@ -340,13 +321,11 @@ def ports_are_not_the_kernels():
     check(max(ports) < first and len(set(ports)) == len(ports), f"ports that nobody else gets: {ports}")
 
 
-def against(system):
+@pytest.mark.parametrize("system", PROGRAMS)
+def test_against(system):
     """That system grants locks to the programs, its nodes are harmed, the run is judged and told of. What becomes of its locks is
     that system's affair, and nothing is asserted of it."""
-    if shutil.which(PROGRAMS[system]) is None:
-        print(f"skipped: there is no {PROGRAMS[system]} in PATH; tools/install-deps --against {system}")
-        return SKIPPED
-    ports_are_not_the_kernels()
+    h.require_programs(PROGRAMS[system], remedy=f"run tools/install-deps --against {system}")
     with tempfile.TemporaryDirectory() as folder:
         script = os.path.join(folder, "script")
         with open(script, "w", encoding="ascii") as file:
@@ -374,8 +353,3 @@ def against(system):
     missing = drill("--against", system, path="/nowhere")
     check(missing.returncode == 1 and f"tools/install-deps --against {system}" in missing.stderr,
           f"what to do if it is not installed: {missing}")
-    return 0
-
-
-if __name__ == "__main__":
-    sys.exit({"report": made_up, "browser": browser, "against": against}[sys.argv[1]](*sys.argv[2:]))

@@ -1,15 +1,14 @@
 """What promise_test.py stands on: three real daemons with an agent, and programs that record what liblock promises them."""
 
-import contextlib
 import ctypes
 import os
-import tempfile
 import threading
 import time
 
-import bad_input_harness as h
-from bad_input_harness import check, wait_until
-from member_site import Site, Version
+import harness as h
+from harness import check, wait_until
+from judged_load import as_drill_nodes
+from member_site import Site
 
 from history import now
 from ringlock_locks import MODES, Grant, Options, load_file
@@ -18,48 +17,46 @@ from ringlock_nodes import OUTSIDE, Outside
 NODES = (1, 2, 3)
 MS = 1_000_000
 OLD_COMMIT = "7cd6cbb"  # The last version that gave up a cached lock when the connection broke.
-OLD_FOLDER = os.path.join(os.environ.get("RINGLOCK_RELEASED") or os.path.join(h.BUILD, "released"), OLD_COMMIT)
-OLD_LIBRARY = os.path.join(OLD_FOLDER, "liblock.so.0.3.0")
-OLD = Version(OLD_COMMIT, OLD_FOLDER) if os.path.exists(OLD_LIBRARY) else None
+try:
+    OLD = h.released(OLD_COMMIT)
+except h.Unavailable:
+    OLD = None
 
 TODAY = "today's library"
-LIBRARIES = {TODAY: os.path.join(h.BUILD, "liblock", "liblock.so"), **({"the old library": OLD_LIBRARY} if OLD else {})}
+LIBRARIES = {TODAY: os.path.join(h.BUILD, "liblock", "liblock.so"),
+             **({"the old library": os.path.join(OLD.folder, "liblock.so.0.3.0")} if OLD else {})}
 USES_BEFORE = 6  # After so many uses in a row, each version that caches a lock has cached it.
 
 
-class Cluster(Site):
+class PromiseCluster(Site):
     """Three daemons, and an agent whose link can be reset. The agent's socket is that of the node OUTSIDE.
     It uses only daemons of today's version."""
 
-    forwarded = True
-
-    def __init__(self, folder, lease_ms, margin_ms):
-        super().__init__(folder)
+    def __init__(self, lease_ms, margin_ms, versions=()):
+        # A busy machine must not break the ring. A daemon that stops in good order does not need the time-out.
+        super().__init__(settings={"timing": {"lease_ms": lease_ms, "lease_margin_ms": margin_ms, "token_timeout_ms": 600},
+                                   "network": {"busy_polling": False}})
+        self.versions.update(versions)
         self.lease, self.margin = lease_ms * MS, margin_ms * MS
+        self.outside = None
         self.programs_open = []
 
-    def build_up(self):
+    def set_up(self):
+        super().set_up()
         for node in NODES:
             self.write(node, NODES)
-            with open(self.config(node), "a", encoding="utf-8") as file:
-                # A busy machine must not break the ring. A daemon that stops in good order does not need the time-out.
-                file.write(f"[timing]\nlease_ms = {self.lease // MS}\nlease_margin_ms = {self.margin // MS}\n"
-                           "token_timeout_ms = 600\n[network]\nbusy_polling = false\n")
             self.init(node, "--fresh")
-        self.ids = list(NODES)
-        self.outside = Outside(self, {node: "127.0.0.1" for node in NODES if node not in self.version})
+        self.outside = Outside(as_drill_nodes(self, NODES), {node: "127.0.0.1" for node in NODES if node not in self.versions})
         for node in NODES:
-            self.start(node)
+            self.spawn(node)
         self.await_whole()
         self.outside.start()
         self.await_agent()
 
-    def __exit__(self, *error):
+    def tear_down(self):
         if self.outside is not None:
             self.outside.close()
-        for node in self.processes:
-            self.kill(node)
-        super().__exit__(*error)
+        super().tear_down()
         for program in self.programs_open:
             program.close()
 
@@ -73,7 +70,7 @@ class Cluster(Site):
 
     def program(self, *nodes, library=TODAY):
         """A program that uses the first of these nodes, and the others when that one is gone."""
-        self.programs_open.append(Program(library, ":".join(map(self.address, nodes))))
+        self.programs_open.append(Program(library, ":".join(map(self.socket, nodes))))
         return self.programs_open[-1]
 
     def has_cached(self, program, name):
@@ -90,14 +87,6 @@ class Cluster(Site):
             program.release(program.acquire(name))
         if cached and program.library_name == TODAY:
             wait_until(lambda: self.has_cached(program, name), "the daemon caches the lock")
-
-
-@contextlib.contextmanager
-def cluster_with(lease_ms, margin_ms, versions=()):
-    with tempfile.TemporaryDirectory(prefix="ringlock-") as folder, Cluster(folder, lease_ms, margin_ms) as cluster:
-        cluster.version.update(versions)
-        cluster.build_up()
-        yield cluster
 
 
 class Program:

@@ -1,11 +1,7 @@
-#!/usr/bin/env python3
 """Once liblock has said that a lock is valid until T, no conflicting lock is granted before T plus the margin, unless the
 program gives the lock up (docs/safety.md). The tests compare recorded promises with recorded grants, on real daemons.
 
-Where the programs of 7cd6cbb are available (released/programs), each holder has a twin that uses the library of that version.
-
-  promise_test.py [TEST...]
-"""
+Where the programs of 7cd6cbb are available (released/programs), each holder has a twin that uses the library of that version."""
 
 import ctypes
 import os
@@ -13,9 +9,11 @@ import signal
 import subprocess
 import time
 
-import bad_input_harness as h
-from bad_input_harness import check, wait_until
-from promise_contests import LIBRARIES, NODES, OLD, OLD_COMMIT, TODAY, Contest, cluster_with, decide
+import pytest
+
+import harness as h
+from harness import check, wait_until
+from promise_contests import LIBRARIES, NODES, OLD_COMMIT, Contest, PromiseCluster, decide
 
 from ringlock_locks import LIMIT, MODES, Grant, Request
 from ringlock_nodes import OUTSIDE
@@ -39,7 +37,7 @@ def contests_at(cluster, nodes, rival_node, name, libraries=LIBRARIES):
     contests = [Contest(cluster, cluster.program(*nodes, library=library), cluster.program(rival_node), f"{name} {number}")
                 for number, library in enumerate(libraries)]
     for contest in contests:
-        cluster.warm_up(contest.holder, contest.name, cached=not cluster.version)
+        cluster.warm_up(contest.holder, contest.name, cached=not cluster.versions)
     return contests
 
 
@@ -55,7 +53,7 @@ def other_than(node):
 
 # ---- A broken connection ----
 
-def a_lock_behind_an_agent_outlives_the_connection():
+def test_a_lock_behind_an_agent_outlives_the_connection():
     def reset_link(cluster, _):
         cluster.outside.reset_link()
 
@@ -66,7 +64,7 @@ def a_lock_behind_an_agent_outlives_the_connection():
     def stop_node(cluster, node):
         cluster.stop(node)
 
-    with cluster_with(**LONG) as cluster:
+    with PromiseCluster(**LONG) as cluster:
         for fault in (reset_link, restart_agent, stop_node):
             cluster.await_agent()
             node = cluster.outside.linked_node()
@@ -76,32 +74,32 @@ def a_lock_behind_an_agent_outlives_the_connection():
             decide(contests, kept=True)
 
 
-def a_lent_lock_outlives_an_orderly_stop():
-    with cluster_with(**LONG) as cluster:
+def test_a_lent_lock_outlives_an_orderly_stop():
+    with PromiseCluster(**LONG) as cluster:
         contests = contests_at(cluster, [1, 2], 3, "stop")
         take(contests)
         cluster.stop(1)
         decide(contests, kept=True)
 
 
-def the_promise_outlives_a_killed_daemon():
+@pytest.mark.parametrize("seconds", [0, PUBLISH_SECONDS])
+def test_the_promise_outlives_a_killed_daemon(seconds):
     """The daemon dies before it has told the other nodes of the cached lock, or before it knows that they have heard. The
     holder resumes its session at the next daemon."""
-    for seconds in (0, PUBLISH_SECONDS):
-        with cluster_with(**SHORT) as cluster:
-            contests = contests_at(cluster, [1, 2], 2, f"kill after {seconds} s")
-            take(contests)
-            cluster.pause(3)  # From now on, no command of node 1 becomes safe.
-            time.sleep(seconds)
-            cluster.kill(1)
-            cluster.resume(3)
-            decide(contests)
+    with PromiseCluster(**SHORT) as cluster:
+        contests = contests_at(cluster, [1, 2], 2, f"kill after {seconds} s")
+        take(contests)
+        cluster.pause(3)  # From now on, no command of node 1 becomes safe.
+        time.sleep(seconds)
+        cluster.kill(1)
+        cluster.resume(3)
+        decide(contests)
 
 
 # ---- The margin ----
 
-def the_margin_is_kept_when_the_agent_dies():
-    with cluster_with(**SHORT) as cluster:
+def test_the_margin_is_kept_when_the_agent_dies():
+    with PromiseCluster(**SHORT) as cluster:
         contests = contests_at(cluster, [OUTSIDE], other_than(cluster.outside.linked_node()), "dead agent")
         take(contests)
         await_table(cluster, contests)
@@ -109,9 +107,9 @@ def the_margin_is_kept_when_the_agent_dies():
         decide(contests)
 
 
-def the_margin_is_kept_when_the_agent_comes_back_at_the_deadline():
+def test_the_margin_is_kept_when_the_agent_comes_back_at_the_deadline():
     """The library can reach its daemon again just when it has given the lock up for lost."""
-    with cluster_with(**SHORT) as cluster:
+    with PromiseCluster(**SHORT) as cluster:
         for number, library in enumerate(LIBRARIES):
             cluster.await_agent()
             contests = contests_at(cluster, [OUTSIDE], other_than(cluster.outside.linked_node()), f"slow agent {number}",
@@ -141,18 +139,16 @@ def leave_by_force(cluster, contests):
     return admin.call("lock_leave_lockspace", b"scratch", 1)
 
 
-def a_forced_leave_keeps_the_promises():
-    with cluster_with(**SHORT) as cluster:
+def test_a_forced_leave_keeps_the_promises():
+    with PromiseCluster(**SHORT) as cluster:
         contests = contests_at(cluster, [1], 2, "forced leave")
         error = leave_by_force(cluster, contests)
         check(error == 0, f"the node leaves: {error}")
         decide(contests)
 
 
-def a_new_daemon_protects_its_programs_in_the_old_format():
-    if OLD is None:
-        return
-    with cluster_with(**LONG, versions={3: OLD}) as cluster:
+def test_a_new_daemon_protects_its_programs_in_the_old_format():
+    with PromiseCluster(**LONG, versions={3: h.released(OLD_COMMIT)}) as cluster:
         contests = contests_at(cluster, [OUTSIDE], 3, "old format, reset_link")
         take(contests)
         cluster.outside.reset_link()
@@ -178,8 +174,8 @@ def acquire_batch(program, first):
     return program.call("lock_acquire_all", requests, ctypes.c_size_t(BATCH), h.DEADLINE * 1000, outcomes)
 
 
-def a_lent_lock_counts_against_the_limit_of_a_session():
-    with cluster_with(**LONG) as cluster:
+def test_a_lent_lock_counts_against_the_limit_of_a_session():
+    with PromiseCluster(**LONG) as cluster:
         program = cluster.program(1)
         cluster.warm_up(program, "hot")
         for first in range(0, SESSION_LOCKS_MAX, BATCH):
@@ -191,16 +187,16 @@ def a_lent_lock_counts_against_the_limit_of_a_session():
         error, _ = program.attempt("hot")
         check(error == LIMIT, f"one more lock is refused: {error}")
         cluster.stop(3)
-        cluster.start(3)
-        wait_until(cluster.all_serve, "the restarted node has loaded the table")
+        cluster.spawn(3)
+        wait_until(lambda: all(map(cluster.serves, NODES)), "the restarted node has loaded the table")
         cluster.await_whole()
         check(cluster.ask(3, "status")["locks"] >= SESSION_LOCKS_MAX, "the restarted node has the locks")
 
 
-def a_program_that_stalls_in_an_acquire_leaves_no_lock_behind():
+def test_a_program_that_stalls_in_an_acquire_leaves_no_lock_behind():
     """Each program stands still at another place in the call, until its deadline is over but its session is not."""
-    with cluster_with(lease_ms=3000, margin_ms=1000) as cluster:
-        programs = {f"stall {reading}": subprocess.Popen([STALLED_ACQUIRE, cluster.address(1), f"stall {reading}", str(reading)],
+    with PromiseCluster(lease_ms=3000, margin_ms=1000) as cluster:
+        programs = {f"stall {reading}": subprocess.Popen([STALLED_ACQUIRE, cluster.socket(1), f"stall {reading}", str(reading)],
                                                          stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
                     for reading in range(1, CLOCK_READINGS + 1)}
         try:
@@ -214,13 +210,3 @@ def a_program_that_stalls_in_an_acquire_leaves_no_lock_behind():
             for program in programs.values():
                 program.kill()
                 program.communicate()
-
-
-if __name__ == "__main__":
-    if list(LIBRARIES) == [TODAY]:
-        print(f"NOT RUN with {OLD_COMMIT}: its programs are not there")
-    h.main([a_lock_behind_an_agent_outlives_the_connection, a_lent_lock_outlives_an_orderly_stop,
-            the_promise_outlives_a_killed_daemon, the_margin_is_kept_when_the_agent_dies,
-            the_margin_is_kept_when_the_agent_comes_back_at_the_deadline, a_forced_leave_keeps_the_promises,
-            a_new_daemon_protects_its_programs_in_the_old_format, a_lent_lock_counts_against_the_limit_of_a_session,
-            a_program_that_stalls_in_an_acquire_leaves_no_lock_behind])

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """The package of liblock/python as programs use it: threads, forks, signals, tasks, and daemons that die."""
 
 import asyncio
@@ -16,8 +15,10 @@ import time
 import tomllib
 import zipfile
 
-import bad_input_harness as h
-from bad_input_harness import check, wait_until
+import pytest
+
+import harness as h
+from harness import check, wait_until
 
 PACKAGE = os.path.join(h.ROOT, "liblock", "python")
 os.environ["RINGLOCK_LIBRARY"] = os.path.join(h.BUILD, "liblock", "liblock.so")
@@ -46,8 +47,8 @@ def program(cluster, node, *lines):
                             stderr=subprocess.PIPE, text=True)
 
 
-def one_after_the_other():
-    with h.Cluster(3) as cluster, ringlock.Client(cluster.socket(1)) as client, ringlock.Client(cluster.socket(2)) as other:
+def test_one_after_the_other(cluster):
+    with ringlock.Client(cluster.socket(1)) as client, ringlock.Client(cluster.socket(2)) as other:
         with client.lock("a") as held:
             check(held.is_held() and 0 < held.valid_for < 5 and not held.lost.is_set(), f"{held}")
             check(other.lock("a").try_acquire() is None, "somebody has it")
@@ -66,8 +67,8 @@ def one_after_the_other():
         held.release()
 
 
-def slots():
-    with h.Cluster(3) as cluster, ringlock.Client(cluster.socket(1)) as client, ringlock.Client(cluster.socket(2)) as other:
+def test_slots(cluster):
+    with ringlock.Client(cluster.socket(1)) as client, ringlock.Client(cluster.socket(2)) as other:
         with client.semaphore("gpu", 2) as one, other.semaphore("gpu", 2, timeout=5) as two:
             check(one.token != two.token and one.is_held() and two.is_held(), "both have a slot, and a token")
             raises(ringlock.BusyError, client.semaphore("gpu", 2).acquire, 0)
@@ -79,8 +80,9 @@ def slots():
         raises(ValueError, client.semaphore, "gpu", 0)
 
 
-def one_object_for_many_threads():
-    with h.Cluster(1) as cluster, ringlock.Client(cluster.socket(1)) as client:
+def test_one_object_for_many_threads(start_cluster):
+    cluster = start_cluster(1)
+    with ringlock.Client(cluster.socket(1)) as client:
         lock, found = client.lock("counter"), [0]
 
         def work():
@@ -100,12 +102,12 @@ def one_object_for_many_threads():
             check(isinstance(raises(ringlock.LockError, lock.acquire), ringlock.DeadlockError), "it waits for itself")
 
 
-def a_lock_is_lost():
-    with h.Cluster(3) as cluster, ringlock.Client(cluster.socket(1)) as client:
+def test_a_lock_is_lost(cluster):
+    with ringlock.Client(cluster.socket(1)) as client:
         lock = client.lock("a")
         held = lock.__enter__()
         told = held.lost
-        cluster.tool("kill", cluster.folder, "1")
+        cluster.kill(1)
         check(told.wait(h.DEADLINE), "the event is set")
         check(not held.is_held() and told.is_set(), f"{held}")
         raises(ringlock.LostError, lock.__exit__, None, None, None)
@@ -113,8 +115,9 @@ def a_lock_is_lost():
             other.lock("a").acquire(h.DEADLINE).release()
 
 
-def forked_children():
-    with h.Cluster(1) as cluster, ringlock.Client(cluster.socket(1)) as client:
+def test_forked_children(start_cluster):
+    cluster = start_cluster(1)
+    with ringlock.Client(cluster.socket(1)) as client:
         forks = multiprocessing.get_context("fork")
         answers = forks.Queue()
         held = client.lock("a").acquire()
@@ -133,8 +136,9 @@ def forked_children():
         held.release()
 
 
-def ctrl_c():
-    with h.Cluster(1) as cluster, ringlock.Client(cluster.socket(1)) as client:
+def test_ctrl_c(start_cluster):
+    cluster = start_cluster(1)
+    with ringlock.Client(cluster.socket(1)) as client:
         held = client.lock("a").acquire()
         for wait in ("ringlock.lock('a').acquire()", "ringlock.barrier('b', 2).wait()",
                      "asyncio.run(ringlock.lock('a').acquire_async())"):
@@ -154,8 +158,9 @@ def ctrl_c():
         held.release()
 
 
-def tasks():
-    with h.Cluster(2) as cluster, ringlock.Client(cluster.socket(1)) as client, ringlock.Client(cluster.socket(2)) as other:
+def test_tasks(start_cluster):
+    cluster = start_cluster(2)
+    with ringlock.Client(cluster.socket(1)) as client, ringlock.Client(cluster.socket(2)) as other:
         lock, inside = client.lock("a"), []
 
         async def work(number):
@@ -202,8 +207,8 @@ def candidate(cluster, node, value):
         process.communicate()
 
 
-def leaders():
-    with h.Cluster(3) as cluster, ringlock.Client(cluster.socket(3)) as client, contextlib.ExitStack() as stack:
+def test_leaders(cluster):
+    with ringlock.Client(cluster.socket(3)) as client, contextlib.ExitStack() as stack:
         changes = client.leaders("web")
         check(client.leader("web") is None and next(changes) is None, "nobody leads")
         first = stack.enter_context(candidate(cluster, 1, "one:80"))
@@ -251,8 +256,8 @@ def leaders():
         check((ends.returncode, said, wrong) == (0, "None\n", ""), f"{ends.returncode} {said} {wrong}")
 
 
-def taken_again():
-    with h.Cluster(3) as cluster, ringlock.Client(cluster.socket(1)) as client, ringlock.Client(cluster.socket(2)) as other:
+def test_taken_again(cluster):
+    with ringlock.Client(cluster.socket(1)) as client, ringlock.Client(cluster.socket(2)) as other:
         with client.rlock("a") as outer:
             with client.rlock("a") as inner, client.rlock("a"):
                 check(inner.token == outer.token and inner.is_held(), "the same lock")
@@ -286,17 +291,18 @@ def taken_again():
 
         outer, inner = client.rlock("a").acquire(), client.rlock("a").acquire()
         told = [outer.lost, inner.lost]
-        cluster.tool("kill", cluster.folder, "1")
+        cluster.kill(1)
         check(all(event.wait(h.DEADLINE) for event in told), "each level hears that it is lost")
         raises(ringlock.LostError, client.rlock("a").acquire)
         raises(ringlock.LostError, inner.release)
         raises(ringlock.LostError, outer.release)
-        cluster.tool("start", cluster.folder, "1")
+        cluster.start(1)
         client.rlock("a").acquire(h.DEADLINE).release()
 
 
-def barriers():
-    with h.Cluster(2) as cluster, ringlock.Client(cluster.socket(1)) as client, ringlock.Client(cluster.socket(2)) as other:
+def test_barriers(start_cluster):
+    cluster = start_cluster(2)
+    with ringlock.Client(cluster.socket(1)) as client, ringlock.Client(cluster.socket(2)) as other:
         found = []
         thread = threading.Thread(target=lambda: found.append(other.barrier("loaded", 2).wait(b"second")))
         thread.start()
@@ -308,7 +314,7 @@ def barriers():
         raises(TimeoutError, client.barrier("loaded", 2).wait, b"", 0.1)
 
 
-def errors_say_what_to_do():
+def test_errors_say_what_to_do():
     check("lockd running" in str(raises(ConnectionError, ringlock.Client, "/nobody/there")), "no daemon")
     with h.Cluster(1) as cluster:
         client = ringlock.Client(cluster.socket(1))
@@ -324,26 +330,26 @@ def errors_say_what_to_do():
     check("install the package liblock0" in told.stderr.lower(), told.stderr)
 
 
-def examples_of_the_tutorial():
+def test_examples_of_the_tutorial(start_cluster):
     """Each block of the page is a program, and prints what its comments say."""
     with open(os.path.join(h.ROOT, "docs", "tutorials", "locks.md"), encoding="utf-8") as file:
         blocks = re.findall(r"^```python\n(.*?)^```$", file.read(), re.M | re.S)
     check(len(blocks) >= 4, f"{len(blocks)} examples")
-    with h.Cluster(1) as cluster:
-        for block in blocks:
-            ended = program(cluster, 1, block)
-            said, wrong = ended.communicate(timeout=h.DEADLINE)
-            expected = re.findall(r"print\(.*\)  # (.*)$", block, re.M)
-            check(ended.returncode == 0 and said.splitlines() == expected, f"{block}\n{said}{wrong}")
+    cluster = start_cluster(1)
+    for block in blocks:
+        ended = program(cluster, 1, block)
+        said, wrong = ended.communicate(timeout=h.DEADLINE)
+        expected = re.findall(r"print\(.*\)  # (.*)$", block, re.M)
+        check(ended.returncode == 0 and said.splitlines() == expected, f"{block}\n{said}{wrong}")
 
 
-def the_wheel():
+def test_the_wheel():
     with open(os.path.join(PACKAGE, "pyproject.toml"), "rb") as file:
         version = tomllib.load(file)["project"]["version"]
     with open(os.path.join(h.ROOT, "CMakeLists.txt"), encoding="utf-8") as file:
         check(f"VERSION {version}" in file.read(), f"{version} is not the version of the project")
     if h.run("/usr/bin/python3", "-c", "import setuptools, wheel").returncode != 0:
-        return print("no wheel: python3-setuptools or python3-wheel is not installed")
+        pytest.skip("python3-setuptools or python3-wheel is not installed")
     with tempfile.TemporaryDirectory() as folder:
         copy = os.path.join(folder, "package")
         h.copy_checkout(copy)
@@ -352,8 +358,3 @@ def the_wheel():
         check(made.returncode == 0, made.stderr)
         with zipfile.ZipFile(os.path.join(folder, f"ringlock-{version}-py3-none-any.whl")) as wheel:
             check({"ringlock/__init__.py", "ringlock/py.typed"} <= set(wheel.namelist()), f"{wheel.namelist()}")
-
-
-if __name__ == "__main__":
-    h.main([one_after_the_other, slots, one_object_for_many_threads, a_lock_is_lost, forked_children, ctrl_c, tasks,
-            leaders, taken_again, barriers, errors_say_what_to_do, examples_of_the_tutorial, the_wheel])

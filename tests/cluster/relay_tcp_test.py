@@ -1,8 +1,4 @@
-#!/usr/bin/env python3
-"""The fault relay's TCP mode: what stands still behind a cut, what comes after it, and who is told what.
-
-  relay_tcp_test.py [TEST...]      the programs are those of RINGLOCK_BUILD, else of build/
-"""
+"""The fault relay's TCP mode: what stands still behind a cut, what comes after it, and who is told what."""
 
 import contextlib
 import os
@@ -11,9 +7,10 @@ import struct
 import tempfile
 import time
 
-import bad_input_harness as h
-from bad_input_harness import check, wait_until
-from relay_test import Relay
+import harness as h
+from harness import check, wait_until
+
+from nodes import Relay
 
 STREAMS_MAX = 400  # What the relay has at most at a time.
 IN_KERNELS_MAX = 64 << 20  # More than the buffers of two connections can hold.
@@ -93,7 +90,7 @@ def is_reset(connection):
     return False
 
 
-def carries_and_ends():
+def test_carries_and_ends():
     with Link() as link:
         one, two = link.pair()
         one.sendall(b"there")
@@ -124,7 +121,7 @@ def carries_and_ends():
         check(is_reset(lambda: link.connect(link.relay.links[2, 1])), "a connection to nobody is reset")
 
 
-def a_cut_stops_one_way():
+def test_a_cut_stops_one_way():
     with Link() as link:
         one, two = link.pair()
         link.relay.ask("cut 1 2")
@@ -159,7 +156,7 @@ def a_cut_stops_one_way():
         arrives(one, b"b")
 
 
-def ends_stand_behind_a_cut_too():
+def test_ends_stand_behind_a_cut_too():
     with Link() as link:
         one, two = link.pair()
         link.relay.ask("cut 2 1")
@@ -173,7 +170,7 @@ def ends_stand_behind_a_cut_too():
         check(is_reset(one), "now it does")
 
 
-def what_stands_is_bounded():
+def test_what_stands_is_bounded():
     with Link() as link:
         one, two = link.pair()
         link.relay.ask("cut 1 2")
@@ -190,7 +187,7 @@ def what_stands_is_bounded():
         check(len(receive(two, sent)) == sent, "all that stood arrives")
 
 
-def new_connections_wait():
+def test_new_connections_wait():
     for direction in ("1 2", "2 1"):
         with Link() as link:
             link.relay.ask(f"cut {direction}")
@@ -206,7 +203,7 @@ def new_connections_wait():
             check(link.nobody_came(), "who gave up meanwhile does not come any more")
 
 
-def there_is_always_room_after_a_cut():
+def test_there_is_always_room_after_a_cut():
     with Link() as link:
         link.relay.ask("partition 1 2")
         for _ in range(STREAMS_MAX):
@@ -221,7 +218,7 @@ def there_is_always_room_after_a_cut():
         arrives(pairs[0][1], b"well")
 
 
-def late_is_late():
+def test_late_is_late():
     with Link() as link:
         one, two = link.pair()
         link.relay.ask("set 1 2 delay_ms=30")
@@ -239,7 +236,7 @@ def late_is_late():
         check(time.monotonic() - begin >= 0.2, "it is not early")
 
 
-def proxies():
+def test_proxies():
     with Link() as link:
         def ask(host, port=None):
             connection = link.connect(link.relay.proxies[1])
@@ -277,7 +274,7 @@ def proxies():
         arrives(ask(b"\1\0\0\0\0"), b"\5\5\0\1" + bytes(6))
 
 
-def mistakes():
+def test_mistakes():
     relay = os.path.join(h.BUILD, "tools", "relay")
     with tempfile.TemporaryDirectory() as folder, socket.create_server(("127.0.0.1", 0)) as taken:
         command = [relay, "run", "--tcp", "--control", os.path.join(folder, "relay.sock")]
@@ -286,8 +283,3 @@ def mistakes():
         port = h.run(*command, "--node", "1=127.0.0.1:1", "--node", "2=127.0.0.1:2", "--base-port",
                      str(taken.getsockname()[1]))
         check(port.returncode == 1 and "address already in use" in port.stderr, f"a port that is taken: {port}")
-
-
-if __name__ == "__main__":
-    h.main([carries_and_ends, a_cut_stops_one_way, ends_stand_behind_a_cut_too, what_stands_is_bounded,
-            new_connections_wait, there_is_always_room_after_a_cut, late_is_late, proxies, mistakes])

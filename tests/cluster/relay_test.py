@@ -1,21 +1,16 @@
-#!/usr/bin/env python3
-"""The fault relay by itself, and a cluster of real daemons behind it that has to stay whole while datagrams get lost.
-
-  relay_test.py [TEST...]      the programs are those of RINGLOCK_BUILD, else of build/
-"""
+"""The fault relay by itself, and a cluster of real daemons behind it that has to stay whole while datagrams get lost."""
 
 import os
 import socket
 import struct
-import sys
 import tempfile
 import time
 
-from bad_input_harness import Background
-import bad_input_harness as h
-from bad_input_harness import check, wait_until
+import pytest
 
-sys.path.append(os.path.join(h.ROOT, "tools", "drill"))
+import client_protocol as wire
+import harness as h
+from harness import Background, check, wait_until
 
 from nodes import Relay
 
@@ -28,45 +23,8 @@ def start_relay(nodes, control, seed=1):
     return Relay(h.BUILD, control, nodes, seed)
 
 
-class RelayedCluster(h.Cluster):
-    """With `relay` between the nodes: the configuration of each names the relay's addresses for its peers."""
-
-    def __init__(self, count, cluster="", tables=""):
-        super().__init__(count)
-        self.lines = cluster  # For each configuration's [cluster].
-        self.tables = tables  # For its end.
-
-    def __enter__(self):
-        super().__enter__()
-        try:
-            self.move_behind_relay()
-        except BaseException as error:
-            self.__exit__(type(error), error, None)
-            raise
-        return self
-
-    def __exit__(self, *error):
-        super().__exit__(*error)
-        if hasattr(self, "relay"):
-            self.relay.end()
-
-    def move_behind_relay(self):
-        nodes = range(1, self.count + 1)
-        for node in nodes:
-            self.tool("kill", self.folder, str(node))
-        own = {node: "%s:%d" % address for node, address in zip(nodes, self.addresses())}
-        self.relay = start_relay(own, os.path.join(self.parent, "relay.sock"))
-        for node in nodes:
-            text = self.configuration(node).replace("[cluster]\n", f"[cluster]\n{self.lines}") + self.tables
-            for peer in nodes:
-                if peer != node:
-                    text = text.replace(f'"{own[peer]}"', f'"{self.relay.links[node, peer]}"')
-            with open(self.path(f"{node}.toml"), "w", encoding="utf-8") as file:
-                file.write(text)
-        for node in nodes:
-            self.tool("start", self.folder, str(node))
-        for node in nodes:
-            h.wait_until(lambda n=node: self.status(n)["votes"] == self.count, "all are together again")
+def together(cluster):
+    wait_until(lambda: all(cluster.status(node)["votes"] == 3 for node in NODES), "all are together")
 
 
 def arrives(receiver, text):
@@ -74,7 +32,7 @@ def arrives(receiver, text):
     check(receiver.recv(100) == text, f"{text} arrives")
 
 
-def carries_and_cuts():
+def test_carries_and_cuts():
     with tempfile.TemporaryDirectory() as folder, \
             socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as one, \
             socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as two:
@@ -152,24 +110,27 @@ class Traffic(Background):
 
     def work(self, node):
         try:
-            connection = h.session(self.cluster, node)
+            connection = wire.session(self.cluster, node)
             request = 0
             while not self.over.is_set():
                 request += 1
-                connection.send(h.acquire(request, b"own %d" % node, acknowledged=request - 1))
+                connection.send(wire.acquire(request, b"own %d" % node, acknowledged=request - 1))
                 _, answer, token, advice = connection.read_reply()
-                check(answer == h.GRANTED, f"node {node}: a free lock is granted, not {answer}: {advice}")
+                check(answer == wire.GRANTED, f"node {node}: a free lock is granted, not {answer}: {advice}")
                 request += 1
-                connection.send(h.release(request, request - 1, token, acknowledged=request - 1))
+                connection.send(wire.release(request, request - 1, token, acknowledged=request - 1))
                 _, answer, _, advice = connection.read_reply()
-                check(answer == h.RELEASED, f"node {node}: a lock is given back, not {answer}: {advice}")
+                check(answer == wire.RELEASED, f"node {node}: a lock is given back, not {answer}: {advice}")
                 self.cycles[node] += 1
-                connection.send(h.frame(h.KEEPALIVE, struct.pack("<Q", request) + h.STAMP))
+                connection.send(wire.frame(wire.KEEPALIVE, struct.pack("<Q", request) + wire.STAMP))
         except BaseException as error:  # pylint: disable=broad-except
             self.wrong.append(error)
 
 
-def stays_whole(cluster, loss):
+@pytest.mark.parametrize("loss", [10, 30])
+def test_stays_whole_at_percent_loss(start_cluster, loss):
+    cluster = start_cluster(3, relayed=True)
+    together(cluster)
     cluster.relay.ask(f"set * * loss={loss}")
     before = {node: cluster.counter(node, "ring_installs") for node in NODES}
     with Traffic(cluster) as traffic, h.holder(cluster, 1, "held"):
@@ -189,40 +150,27 @@ def stays_whole(cluster, loss):
           f"a lock, tokens lost for good: {sum(losses)}", flush=True)
 
 
-def stays_whole_at_10_percent_loss():
-    with RelayedCluster(3) as cluster:
-        stays_whole(cluster, 10)
-
-
-def stays_whole_at_30_percent_loss():
-    with RelayedCluster(3) as cluster:
-        stays_whole(cluster, 30)
-
-
-def storm():
+def test_storm(start_cluster):
     """99 of 100 datagrams are lost. The times are a tenth of the profile's, so that the test does not take minutes."""
-    timing = "[timing]\ntoken_timeout_ms = 2000\nlease_ms = 8000\n"
-    with RelayedCluster(3, 'profile = "storm"\n', timing) as cluster:
-        wait_until(lambda: cluster.status(1)["state"] == "active", "no lease from before has to run out")
-        cluster.relay.ask("set * * loss=99")
-        before = {node: cluster.counter(node, "ring_installs") for node in NODES}
-        for node in NODES:
-            taken = cluster.lockctl(node, "run", "x", "--", "true")
-            check(taken.returncode == 0, f"node {node} takes a lock in a storm: {taken.stderr}")
-            check(cluster.counter(node, "datagrams_copied") > 0, "there are copies")
-        after = {node: cluster.counter(node, "ring_installs") for node in NODES}
-        check(before == after, f"the ring stays whole: {before} {after}")
+    settings = {"cluster": {"profile": "storm"}, "timing": {"token_timeout_ms": 2000, "lease_ms": 8000}}
+    cluster = start_cluster(3, settings, relayed=True)
+    together(cluster)
+    cluster.relay.ask("set * * loss=99")
+    before = {node: cluster.counter(node, "ring_installs") for node in NODES}
+    for node in NODES:
+        taken = cluster.lockctl(node, "run", "x", "--", "true")
+        check(taken.returncode == 0, f"node {node} takes a lock in a storm: {taken.stderr}")
+        check(cluster.counter(node, "datagrams_copied") > 0, "there are copies")
+    after = {node: cluster.counter(node, "ring_installs") for node in NODES}
+    check(before == after, f"the ring stays whole: {before} {after}")
 
 
-def partition_and_heal():
-    with RelayedCluster(3) as cluster:
-        cluster.relay.ask("partition 1,2 3")
-        wait_until(lambda: cluster.status(1)["votes"] == 2, "two go on together")
-        wait_until(lambda: not cluster.status(3)["primary"], "one is alone, and grants nothing")
-        check(cluster.lockctl(1, "run", "x", "--", "true").returncode == 0, "the majority grants")
-        cluster.relay.ask("heal")
-        wait_until(lambda: all(cluster.status(node)["votes"] == 3 for node in NODES), "all are together again")
-
-
-if __name__ == "__main__":
-    h.main([carries_and_cuts, partition_and_heal, storm, stays_whole_at_10_percent_loss, stays_whole_at_30_percent_loss])
+def test_partition_and_heal(start_cluster):
+    cluster = start_cluster(3, relayed=True)
+    together(cluster)
+    cluster.relay.ask("partition 1,2 3")
+    wait_until(lambda: cluster.status(1)["votes"] == 2, "two go on together")
+    wait_until(lambda: not cluster.status(3)["primary"], "one is alone, and grants nothing")
+    check(cluster.lockctl(1, "run", "x", "--", "true").returncode == 0, "the majority grants")
+    cluster.relay.ask("heal")
+    wait_until(lambda: all(cluster.status(node)["votes"] == 3 for node in NODES), "all are together again")

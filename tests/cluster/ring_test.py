@@ -1,35 +1,26 @@
-#!/usr/bin/env python3
-"""Real processes form a real ring: on loopback, or by multicast on a network of their own, over IPv4 and over IPv6.
+"""Real processes form a real ring: on loopback, or by multicast on a network of their own, over IPv4 and over IPv6."""
 
-  ring_test.py RING_MEMBER [multicast]      the program of tests/cluster/ring_member.cc
-
-For multicast each process has a network namespace, and a bridge connects them. That needs no root, but a kernel that lets
-users have namespaces, and the programs ip, unshare and nsenter; without them it says so and passes.
-"""
-
-import itertools
 import os
 import queue
-import shutil
 import socket
 import subprocess
-import sys
-import tempfile
 import threading
-import time
 
-DEADLINE = 60  # Seconds for all of it; a loaded machine may need some.
-END = time.monotonic() + DEADLINE
-INSIDE = "RINGLOCK_INSIDE_NAMESPACE"
+import pytest
+
+import harness as h
+
+PROGRAM = os.path.join(h.BUILD, "tests", "cluster", "ring_member")
 IDS = (1, 2, 3)
-PORTS = itertools.count()
 
 
 class Member:
     """One process, and the lines that it has printed so far."""
 
     def __init__(self, command):
-        self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+        self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
+                                        start_new_session=True)
+        h.prefer(self.process.pid)
         self.lines = []
         self.arriving = queue.Queue()
         threading.Thread(target=self.read, daemon=True).start()
@@ -45,7 +36,7 @@ class Member:
     def wait_for(self, what, done):
         while not done(self.lines):
             try:
-                self.lines.append(self.arriving.get(timeout=max(0.0, END - time.monotonic())))
+                self.lines.append(self.arriving.get(timeout=h.DEADLINE))
             except queue.Empty:
                 raise AssertionError(f"deadline: {what}; the last lines were {self.lines[-5:]}") from None
 
@@ -68,7 +59,7 @@ class Member:
     def end_of_input(self):
         self.process.stdin.close()
         self.wait_for("the end", lambda lines: any(line.startswith("end ") for line in lines))
-        assert self.process.wait(timeout=max(0.1, END - time.monotonic())) == 0
+        assert self.process.wait(timeout=h.DEADLINE) == 0
         return dict(pair.split("=") for pair in self.lines[-1].split()[1:])
 
 
@@ -82,15 +73,31 @@ def free_ports(count):
     return ports
 
 
-def on_loopback(program, folder, members):
-    key = os.path.join(folder, "cluster.key")
-    with open(os.open(key, os.O_CREAT | os.O_WRONLY, 0o600), "wb") as file:
-        file.write(os.urandom(32))
+@pytest.fixture
+def key(tmp_path):
+    path = tmp_path / "key"
+    path.write_bytes(os.urandom(32))
+    path.chmod(0o600)
+    return path
+
+
+@pytest.fixture
+def members():
+    """The running Member of each node."""
+    running = {}
+    yield running
+    for node, member in running.items():
+        print(f"node {node}: {member.lines[-12:]}")  # One side's view does not tell which link has failed.
+        member.process.kill()
+        member.process.wait()
+
+
+def test_on_loopback(key, members):
     ids = [1, 2, 3]
     addresses = [f"{i}=127.0.0.1:{port}" for i, port in zip(ids, free_ports(3))]
 
     def start(i):
-        members[i] = Member([program, key, str(i)] + addresses)
+        members[i] = Member([PROGRAM, key, str(i)] + addresses)
         return members[i]
 
     # Two processes are a ring, a third one joins.
@@ -141,38 +148,14 @@ def on_loopback(program, folder, members):
             members[j].wait_for_ring(ids[i:])
 
 
-# ---- Multicast ----
-
-def call(*command):
-    subprocess.run(command, check=True, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True)
-
-
-def connect(pid, node):
-    """Gives the namespace of this process an interface on the bridge."""
-    port = f"port{next(PORTS)}"  # The kernel removes those of a namespace that has ended only after a while.
-    own = os.readlink("/proc/self/ns/net")
-    while os.readlink(f"/proc/{pid}/ns/net") == own:
-        assert time.monotonic() < END, "no namespace"
-        time.sleep(0.01)
-    call("ip", "link", "add", port, "type", "veth", "peer", "name", "eth0", "netns", str(pid))
-    call("ip", "link", "set", port, "master", "bridge", "up")
-    within = ("nsenter", "-t", str(pid), "-n", "ip")
-    call(*within, "addr", "add", f"192.0.2.{node}/24", "dev", "eth0")
-    call(*within, "addr", "add", f"fd00::{node}/64", "dev", "eth0", "nodad")
-    call(*within, "link", "set", "eth0", "up")
-    call(*within, "link", "set", "lo", "up")
-
-
-def by_group(program, folder, members, addresses, group):
-    key = os.path.join(folder, "key")
-    if not os.path.exists(key):
-        with open(os.open(key, os.O_CREAT | os.O_WRONLY, 0o600), "wb") as file:
-            file.write(os.urandom(32))
+@pytest.mark.parametrize("host, group", [("192.0.2.{}", "239.192.0.1:7001"), ("[fd00::{}]", "[ff02::5500]:7001")],
+                         ids=["IPv4", "IPv6"])
+def test_by_multicast(networks, key, members, host, group):
+    addresses = [f"{i}={host.format(i)}:7002" for i in IDS]
     for i in IDS:
-        members[i] = Member(["unshare", "-n", "sh", "-c", 'read -r go; exec "$@"', "sh", program, key, str(i)] +
-                            addresses + [f"multicast={group}"])
-        connect(members[i].process.pid, i)
-        members[i].say("go")
+        networks.add_host(i, links=[1])
+        h.call(*networks.on_host(i), "ip", "address", "add", f"fd00::{i}/64", "dev", "eth1", "nodad")
+        members[i] = Member([*networks.on_host(i), PROGRAM, key, str(i), *addresses, f"multicast={group}"])
     for i in IDS:
         members[i].wait_for_ring(IDS)
     for n in range(100):
@@ -188,51 +171,3 @@ def by_group(program, folder, members, addresses, group):
         assert int(ended["from_group"]) > 0 and ended["forged"] == "0", ended
         for j in IDS[i:]:
             members[j].wait_for_ring(IDS[i:])
-
-
-def by_multicast(program):
-    call("ip", "link", "add", "bridge", "type", "bridge", "mcast_snooping", "0")
-    call("ip", "link", "set", "bridge", "up")
-    networks = {"239.192.0.1:7001": [f"{i}=192.0.2.{i}:7002" for i in IDS],
-                "[ff02::5500]:7001": [f"{i}=[fd00::{i}]:7002" for i in IDS]}
-    for group, addresses in networks.items():
-        running = {}
-        with tempfile.TemporaryDirectory() as scratch:
-            try:
-                by_group(program, scratch, running, addresses, group)
-                print(f"a ring by {group}", flush=True)
-            except AssertionError:
-                # One side's view does not tell which link has failed.
-                for i, member in running.items():
-                    print(f"node {i}: {member.lines[-12:]}", flush=True)
-                raise
-            finally:
-                for member in running.values():
-                    member.process.kill()
-                    member.process.wait()
-
-
-def main(program, how="loopback"):
-    if how == "loopback":
-        running = {}
-        with tempfile.TemporaryDirectory() as scratch:
-            try:
-                on_loopback(program, scratch, running)
-            finally:
-                for member in running.values():
-                    member.process.kill()
-                    member.process.wait()
-        return
-    if os.environ.get(INSIDE):
-        by_multicast(program)
-        return
-    probe = ["unshare", "-rn", "sh", "-c", "ip link add probe type bridge && unshare -n true"]
-    if not all(shutil.which(tool) for tool in ("ip", "unshare", "nsenter")) or \
-            subprocess.run(probe, check=False, stderr=subprocess.DEVNULL).returncode != 0:
-        print("not tested: no network namespaces for this user here")
-        return
-    os.execvpe("unshare", ["unshare", "-rn", sys.executable, os.path.abspath(__file__)] + sys.argv[1:],
-               {**os.environ, INSIDE: "1"})
-
-
-main(*sys.argv[1:])

@@ -1,16 +1,14 @@
-#!/usr/bin/env python3
-"""Who may do what: rules of a real cluster, and two users who meet them at locks, barriers, groups and questions.
-
-  rules_test.py [TEST...]      the programs are those of RINGLOCK_BUILD, else of build/
-"""
+"""Who may do what: rules of a real cluster, and two users who meet them at locks, barriers, groups and questions."""
 
 import json
 import os
 import subprocess
 import sys
 
-import bad_input_harness as h
-from bad_input_harness import check, wait_until
+import pytest
+
+import harness as h
+from harness import check, wait_until
 
 NODES = (1, 2, 3)
 ALICE, BOB = 12345, 12346  # Nobody on this machine. Both may use the socket by its group.
@@ -22,29 +20,20 @@ def become(user):
     return ["setpriv", "--reuid", str(user), "--regid", "0", "--clear-groups"]
 
 
-class Site(h.Cluster):
+class RulesCluster(h.Cluster):
     """A cluster whose sockets other users reach."""
 
-    def __init__(self):
-        super().__init__(len(NODES))
-
-    def __enter__(self):
-        super().__enter__()
-        os.chmod(self.parent, 0o755)
-        os.chmod(self.folder, 0o755)
-        return self
-
-    def ask(self, user, node, *words):
+    def ask_as(self, user, node, *words):
         return h.run(*become(user), h.LOCKCTL, "--socket", self.socket(node), *words)
 
     def may(self, user, node, *words):
-        ended = self.ask(user, node, *words)
+        ended = self.ask_as(user, node, *words)
         check(ended.returncode == 0, f"user {user} may: {ended}")
         return ended.stdout
 
     def may_not(self, user, node, rule, *words):
         """The refusal names the rule."""
-        ended = self.ask(user, node, *words)
+        ended = self.ask_as(user, node, *words)
         check(ended.returncode == NOT_PERMITTED and rule in ended.stderr, f"user {user} may not, by {rule!r}: {ended}")
 
     def change(self, *words, node=1):
@@ -58,12 +47,16 @@ class Site(h.Cluster):
         check(ended.returncode == 0, f"{ended}")
         return json.loads(ended.stdout)["rules"]
 
-    def clear(self):
-        while self.rules(1):
-            self.change("remove", "1")
+
+@pytest.fixture
+def site(start_cluster):
+    h.require_root("to be two other users")
+    made = start_cluster(len(NODES), kind=RulesCluster)
+    made.open_to_users()
+    return made
 
 
-def people_change_rules(site):
+def test_people_change_rules(site):
     check("no rules" in site.lockctl(1, "rules").stdout, "at first there are none")
     tried = site.lockctl(1, "rules", "add", "deny", "everyone", "lock", "*", "--dry-run")
     check(tried.returncode == 0 and tried.stdout.startswith("possible") and not site.rules(1), f"only tried: {tried}")
@@ -78,13 +71,13 @@ def people_change_rules(site):
     for words, why in ((("remove", "3"), "there are 2 rules"), (("remove", "1", "--from", "1"), "changed since version 1")):
         ended = site.lockctl(1, "rules", *words)
         check(ended.returncode == REFUSED and why in ended.stderr, f"{why}: {ended}")
-    ended = site.ask(ALICE, 1, "rules", "remove", "2")
+    ended = site.ask_as(ALICE, 1, "rules", "remove", "2")
     check(ended.returncode == REFUSED and "only root" in ended.stderr, f"{ended}")
     check("rule 1 was removed by root on node 1" in site.change("remove", "1") + site.lockctl(1, "members").stdout, "told")
     check([rule["who"] for rule in site.rules(2)] == [f"user:{ALICE}"], "the other rule stays")
 
 
-def rules_hold_for_all_that_has_a_name(site):
+def test_rules_hold_for_all_that_has_a_name(site):
     site.change("add", "deny", f"user:{ALICE}", "everything", "web/*")
     rule = f"rule 1 denies it: deny user:{ALICE} everything web/*"
     for node in NODES:
@@ -107,7 +100,7 @@ def rules_hold_for_all_that_has_a_name(site):
     check(site.counter(1, "requests_denied") > 0, "refusals are counted")
 
 
-def a_rule_comes_while_a_program_works(site):
+def test_a_rule_comes_while_a_program_works(site):
     """What it holds it keeps. What it uses again and again, so that its daemon lends it, it does not get again."""
     lines = ("import ringlock, sys", "client = ringlock.Client(sys.argv[1])", "kept = client.lock('kept').acquire()",
              "turns = 0",
@@ -131,23 +124,3 @@ def a_rule_comes_while_a_program_works(site):
     finally:
         program.kill()
         program.wait()
-
-
-TESTS = (people_change_rules, rules_hold_for_all_that_has_a_name, a_rule_comes_while_a_program_works)
-
-
-def main(names):
-    if os.geteuid() != 0:
-        print("NOT RUN: needs root, to be two other users")
-        return
-    with Site() as site:
-        for test in TESTS:
-            if names and test.__name__ not in names:
-                continue
-            test(site)
-            site.clear()
-            print(f"PASSED {test.__name__}", flush=True)
-
-
-if __name__ == "__main__":
-    main(sys.argv[1:])

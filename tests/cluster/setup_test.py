@@ -1,8 +1,4 @@
-#!/usr/bin/env python3
-"""From nothing to the first lock by `lockctl setup`, the files of agents, and what systemd hears of the daemon.
-
-  setup_test.py [TEST...]      the programs are those of RINGLOCK_BUILD, else of build/
-"""
+"""From nothing to the first lock by `lockctl setup`, the files of agents, and what systemd hears of the daemon."""
 
 import json
 import os
@@ -13,34 +9,27 @@ import subprocess
 import tempfile
 import time
 
-import bad_input_harness as h
-from bad_input_harness import check
+import harness as h
+from harness import AGENT, check
 
 EX_USAGE, EX_CANNOT_CREATE, EX_CONFIG = 64, 73, 78
-AGENT = os.path.join(h.BUILD, "lockd", "lockd-agent")
 
 
 def setup(*words, **options):
     return h.run(h.LOCKCTL, "setup", *words, stdin=subprocess.DEVNULL, **options)
 
 
-class Daemon:
+class Daemon(h.Daemon):
     """A lockd of a folder that `lockctl setup` has filled."""
 
     def __init__(self, folder, **environment):
         self.folder = folder
-        self.log = os.path.join(folder, "log")
-        with open(self.log, "wb") as log:
-            self.process = subprocess.Popen([h.LOCKD, "--config", os.path.join(folder, "lockd.toml")], stdin=subprocess.DEVNULL,
-                                            stdout=log, stderr=log, env={**os.environ, **environment})
+        super().__init__([h.LOCKD, "--config", os.path.join(folder, "lockd.toml")], os.path.join(folder, "log"),
+                         env={**os.environ, **environment})
 
-    def __enter__(self):
-        return self
-
-    def __exit__(self, *_):
-        self.process.terminate()
+    def end(self):
         # It may not have begun to listen to signals.
-        check(self.process.wait(timeout=h.DEADLINE) in (0, -signal.SIGTERM), "a clean end")
+        check(self.stop() in (0, -signal.SIGTERM), "a clean end")
 
     def lockctl(self, *words):
         return h.run(h.LOCKCTL, "--socket", os.path.join(self.folder, "lockd.sock"), *words)
@@ -51,7 +40,7 @@ def free_host():
     return f"127.{os.getpid() % 250 + 1}.{os.getpid() // 250 % 250 + 1}"
 
 
-def alone():
+def test_alone():
     with tempfile.TemporaryDirectory(prefix="ringlock-") as parent:
         folder = os.path.join(parent, "node")
         made = setup("--alone", "--folder", folder)
@@ -65,7 +54,7 @@ def alone():
             check(first.stdout == "it works\n", f"{first}")
 
 
-def three_machines_and_one_more():
+def test_three_machines_and_one_more():
     with tempfile.TemporaryDirectory(prefix="ringlock-") as parent:
         hosts = [f"{free_host()}.{number}" for number in (1, 2, 3, 4)]
         folders = [os.path.join(parent, str(number)) for number in (1, 2, 3, 4)]
@@ -86,7 +75,7 @@ def three_machines_and_one_more():
                 check(fourth.lockctl("ready", "--wait", "1m").returncode == 0, "the fourth grants locks")
 
 
-def mistakes():
+def test_mistakes():
     with tempfile.TemporaryDirectory(prefix="ringlock-") as parent:
         folder = os.path.join(parent, "node")
         cases = [
@@ -126,7 +115,7 @@ def mode(*path):
     return os.stat(os.path.join(*path)).st_mode & 0o777
 
 
-def an_agent_gets_its_file():
+def test_an_agent_gets_its_file():
     with tempfile.TemporaryDirectory(prefix="ringlock-") as parent:
         node, machine, config = (os.path.join(parent, name) for name in ("node", "machine", "node/lockd.toml"))
         hosts = [f"{free_host()}.{number}" for number in (11, 12)]
@@ -172,7 +161,7 @@ def an_agent_gets_its_file():
         check('name = "db8"' in read(machine, "agent.toml"), "only if it was meant")
 
 
-def members_share_the_authority():
+def test_members_share_the_authority():
     with tempfile.TemporaryDirectory(prefix="ringlock-") as parent:
         hosts = [f"{free_host()}.{number}" for number in (21, 22, 23)]
         first, second, third = (os.path.join(parent, number) for number in "123")
@@ -188,7 +177,7 @@ def members_share_the_authority():
         check("--force" in again, f"it is not replaced by mistake: {again}")
 
 
-def a_configuration_that_somebody_else_writes_stays():
+def test_a_configuration_that_somebody_else_writes_stays():
     with tempfile.TemporaryDirectory(prefix="ringlock-") as parent:
         for name, change in (
                 ("link", lambda path: (os.rename(path, path + ".kept"), os.symlink("lockd.toml.kept", path))),
@@ -204,7 +193,7 @@ def a_configuration_that_somebody_else_writes_stays():
             check((read(config), os.path.islink(config)) == before, f"{name}: unchanged")
 
 
-def mistakes_with_agents():
+def test_mistakes_with_agents():
     with tempfile.TemporaryDirectory(prefix="ringlock-") as parent:
         node, nowhere = os.path.join(parent, "node"), os.path.join(parent, "nowhere")
         check(setup("--alone", "--folder", node).returncode == 0, "setup")
@@ -230,7 +219,7 @@ def mistakes_with_agents():
         check("for members" in answer, f"an agent signs nothing: {answer}")
 
 
-def what_systemd_hears():
+def test_what_systemd_hears():
     with tempfile.TemporaryDirectory(prefix="ringlock-") as parent, \
             socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
         folder = os.path.join(parent, "node")
@@ -248,7 +237,7 @@ def what_systemd_hears():
         with Daemon(folder, NOTIFY_SOCKET=address, WATCHDOG_USEC="200000") as daemon:
             hear("READY=1")
             hear("WATCHDOG=1", "STATUS=locks are granted; 1 votes here, 1 needed")
-            daemon.process.send_signal(signal.SIGHUP)
+            daemon.send_signal(signal.SIGHUP)
             hear("RELOADING=1")
             hear("READY=1")
         hear("STOPPING=1")
@@ -279,7 +268,7 @@ def import_corosync(*words, code=0):
     return ended
 
 
-def a_cluster_of_corosync_is_taken_over():
+def test_a_cluster_of_corosync_is_taken_over():
     with tempfile.TemporaryDirectory(prefix="ringlock-") as parent:
         old, new, folder = (os.path.join(parent, name) for name in ("corosync.conf", "new.toml", "node"))
         write(old, COROSYNC.format(free_host()))
@@ -304,7 +293,7 @@ def a_cluster_of_corosync_is_taken_over():
             check(said in ended.stderr and ended.stderr.count("\n") == 1 and not os.path.exists(fresh), f"{text}: {ended}")
 
 
-def the_default_file():
+def test_the_default_file():
     """Without --config it is /etc/lockd/lockd.toml. Nothing there is touched, whatever it is."""
     if os.path.exists("/etc/lockd/lockd.toml"):
         return
@@ -312,8 +301,3 @@ def the_default_file():
         ended = h.run(h.LOCKD, *words)
         check(ended.returncode == EX_CONFIG and "/etc/lockd/lockd.toml: is missing; run \"lockctl setup\"" in ended.stderr,
               f"{words}: {ended}")
-
-
-h.main([alone, three_machines_and_one_more, mistakes, an_agent_gets_its_file, members_share_the_authority,
-        a_configuration_that_somebody_else_writes_stays, mistakes_with_agents, what_systemd_hears,
-        a_cluster_of_corosync_is_taken_over, the_default_file])

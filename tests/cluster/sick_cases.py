@@ -3,8 +3,8 @@ cluster of five nodes in which nodes 4 and 5 lose 90 % of their datagrams. The t
 
 import itertools
 
-from sick_runs import Case  # It makes the modules of tools/drill visible, so it comes first.
 import sick_faults as f
+from sick_runs import Case
 
 # Node 1 is the representative of the ring.
 PLACES = ((3, (1,)), (3, (3,)), (5, (1,)), (5, (4, 5)))

@@ -8,15 +8,11 @@ import re
 import subprocess
 import threading
 
-from nodes import Failure
+from harness import Unavailable, call
 
 NETWORKS = (1, 2)
 LARGE_BYTES = 600
 CGROUPS = "/sys/fs/cgroup"
-
-
-class Unavailable(Exception):
-    """This machine cannot produce the fault."""
 
 
 def host(node, network=1):
@@ -90,7 +86,7 @@ def killed(cluster, sick):
         cluster.kill(node)
     yield
     for node in sick:
-        cluster.start(node)
+        cluster.spawn(node)
 
 
 def write(folder, name, value):
@@ -135,7 +131,7 @@ def cpu_quota(quota_ms, period_ms):
     def during(cluster, sick):
         with contextlib.ExitStack() as stack:
             for node in sick:
-                stack.enter_context(limited(cluster.processes[node].pid, quota_ms, period_ms))
+                stack.enter_context(limited(cluster.pid(node), quota_ms, period_ms))
             yield
     return during
 
@@ -143,9 +139,7 @@ def cpu_quota(quota_ms, period_ms):
 # ---- Networks ----
 
 def nft(commands):
-    ended = subprocess.run(["nft", "-f", "-"], input=commands, capture_output=True, text=True, check=False)
-    if ended.returncode != 0:
-        raise Failure(f"nft refused the rules: {ended.stderr}")
+    call("nft", "-f", "-", input=commands)
 
 
 tables = itertools.count(1)
@@ -206,9 +200,9 @@ def delay(milliseconds):
     """All links are slow. The cluster must have the relay."""
     @contextlib.contextmanager
     def during(cluster, _sick):
-        cluster.set_links(f"delay_ms={milliseconds}")
+        cluster.relay.ask(f"set * * delay_ms={milliseconds}")
         yield
-        cluster.heal()
+        cluster.relay.ask("reset")
     return during
 
 
@@ -227,7 +221,7 @@ def large_messages(cluster, _sick):
             for node, sender in [*senders.items()]:
                 if sender is None or sender.poll() is not None:  # A sick node can end the sessions of its programs.
                     sender = senders[node] = subprocess.Popen(
-                        [cluster.lockctl(), "--socket", cluster.address(node), "evs", "send", "large"],
+                        [cluster.programs.lockctl, "--socket", cluster.socket(node), "evs", "send", "large"],
                         stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, bufsize=0)
                     os.set_blocking(sender.stdin.fileno(), False)
                 with contextlib.suppress(BrokenPipeError):
@@ -236,7 +230,7 @@ def large_messages(cluster, _sick):
             sender.kill()
             sender.wait()
 
-    senders = dict.fromkeys(cluster.ids)
+    senders = dict.fromkeys(cluster.nodes)
     return in_background(send)
 
 
@@ -248,6 +242,6 @@ def full_load(cluster, _sick):
 
     def load(over):
         while not over.is_set():
-            subprocess.run([program, str(LOAD_CLIENTS), "fresh", str(LOAD_SECONDS), "1", "1", *map(cluster.address, cluster.ids)],
-                           stdout=subprocess.DEVNULL, check=True)
+            subprocess.run([program, str(LOAD_CLIENTS), "fresh", str(LOAD_SECONDS), "1", "1",
+                            *map(cluster.socket, cluster.nodes)], stdout=subprocess.DEVNULL, check=True)
     return in_background(load)

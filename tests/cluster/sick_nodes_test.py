@@ -1,17 +1,14 @@
-#!/usr/bin/env python3
 """Sick nodes do not separate the healthy ones or cost their programs a lock, and they come back when they are well.
-tests/bench/sick_nodes runs all cases, and also measures how long locks are granted.
-
-The test ends with 77, and says why, if there is no nft or no network namespace."""
+tests/bench/sick_nodes runs all cases, and also measures how long locks are granted. It needs nft and network namespaces."""
 
 import shutil
-import sys
 
-from bad_input_harness import BUILD
+import pytest
+
+from harness import BUILD, Unavailable
 from sick_cases import CASES
-from sick_runs import Unavailable, enter, run_all
+from sick_runs import run_all
 
-SKIPPED = 77
 SECONDS = 10
 JOBS = 3
 SELECTION = (
@@ -34,23 +31,17 @@ def problems_of(run):
     return run.outcome.broken(run.case) + ([] if had_effect else ["the fault had no effect, so the case tests nothing"])
 
 
-def main():
-    try:
-        enter()
-    except Unavailable as reason:
-        print(f"skipped: {reason}")
-        return SKIPPED
-    failed = False
-    for run in run_all([CASES[name] for name in SELECTION], [BUILD], SECONDS, JOBS):
-        if problems := problems_of(run):
-            failed = True
-            print(f"FAILED {run.case.name}: {'; '.join(problems)}. The logs are in {run.folder}. To repeat it:\n"
-                  f"  tests/bench/sick_nodes --build {BUILD} --seconds {SECONDS} {run.case.name}", flush=True)
-        else:
-            print(f"ok {run.case.name}", flush=True)
-            shutil.rmtree(run.folder)
-    return int(failed)
+@pytest.fixture(scope="module")
+def runs(request):
+    """The Run of each case that pytest has selected. They run side by side, because each mostly waits."""
+    names = [item.callspec.params["name"] for item in request.session.items if item.module is request.module]
+    return dict(zip(names, list(run_all([CASES[name] for name in names], [BUILD], SECONDS, JOBS))))
 
 
-if __name__ == "__main__":
-    sys.exit(main())
+@pytest.mark.parametrize("name", SELECTION)
+def test_healthy_nodes_go_on(runs, name):
+    run = runs[name]
+    if isinstance(run.outcome, Unavailable):
+        raise run.outcome
+    assert not problems_of(run), f"The logs are in {run.folder}."
+    shutil.rmtree(run.folder)

@@ -3,32 +3,23 @@ process and a network namespace of its own. The cases are in sick_cases.py, and 
 
 import concurrent.futures
 import contextlib
-import ctypes
 import dataclasses
 import multiprocessing
 import os
 import re
-import shutil
 import subprocess
-import sys
-import tempfile
 import time
 import typing
-import uuid
 
-from bad_input_harness import ROOT
+import harness as h
+from harness import Unavailable, check, wait_until
+from sick_faults import host, no_fault
 
-sys.path.append(os.path.join(ROOT, "tools", "drill"))
-
-import interfaces  # noqa: E402
-from nodes import START_SECONDS, Failure, wait_until  # noqa: E402
-from probe import Service, probing, worst_service  # noqa: E402
-from ringlock_locks import Locks  # noqa: E402
-from ringlock_nodes import RinglockNodes  # noqa: E402
-from sick_faults import Unavailable, host, no_fault  # noqa: E402
+from nodes import Failure
+from probe import Service, probing, worst_service
+from ringlock_locks import Locks
 
 PORT = 5500
-CLONE_NEWNET = 0x40000000
 NICENESS = -5  # The programs that measure run before others, and the daemons before them.
 RETURN_SECONDS = 30  # A node that keeps relapsing is promised to be back after 11 s.
 
@@ -71,57 +62,49 @@ class Outcome(typing.NamedTuple):
             (case.is_all_healthy() and self.rings, "the ring changed although no node was sick")) if is_broken]
 
 
-class Cluster(RinglockNodes):
+class SickCluster(h.Cluster):
     """The daemons of a case. They keep no rights, so each grant needs the ring."""
 
-    preferred = True
-
-    def __init__(self, build, folder, case):
-        super().__init__(build, folder, case.nodes, "default", 1)
+    def __init__(self, build, case):
+        super().__init__(case.nodes, {"locks": {"keep_rights": False}, "network": {"busy_polling": case.busy_polling}},
+                         relayed=case.relayed, build=build)
         self.case = case
 
-    def lockctl(self):
-        return os.path.join(self.build, "tools", "lockctl")
+    def set_up(self):
+        super().set_up()
+        if self.case.two_networks:
+            self.add_second_network()
+        wait_until(self.is_whole, "a ring of all nodes")
+
+    def endpoint(self, node):
+        return host(node), PORT
+
+    def entry(self, node, seen_by):
+        return {**super().entry(node, seen_by), "witness": node in self.case.witnesses}
+
+    def write(self, node, listed, votes=None):
+        super().write(node, listed, votes or self.case.votes)
+        if timeout := self.case.token_timeouts_ms.get(node):
+            self.configure(node, {"timing": {"token_timeout_ms": timeout}})
 
     def new_client(self, node):
-        return Locks(self.build, self.address(node))
-
-    def prepare(self):
-        subprocess.run([self.lockctl(), "keygen", os.path.join(self.folder, "key")], check=True)
-        own = {node: f"{host(node)}:{PORT}" for node in self.ids}
-        if self.case.relayed:
-            self.start_relay(own)
-        cluster = uuid.uuid4()
-        for node in self.ids:
-            peers = "".join(self.entry(peer, self.relay.links[node, peer] if self.relay and peer != node else own[peer])
-                            for peer in self.ids)
-            timeout = self.case.token_timeouts_ms.get(node)
-            with open(self.config(node), "w", encoding="utf-8") as file:
-                file.write(f'node_id = {node}\nkey_file = "key"\nstate_dir = "{node}.state"\nsocket = "{node}.sock"\n'
-                           f'[cluster]\nname = "sick"\nuuid = "{cluster}"\n{peers}[locks]\nkeep_rights = false\n'
-                           f"[network]\nbusy_polling = {str(self.case.busy_polling).lower()}\n" +
-                           (f"[timing]\ntoken_timeout_ms = {timeout}\n" if timeout else ""))
-            subprocess.run([self.lockd(), "init", "--fresh", "--config", self.config(node)], check=True, capture_output=True)
-
-    def entry(self, node, address):
-        return (f'[[node]]\nid = {node}\naddresses = ["{address}"]\nvotes = {self.case.votes.get(node, 1)}\n'
-                f"witness = {str(node in self.case.witnesses).lower()}\n")
+        return Locks(self.build, self.socket(node))
 
     def add_second_network(self):
-        for node in self.ids:
+        for node in self.nodes:
             addresses = [f"{host(node, network)}:{PORT}" for network in (1, 2)]
             wait_until(lambda: self.is_whole() and self.ask(node, "members", "set-addresses", str(node), *addresses) is not None,
                        f"the change of the addresses of node {node}")
 
     def rings(self, node):
         """The members of each regular configuration that this node has installed."""
-        with open(os.path.join(self.folder, f"{node}.log"), encoding="utf-8", errors="replace") as log:
-            return [set(map(int, re.findall(r"\d+", members)))
-                    for members in re.findall(r'ring formed.* members="?([\d, ]+)', log.read())]
+        return [set(map(int, re.findall(r"\d+", members)))
+                for members in re.findall(r'ring formed.* members="?([\d, ]+)', self.log(node))]
 
     def is_whole(self):
-        self.check_alive()
-        return all(self.rings(node)[-1:] == [set(self.ids)] for node in self.ids) and self.all_serve()
+        for node, daemon in self.daemons.items():
+            check(daemon.is_running(), f"node {node} has exited with {daemon.returncode}")
+        return all(self.rings(node)[-1:] == [set(self.nodes)] for node in self.nodes) and all(map(self.serves, self.nodes))
 
     def seconds_until_whole(self):
         began = time.monotonic()
@@ -132,26 +115,17 @@ class Cluster(RinglockNodes):
         return time.monotonic() - began
 
     def save_ring_logs(self):
-        for node in filter(self.runs, self.ids):
-            with open(os.path.join(self.folder, f"{node}.ring-log"), "wb") as file:
-                subprocess.run([self.lockctl(), "--socket", self.address(node), "ring-log"], stdout=file, stderr=file,
-                               check=False, timeout=START_SECONDS)
+        for node in self.nodes:
+            with open(self.path(f"{node}.ring-log"), "w", encoding="utf-8") as file:
+                answer = self.lockctl(node, "ring-log")
+                file.write(answer.stdout + answer.stderr)
 
 
-@contextlib.contextmanager
-def started(build, folder, case):
-    """The cluster of a case, with all nodes in one ring."""
-    with Cluster(build, folder, case) as cluster:
-        if case.two_networks:
-            cluster.add_second_network()
-        wait_until(cluster.is_whole, "a ring of all nodes")
-        yield cluster
-
-
-def measure(build, folder, case, seconds):
+def measure(cluster, seconds):
     """The outcome for the healthy nodes. If several sets can be called healthy, it is that of the best one."""
+    case = cluster.case
     watched = {node for healthy in case.healthy_sets() for node in healthy}
-    with started(build, folder, case) as cluster, probing(watched - set(case.witnesses), cluster.new_client) as probes:
+    with probing(watched - set(case.witnesses), cluster.new_client) as probes:
         before = {node: len(cluster.rings(node)) for node in watched}
         with case.fault(cluster, case.sick):
             began = time.monotonic()
@@ -170,28 +144,18 @@ def measure(build, folder, case, seconds):
     return min(map(outcome, case.healthy_sets()), key=lambda one: (one.lost, one.splits, -one.granting.share))
 
 
-def enter():
-    """Starts this program again in a namespace. Raises Unavailable if the machine lacks something."""
+def prepare_process():
+    """Raises the priority of this program. Raises Unavailable if the machine lacks nft."""
     os.environ["PATH"] += ":/usr/sbin:/sbin"
-    if shutil.which("nft") is None:
-        raise Unavailable("there is no nft in PATH; install the package nftables")
-    if not interfaces.enter():
-        raise Unavailable("this user cannot create network namespaces; run it as root")
+    h.require_programs("nft", remedy="install the package nftables")
     with contextlib.suppress(PermissionError):
         os.setpriority(os.PRIO_PROCESS, 0, NICENESS)
-
-
-def enter_new_network():
-    """Moves this process into an empty network namespace."""
-    if ctypes.CDLL(None, use_errno=True).unshare(CLONE_NEWNET) != 0:
-        raise OSError(ctypes.get_errno(), "cannot create a network namespace")
-    interfaces.call("ip", "link", "set", "lo", "up")
 
 
 class Run(typing.NamedTuple):
     case: Case
     build: str
-    folder: str  # It has the logs and the output of `lockctl ring-log`. The caller removes it.
+    folder: str | None  # It has the logs and the output of `lockctl ring-log`. The caller removes it.
     outcome: Outcome | Exception
 
 
@@ -200,12 +164,14 @@ _planned = []  # The workers inherit it, because a fault is a closure and cannot
 
 def _work(number, seconds):
     case, build = _planned[number]
-    folder = tempfile.mkdtemp(prefix="ringlock-sick-")
+    cluster = SickCluster(build, case)
+    cluster.keep = True
     try:
-        enter_new_network()
-        return folder, measure(build, folder, case, seconds)
-    except (Failure, Unavailable, OSError, subprocess.SubprocessError) as error:
-        return folder, error
+        prepare_process()
+        with h.own_namespace(), cluster:
+            return cluster.parent, measure(cluster, seconds)
+    except (AssertionError, Failure, Unavailable, OSError, subprocess.SubprocessError) as error:
+        return cluster.parent, error
 
 
 def run_all(cases, builds, seconds, jobs):

@@ -1,18 +1,17 @@
-#!/usr/bin/env python3
-"""Three real daemons, of which node 2 has a disk that stops answering (docs/operating.md, "Slow disks").
-
-  slow_disk_test.py [TEST...]        the programs are those of RINGLOCK_BUILD, else of build/
-"""
+"""Three real daemons, of which node 2 has a disk that stops answering (docs/operating.md, "Slow disks")."""
 
 import contextlib
 import os
 import socket
-import tempfile
 
-import bad_input_harness as h
-from bad_input_harness import check, wait_until
-from member_site import LEASE, Site
-from web_test import Web
+import pytest
+
+import client_protocol as wire
+import harness as h
+from harness import check, wait_until
+from judged_load import LEASE
+from member_site import Site
+from web_server import Web
 
 SHIM = os.path.join(h.ROOT, "tests", "cluster", "slow_sync.c")
 
@@ -33,24 +32,20 @@ class SlowSite(Site):
         finally:
             os.remove(self.path("slow"))
 
-    def await_log(self, node, *parts):
-        wait_until(lambda: any(all(part in line for part in parts) for line in self.log(node).splitlines()),
-                   f"node {node} logs {parts}")
+
+@pytest.fixture
+def cluster(start_cluster):
+    made = start_cluster(kind=SlowSite)
+    h.call("cc", "-shared", "-fPIC", "-o", made.path("slow_sync.so"), SHIM)
+    made.found([1, 2, 3])
+    return made
 
 
-@contextlib.contextmanager
-def three_nodes():
-    with tempfile.TemporaryDirectory(prefix="ringlock-") as folder, SlowSite(folder) as cluster:
-        cluster.done(h.run("cc", "-shared", "-fPIC", "-o", cluster.path("slow_sync.so"), SHIM))
-        cluster.found([1, 2, 3])
-        yield cluster
-
-
-def a_restart_waits_for_the_disk_and_costs_no_lock():
-    with three_nodes() as cluster, h.holder(cluster, 1, "job"), socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
+def test_a_restart_waits_for_the_disk_and_costs_no_lock(cluster):
+    with h.holder(cluster, 1, "job"), socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
         systemd.settimeout(h.DEADLINE)
         with h.holder(cluster, 3, "local job"), cluster.slow_disk():
-            cluster.processes[3].terminate()
+            cluster.daemons[3].terminate()
             cluster.await_log(3, "the stop waits for a slow disk", "node 2")
             systemd.bind(cluster.path("systemd"))
             heard = b""
@@ -59,30 +54,25 @@ def a_restart_waits_for_the_disk_and_costs_no_lock():
             wait_until(lambda: cluster.ask(2, "status")["counters"]["disk_sync_microseconds"] > LEASE * 1e6,
                        "the write has taken longer than a lease")
             check(cluster.grants(3), "the node serves its programs while it waits")
-        check(cluster.processes[3].wait(h.DEADLINE) == 0, "the daemon ends when the disk answers again")
-        cluster.start(3)
+        check(cluster.daemons[3].wait(h.DEADLINE) == 0, "the daemon ends when the disk answers again")
+        cluster.spawn(3)
         cluster.await_service([1, 2, 3])
 
 
-def a_second_signal_ends_the_wait_and_the_log_names_the_disk():
-    with three_nodes() as cluster, h.session(cluster, 1):
+def test_a_second_signal_ends_the_wait_and_the_log_names_the_disk(cluster):
+    with wire.session(cluster, 1):
         with cluster.slow_disk():
-            cluster.processes[3].terminate()
+            cluster.daemons[3].terminate()
             cluster.await_log(3, "the stop waits for a slow disk")
             cluster.stop(3)
             cluster.await_log(1, "no locks are granted or renewed until a slow disk answers", "node 2")
         cluster.await_service([1, 2])
 
 
-def an_idle_node_warns_of_its_slow_disk():
-    with three_nodes() as cluster, Web(cluster.socket(2)) as web:
+def test_an_idle_node_warns_of_its_slow_disk(cluster):
+    with Web(cluster.socket(2)) as web:
         with cluster.slow_disk():
             cluster.await_log(2, "the disk is slow", "2.state")
             wait_until(lambda: web.metric("disk_sync_seconds") > web.metric("lease_seconds") / 4, "the alert would fire")
             check(cluster.grants(2), "locks are granted meanwhile")
         cluster.await_log(2, "the disk is fast again")
-
-
-if __name__ == "__main__":
-    h.main([a_restart_waits_for_the_disk_and_costs_no_lock, a_second_signal_ends_the_wait_and_the_log_names_the_disk,
-            an_idle_node_warns_of_its_slow_disk])

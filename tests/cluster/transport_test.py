@@ -1,9 +1,5 @@
-#!/usr/bin/env python3
 """What three daemons talk by: another cipher and another transport than by default, and a key that they change while they run.
-Nobody leaves, and nobody loses a lock.
-
-  transport_test.py [transport | keys | TEST...]      the programs are those of RINGLOCK_BUILD, else of build/
-"""
+Nobody leaves, and nobody loses a lock."""
 
 import json
 import os
@@ -11,22 +7,13 @@ import shutil
 import signal
 import socket
 
-import bad_input_harness as h
-from bad_input_harness import check, wait_until
+import pytest
+
+import harness as h
+from harness import check, wait_until
+from sealed_datagrams import Sealer
 
 NODES = (1, 2, 3)
-
-
-def configure(cluster, nodes, line):
-    """These nodes are started anew with a further line in their [cluster]."""
-    for node in nodes:
-        cluster.tool("kill", cluster.folder, str(node))
-    for node in nodes:
-        with open(cluster.path(f"{node}.toml"), encoding="utf-8") as file:
-            text = file.read()
-        with open(cluster.path(f"{node}.toml"), "w", encoding="utf-8") as file:
-            file.write(text.replace("[cluster]\n", f"[cluster]\n{line}\n"))
-        cluster.tool("start", cluster.folder, str(node))
 
 
 def works(cluster):
@@ -36,33 +23,33 @@ def works(cluster):
         check(cluster.lockctl(node, "run", "x", "--", "true").returncode == 0, f"a lock at node {node}")
 
 
-def by_multicast():
-    with h.Cluster(3) as cluster:
-        port = cluster.addresses()[0][1] + 500
-        configure(cluster, NODES, f'multicast = "239.255.77.2:{port}"')
-        works(cluster)
-        for node in NODES:
-            check(cluster.counter(node, "datagrams_from_group") > 0, "multicast is heard")
-            check(cluster.counter(node, "datagrams_refused_forged") == 0, "and nothing else")
+def test_by_multicast(cluster):
+    port = cluster.endpoint(1)[1] + 500
+    cluster.restart_with({"cluster": {"multicast": f"239.255.77.2:{port}"}})
+    works(cluster)
+    for node in NODES:
+        check(cluster.counter(node, "datagrams_from_group") > 0, "multicast is heard")
+        check(cluster.counter(node, "datagrams_refused_forged") == 0, "and nothing else")
 
 
-def with_aes_256_gcm():
-    with h.Cluster(3) as cluster:
-        configure(cluster, NODES, 'cipher = "aes-256-gcm"')
-        works(cluster)
-        # A node that is told another cipher than the others says nothing that they understand.
-        refused = cluster.counter(1, "datagrams_refused_wrong_cipher")
-        stranger = h.Sealer(bytes(32), bytes(16), 3)
-        with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sender:
-            sender.sendto(stranger.seal(b"x"), cluster.addresses()[0])
-        wait_until(lambda: cluster.counter(1, "datagrams_refused_wrong_cipher") == refused + 1, "it is told apart")
+def test_with_aes_256_gcm(cluster):
+    cluster.restart_with({"cluster": {"cipher": "aes-256-gcm"}})
+    works(cluster)
+    # A node that is told another cipher than the others says nothing that they understand.
+    refused = cluster.counter(1, "datagrams_refused_wrong_cipher")
+    stranger = Sealer(bytes(32), bytes(16), 3)
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sender:
+        sender.sendto(stranger.seal(b"x"), cluster.endpoint(1))
+    wait_until(lambda: cluster.counter(1, "datagrams_refused_wrong_cipher") == refused + 1, "it is told apart")
 
 
-def with_a_node_that_names_the_usual_cipher():
+def test_with_a_node_that_names_the_usual_cipher(cluster):
     """The others go on to understand it, and it understands them, whatever they use with each other."""
-    with h.Cluster(3) as cluster, h.holder(cluster, 1, "held"):
+    with h.holder(cluster, 1, "held"):
         works(cluster)
-        configure(cluster, [3], 'cipher = "chacha20-poly1305"')
+        cluster.kill(3)
+        cluster.configure(3, {"cluster": {"cipher": "chacha20-poly1305"}})
+        cluster.start(3)
         works(cluster)
         check(cluster.counter(3, "datagrams_sealed_as_offered") == 0, "it uses what it names")
         for node in NODES:
@@ -76,11 +63,9 @@ def own_files(cluster):
     """Each node gets a key file of its own, as on machines of their own."""
     for node in NODES:
         shutil.copy2(cluster.path("key"), key_file(cluster, node))
-        text = cluster.configuration(node).replace('key_file = "key"', f'key_file = "{node}.key"')
-        with open(cluster.path(f"{node}.toml"), "w", encoding="utf-8") as file:
-            file.write(text)
-        cluster.tool("kill", cluster.folder, str(node))
-        cluster.tool("start", cluster.folder, str(node))
+        cluster.configure(node, {"key_file": f"{node}.key"})
+        cluster.kill(node)
+        cluster.start(node)
     cluster.check_well()
     wait_until(lambda: cluster.status(1)["votes"] == 3, "all are together again")
 
@@ -107,45 +92,42 @@ def used(cluster, node):
     return {seen["node"]: seen["key"] for seen in json.loads(answer.stdout)["nodes"]}
 
 
-def a_change_of_keys():
-    with h.Cluster(3) as cluster:
-        own_files(cluster)
-        with h.holder(cluster, 1, "precious"):
-            ring = cluster.status(1)["ring"]
-            check(keys(cluster, 1, "--add") == {"key_file": key_file(cluster, 1), "keys": [1, 2], "in_use": 1}, "added")
-            for node in NODES[1:]:
-                shutil.copy2(key_file(cluster, 1), key_file(cluster, node))
-            for node in NODES:
-                reread(cluster, node)
-            for step, node in enumerate(NODES):
-                check(keys(cluster, node, "--use", "2")["in_use"] == 2, "in use")
-                reread(cluster, node)
-                wanted = {other: 2 if other in NODES[:step + 1] else 1 for other in NODES}
-                for watcher in NODES:
-                    wait_until(lambda w=watcher: used(cluster, w) == wanted, f"node {watcher} hears {wanted}")
-            for node in NODES:
-                check(keys(cluster, node, "--remove", "1")["keys"] == [2], "removed")
-                reread(cluster, node)
-            check(h.run(h.LOCKCTL, "--socket", cluster.socket(2), "run", "another", "--", "true").returncode == 0, "a lock")
-            for node in NODES:
-                check(cluster.status(node)["ring"] == ring, "no configuration has changed")
-                check(cluster.counter(node, "key_in_use") == 2, "the key in use is part of the status")
-                check(cluster.counter(node, "datagrams_refused_wrong_key_id") == 0, "no datagram was refused")
-        text = cluster.lockctl(1, "keys").stdout
-        check(text.splitlines() == ["NODE          KEY", "1 (this one)  2", "2             2", "3             2"], text)
+@pytest.mark.keys
+def test_a_change_of_keys(cluster):
+    own_files(cluster)
+    with h.holder(cluster, 1, "precious"):
+        ring = cluster.status(1)["ring"]
+        check(keys(cluster, 1, "--add") == {"key_file": key_file(cluster, 1), "keys": [1, 2], "in_use": 1}, "added")
+        for node in NODES[1:]:
+            shutil.copy2(key_file(cluster, 1), key_file(cluster, node))
+        for node in NODES:
+            reread(cluster, node)
+        for step, node in enumerate(NODES):
+            check(keys(cluster, node, "--use", "2")["in_use"] == 2, "in use")
+            reread(cluster, node)
+            wanted = {other: 2 if other in NODES[:step + 1] else 1 for other in NODES}
+            for watcher in NODES:
+                wait_until(lambda w=watcher: used(cluster, w) == wanted, f"node {watcher} hears {wanted}")
+        for node in NODES:
+            check(keys(cluster, node, "--remove", "1")["keys"] == [2], "removed")
+            reread(cluster, node)
+        check(h.run(h.LOCKCTL, "--socket", cluster.socket(2), "run", "another", "--", "true").returncode == 0, "a lock")
+        for node in NODES:
+            check(cluster.status(node)["ring"] == ring, "no configuration has changed")
+            check(cluster.counter(node, "key_in_use") == 2, "the key in use is part of the status")
+            check(cluster.counter(node, "datagrams_refused_wrong_key_id") == 0, "no datagram was refused")
+    text = cluster.lockctl(1, "keys").stdout
+    check(text.splitlines() == ["NODE          KEY", "1 (this one)  2", "2             2", "3             2"], text)
 
 
-def a_file_that_is_broken():
+@pytest.mark.keys
+def test_a_file_that_is_broken(start_cluster):
     """The daemon says what is wrong, and keeps the keys it has."""
-    with h.Cluster(1) as cluster:
-        with open(cluster.path("key"), "wb") as file:
-            file.write(b"ringlock keys\nuse 1\nkey 1 broken\n")
-        os.kill(cluster.pid(1), signal.SIGHUP)
-        wait_until(lambda: "keys not reread" in cluster.log(1), "it complains")
-        check("line 3 needs 64 hexadecimal digits" in cluster.log(1), "with the line")
-        os.kill(cluster.pid(1), signal.SIGHUP)
-        cluster.check_well()
-
-
-h.main({"transport": [by_multicast, with_aes_256_gcm, with_a_node_that_names_the_usual_cipher],
-        "keys": [a_change_of_keys, a_file_that_is_broken]})
+    cluster = start_cluster(1)
+    with open(cluster.path("key"), "wb") as file:
+        file.write(b"ringlock keys\nuse 1\nkey 1 broken\n")
+    os.kill(cluster.pid(1), signal.SIGHUP)
+    wait_until(lambda: "keys not reread" in cluster.log(1), "it complains")
+    check("line 3 needs 64 hexadecimal digits" in cluster.log(1), "with the line")
+    os.kill(cluster.pid(1), signal.SIGHUP)
+    cluster.check_well()

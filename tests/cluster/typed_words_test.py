@@ -1,10 +1,6 @@
-#!/usr/bin/env python3
 """lockctl does what was typed, against real daemons: commands and texts arrive as they are, a full daemon is waited for like a
 lock, and a time-out says what was missing. The Tab key completes it in bash, zsh and fish, also where a name of a lock has what
-a shell would take for more than text.
-
-  typed_words_test.py [words | completion | TEST...]      the programs are those of RINGLOCK_BUILD, else of build/
-"""
+a shell would take for more than text."""
 
 import contextlib
 import json
@@ -16,8 +12,11 @@ import signal
 import subprocess
 import time
 
-import bad_input_harness as h
-from bad_input_harness import LOCKCTL, ROOT, Background, check, wait_until
+import pytest
+
+import client_protocol as wire
+import harness as h
+from harness import LOCKCTL, ROOT, Background, check, wait_until
 
 SESSIONS_OF_A_USER = 256
 
@@ -25,42 +24,42 @@ SESSIONS_OF_A_USER = 256
 ODD_WORDS = [b"-s", b"--version", b"--help", b"--json", b"[a,b]", b"[]", b"{}", b"%%", b"", b"--", b"\xff\xfe", b"a\nb", b"*"]
 
 
-def commands_arrive_as_typed():
-    with h.Cluster(1) as cluster:
-        command = ["sh", "-c", 'printf "%s|" "$LOCK_MODE" "$@"', "sh"]
-        wanted = b"|".join([b"EX", *ODD_WORDS, b""])
-        for dashes in ([], ["--"]):
-            ended = subprocess.run([LOCKCTL, "--socket", cluster.socket(1), "run", "job", *dashes, *command, *ODD_WORDS],
-                                   capture_output=True, check=False, timeout=h.DEADLINE)
-            check(ended.returncode == 0 and ended.stdout == wanted, f"{dashes}: {ended}")
-        shown = cluster.lockctl(1, "run", "job", "--", LOCKCTL, "--version")
-        check(shown.stdout.startswith("lockctl "), f"the version of the command: {shown}")
-        for name, why in (([], "no NAME"), ([""], "must not be empty")):
-            ended = cluster.lockctl(1, "run", *name, "--", "touch", cluster.path("ran"))
-            check(ended.returncode == 64 and why in ended.stderr, f"no name: {ended}")
-        check(not os.path.exists(cluster.path("ran")), "and nothing was run")
+def test_commands_arrive_as_typed(start_cluster):
+    cluster = start_cluster(1)
+    command = ["sh", "-c", 'printf "%s|" "$LOCK_MODE" "$@"', "sh"]
+    wanted = b"|".join([b"EX", *ODD_WORDS, b""])
+    for dashes in ([], ["--"]):
+        ended = subprocess.run([LOCKCTL, "--socket", cluster.socket(1), "run", "job", *dashes, *command, *ODD_WORDS],
+                               capture_output=True, check=False, timeout=h.DEADLINE)
+        check(ended.returncode == 0 and ended.stdout == wanted, f"{dashes}: {ended}")
+    shown = cluster.lockctl(1, "run", "job", "--", LOCKCTL, "--version")
+    check(shown.stdout.startswith("lockctl "), f"the version of the command: {shown}")
+    for name, why in (([], "no NAME"), ([""], "must not be empty")):
+        ended = cluster.lockctl(1, "run", *name, "--", "touch", cluster.path("ran"))
+        check(ended.returncode == 64 and why in ended.stderr, f"no name: {ended}")
+    check(not os.path.exists(cluster.path("ran")), "and nothing was run")
 
 
-def texts_arrive_as_typed():
-    with h.Cluster(1) as cluster:
-        for name in ("[a,b]", "[]", "{}", "-s", "--"):
-            ended = cluster.lockctl(1, "run", f"--name={name}", "--", "sh", "-c", 'printf %s "$LOCK_NAME"')
-            check(ended.stdout == name, f"{name}: {ended}")
-            shown = json.loads(cluster.lockctl(1, "--json", "show", "--", name).stdout)
-            check(shown["name"] == name, shown)
-        messages = ["[a,b]", "{}", "", "-m"]
-        with subprocess.Popen([LOCKCTL, "--json", "--socket", cluster.socket(1), "evs", "join", "-c", str(len(messages)),
-                               "--", "[a,b]"], stdout=subprocess.PIPE, text=True) as joined:
-            try:
-                check("configuration" in joined.stdout.readline(), "it has joined")
-                words = [word for message in messages for word in ("-m", message)]
-                wait_until(lambda: cluster.counter(1, "evs_instances") >= 1, "the daemon knows the member")
-                sent = cluster.lockctl(1, "evs", "send", "[a,b]", *words)
-                check(sent.returncode == 0, sent)
-                got = [json.loads(line) for line in joined.stdout]
-            finally:
-                joined.kill()
-        check([event["message"] for event in got if "message" in event] == messages, got)
+def test_texts_arrive_as_typed(start_cluster):
+    cluster = start_cluster(1)
+    for name in ("[a,b]", "[]", "{}", "-s", "--"):
+        ended = cluster.lockctl(1, "run", f"--name={name}", "--", "sh", "-c", 'printf %s "$LOCK_NAME"')
+        check(ended.stdout == name, f"{name}: {ended}")
+        shown = json.loads(cluster.lockctl(1, "--json", "show", "--", name).stdout)
+        check(shown["name"] == name, shown)
+    messages = ["[a,b]", "{}", "", "-m"]
+    with subprocess.Popen([LOCKCTL, "--json", "--socket", cluster.socket(1), "evs", "join", "-c", str(len(messages)),
+                           "--", "[a,b]"], stdout=subprocess.PIPE, text=True) as joined:
+        try:
+            check("configuration" in joined.stdout.readline(), "it has joined")
+            words = [word for message in messages for word in ("-m", message)]
+            wait_until(lambda: cluster.counter(1, "evs_instances") >= 1, "the daemon knows the member")
+            sent = cluster.lockctl(1, "evs", "send", "[a,b]", *words)
+            check(sent.returncode == 0, sent)
+            got = [json.loads(line) for line in joined.stdout]
+        finally:
+            joined.kill()
+    check([event["message"] for event in got if "message" in event] == messages, got)
 
 
 @contextlib.contextmanager
@@ -69,7 +68,7 @@ def full(cluster):
     sessions = []
     try:
         while len(sessions) < SESSIONS_OF_A_USER:
-            sessions.append(h.session(cluster, 1))
+            sessions.append(wire.session(cluster, 1))
         yield sessions
     finally:
         for session in sessions:
@@ -82,12 +81,13 @@ def stays_alive(sessions, until):
     while not until():
         check(time.monotonic() < end, "deadline")
         for session in sessions:
-            session.send(h.frame(h.KEEPALIVE, bytes(8) + h.STAMP))
+            session.send(wire.frame(wire.KEEPALIVE, bytes(8) + wire.STAMP))
         time.sleep(0.05)
 
 
-def a_full_daemon_is_waited_for():
-    with h.Cluster(1) as cluster, full(cluster) as sessions:
+def test_a_full_daemon_is_waited_for(start_cluster):
+    cluster = start_cluster(1)
+    with full(cluster) as sessions:
         for arguments in (["run", "job", "-n", "--", "true"], ["run", "job", "--wait", "0", "--", "true"],
                           ["run", "job", "--wait", "200ms", "--", "true"]):
             ended = cluster.lockctl(1, *arguments)
@@ -115,18 +115,16 @@ def a_full_daemon_is_waited_for():
                 finally:
                     waiting.kill()
                     os.close(terminal)
-            sessions.append(h.session(cluster, 1))
+            sessions.append(wire.session(cluster, 1))
 
 
-def a_time_out_without_a_quorum_says_so():
-    with h.Cluster(3) as cluster:
-        for node in (2, 3):
-            cluster.tool("kill", cluster.folder, str(node))
-        # From the first moment on, when the daemon itself does not know it yet.
-        for wait in ("300ms", "1s", "3s", "0"):
-            for command in (["run", "job", "--wait", wait, "--", "true"], ["lock", "job", "--wait", wait]):
-                ended = cluster.lockctl(1, *command)
-                check(ended.returncode == 69 and "quorum" in ended.stderr, f"{command}: {ended}")
+def test_a_time_out_without_a_quorum_says_so(cluster):
+    cluster.kill(2, 3)
+    # From the first moment on, when the daemon itself does not know it yet.
+    for wait in ("300ms", "1s", "3s", "0"):
+        for command in (["run", "job", "--wait", wait, "--", "true"], ["lock", "job", "--wait", wait]):
+            ended = cluster.lockctl(1, *command)
+            check(ended.returncode == 69 and "quorum" in ended.stderr, f"{command}: {ended}")
 
 
 # ---- The Tab key ----
@@ -160,19 +158,19 @@ def hostile(cluster):
 def held(cluster, names):
     """Locks of these names, whatever lockctl thinks of them."""
     background = Background()
-    with h.session(cluster, 1) as connection:
+    with wire.session(cluster, 1) as connection:
 
         def keep():
             while not background.over.wait(0.2):
-                connection.send(h.frame(h.KEEPALIVE, bytes(8) + h.STAMP))
+                connection.send(wire.frame(wire.KEEPALIVE, bytes(8) + wire.STAMP))
 
         background.add(keep)
         with background:
             for first in range(0, len(names), 500):
                 some = names[first:first + 500]
-                connection.send(b"".join(h.acquire(at, name.encode(), first) for at, name in enumerate(some, first + 1)))
+                connection.send(b"".join(wire.acquire(at, name.encode(), first) for at, name in enumerate(some, first + 1)))
                 for name in some:
-                    check(connection.read_reply()[1] == h.GRANTED, f"{name} is held")
+                    check(connection.read_reply()[1] == wire.GRANTED, f"{name} is held")
             yield
 
 
@@ -223,26 +221,27 @@ class Shell:
         check(got == wanted, f"{keys!r} became {got}, not {wanted}")
 
 
-def names_stay_text_in_every_shell():
-    with h.Cluster(1) as cluster:
-        name = hostile(cluster)
-        with held(cluster, [name, "jobs:one", "--json", "tab\tbed", "line\nbroken"]):
-            for shell, (command, _) in SHELLS.items():
-                if not shutil.which(command[0]):
-                    print(f"not tried with {shell}, which is not there (tools/install-deps --ci)", flush=True)
-                    continue
-                with Shell(cluster, shell) as person:
-                    person.arguments("lockctl show odd\t", ["show", name])
-                    person.arguments("lockctl show 'odd \t", ["show", name])
-                    person.arguments("lockctl run --name=odd\t", ["run", f"--name={name}"])
-                    person.arguments("lockctl show jobs:\t", ["show", "jobs:one"])
-                    person.arguments("lockctl show --j\t", ["show", "--json"])  # The option, not the lock.
-                    person.arguments("lockctl sta\t--ri\t", ["status", "--ring"])
-                    person.arguments("lockctl run x -- only-th\t", ["run", "x", "--", "only-this-one"])
-                    person.arguments("lockctl keygen ./only-th\t", ["keygen", "./only-this-one"])
-                    if shell == "zsh" or shell == "bash" and os.path.exists(BASH_COMPLETION):
-                        person.arguments("lockd --check\t./only-th\t", ["--check-config", "./only-this-one"])
-        check(not os.path.exists(cluster.path("harm")), "no name was executed")
+@pytest.mark.completion
+def test_names_stay_text_in_every_shell(start_cluster):
+    cluster = start_cluster(1)
+    name = hostile(cluster)
+    with held(cluster, [name, "jobs:one", "--json", "tab\tbed", "line\nbroken"]):
+        for shell, (command, _) in SHELLS.items():
+            if not shutil.which(command[0]):
+                print(f"not tried with {shell}, which is not there (tools/install-deps --ci)", flush=True)
+                continue
+            with Shell(cluster, shell) as person:
+                person.arguments("lockctl show odd\t", ["show", name])
+                person.arguments("lockctl show 'odd \t", ["show", name])
+                person.arguments("lockctl run --name=odd\t", ["run", f"--name={name}"])
+                person.arguments("lockctl show jobs:\t", ["show", "jobs:one"])
+                person.arguments("lockctl show --j\t", ["show", "--json"])  # The option, not the lock.
+                person.arguments("lockctl sta\t--ri\t", ["status", "--ring"])
+                person.arguments("lockctl run x -- only-th\t", ["run", "x", "--", "only-this-one"])
+                person.arguments("lockctl keygen ./only-th\t", ["keygen", "./only-this-one"])
+                if shell == "zsh" or shell == "bash" and os.path.exists(BASH_COMPLETION):
+                    person.arguments("lockd --check\t./only-th\t", ["--check-config", "./only-this-one"])
+    check(not os.path.exists(cluster.path("harm")), "no name was executed")
 
 
 def offered(cluster, *words):
@@ -252,8 +251,10 @@ def offered(cluster, *words):
     return dict(line.split("\t") for line in ended.stdout.splitlines()[1:])
 
 
-def names_come_from_the_cluster():
-    with h.Cluster(1) as cluster, held(cluster, ["jobs/1", "jobs/2", "other"]):
+@pytest.mark.completion
+def test_names_come_from_the_cluster(start_cluster):
+    cluster = start_cluster(1)
+    with held(cluster, ["jobs/1", "jobs/2", "other"]):
         for waiting, where, there in ((["barrier", "start", "--parties", "2"], ["barrier"], {"start": "1 there, 1 missing"}),
                                       (["evs", "join", "chat", "news"], ["evs", "send", "-m", "a"], {"chat": "", "news": ""})):
             command = [LOCKCTL, "--socket", cluster.socket(1), *waiting]
@@ -281,30 +282,26 @@ def offered_at_last(cluster, *words):
     return found
 
 
-def all_names_have_what_is_completed_in_common():
+@pytest.mark.completion
+def test_all_names_have_what_is_completed_in_common(start_cluster):
     """Only some of many names are offered. A shell adds what these have in common to what was typed."""
-    with h.Cluster(1) as cluster:
-        names = [f"job/{number:05}" for number in range(10001)]
-        with held(cluster, names[:400]):
-            some = offered_at_last(cluster, "show", "")
-            check(len(some) < 400 and some[-1] == names[399], f"the last one too: {some[-3:]}")
-        with held(cluster, names):
-            some = offered_at_last(cluster, "show", "job")
-            check(len(some) < 400 and "job" in some, f"what was typed, as not all were looked at: {some[-3:]}")
+    cluster = start_cluster(1)
+    names = [f"job/{number:05}" for number in range(10001)]
+    with held(cluster, names[:400]):
+        some = offered_at_last(cluster, "show", "")
+        check(len(some) < 400 and some[-1] == names[399], f"the last one too: {some[-3:]}")
+    with held(cluster, names):
+        some = offered_at_last(cluster, "show", "job")
+        check(len(some) < 400 and "job" in some, f"what was typed, as not all were looked at: {some[-3:]}")
 
 
-def no_shell_waits_for_a_daemon():
-    with h.Cluster(1) as cluster:
-        os.kill(cluster.pid(1), signal.SIGSTOP)
-        try:
-            check(not offered(cluster, "show", ""), "one that is silent")
-        finally:
-            os.kill(cluster.pid(1), signal.SIGCONT)
-        ended = h.run(LOCKCTL, "complete", "--", "--socket", cluster.path("nothing"), "show", "")
-        check((ended.returncode, ended.stdout, ended.stderr) == (0, "words\n", ""), f"none at all: {ended}")
-
-
-h.main({"words": [commands_arrive_as_typed, texts_arrive_as_typed, a_full_daemon_is_waited_for,
-                  a_time_out_without_a_quorum_says_so],
-        "completion": [names_stay_text_in_every_shell, names_come_from_the_cluster, all_names_have_what_is_completed_in_common,
-                       no_shell_waits_for_a_daemon]})
+@pytest.mark.completion
+def test_no_shell_waits_for_a_daemon(start_cluster):
+    cluster = start_cluster(1)
+    os.kill(cluster.pid(1), signal.SIGSTOP)
+    try:
+        check(not offered(cluster, "show", ""), "one that is silent")
+    finally:
+        os.kill(cluster.pid(1), signal.SIGCONT)
+    ended = h.run(LOCKCTL, "complete", "--", "--socket", cluster.path("nothing"), "show", "")
+    check((ended.returncode, ended.stdout, ended.stderr) == (0, "words\n", ""), f"none at all: {ended}")

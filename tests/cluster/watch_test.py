@@ -1,9 +1,5 @@
-#!/usr/bin/env python3
 """What programs hear as it happens, from real daemons: events of locks and daemons (lockctl watch, lockctl ls --lockspaces), and
-who leads (lockctl elect, lockctl leader).
-
-  watch_test.py [watch | elect | TEST...]      the programs are those of RINGLOCK_BUILD, else of build/
-"""
+who leads (lockctl elect, lockctl leader)."""
 
 import contextlib
 import json
@@ -12,8 +8,11 @@ import struct
 import subprocess
 import threading
 
-import bad_input_harness as h
-from bad_input_harness import LOCKCTL, check, wait_until
+import pytest
+
+import client_protocol as wire
+import harness as h
+from harness import LOCKCTL, check, wait_until
 from lockctl_users import is_running, line, waiters
 
 JOIN, LEAVE = 20, 21
@@ -69,8 +68,8 @@ def run(cluster, node, name, *options):
     return cluster.lockctl(node, "run", *options, name, "--", "true")
 
 
-def what_happens_to_a_lock():
-    with h.Cluster(3) as cluster, Watcher(cluster, 2) as watcher:
+def test_what_happens_to_a_lock(cluster):
+    with Watcher(cluster, 2) as watcher:
         quorum = watcher.next()
         check(quorum["event"] == "quorum" and quorum["primary"] and quorum["votes"] >= quorum["quorum"], f"{quorum}")
         with h.holder(cluster, 1, "jobs"):
@@ -96,8 +95,9 @@ def what_happens_to_a_lock():
         watcher.until("session", change="closed", session=granted["session"])
 
 
-def filters():
-    with h.Cluster(1) as cluster, contextlib.ExitStack() as stack:
+def test_filters(start_cluster):
+    cluster = start_cluster(1)
+    with contextlib.ExitStack() as stack:
         def watch(*arguments):
             return stack.enter_context(Watcher(cluster, 1, *arguments))
 
@@ -122,11 +122,11 @@ def filters():
         check(told(few, 1) == [("granted", "default", "other")] and few.process.wait(h.DEADLINE) == 0, "so many events")
 
 
-def what_happens_to_daemons():
-    with h.Cluster(3) as cluster, Watcher(cluster, 1) as watcher:
+def test_what_happens_to_daemons(cluster):
+    with Watcher(cluster, 1) as watcher:
         with contextlib.suppress(AssertionError), h.holder(cluster, 3, "jobs"):
             granted, _ = watcher.until("granted")
-            cluster.tool("kill", cluster.folder, "3")
+            cluster.kill(3)
             gone, _ = watcher.until("configuration", kind="transitional")
             check(gone["left"] == [3] and gone["members"] == [1, 2], f"{gone}")
             orphaned, before = watcher.until("session", change="orphaned")
@@ -135,19 +135,18 @@ def what_happens_to_daemons():
             released, before = watcher.until("released", token=granted["token"])
             check(released["node"] == 3 and "session" in before, f"{released} {before}")
         # Itself gone and back.
-        cluster.tool("kill", cluster.folder, "1")
-        cluster.tool("start", cluster.folder, "1")
+        cluster.kill(1)
+        cluster.start(1)
         _, before = watcher.until("resync")
         watcher.until("quorum", primary=True)
         succeeds(run(cluster, 2, "again"))
         watcher.until("granted", name="again")
 
 
-def without_a_majority():
-    with h.Cluster(3) as cluster, Watcher(cluster, 1, "--type", "quorum") as watcher:
+def test_without_a_majority(cluster):
+    with Watcher(cluster, 1, "--type", "quorum") as watcher:
         check(watcher.next()["primary"], "well")
-        for node in (2, 3):
-            cluster.tool("kill", cluster.folder, str(node))
+        cluster.kill(2, 3)
         lost, _ = watcher.until("quorum", primary=False)
         check(lost["state"] != "active", f"{lost}")
         # Between the two deaths there may have been a majority again.
@@ -156,24 +155,25 @@ def without_a_majority():
             check(not other.until("quorum")[0]["primary"], "a new one hears that at once")
 
 
-def a_watcher_that_does_not_read():
-    with h.Cluster(1) as cluster, h.holder(cluster, 1, "precious"), Watcher(cluster, 1, "--type", "granted") as reader:
-        before = cluster.resident_kib(1)
+def test_a_watcher_that_does_not_read(start_cluster):
+    cluster = start_cluster(1)
+    with h.holder(cluster, 1, "precious"), Watcher(cluster, 1, "--type", "granted") as reader:
+        before = cluster.daemons[1].resident_kib()
         # Stopped, it reads nothing: neither its pipe nor its socket.
         deaf = subprocess.Popen([LOCKCTL, "--socket", cluster.socket(1), "watch"], stdout=subprocess.PIPE, text=True)
         try:
             check(json.loads(deaf.stdout.readline()) == {"event": "resync"}, "it watches")
-            with h.session(cluster, 1) as client:
+            with wire.session(cluster, 1) as client:
                 request = 0
                 while cluster.counter(1, "watch_events_lost") == 0:
                     for _ in range(500):
-                        client.send(h.acquire(request + 1, b"x" * 200, acknowledged=request))
+                        client.send(wire.acquire(request + 1, b"x" * 200, acknowledged=request))
                         _, answer, token, _ = client.read_reply()
-                        check(answer == h.GRANTED, "others are served meanwhile")
-                        client.send(h.release(request + 2, request + 1, token, acknowledged=request + 1))
-                        check(client.read_reply()[1] == h.RELEASED, "and give back")
+                        check(answer == wire.GRANTED, "others are served meanwhile")
+                        client.send(wire.release(request + 2, request + 1, token, acknowledged=request + 1))
+                        check(client.read_reply()[1] == wire.RELEASED, "and give back")
                         request += 2
-            check(cluster.resident_kib(1) - before < 16 * 1024, "the daemon keeps little for it")
+            check(cluster.daemons[1].resident_kib() - before < 16 * 1024, "the daemon keeps little for it")
             lost = next(json.loads(line) for line in deaf.stdout if '"lost"' in line)
             check(lost["count"] > 0 and set(lost) == {"event", "count"}, f"{lost}")
             succeeds(run(cluster, 1, "after"))
@@ -186,44 +186,45 @@ def a_watcher_that_does_not_read():
         check(names == {"x" * 200}, "who reads is told all")
 
 
-def exit_codes():
-    with h.Cluster(1) as cluster, contextlib.ExitStack() as stack:
+def test_exit_codes(start_cluster):
+    cluster = start_cluster(1)
+    with contextlib.ExitStack() as stack:
         missing = h.run(LOCKCTL, "--socket", "/nonexistent/lockd.sock", "watch")
         check(missing.returncode == 69 and "/nonexistent/lockd.sock" in missing.stderr, f"no daemon: {missing}")
         for wrong in (["--type", "nothing"], ["--name", ""], ["--name", "a", "--prefix", "b"], ["--count", "0"], ["a"]):
             check(cluster.lockctl(1, "watch", *wrong).returncode == 64, f"usage: {wrong}")
         for query in range(64):
-            watcher = stack.enter_context(h.Connection(cluster.socket(1)))
-            watcher.send(h.hello(h.QUERY) + h.watch(query))
-            watcher.read_until(h.WELCOME)
+            watcher = stack.enter_context(wire.Connection(cluster.socket(1)))
+            watcher.send(wire.hello(wire.QUERY) + wire.watch(query))
+            watcher.read_until(wire.WELCOME)
             watcher.read()
         check(cluster.counter(1, "watchers") == 64, "they are counted")
         full = cluster.lockctl(1, "watch")
         check(full.returncode == 69 and "watchers" in full.stderr, f"one too many: {full}")
 
 
-def lockspaces():
-    with h.Cluster(3) as cluster, contextlib.ExitStack() as stack:
+def test_lockspaces(cluster):
+    with contextlib.ExitStack() as stack:
         def ask(node, *options):
             return json.loads(succeeds(cluster.lockctl(node, "--json", "ls", "--lockspaces", *options)))
 
         def say(session, kind, request, rest):
-            session.send(h.frame(kind, struct.pack("<QQ", request, request - 1) + h.STAMP + rest))
+            session.send(wire.frame(kind, struct.pack("<QQ", request, request - 1) + wire.STAMP + rest))
             while True:
                 message = session.read()
                 check(message is not None, "the daemon goes on")
-                if message[0] == h.REPLY:
+                if message[0] == wire.REPLY:
                     return struct.unpack_from("<QB", message[1])[1]
 
         check(ask(1) == {"lockspaces": [], "stale": False}, "nobody has joined one")
         watcher = stack.enter_context(Watcher(cluster, 1, "--type", "lockspace", "--lockspace", "web"))
-        join = struct.pack("<BH", 1, 0o640) + h.text(b"web")
-        sessions = {node: stack.enter_context(h.session(cluster, node)) for node in (2, 3)}
+        join = struct.pack("<BH", 1, 0o640) + wire.text(b"web")
+        sessions = {node: stack.enter_context(wire.session(cluster, node)) for node in (2, 3)}
         for members, node in enumerate((2, 3), start=1):
             check(say(sessions[node], JOIN, 1, join) == DONE, "joined")
             event = watcher.next()
             check(event["event"] == "lockspace" and len(event["members"]) == members, f"{event}")
-        check(say(sessions[2], JOIN, 2, struct.pack("<BH", 1, 0) + h.text(b"other")) == DONE, "another one")
+        check(say(sessions[2], JOIN, 2, struct.pack("<BH", 1, 0) + wire.text(b"other")) == DONE, "another one")
         for node in (1, 2, 3):
             shown = ask(node)["lockspaces"]
             check([space["name"] for space in shown] == ["other", "web"], f"by name: {shown}")
@@ -232,16 +233,16 @@ def lockspaces():
             check(web["recovered"] and web["failed"] == [] and web["generation"] == 2, f"{web}")
         text = succeeds(cluster.lockctl(1, "ls", "--lockspaces"))
         check("web" in text and "2:1" in text and "3:2" in text and "rw-r-----" in text, text)
-        cluster.tool("kill", cluster.folder, "3")
+        cluster.kill(3)
         failed = watcher.next()
         check(failed["failed"] == [{"node": 3, "slot": 2}] and not failed["recovered"], f"{failed}")
         recovered = watcher.next()
         check(recovered["failed"] == [] and recovered["recovered"], f"{recovered}")
         wait_until(lambda: ask(1)["lockspaces"][1]["members"] == [{"node": 2, "slot": 1}], "and so it is shown")
-        check(say(sessions[2], LEAVE, 3, b"\0" + h.text(b"web")) == DONE, "left")
+        check(say(sessions[2], LEAVE, 3, b"\0" + wire.text(b"web")) == DONE, "left")
         check(watcher.next()["members"] == [], "the last one has left")
         check([space["name"] for space in ask(1)["lockspaces"]] == ["other"], "and it is gone")
-        cluster.tool("kill", cluster.folder, "2")
+        cluster.kill(2)
         wait_until(lambda: ask(1)["stale"], "without a majority it is what was known last")
 
 
@@ -286,8 +287,9 @@ class LeaderWatcher:
         self.process.stdout.close()
 
 
-def the_next_one_leads():
-    with h.Cluster(3) as cluster, contextlib.ExitStack() as stack:
+@pytest.mark.elect
+def test_the_next_one_leads(cluster):
+    with contextlib.ExitStack() as stack:
         nobody = cluster.lockctl(3, "leader", "web")
         check(nobody.returncode == 1 and nobody.stdout == "" and "nobody leads web" in nobody.stderr, f"{nobody}")
         watchers = [stack.enter_context(LeaderWatcher(cluster, node, "web")) for node in (2, 3)]
@@ -306,7 +308,7 @@ def the_next_one_leads():
         check(told["since"] > 0 and told["pid"] > 0, f"{told}")
         check(cluster.lockctl(3, "elect", "web", "--value", "three:80", "-n", "--", "true").returncode == 75, "not another one")
 
-        cluster.tool("kill", cluster.folder, "1")
+        cluster.kill(1)
         next_pid, next_token = map(int, line(second).split())
         check(next_token > token and next_pid != pid, "the next leader has a higher token")
         check(first.wait(h.DEADLINE) == 79 and not is_running(pid), "the first one's command was ended before")
@@ -319,46 +321,43 @@ def the_next_one_leads():
         check(values == [None, "one:80", None, "two:80"], f"{values}")
 
 
-def text_stays_text():
-    with h.Cluster(1) as cluster:
-        for value in VALUES:
-            with candidate(cluster, 1, "web", value) as leader:
-                line(leader)
-                told = cluster.lockctl(1, "--json", "leader", "web").stdout
-                check(json.loads(told)["value"] == value, f"{value!r}: {told}")
-                plain = cluster.lockctl(1, "leader", "web").stdout
-                check(plain.count("\n") == 1 and "\x1b" not in plain, f"{value!r} is one line: {plain!r}")
-            wait_until(lambda: cluster.lockctl(1, "leader", "web").returncode == 1, "nobody leads any more")
-        for wrong in ("", "x" * 65, "é" * 33):
-            refused = cluster.lockctl(1, "elect", "web", f"--value={wrong}", "--", "echo", "never")
-            check(refused.returncode == 64 and "1 to 64 bytes" in refused.stderr and refused.stdout == "", f"{refused}")
+@pytest.mark.elect
+def test_text_stays_text(start_cluster):
+    cluster = start_cluster(1)
+    for value in VALUES:
+        with candidate(cluster, 1, "web", value) as leader:
+            line(leader)
+            told = cluster.lockctl(1, "--json", "leader", "web").stdout
+            check(json.loads(told)["value"] == value, f"{value!r}: {told}")
+            plain = cluster.lockctl(1, "leader", "web").stdout
+            check(plain.count("\n") == 1 and "\x1b" not in plain, f"{value!r} is one line: {plain!r}")
+        wait_until(lambda: cluster.lockctl(1, "leader", "web").returncode == 1, "nobody leads any more")
+    for wrong in ("", "x" * 65, "é" * 33):
+        refused = cluster.lockctl(1, "elect", "web", f"--value={wrong}", "--", "echo", "never")
+        check(refused.returncode == 64 and "1 to 64 bytes" in refused.stderr and refused.stdout == "", f"{refused}")
 
 
-def readers_wait():
-    with h.Cluster(1) as cluster:
-        late = cluster.lockctl(1, "leader", "web", "--wait", "100ms")
-        check(late.returncode == 1, f"nobody came: {late}")
-        reader = subprocess.Popen([LOCKCTL, "--socket", cluster.socket(1), "leader", "web", "--wait", "1h"],
-                                  stdout=subprocess.PIPE, text=True)
-        wait_until(lambda: cluster.counter(1, "watchers") == 1, "it waits")
-        with candidate(cluster, 1, "web", "here"):
-            check(reader.communicate(timeout=h.DEADLINE)[0] == "here\n" and reader.returncode == 0, "it hears of the leader")
-        # Who shares the lock, or has it in another lockspace, does not lead.
-        for options in (("-s",), ("--lockspace", "other")):
-            shared = cluster.lockctl(1, "run", "web", *options, "--", LOCKCTL, "--socket", cluster.socket(1), "leader", "web")
-            check(shared.returncode == 1, f"{options}: {shared}")
+@pytest.mark.elect
+def test_readers_wait(start_cluster):
+    cluster = start_cluster(1)
+    late = cluster.lockctl(1, "leader", "web", "--wait", "100ms")
+    check(late.returncode == 1, f"nobody came: {late}")
+    reader = subprocess.Popen([LOCKCTL, "--socket", cluster.socket(1), "leader", "web", "--wait", "1h"],
+                              stdout=subprocess.PIPE, text=True)
+    wait_until(lambda: cluster.counter(1, "watchers") == 1, "it waits")
+    with candidate(cluster, 1, "web", "here"):
+        check(reader.communicate(timeout=h.DEADLINE)[0] == "here\n" and reader.returncode == 0, "it hears of the leader")
+    # Who shares the lock, or has it in another lockspace, does not lead.
+    for options in (("-s",), ("--lockspace", "other")):
+        shared = cluster.lockctl(1, "run", "web", *options, "--", LOCKCTL, "--socket", cluster.socket(1), "leader", "web")
+        check(shared.returncode == 1, f"{options}: {shared}")
 
 
-def a_leader_without_a_majority():
-    with h.Cluster(3) as cluster, candidate(cluster, 1, "web", "one:80") as leader:
+@pytest.mark.elect
+def test_a_leader_without_a_majority(cluster):
+    with candidate(cluster, 1, "web", "one:80") as leader:
         line(leader)
         with LeaderWatcher(cluster, 1, "web", "--json") as programs:
             check(json.loads(programs.next())["stale"] is False, "all is well")
-            for node in (2, 3):
-                cluster.tool("kill", cluster.folder, str(node))
+            cluster.kill(2, 3)
             check(json.loads(programs.next())["stale"] is True, "this node may be wrong now, and says so")
-
-
-h.main({"watch": [what_happens_to_a_lock, filters, what_happens_to_daemons, without_a_majority, a_watcher_that_does_not_read,
-                  exit_codes, lockspaces],
-        "elect": [the_next_one_leads, text_stays_text, readers_wait, a_leader_without_a_majority]})

@@ -1,12 +1,6 @@
-#!/usr/bin/env python3
 """lockd-web against real daemons: metrics that Prometheus accepts, health checks, the JSON API, who may ask; and the live page
 in a real browser, if there is one. The alert rules and the dashboard against a real Prometheus that asks three lockd-web: every
-query has an answer, and the alert for a lost quorum fires.
-
-  web_test.py [web | monitoring | TEST...]      the programs are those of RINGLOCK_BUILD, else of build/
-
-`monitoring` ends with 77 if there is no Prometheus (tools/install-deps --ci).
-"""
+query has an answer, and the alert for a lost quorum fires."""
 
 import contextlib
 import fcntl
@@ -16,60 +10,21 @@ import pty
 import shutil
 import struct
 import subprocess
-import sys
 import tempfile
 import termios
 import urllib.error
 import urllib.parse
 import urllib.request
 
-import bad_input_harness as h
+import pytest
+
+import harness as h
 import browser
-from bad_input_harness import check
+from harness import check
+from web_server import WEB, Web
 
-WEB = os.path.join(h.BUILD, "tools", "lockd-web")
 EX_USAGE = 64
-SKIPPED = 77
 HOSTILE = "<img src=x onerror=alert(1)></script>\u202e\"'&"
-
-
-class Web:
-    """One lockd-web, at a free port."""
-
-    def __init__(self, socket, *options):
-        command = [WEB, "--listen", "127.0.0.1:0", "--socket", socket, *options]
-        self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True)
-
-    def __enter__(self):
-        self.address = self.process.stdout.readline().strip()
-        check(self.address.startswith("http"), "it says where it listens")
-        return self
-
-    def __exit__(self, *_):
-        self.process.terminate()
-        check(self.process.wait(timeout=h.DEADLINE) == 0, "a clean end")
-        self.process.stdout.close()
-
-    def get(self, path, **headers):
-        """(status, text)"""
-        names = {name.replace("_", "-"): value for name, value in headers.items()}
-        request = urllib.request.Request(self.address + path, headers=names)
-        try:
-            with urllib.request.urlopen(request, timeout=h.DEADLINE) as answer:
-                return answer.status, answer.read().decode()
-        except urllib.error.HTTPError as error:
-            with error:
-                return error.code, error.read().decode()
-
-    def api(self, path):
-        status, text = self.get("api/v1/" + path)
-        check(status == 200, f"{path}: {status} {text}")
-        return json.loads(text)
-
-    def metric(self, name):
-        lines = [line for line in self.get("metrics")[1].splitlines() if line.startswith(f"ringlock_{name} ")]
-        check(len(lines) == 1, f"one {name}: {lines}")
-        return float(lines[0].split()[1])
 
 
 @contextlib.contextmanager
@@ -90,7 +45,7 @@ def cluster_with_locks(count=3):
                 program.wait()
 
 
-def what_it_tells():
+def test_what_it_tells():
     with cluster_with_locks() as cluster, Web(cluster.socket(1)) as web:
         text = web.get("metrics")[1]
         if shutil.which("promtool"):
@@ -115,19 +70,19 @@ def what_it_tells():
         check(web.get("", Host="evil.example")[0] == 403, "a name of somebody else that points here")
 
         # Two of three are gone: no quorum; then the daemon too.
-        cluster.tool("kill", cluster.folder, "2")
-        cluster.tool("kill", cluster.folder, "3")
+        cluster.kill(2)
+        cluster.kill(3)
         h.wait_until(lambda: web.get("health/ready")[0] == 503, "not ready")
         check("no quorum" in web.get("health/ready")[1] and web.get("health/live")[0] == 200, "it says why")
         check(web.metric("quorum") == 0, "for the alert")
         events = web.api("events")["events"]
         check(any(event["trouble"] and "No locks are granted here" in event["text"] for event in events), f"{events}")
-        for node in ("2", "3"):
-            cluster.tool("start", cluster.folder, node)
+        for node in (2, 3):
+            cluster.start(node)
         h.wait_until(lambda: web.get("health/ready")[0] == 200, "ready again")
 
 
-def without_a_daemon():
+def test_without_a_daemon():
     with Web("/nonexistent/lockd.sock") as web:
         check(web.get("health/live")[0] == web.get("api/v1/status")[0] == 503, "not alive")
         check(web.get("metrics") == (200, "# HELP ringlock_up Whether the daemon answers.\n"
@@ -135,47 +90,48 @@ def without_a_daemon():
               "monitoring hears it")
 
 
-def who_may_ask():
+def test_who_may_ask(start_cluster):
     open_to_all = h.run(WEB, "--listen", "0.0.0.0:0", stdin=subprocess.DEVNULL)
     check(open_to_all.returncode == EX_USAGE and "--token-file" in open_to_all.stderr, f"{open_to_all}")
-    with h.Cluster(1) as cluster:
-        path = cluster.path("token")
-        with open(path, "w", encoding="ascii") as file:
-            file.write("secret\n")
-        with Web(cluster.socket(1), "--token-file", path) as web:
-            check(web.get("metrics")[0] == web.get("metrics", Authorization="Bearer other")[0] == 401, "refused")
-            check(web.get("metrics", Authorization="Bearer secret")[0] == 200, "a token")
-            check(web.get("metrics", Authorization="Basic YW55OnNlY3JldA==")[0] == 200, "a password")
+    cluster = start_cluster(1)
+    path = cluster.path("token")
+    with open(path, "w", encoding="ascii") as file:
+        file.write("secret\n")
+    with Web(cluster.socket(1), "--token-file", path) as web:
+        check(web.get("metrics")[0] == web.get("metrics", Authorization="Bearer other")[0] == 401, "refused")
+        check(web.get("metrics", Authorization="Bearer secret")[0] == 200, "a token")
+        check(web.get("metrics", Authorization="Basic YW55OnNlY3JldA==")[0] == 200, "a password")
 
 
-def certificates():
+def test_certificates(start_cluster):
     """Only who has a certificate of the authority is answered."""
-    with h.Cluster(1) as cluster:
-        def openssl(*words):
-            ended = h.run("openssl", *words, cwd=cluster.folder)
-            check(ended.returncode == 0, ended.stderr)
+    cluster = start_cluster(1)
 
-        for name in ("ca", "stranger"):
-            openssl("req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "2",
-                    "-subj", f"/CN={name}", "-keyout", f"{name}.key", "-out", f"{name}.pem")
-        for name in ("server", "client"):
-            openssl("req", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", f"/CN={name}",
-                    "-keyout", f"{name}.key", "-out", f"{name}.csr")
-            openssl("x509", "-req", "-in", f"{name}.csr", "-CA", "ca.pem", "-CAkey", "ca.key", "-CAcreateserial", "-days", "2",
-                    "-out", f"{name}.pem")
-        options = ("--certificate", cluster.path("server.pem"), "--key", cluster.path("server.key"),
-                   "--client-ca", cluster.path("ca.pem"))
-        with Web(cluster.socket(1), *options) as web:
-            def ask(*words):
-                return h.run("curl", "-sk", "-o", "/dev/null", "-w", "%{http_code}", *words, web.address + "metrics").stdout
+    def openssl(*words):
+        ended = h.run("openssl", *words, cwd=cluster.folder)
+        check(ended.returncode == 0, ended.stderr)
 
-            check(ask("--cert", cluster.path("client.pem"), "--key", cluster.path("client.key")) == "200", "its own")
-            check(ask() in ("403", "000"), "none")
-            stranger = ask("--cert", cluster.path("stranger.pem"), "--key", cluster.path("stranger.key"))
-            check(stranger in ("403", "000"), "a stranger's")
+    for name in ("ca", "stranger"):
+        openssl("req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "2",
+                "-subj", f"/CN={name}", "-keyout", f"{name}.key", "-out", f"{name}.pem")
+    for name in ("server", "client"):
+        openssl("req", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", f"/CN={name}",
+                "-keyout", f"{name}.key", "-out", f"{name}.csr")
+        openssl("x509", "-req", "-in", f"{name}.csr", "-CA", "ca.pem", "-CAkey", "ca.key", "-CAcreateserial", "-days", "2",
+                "-out", f"{name}.pem")
+    options = ("--certificate", cluster.path("server.pem"), "--key", cluster.path("server.key"),
+               "--client-ca", cluster.path("ca.pem"))
+    with Web(cluster.socket(1), *options) as web:
+        def ask(*words):
+            return h.run("curl", "-sk", "-o", "/dev/null", "-w", "%{http_code}", *words, web.address + "metrics").stdout
+
+        check(ask("--cert", cluster.path("client.pem"), "--key", cluster.path("client.key")) == "200", "its own")
+        check(ask() in ("403", "000"), "none")
+        stranger = ask("--cert", cluster.path("stranger.pem"), "--key", cluster.path("stranger.key"))
+        check(stranger in ("403", "000"), "a stranger's")
 
 
-def the_same_in_a_terminal():
+def test_the_same_in_a_terminal():
     with cluster_with_locks() as cluster:
         printed = cluster.lockctl(1, "top", stdin=subprocess.DEVNULL)
         check(printed.returncode == 0 and "locks are granted" in printed.stdout and "backup" in printed.stdout, f"{printed}")
@@ -204,11 +160,8 @@ def the_same_in_a_terminal():
         os.close(ours)
 
 
-def the_live_page():
-    missing = browser.missing()
-    if missing:
-        print(f"skipped the live page: {missing}")
-        return
+def test_the_live_page():
+    browser.require()
     with cluster_with_locks() as cluster, Web(cluster.socket(1)) as web, browser.Browser() as page:
         for width, dark in ((1440, False), (360, False), (1440, True)):
             page.open(web.address, width=width, dark=dark)
@@ -225,7 +178,7 @@ def the_live_page():
         page.run("document.activeElement.click()")
         page.wait_for("return document.querySelector('.reasons').innerText.includes('does not go with')", "who waits for whom")
 
-        cluster.tool("kill", cluster.folder, "2")
+        cluster.kill(2)
         page.wait_for("return document.querySelector('.members').innerText.includes('absent')", "a member is gone")
         page.wait_for("return document.querySelector('.happenings').innerText.includes('Node 2 left the ring')", "it says so")
         page.wait_for("return document.querySelector('.probation').innerText.includes('Node 2 has been on')", "probation")
@@ -233,14 +186,14 @@ def the_live_page():
         page.picture("live-probation")
         check(page.overlaps() == [], f"{page.overlaps()}")
         check(web.metric('member_on_probation{member="2"}') == 1, "the metrics show the probation")
-        cluster.tool("kill", cluster.folder, "3")
+        cluster.kill(3)
         page.wait_for("return document.querySelector('h1').innerText === 'No locks are granted here'", "no quorum")
         page.picture("live-no-quorum")
         check(page.overlaps() == [], f"{page.overlaps()}")
         errors = [error for error in page.errors() if "503" not in error]
         check(errors == [], f"{errors}")
-        for node in ("2", "3"):
-            cluster.tool("start", cluster.folder, node)
+        for node in (2, 3):
+            cluster.start(node)
         page.wait_for("return document.querySelector('h1').innerText === 'Locks are granted'", "all is well again")
 
 
@@ -248,6 +201,11 @@ def the_live_page():
 
 MONITORING = os.path.join(h.ROOT, "tools", "web", "monitoring")
 VARIABLES = {"$instance": ".*", "$__rate_interval": "10s"}
+
+
+@pytest.fixture
+def prometheus_installed():
+    h.require_programs("prometheus", "promtool")
 
 
 class Prometheus:
@@ -307,12 +265,16 @@ def expressions():
         return [(panel["title"], target["expr"]) for panel in json.load(file)["panels"] for target in panel.get("targets", [])]
 
 
-def rules():
+@pytest.mark.monitoring
+@pytest.mark.usefixtures("prometheus_installed")
+def test_rules():
     ended = h.run("promtool", "test", "rules", os.path.join(MONITORING, "alerts_test.yml"))
     check(ended.returncode == 0, f"{ended.stdout}{ended.stderr}")
 
 
-def dashboard_and_alert():
+@pytest.mark.monitoring
+@pytest.mark.usefixtures("prometheus_installed")
+def test_dashboard_and_alert():
     with contextlib.ExitStack() as stack:
         cluster = stack.enter_context(h.Cluster(3))
         webs = [stack.enter_context(Web(cluster.socket(node))) for node in (1, 2, 3)]
@@ -325,23 +287,10 @@ def dashboard_and_alert():
             h.wait_until(lambda one=expression: prometheus.query(one), f"{title}: {expression}")
         print(f"{len(expressions())} queries of the dashboard have answers")
 
-        for node in ("2", "3"):
-            cluster.tool("kill", cluster.folder, node)
+        cluster.kill(2, 3)
 
         def firing():
             return {alert["labels"]["alertname"] for alert in prometheus.ask("alerts")["alerts"] if alert["state"] == "firing"}
 
         h.wait_until(lambda: "RinglockNoQuorum" in firing(), "the alert fires")
         print(f"firing: {' '.join(sorted(firing()))}")
-
-
-if __name__ == "__main__":
-    if not os.path.exists(WEB):
-        sys.exit(f"{WEB} is not built")
-    if sys.argv[1:] in ([], ["monitoring"]) and not all(map(shutil.which, ("prometheus", "promtool"))):
-        print("there is no prometheus (tools/install-deps --ci)")
-        if sys.argv[1:]:
-            sys.exit(SKIPPED)
-        sys.argv.append("web")
-    h.main({"web": [what_it_tells, without_a_daemon, who_may_ask, certificates, the_same_in_a_terminal, the_live_page],
-            "monitoring": [rules, dashboard_and_alert]})
