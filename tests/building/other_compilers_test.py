@@ -1,48 +1,52 @@
-#!/usr/bin/env python3
-"""Checks that a newer compiler than ours does not stop a user's build.
-
-  other_compilers_test.py COMPILER
-"""
+"""A newer compiler must not stop a user's build, and an old one must get a clear message. CXX names the compiler to use."""
 
 import json
 import os
-import subprocess
-import sys
-import tempfile
 
-ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
+import pytest
+
+import harness as h
+
+CONFIGURE_SECONDS = 600
 
 
-def compile_commands(preset, folder, compiler, **environment):
+def configure(preset, folder, *options, **environment):
     inherited = {name: value for name, value in os.environ.items() if name != "RINGLOCK_STRICT"}
-    subprocess.run(["cmake", "--preset", preset, "-B", folder, f"-DCMAKE_CXX_COMPILER={compiler}", "-DBUILD_TESTING=OFF"],
-                   cwd=ROOT, env={**inherited, **environment}, check=True, stdout=subprocess.DEVNULL)
-    with open(os.path.join(folder, "compile_commands.json"), encoding="utf-8") as file:
-        return json.load(file)
+    return h.run("cmake", "--preset", preset, "-B", folder, "-DBUILD_TESTING=OFF", *options,
+                 cwd=h.ROOT, env={**inherited, **environment}, timeout=CONFIGURE_SECONDS)
 
 
-def warnings_are_errors_only_for_developers(folder, compiler):
-    """One build folder is used throughout, because a user may build in the folder of an earlier strict build."""
-    for preset, environment, expected in (("release", {"RINGLOCK_STRICT": "ON"}, True), ("dev", {}, True),
-                                          ("release", {}, False)):
-        strict = any("-Werror" in entry["command"] for entry in compile_commands(preset, folder, compiler, **environment))
-        if strict != expected:
-            sys.exit(f"the preset {preset} with the environment {environment} {'has' if strict else 'lacks'} -Werror")
+def compile_commands(preset, folder, **environment):
+    ended = configure(preset, folder, **environment)
+    assert ended.returncode == 0, ended.stderr
+    return json.loads((folder / "compile_commands.json").read_text())
 
 
-def liblock_compiles_when_more_standard_headers_are_visible(folder, compiler):
+@pytest.fixture(scope="module")
+def folder(tmp_path_factory):
+    """One build folder for all presets, because a user may build in the folder of an earlier strict build."""
+    return tmp_path_factory.mktemp("build")
+
+
+def test_warnings_are_errors_only_for_developers(folder):
+    def is_strict(preset, **environment):
+        return any("-Werror" in entry["command"] for entry in compile_commands(preset, folder, **environment))
+    assert is_strict("release", RINGLOCK_STRICT="ON")
+    assert is_strict("dev")
+    assert not is_strict("release")
+
+
+def test_liblock_compiles_when_more_standard_headers_are_visible(folder):
     """From GCC 13 on, <chrono> declares std::quoted, which argument-dependent lookup prefers to a function of ours."""
-    entry, = (entry for entry in compile_commands("release", folder, compiler) if "/liblock_objects.dir/" in entry["file"])
+    entry, = (entry for entry in compile_commands("release", folder) if "/liblock_objects.dir/" in entry["file"])
     more = " -fsyntax-only -include iomanip -include filesystem -include ranges"
-    subprocess.run(entry["command"] + more, shell=True, cwd=entry["directory"], check=True)
+    h.call("sh", "-c", entry["command"] + more, cwd=entry["directory"], timeout=CONFIGURE_SECONDS)
 
 
-def main():
-    with tempfile.TemporaryDirectory(prefix="ringlock-compilers.") as folder:
-        for test in warnings_are_errors_only_for_developers, liblock_compiles_when_more_standard_headers_are_visible:
-            test(folder, sys.argv[1])
-            print(test.__name__, flush=True)
-
-
-if __name__ == "__main__":
-    main()
+@pytest.mark.required_in_ci
+def test_an_old_compiler_gets_one_message(tmp_path):
+    h.require_programs("g++-11", remedy="run tools/install-deps --ci on Debian 12")
+    ended = configure("release", tmp_path, CXX="g++-11")
+    assert ended.returncode != 0 and ended.stderr.count("CMake Error") == 1
+    assert "needs GCC 12 or later, or clang 14 or later" in ended.stderr and "g++-11 has version 11." in ended.stderr
+    assert f"remove the folder {tmp_path}" in ended.stderr
