@@ -12,6 +12,7 @@ ringlock_library(evs_net MUTABLE
     opener.cc
     openssl_aead.cc
     peer.cc
+    psa_aead.cc
     record.cc
     repeater.cc
     sealer.cc

@@ -1,10 +1,14 @@
 #include "evs/net/aead.h"
 
+#include <mbedtls/version.h>
+
+// These interfaces keep no global state, but mbedTLS 4 has removed them. See psa_aead.cc.
+#if MBEDTLS_VERSION_MAJOR < 4
+
 #include <mbedtls/chachapoly.h>
 #include <mbedtls/gcm.h>
 #include <mbedtls/hkdf.h>
 #include <mbedtls/md.h>
-#include <mbedtls/platform_util.h>
 
 #include "base/check.h"
 
@@ -104,3 +108,5 @@ bool MbedtlsAead::open(const Secret& key, const Nonce& nonce, base::Bytes header
 }
 
 }  // namespace evs::net
+
+#endif

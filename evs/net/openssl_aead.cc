@@ -2,6 +2,7 @@
 #include <dlfcn.h>
 
 #if __has_include(<openssl/evp.h>)
+#include <openssl/err.h>
 #include <openssl/evp.h>
 #endif
 
@@ -32,6 +33,11 @@ struct Libcrypto {
   decltype(&EVP_CipherUpdate) update = nullptr;
   decltype(&EVP_CipherFinal_ex) finish = nullptr;
   decltype(&EVP_CIPHER_CTX_ctrl) control = nullptr;
+  decltype(&ERR_clear_error) clear_errors = nullptr;
+
+  const EVP_CIPHER* evp_cipher(Cipher cipher) const {
+    return cipher == Cipher::aes_256_gcm ? aes_256_gcm() : chacha20_poly1305();
+  }
 };
 
 template <typename Function>
@@ -53,7 +59,8 @@ const Libcrypto* libcrypto() {
                        find(library, "EVP_CipherInit_ex", crypto.init) &&
                        find(library, "EVP_CipherUpdate", crypto.update) &&
                        find(library, "EVP_CipherFinal_ex", crypto.finish) &&
-                       find(library, "EVP_CIPHER_CTX_ctrl", crypto.control);
+                       find(library, "EVP_CIPHER_CTX_ctrl", crypto.control) &&
+                       find(library, "ERR_clear_error", crypto.clear_errors);
     return std::pair(whole, crypto);
   }();
   return loaded.first ? &loaded.second : nullptr;
@@ -65,6 +72,19 @@ const unsigned char* octets(base::Bytes bytes) {
 
 unsigned char* octets(std::span<std::byte> bytes) {
   return reinterpret_cast<unsigned char*>(bytes.data());
+}
+
+// The machine's configuration of OpenSSL can forbid a cipher, as FIPS mode does with ChaCha20.
+bool allows(const Libcrypto& crypto, Cipher cipher) {
+  EVP_CIPHER_CTX* context = crypto.new_context();
+  const Secret key;
+  const Nonce nonce{};
+  const bool allowed =
+      context != nullptr && crypto.init(context, crypto.evp_cipher(cipher), nullptr,
+                                        octets(key.view()), octets(nonce), 1) == 1;
+  crypto.free_context(context);
+  if (!allowed) crypto.clear_errors();  // A program that embeds a member may use OpenSSL, too.
+  return allowed;
 }
 
 // A key that is ready for use, in one direction.
@@ -134,9 +154,7 @@ class OpensslAead final : public Aead {
                   : std::ranges::min_element(contexts, {}, &Context::used);
       CHECK(found->context != nullptr);
       found->key = key;
-      const EVP_CIPHER* cipher = derives_.cipher() == Cipher::aes_256_gcm
-                                     ? crypto_.aes_256_gcm()
-                                     : crypto_.chacha20_poly1305();
+      const EVP_CIPHER* cipher = crypto_.evp_cipher(derives_.cipher());
       CHECK(crypto_.init(found->context, cipher, nullptr, octets(key.view()), nullptr, seals) == 1);
     }
     found->used = ++uses_;
@@ -166,7 +184,8 @@ class OpensslAead final : public Aead {
 
 std::unique_ptr<Aead> create_openssl_aead(Cipher cipher) {
   const Libcrypto* crypto = libcrypto();
-  return crypto == nullptr ? nullptr : std::make_unique<OpensslAead>(*crypto, cipher);
+  if (crypto == nullptr || !allows(*crypto, cipher)) return nullptr;
+  return std::make_unique<OpensslAead>(*crypto, cipher);
 }
 
 #else  // This program was built without it.

@@ -1,6 +1,7 @@
 # The scripts that build Ringlock, what they need, and what they install. docs/building.md describes the long run.
 ringlock_pytest(demo_tools demo_tools_test.py)
 ringlock_pytest(dependencies dependencies_test.py)
+ringlock_pytest(fips fips_test.py)
 ringlock_pytest(install install_test.py)
 ringlock_pytest(install_deps install_deps_test.py)
 ringlock_pytest(other_compilers other_compilers_test.py ENVIRONMENT CXX=${CMAKE_CXX_COMPILER})

@@ -6,8 +6,10 @@
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
+#include <future>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "base/bytes.h"
@@ -271,6 +273,38 @@ TEST_CASE("mbedTLS passes the self-test with each cipher") {
     const auto result = self_test(aead);
     CHECK_MESSAGE(result.has_value(), (result ? "" : result.error()));
   }
+}
+
+// Python's hmac module computed these answers, by the steps of RFC 5869.
+TEST_CASE("every version of mbedTLS derives the same keys") {
+  Secret master;
+  for (std::size_t i = 0; i < evs::net::kKeyBytes; ++i)
+    master.bytes()[i] = static_cast<std::byte>(i);
+  const auto derive = [&master](std::string_view salt, std::string_view info) {
+    const Secret key = MbedtlsAead().derive(master, base::bytes_of(salt), base::bytes_of(info));
+    std::string digits;
+    for (const std::byte byte : key.view()) {
+      for (const std::byte half : {byte >> 4U, byte & std::byte{15}})
+        digits += "0123456789abcdef"[std::to_integer<int>(half)];
+    }
+    return digits;
+  };
+  CHECK(derive("salt", "info") ==
+        "64cc2a23b7a1da4310420350405fdf5d632cb9bda3700d753e96cbcfeb81d449");
+  CHECK(derive("", "") == "37ad29109f43265287804b674e2653d0a513718907f97fca97c95bded8104bbf");
+}
+
+TEST_CASE("members in different threads can seal at the same time") {
+  std::vector<std::future<bool>> threads;
+  for (const Cipher cipher : {Cipher::chacha20_poly1305, Cipher::aes_256_gcm}) {
+    threads.push_back(std::async(std::launch::async, [cipher] {
+      MbedtlsAead aead(cipher);
+      bool sound = true;
+      for (int i = 0; i < 200 && sound; ++i) sound = self_test(aead).has_value();
+      return sound;
+    }));
+  }
+  for (auto& thread : threads) CHECK(thread.get());
 }
 
 TEST_CASE("OpenSSL seals the same bytes as mbedTLS, and each opens what the other sealed") {
