@@ -1,8 +1,5 @@
 #include "lockd/agent/authority.h"
 
-#include <mbedtls/ctr_drbg.h>
-#include <mbedtls/ecp.h>
-#include <mbedtls/entropy.h>
 #include <mbedtls/error.h>
 #include <mbedtls/oid.h>
 #include <mbedtls/pk.h>
@@ -63,26 +60,9 @@ class Owned {
  private:
   T it_;
 };
-using Entropy = Owned<mbedtls_entropy_context, mbedtls_entropy_init, mbedtls_entropy_free>;
-using Drbg = Owned<mbedtls_ctr_drbg_context, mbedtls_ctr_drbg_init, mbedtls_ctr_drbg_free>;
 using Key = Owned<mbedtls_pk_context, mbedtls_pk_init, mbedtls_pk_free>;
 using Certificate = Owned<mbedtls_x509_crt, mbedtls_x509_crt_init, mbedtls_x509_crt_free>;
 using Draft = Owned<mbedtls_x509write_cert, mbedtls_x509write_crt_init, mbedtls_x509write_crt_free>;
-using Number = Owned<mbedtls_mpi, mbedtls_mpi_init, mbedtls_mpi_free>;
-
-// Random numbers that start from those of the operating system.
-class Randomness {
- public:
-  // 0, or mbedTLS's error.
-  int start() {
-    return mbedtls_ctr_drbg_seed(drbg_.get(), mbedtls_entropy_func, entropy_.get(), nullptr, 0);
-  }
-  mbedtls_ctr_drbg_context* get() { return drbg_.get(); }
-
- private:
-  Entropy entropy_;
-  Drbg drbg_;
-};
 
 // Text of PEM on its way out of mbedTLS.
 class PemBuffer {
@@ -171,13 +151,6 @@ std::string stamp_of(sys_seconds time) {
 
 // ---- Keys and certificates ----
 
-int new_key(Key& key, Randomness& random) {
-  const int failed = mbedtls_pk_setup(key.get(), mbedtls_pk_info_from_type(MBEDTLS_PK_ECKEY));
-  return failed != 0 ? failed
-                     : mbedtls_ecp_gen_key(MBEDTLS_ECP_DP_SECP256R1, mbedtls_pk_ec(*key.get()),
-                                           mbedtls_ctr_drbg_random, random.get());
-}
-
 struct Terms {
   std::string subject;
   std::string issuer;
@@ -186,22 +159,22 @@ struct Terms {
   bool authority = false;
 };
 
-int draw_serial(Draft& draft, Randomness& random) {
+int draw_serial(Draft& draft) {
   std::array<unsigned char, kSerialBytes> bytes{};
-  int failed = mbedtls_ctr_drbg_random(random.get(), bytes.data(), bytes.size());
+  int failed = draw_bytes(nullptr, bytes.data(), bytes.size());
   if (failed != 0) return failed;
   bytes[0] = static_cast<unsigned char>((bytes[0] & 0x3FU) | 0x40U);  // Positive, and always long.
 #if MBEDTLS_VERSION_NUMBER >= 0x03040000
   return mbedtls_x509write_crt_set_serial_raw(draft.get(), bytes.data(), bytes.size());
 #else
-  Number serial;
+  Owned<mbedtls_mpi, mbedtls_mpi_init, mbedtls_mpi_free> serial;
   failed = mbedtls_mpi_read_binary(serial.get(), bytes.data(), bytes.size());
   return failed != 0 ? failed : mbedtls_x509write_crt_set_serial(draft.get(), serial.get());
 #endif
 }
 
 // Into `out`; 0, or mbedTLS's error.
-int sign(const Terms& terms, Key& subject, Key& issuer, Randomness& random, PemBuffer& out) {
+int sign(const Terms& terms, Key& subject, Key& issuer, PemBuffer& out) {
   Draft draft;
   mbedtls_x509write_crt_set_version(draft.get(), MBEDTLS_X509_CRT_VERSION_3);
   mbedtls_x509write_crt_set_md_alg(draft.get(), MBEDTLS_MD_SHA256);
@@ -209,7 +182,7 @@ int sign(const Terms& terms, Key& subject, Key& issuer, Randomness& random, PemB
   mbedtls_x509write_crt_set_issuer_key(draft.get(), issuer.get());
   const unsigned usage = terms.authority ? MBEDTLS_X509_KU_KEY_CERT_SIGN | MBEDTLS_X509_KU_CRL_SIGN
                                          : MBEDTLS_X509_KU_DIGITAL_SIGNATURE;
-  int failed = draw_serial(draft, random);
+  int failed = draw_serial(draft);
   const auto step = [&failed](auto function, auto... arguments) {
     if (failed == 0) failed = function(arguments...);
   };
@@ -221,8 +194,7 @@ int sign(const Terms& terms, Key& subject, Key& issuer, Randomness& random, PemB
   step(mbedtls_x509write_crt_set_subject_key_identifier, draft.get());
   step(mbedtls_x509write_crt_set_authority_key_identifier, draft.get());
   step(mbedtls_x509write_crt_set_key_usage, draft.get(), usage);
-  step(mbedtls_x509write_crt_pem, draft.get(), out.data(), out.size(), mbedtls_ctr_drbg_random,
-       random.get());
+  step(write_certificate, draft.get(), out.data(), out.size());
   return failed;
 }
 
@@ -232,6 +204,8 @@ const unsigned char* bytes_of(const std::string& text) {
 
 // The first of a text in PEM, or the one in DER. The error says what is wrong.
 base::Result<void, std::string> read_certificate(const std::string& text, Certificate& into) {
+  if (const int failed = start_mbedtls(); failed != 0)
+    return problem("mbedTLS does not start", failed);
   const bool pem = text.find(kBeginCertificate) != std::string::npos;
   const int failed = pem ? mbedtls_x509_crt_parse(into.get(), bytes_of(text), text.size() + 1)
                          : mbedtls_x509_crt_parse_der(into.get(), bytes_of(text), text.size());
@@ -290,18 +264,16 @@ base::Result<Subject, std::string> subject_of(const std::string& certificate) {
 
 base::Result<Authority, std::string> Authority::create(const std::string& cluster) {
   if (!is_plain(cluster)) return problem(std::string("the name of a cluster ") + kPlainNames);
-  Randomness random;
   Key key;
   PemBuffer key_text;
   PemBuffer certificate;
   const auto now = std::chrono::floor<seconds>(std::chrono::system_clock::now());
   const std::string name = distinguished(kAuthorityUnit, cluster);
-  int failed = random.start();
-  if (failed == 0) failed = new_key(key, random);
+  int failed = start_mbedtls();
+  if (failed == 0) failed = generate_key(*key.get());
   if (failed == 0) failed = mbedtls_pk_write_key_pem(key.get(), key_text.data(), key_text.size());
   if (failed == 0) {
-    failed = sign({name, name, now - days(1), now + kAuthorityLife, true}, key, key, random,
-                  certificate);
+    failed = sign({name, name, now - days(1), now + kAuthorityLife, true}, key, key, certificate);
   }
   if (failed != 0) return problem("no certificate could be made", failed);
   Authority made;
@@ -327,17 +299,16 @@ base::Result<Identity, std::string> Authority::issue(Role role, const std::strin
   if (today >= end)
     return problem("the certificate of the authority itself has expired; make a new authority");
   const sys_seconds until = std::min(end, today + std::chrono::days(days));
-  Randomness random;
   Key key;
   PemBuffer key_text;
   PemBuffer certificate;
-  int failed = random.start();
-  if (failed == 0) failed = new_key(key, random);
+  int failed = start_mbedtls();
+  if (failed == 0) failed = generate_key(*key.get());
   if (failed == 0) failed = mbedtls_pk_write_key_pem(key.get(), key_text.data(), key_text.size());
   if (failed == 0) {
     failed = sign({distinguished(unit_of(role), name), distinguished(kAuthorityUnit, signer.name),
                    today - std::chrono::days(1), until, false},
-                  key, signer.key, random, certificate);
+                  key, signer.key, certificate);
   }
   if (failed != 0) return problem("no certificate could be made", failed);
   return Identity{certificate.text(), key_text.text(), certificate_in(pem_)};

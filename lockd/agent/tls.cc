@@ -13,10 +13,6 @@
 #include "base/check.h"
 #include "lockd/agent/pem_key.h"
 
-#if MBEDTLS_VERSION_MAJOR >= 3
-#include <psa/crypto.h>
-#endif
-
 namespace lockd {
 
 namespace {
@@ -25,15 +21,9 @@ constexpr std::size_t kReadBytes = std::size_t{16} * 1024;  // The longest recor
 constexpr std::size_t kKeptSendBytes = std::size_t{256} * 1024;
 
 // Only those that encrypt and authenticate in one, with a key that is forgotten afterwards.
-constexpr int kCiphers[] = {
-#if MBEDTLS_VERSION_MAJOR >= 3
-    MBEDTLS_TLS1_3_AES_128_GCM_SHA256,
-    MBEDTLS_TLS1_3_CHACHA20_POLY1305_SHA256,
-#endif
-    MBEDTLS_TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256,
-    MBEDTLS_TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384,
-    MBEDTLS_TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256,
-    0};
+constexpr int kCiphers[] = {MBEDTLS_TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256,
+                            MBEDTLS_TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384,
+                            MBEDTLS_TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256, 0};
 
 // The longest curves would be chosen, and cost a node several times as much for each agent that
 // comes.
@@ -91,9 +81,7 @@ TlsIdentity::~TlsIdentity() = default;
 
 base::Result<std::shared_ptr<const TlsIdentity>, std::string> TlsIdentity::create(
     const Identity& identity, Role end) {
-#if MBEDTLS_VERSION_MAJOR >= 3
-  if (psa_crypto_init() != PSA_SUCCESS) return base::error(std::string("mbedTLS does not start"));
-#endif
+  if (start_mbedtls() != 0) return base::error(std::string("mbedTLS does not start"));
   std::shared_ptr<TlsIdentity> made(new TlsIdentity(end));
   Parts& parts = *made->parts_;
   const auto wrong = [](const char* part, int code) {
@@ -121,13 +109,18 @@ base::Result<std::shared_ptr<const TlsIdentity>, std::string> TlsIdentity::creat
       code != 0)
     return base::error(text_of_code(code));
 #if MBEDTLS_VERSION_NUMBER >= 0x03020000
+  // Links use TLS 1.2, as they do with mbedTLS 2.28. With TLS 1.3, an end whose certificate is
+  // refused cannot decrypt the alert that says so.
   mbedtls_ssl_conf_min_tls_version(&config, MBEDTLS_SSL_VERSION_TLS1_2);
+  mbedtls_ssl_conf_max_tls_version(&config, MBEDTLS_SSL_VERSION_TLS1_2);
 #else
   mbedtls_ssl_conf_min_version(&config, MBEDTLS_SSL_MAJOR_VERSION_3, MBEDTLS_SSL_MINOR_VERSION_3);
 #endif
   mbedtls_ssl_conf_ciphersuites(&config, kCiphers);
   use_short_curves(config);
+#if MBEDTLS_VERSION_MAJOR < 4
   mbedtls_ssl_conf_rng(&config, draw_bytes, nullptr);
+#endif
   mbedtls_ssl_conf_authmode(&config, MBEDTLS_SSL_VERIFY_REQUIRED);
   mbedtls_ssl_conf_ca_chain(&config, &parts.authority, nullptr);
   if (const int code = mbedtls_ssl_conf_own_cert(&config, &parts.certificate, &parts.key);
@@ -172,15 +165,18 @@ struct Tls::Session {
       self.why = self.own == Role::node ? "it shows the certificate of a node, not of an agent"
                                         : "it shows the certificate of an agent, not of a node";
     }
-    if (!self.why.empty()) *flags |= MBEDTLS_X509_BADCERT_OTHER;
-    if (subject) self.shown = std::move(*subject);
+    if (self.why.empty()) {
+      self.accepted = std::move(*subject);
+    } else {
+      *flags |= MBEDTLS_X509_BADCERT_OTHER;
+    }
     return 0;
   }
 
   mbedtls_ssl_context ssl{};
   Role own = Role::agent;
-  Subject shown;
-  std::string why;  // The other end is not to be let in, beside what mbedTLS finds.
+  std::optional<Subject> accepted;  // Set by judge().
+  std::string why;                  // The other end is not to be let in, beside what mbedTLS finds.
   base::Buffer in;
   std::size_t taken = 0;  // Of `in`.
   base::Buffer out;
@@ -221,21 +217,21 @@ bool Tls::greet() {
     fail(code);
     return false;
   }
-  peer_ = session_->shown;
+  // Some versions of mbedTLS, such as 3.6.0, can complete a handshake without calling judge().
+  if (!session_->accepted) {
+    failure_ = "mbedTLS skipped the check of the other end's role; install a newer mbedTLS";
+    return false;
+  }
+  peer_ = session_->accepted;
   return true;
 }
 
 base::Bytes Tls::read() {
-  while (greet()) {
-    auto* into = reinterpret_cast<unsigned char*>(session_->plain.data());
-    const int size = mbedtls_ssl_read(&session_->ssl, into, session_->plain.size());
-    if (size > 0) return base::Bytes(session_->plain).first(static_cast<std::size_t>(size));
-#if MBEDTLS_VERSION_MAJOR >= 3
-    if (size == MBEDTLS_ERR_SSL_RECEIVED_NEW_SESSION_TICKET) continue;
-#endif
-    if (size != MBEDTLS_ERR_SSL_WANT_READ) fail(size);
-    break;
-  }
+  if (!greet()) return {};
+  auto* into = reinterpret_cast<unsigned char*>(session_->plain.data());
+  const int size = mbedtls_ssl_read(&session_->ssl, into, session_->plain.size());
+  if (size > 0) return base::Bytes(session_->plain).first(static_cast<std::size_t>(size));
+  if (size != MBEDTLS_ERR_SSL_WANT_READ) fail(size);
   return {};
 }
 

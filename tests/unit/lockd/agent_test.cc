@@ -1,4 +1,5 @@
 #include <doctest/doctest.h>
+#include <mbedtls/version.h>
 #include <mbedtls/x509_crt.h>
 
 #include <chrono>
@@ -6,6 +7,7 @@
 #include <string>
 
 #include "lockd/agent/authority.h"
+#include "lockd/agent/pem_key.h"
 #include "tests/unit/has.h"
 
 namespace lockd {
@@ -35,6 +37,7 @@ Identity issue(const Authority& authority, Role role = Role::agent, const std::s
 class Parsed {
  public:
   explicit Parsed(const std::string& pem) {
+    REQUIRE(start_mbedtls() == 0);
     mbedtls_x509_crt_init(&it_);
     const auto* bytes = reinterpret_cast<const unsigned char*>(pem.c_str());
     REQUIRE(mbedtls_x509_crt_parse(&it_, bytes, pem.size() + 1) == 0);
@@ -81,6 +84,72 @@ TEST_CASE("each end of a link trusts what the authority has signed for the other
   CHECK(subject_of(node.certificate)->name == "3");
 }
 
+// "lockctl setup agent db7" made these two with mbedTLS 2.28.
+constexpr const char* kSampleAgent = R"(
+-----BEGIN CERTIFICATE-----
+MIIBpDCCAUigAwIBAgIQayzMs91CWpWIB45HYORjDjAMBggqhkjOPQQDAgUAMCcx
+EjAQBgNVBAsMCWF1dGhvcml0eTERMA8GA1UEAwwIcmluZ2xvY2swHhcNMjYxMjI1
+MTkxNTA4WhcNMjgxMjI1MTkxNTA4WjAeMQ4wDAYDVQQLDAVhZ2VudDEMMAoGA1UE
+AwwDZGI3MFkwEwYHKoZIzj0CAQYIKoZIzj0DAQcDQgAEvpR7hmwA1P/yWD+SYHt/
+o96jreQ+WRebXytINCAXIThN7qeISUX4QTfuHHym0tgR4+OImNIN8R4kFslkx+of
+rKNdMFswCQYDVR0TBAIwADAdBgNVHQ4EFgQUYw5T9g8OYcua6d1M78oX0XkJP9sw
+HwYDVR0jBBgwFoAU+ZfQPsT0BnsoYYcZuallZstUNEMwDgYDVR0PAQH/BAQDAgeA
+MAwGCCqGSM49BAMCBQADSAAwRQIge+/u1o6eeJ6qD8w42aqAccAcJp9pTX2zls5e
+MGQMLsgCIQDonQb8Fg0TQgCWUif5OEfOZucZ/WpLxG/NfgSu5GMxEw==
+-----END CERTIFICATE-----
+)";
+constexpr const char* kSampleAuthority = R"(
+-----BEGIN CERTIFICATE-----
+MIIBtzCCAVqgAwIBAgIQYmRefoYWyeIQXWBoL1K6ATAMBggqhkjOPQQDAgUAMCcx
+EjAQBgNVBAsMCWF1dGhvcml0eTERMA8GA1UEAwwIcmluZ2xvY2swHhcNMjYxMjI1
+MTkxNTA4WhcNNDYxMjI2MTkxNTA4WjAnMRIwEAYDVQQLDAlhdXRob3JpdHkxETAP
+BgNVBAMMCHJpbmdsb2NrMFkwEwYHKoZIzj0CAQYIKoZIzj0DAQcDQgAE8qR0O3KW
+6otp9T9tbn34o6DO8JcX3vTrUslBFjVlLwg+KLFTuMu0tC0rGtrBRt7hPLfkqNzs
++h77ucgIt3JU1KNmMGQwEgYDVR0TAQH/BAgwBgEB/wIBADAdBgNVHQ4EFgQU+ZfQ
+PsT0BnsoYYcZuallZstUNEMwHwYDVR0jBBgwFoAU+ZfQPsT0BnsoYYcZuallZstU
+NEMwDgYDVR0PAQH/BAQDAgEGMAwGCCqGSM49BAMCBQADSQAwRgIhALPVSvCVEqYn
+PGmbsSEaKCY+VuDNELEFnPaWboBN5nFAAiEA/gN/lrXUo/ei8STwQETfVorWx1DW
+xoQNyJP3oVFsOUg=
+-----END CERTIFICATE-----
+)";
+
+// The fields of a certificate that depend on no key and no date, in DER.
+std::string form_of(const std::string& certificate) {
+  Parsed parsed(certificate);
+  const auto text = [](const mbedtls_x509_buf& field) {
+    return std::string(reinterpret_cast<const char*>(field.p), field.len);
+  };
+  constexpr std::size_t kPointBytes = 64;
+  constexpr std::size_t kKeyIdBytes = 20;
+  std::string extensions = text(parsed->v3_ext);
+  // Each key identifier follows the end of its extension's OID and the headers of its value.
+  for (const std::string before :
+       {"\x1d\x0e\x04\x16\x04\x14", "\x1d\x23\x04\x18\x30\x16\x80\x14"}) {
+    REQUIRE(has(extensions, before));
+    extensions.erase(extensions.find(before) + before.size(), kKeyIdBytes);
+  }
+  return text(parsed->sig_oid) + text(parsed->issuer_raw) + text(parsed->subject_raw) +
+         text(parsed->pk_raw).substr(0, parsed->pk_raw.len - kPointBytes) + extensions;
+}
+
+TEST_CASE("every version of mbedTLS accepts the certificates that 2.28 made") {
+  constexpr std::uint32_t kDates = MBEDTLS_X509_BADCERT_EXPIRED | MBEDTLS_X509_BADCERT_FUTURE;
+  CHECK((judge(kSampleAgent, kSampleAuthority) & ~kDates) == 0);
+  const auto subject = subject_of(kSampleAgent);
+  REQUIRE_MESSAGE(subject, subject.error());
+  CHECK(subject->name == "db7");
+  CHECK(subject->serial == "6B2CCCB3DD425A9588078E4760E4630E");
+}
+
+TEST_CASE("every version of mbedTLS writes certificates and keys of the same form") {
+  const Identity agent = issue(new_authority("ringlock"));
+  CHECK(form_of(agent.certificate) == form_of(kSampleAgent));
+  CHECK(form_of(agent.authority) == form_of(kSampleAuthority));
+  // This is the form of SEC 1, with the name of the curve P-256 and the public key.
+  CHECK(agent.key.starts_with("-----BEGIN EC PRIVATE KEY-----\nMHcCAQEEI"));
+  CHECK(has(agent.key, "oAoGCCqGSM49\nAwEHoUQDQgAE"));
+}
+
 TEST_CASE("an authority is the same after its file was read") {
   const Authority made = new_authority();
   const auto read = Authority::read(made.pem());
@@ -109,11 +178,16 @@ TEST_CASE("a certificate of another authority is refused, also of one with the s
 TEST_CASE("an agent signs no certificates") {
   const Authority authority = new_authority();
   const Identity agent = issue(authority);
-  CHECK(Parsed(agent.certificate)->ca_istrue == 0);
+  CHECK(!is_authority(*Parsed(agent.certificate).get()));
   CHECK(has(read_error(agent.key + agent.certificate), "not that of a cluster's authority"));
   Parsed own(agent.authority);
-  CHECK(own->ca_istrue == 1);
-  CHECK(own->max_pathlen == 1);  // As mbedTLS counts: nobody between the authority and the ends.
+  CHECK(is_authority(*own.get()));
+#if MBEDTLS_VERSION_MAJOR >= 3
+  const int max_pathlen = own->MBEDTLS_PRIVATE(max_pathlen);
+#else
+  const int max_pathlen = own->max_pathlen;
+#endif
+  CHECK(max_pathlen == 1);  // As mbedTLS counts: nobody between the authority and the ends.
   CHECK(mbedtls_x509_crt_check_key_usage(own.get(), MBEDTLS_X509_KU_DIGITAL_SIGNATURE) != 0);
 }
 
