@@ -40,7 +40,12 @@ void Probation::review(Duration now, const LinkMonitor& links,
     const Processor& worst = *std::ranges::min_element(required, {}, link);
     const LinkGrade grade =
         MUTANT("probation_by_one_member") ? links.grade(now, node, config_.self) : link(worst);
-    const bool judged = strict && record.relapses > 0;
+    // After an outage all links of a node are poor together. If only some are, they are bad.
+    const auto is_usable = [&](const Processor& member) {
+      return member.node != node && link(member) >= LinkGrade::usable;
+    };
+    const bool uneven = std::ranges::any_of(required, is_usable) && !MUTANT("bad_link_is_admitted");
+    const bool judged = strict && (record.relapses > 0 || uneven);
     const bool well = grade >= (judged ? LinkGrade::usable : LinkGrade::poor);
     record.blocked_by = well ? base::NodeId{} : worst.node;
     if (judged && !well) {

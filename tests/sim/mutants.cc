@@ -232,6 +232,10 @@ constexpr Mutant kMutants[] = {
     {"all_suspects_fail", "a stall removes every suspect, not only those with the worst links",
      "staged"},
     {"probation_without_majority", "a ring without a majority keeps nodes on probation", "staged"},
+    {"bad_link_is_admitted", "a node with one lossy link returns and displaces the other end",
+     "staged"},
+    {"shared_loss_has_a_culprit", "a node is removed although all links are as bad as its own",
+     "staged"},
     {"probation_by_one_member", "probation ends when one member hears the node well", "staged"},
 };
 

@@ -109,6 +109,37 @@ FaultPlan needed_again(base::Random& random) {
   return stage.plan;
 }
 
+// A node that has dropped out gets its links back, but the last one loses most datagrams. It must
+// not take the place of the member at the other end.
+FaultPlan one_lossy_link(base::Random& random) {
+  Stage stage(random, "one_lossy_link", three_or_five(random), seconds(8));
+  stage.probe_seldom();
+  const std::size_t node = stage.sick[0];
+  const NodeSet other_end = only(stage.healthy[0]);
+  const LinkLoss loss{other_end, static_cast<std::uint32_t>(70 + random.below(20))};
+  const Duration from = stage.onset();
+  stage.add("away", node, from, LinkFault::cut_from(stage.plan.all()));
+  stage.add("dead_links", node, from + seconds(1), LinkFault::cut_from(other_end));
+  stage.add("loss", node, from + seconds(2), {loss, loss});
+  return stage.plan;
+}
+
+// All links lose datagrams, and all daemons wait for a processor equally often. No node may be
+// removed.
+FaultPlan loss_on_busy_machines(base::Random& random) {
+  Stage stage(random, "loss_on_busy_machines", three_or_five(random), seconds(20));
+  stage.plan.promise.majorities = {stage.plan.all()};
+  stage.plan.promise.gaps_max = Duration::max();
+  const auto percent = static_cast<std::uint32_t>(10 + random.below(21));
+  const Duration down = stage.between_ms(15, 25);
+  const Duration up = stage.between_ms(20, 60);
+  for (std::size_t node = 0; node < stage.plan.nodes(); ++node) {
+    stage.add_absences("shared_loss", node, stage.plan.promise.from, Absence::pause, down, up)
+        .links.out = {stage.plan.all() & ~only(node), percent};
+  }
+  return stage.plan;
+}
+
 // The pauses are so short that the node's links stay usable.
 FaultPlan short_pauses(base::Random& random) {
   Stage stage(random, "short_pauses", 3, seconds(60));
@@ -174,9 +205,9 @@ FaultPlan frequent_changes(base::Random& random) {
 }  // namespace
 
 FaultPlan draw_staged_plan(std::uint64_t number, base::Random& random) {
-  constexpr FaultPlan (*kPlans[])(base::Random&) = {wakes_up,      removed_returns, needed_again,
-                                                    bystander,     hasty_accuser,   short_pauses,
-                                                    one_good_link, frequent_changes};
+  constexpr FaultPlan (*kPlans[])(base::Random&) = {
+      wakes_up,     removed_returns, needed_again,     bystander,      hasty_accuser,
+      short_pauses, one_good_link,   frequent_changes, one_lossy_link, loss_on_busy_machines};
   return kPlans[(number - 1) % std::size(kPlans)](random);
 }
 
