@@ -101,6 +101,8 @@ ringlock_test(lockd_shell_test
     lockd/shell/dlm_tree_test.cc
     lockd/shell/start_test.cc
     lockd/shell/log/log_test.cc
+    lockd/tls_test.cc
   LINKS lockd_agent_parts)
+target_link_options(lockd_shell_test PRIVATE -Wl,--wrap=mbedtls_ssl_set_verify)  # See lockd/tls_test.cc.
 target_compile_definitions(lockd_shell_test PRIVATE
   RINGLOCK_SOURCE_DIR="${PROJECT_SOURCE_DIR}" RINGLOCK_SAMPLES="${PROJECT_BINARY_DIR}/tests/cluster/released")
