@@ -452,6 +452,10 @@ void Service::write_tree() {
   }
 }
 
+bool Service::grants_locks() const {
+  return daemon_->clients().may_tell(base::read_clocks());
+}
+
 std::string Service::status() const {
   if (const auto slow = daemon_->replica().disks_delaying_stop();
       is_waiting_to_stop() && !slow.empty()) {

@@ -59,6 +59,8 @@ class Service : private evs::net::Member::Listener, private ClientServer::Listen
   // what came from it stays, and the log says why.
   void reread();
 
+  bool grants_locks() const;
+
   // How it stands, in a line for people.
   std::string status() const;
 
