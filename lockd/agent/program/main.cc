@@ -115,6 +115,7 @@ int run(const std::string& path, const std::string& log_format) {
   const bool journal = format == lockd::LogFormat::text && lockd::is_journal(STDERR_FILENO);
   lockd::Log log(STDERR_FILENO, config->log_level, journal ? lockd::LogFormat::journal : format);
   signal(SIGPIPE, SIG_IGN);
+  if (getpid() == 1) signal(SIGCHLD, SIG_IGN);  // Process 1 of a container inherits its orphans.
   lockd::ClientServer::raise_descriptor_limit();
   uv_loop_t loop;
   if (uv_loop_init(&loop) != 0) return fail(EX_OSERR, "cannot create an event loop");
@@ -137,7 +138,10 @@ int run(const std::string& path, const std::string& log_format) {
   return code;
 }
 
-constexpr const char* kFooter = R"(Signals:
+constexpr const char* kFooter = R"(Environment:
+  LOCKD_MOUNTED_SECRETS   With 1, the agent accepts a configuration that others can read, as containers get it.
+
+Signals:
   SIGTERM, SIGINT   End. Programs go on with their locks if an agent is back before the lease ends.
   SIGHUP            Read the nodes and the certificate again, and use them with a new link.
 
