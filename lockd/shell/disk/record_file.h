@@ -18,10 +18,11 @@ namespace lockd {
 class RecordFile {
  public:
   enum class Trouble : std::uint8_t {
-    missing,   // No folder or no file: `lockd init` was not run.
-    in_use,    // Another daemon has it.
-    foreign,   // The record of another node or cluster.
-    unusable,  // Anything else: permissions, a broken disk.
+    missing,    // No folder or no file: `lockd init` was not run.
+    in_use,     // Another daemon has it.
+    foreign,    // The record of another node or cluster.
+    unwritten,  // It was read, but a write failed, for example on a full disk. A retry can succeed.
+    unusable,   // Anything else: permissions, a broken disk.
   };
   struct Error {
     Trouble trouble{};

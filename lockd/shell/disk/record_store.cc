@@ -245,7 +245,7 @@ base::Result<RecordStore, RecordFile::Error> RecordStore::open(const std::string
     written = store->is_second_ ? store->renew_second() : store->renew_first();
   }
   if (!written) {
-    return base::error(RecordFile::Error{RecordFile::Trouble::unusable, written.error()});
+    return base::error(RecordFile::Error{RecordFile::Trouble::unwritten, written.error()});
   }
   store->move_marker(store->record_);
   return store;
