@@ -221,6 +221,9 @@ base::Result<void, std::string> Service::open(const Config& config, evs::net::Ke
     }
   }
 
+  // systemd must not kill a paused daemon whose programs can still keep their locks.
+  ServiceManager::from_environment().raise_watchdog_to(2 * config.lease);
+
   uv_prepare_start(prepare_, [](uv_prepare_t* handle) {
     static_cast<Service*>(handle->data)->before_waiting();
   });

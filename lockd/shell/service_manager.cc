@@ -63,6 +63,12 @@ void ServiceManager::stopping() const {
   tell("STOPPING=1\nSTATUS=leaving the ring");
 }
 
+void ServiceManager::raise_watchdog_to(base::Duration timeout) const {
+  if (patience_ == base::Duration::zero() || patience_ >= timeout) return;
+  const auto micros = std::chrono::duration_cast<std::chrono::microseconds>(timeout).count();
+  tell("WATCHDOG_USEC=" + std::to_string(micros));
+}
+
 void ServiceManager::needs_more_time() const {
   tell("EXTEND_TIMEOUT_USEC=30000000");
 }

@@ -28,6 +28,10 @@ class ServiceManager {
   void reloading() const;
   void stopping() const;
 
+  // Raises the time-out of systemd's watchdog to this one. It does nothing if the time-out is
+  // already longer, or if the watchdog is off.
+  void raise_watchdog_to(base::Duration timeout) const;
+
   // Asks systemd not to kill the daemon in the next half minute, whatever TimeoutStopSec says.
   void needs_more_time() const;
 
