@@ -48,19 +48,35 @@ bool are_we_in(const std::string& folder) {
   return false;
 }
 
+struct CgroupFolder {
+  std::string mount_point;
+  std::string name;  // Below the mount point: empty, or with a leading slash.
+};
+
 // The folder of the cgroup that we are in. In a container its name may be that of the machine's
 // tree, while only the container's part of it is mounted; so whoever has a folder is asked.
-std::optional<std::string> own_cgroup() {
+std::optional<CgroupFolder> own_cgroup() {
   std::ifstream lines("/proc/self/cgroup");
   for (std::string line; std::getline(lines, line);) {
     if (!line.starts_with("0::")) continue;
     const std::string name = line == "0::/" ? "" : line.substr(3);
     for (const std::string& root : mount_points()) {
-      if (are_we_in(root + name)) return root + name;
-      if (are_we_in(root)) return root;
+      if (are_we_in(root + name)) return CgroupFolder{root, name};
+      if (are_we_in(root)) return CgroupFolder{root, ""};
     }
   }
   return std::nullopt;
+}
+
+// Runtimes such as Java, Node.js and Go size their heaps and thread pools by these files of their
+// own cgroup. A child cgroup is bound by the same limits, but does not have the files.
+bool has_limits(const std::string& name) {
+  for (const char* file : {"memory.max", "memory.high", "cpu.max"}) {
+    std::string limit;
+    std::ifstream("/sys/fs/cgroup" + name + "/" + file) >> limit;
+    if (!limit.empty() && limit != "max") return true;
+  }
+  return false;
 }
 
 // Those whose makers were killed and could not.
@@ -89,19 +105,21 @@ bool put(int file, std::string_view text) {
 }  // namespace
 
 std::optional<Cgroup> Cgroup::create() {
-  const auto parent = own_cgroup();
-  if (!parent) return std::nullopt;
-  remove_left_over(*parent);
-  const std::string path = *parent + "/" + std::string(kName) + std::to_string(getpid());
+  const auto own = own_cgroup();
+  if (!own) return std::nullopt;
+  const std::string parent = own->mount_point + own->name;
+  remove_left_over(parent);
+  const std::string path = parent + "/" + std::string(kName) + std::to_string(getpid());
   if (mkdir(path.c_str(), 0755) != 0) return std::nullopt;
-  Cgroup made(*parent, path);
+  Cgroup made(parent, path, has_limits(own->name));
   if (made.procs_ < 0 || made.freeze_ < 0 || !takes_processes(path)) return std::nullopt;
   return made;
 }
 
-Cgroup::Cgroup(std::string parent, std::string path)
+Cgroup::Cgroup(std::string parent, std::string path, bool hides_limits)
     : parent_(std::move(parent)),
       path_(std::move(path)),
+      hides_limits_(hides_limits),
       procs_(open((path_ + "/cgroup.procs").c_str(), O_WRONLY | O_CLOEXEC)),
       freeze_(open((path_ + "/cgroup.freeze").c_str(), O_WRONLY | O_CLOEXEC)),
       kill_(open((path_ + "/cgroup.kill").c_str(), O_WRONLY | O_CLOEXEC)) {}
@@ -109,6 +127,7 @@ Cgroup::Cgroup(std::string parent, std::string path)
 Cgroup::Cgroup(Cgroup&& other) noexcept
     : parent_(std::move(other.parent_)),
       path_(std::exchange(other.path_, {})),
+      hides_limits_(other.hides_limits_),
       procs_(std::exchange(other.procs_, -1)),
       freeze_(std::exchange(other.freeze_, -1)),
       kill_(std::exchange(other.kill_, -1)) {}
@@ -129,7 +148,11 @@ Cgroup::~Cgroup() {
 }
 
 void Cgroup::join() const {
-  put(procs_, "0");
+  if (!hides_limits_) put(procs_, "0");
+}
+
+void Cgroup::take(pid_t pid) const {
+  put(procs_, std::to_string(pid));
 }
 
 void Cgroup::freeze() const {

@@ -1,6 +1,9 @@
 // A cgroup (version 2) of a command's own. The kernel stops or kills in it whatever the command has
-// started, in one step, whoever it runs as now.
+// started, in one step, whoever it runs as now. Where the cgroup would hide a limit of memory or
+// processor time from the command, it stays empty until processes have to be stopped or killed.
 #pragma once
+
+#include <sys/types.h>
 
 #include <optional>
 #include <string>
@@ -20,11 +23,18 @@ class Cgroup {
   // What is still in it goes back to where we are, and the cgroup is removed.
   ~Cgroup();
 
-  // The calling process goes in, and with it all that it starts from then on. These three only
-  // write to descriptors that are open, and may be called after fork().
+  // The calling process goes in, and with it all that it starts from then on, unless that would
+  // hide limits. These three only write to descriptors that are open, and may be called after
+  // fork().
   void join() const;
   void freeze() const;
   void kill() const;
+
+  // Whether the command runs outside, so that freeze() and kill() reach only what take() moves in.
+  bool hides_limits() const { return hides_limits_; }
+
+  // Moves a process in, which may belong to another user.
+  void take(pid_t pid) const;
 
   // Removes it once nothing lives in it: for a process that outlives the one that created it.
   void remove() const;
@@ -33,10 +43,11 @@ class Cgroup {
   const std::string& path() const { return path_; }
 
  private:
-  Cgroup(std::string parent, std::string path);
+  Cgroup(std::string parent, std::string path, bool hides_limits);
 
   std::string parent_;
   std::string path_;  // Empty after a move.
+  bool hides_limits_ = false;
   int procs_ = -1;
   int freeze_ = -1;
   int kill_ = -1;  // Kernels before 5.14 have none.

@@ -3,6 +3,7 @@
 #include <poll.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <csignal>
 
 #include "base/os/clocks.h"
@@ -18,6 +19,9 @@ constexpr int kPauseMaxMs = 16;
 // their time of the processor. This is more than was seen on a busy machine.
 constexpr base::Duration kOneApart = std::chrono::milliseconds(1);
 
+// The kernel waits for all processors (an RCU grace period) before it moves a process to a cgroup.
+constexpr base::Duration kTaking = std::chrono::milliseconds(100);
+
 // Those who live and are not in the group.
 std::vector<Descendant> outside(pid_t group) {
   std::vector<Descendant> found = descendants();
@@ -26,13 +30,31 @@ std::vector<Descendant> outside(pid_t group) {
   return found;
 }
 
+bool is_of_other_user(const Descendant& process) {
+  return !process.dying && ::kill(process.pid, 0) != 0 && errno == EPERM;
+}
+
+bool runs_outside(const Cgroup* cgroup) {
+  return cgroup != nullptr && cgroup->hides_limits();
+}
+
+// Moves the processes that we may not signal into a cgroup that the command has not joined, because
+// freezing or killing the cgroup works for all users. Returns whether there were any.
+bool take_other_users(const Cgroup* cgroup, std::vector<Descendant> processes) {
+  if (!runs_outside(cgroup)) return false;
+  std::erase_if(processes, std::not_fn(is_of_other_user));
+  for (const Descendant& process : processes) cgroup->take(process.pid);
+  return !processes.empty();
+}
+
 }  // namespace
 
 base::Duration Family::time_to_kill(pid_t group) const {
   const base::Instant before = base::read_clocks();
   const auto apart = outside(group);
+  const bool takes = runs_outside(cgroup_) && std::ranges::any_of(descendants(), is_of_other_user);
   return 2 * base::elapsed_at_most(before, base::read_clocks()) +
-         kOneApart * static_cast<int>(apart.size());
+         kOneApart * static_cast<int>(apart.size()) + (takes ? kTaking : base::Duration(0));
 }
 
 // Those who start something to clean up must not see that asked to end as well: one look is all.
@@ -56,6 +78,7 @@ std::vector<pid_t> Family::stop(pid_t group) const {
     });
     if (fresh.empty()) break;
     send_signal(fresh, SIGSTOP);
+    take_other_users(cgroup_, fresh);
     for (const Descendant& process : fresh) {
       stopped.push_back(process);
       if (std::ranges::find(groups, process.group) == groups.end()) groups.push_back(process.group);
@@ -68,7 +91,12 @@ base::Instant Family::kill(pid_t group) const {
   if (group > 0) ::kill(-group, SIGKILL);
   if (cgroup_ != nullptr) cgroup_->kill();
   const base::Instant struck = base::read_clocks();
-  return send_signal(outside(group), SIGKILL) == 0 ? struck : base::read_clocks();
+  bool any_later = send_signal(outside(group), SIGKILL) > 0;
+  if (runs_outside(cgroup_) && take_other_users(cgroup_, descendants())) {
+    cgroup_->kill();
+    any_later = true;
+  }
+  return any_later ? base::read_clocks() : struck;
 }
 
 Remains Family::outlast(base::Duration end, const std::function<bool()>& reap) const {
@@ -82,6 +110,7 @@ Remains Family::outlast(base::Duration end, const std::function<bool()>& reap) c
       return remains;
     }
     send_signal(left, SIGKILL);
+    if (take_other_users(cgroup_, left)) cgroup_->kill();
     ::poll(nullptr, 0, pause);
   }
 }

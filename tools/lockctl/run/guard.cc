@@ -182,7 +182,7 @@ Ending Guard::take_over() {
     return {false, false, remains.any, remains.pids};
   }
   if (cgroup_ != nullptr) cgroup_->kill();
-  return {false, false, cgroup_ == nullptr, {}};
+  return {false, false, cgroup_ == nullptr || cgroup_->hides_limits(), {}};
 }
 
 void Guard::let_go_of_group() {
