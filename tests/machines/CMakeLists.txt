@@ -1,9 +1,7 @@
-# The packages and the manual, on machines of their own.
-set(cluster ${PROJECT_SOURCE_DIR}/tests/cluster)
-add_test(NAME package COMMAND ${Python3_EXECUTABLE} ${cluster}/install_test.py upgrade)
-foreach(page operating networks agents corosync)
-  add_test(NAME manual_${page} COMMAND ${Python3_EXECUTABLE} ${cluster}/operating_test.py ${page})
-endforeach()
-set_tests_properties(package manual_operating manual_networks manual_agents manual_corosync PROPERTIES SKIP_RETURN_CODE 77
-  TIMEOUT 600
-  ENVIRONMENT "RINGLOCK_BUILD=${PROJECT_BINARY_DIR};PYTHONDONTWRITEBYTECODE=1")
+# The packages and the manual, on machines with a real systemd and apt. The packages would need the runtime of a sanitizer.
+if(NOT RINGLOCK_SANITIZE)
+  foreach(name packages manual lockd_unit restart jobs corosync_switch released_packages)
+    ringlock_pytest(machines_${name} ${name}_test.py -m "not long_run" TIMEOUT 1500)
+  endforeach()
+  set_tests_properties(machines_released_packages PROPERTIES FIXTURES_REQUIRED released)
+endif()

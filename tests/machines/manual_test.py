@@ -1,0 +1,204 @@
+"""Runs the commands of the README's "Install" section, and of the pages for administrators."""
+
+import re
+
+import pytest
+
+import harness as h
+import pages
+from lab import CONFIG, files_of_ringlock
+
+pytestmark = pytest.mark.required_in_ci
+
+OPERATING = "docs/operating.md"
+
+
+def offer(machines, version):
+    """Puts the packages where the pages expect them."""
+    for machine in machines:
+        machine.do(f"rm -f ./*.deb; ln -s /packages/{version}/*.deb .")
+
+
+def on(nodes, command):
+    return lambda lab: [lab[node].do(command.format(node=node)) for node in nodes]
+
+
+def boot_without_packages(lab, *nodes):
+    offer(lab.boot(*nodes, installed=False), "current")
+
+
+def test_the_readme_installs_a_node_that_survives_a_reboot_and_can_be_removed(lab):
+    machine, = lab.boot(1, installed=False)
+    build, rest = pages.first_block(pages.section("README.md", "## Install"), "sh").split("\n", 1)
+    assert build.split()[0] == "./tools/package"  # It has run on the host.
+    output = machine.do(f"ln -s /packages/current build-package\n{rest}")
+    assert output.endswith("nobody else makes a backup now\n")
+
+    machine.reboot()
+    machine.do("lockctl ready --wait 1m")
+    machine.do(pages.first_block(pages.page(OPERATING), "sh"))
+    assert machine.do(f"ps -o user= {machine.main_pid()}").strip() == "lockd"
+    machine.await_success("""python3 -c 'import urllib.request as r; r.urlopen("http://127.0.0.1:7080/health/ready")'""")
+    assert not machine.do("systemctl --failed --no-legend; find /dev -name 'watchdog*'")
+
+    remove, purge = pages.first_block(pages.section(OPERATING, "## Remove the packages"), "sh").splitlines()
+    machine.do(remove)
+    machine.do("pgrep lockd", code=1)
+    machine.do(f"test -e {CONFIG}; test -e /etc/lockd/key; ls /var/lib/lockd/record*")
+    machine.do(purge)
+    assert not files_of_ringlock(machine)
+
+
+# ---- docs/operating.md ----
+
+def lose_two_machines(lab):
+    for node in (2, 3):
+        lab[node].cut_power()
+
+
+def install_again(lab):
+    boot_without_packages(lab, 2, 3)
+    lab[1].do("ip address flush dev eth1; ip address add 192.0.2.1/24 dev eth1")
+    pages.follow(lab, pages.section(OPERATING, "### Three machines"))
+
+
+EVENTS = {
+    "## Give a node a new record": on([1], "lockctl members remove 4"),
+    "The disk or the folder is lost": on([3], "systemctl stop lockd; rm -r /var/lib/lockd"),
+    "You moved the folder to another disk yourself": on(
+        [3], "systemctl stop lockd; cp -a /var/lib/lockd moved; rm -r /var/lib/lockd; mv moved /var/lib/lockd"),
+    "## Update": lambda lab: offer([lab[1], lab[2], lab[3]], "newer"),
+    "Give the machine its new address": on([3], "ip address add 192.0.2.33/24 dev eth1"),
+    "When the machines have their new addresses": on(
+        [1, 2, 3], "ip address flush dev eth1; ip address add 198.51.100.{node}/24 dev eth1"),
+    "## No majority": lose_two_machines,
+    "[Install](#three-machines) the cluster on the machines that you have": install_again,
+}
+
+
+def test_operating(lab):
+    text = pages.page(OPERATING)
+    boot_without_packages(lab, *pages.nodes_of(text))
+    for machine in lab.machines.values():
+        machine.do("ip address flush dev eth2")  # The page moves eth1 to the addresses of that network.
+    pages.follow(lab, text, EVENTS)
+
+
+FULL_DISK = """
+mount -t tmpfs -o size=20k,mode=700,uid=$(id -u lockd) none /var/lib/lockd
+lockd init --join
+cat /dev/zero >/var/lib/lockd/full || true
+"""
+OTHER_DAEMON = """
+lockctl setup 192.0.2.3 --folder other
+systemd-run --unit other --same-dir lockd --config other/lockd.toml
+lockctl --socket other/lockd.sock ready --wait 1m
+"""
+SECOND_NODE_2 = f"""
+sed -i 's/^node_id = 3/node_id = 2/; s/0.2.2:/0.2.9:/; s/0.2.3:/0.2.2:/; s/0.2.9:/0.2.3:/' {CONFIG}
+mv /var/lib/lockd /var/lib/away
+lockd init
+"""
+
+# For each message of the page, the commands that make the mistake on node 3, and those that undo it.
+MISTAKES = {
+    "is not TOML: ...": (f"head -c 300 good >{CONFIG}", f"cp good {CONFIG}"),
+    "unknown key; did you mean ...": (f"printf '[network]\\ndatagram_byte = 1300\\n' >>{CONFIG}", f"cp good {CONFIG}"),
+    "is in use: another daemon or program has this UDP port": (OTHER_DAEMON, "systemctl stop other"),
+    "is not one of this machine": ("ip address flush dev eth1", "ip address add 192.0.2.3/24 dev eth1"),
+    "key file /etc/lockd/key: cannot be opened: Permission denied": ("chown root /etc/lockd/key", "chown lockd /etc/lockd/key"),
+    "key file /etc/lockd/key: can be used by other users": ("chmod 644 /etc/lockd/key", "chmod 600 /etc/lockd/key"),
+    "record /var/lib/lockd/record is missing": (
+        "mv /var/lib/lockd /var/lib/away", "rmdir /var/lib/lockd; mv /var/lib/away /var/lib/lockd"),
+    "record /var/lib/lockd/record cannot be opened for writing": (
+        "chown root /var/lib/lockd/*", "chown -R lockd: /var/lib/lockd"),
+}
+LATE_MISTAKES = {
+    "No space left on device": (FULL_DISK, "umount /var/lib/lockd"),
+    "datagrams from another machine can not be opened": (
+        "cp /etc/lockd/key .; head -c 32 /dev/urandom >/etc/lockd/key", "cp key /etc/lockd/key"),
+    "no cluster yet: ...": (SECOND_NODE_2, f"cp good {CONFIG}; rm -r /var/lib/lockd; mv /var/lib/away /var/lib/lockd"),
+}
+OF_THE_CLOCK = "the clock is not synchronised"  # That depends on the host, so start_check_test.cc tests it.
+OF_THE_OTHERS = "another machine is not let into the ring"  # The others say this about the second node 2.
+
+
+def test_operating_mistakes(lab):
+    listed = set(re.findall(r"^\| `(.*?)`", pages.section(OPERATING, "## Mistakes"), re.M))
+    assert listed == {*MISTAKES, *LATE_MISTAKES, OF_THE_CLOCK, OF_THE_OTHERS}
+    first, _, third = lab.cluster(3)
+    third.do(f"cp {CONFIG} good; systemctl stop lockd")
+    for message, (make, undo) in {**MISTAKES, **LATE_MISTAKES}.items():
+        words = message.removesuffix("...")
+        third.do(make)
+        if message in MISTAKES:
+            checked = third.do("lockd --check-config", code=78)
+            assert sum(words in line for line in checked.splitlines()) == 1, checked
+        journal = third.journal_from_now()
+        third.do("systemctl start --no-block lockd")
+        third.await_output(journal, words)
+        if make == SECOND_NODE_2:
+            first.await_output("journalctl -u lockd", OF_THE_OTHERS)
+        third.do(f"systemctl stop lockd; {undo}")
+
+
+# ---- docs/networks.md ----
+
+def narrow_the_path_to_node_2(lab):
+    lab.networks.heal()
+    on([1, 2, 3], f"printf '[network]\\ndatagram_bytes = 1404\\n' >>{CONFIG}; systemctl reload lockd")(lab)
+    for link in (1, 2):
+        h.call("ip", "link", "set", lab.networks.ports[link, 2], "mtu", "1300")
+
+
+def test_networks(lab):
+    lab.cluster(3)
+    pages.follow(lab, pages.page("docs/networks.md"), {
+        "`lockctl status` and `lockctl why` name the link": lambda lab: lab.networks.cut(1, [2]),
+        "`lockctl status`, `why` and `ready` report it too": narrow_the_path_to_node_2,
+    })
+
+
+# ---- docs/agents.md ----
+
+def expire_the_certificate(node, agent):
+    """All machines share one clock, so the agent gets a certificate that ended yesterday."""
+    agent.do("openssl pkey -in /etc/lockd/agent.toml -pubout -out /share/public")
+    certificate = node.do("openssl x509 -new -subj /OU=agent/CN=db7 -force_pubkey /share/public -days -1 "
+                          "-CA /etc/lockd/agents.pem -CAkey /etc/lockd/agents.pem")
+    text = re.sub(r'(?<=^certificate = """\n)[^"]*', certificate, agent.do("cat /etc/lockd/agent.toml"), flags=re.M)
+    agent.write("/etc/lockd/agent.toml", text)
+
+
+def test_agents(lab):
+    nodes = lab.cluster(3)
+    boot_without_packages(lab, 7)
+    first, agent = lab[1], lab[7]
+    text = pages.page("docs/agents.md")
+    pages.follow(lab, text)
+
+    # Shutting an agent out can be repeated.
+    pages.follow(lab, text[text.index("**To shut an agent out,**"):])
+    assert first.do(f"grep -c ^refuse {CONFIG}") == "1\n"
+
+    expire_the_certificate(first, agent)
+    for node in nodes:
+        node.do(f"sed -i /^refuse/d {CONFIG}; systemctl reload lockd")
+    journal = agent.journal_from_now("ringlock-agent")
+    agent.do("systemctl restart ringlock-agent")
+    first.await_output("journalctl -u lockd", "validity has expired")
+    agent.await_output(journal, "lockctl setup agent db7")
+    assert "has expired on" in agent.do("cp /etc/lockd/agent.toml old.toml; lockctl setup agent --from old.toml", code=78)
+    assert '"new_authority":false' in first.do("lockctl setup agent db7 --json; scp db7.agent.toml root@192.0.2.7:")
+    agent.do("lockctl setup agent --from db7.agent.toml; lockctl ready --wait 1m")
+
+
+# ---- docs/corosync.md. corosync_switch_test.py has its section "Switch a machine over". ----
+
+def test_corosync(lab):
+    boot_without_packages(lab, 1, 2, 3)
+    nodes = "".join(f"  node {{\n    nodeid: {node}\n    name: db{node}\n    ring0_addr: 192.0.2.{node}\n"
+                    f"    ring1_addr: 198.51.100.{node}\n  }}\n" for node in (1, 2, 3))
+    lab[1].write("/etc/corosync/corosync.conf", "totem {\n  version: 2\n  cluster_name: ha\n  token: 1000\n}\n"
+                 f"nodelist {{\n{nodes}}}\nquorum {{\n  provider: corosync_votequorum\n}}\n")
+    pages.follow(lab, pages.page("docs/corosync.md"))
