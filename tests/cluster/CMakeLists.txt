@@ -97,7 +97,7 @@ ringlock_script_test(demo tools/demos/demo.py)
 ringlock_script_test(demo_recovery tools/demos/demo_recovery.py)
 
 # The commands of the README and of the tutorials.
-ringlock_script_test(readme tests/documents_test.py commands README.md)
+ringlock_pytest(readme tutorials_test.py -k README)
 foreach(name locks barriers groups journal-recovery drop-ins)
-  ringlock_script_test(tutorial_${name} tests/documents_test.py commands docs/tutorials/${name}.md)
+  ringlock_pytest(tutorial_${name} tutorials_test.py -k ${name})
 endforeach()
