@@ -21,15 +21,10 @@ set_target_properties(two_mutexes deadlock_search many_sessions longest_step PRO
 
 ringlock_test(load_test SOURCES load_test.cc LINKS load_parts)
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
-add_test(NAME lock_figures COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/benches_test.py lock_figures)
-set_tests_properties(lock_figures PROPERTIES ENVIRONMENT "PYTHONDONTWRITEBYTECODE=1")
+ringlock_pytest(lock_figures benches_test.py -k "not (locks_vs_peers or Arithmetic or Programs)")
 if(TARGET lockd AND TARGET lockctl)
-  foreach(bench locks_vs_peers barriers_vs_zookeeper)
-    add_test(NAME ${bench} COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/benches_test.py ${bench})
-    set_tests_properties(${bench} PROPERTIES
-      TIMEOUT 600
-      ENVIRONMENT "RINGLOCK_BUILD=${PROJECT_BINARY_DIR};PYTHONDONTWRITEBYTECODE=1")
-  endforeach()
+  ringlock_pytest(locks_vs_peers benches_test.py -k locks_vs_peers)
+  ringlock_pytest(barriers_vs_zookeeper benches_test.py -k "Arithmetic or Programs")
 endif()
 
 option(RINGLOCK_BENCH_PEERS "Build the load programs for other systems" OFF)

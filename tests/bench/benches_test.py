@@ -1,9 +1,5 @@
-#!/usr/bin/env python3
 """The benchmarks of systems beside each other: what they make of figures that are known. And they measure Ringlock alone, for a
-moment, of which no time is judged.
-
-  benches_test.py lock_figures | locks_vs_peers | barriers_vs_zookeeper      the programs are those of RINGLOCK_BUILD
-"""
+moment, of which no time is judged."""
 
 import contextlib
 import importlib.machinery
@@ -15,19 +11,14 @@ import sys
 import tempfile
 import unittest
 
+from harness import BUILD, ROOT, check
+
 HERE = os.path.dirname(os.path.realpath(__file__))
-ROOT = os.path.dirname(os.path.dirname(HERE))
-BUILD = os.environ.get("RINGLOCK_BUILD") or os.path.join(ROOT, "build")
 sys.path[:0] = [os.path.join(ROOT, "tools"), os.path.join(ROOT, "tools", "drill"), HERE]
 
 import held_locks  # noqa: E402
 from nodes import wait_until  # noqa: E402
 from peer_runs import Goal, at_most, best, first_after, judge, kind_of_files, longest, medians, parse  # noqa: E402
-
-
-def check(condition, what):
-    if not condition:
-        sys.exit(f"failed: {what}")
 
 
 def bench(script, *options, path=None):
@@ -125,7 +116,7 @@ POINTS = ["known_1", "fresh_64", "handover_16"]
 LOCKS = 2000
 
 
-def asks_of_who_asks_wrongly():
+def test_locks_vs_peers_asks_of_who_asks_wrongly():
     for options, words in ((["--rows", "nonsense"], "there is no nonsense"), (["--systems", "dlm"], "there is no dlm"),
                            (["--seconds", "60"], "--seconds is from"), (["--held", "many"], "--held"),
                            (["--held", "3"], "--held")):
@@ -143,7 +134,7 @@ def asks_of_who_asks_wrongly():
     check(told.returncode == 69 and "lock_load: /nobody/there: " in told.stderr, f"nobody there: {told}")
 
 
-def says_who_is_missing():
+def test_locks_vs_peers_says_who_is_missing():
     with tempfile.TemporaryDirectory() as nothing:
         told = bench("locks_vs_peers", "--systems", "etcd-disk,zookeeper-tmpfs,redis", "--rows", "known_1", path=nothing)
     for words in ("etcd is not installed", "java is not installed", "redis-server is not installed"):
@@ -151,7 +142,7 @@ def says_who_is_missing():
     check(told.stdout.endswith("RESULT rows=0 reached=0\n") and told.returncode == 0, f"nobody to judge: {told}")
 
 
-def measures_cycles():
+def test_locks_vs_peers_measures_cycles():
     told = bench("locks_vs_peers", "--systems", "ringlock", "--rows", ",".join(POINTS), "--seconds", "0.2", "--rounds", "1")
     lines = [line.split() for line in told.stdout.splitlines()]
     figures = [line for line in lines if line[:1] == ["ringlock"] and any(word.endswith("%") for word in line)]
@@ -162,7 +153,7 @@ def measures_cycles():
     check(float(figures[0][2]) == 0 and abs(handovers - cycles) < 0.1 * cycles + 20, f"hand-overs: {figures}")
 
 
-def measures_held_locks():
+def test_locks_vs_peers_measures_held_locks():
     held_locks.CALM_SECONDS = 0.3
     found = held_locks.measure(BUILD, LOCKS, tempfile.gettempdir())
     check(found.locks == LOCKS and sorted(found.bytes_per_lock) == [1, 2, 3], f"{found}")
@@ -170,7 +161,7 @@ def measures_held_locks():
     check(found.expire_seconds > found.waits["kill_holder"] / 1000, f"free before a new configuration: {found}")
 
 
-def memory_comes_back():
+def test_locks_vs_peers_memory_comes_back():
     """Sanitizers have an allocator of their own, which keeps it."""
     with open(os.path.join(BUILD, "CMakeCache.txt"), encoding="utf-8") as cache:
         if "RINGLOCK_SANITIZE:STRING=\n" not in cache.read():
@@ -181,14 +172,6 @@ def memory_comes_back():
         holder.kill()
         of_locks_alone = 150 * cluster.locks
         wait_until(lambda: max(held_locks.resident(cluster.nodes).values()) < of_locks_alone, "the return of the memory")
-
-
-def locks_vs_peers():
-    asks_of_who_asks_wrongly()
-    says_who_is_missing()
-    measures_cycles()
-    measures_held_locks()
-    memory_comes_back()
 
 
 # ---- tests/bench/barriers_vs_zookeeper ----
@@ -296,12 +279,3 @@ class Programs(unittest.TestCase):
         measured = [line for line in lines if line[:1] == ["ringlock"] and line[-1].endswith("%")]
         self.assertEqual((len(measured), told.returncode), (2, 0), told)
         self.assertTrue(all(float(line[1]) > 0 for line in measured), told)
-
-
-CASES = {"lock_figures": ("Figures", "Judgement", "Pauses", "Files"), "barriers_vs_zookeeper": ("Arithmetic", "Programs")}
-
-if __name__ == "__main__":
-    if sys.argv[1:] == ["locks_vs_peers"]:
-        locks_vs_peers()
-    else:
-        unittest.main(argv=[sys.argv[0], *CASES[sys.argv[1]], *sys.argv[2:]])

@@ -3,10 +3,15 @@
 import os
 import signal
 import subprocess
+import sys
 import tempfile
 import uuid
 
 from evs_crew import Crew, resident_megabytes
+
+sys.path.append(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
+
+from harness import node_configuration, node_entry, write_configuration  # noqa: E402
 
 
 class System:
@@ -67,16 +72,13 @@ class Ringlock(System):
     def prepare(self):
         lockctl, self.lockd = (os.path.join(self.build, *path) for path in (("tools", "lockctl"), ("lockd", "lockd")))
         subprocess.run([lockctl, "keygen", os.path.join(self.folder, "key")], check=True)
-        nodes = "".join(f'[[node]]\nid = {node}\naddresses = ["{self.network.address(node)}:5500"]\n'
-                        for node in self.nodes)
-        multicast = 'multicast = "239.192.0.1:5501"\n' if self.multicast else ""
-        cluster = uuid.uuid4()
+        entries = [node_entry(node, f"{self.network.address(node)}:5500") for node in self.nodes]
+        settings = {"cluster": {"name": "bench", "uuid": str(uuid.uuid4()),
+                                "multicast": "239.192.0.1:5501" if self.multicast else None},
+                    "network": {"offload": self.offload}}
         for node in self.nodes:
             config = self.config(node)
-            with open(config, "w", encoding="utf-8") as file:
-                file.write(f'node_id = {node}\nkey_file = "key"\nstate_dir = "{node}.state"\nsocket = "{node}.sock"\n'
-                           f'[cluster]\nname = "bench"\nuuid = "{cluster}"\n{multicast}'
-                           f'[network]\noffload = {str(self.offload).lower()}\n{nodes}')
+            write_configuration(config, node_configuration(node, entries, settings))
             subprocess.run([self.lockd, "init", "--fresh", "--config", config], check=True, capture_output=True)
 
     def config(self, node):

@@ -6,6 +6,7 @@ import os
 import shutil
 import socket
 import subprocess
+import sys
 import uuid
 
 import ringlock_nodes
@@ -14,6 +15,10 @@ from nodes import Nodes, free_ports, wait_until
 from redlock import RedisNodes
 from ringlock_nodes import Outside, RinglockNodes
 
+sys.path.append(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
+
+from harness import merged, node_configuration, node_entry, read_configuration, write_configuration  # noqa: E402
+
 ZOOKEEPER_JAR = "/usr/share/java/zookeeper.jar"
 ANSWER_SECONDS = 2
 CERTIFICATES = "tls"  # The folder that peers/stream.h describes, and server.pem and server.key.
@@ -21,7 +26,7 @@ CERTIFICATES = "tls"  # The folder that peers/stream.h describes, and server.pem
 
 class DirectRinglock(RinglockNodes):
     """With the default profile."""
-    locks = ""
+    settings = {}
 
     def listen(self):
         return {node: f"127.0.0.1:{port}" for node, port in zip(self.ids, free_ports(len(self.ids)))}
@@ -29,21 +34,19 @@ class DirectRinglock(RinglockNodes):
     def prepare(self):
         subprocess.run([os.path.join(self.build, "tools", "lockctl"), "keygen", os.path.join(self.folder, "key")],
                        check=True)
-        peers = "".join(f'[[node]]\nid = {node}\naddresses = ["{address}"]\n' for node, address in self.listen().items())
-        cluster = uuid.uuid4()
+        entries = [node_entry(node, address) for node, address in self.listen().items()]
+        settings = {"cluster": {"name": "bench", "uuid": str(uuid.uuid4())}, **self.settings}
         for node in self.ids:
-            with open(self.config(node), "w", encoding="utf-8") as file:
-                file.write(f'node_id = {node}\nkey_file = "key"\nstate_dir = "{node}.state"\nsocket = "{node}.sock"\n'
-                           f'[cluster]\nname = "bench"\nuuid = "{cluster}"\n{peers}{self.locks}')
+            write_configuration(self.config(node), node_configuration(node, entries, settings))
             subprocess.run([self.lockd(), "init", "--fresh", "--config", self.config(node)], check=True, capture_output=True)
 
 
 class OrderedRinglock(DirectRinglock):
-    locks = "[locks]\nkeep_rights = false\n"
+    settings = {"locks": {"keep_rights": False}}
 
 
 class SleepingRinglock(DirectRinglock):
-    locks = OrderedRinglock.locks + "[network]\nbusy_polling = false\n"
+    settings = {**OrderedRinglock.settings, "network": {"busy_polling": False}}
 
 
 class FarRinglock(RinglockNodes):
@@ -52,8 +55,7 @@ class FarRinglock(RinglockNodes):
     def prepare(self):
         super().prepare()
         for node in self.ids:
-            with open(self.config(node), "a", encoding="utf-8") as file:
-                file.write(OrderedRinglock.locks)
+            write_configuration(self.config(node), merged(read_configuration(self.config(node)), OrderedRinglock.settings))
 
 
 class AgentRinglock(DirectRinglock):

@@ -3,7 +3,7 @@
 It does not import pytest, so benchmarks can use it too. The fixtures are in tests/conftest.py."""
 
 from .cluster import Cluster
-from .configuration import merged, node_entry, read_configuration, write_configuration
+from .configuration import merged, node_configuration, node_entry, read_configuration, write_configuration
 from .daemon import Daemon, prefer, print_log
 from .holder import holder
 from .namespaces import is_real_root, own_namespace, require_root
@@ -14,7 +14,7 @@ from .waiting import DEADLINE, Background, check, wait_until
 
 __all__ = [
     "AGENT", "BUILD", "DEADLINE", "LOCKCTL", "LOCKD", "ROOT", "TODAY", "Background", "Cluster", "Daemon", "Networks",
-    "Unavailable", "Version", "call", "check", "copy_checkout", "holder", "is_real_root", "merged", "node_entry",
-    "own_namespace", "prefer", "print_log", "raise_descriptor_limit", "read_configuration", "released", "require_programs",
-    "require_root", "run", "wait_until", "write_configuration",
+    "Unavailable", "Version", "call", "check", "copy_checkout", "holder", "is_real_root", "merged", "node_configuration",
+    "node_entry", "own_namespace", "prefer", "print_log", "raise_descriptor_limit", "read_configuration", "released",
+    "require_programs", "require_root", "run", "wait_until", "write_configuration",
 ]

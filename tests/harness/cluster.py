@@ -12,7 +12,7 @@ import sys
 import tempfile
 import uuid
 
-from .configuration import merged, node_entry, read_configuration, write_configuration
+from .configuration import merged, node_configuration, node_entry, read_configuration, write_configuration
 from .daemon import NICENESS, Daemon, prefer, print_log
 from .programs import BUILD, TODAY, Version, call, run
 from .waiting import check, wait_until
@@ -158,8 +158,7 @@ class Cluster:
     def write(self, node, listed, votes=None):
         """Writes a new configuration that lists these nodes. `votes` has the votes of nodes that do not have one."""
         entries = [merged(self.entry(other, node), {"votes": (votes or {}).get(other)}) for other in listed]
-        own = {"node_id": node, "key_file": "key", "state_dir": f"{node}.state", "socket": f"{node}.sock"}
-        write_configuration(self.config(node), merged(own, {**self.settings, "node": entries}))
+        write_configuration(self.config(node), node_configuration(node, entries, self.settings))
 
     def configure(self, node, changes):
         """Changes the node's configuration file as merged() does. The daemon sees that after a restart or a SIGHUP."""

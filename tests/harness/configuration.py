@@ -9,6 +9,12 @@ def node_entry(node, *addresses, **settings):
     return {"id": node, "addresses": list(addresses), **settings}
 
 
+def node_configuration(node, entries, settings):
+    """The configuration of a node whose files, N.state and N.sock, are in one folder with those of the other nodes."""
+    own = {"node_id": node, "key_file": "key", "state_dir": f"{node}.state", "socket": f"{node}.sock"}
+    return merged(own, {**settings, "node": entries})
+
+
 def merged(configuration, changes):
     """Returns a copy with the changes. Tables are merged, other values are replaced, and None removes a setting."""
     result = dict(configuration)
