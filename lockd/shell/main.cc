@@ -260,8 +260,10 @@ int run(const Options& options) {
   auto record = lockd::RecordStore::open(config->state_dir, config->cluster, config->self);
   if (!record) {
     log.error("not started", {{"cause", record.error().text}});
-    return record.error().trouble == lockd::RecordFile::Trouble::in_use ? EX_UNAVAILABLE
-                                                                        : EX_CONFIG;
+    // systemd tries again after every exit code but EX_CONFIG.
+    using Trouble = lockd::RecordFile::Trouble;
+    if (record.error().trouble == Trouble::unwritten) return EX_CANTCREAT;
+    return record.error().trouble == Trouble::in_use ? EX_UNAVAILABLE : EX_CONFIG;
   }
   if (!record->record().has_sets()) tell_of_votes(*config);
   if (const std::string advice = lockd::advice_on_state_folder(config->state_dir); !advice.empty())
