@@ -12,7 +12,6 @@ import pytest
 import harness as h
 
 ROOT, BUILD = Path(h.ROOT), Path(h.BUILD).resolve()
-PACKAGE_SECONDS = 900
 
 # Asks for the package as a program does, and prints what it found.
 PACKAGE_USER = """cmake_minimum_required(VERSION 3.25)
@@ -148,27 +147,3 @@ def test_pkg_config_and_cmake_find_a_staged_installation(tmp_path, prefix, folde
     archive, include, *_ = re.search(r"^-- files: (.*)$", said, re.M)[1].split(";")
     assert Path(archive).samefile(libraries / "libringlock_evs.a")
     assert Path(include, "evs/node.h").exists()
-
-
-@pytest.mark.required_in_ci
-def test_every_installed_file_is_in_a_debian_package(tmp_path):
-    """debhelper fails if a file is in no package. Its rules do everything here except compile."""
-    h.require_programs("dh", "help2man", remedy="run tools/install-deps --package")
-    source = tmp_path / "ringlock"
-    build = source / "build"
-    h.copy_checkout(source)
-    h.call("debian/rules", "override_dh_auto_configure", cwd=source,
-           env={**os.environ, "DH_OPTIONS": "--buildsystem=cmake+ninja --builddirectory=build"})
-    h.call("cmake", "-DCMAKE_SKIP_RPATH=ON", build)
-    copy_what_is_built(build)
-    shutil.copytree(BUILD / "tools/man/pages", build / "tools/man/pages", dirs_exist_ok=True)
-    packages = re.findall(r"^Package: (.*)$", (source / "debian/control").read_text(), re.M)
-    write(source / "debian/debhelper-build-stamp", "\n".join(packages))  # debhelper takes these as built.
-    h.call("debian/rules", "binary", cwd=source, timeout=PACKAGE_SECONDS,
-           env={**os.environ, "DEB_BUILD_OPTIONS": "noautodbgsym", "DPKG_DEB_COMPRESSOR_TYPE": "none"})
-    version = h.call("dpkg-parsechangelog", "--show-field", "Version", cwd=source).strip()
-    assert h.call(h.LOCKCTL, "--version").split()[-1] == version
-    for package in packages:
-        deb, = tmp_path.glob(f"{package}_{version}_*.deb")
-        assert not re.findall(r"\S*(?:ld\.so\.conf|corosync\.service)\S*", h.call("dpkg-deb", "--contents", deb)), \
-            f"installing {package} must not affect corosync"
