@@ -28,6 +28,9 @@ def can_start_containers():
     h.require_root("because it starts containers with systemd")
     h.require_programs("systemd-nspawn", "setpriv")
     cgroup_root()
+    probe = h.run("unshare", "--mount", "--net", "--pid", "--time", "--fork", "--mount-proc", "true")
+    if probe.returncode != 0:
+        pytest.skip(f"containers do not start here: {probe.stderr}")
 
 
 @pytest.fixture(scope="session")

@@ -58,8 +58,11 @@ def base_root(dependencies):
 
     def install(folder):
         # With a mount namespace of its own, an interrupted run leaves nothing mounted in the build folder.
-        h.call("unshare", "--mount", "mmdebstrap", "--variant=apt", f"--include={packages}", *options,
-               "--dpkgopt=force-unsafe-io", '--customize-hook=chroot "$1" sh -ec "$CUSTOMIZE"',
-               release(), folder, *sources[:1], timeout=INSTALL_SECONDS,
-               env={**os.environ, "PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "CUSTOMIZE": CUSTOMIZE})
+        ended = h.run("unshare", "--mount", "mmdebstrap", "--variant=apt", f"--include={packages}", *options,
+                      "--dpkgopt=force-unsafe-io", '--customize-hook=chroot "$1" sh -ec "$CUSTOMIZE"',
+                      release(), folder, *sources[:1], timeout=INSTALL_SECONDS,
+                      env={**os.environ, "PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "CUSTOMIZE": CUSTOMIZE})
+        if ended.returncode != 0:
+            last_lines = "\n".join(ended.stderr.splitlines()[-10:])
+            raise h.Unavailable(f"mmdebstrap cannot install Debian; check that the host's apt sources work:\n{last_lines}")
     return cached("root", (release(), packages, CUSTOMIZE), install)

@@ -97,8 +97,11 @@ def crash_under_a_lock(machine):
 
 def test_a_crashed_lockd_is_restarted_at_once_and_its_programs_keep_their_locks(lab):
     first, _, _ = lab.cluster(3, lease_ms=LONG_LEASE_MS)
-    assert first.show("lockd", "RestartUSec") == "100ms"
+    assert first.show("lockd", "RestartUSec") == "0"
     crash_under_a_lock(first)
+    use_socket_unit(first)
+    crash_under_a_lock(first)
+    first.do("systemctl is-active lockd.socket")
 
 
 @pytest.mark.long_run
