@@ -10,6 +10,7 @@
 #include <system_error>
 
 #include "base/key_set.h"
+#include "base/os/secret_file.h"
 
 namespace evs::net {
 namespace {
@@ -49,21 +50,22 @@ base::Result<Keyring, std::string> read_key_file(const std::string& path) {
     }
     const int code = errno;
     const std::string user = std::to_string(geteuid());
-    return wrong("cannot be opened: " + reason(code) +
-                 (code == EACCES ? "; run \"chown " + user + " " + path + "\"" : ""));
+    const std::string remedy = base::accepts_mounted_secrets()
+                                   ? "; mount it with a mode that lets user " + user + " read it"
+                                   : "; run \"chown " + user + " " + path + "\"";
+    return wrong("cannot be opened: " + reason(code) + (code == EACCES ? remedy : ""));
   }
 
   struct stat status {};
   if (fstat(file.get(), &status) != 0) return wrong("cannot be examined: " + reason(errno));
   if (!S_ISREG(status.st_mode)) return wrong("is not a regular file");
-  if (status.st_uid != geteuid() && status.st_uid != 0) {
+  if (status.st_uid != geteuid() && status.st_uid != 0 && !base::accepts_any_owner(file.get())) {
     return wrong("belongs to user " + std::to_string(status.st_uid) +
                  ", who could read and replace it; run \"chown " + std::to_string(geteuid()) + " " +
                  path + "\"");
   }
-  if ((status.st_mode & (S_IRWXG | S_IRWXO)) != 0) {
-    return wrong("can be used by other users; run \"chmod 600 " + path +
-                 "\", and make a new key if others may have read it");
+  if (const std::string error = base::secret_mode_error(path, status.st_mode); !error.empty()) {
+    return wrong(error);
   }
 
   // One byte more shows a file that is too long.

@@ -10,8 +10,8 @@
 namespace evs::net {
 
 // The file has 32 random bytes or a list of keys, mode 0600 or stricter, and belongs to root or to
-// the user of this process. The error names the file and says what to do. The keys have no cluster
-// yet.
+// the user of this process; base/os/secret_file.h has the exception for containers. The error names
+// the file and says what to do. The keys have no cluster yet.
 base::Result<Keyring, std::string> read_key_file(const std::string& path);
 
 }  // namespace evs::net
