@@ -4,10 +4,14 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <cstdio>
+#include <filesystem>
+#include <system_error>
 #include <utility>
+#include <vector>
 
 #include "tools/lockctl/failure.h"
 #include "tools/lockctl/hold/caller.h"
@@ -35,6 +39,16 @@ void fill_closed_streams() {
 KeeperId id_of(const std::string& name, const HoldPlace& place, const Caller& caller) {
   return {caller.session(), place.socket, place.lockspace.empty() ? "default" : place.lockspace,
           name};
+}
+
+// In a container with a read-only root, the folder of the daemon's socket may be the only one that
+// can be written.
+KeeperFolders keeper_folders(const HoldPlace& place) {
+  std::vector<std::string> shared = {"/tmp", "/dev/shm"};
+  std::error_code error;
+  const std::string beside = std::filesystem::absolute(place.socket, error).parent_path();
+  if (!error && std::ranges::count(shared, beside) == 0) shared.push_back(beside);
+  return KeeperFolders(std::move(shared));
 }
 
 // Whose end gives the lock back. None: nobody's.
@@ -121,9 +135,9 @@ base::Result<void, Failure> hold(const LockOptions& options, const HoldPlace& pl
   const Caller caller = Caller::find();
   auto followed = followed_by(options, caller);
   if (!followed) return base::error(followed.error());
-  const auto folder = KeeperFolders().own(&tell_person);
+  const auto folder = keeper_folders(place).own(&tell_person);
   if (!folder) return base::error(folder.error());
-  const auto folders = KeeperFolders().all();
+  const auto folders = keeper_folders(place).all();
   if (!folders) return base::error(folders.error());
   KeeperPlan plan;
   plan.folder = *folder;
@@ -158,7 +172,7 @@ base::Result<void, Failure> hold(const LockOptions& options, const HoldPlace& pl
 
 base::Result<KeeperAnswer, Failure> ask_keeper(const std::string& name, const HoldPlace& place,
                                                KeeperRequest request, bool detached) {
-  const auto folders = KeeperFolders().all();
+  const auto folders = keeper_folders(place).all();
   if (!folders) return base::error(folders.error());
   const Caller caller = Caller::find();
   const KeeperId id = id_of(name, place, caller);

@@ -308,7 +308,9 @@ base::Result<std::string, Failure> KeeperFolders::own(
   for (const std::string& folder : of_logins()) {
     if (state_of(folder) == State::ours || ::mkdir(folder.c_str(), 0700) == 0) return folder;
   }
-  return base::error(Failure{kInternal, "no folder can be made for what keeps the lock: " + why});
+  return base::error(
+      Failure{kInternal, "no folder can be made for what keeps the lock: " + why +
+                             ". Set XDG_RUNTIME_DIR to a writable folder, or use lockctl run"});
 }
 
 base::Result<std::vector<std::string>, Failure> KeeperFolders::all() const {

@@ -16,8 +16,7 @@ namespace tools::lockctl {
 class KeeperFolders {
  public:
   // `shared` are folders in which everybody can make one; the first that lets us is used.
-  explicit KeeperFolders(std::vector<std::string> shared = {"/tmp", "/dev/shm"})
-      : shared_(std::move(shared)) {}
+  explicit KeeperFolders(std::vector<std::string> shared) : shared_(std::move(shared)) {}
 
   // For a new keeper. Made if it is not there; `tell` hears of it when that can not have the usual
   // name, since another user has taken that.
