@@ -87,7 +87,9 @@ ringlock_library(lockd_shell
     shell/agent_listener.cc
     shell/client_server.cc
     shell/config.cc
+    shell/config_overrides.cc
     shell/config_table.cc
+    shell/dev_node.cc
     shell/disk/disk_probe.cc
     shell/disk/record_file.cc
     shell/disk/record_store.cc

@@ -13,6 +13,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/os/secret_file.h"
 #include "evs/net/address.h"
 #include "evs/net/key_file.h"
 #include "lockd/shell/config_table.h"
@@ -56,17 +57,36 @@ base::Result<std::string, std::string> read_text(const std::string& path) {
   return text;
 }
 
+// The nodes whose entry has this host name as its name or in an address.
+std::vector<base::NodeId> nodes_of_host(const std::vector<NodeConfig>& nodes,
+                                        const std::string& host) {
+  const auto is_of_host = [&](const base::Address& address) {
+    return address.is_name() && is_same_host(address.host, host);
+  };
+  std::vector<base::NodeId> found;
+  for (const NodeConfig& node : nodes) {
+    if (is_same_host(node.name, host) || std::ranges::any_of(node.addresses, is_of_host)) {
+      found.push_back(node.id);
+    }
+  }
+  return found;
+}
+
 // The whole file, top to bottom.
 class ConfigReader {
  public:
-  ConfigReader(const toml::table& root, const std::string& source)
-      : root_(root), complaints_(source) {
+  ConfigReader(const toml::table& root, const std::string& source, const ConfigOverrides& overrides)
+      : root_(root), overrides_(overrides), complaints_(source) {
     config_.source = source;
   }
 
   base::Result<Config, std::string> read() {
     TableReader top = reader(&root_, "");
-    config_.self = node_id(top, "node_id");
+    if (top.has("node_id")) {
+      config_.self = node_id(top, "node_id");
+    } else {
+      top.override_with("node_id", "", "");  // Keeps its place before the tables in print_config().
+    }
     config_.key_file = path(top, "key_file", "the path of the cluster's key", {});
     config_.state_dir =
         path(top, "state_dir", "the path of the folder of the record", "/var/lib/lockd");
@@ -86,6 +106,7 @@ class ConfigReader {
 
     read_cluster(reader(cluster, "cluster"));
     read_nodes(nodes, top);
+    choose_self(top);
     read_log(reader(log, "log"));
     read_timing(reader(timing, "timing"));
     read_network(reader(network, "network"));
@@ -198,9 +219,47 @@ class ConfigReader {
       top.wrong("node", "has " + std::to_string(config_.nodes.size()) +
                             " entries; a cluster has at most 32 nodes");
     }
-    if (top.has("node_id") && lines.find(config_.self) == lines.end()) {
-      top.wrong("node_id", "is " + base::to_string(config_.self) +
+  }
+
+  // The environment goes before the file, and the file before the host name.
+  void choose_self(TableReader& top) {
+    std::string origin;
+    if (overrides_.node_id) {
+      config_.self = *overrides_.node_id;
+      origin = std::string("--node-id or ") + kNodeIdVariable;
+    } else if (!top.has("node_id")) {
+      const std::vector<base::NodeId> found = nodes_of_host(config_.nodes, overrides_.host_name);
+      if (found.size() != 1) {
+        top.wrong("node_id",
+                  std::string("is missing, and ") + (found.empty() ? "no" : "more than one") +
+                      " [[node]] entry has the host name \"" + shown(overrides_.host_name) +
+                      "\" as its name or address; set node_id, --node-id or " + kNodeIdVariable);
+        return;
+      }
+      config_.self = found.front();
+      origin = "the host name";
+    }
+    const std::string id = base::to_string(config_.self);
+    if (!origin.empty()) top.override_with("node_id", id, origin);
+    const auto own = std::ranges::find(config_.nodes, config_.self, &NodeConfig::id);
+    if (own == config_.nodes.end()) {
+      if (config_.nodes.empty()) return;  // That is an error of its own.
+      top.wrong("node_id", "is " + id + (origin.empty() ? "" : " (from " + origin + ")") +
                                ", but no [[node]] entry has this id; add one, or correct it");
+    } else if (overrides_.advertise) {
+      advertise(*own);
+    }
+  }
+
+  void advertise(NodeConfig& own) {
+    own.addresses = {*overrides_.advertise};
+    bool is_own = false;
+    for (Setting& setting : config_.settings) {
+      if (setting.table != "node") continue;
+      if (setting.key == "id") is_own = setting.value == base::to_string(own.id);
+      if (!is_own || setting.key != "addresses") continue;
+      setting.value = "[ '" + to_string(own.addresses.front()) + "' ]";
+      setting.origin = std::string("--advertise or ") + kAdvertiseVariable;
     }
   }
 
@@ -301,7 +360,23 @@ class ConfigReader {
     pending_.push_back(std::move(table));
   }
 
+  void read_bind(TableReader& table) {
+    const std::string what = std::string("\"auto\" or ") + kBindForm;
+    const std::string text = table.text("bind", what, "auto");
+    if (text != "auto") {
+      config_.bind = text;
+      if (!evs::net::Address::parse(text)) {
+        table.wrong("bind", "is \"" + shown(text) + "\"; it has to be " + what);
+      }
+    }
+    if (!overrides_.bind) return;
+    config_.bind = *overrides_.bind;
+    table.override_with("bind", "'" + config_.bind + "'",
+                        std::string("--bind or ") + kBindVariable);
+  }
+
   void read_network(TableReader table) {
+    read_bind(table);
     config_.datagram_bytes = table.number("datagram_bytes", 512, 60'000, kDatagramBytes);
     config_.offload = table.flag("offload", true);
     config_.busy_polling = table.flag("busy_polling", true);
@@ -420,6 +495,7 @@ class ConfigReader {
   }
 
   const toml::table& root_;
+  const ConfigOverrides& overrides_;
   Complaints complaints_;
   Config config_;
   std::vector<TableReader> pending_;  // Tables that were read, to look for unknown keys in.
@@ -473,10 +549,11 @@ ReplicaConfig Config::replica() const {
   return replica;
 }
 
-base::Result<Config, std::string> parse_config(std::string_view text, const std::string& source) {
+base::Result<Config, std::string> parse_config(std::string_view text, const std::string& source,
+                                               const ConfigOverrides& overrides) {
   try {
     const toml::table root = toml::parse(text, source);
-    return ConfigReader(root, source).read();
+    return ConfigReader(root, source, overrides).read();
   } catch (const toml::parse_error& error) {
     const std::string why = shown(error.description());
     const bool cut = why.find("end-of-file") != std::string::npos;
@@ -491,10 +568,8 @@ base::Result<std::string, std::string> read_private_file(const std::string& path
   if (stat(path.c_str(), &status) != 0)
     return base::error(path + ": cannot be opened: " + reason(errno));
   if (!S_ISREG(status.st_mode)) return base::error(path + ": is not a file");
-  if ((status.st_mode & (S_IRWXG | S_IRWXO)) != 0) {
-    return base::error(path +
-                       ": can be used by other users, and has a secret in it; run \"chmod 600 " +
-                       path + "\"");
+  if (const std::string error = base::secret_mode_error(path, status.st_mode); !error.empty()) {
+    return base::error(path + ": " + error);
   }
   return read_text(path);
 }
@@ -511,7 +586,9 @@ base::Result<Config, std::string> load_config(const std::string& path) {
   }
   auto text = read_text(path);
   if (!text) return base::error(text.error());
-  return parse_config(*text, path);
+  const auto overrides = overrides_from_environment();
+  if (!overrides) return base::error(overrides.error());
+  return parse_config(*text, path, *overrides);
 }
 
 std::vector<std::string> changed_keys(const Config& before, const Config& after) {
@@ -552,7 +629,11 @@ std::string print_config(const Config& config) {
       text += entry ? "\n[[node]]\n" : "\n[" + table + "]\n";
     }
     text += setting.key + " = " + setting.value + "  # ";
-    text += setting.line == 0 ? "default" : config.source + ":" + std::to_string(setting.line);
+    if (!setting.origin.empty()) {
+      text += setting.origin;
+    } else {
+      text += setting.line == 0 ? "default" : config.source + ":" + std::to_string(setting.line);
+    }
     text += '\n';
   }
   return text;

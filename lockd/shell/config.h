@@ -18,6 +18,7 @@
 #include "evs/config.h"
 #include "evs/net/aead.h"
 #include "lockd/replica/config.h"
+#include "lockd/shell/config_overrides.h"
 #include "lockd/shell/log/log.h"
 
 namespace lockd {
@@ -39,6 +40,7 @@ struct Setting {
   std::string key;
   std::string value;     // As TOML.
   std::size_t line = 0;  // In the file; 0 for a default.
+  std::string origin;    // What has overridden the file or the default; empty if nothing has.
 };
 
 // What the ring's times, windows and copies are made for: any network; machines that are close to
@@ -67,6 +69,12 @@ struct Config {
   std::string state_dir;
   std::string socket;
   unsigned socket_mode = 0660;
+
+  // Where the node listens on its first link. Empty means at its own address.
+  std::string bind;
+
+  // This is the node of `lockd --dev`, which stays alone. No file can set this.
+  bool is_dev = false;
 
   // Of a datagram before it is sealed; and whether the kernel is to take several at once.
   std::size_t datagram_bytes = 0;
@@ -117,11 +125,14 @@ struct Config {
 
 // Reads the text of a file. `source` is its path, for the errors and for relative paths in it. All
 // errors at once, one a line, each with file:line:column, the key and what it should be.
-base::Result<Config, std::string> parse_config(std::string_view text, const std::string& source);
+base::Result<Config, std::string> parse_config(std::string_view text, const std::string& source,
+                                               const ConfigOverrides& overrides = {});
 
+// Reads the file, and applies the overrides of this process's environment.
 base::Result<Config, std::string> load_config(const std::string& path);
 
-// A file with a secret in it, which nobody but its owner may use. The error says what to do.
+// Reads a file that holds a secret, if base/os/secret_file.h accepts its mode. The error says what
+// to do.
 base::Result<std::string, std::string> read_private_file(const std::string& path);
 
 // The keys that differ, "[timing] lease_ms", without those that a running daemon reads again: the

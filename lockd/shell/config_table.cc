@@ -200,6 +200,19 @@ void TableReader::finish(const std::map<std::string, std::string>& keys_elsewher
   }
 }
 
+void TableReader::override_with(std::string_view key, std::string value, std::string origin) {
+  if (std::find(known_.begin(), known_.end(), key) == known_.end()) {
+    known_.emplace_back(key);
+    note(key, "", nullptr);
+  }
+  const auto setting = std::find_if(settings_.rbegin(), settings_.rend(), [&](const Setting& one) {
+    return one.table == name_ && one.key == key;
+  });
+  if (setting == settings_.rend()) return;
+  setting->value = std::move(value);
+  setting->origin = std::move(origin);
+}
+
 void TableReader::wrong(std::string_view key, const std::string& what) {
   complaints_.add(place(key), full(key) + " " + what);
 }
@@ -230,7 +243,7 @@ const toml::node* TableReader::take(std::string_view key) {
 
 void TableReader::note(std::string_view key, std::string value, const toml::node* node) {
   const std::size_t line = node == nullptr ? 0 : node->source().begin.line;
-  settings_.push_back({name_, std::string(key), std::move(value), line});
+  settings_.push_back({name_, std::string(key), std::move(value), line, ""});
 }
 
 std::string TableReader::advice(std::string_view key,

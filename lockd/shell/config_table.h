@@ -95,6 +95,9 @@ class TableReader {
   // `keys_elsewhere` has the name of its table for every key that there is.
   void finish(const std::map<std::string, std::string>& keys_elsewhere);
 
+  // Notes that `origin` has given the key this value, which is TOML, whatever the file says.
+  void override_with(std::string_view key, std::string value, std::string origin);
+
   void wrong(std::string_view key, const std::string& what);
 
   // Whether the system takes the full path that "socket" stands for.

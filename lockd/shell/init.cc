@@ -8,6 +8,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <ctime>
 #include <filesystem>
 #include <system_error>
 
@@ -146,6 +147,31 @@ base::Result<std::string, std::string> initialize(const std::string& state_dir,
                        "; make the state folder writable for the user of the daemon");
   }
   return "created " + path + " for node " + base::to_string(self);
+}
+
+Legacy assumed_legacy(const Config& config) {
+  return {first_ceiling(std::time(nullptr)), config.lease, true};
+}
+
+base::Result<bool, std::string> initialize_if_empty(const Config& config) {
+  constexpr std::size_t kListedMin = 3;
+  const std::string path = record_path(config.state_dir);
+  for (const std::string& file : {path, path + "2"}) {
+    // A record that cannot be examined is not a missing one. Opening it reports the cause.
+    struct stat status {};
+    if (lstat(file.c_str(), &status) == 0 || errno != ENOENT) return false;
+  }
+  if (config.nodes.size() < kListedMin) {
+    return base::error(
+        "record " + path +
+        " is missing, and --auto-init needs a list of three or more nodes, because a lost volume "
+        "looks like a first start. For a new cluster, run \"lockd init\" once with this volume. "
+        "If the cluster exists, run \"lockd init --join\"");
+  }
+  const auto made = initialize(config.state_dir, config.cluster, config.self, RecordRole::voter,
+                               assumed_legacy(config));
+  if (!made) return base::error(made.error());
+  return true;
 }
 
 void become_owner(const Config& config) {

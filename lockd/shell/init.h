@@ -32,6 +32,16 @@ base::Result<std::string, std::string> initialize(const std::string& state_dir,
                                                   const ClusterId& cluster, base::NodeId self,
                                                   RecordRole role, const Legacy& legacy = {});
 
+// The legacy of a plain `lockd init`, which has to assume that there was an earlier cluster.
+Legacy assumed_legacy(const Config& config);
+
+// `lockd --auto-init`: creates the record if there is none, and returns whether it did. The node
+// founds a cluster only together with all others of its list, and only if all their records are
+// empty [safety rule 27]. If the cluster exists, the new disk has no vote [safety rule 31]. A list
+// of fewer than three nodes is refused, because there a lost volume too easily looks like a first
+// start.
+base::Result<bool, std::string> initialize_if_empty(const Config& config);
+
 // Root looks at a node, or makes its record, as the user whose it is: the owner of its state
 // folder, or else of its key. Others, and root where both are root's, stay who they are.
 void become_owner(const Config& config);

@@ -9,7 +9,6 @@
 #include <cstdint>
 #include <cstdio>
 #include <cstdlib>
-#include <ctime>
 #include <memory>
 #include <new>
 #include <optional>
@@ -22,6 +21,7 @@
 #include "lockd/shell/block_cache.h"
 #include "lockd/shell/client_server.h"
 #include "lockd/shell/config.h"
+#include "lockd/shell/dev_node.h"
 #include "lockd/shell/disk/record_store.h"
 #include "lockd/shell/init.h"
 #include "lockd/shell/log/evs_trace.h"
@@ -42,6 +42,8 @@ struct Options {
   std::string print;
   std::string log_format;
   std::string evs_trace;
+  bool dev = false;
+  bool auto_init = false;
   bool join = false;  // Also by its older name, --replace.
   bool moved = false;
   bool fresh = false;
@@ -126,11 +128,7 @@ int initialize(const Options& options) {
     std::printf("%s\n", moved->c_str());
     return EX_OK;
   }
-  lockd::Legacy legacy;
-  if (!options.fresh) {
-    legacy.token_ceiling = lockd::first_ceiling(std::time(nullptr));
-    legacy.lease = config->lease;
-  }
+  lockd::Legacy legacy = options.fresh ? lockd::Legacy{} : lockd::assumed_legacy(*config);
   legacy.token_ceiling = std::max(legacy.token_ceiling, options.above.value_or(0));
   legacy.may_be_running = !options.new_cluster && !options.fresh && !options.above;
   const auto made = lockd::initialize(
@@ -140,6 +138,48 @@ int initialize(const Options& options) {
   std::printf("%s; %s\n", made->c_str(), what_follows(*config, options.join).c_str());
   return EX_OK;
 }
+
+// A signal that arrives before its handler is installed would leave the folder of --dev behind, and
+// the kernel drops it for process 1. So these hold it back until then.
+void mask_stop_signals(int how) {
+  sigset_t stop;
+  sigemptyset(&stop);
+  for (const int number : {SIGTERM, SIGINT, SIGHUP}) sigaddset(&stop, number);
+  pthread_sigmask(how, &stop, nullptr);
+}
+
+// Prints the socket of `lockd --dev` once the node grants locks.
+class SocketAnnouncement {
+ public:
+  SocketAnnouncement(uv_loop_t& loop, const lockd::Service& service, std::string socket)
+      : service_(service), socket_(std::move(socket)) {
+    uv_timer_init(&loop, &timer_);
+    timer_.data = this;
+    uv_timer_start(
+        &timer_, [](uv_timer_t* timer) { static_cast<SocketAnnouncement*>(timer->data)->poll(); },
+        0, kPollMs);
+  }
+
+  void close() { uv_close(reinterpret_cast<uv_handle_t*>(&timer_), nullptr); }
+
+ private:
+  static constexpr std::uint64_t kPollMs = 2;
+
+  void poll() {
+    if (!service_.grants_locks()) return;
+    uv_timer_stop(&timer_);
+    std::printf("LOCKD_SOCKET=%s\n", socket_.c_str());
+    std::fflush(stdout);
+    if (isatty(STDOUT_FILENO) == 1) {
+      std::fputs("Export this variable for your programs. Ctrl-C ends the node and its locks.\n",
+                 stderr);
+    }
+  }
+
+  const lockd::Service& service_;
+  std::string socket_;
+  uv_timer_t timer_{};
+};
 
 // What the daemon hears from outside, and what systemd hears of it.
 struct Signals {
@@ -151,7 +191,7 @@ struct Signals {
   lockd::ServiceManager manager = lockd::ServiceManager::from_environment();
   uv_timer_t alive{};
 
-  Signals(uv_loop_t& loop, lockd::Service& of) : service(of) {
+  Signals(uv_loop_t& loop, lockd::Service& of, bool stops_on_hang_up) : service(of) {
     for (uv_signal_t* handle : {&terminate, &interrupt, &hang_up}) {
       uv_signal_init(&loop, handle);
       handle->data = this;
@@ -172,6 +212,9 @@ struct Signals {
           self.manager.ready(self.service.status());
         },
         SIGHUP);
+    // The node of --dev has no files to read again, and ends with its terminal.
+    if (stops_on_hang_up) uv_signal_start(&hang_up, stop, SIGHUP);
+    mask_stop_signals(SIG_UNBLOCK);
     tell_manager(loop);
   }
 
@@ -221,8 +264,11 @@ int serve(const Config& config, const evs::net::Keyring& keys, lockd::RecordStor
                                  {"nodes", config.nodes.size()},
                                  {"socket", config.socket},
                                  {"pid", getpid()}});
-      Signals signals(loop, **service);
+      Signals signals(loop, **service, config.is_dev);
+      std::optional<SocketAnnouncement> announcement;
+      if (config.is_dev) announcement.emplace(loop, **service, config.socket);
       uv_run(&loop, UV_RUN_DEFAULT);
+      if (announcement) announcement->close();
       signals.close();
       if ((*service)->failure()) code = EX_SOFTWARE;
       // Handles close in a turn of the loop, and signals must outlive that.
@@ -236,27 +282,67 @@ int serve(const Config& config, const evs::net::Keyring& keys, lockd::RecordStor
   return code;
 }
 
-int run(const Options& options) {
-  const auto config = load(options.config, false);
-  if (!config) return EX_CONFIG;
-  const lockd::LogFormat format = options.log_format.empty()     ? config->log_format
+lockd::LogFormat log_format(const Options& options, const Config& config) {
+  const lockd::LogFormat format = options.log_format.empty()     ? config.log_format
                                   : options.log_format == "json" ? lockd::LogFormat::json
                                                                  : lockd::LogFormat::text;
   const bool journal = format == lockd::LogFormat::text && lockd::is_journal(STDERR_FILENO);
-  lockd::Log log(STDERR_FILENO, config->log_level, journal ? lockd::LogFormat::journal : format);
+  return journal ? lockd::LogFormat::journal : format;
+}
+
+void prepare_process() {
   signal(SIGPIPE, SIG_IGN);
-  signal(SIGHUP, SIG_IGN);
+  // Process 1 of a container inherits its orphans. lockd starts no child that it would wait for.
+  if (getpid() == 1) signal(SIGCHLD, SIG_IGN);
   // A limit of the length of files makes writes fail, and failing is provided for.
   signal(SIGXFSZ, SIG_IGN);
   // A name service that does not answer must not keep the daemon from ending for long.
   setenv("RES_OPTIONS", "timeout:1 attempts:2", 0);
   lockd::ClientServer::raise_descriptor_limit();
+}
+
+int run_dev(const Options& options) {
+  mask_stop_signals(SIG_BLOCK);
+  prepare_process();
+  unsetenv("LISTEN_FDS");  // A socket from the service manager is that of a real node.
+  const auto node = lockd::DevNode::create();
+  if (!node) return fail(EX_CANTCREAT, node.error());
+  const Config& config = (*node)->config();
+  auto record = lockd::RecordStore::open(config.state_dir, config.cluster, config.self);
+  if (!record) return fail(EX_CANTCREAT, record.error().text);
+  lockd::Log log(STDERR_FILENO, config.log_level, log_format(options, config));
+  return serve(config, (*node)->keys(), *record, log, nullptr);
+}
+
+// Returns false after it has logged why the node cannot start.
+bool auto_init(const Config& config, const lockd::Log& log) {
+  const auto created = lockd::initialize_if_empty(config);
+  if (!created) {
+    log.error("not started", {{"cause", created.error()}});
+  } else if (*created) {
+    log.info("the state folder was empty, so a new record was created",
+             {{"advice",
+               "a new cluster starts when all listed nodes are there and empty. If the cluster "
+               "exists, this node has no vote until you run: lockctl members replace " +
+                   base::to_string(config.self)}});
+  }
+  return created.has_value();
+}
+
+int run(const Options& options) {
+  if (getpid() == 1) mask_stop_signals(SIG_BLOCK);
+  const auto config = load(options.config, false);
+  if (!config) return EX_CONFIG;
+  lockd::Log log(STDERR_FILENO, config->log_level, log_format(options, *config));
+  signal(SIGHUP, SIG_IGN);
+  prepare_process();
 
   auto keys = evs::net::read_key_file(config->key_file);
   if (!keys) {
     log.error("not started", {{"cause", keys.error()}});
     return EX_CONFIG;
   }
+  if (options.auto_init && !auto_init(*config, log)) return EX_CONFIG;
   auto record = lockd::RecordStore::open(config->state_dir, config->cluster, config->self);
   if (!record) {
     log.error("not started", {{"cause", record.error().text}});
@@ -284,7 +370,29 @@ int run(const Options& options) {
   return serve(*config, *keys, *record, log, trace ? &*trace : nullptr);
 }
 
-constexpr const char* kFooter = R"(Signals:
+// Each flag sets its variable, so that a reload finds the same values as the start.
+void add_override_flags(CLI::App& app, CLI::Option* dev) {
+  const auto add = [&](const char* flag, const char* type, const char* variable, const char* help) {
+    const auto set = [variable](const std::string& value) { setenv(variable, value.c_str(), 1); };
+    CLI::Option* option = app.add_option_function<std::string>(flag, set, help)->type_name(type);
+    if (dev != nullptr) option->excludes(dev);
+  };
+  add("--node-id", "ID", lockd::kNodeIdVariable,
+      "Use this id instead of node_id. Without either, the host name selects the [[node]] entry");
+  add("--advertise", "ADDRESS:PORT", lockd::kAdvertiseVariable,
+      "Use this address instead of the one in this node's own [[node]] entry");
+  add("--bind", "ADDRESS:PORT", lockd::kBindVariable,
+      "Listen for other nodes here, such as 0.0.0.0:5500, instead of at the advertised address");
+}
+
+constexpr const char* kFooter = R"(Environment:
+  LOCKD_NODE_ID           Stands for --node-id. A flag goes before its variable.
+  LOCKD_ADVERTISE         Stands for --advertise.
+  LOCKD_BIND              Stands for --bind.
+  LOCKD_MOUNTED_SECRETS   With 1, lockd accepts secrets that others can read, as containers get them.
+  TMPDIR                  --dev creates its folder here, or else in /tmp or /dev/shm.
+
+Signals:
   SIGTERM, SIGINT   End lockd when the other nodes can go on without it. A second one ends it at once.
   SIGHUP            Read the keys, the addresses, datagram_bytes and refused agents again.
 
@@ -339,15 +447,26 @@ int main(int argc, char** argv) {
                       ->default_str(kDefaultConfig);
   app.add_option("--log-format", options.log_format, "Form of the log's lines: text or json")
       ->check(CLI::IsMember({"text", "json"}));
-  app.add_option("--evs-trace", options.evs_trace,
-                 "Record what is given to the ring and what it delivers; costs time, and grows")
-      ->type_name("FILE");
+  auto* trace =
+      app.add_option("--evs-trace", options.evs_trace,
+                     "Record what is given to the ring and what it delivers; costs time, and grows")
+          ->type_name("FILE");
+  auto* automatic = app.add_flag(
+      "--auto-init", options.auto_init,
+      "Create the record if the state folder is empty. This needs a list of three or more nodes, "
+      "which found a cluster only when all of them are there and empty");
+  auto* dev = app.add_flag("--dev", options.dev,
+                           "Run a single throw-away node for development and tests, and print its "
+                           "LOCKD_SOCKET. It needs no configuration, and never joins a cluster");
+  add_override_flags(app, dev);
+  for (auto* other : {config, checked, printed, trace, automatic}) dev->excludes(other);
   checked->excludes(config)->excludes(printed);
   printed->excludes(config);
   auto* init = app.add_subcommand("init", "Make the state folder of a new node, and end");
   init->add_option("--config", options.config,
                    std::string("The node's configuration, instead of ") + kDefaultConfig)
       ->type_name("FILE");
+  add_override_flags(*init, nullptr);
   auto* join =
       init->add_flag("--join,--replace", options.join,
                      "The cluster is there already: the node is new to it, or was a member "
@@ -374,6 +493,10 @@ int main(int argc, char** argv) {
     return app.exit(error) == 0 ? EX_OK : EX_USAGE;
   }
   if (options.config.empty()) options.config = kDefaultConfig;
+  if (options.dev && init->parsed()) {
+    return fail(EX_USAGE, "--dev needs no init; run \"lockd --dev\" alone");
+  }
+  if (options.dev) return run_dev(options);
   if (init->parsed()) return initialize(options);
   if (checked->count() > 0) return check(options);
   if (printed->count() > 0) return print(options);

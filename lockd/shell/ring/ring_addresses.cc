@@ -53,7 +53,9 @@ base::Result<std::vector<NodeAddresses>, std::string> RingAddresses::first(
     const std::vector<base::NodeId>& nodes) {
   std::vector<std::string> texts = book_.of(self_);
   const std::vector<std::string> of_file = book_.of_file(self_);
-  if (texts != of_file && !std::ranges::any_of(texts, is_of_this_machine)) {
+  if (!bind_.empty()) {
+    texts.front() = bind_;
+  } else if (texts != of_file && !std::ranges::any_of(texts, is_of_this_machine)) {
     log_.warning(
         "this machine has none of the addresses that the cluster knows; that of the file is used",
         {{"advice", "run on a member: lockctl members set-addresses " + base::to_string(self_) +
@@ -74,6 +76,7 @@ base::Result<std::vector<NodeAddresses>, std::string> RingAddresses::first(
 
 std::vector<NodeAddresses> RingAddresses::of(const std::vector<base::NodeId>& nodes) {
   std::vector<NodeAddresses> all = found(nodes);
+  leave_out_reassigned(all);
   leave_out_other_kinds(all);
   return given_ = std::move(all);
 }
@@ -86,6 +89,11 @@ std::vector<NodeAddresses> RingAddresses::found(const std::vector<base::NodeId>&
     NodeAddresses found{node, {}};
     bool all_known = true;
     for (const std::string& text : book_.of(node)) {
+      const bool is_bound = node == self_ && found.addresses.empty() && !bind_.empty();
+      if (is_bound) {
+        found.addresses.push_back(bind_);
+        continue;
+      }
       const std::string number = names_.find(text).number;
       const bool known = !number.empty() && (node != self_ || hidden(text, number).empty());
       all_known &= known;
@@ -100,6 +108,10 @@ std::vector<NodeAddresses> RingAddresses::found(const std::vector<base::NodeId>&
 
 std::string RingAddresses::wrong_number(base::NodeId node, const std::string& address,
                                         const std::string& number) {
+  if (isolated_) {
+    return "this node runs with --dev, so it stays alone; use \"lockctl setup\" to create a "
+           "cluster";
+  }
   if (node == self_) {
     if (std::string why = hidden(address, number); !why.empty()) return why;
   }
@@ -117,6 +129,25 @@ std::string RingAddresses::before(base::NodeId node, std::size_t link) const {
   const auto given = std::ranges::find(given_, node, &NodeAddresses::id);
   if (given == given_.end() || given->addresses.size() <= link) return "";
   return given->addresses[link];
+}
+
+// A name that no longer resolves keeps its last number. If that number now belongs to another node,
+// as happens with containers, the ring member would refuse the whole list.
+void RingAddresses::leave_out_reassigned(std::vector<NodeAddresses>& nodes) {
+  for (NodeAddresses& node : nodes) {
+    if (node.id == self_) continue;
+    const std::vector<std::string> texts = book_.of(node.id);
+    for (std::size_t link = 0; link < std::min(texts.size(), node.addresses.size()); ++link) {
+      std::string& number = node.addresses[link];
+      const auto has_number = [&](const NodeAddresses& other) {
+        return other.id != node.id && link < other.addresses.size() &&
+               other.addresses[link] == number;
+      };
+      if (!names_.find(texts[link]).wrong.empty() && std::ranges::any_of(nodes, has_number)) {
+        number.clear();
+      }
+    }
+  }
 }
 
 // A socket reaches one kind only.

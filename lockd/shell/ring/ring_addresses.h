@@ -25,6 +25,13 @@ class RingAddresses {
   const AddressBook& book() const { return book_; }
   NameResolver& names() { return names_; }
 
+  // From now on the node listens at this number on its first link, whatever the book says, so its
+  // own name need not resolve. An empty number changes nothing.
+  void bind_to(std::string number) { bind_ = std::move(number); }
+
+  // From now on wrong_number() refuses every address, so no change of members can use one.
+  void isolate() { isolated_ = true; }
+
   // For the start: this node's own names are waited for, and those of others are not. The error
   // says what is wrong with this node's first address. If this machine has none of those that the
   // cluster knows it has moved, and that of the file is used.
@@ -42,12 +49,15 @@ class RingAddresses {
  private:
   std::vector<evs::net::NodeAddresses> found(const std::vector<base::NodeId>& nodes);
   std::string before(base::NodeId node, std::size_t link) const;
+  void leave_out_reassigned(std::vector<evs::net::NodeAddresses>& nodes);
   void leave_out_other_kinds(std::vector<evs::net::NodeAddresses>& nodes);
 
   const Log& log_;
   AddressBook book_;
   NameResolver names_;
   base::NodeId self_;
+  std::string bind_;
+  bool isolated_ = false;
   std::vector<evs::net::NodeAddresses> given_;  // The last answer.
   std::set<std::string> left_out_;              // Addresses that were named in the log.
 };

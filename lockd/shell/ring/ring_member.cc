@@ -34,6 +34,8 @@ base::Result<std::unique_ptr<evs::net::Member>, std::string> create_ring_member(
     RingAddresses& addresses, evs::net::Member::Listener& listener) {
   evs::net::MemberConfig ring = ring_member_config(config, std::move(keys));
   if (is_member_set(set)) addresses.book().learn(*set);
+  addresses.bind_to(config.bind);
+  if (config.is_dev) addresses.isolate();
   auto nodes = addresses.first(ring.ring.nodes);
   if (!nodes) {
     return base::error("node " + base::to_string(config.self) + ": " + nodes.error());
