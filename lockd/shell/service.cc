@@ -526,8 +526,9 @@ std::optional<std::string> Service::wrong_address(base::NodeId node, const std::
   if (found.number.empty()) return found.wrong;
   std::string wrong = addresses_->wrong_number(node, address, found.number);
   if (!wrong.empty()) return wrong;
-  return node == config_.self ? member_->wrong_own_address(found.number, link)
-                              : member_->wrong_address(found.number, link);
+  const bool listens_there = node == config_.self && (link > 0 || config_.bind.empty());
+  return listens_there ? member_->wrong_own_address(found.number, link)
+                       : member_->wrong_address(found.number, link);
 }
 
 void Service::reread_keys() {

@@ -104,3 +104,12 @@ def test_a_list_of_fewer_than_three_needs_an_explicit_step(networks, start_clust
         h.call(*pods.lockd(node, "init", "--fresh"))
     pods.spawn_all(*nodes)
     pods.await_service(nodes)
+
+
+def test_a_node_that_binds_elsewhere_can_advertise_an_address_that_it_does_not_have(networks, start_cluster):
+    pods = start_cluster(1, networks, kind=Pods)
+    h.call(*pods.lockd(1, "init", "--fresh"))
+    pods.start(1)
+    pods.answer(1, "members", "set-addresses", "1", "203.0.113.7:5500")
+    assert pods.answer(1, "members")["members"][0]["address"] == "203.0.113.7:5500"
+    assert pods.token(1) > 0 and "keeps an address" not in pods.log(1)
