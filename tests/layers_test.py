@@ -51,7 +51,7 @@ FOLDERS = {
     "tools/lockctl/run": ["base", "base/os", "liblock", "tools", "tools/lockctl", "tools/lockctl/ask"],
     "tools/lockctl/setup": ["base", "base/os", "liblock/api", "lockd/agent", "tools", "tools/lockctl"],
     "tools/lockctl/top": ["base", "liblock/protocol", "tools/lockctl", "tools/lockctl/ask"],
-    "tools/web": ["base", "liblock/protocol", "tools/lockctl", "tools/lockctl/ask"],
+    "tools/web": ["base", "base/os", "liblock/protocol", "tools/lockctl", "tools/lockctl/ask"],
     "tools/relay": ["base", "base/os", "evs/net"],
     "examples": ["liblock"],
 }

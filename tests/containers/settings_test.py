@@ -8,6 +8,7 @@ import pytest
 
 import harness as h
 
+WEB = os.path.join(h.BUILD, "tools", "lockd-web")
 MOUNTED = {"LOCKD_MOUNTED_SECRETS": "1"}
 
 
@@ -142,6 +143,18 @@ def test_the_key_of_another_user_is_accepted_only_on_a_read_only_mount(namespace
         assert "belongs to user 1234" in check_config(node, "key", {}).stderr
     finally:
         h.call("umount", key)
+
+
+@pytest.mark.parametrize("mode, warns", [(0o444, False), (0o666, True)])
+def test_the_web_server_warns_of_a_token_that_others_can_write(tmp_path, mode, warns):
+    token = tmp_path / "token"
+    token.write_text("secret\n")
+    token.chmod(mode)
+    mount_like_kubernetes(token)
+    command = [WEB, "--listen", "127.0.0.1:0", "--socket", tmp_path / "none", "--token-file", token]
+    with h.Daemon(command, tmp_path / "web.log", env=environment(MOUNTED)) as web:
+        web.await_log("http://")
+        assert ("can be written by other users" in web.log()) == warns
 
 
 @pytest.mark.required_in_ci

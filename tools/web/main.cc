@@ -1,6 +1,7 @@
 // lockd-web: metrics, health checks, a JSON API and a live page. A process of its own, so that no
 // web request comes near the daemon: it asks the daemon's socket as lockctl does.
 #include <signal.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <CLI/CLI.hpp>
@@ -12,6 +13,7 @@
 #include <string>
 #include <thread>
 
+#include "base/os/secret_file.h"
 #include "tools/lockctl/failure.h"
 #include "tools/web/site.h"
 
@@ -42,6 +44,16 @@ std::optional<std::string> text_in(const std::string& path) {
   if (file && !text.empty()) return text;
   fail(lockctl::kConfig, path + " can not be read, or is empty");
   return std::nullopt;
+}
+
+// It is no error, because such files have always been accepted here.
+void warn_if_others_can_write(const std::string& path) {
+  struct stat status {};
+  if (stat(path.c_str(), &status) != 0 || !S_ISREG(status.st_mode) ||
+      !base::is_writable_by_others(status.st_mode))
+    return;
+  std::fprintf(stderr, "lockd-web: warning: %s %s\n", path.c_str(),
+               base::secret_mode_error(path, status.st_mode).c_str());
 }
 
 // Everything is there, and not more is open than people want.
@@ -134,6 +146,7 @@ int main(int argc, char** argv) {
   const auto key = text_in(options.key);
   const auto authority = text_in(options.client_authority);
   if (!token || !certificate || !key || !authority) return lockctl::kConfig;
+  for (const std::string& path : {options.token_file, options.key}) warn_if_others_can_write(path);
   access.token = token->substr(0, token->find_first_of("\r\n"));
   if (!options.token_file.empty() && access.token.empty())
     return fail(lockctl::kConfig, options.token_file + " has no token in its first line");
