@@ -21,6 +21,10 @@ constexpr Duration kRestStep = milliseconds(250);
 constexpr Duration kRestBound = seconds(60);
 constexpr Duration kCoreRestBound = seconds(300);  // Those outside disturb it all the time.
 
+// An orderly stop waits for as long as the other disks are too slow (docs/operating.md, "Slow
+// disks"). If they always are, the administrator sends a second signal after this time.
+constexpr Duration kSecondSignalAfter = seconds(20);
+
 // Looks for which a cluster is whole before those who still wait in it are given up; longer than
 // any lease.
 constexpr int kSettledLooks = 40;
@@ -561,6 +565,11 @@ bool World::whole() const {
 
 void World::look() {
   if (majority_checker_) majority_checker_->advance(now_);
+  if (options_.sluggish_disks && now_ > options_.faulty_time + kSecondSignalAfter) {
+    for (const std::size_t node : running()) {
+      if (machines_[node]->leaving()) stop(node);
+    }
+  }
   whole_for_ = whole() ? whole_for_ + 1 : 0;
   barrier_checker_.whole(whole_for_ > 0 ? std::optional(now_ - (whole_for_ - 1) * kRestStep)
                                         : std::nullopt);
