@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include <csignal>
+#include <cstdlib>
 #include <string>
 
 #include "base/os/clocks.h"
@@ -37,6 +38,7 @@ class Guarded {
   }
 
   Guard* operator->() { return &guard_; }
+  Guard& operator*() { return guard_; }
 
   const GuardNews& news() {
     guard_.news();
@@ -88,6 +90,15 @@ std::string note_time_in(const TemporaryFolder& folder) {
 pid_t parent_of(pid_t pid) {
   const std::string stat = contents("/proc/" + std::to_string(pid) + "/stat");
   return std::stoi(stat.substr(stat.rfind(')') + 4));
+}
+
+// Lets the lease run out soon, but only once the command has written a line to this file. On a busy
+// machine a command can take longer to start than a short lease lasts.
+base::Instant expire_after(Guard& guard, const std::string& path, base::Duration lease) {
+  if (!eventually([&] { return contents(path).find('\n') != std::string::npos; })) std::abort();
+  const base::Instant until = base::read_clocks() + lease;
+  guard.extend(until);
+  return until;
 }
 
 // The last stamp that was written whole.
@@ -149,31 +160,32 @@ TEST_CASE("what is left of the group after a peaceful end lives on, and is nobod
 
 TEST_CASE("the whole group is dead when the lease runs out, though it ignores the request to end") {
   const TemporaryFolder folder;
-  const GuardTerms within = terms(700ms, 200ms);
-  Guarded command(stubborn_family(folder, note_time_in(folder)), within);
+  Guarded command(stubborn_family(folder, note_time_in(folder)), terms(3600s, 200ms));
   const pid_t grandchild = pid_in(folder / "grandchild");
+  const base::Instant until = expire_after(*command, folder / "stamps", 700ms);
   CHECK(command.wait_for_command() == 128 + SIGKILL);
   CHECK(eventually([&] { return !is_running(grandchild); }));
   CHECK(!command->wait().left_alone);
-  CHECK(last_stamp(folder) < within.until.boot);
+  CHECK(last_stamp(folder) < until.boot);
 }
 
 TEST_CASE("a command that cleans up within the grace ends by itself, and the lock counts as lost") {
   const TemporaryFolder folder;
-  Guarded command("trap 'echo clean > " + (folder / "out") +
-                      "; exit 3' TERM; while :; do tail -f /dev/null & wait; done",
-                  terms(1500ms, 1200ms));
+  Guarded command("trap 'echo clean > " + (folder / "out") + "; exit 3' TERM; echo > " +
+                      (folder / "up") + "; while :; do tail -f /dev/null & wait; done",
+                  terms(3600s, 3s));
+  expire_after(*command, folder / "up", 4s);
   CHECK(command.wait_for_command() == 3);
   CHECK(contents(folder / "out") == "clean\n");
   CHECK(!command->leave().left_alone);
 }
 
 TEST_CASE("a renewal in time keeps the command alive beyond the first lease") {
-  const GuardTerms first = terms(400ms, 100ms);
-  Guarded command("read -r x < /dev/null; tail -f /dev/null", first);
+  Guarded command("read -r x < /dev/null; tail -f /dev/null", terms(3600s, 100ms));
+  const base::Instant first = base::read_clocks() + 1s;
+  command->extend(first);
   command->extend(base::read_clocks() + 60s);
-  REQUIRE(
-      eventually([&] { return base::elapsed_at_least(first.until, base::read_clocks()) > 100ms; }));
+  REQUIRE(eventually([&] { return base::elapsed_at_least(first, base::read_clocks()) > 100ms; }));
   CHECK(!command.news().ended);
   command->lose(base::read_clocks() + 60s);
   CHECK(command.wait_for_command() == 128 + SIGTERM);
@@ -205,15 +217,15 @@ TEST_CASE("a command can be killed without being asked, when its lock is lost") 
 
 TEST_CASE("a frozen family stands still before the lease runs out, and ends with lockctl") {
   const TemporaryFolder folder;
-  const GuardTerms within = terms(700ms, 200ms, OnLost::freeze);
   pid_t grandchild = 0;
   {
-    Guarded command(stubborn_family(folder, note_time_in(folder)), within);
+    Guarded command(stubborn_family(folder, note_time_in(folder)),
+                    terms(3600s, 200ms, OnLost::freeze));
     grandchild = pid_in(folder / "grandchild");
+    const base::Instant until = expire_after(*command, folder / "stamps", 700ms);
     REQUIRE(eventually([&] { return command.news().frozen; }));
-    REQUIRE(eventually(
-        [&] { return base::elapsed_at_least(within.until, base::read_clocks()) > 100ms; }));
-    CHECK(last_stamp(folder) < within.until.boot);
+    REQUIRE(eventually([&] { return base::elapsed_at_least(until, base::read_clocks()) > 100ms; }));
+    CHECK(last_stamp(folder) < until.boot);
     CHECK(is_running(grandchild));
     command->end();
     CHECK(command.wait_for_command() == 128 + SIGKILL);
@@ -276,21 +288,27 @@ TEST_CASE(
 
 TEST_CASE("when lockctl is stopped the group still ends before the lease does") {
   const TemporaryFolder folder;
-  const GuardTerms within = terms(900ms, 100ms);
+  int deadline[2];
+  REQUIRE(pipe2(deadline, O_CLOEXEC) == 0);
   const pid_t lockctl = fork();
   if (lockctl == 0) {
     Guard guard;
     if (!guard.start({{"/bin/sh", "-c", stubborn_family(folder, note_time_in(folder))}, {}},
-                     within))
+                     terms(3600s, 100ms)))
       _exit(1);
-    raise(SIGSTOP);
+    const base::Instant until = expire_after(guard, folder / "stamps", 900ms);
+    if (write(deadline[1], &until, sizeof until) == sizeof until) raise(SIGSTOP);
     _exit(0);
   }
+  close(deadline[1]);
+  base::Instant until{};
+  REQUIRE(read(deadline[0], &until, sizeof until) == sizeof until);
+  close(deadline[0]);
   const pid_t grandchild = pid_in(folder / "grandchild");
   CHECK(eventually([&] { return !is_running(grandchild); }));
   kill(lockctl, SIGKILL);
   waitpid(lockctl, nullptr, 0);
-  CHECK(last_stamp(folder) < within.until.boot);
+  CHECK(last_stamp(folder) < until.boot);
 }
 
 TEST_CASE("a guard that somebody kills is taken for a lost lock, and all that it watched ends") {
@@ -308,17 +326,19 @@ TEST_CASE("a guard that somebody kills is taken for a lost lock, and all that it
 
 TEST_CASE("a guard that somebody stops goes on, and is in time") {
   const TemporaryFolder folder;
-  const GuardTerms within = terms(900ms, 100ms);
-  Guarded command(stubborn_family(folder, note_time_in(folder)), within);
-  kill(parent_of(pid_in(folder / "child")), SIGSTOP);
+  Guarded command(stubborn_family(folder, note_time_in(folder)), terms(3600s, 100ms));
+  const pid_t guard = parent_of(pid_in(folder / "child"));
+  const base::Instant until = expire_after(*command, folder / "stamps", 900ms);
+  kill(guard, SIGSTOP);
   CHECK(command.wait_for_command() == 128 + SIGKILL);
-  CHECK(last_stamp(folder) < within.until.boot);
+  CHECK(last_stamp(folder) < until.boot);
   CHECK(!command->wait().late);
 }
 
 TEST_CASE("a group that is stopped or killed as a whole does not take the guard along") {
-  Guarded stopped("kill -STOP 0", terms(700ms, 100ms));
+  Guarded stopped("kill -STOP 0", terms(3600s, 1s));
   CHECK(stopped.wait_for_stop() == SIGSTOP);
+  stopped->extend(base::read_clocks() + 2s);
   CHECK(stopped.wait_for_command() == 128 + SIGTERM);
   Guarded killed("kill -KILL 0");
   CHECK(killed.wait_for_command() == 128 + SIGKILL);
