@@ -1,9 +1,11 @@
 #include "base/address.h"
 
 #include <arpa/inet.h>
+#include <net/if.h>
 
 #include <algorithm>
 #include <array>
+#include <cctype>
 #include <charconv>
 
 namespace base {
@@ -16,12 +18,27 @@ bool is_number(int family, const std::string& host) {
   return inet_pton(family, host.c_str(), bits.data()) == 1;
 }
 
+// A link-local address names its interface: fe80::1%eth0.
+bool is_ipv6_number(const std::string& host) {
+  const std::size_t percent = host.find('%');
+  if (percent == std::string::npos) return is_number(AF_INET6, host);
+  const std::string_view zone = std::string_view(host).substr(percent + 1);
+  const auto is_plain = [](unsigned char c) {
+    return std::isalnum(c) != 0 || c == '.' || c == '-' || c == '_';
+  };
+  in6_addr bits{};
+  return inet_pton(AF_INET6, host.substr(0, percent).c_str(), &bits) == 1 &&
+         IN6_IS_ADDR_LINKLOCAL(&bits) && !zone.empty() && zone.size() < IF_NAMESIZE &&
+         std::ranges::all_of(zone, is_plain);
+}
+
 bool is_digit(char c) {
   return c >= '0' && c <= '9';
 }
 
 // Letters, digits and '-' between dots. What ends in a number is a wrong number and no name.
 bool is_host_name(std::string_view host) {
+  if (host.ends_with('.')) host.remove_suffix(1);
   if (host.empty() || host.size() > kHostNameBytesMax) return false;
   bool begins = true;
   for (const char c : host) {
@@ -36,7 +53,7 @@ bool is_host_name(std::string_view host) {
 }  // namespace
 
 bool Address::is_name() const {
-  return !is_number(AF_INET, host) && !is_number(AF_INET6, host);
+  return !is_number(AF_INET, host) && !is_ipv6_number(host);
 }
 
 std::string to_string(const Address& address) {
@@ -58,7 +75,7 @@ std::optional<Address> parse_address(std::string_view text) {
   const bool bracketed = host.size() > 2 && host.front() == '[' && host.back() == ']';
   if (bracketed) host = host.substr(1, host.size() - 2);
   address.host = host;
-  if (is_number(bracketed ? AF_INET6 : AF_INET, address.host)) return address;
+  if (bracketed ? is_ipv6_number(address.host) : is_number(AF_INET, address.host)) return address;
   if (bracketed || !is_host_name(host)) return std::nullopt;
   return address;
 }

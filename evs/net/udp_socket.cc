@@ -91,6 +91,14 @@ in6_addr ipv6_of(const Address& address) {
   return ipv6.sin6_addr;
 }
 
+// The zone of another node's link-local address names an interface of that node. Without it, the
+// kernel sends on the interface to which the socket is bound.
+socklen_t size_without_zone(const Address& address) {
+  const bool has_zone =
+      address.is_ipv6() && reinterpret_cast<const sockaddr_in6*>(address.get())->sin6_scope_id != 0;
+  return has_zone ? offsetof(sockaddr_in6, sin6_scope_id) : address.size();
+}
+
 // The number of the interface that has this IPv6 address; 0 if there is none.
 unsigned interface_of(const Address& address) {
   const in6_addr wanted = ipv6_of(address);
@@ -321,7 +329,7 @@ std::size_t UdpSocket::send(std::span<const Outgoing> datagrams) {
       headers[messages] = {};
       msghdr& header = headers[messages].msg_hdr;
       header.msg_name = const_cast<sockaddr*>(datagrams[at].to->get());
-      header.msg_namelen = datagrams[at].to->size();
+      header.msg_namelen = size_without_zone(*datagrams[at].to);
       header.msg_iov = &places[at];
       header.msg_iovlen = bundle;
       if (bundle > 1) set_segment(header, controls[messages], datagrams[at].datagram.size());

@@ -15,7 +15,7 @@ namespace lockd {
 
 namespace {
 
-constexpr std::size_t kNodesMax = 32;
+constexpr std::size_t kNodesMax = 64;  // Each of 32 nodes can have two addresses.
 constexpr std::int64_t kDay = std::int64_t{24} * 60 * 60;
 constexpr std::int64_t kEndsSoon = 30 * kDay;
 
@@ -76,7 +76,7 @@ class AgentConfigReader {
       }
     }
     if (list->empty() || list->size() > kNodesMax)
-      top.wrong("nodes", "has to have 1 to 32 entries");
+      top.wrong("nodes", "has to have 1 to 64 entries");
   }
 
   void check_identity(TableReader& top) {

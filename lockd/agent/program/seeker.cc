@@ -43,12 +43,12 @@ void NodeSeeker::use(std::vector<std::string> nodes, std::shared_ptr<const TlsId
   attempts_.clear();
   nodes_ = std::move(nodes);
   identity_ = std::move(identity);
-  first_ = base::hash_bytes(0, base::bytes_of(identity_->subject().name)) % nodes_.size();
+  last_.clear();
 }
 
 void NodeSeeker::seek(bool same_first, bool serving_only) {
   if (seeks_ && serving_only_ == serving_only) return;
-  if (!same_first) first_ = (first_ + 1) % nodes_.size();
+  same_first_ = same_first;
   seeks_ = true;
   serving_only_ = serving_only;
   pause_ = kPauseMin;
@@ -62,10 +62,34 @@ void NodeSeeker::rest() {
 }
 
 void NodeSeeker::begin_round() {
-  tried_ = 0;
+  tried_.clear();
   names_.attend(base::read_clocks());
-  if (pause_ == kPauseMax) names_.refresh();
+  names_.refresh();
+  for (const std::string& address : nodes_) {
+    const NameResolver::Found name = names_.find(address);
+    if (name.numbers.empty() && !name.wrong.empty()) note(address, name.wrong);
+  }
   try_next();
+}
+
+// In the order in which they are tried. An answer of the name service counts as soon as it arrives.
+std::vector<NodeSeeker::Target> NodeSeeker::untried() {
+  std::vector<Target> targets;
+  for (const std::string& address : nodes_) {
+    const NameResolver::Found name = names_.find(address);
+    for (const std::string& number : name.numbers) targets.push_back({address, number});
+  }
+  if (targets.empty()) return targets;
+  auto first = std::ranges::find(targets, last_, &Target::number);
+  if (first == targets.end()) {
+    const std::uint64_t hash = base::hash_bytes(0, base::bytes_of(identity_->subject().name));
+    first = targets.begin() + static_cast<std::ptrdiff_t>(hash % targets.size());
+  } else if (!same_first_) {
+    ++first;
+  }
+  std::rotate(targets.begin(), first, targets.end());
+  std::erase_if(targets, [&](const Target& target) { return tried_.contains(target.number); });
+  return targets;
 }
 
 // Then choose() looks again. Callbacks of a carrier leave all to it: no other may end meanwhile.
@@ -82,22 +106,20 @@ void NodeSeeker::wait(base::Duration time, bool late) {
 
 // Goes on until there is one to wait for.
 void NodeSeeker::try_next() {
-  while (tried_ < nodes_.size()) {
-    const std::size_t node = (first_ + tried_++) % nodes_.size();
-    const auto is_tried = [node](const Attempt& one) { return one.node == node; };
+  for (const Target& target : untried()) {
+    tried_.insert(target.number);
+    const auto is_tried = [&](const Attempt& one) { return one.target.number == target.number; };
     if (std::ranges::any_of(attempts_, is_tried)) continue;
-    const NameResolver::Found name = names_.find(nodes_[node]);
-    if (name.number.empty() && name.wrong.empty()) continue;  // It is being looked up.
-    const auto address = evs::net::Address::parse(name.number);
+    const auto address = evs::net::Address::parse(target.number);
     const auto fd = address ? connect_to(*address) : base::Result<int, int>(base::error(EINVAL));
     if (!fd) {
-      note(nodes_[node], name.number.empty() ? name.wrong : reason(fd.error()));
+      note(target.address, reason(fd.error()));
       continue;
     }
     Carrier::Listener& self = *this;
     const LinkHello hello{1, RINGLOCK_VERSION, {}, {}, false};
     auto carrier = std::make_unique<Carrier>(loop_, *fd, identity_, hello, self);
-    attempts_.push_back({node, nodes_[node], std::move(carrier), {}});
+    attempts_.push_back({target, std::move(carrier), {}});
     return wait(kHeadStart, false);
   }
   wait(base::Duration::zero(), false);
@@ -111,13 +133,13 @@ void NodeSeeker::choose(bool late) {
   };
   auto best = std::ranges::find_if(
       attempts_, [&](const Attempt& one) { return is_there(one) && one.carrier->link().serves(); });
-  const bool all_tried = tried_ == nodes_.size();
+  const bool all_tried = untried().empty();
   const bool all_answered = all_tried && std::ranges::all_of(attempts_, is_there);
   if (best == attempts_.end() && !serving_only_ && (all_answered || late))
     best = std::ranges::find_if(attempts_, is_there);
   if (best != attempts_.end()) {
-    NodeFound found{std::move(best->carrier), best->address, *best->greeted};
-    first_ = best->node;
+    NodeFound found{std::move(best->carrier), best->target.address, *best->greeted};
+    last_ = best->target.number;
     trouble_.clear();
     rest();
     return found_(std::move(found));
@@ -137,7 +159,7 @@ void NodeSeeker::on_event(Carrier& carrier, const LinkEvent& event) {
 
 void NodeSeeker::on_over(Carrier& carrier, const std::string& why) {
   const auto ended = attempt_of(carrier);
-  note(ended->address, why);
+  note(ended->target.address, why);
   attempts_.erase(ended);
   wait(base::Duration::zero(), false);
 }

@@ -8,6 +8,7 @@
 #include <cstddef>
 #include <functional>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -57,9 +58,12 @@ class NodeSeeker : private Carrier::Listener {
   const std::string& trouble() const { return trouble_; }
 
  private:
+  struct Target {
+    std::string address;  // As the configuration has it.
+    std::string number;   // A host name can have several.
+  };
   struct Attempt {
-    std::size_t node = 0;
-    std::string address;
+    Target target;
     std::unique_ptr<Carrier> carrier;
     std::optional<LinkHello> greeted;
   };
@@ -67,6 +71,7 @@ class NodeSeeker : private Carrier::Listener {
   void on_event(Carrier& carrier, const LinkEvent& event) override;
   void on_over(Carrier& carrier, const std::string& why) override;
   void begin_round();
+  std::vector<Target> untried();
   void try_next();
   void choose(bool late);
   void wait(base::Duration time, bool late);
@@ -81,8 +86,9 @@ class NodeSeeker : private Carrier::Listener {
   std::vector<std::string> nodes_;
   std::shared_ptr<const TlsIdentity> identity_;
   std::vector<Attempt> attempts_;
-  std::size_t first_ = 0;  // Of `nodes_`: with which a round begins.
-  std::size_t tried_ = 0;  // In this round.
+  std::string last_;             // The number of the node that was found last.
+  bool same_first_ = true;       // A round begins with that node, or with the one after it.
+  std::set<std::string> tried_;  // The numbers that this round has tried.
   base::Duration pause_ = kPauseMin;
   bool seeks_ = false;
   bool serving_only_ = false;

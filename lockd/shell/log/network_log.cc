@@ -72,10 +72,9 @@ const char* advice(Refusal why) {
     case Refusal::wrong_version:
       return "if this is a node of the cluster: install the same version of lockd there";
     case Refusal::unproved:
-      return "it has the node_id of another machine, or this node's datagrams do not reach it. "
-             "Look at node_id in lockd.toml there, and at the firewall; with another node_id it "
-             "needs a "
-             "new record: lockd init --join";
+      return "this node's answers do not reach it. If its address has changed, correct its host "
+             "name or run lockctl members set-addresses. Otherwise check the firewall, and that "
+             "node_id in its lockd.toml is not that of another machine";
     default:
       return nullptr;
   }

@@ -40,6 +40,7 @@ std::vector<std::string> numbers_in(const addrinfo* answers, std::uint16_t port)
       numbers.push_back(to_string(base::Address{text.data(), port}));
     }
   }
+  numbers.resize(std::min(numbers.size(), NameResolver::kNumbersMax));
   return numbers;
 }
 
@@ -76,7 +77,7 @@ NameResolver::Found NameResolver::find(const std::string& address) {
                     "\": expected a number or a host name with a port, like 192.0.2.1:5500, "
                     "[2001:db8::1]:5500 or node2.example:5500"};
   }
-  if (!parsed->is_name()) return {address, ""};
+  if (!parsed->is_name()) return {address, "", {address}};
   if (names_.size() >= kNamesMax) return {"", "there are too many host names; write the number"};
   Name& name = names_[address];
   name.address = *parsed;
@@ -152,6 +153,8 @@ void NameResolver::take(Name& name, int status, const addrinfo* answers) {
     return;
   }
   name.found.wrong.clear();
+  name.found.numbers = numbers;
+  std::ranges::sort(name.found.numbers);
   if (std::find(numbers.begin(), numbers.end(), name.found.number) != numbers.end()) return;
   name.found.number = numbers.front();
   ++changes_;

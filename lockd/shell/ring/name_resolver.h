@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <map>
 #include <string>
+#include <vector>
 
 #include "base/address.h"
 #include "base/result.h"
@@ -26,6 +27,9 @@ class NameResolver {
   // More names are not looked up.
   static constexpr std::size_t kNamesMax = 256;
 
+  // Further addresses of one name are ignored.
+  static constexpr std::size_t kNumbersMax = 64;
+
   // Both outlive it. The loop runs once more before it is closed, which may wait for an answer.
   NameResolver(uv_loop_t& loop, const Log& log) : loop_(loop), log_(log) {}
   ~NameResolver();
@@ -35,6 +39,7 @@ class NameResolver {
   struct Found {
     std::string number;  // "192.0.2.2:5500"; the last that was found. Empty: none so far.
     std::string wrong;   // Why there is none, with a remedy; empty while it is looked up.
+    std::vector<std::string> numbers{};  // All of the last answer, sorted.
   };
 
   // The number of an address, which may be one. A name is looked up when it is asked for first.

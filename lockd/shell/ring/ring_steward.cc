@@ -133,8 +133,6 @@ void RingSteward::tell(base::Instant now) {
   addresses_.names().attend(now);
   links_.attend();
   paths_.write_log(now);
-  const bool look_up = now.boot - looked_up_at_ >= kLookUpInterval;
-  if (look_up) looked_up_at_ = now.boot;
 
   const evs::Configuration& ring = member_.node().regular();
   std::array<std::vector<std::string>, evs::net::kLinksMax> outside;
@@ -142,7 +140,7 @@ void RingSteward::tell(base::Instant now) {
     const auto is_it = [id = node](const base::Processor& member) { return member.node == id; };
     if (std::any_of(ring.members.begin(), ring.members.end(), is_it)) continue;
     for (std::size_t link = 0; link < addresses.size(); ++link) {
-      if (look_up) addresses_.names().refresh(addresses[link]);
+      addresses_.names().refresh(addresses[link]);
       const std::string number = addresses_.names().find(addresses[link]).number;
       if (!number.empty()) outside[link].push_back(number);
     }

@@ -23,10 +23,8 @@ namespace lockd {
 
 class RingSteward {
  public:
+  // The names of the nodes outside the ring are looked up again just as often.
   static constexpr base::Duration kNoticeInterval = std::chrono::seconds(1);
-
-  // For so long a node is away before its names are looked up again.
-  static constexpr base::Duration kLookUpInterval = std::chrono::minutes(1);
 
   // All outlive it. `version` is the program's.
   RingSteward(evs::net::Member& member, Daemon& daemon, RingAddresses& addresses,
@@ -72,7 +70,6 @@ class RingSteward {
   std::string refused_;                          // Why an address is not used.
   std::uint64_t table_ = 0;                      // Version of the one whose ring was looked at.
   base::Duration told_at_{0};
-  base::Duration looked_up_at_{0};
 };
 
 }  // namespace lockd

@@ -184,9 +184,12 @@ std::vector<std::string> links_to(const std::vector<ClusterNode>& nodes,
   const std::string port = colon == std::string::npos ? kAgentPort : listen.substr(colon);
   std::vector<std::string> links;
   for (const ClusterNode& node : nodes) {
-    if (node.witness || node.addresses.empty()) continue;
-    const std::string address = with_port(node.addresses.front());
-    links.push_back(address.substr(0, address.rfind(':')) + port);
+    if (node.witness) continue;
+    for (const std::string& one : node.addresses) {
+      const std::string address = with_port(one);
+      const std::string link = address.substr(0, address.rfind(':')) + port;
+      if (links.empty() || links.back() != link) links.push_back(link);
+    }
   }
   return links;
 }
