@@ -80,7 +80,7 @@ JsonAnswer DaemonView::ring_log() {
 }
 
 JsonAnswer DaemonView::locks(const LocksWanted& wanted) {
-  const auto list = locks_.get([this]() -> LockList {
+  const auto list = locks_.get_costly([this]() -> LockList {
     auto query = connect();
     return query ? query->list("", "") : base::error(query.error());
   });

@@ -1,5 +1,4 @@
-// An answer that many ask for, and that costs the daemon something: it is asked for at most a tenth
-// of the time, however many want it. Several threads may use it at once.
+// Caches an answer of the daemon that many readers want. Several threads may use it at once.
 #pragma once
 
 #include <algorithm>
@@ -9,26 +8,39 @@
 
 namespace tools::lockctl {
 
-template <typename Answer>
+// A reader that arrives while another one is asking waits for that answer.
+template <typename Answer, typename Clock = std::chrono::steady_clock>
 class Cached {
  public:
-  // Who comes while somebody else asks waits for that answer.
+  static constexpr std::chrono::milliseconds kLifetime{900};
+
   std::shared_ptr<const Answer> get(const auto& ask) {
-    using Clock = std::chrono::steady_clock;
-    constexpr auto kFreshAtLeast = std::chrono::milliseconds(900);
+    return get(ask, [](const Answer&, auto) { return kLifetime; });
+  }
+
+  // For a Result whose cost grows with the lock table. It is kept for so long that the daemon
+  // spends at most a tenth of its time on it. A slow failure is a time-out, and says nothing about
+  // the cost.
+  std::shared_ptr<const Answer> get_costly(const auto& ask) {
+    return get(ask, [](const Answer& answer, typename Clock::duration took) {
+      return std::max<typename Clock::duration>(kLifetime, (answer.has_value() ? 9 : 0) * took);
+    });
+  }
+
+ private:
+  std::shared_ptr<const Answer> get(const auto& ask, const auto& lifetime) {
     const std::lock_guard lock(mutex_);
     const auto begin = Clock::now();
     if (answer_ && begin < until_) return answer_;
     answer_ = std::make_shared<const Answer>(ask());
     const auto end = Clock::now();
-    until_ = end + std::max<Clock::duration>(kFreshAtLeast, 9 * (end - begin));
+    until_ = end + lifetime(*answer_, end - begin);
     return answer_;
   }
 
- private:
   std::mutex mutex_;
   std::shared_ptr<const Answer> answer_;
-  std::chrono::steady_clock::time_point until_;
+  typename Clock::time_point until_;
 };
 
 }  // namespace tools::lockctl

@@ -53,7 +53,7 @@ class Look {
     const auto why_not = await_ready({}, socket_);
     view.why_not_ready = why_not ? why_not->message : "";
 
-    const auto list = list_.get([&] { return query->list("", ""); });
+    const auto list = list_.get_costly([&] { return query->list("", ""); });
     if (!*list) return base::error(list->error());
     const auto page_from = [&](std::size_t first) {
       view.first = first;
