@@ -20,6 +20,7 @@
 #include "evs/net/key_file.h"
 #include "lockd/members/member_change.h"
 #include "lockd/paths/sizes.h"
+#include "lockd/shell/cpu_quota.h"
 #include "lockd/shell/log/event_log.h"
 #include "lockd/shell/ring/ring_counters.h"
 #include "lockd/shell/ring/ring_member.h"
@@ -129,6 +130,9 @@ base::Result<void, std::string> Service::join(const Config& config, evs::net::Ke
 
 base::Result<void, std::string> Service::open(const Config& config, evs::net::Keyring keys) {
   config_ = config;
+  // Polling would use up the quota, and the kernel would then stop the daemon for a whole period.
+  may_poll_ = config.busy_polling && !has_cpu_quota();
+  if (config.busy_polling && !may_poll_) log_.info("busy polling is off because of a CPU quota");
   if (auto joined = join(config, std::move(keys)); !joined) return joined;
   ring_log_.emplace(config.state_dir, member_->node().self(), member_->node().config().nodes,
                     member_->node().recorder(), log_);
@@ -324,7 +328,7 @@ void Service::before_waiting() {
   uv_timer_start(
       timer_, [](uv_timer_t*) {},
       static_cast<std::uint64_t>(std::chrono::ceil<std::chrono::milliseconds>(left).count()), 0);
-  if (config_.busy_polling) poll_for_input();
+  if (may_poll_) poll_for_input();
 }
 
 // The loop's descriptor is readable when one of its sockets is.

@@ -121,6 +121,7 @@ class Service : private evs::net::Member::Listener, private ClientServer::Listen
   ClockWatch clock_watch_;
   IdleMemory memory_;
   BusyPolling polling_;
+  bool may_poll_ = false;
   std::optional<RingLogFile> ring_log_;  // Reads what the member has recorded.
   std::unique_ptr<Daemon> daemon_;
   std::optional<RingSteward> steward_;

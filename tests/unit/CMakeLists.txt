@@ -5,7 +5,7 @@ ringlock_test(barrier_test MUTABLE
   SOURCES
     barrier/image_test.cc barrier/late_test.cc barrier/members_test.cc barrier/release_test.cc barrier/table_test.cc
   LINKS barrier)
-ringlock_test(base_test SOURCES base/parts_test.cc LINKS base)
+ringlock_test(base_test SOURCES base/address_test.cc base/parts_test.cc LINKS base)
 ringlock_test(dlm_test MUTABLE
   SOURCES
     dlm/deadlock_test.cc dlm/freeze_test.cc dlm/modes_test.cc dlm/rights_test.cc
@@ -29,7 +29,7 @@ ringlock_test(examples_test
     ${journal_recovery}/check.cc ${journal_recovery}/journal.cc)
 ringlock_test(tools_test
   SOURCES
-    tools/ancestry_test.cc tools/answers_test.cc tools/barriers_test.cc tools/small_parts_test.cc tools/guard_test.cc
+    tools/ancestry_test.cc tools/answers_test.cc tools/barriers_test.cc tools/cached_test.cc tools/small_parts_test.cc tools/guard_test.cc
     tools/health_test.cc tools/keeper_test.cc tools/lists_test.cc tools/web_test.cc
     tools/options_test.cc tools/relay_test.cc tools/words_test.cc
   LINKS lockctl_parts relay_parts web_parts base)
@@ -96,6 +96,7 @@ ringlock_test(lockd_shell_test
     lockd/shell/agents_test.cc
     lockd/shell/client_server_test.cc
     lockd/shell/config_test.cc
+    lockd/shell/cpu_quota_test.cc
     lockd/shell/disk/record_test.cc
     lockd/shell/disk/ring_log_file_test.cc
     lockd/shell/dlm_tree_test.cc
