@@ -1,0 +1,119 @@
+apiVersion: v1
+kind: Service
+metadata:
+  name: ringlock
+spec:
+  clusterIP: None
+  # A pod becomes ready only after it has found the others, so their names must resolve before that.
+  publishNotReadyAddresses: true
+  selector:
+    app.kubernetes.io/name: ringlock
+  ports:
+    - {name: ring, protocol: UDP, port: 5500}
+    - {name: agents, protocol: TCP, port: 5600}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: ringlock
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: ringlock
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: ringlock
+spec:
+  serviceName: ringlock
+  replicas: 3
+  # No pod becomes ready alone, so none may wait for the one before it.
+  podManagementPolicy: Parallel
+  minReadySeconds: 5
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: ringlock
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/name: ringlock
+    spec:
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      terminationGracePeriodSeconds: 60
+      affinity:
+        podAntiAffinity:
+          # Two pods on one machine would fail together. Remove this rule for a trial on a single machine.
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels:
+                  app.kubernetes.io/name: ringlock
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 10001
+        runAsGroup: 10001
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      containers:
+        - name: lockd
+          image: ringlock
+          command: [lockd, --auto-init]
+          ports:
+            - {name: ring, protocol: UDP, containerPort: 5500}
+            - {name: agents, protocol: TCP, containerPort: 5600}
+          # There is no CPU limit, because a node that is throttled holds up the whole ring.
+          resources:
+            requests: {cpu: 250m, memory: 128Mi}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          # A restart does not bring a quorum back, so these two probes only ask whether the daemon answers.
+          startupProbe:
+            exec: {command: [lockctl, status]}
+            periodSeconds: 1
+            timeoutSeconds: 5
+            failureThreshold: 60
+          livenessProbe:
+            exec: {command: [lockctl, status]}
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 3
+          # A pod without a vote is not ready. Otherwise a drain or an update would stop a second pod, and lose the quorum.
+          readinessProbe:
+            exec:
+              command:
+                - sh
+                - -c
+                - |
+                  lockctl ready || exit
+                  case $(lockctl --json status) in
+                    *'"voter":true'*) ;;
+                    *) echo "this pod has no vote; run: lockctl members"; exit 1;;
+                  esac
+            periodSeconds: 2
+            timeoutSeconds: 5
+          volumeMounts:
+            - {name: config, mountPath: /etc/lockd, readOnly: true}
+            - {name: state, mountPath: /var/lib/lockd}
+            - {name: socket, mountPath: /run/lockd}
+      volumes:
+        - name: config
+          projected:
+            defaultMode: 0440
+            sources:
+              - configMap: {name: ringlock}
+              - secret: {name: ringlock}
+        - name: socket
+          emptyDir: {medium: Memory, sizeLimit: 1Mi}
+  volumeClaimTemplates:
+    - metadata:
+        name: state
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests: {storage: 1Gi}
