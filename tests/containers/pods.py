@@ -22,7 +22,7 @@ class Pods(h.Cluster):
     Each pod has a folder with links to the shared files, so the same relative paths name its own state and socket."""
 
     def __init__(self, size, networks):
-        super().__init__(networks=networks)
+        super().__init__(settings={"timing": {"lease_ms": 1000}}, networks=networks)  # A founding waits for a lease.
         self.size = size
         self.published = {}
 
