@@ -93,7 +93,8 @@ def podman_with_image():
         raise h.Unavailable("these tests run podman as root")
     h.call(f"{SCRIPTS}/make-base", f"{h.BUILD}/base-image", h.LOCKD, h.AGENT, WEB, h.LOCKCTL, timeout=BUILD_SECONDS)
     with tempfile.TemporaryDirectory(prefix="ringlock-podman-") as folder, h.own_namespace(), outer_name_server(folder):
-        for shared in filter(os.path.isdir, ["/run", "/dev/shm", "/var/lib/containers"]):
+        for shared in ("/run", "/dev/shm", "/var/lib/containers"):
+            os.makedirs(shared, exist_ok=True)
             h.call("mount", "-t", "tmpfs", "none", shared)
         h.call("mount", "-t", "cgroup2", "none", "/sys/fs/cgroup")  # crun refuses a mixture of both versions.
         podman = Podman(folder)
