@@ -75,7 +75,9 @@ void Replica::Impl::on_transitional(evs::ConfigurationChange&& change) {
 void Replica::Impl::on_regular(evs::ConfigurationChange&& change) {
   configuration_ = std::move(change.configuration);
   regular_ = configuration_;
-  for (const Processor& member : regular_.members) neighbours_.meet(member.node);
+  if (MUTANT("notices_end_at_install")) {
+    for (const Processor& member : regular_.members) neighbours_.meet(member.node);
+  }
   in_transition_ = false;
   operational_ = false;
   stamps_.installed(regular_.id, change.last_token);

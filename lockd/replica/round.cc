@@ -189,6 +189,8 @@ void Replica::Impl::on(Instant now, const Processor&, Activate&& m) {
 void Replica::Impl::begin_epoch(Instant now, const Activate& activate) {
   const Choice& choice = *round_->choice();
   active_ = Active();
+  // Until now a member that has missed a change may have needed a node that this one has removed.
+  for (const Processor& member : regular_.members) neighbours_.meet(member.node);
   active_->epoch = choice.attempt;
   active_->voters = activate.voters;
   active_->holders.insert(choice.holders.begin(), choice.holders.end());

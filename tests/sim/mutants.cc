@@ -242,6 +242,7 @@ constexpr Mutant kMutants[] = {
 // Not found by 6,000 random seeds, or not yet tried that long: their rules are tested by the unit
 // tests alone.
 constexpr Mutant kRareMutants[] = {
+    {"notices_end_at_install", "a node that a stale member needs is dropped before it can learn"},
     {"lasting_loan_unseen",
      "safety rule 68: what is lent and held for long stays out of the table"},
     {"loan_clocks_before_word", "safety rule 69: a lent lock is taken after the deadline"},

@@ -281,6 +281,29 @@ TEST_CASE("a notice from before a node was let in does not keep it out, though i
   CHECK(ring_nodes(world, 4) == std::vector<std::uint32_t>{1, 2, 3, 4});
 }
 
+TEST_CASE("a removed node that a stale member still lets in stays until an epoch has begun") {
+  Founded world;
+  const Notice stale = world.replica(2).notice();
+  ask(world, 1, wish(MemberWish::Kind::remove, 3));
+  world.carry_changes();
+  world.install({1});
+  world.settle();
+  REQUIRE(ring_nodes(world, 1) == std::vector<std::uint32_t>{1, 2});
+  world.replica(1).handle_notice(world.now(world[1]), stale);
+  world[2].disk_stuck = true;
+  world.install({1, 2});
+  world.settle();
+  REQUIRE(phase(world, 1) != ReplicaPhase::active);
+  CHECK(ring_nodes(world, 1) == std::vector<std::uint32_t>{1, 2, 3});
+
+  world[2].disk_stuck = false;
+  world.install({1, 2});
+  world.carry_changes();
+  world.install({1});
+  world.settle();
+  CHECK(ring_nodes(world, 1) == std::vector<std::uint32_t>{1, 2});
+}
+
 TEST_CASE("a removed member is left out when the change is over, and its record says so") {
   Founded world;
   CHECK(ask(world, 1, wish(MemberWish::Kind::remove, 3)).outcome == ChangePlan::Outcome::possible);
