@@ -80,7 +80,7 @@ class Machine:
                 raise DoesNotBoot(f"systemd-nspawn exited with {self.container.returncode}: {self.container.log()}")
             with contextlib.suppress(FileNotFoundError):
                 self.init = (self.cgroup / "payload/init.scope/cgroup.procs").read_text().partition("\n")[0]
-            return self.init and os.path.exists(f"/proc/{self.init}/root/run/systemd/private")
+            return self.init and os.path.exists(os.path.join("/proc", self.init, "root", "run/systemd/private"))
         h.wait_until(has_init, f"systemd runs on {self.name}")
         h.prefer(int(self.init))
         self.await_output("systemctl is-system-running --wait", "running", "degraded")
