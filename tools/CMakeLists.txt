@@ -131,3 +131,11 @@ ringlock_program(evs_load
   LINKS base liblock_static)
 
 add_subdirectory(man)
+
+# These programs mostly wait for the daemon, but CLI11 and JSON make them the slowest to optimise. Packages optimise them.
+option(RINGLOCK_QUICK_TOOLS "Compile lockctl and lockd-web without optimisation, for a shorter build" OFF)
+if(RINGLOCK_QUICK_TOOLS)
+  foreach(target lockctl lockctl_parts lockctl_questions lockd-web web_parts)
+    target_compile_options(${target} PRIVATE -O0)
+  endforeach()
+endif()
