@@ -45,6 +45,10 @@ add_library(ringlock_warnings INTERFACE)
 if(PROJECT_IS_TOP_LEVEL)
   target_compile_options(ringlock_warnings INTERFACE -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wno-missing-braces)
 endif()
+if(CMAKE_CXX_COMPILER_ID STREQUAL GNU AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 13)
+  # These versions do not see that the destructor of dlm::Pages clears the pointer to it. GCC 12 keeps the warning.
+  target_compile_options(ringlock_warnings INTERFACE -Wno-dangling-pointer)
+endif()
 # Each new compiler has new warnings, and they must not stop a user's build. CI and the developers' presets turn this on.
 option(RINGLOCK_STRICT "Treat warnings as errors" OFF)
 if(RINGLOCK_STRICT)
