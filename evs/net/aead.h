@@ -43,8 +43,8 @@ class Aead {
                                   base::Bytes sealed, std::span<std::byte> plaintext) = 0;
 };
 
-// ChaCha20-Poly1305, AES-256-GCM and HKDF-SHA256 of mbedTLS. mbedtls_aead.cc is the only file that
-// calls mbedTLS; it is written to suit 2.28, which it is tested with, and 3.x, which it is not.
+// ChaCha20-Poly1305, AES-256-GCM and HKDF-SHA256 of mbedTLS. mbedtls_aead.cc implements them for
+// versions 2.28 and 3.6, and psa_aead.cc for version 4.
 class MbedtlsAead final : public Aead {
  public:
   explicit MbedtlsAead(Cipher cipher = Cipher::chacha20_poly1305) : cipher_(cipher) {}
@@ -63,7 +63,7 @@ class MbedtlsAead final : public Aead {
 // The same ciphers by OpenSSL's libcrypto, which knows more of the processor's instructions. It is
 // looked for when the program starts: without it mbedTLS does all. The bytes are the same.
 
-// Null if there is no libcrypto of a version that this program knows.
+// Null if there is no libcrypto of a known version, or if its configuration forbids the cipher.
 std::unique_ptr<Aead> create_openssl_aead(Cipher cipher);
 
 // Whichever is faster on this machine, by a trial that takes about a millisecond.
