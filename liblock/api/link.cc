@@ -98,7 +98,9 @@ void Link::write(base::Bytes bytes) {
     bytes = bytes.subspan(send(bytes));
     unwritten_.assign(bytes.begin(), bytes.end());
   } else {
-    unwritten_.insert(unwritten_.end(), bytes.begin(), bytes.end());
+    // GCC 14 warns of an overflow in insert() here.
+    unwritten_.resize(unwritten_.size() + bytes.size());
+    std::copy_backward(bytes.begin(), bytes.end(), unwritten_.end());
     const std::size_t taken = send(unwritten_);
     unwritten_.erase(unwritten_.begin(), unwritten_.begin() + static_cast<std::ptrdiff_t>(taken));
   }
