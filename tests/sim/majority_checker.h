@@ -32,6 +32,9 @@ struct MajorityPromise {
   Duration gaps_max = std::chrono::seconds(6);
   Duration gap_max = Duration::max();
 
+  // False for a ring so long that forming it anew can outlast the lease (docs/safety.md).
+  bool keeps_locks = true;
+
   // This long after the faults, all nodes have been in one configuration.
   Duration return_max = std::chrono::seconds(35);
 };

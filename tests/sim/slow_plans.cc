@@ -32,6 +32,7 @@ FaultPlan draw_slow_plan(base::Random& random) {
     const std::size_t node = random.below(nodes);
     const Duration at = random.between(plan.promise.from, plan.promise.until - seconds(1));
     const Duration pause = random.between(milliseconds(100), milliseconds(200));
+    plan.promise.keeps_locks = plan.delay * static_cast<int>(nodes) <= milliseconds(125);
     plan.episodes.push_back(
         {"single_pause", node, at, links_of(node), Absence::pause, pause, plan.promise.until});
   }
