@@ -1133,6 +1133,23 @@ TEST_CASE(
   CHECK(history(false, kP1, true).count("ORPHAN") == 1);
 }
 
+TEST_CASE("ORPHAN: a persistent request that waits when its process ends may leave nothing") {
+  Kinds k;
+  k.asks(lock(kA, 1), "k", Mode::ex);
+  k.asks(lock(kA, 2), "k", Mode::ex, base::lock_flag::persistent);
+  Applied grant = k.next({granted(lock(kA, 1), "k", Mode::ex, 1)});
+  grant.attached = {{kA, kP1}};
+  k.apply(grant);
+  k.apply({queued(lock(kA, 2), "k", Mode::ex)});
+  k.checker().client_closed(ms(12), kA);
+  Applied close =
+      k.next({released(lock(kA, 1), Mode::ex, 1), granted(lock(kA, 2), "k", Mode::ex, 2),
+              released(lock(kA, 2), Mode::ex, 2)});
+  close.ended = {{kA, OrderedEnd::How::expired, false}};
+  k.apply(close);
+  CHECK(k.violations().count("ORPHAN") == 0);
+}
+
 TEST_CASE("ME: a reported loss does not shorten the promised time, and the margin follows it") {
   const auto history = [](std::int64_t granted_at, bool releases) {
     Kinds k(ms(200));

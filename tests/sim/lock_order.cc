@@ -469,7 +469,8 @@ void LockChecker::Impl::free(const Applied& applied, const dlm::Effect& effect) 
   if (!lock.held) return wrong("NLR", "but does not hold");
   if (effect.token != lock.token) wrong("NLR", "under another token than it was granted");
   const Session& session = sessions_[name.session];
-  if (session.closed && session.ended_by == applied.place &&
+  // A request that still waited when its process ended leaves no orphan.
+  if (session.closed && session.ended_by == applied.place && !lock.session_had_ended &&
       (lock.ordered_flags & persistent) != 0) {
     wrong("ORPHAN", "with its process, which it should outlive");
   }
