@@ -89,7 +89,8 @@ std::optional<std::string> MajorityChecker::breach(Duration now, NodeSet majorit
       return name + " was in the configuration " + ids_of(absence.members) + " at " +
              seconds_of(absence.at);
     }
-    if (node.lost_at && promise_.keeps_locks) return name + " lost a lock at " + seconds_of(*node.lost_at);
+    if (node.lost_at && promise_.keeps_locks)
+      return name + " lost a lock at " + seconds_of(*node.lost_at);
     if (contains(promise_.witnesses, index)) continue;
     if (const auto why = breach_of_grants(now, node)) return name + *why;
   }
