@@ -166,7 +166,7 @@ TEST_CASE("a node's file says where agents reach the nodes that serve programs")
       "witness = true\n";
   const auto nodes = nodes_in(file);
   REQUIRE(nodes);
-  CHECK(links_to(*nodes, "0.0.0.0:7") == std::vector<std::string>{"a:7", "[::1]:7"});
+  CHECK(links_to(*nodes, "0.0.0.0:7") == std::vector<std::string>{"a:7", "b:7", "[::1]:7"});
   CHECK(listen_for(*nodes) == "[::]:5600");
   CHECK(listen_for({{1, {"192.0.2.1:5500"}}}) == "0.0.0.0:5600");
   const AgentsPart none = agents_in(file);

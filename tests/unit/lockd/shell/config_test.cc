@@ -255,7 +255,7 @@ TEST_CASE("a host name is an address, and what else changed in a file is named")
 }
 
 TEST_CASE("addresses are numbers or host names, and have a port") {
-  for (const std::string bad : {"localhost", "300.0.0.1:5500", "a b:5500", "-a:5500", "a.:5500",
+  for (const std::string bad : {"localhost", "300.0.0.1:5500", "a b:5500", "-a:5500", "a..:5500",
                                 "[a]:5500", "127.0.0.1", "127.0.0.1:0", "127.0.0.1:65536",
                                 "::1:5500", "[127.0.0.1]:5", ":5", "[]:5", "1.2.3.4:5x"}) {
     const std::string nodes = "[[node]]\nid = 2\naddresses = [\"" + bad + "\"]\n";
