@@ -147,8 +147,7 @@ def test_operating_mistakes(lab):
 def narrow_the_path_to_node_2(lab):
     lab.networks.heal()
     on([1, 2, 3], f"printf '[network]\\ndatagram_bytes = 1404\\n' >>{CONFIG}; systemctl reload lockd")(lab)
-    for link in (1, 2):
-        h.call("ip", "link", "set", lab.networks.ports[link, 2], "mtu", "1300")
+    h.call("ip", "link", "set", lab.networks.ports[1, 2], "mtu", "1300")
 
 
 def test_networks(lab):
