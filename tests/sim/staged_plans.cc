@@ -104,7 +104,7 @@ FaultPlan needed_again(base::Random& random) {
   for (const std::size_t node : stage.sick) {
     stage.add_absences("dies", node, turn, Absence::crash, seconds(60), {});
   }
-  stage.plan.promise.from = turn + seconds(2);
+  stage.plan.promise.from = turn + milliseconds(1300);
   stage.plan.promise.until = turn + seconds(5);
   return stage.plan;
 }
@@ -177,13 +177,46 @@ FaultPlan bystander(base::Random& random) {
   return stage.plan;
 }
 
-// Two nodes have most of the votes, and each of the others has a good link with only one of them.
-// The faults begin at different times, so that the nodes do not ask to be admitted together.
-FaultPlan one_good_link(base::Random& random) {
-  FaultPlan plan("one_good_link", 7, seconds(60));
-  const std::size_t first = random.below(6);
+// A long pause uses up most of the stall budget. Later another node pauses for less than the token
+// time-out, and must not be removed for that.
+FaultPlan second_pause(base::Random& random) {
+  Stage stage(random, "second_pause", 5, seconds(6));
+  stage.probe_seldom();
+  stage.plan.promise.majorities[0] |= only(stage.sick[1]);
+  const Duration from = stage.onset();
+  stage.add_absences("single_pause", stage.sick[0], from, Absence::pause,
+                     stage.between_ms(580, 620), seconds(60));
+  stage.add_absences("single_pause", stage.sick[1], from + seconds(4), Absence::pause,
+                     stage.between_ms(220, 260), seconds(60));
+  return stage.plan;
+}
+
+// Seven nodes, of which `first` and the next one have most of the votes and are healthy.
+FaultPlan two_heavy_nodes(std::string_view name, std::size_t first) {
+  FaultPlan plan(name, 7, seconds(60));
   plan.votes[first] = plan.votes[first + 1] = 3;
   plan.promise.majorities = {only(first) | only(first + 1)};
+  return plan;
+}
+
+// One node after the other begins to lose most of what it is sent. That delays every request, but
+// seldom stops the ring for a whole heartbeat interval.
+FaultPlan inbound_loss(base::Random& random) {
+  FaultPlan plan = two_heavy_nodes("inbound_loss", random.below(6));
+  Duration from = plan.promise.from;
+  for (std::size_t node = 0; node < plan.nodes(); ++node) {
+    if (contains(plan.judged(), node)) continue;
+    plan.episodes.push_back({"loss", node, from, {{}, {plan.all() & ~only(node), 70}}});
+    from += seconds(11);
+  }
+  return plan;
+}
+
+// Each of the other nodes has a good link with only one of the healthy ones. The faults begin at
+// different times, so that the nodes do not ask to be admitted together.
+FaultPlan one_good_link(base::Random& random) {
+  const std::size_t first = random.below(6);
+  FaultPlan plan = two_heavy_nodes("one_good_link", first);
   Duration from = plan.promise.from;
   for (std::size_t node = 0; node < plan.nodes(); ++node) {
     if (contains(plan.judged(), node)) continue;
@@ -206,8 +239,9 @@ FaultPlan frequent_changes(base::Random& random) {
 
 FaultPlan draw_staged_plan(std::uint64_t number, base::Random& random) {
   constexpr FaultPlan (*kPlans[])(base::Random&) = {
-      wakes_up,     removed_returns, needed_again,     bystander,      hasty_accuser,
-      short_pauses, one_good_link,   frequent_changes, one_lossy_link, loss_on_busy_machines};
+      wakes_up,       removed_returns,       needed_again,  bystander,
+      hasty_accuser,  short_pauses,          one_good_link, frequent_changes,
+      one_lossy_link, loss_on_busy_machines, inbound_loss,  second_pause};
   return kPlans[(number - 1) % std::size(kPlans)](random);
 }
 
