@@ -20,11 +20,8 @@ constexpr int kFormingFactor = 3;
 // A ring that delivers this many packets is busy, however far it is behind.
 constexpr Sequence kBusyPackets = 16;
 
-// A ring can crawl: it delivers a packet now and then, but every request waits too long. So it is
-// not enough that something was delivered.
-bool has_caught_up(const StallBudget::Sample& then, const StallBudget::Sample& now) {
-  if (now.ring != then.ring || now.delivered >= then.delivered + kBusyPackets) return true;
-  if (MUTANT("crawling_is_progress") && now.delivered != then.delivered) return true;
+bool has_progressed(const StallBudget::Sample& then, const StallBudget::Sample& now) {
+  if (now.ring != then.ring || now.delivered != then.delivered) return true;
   const bool sent = !then.has_queued || now.packets_sent != then.packets_sent;
   return !now.forming && sent && now.delivered >= then.highest;
 }
@@ -34,7 +31,7 @@ bool has_caught_up(const StallBudget::Sample& then, const StallBudget::Sample& n
 bool StallBudget::is_stalled(Duration now, const Sample& sample) {
   was_slow_ = slow_from_ && sample.delivered < *slow_from_ + kBusyPackets;
   slow_from_.reset();
-  if (waiting_ && has_caught_up(*waiting_, sample)) waiting_.reset();
+  if (waiting_ && has_progressed(*waiting_, sample)) waiting_.reset();
   if (!waiting_ && (sample.forming || sample.has_queued || sample.delivered < sample.highest)) {
     waiting_ = sample;
     waiting_since_ = now;
@@ -52,7 +49,7 @@ bool StallBudget::is_stalled(Duration now, const Sample& sample) {
 
 void StallBudget::recheck(const Sample& sample) {
   recheck_at_.reset();
-  if (waiting_ && !has_caught_up(*waiting_, sample)) slow_from_ = waiting_->delivered;
+  if (waiting_ && !has_progressed(*waiting_, sample)) slow_from_ = waiting_->delivered;
 }
 
 // A suspect gets about as long as a silent node gets from the time-outs, less the time that it

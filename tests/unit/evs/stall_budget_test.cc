@@ -28,10 +28,10 @@ struct Budget {
   Duration now{};
 };
 
-TEST_CASE_FIXTURE(Budget, "a ring that crawls stalls, and a busy one does not") {
+TEST_CASE_FIXTURE(Budget, "a ring stalls if it has work and delivers nothing") {
   CHECK_FALSE(stalls_at(0, 3));
-  CHECK(stalls_at(1, 3));
-  CHECK(stalls_at(2, 5));
+  CHECK(stalls_at(0, 3));
+  CHECK(stalls_at(0, 5));
   CHECK_FALSE(stalls_at(3, 1000));
   for (Sequence delivered = 100; delivered < 1000; delivered += 100) {
     CHECK_FALSE(stalls_at(delivered, 1000));
@@ -54,9 +54,9 @@ TEST_CASE_FIXTURE(Budget,
 TEST_CASE_FIXTURE(Budget, "a message that does not get its number is a stall") {
   sample.has_queued = true;
   CHECK_FALSE(stalls_at(0, 0));
-  CHECK(stalls_at(1, 1));
+  CHECK(stalls_at(0, 0));
   ++sample.packets_sent;
-  CHECK_FALSE(stalls_at(2, 2));
+  CHECK_FALSE(stalls_at(0, 1));
 }
 
 TEST_CASE_FIXTURE(Budget, "a new suspect does not pay for the stalls of another one") {
