@@ -134,4 +134,19 @@ std::vector<Processor> Core::suspects(const std::vector<Processor>& candidates) 
   return untrusted;
 }
 
+std::vector<Processor> Core::suspects_of_stall(const std::vector<Processor>& candidates) const {
+  constexpr int kFactor = 2;
+  std::vector<Processor> found = suspects(candidates);
+  if (links_.is_steady(now_, config_.self) || MUTANT("shared_loss_has_a_culprit")) return found;
+  int shared = 0;
+  for (const Processor& other : candidates) {
+    if (other.node == config_.self || standing(other) != Standing::trusted) continue;
+    shared = std::max(shared, links_.loss_percent(now_, other.node));
+  }
+  std::erase_if(found, [&](const Processor& suspect) {
+    return links_.loss_percent(now_, suspect.node) < kFactor * shared;
+  });
+  return found;
+}
+
 }  // namespace evs

@@ -30,6 +30,11 @@ class Core {
   // without a core, or while a trusted node may be the one that is failing.
   std::vector<Processor> suspects(const std::vector<Processor>& candidates) const;
 
+  // The suspects that are charged for a stall. If all links lose datagrams, some node has the worst
+  // ones by chance. So a node that is not steady itself charges only the nodes whose links lose far
+  // more than those of its core.
+  std::vector<Processor> suspects_of_stall(const std::vector<Processor>& candidates) const;
+
  private:
   LinkGrade worst_link(const Processor& processor) const;
 

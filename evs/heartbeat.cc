@@ -7,34 +7,6 @@
 
 namespace evs {
 
-namespace {
-
-int loss_percent(const LinkMonitor& links, Duration now, const Processor& other) {
-  const LinkStatus link = links.status(now, other.node);
-  return std::max<int>(link.loss_in_percent, link.loss_out_percent.value_or(0));
-}
-
-// If all links lose datagrams, some node has the worst ones by chance. So a node that is not steady
-// itself suspects only the nodes whose links lose far more than those of its core.
-std::vector<Processor> suspects_of_stall(const Core& core, const LinkMonitor& links, Duration now,
-                                         const Processor& self,
-                                         const std::vector<Processor>& candidates) {
-  constexpr int kFactor = 2;
-  std::vector<Processor> suspects = core.suspects(candidates);
-  if (links.is_steady(now, self.node) || MUTANT("shared_loss_has_a_culprit")) return suspects;
-  int shared = 0;
-  for (const Processor& other : candidates) {
-    if (other == self || core.standing(other) != Core::Standing::trusted) continue;
-    shared = std::max(shared, loss_percent(links, now, other));
-  }
-  std::erase_if(suspects, [&](const Processor& suspect) {
-    return loss_percent(links, now, suspect) < kFactor * shared;
-  });
-  return suspects;
-}
-
-}  // namespace
-
 void Member::use_heartbeats(Instant now, bool use) {
   config_.heartbeats = use;
   if (config_.uses_heartbeats()) start_heartbeats(now);
@@ -65,7 +37,7 @@ void Member::on_heartbeat_timeout(Instant now) {
   if ((std::exchange(alive_at_heartbeat_, alive) & ~alive) != 0) stall_budget_.forgive();
   std::vector<Processor> suspects;
   if (stalled || stall_budget_.was_slow())
-    suspects = suspects_of_stall(find_core(now.boot), links_, now.boot, self_, candidates_.alive());
+    suspects = find_core(now.boot).suspects_of_stall(candidates_.alive());
   if (!stalled)
     std::erase_if(suspects,
                   [&](const Processor& one) { return !links_.is_lossy(now.boot, one.node); });

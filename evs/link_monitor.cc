@@ -171,11 +171,15 @@ bool LinkMonitor::is_steady(Duration now, base::NodeId node) const {
   return config_.is_majority(steady);
 }
 
-bool LinkMonitor::is_lossy(Duration now, base::NodeId node) const {
+int LinkMonitor::loss_percent(Duration now, base::NodeId node) const {
   const LinkStatus link = status(now, node);
-  const int loss = std::max(link.loss_in_percent, link.loss_out_percent.value_or(0));
-  return link.grade < LinkGrade::usable && loss >= kSlowingLossPercent &&
-         is_steady(now, config_.self) && !MUTANT("lossy_node_may_slow_the_ring");
+  return std::max(link.loss_in_percent, link.loss_out_percent.value_or(0));
+}
+
+bool LinkMonitor::is_lossy(Duration now, base::NodeId node) const {
+  return grade(now, config_.self, node) < LinkGrade::usable &&
+         loss_percent(now, node) >= kSlowingLossPercent && is_steady(now, config_.self) &&
+         !MUTANT("lossy_node_may_slow_the_ring");
 }
 
 bool LinkMonitor::is_current(const Processor& processor) const {

@@ -33,6 +33,9 @@ class LinkMonitor {
   // Whether the node has steady links with a majority, by its own last report.
   bool is_steady(Duration now, base::NodeId node) const;
 
+  // The share of heartbeats that the link with this node loses, in the worse direction.
+  int loss_percent(Duration now, base::NodeId node) const;
+
   // Whether this node is steady, while its link with the other one is not usable and loses a tenth
   // of the heartbeats or more.
   bool is_lossy(Duration now, base::NodeId node) const;
