@@ -41,7 +41,7 @@ class Neighbours {
 
   void hear(base::Instant now, const Notice& notice);
 
-  // This node is in the ring.
+  // This node is in the ring of an epoch that has just begun.
   void meet(base::NodeId node);
 
   // A member of the ring has stated the highest format that it reads. This replaces the format in

@@ -28,6 +28,7 @@
 #include "lockd/shell/log/log.h"
 #include "lockd/shell/service.h"
 #include "lockd/shell/service_manager.h"
+#include "lockd/shell/socket_announcement.h"
 #include "lockd/shell/start_check.h"
 
 namespace {
@@ -148,39 +149,6 @@ void mask_stop_signals(int how) {
   pthread_sigmask(how, &stop, nullptr);
 }
 
-// Prints the socket of `lockd --dev` once the node grants locks.
-class SocketAnnouncement {
- public:
-  SocketAnnouncement(uv_loop_t& loop, const lockd::Service& service, std::string socket)
-      : service_(service), socket_(std::move(socket)) {
-    uv_timer_init(&loop, &timer_);
-    timer_.data = this;
-    uv_timer_start(
-        &timer_, [](uv_timer_t* timer) { static_cast<SocketAnnouncement*>(timer->data)->poll(); },
-        0, kPollMs);
-  }
-
-  void close() { uv_close(reinterpret_cast<uv_handle_t*>(&timer_), nullptr); }
-
- private:
-  static constexpr std::uint64_t kPollMs = 2;
-
-  void poll() {
-    if (!service_.grants_locks()) return;
-    uv_timer_stop(&timer_);
-    std::printf("LOCKD_SOCKET=%s\n", socket_.c_str());
-    std::fflush(stdout);
-    if (isatty(STDOUT_FILENO) == 1) {
-      std::fputs("Export this variable for your programs. Ctrl-C ends the node and its locks.\n",
-                 stderr);
-    }
-  }
-
-  const lockd::Service& service_;
-  std::string socket_;
-  uv_timer_t timer_{};
-};
-
 // What the daemon hears from outside, and what systemd hears of it.
 struct Signals {
   uv_signal_t terminate{};
@@ -265,7 +233,7 @@ int serve(const Config& config, const evs::net::Keyring& keys, lockd::RecordStor
                                  {"socket", config.socket},
                                  {"pid", getpid()}});
       Signals signals(loop, **service, config.is_dev);
-      std::optional<SocketAnnouncement> announcement;
+      std::optional<lockd::SocketAnnouncement> announcement;
       if (config.is_dev) announcement.emplace(loop, **service, config.socket);
       uv_run(&loop, UV_RUN_DEFAULT);
       if (announcement) announcement->close();

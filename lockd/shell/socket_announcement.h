@@ -1,0 +1,48 @@
+// Prints the socket of `lockd --dev` once the node grants locks.
+#pragma once
+
+#include <unistd.h>
+#include <uv.h>
+
+#include <cstdint>
+#include <cstdio>
+#include <string>
+#include <utility>
+
+#include "lockd/shell/service.h"
+
+namespace lockd {
+
+class SocketAnnouncement {
+ public:
+  SocketAnnouncement(uv_loop_t& loop, const Service& service, std::string socket)
+      : service_(service), socket_(std::move(socket)) {
+    uv_timer_init(&loop, &timer_);
+    timer_.data = this;
+    uv_timer_start(
+        &timer_, [](uv_timer_t* timer) { static_cast<SocketAnnouncement*>(timer->data)->poll(); },
+        0, kPollMs);
+  }
+
+  void close() { uv_close(reinterpret_cast<uv_handle_t*>(&timer_), nullptr); }
+
+ private:
+  static constexpr std::uint64_t kPollMs = 2;
+
+  void poll() {
+    if (!service_.grants_locks()) return;
+    uv_timer_stop(&timer_);
+    std::printf("LOCKD_SOCKET=%s\n", socket_.c_str());
+    std::fflush(stdout);
+    if (isatty(STDOUT_FILENO) == 1) {
+      std::fputs("Export this variable for your programs. Ctrl-C ends the node and its locks.\n",
+                 stderr);
+    }
+  }
+
+  const Service& service_;
+  std::string socket_;
+  uv_timer_t timer_{};
+};
+
+}  // namespace lockd
