@@ -33,6 +33,8 @@ endif()
 set(CMAKE_UNITY_BUILD_BATCH_SIZE 0)
 if(CMAKE_UNITY_BUILD AND CMAKE_CXX_COMPILER_ID STREQUAL GNU)
   add_compile_options($<$<COMPILE_LANGUAGE:CXX>:-Wno-subobject-linkage>)  # Takes it for a header.
+  # These large files need more than 512 MB anyway, so earlier garbage collections only cost time.
+  add_compile_options($<$<COMPILE_LANGUAGE:CXX>:--param=ggc-min-heapsize=524288>)
 endif()
 
 # Nobody replaces a function of ours at run time. Without this g++ inlines none in position-independent code.
