@@ -208,6 +208,7 @@ def test_there_is_always_room_after_a_cut():
         link.relay.ask("partition 1 2")
         for _ in range(STREAMS_MAX):
             link.connect().close()
+            link.relay.ask("counts")  # libuv may accept only one connection in a turn, and none may be left until after the cut.
         kept = link.connect()
         kept.sendall(b"kept")
         link.relay.ask("heal")

@@ -76,6 +76,7 @@ def test_daemons_run_before_other_work(start_cluster):
 def test_a_namespace_is_left_with_its_interfaces_and_mounts(tmp_path):
     if not h.is_real_root():
         pytest.skip("only root can return from a namespace")
+    h.require_programs("ip", remedy="install iproute2")
     before = h.call("ip", "-brief", "link", "show", "type", "bridge")
     with h.own_namespace():
         h.call("ip", "link", "add", "left-behind", "type", "bridge")
