@@ -392,11 +392,13 @@ std::optional<MemberSet> next_by_itself(const Membership& membership, std::span<
 std::string outlook(const MemberSet& set, std::span<const Disk> here) {
   std::vector<std::uint32_t> votes;  // Of those who are here.
   std::vector<base::NodeId> away;
+  std::vector<base::NodeId> new_disks;
   std::uint32_t left = 0;
   for (const Member& member : set.members) {
     if (member.joining || member.votes == 0) continue;
-    if (disk_of(here, member.id) == nullptr) {
-      away.push_back(member.id);
+    const Disk* disk = disk_of(here, member.id);
+    if (disk == nullptr || disk->store != member.store) {
+      (disk == nullptr ? away : new_disks).push_back(member.id);
       continue;
     }
     votes.push_back(member.votes);
@@ -412,8 +414,11 @@ std::string outlook(const MemberSet& set, std::span<const Disk> here) {
   text += may_fail == 0   ? "No voting node can fail"
           : may_fail == 1 ? "One node can fail"
                           : "Any " + std::to_string(may_fail) + " nodes can fail";
-  if (away.empty()) return text;
-  return text + " while " + nodes_in_words(away) + (away.size() == 1 ? " is" : " are") + " away";
+  if (!away.empty())
+    text += " while " + nodes_in_words(away) + (away.size() == 1 ? " is" : " are") + " away";
+  if (new_disks.empty()) return text;
+  return text + ". The new disk of " + nodes_in_words(new_disks) +
+         " has no vote; see lockctl members replace";
 }
 
 std::string nodes_in_words(std::span<const base::NodeId> nodes) {

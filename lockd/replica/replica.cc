@@ -223,10 +223,14 @@ ReplicaStatus Replica::Impl::status(Instant now) const {
   if (round_) {
     const std::uint64_t own_list = config_.fingerprint();
     for (const auto& [processor, told] : round_->exchanges()) {
+      const bool is_voter = told.record && told.record->role == RecordRole::voter;
+      // A founder claims its vote only when all are here.
+      const bool is_founder = round_->no_choice() == NoChoice::not_all_here && told.sets &&
+                              told.sets->has_record && told.sets->role == RecordRole::voter;
       if (set && told.sets && told.sets->has_record) {
         const Disk disk{processor.node, told.sets->store};
         status.votes_present += votes_of(*set, {&disk, 1});
-      } else if (!set && told.record && told.record->role == RecordRole::voter) {
+      } else if (!set && (is_voter || is_founder)) {
         status.votes_present += config_.votes_of(processor.node);
       }
       if (!told.sets) status.too_old.push_back(processor.node);

@@ -101,8 +101,11 @@ def test_a_node_stays_if_the_table_is_too_large_or_the_majority_needs_it(lab):
     with holding(first):
         check_refuses(first, "there are 1 locks", "--locks-max 0")
         second.do("lockd-restart --locks-max 0")  # No program there holds a lock.
+    third.do("systemctl stop lockd; rm /var/lib/lockd/record*; lockd init --join; systemctl start lockd")
+    third.do("lockctl ready --wait 1m")
+    check_refuses(first, "node 3 has a new disk")
     third.cut_power()
-    first.await_output("lockctl --json status", '"votes":2')
+    first.await_output("lockctl members", "absent")
     check_refuses(first, "node 3 is absent")
 
 

@@ -533,6 +533,10 @@ TEST_CASE("how many may fail is told for the worst case") {
   cluster.here.pop_back();
   CHECK(outlook(*cluster.membership.in_force, cluster.here) ==
         "5 votes, 3 needed. One node can fail while node 5 is away");
+  cluster.here.back().store.back() ^= 1;
+  CHECK(outlook(*cluster.membership.in_force, cluster.here) ==
+        "5 votes, 3 needed. No voting node can fail while node 5 is away. "
+        "The new disk of node 4 has no vote; see lockctl members replace");
 }
 
 }  // namespace
