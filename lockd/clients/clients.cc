@@ -267,6 +267,7 @@ void Clients::on(Instant now, ConnectionId id, const protocol::StatusQuery& quer
   // In front: what grows with the cluster stands at the end, and is cut if there is no room.
   std::vector<protocol::Counter> all;
   for (const auto& [name, value] : counters) all.push_back({name, value});
+  if (!connections_.find(id)->wire.peer().is_local()) all.push_back({"asked_through_agent", 1});
   std::ranges::move(status.counters, std::back_inserter(all));
   if (all.size() > protocol::kCountersMax) all.resize(protocol::kCountersMax);
   status.counters = std::move(all);

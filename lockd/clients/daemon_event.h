@@ -1,5 +1,5 @@
 // What happens in a daemon that people should read of, as values; lockd/shell/log/event_log.h
-// writes them. Nothing here is emitted for a single lock or request: those are counted.
+// writes them. Single locks and requests are only counted, unless they are denied.
 #pragma once
 
 #include <optional>
@@ -26,6 +26,14 @@ struct ClientDropped {
   Peer peer;
   std::string_view why;
   std::optional<base::SessionId> session;
+};
+
+// The access rules have denied a request.
+struct RequestDenied {
+  Peer peer;
+  std::string lockspace;
+  std::string name;
+  std::string why;
 };
 
 // A session has ended without its client's will.
@@ -58,7 +66,8 @@ struct EventsDropped {
   std::uint64_t count = 0;
 };
 
-using DaemonEvent = std::variant<ClientRefused, ClientDropped, SessionLost, ConfigurationChanged,
-                                 PhaseChanged, DaemonStopping, DaemonFailed, EventsDropped>;
+using DaemonEvent =
+    std::variant<ClientRefused, ClientDropped, RequestDenied, SessionLost, ConfigurationChanged,
+                 PhaseChanged, DaemonStopping, DaemonFailed, EventsDropped>;
 
 }  // namespace lockd

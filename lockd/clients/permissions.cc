@@ -33,7 +33,7 @@ std::optional<std::string> Permissions::why_denied(ConnectionId id, const Sessio
   const auto known = table ? table->find_lock(slot.id, request) : std::nullopt;
   const bool again = known && base::text_of(known->on.lockspace) == lockspace &&
                      base::text_of(known->on.resource) == resource;
-  return again ? std::nullopt : why;
+  return again ? std::nullopt : reported(id, lockspace, resource, why);
 }
 
 std::optional<std::string> Permissions::why_denied(ConnectionId id, const SessionSlot& slot,
@@ -43,11 +43,11 @@ std::optional<std::string> Permissions::why_denied(ConnectionId id, const Sessio
   auto why = access_.refusal(connections_.find(id)->wire.peer(), base::Access::lock, on.lockspace,
                              on.barrier);
   const State* table = why ? replica_.last_table() : nullptr;
-  if (table == nullptr) return why;
+  if (table == nullptr) return reported(id, on.lockspace, on.barrier, why);
   const auto standing = table->barriers().standing_of(slot.id);
   const bool again = std::ranges::any_of(
       standing, [&](const barrier::Standing& one) { return one.request == request; });
-  return again ? std::nullopt : why;
+  return again ? std::nullopt : reported(id, on.lockspace, on.barrier, why);
 }
 
 // Nodes join and leave by the will of who runs them, and of those whom a rule lets do it. Why this
@@ -59,8 +59,18 @@ std::optional<std::string> Permissions::why_no_administrator(ConnectionId id,
   const auto judgement = access_.judge(peer, base::Access::administer, lockspace, resource);
   if (judgement.verdict == AccessRules::Verdict::allowed) return std::nullopt;
   if (MUTANT("sessions_anybody_administers")) return std::nullopt;
-  return access_.refusal(peer, base::Access::administer, lockspace, resource)
-      .value_or("only root, the user of lockd, and whom a rule allows it may do that");
+  return reported(
+      id, lockspace, resource,
+      access_.refusal(peer, base::Access::administer, lockspace, resource)
+          .value_or("only root, the user of lockd, and whom a rule allows it may do that"));
+}
+
+std::optional<std::string> Permissions::reported(ConnectionId id, const std::string& lockspace,
+                                                 const std::string& name,
+                                                 std::optional<std::string> why) const {
+  if (why)
+    connections_.report(RequestDenied{connections_.find(id)->wire.peer(), lockspace, name, *why});
+  return why;
 }
 
 }  // namespace lockd

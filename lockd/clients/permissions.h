@@ -28,6 +28,10 @@ class Permissions {
                                                   const std::string& resource = {}) const;
 
  private:
+  std::optional<std::string> reported(ConnectionId id, const std::string& lockspace,
+                                      const std::string& name,
+                                      std::optional<std::string> why) const;
+
   base::NodeId node_;
   const Replica& replica_;
   const AccessRules& access_;

@@ -366,6 +366,8 @@ protocol::Status Queries::answer(Instant now, const protocol::StatusQuery& query
     answer.counters.push_back(
         {protocol::kFormatCounter, std::uint64_t{table->membership()->in_force->format}});
   }
+  if (const MemberSetPtr set = replica_.member_set(); set && set->settings.sessions_per_user != 0)
+    answer.counters.push_back({"sessions_per_user_set", set->settings.sessions_per_user});
   if (config_.more_counters) config_.more_counters(answer.counters);
   return answer;
 }

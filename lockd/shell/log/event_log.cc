@@ -45,6 +45,25 @@ void write_one(Log& log, const ClientDropped& event) {
                 {"session", event.session ? base::value(*event.session) : 0}});
 }
 
+void write_one(Log& log, const RequestDenied& event) {
+  const Peer& peer = event.peer;
+  if (!peer.is_local()) {
+    return log.repeated(LogLevel::warning, "request of an agent denied",
+                        {{"agent", peer.agent},
+                         {"uid", peer.claimed_uid},
+                         {"pid", peer.pid},
+                         {"lockspace", event.lockspace},
+                         {"name", event.name},
+                         {"cause", event.why}});
+  }
+  log.repeated(LogLevel::warning, "request denied",
+               {{"uid", peer.uid},
+                {"pid", peer.pid},
+                {"lockspace", event.lockspace},
+                {"name", event.name},
+                {"cause", event.why}});
+}
+
 void write_one(Log& log, const SessionLost& event) {
   log.repeated(LogLevel::warning, "session lost",
                {{"cause", event.why}, {"session", base::value(event.session)}, {"uid", event.uid}});
