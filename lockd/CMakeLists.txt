@@ -83,8 +83,13 @@ ringlock_library(lockd_authority SOURCES agent/authority.cc LINKS base mbedx509)
 ringlock_library(lockd_shell
   SOURCES
     agent/carrier.cc
+    agent/session_tickets.cc
     agent/tls.cc
     shell/agent_listener.cc
+    shell/agents/certificate_renewals.cc
+    shell/agents/handshake_thread.cc
+    shell/agents/handshakes.cc
+    shell/background.cc
     shell/client_server.cc
     shell/config.cc
     shell/config_overrides.cc
@@ -112,7 +117,7 @@ ringlock_library(lockd_shell
     shell/service.cc
     shell/service_manager.cc
     shell/start_check.cc
-  LINKS lockd_core lockd_authority evs_net mbedtls)
+  LINKS lockd_core lockd_authority evs_net mbedtls Threads::Threads)
 target_compile_definitions(lockd_shell PRIVATE RINGLOCK_VERSION="${PROJECT_VERSION}")
 ringlock_program(lockd SOURCES shell/main.cc LINKS lockd_shell)
 target_compile_definitions(lockd PRIVATE RINGLOCK_VERSION="${PROJECT_VERSION}")
@@ -122,7 +127,7 @@ endif()
 
 # The program of machines outside the ring, which has the same socket.
 ringlock_library(lockd_agent_parts
-  SOURCES agent/program/agent.cc agent/program/config.cc agent/program/seeker.cc
+  SOURCES agent/program/agent.cc agent/program/config.cc agent/program/seeker.cc agent/program/state_file.cc
   LINKS lockd_shell)
 target_compile_definitions(lockd_agent_parts PRIVATE RINGLOCK_VERSION="${PROJECT_VERSION}")
 ringlock_program(lockd-agent SOURCES agent/program/main.cc LINKS lockd_agent_parts)

@@ -11,6 +11,7 @@
 
 #include "base/check.h"
 #include "evs/net/aead.h"
+#include "evs/net/psa_lock.h"
 
 namespace evs::net {
 namespace {
@@ -23,11 +24,8 @@ std::uint8_t* psa_output(std::span<std::byte> bytes) {
   return reinterpret_cast<std::uint8_t*>(bytes.data());
 }
 
-// PSA has one key store per process, and the default build of mbedTLS does not lock it. A program
-// may run ring members in several threads, so they take turns.
-std::unique_lock<std::mutex> lock_psa() {
-  static std::mutex mutex;
-  std::unique_lock lock(mutex);
+std::unique_lock<std::recursive_mutex> use_psa() {
+  auto lock = lock_psa();
   CHECK(psa_crypto_init() == PSA_SUCCESS);
   return lock;
 }
@@ -59,7 +57,7 @@ class PsaKey {
   }
 
  private:
-  std::unique_lock<std::mutex> lock_ = lock_psa();
+  std::unique_lock<std::recursive_mutex> lock_ = use_psa();
   psa_algorithm_t algorithm_;
   mbedtls_svc_key_id_t id_{};
 };
@@ -67,7 +65,7 @@ class PsaKey {
 }  // namespace
 
 Secret MbedtlsAead::derive(const Secret& master, base::Bytes salt, base::Bytes info) {
-  const auto lock = lock_psa();
+  const auto lock = use_psa();
   psa_key_derivation_operation_t hkdf = psa_key_derivation_operation_init();
   const auto input = [&hkdf](psa_key_derivation_step_t step, base::Bytes bytes) {
     return psa_key_derivation_input_bytes(&hkdf, step, psa_input(bytes), bytes.size());

@@ -15,6 +15,7 @@
 #include <optional>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "lockd/agent/pem_key.h"
 
@@ -157,32 +158,37 @@ struct Terms {
   sys_seconds from;
   sys_seconds until;
   bool authority = false;
+  std::string_view serial{};  // If this is empty, a new one is drawn.
 };
 
-int draw_serial(Draft& draft) {
-  std::array<unsigned char, kSerialBytes> bytes{};
-  int failed = draw_bytes(nullptr, bytes.data(), bytes.size());
-  if (failed != 0) return failed;
-  bytes[0] = static_cast<unsigned char>((bytes[0] & 0x3FU) | 0x40U);  // Positive, and always long.
+int set_serial(Draft& draft, std::string_view given) {
+  std::vector<unsigned char> bytes(given.begin(), given.end());
+  if (bytes.empty()) {
+    bytes.resize(kSerialBytes);
+    if (const int failed = draw_bytes(nullptr, bytes.data(), bytes.size()); failed != 0)
+      return failed;
+    bytes[0] =
+        static_cast<unsigned char>((bytes[0] & 0x3FU) | 0x40U);  // Positive, and always long.
+  }
 #if MBEDTLS_VERSION_NUMBER >= 0x03040000
   return mbedtls_x509write_crt_set_serial_raw(draft.get(), bytes.data(), bytes.size());
 #else
   Owned<mbedtls_mpi, mbedtls_mpi_init, mbedtls_mpi_free> serial;
-  failed = mbedtls_mpi_read_binary(serial.get(), bytes.data(), bytes.size());
+  const int failed = mbedtls_mpi_read_binary(serial.get(), bytes.data(), bytes.size());
   return failed != 0 ? failed : mbedtls_x509write_crt_set_serial(draft.get(), serial.get());
 #endif
 }
 
 // Into `out`; 0, or mbedTLS's error.
-int sign(const Terms& terms, Key& subject, Key& issuer, PemBuffer& out) {
+int sign(const Terms& terms, mbedtls_pk_context& subject, Key& issuer, PemBuffer& out) {
   Draft draft;
   mbedtls_x509write_crt_set_version(draft.get(), MBEDTLS_X509_CRT_VERSION_3);
   mbedtls_x509write_crt_set_md_alg(draft.get(), MBEDTLS_MD_SHA256);
-  mbedtls_x509write_crt_set_subject_key(draft.get(), subject.get());
+  mbedtls_x509write_crt_set_subject_key(draft.get(), &subject);
   mbedtls_x509write_crt_set_issuer_key(draft.get(), issuer.get());
   const unsigned usage = terms.authority ? MBEDTLS_X509_KU_KEY_CERT_SIGN | MBEDTLS_X509_KU_CRL_SIGN
                                          : MBEDTLS_X509_KU_DIGITAL_SIGNATURE;
-  int failed = draw_serial(draft);
+  int failed = set_serial(draft, terms.serial);
   const auto step = [&failed](auto function, auto... arguments) {
     if (failed == 0) failed = function(arguments...);
   };
@@ -242,6 +248,25 @@ std::string certificate_in(const std::string& pem) {
   return pem.substr(begin, end + kEnd.size() - begin) + "\n";
 }
 
+// Generates a key, and signs a certificate for it.
+base::Result<Identity, std::string> new_identity(Signer& signer, const std::string& pem, Role role,
+                                                 const std::string& name, sys_seconds from,
+                                                 sys_seconds until) {
+  if (!is_plain(name)) return problem(std::string("the name ") + kPlainNames);
+  Key key;
+  PemBuffer key_text;
+  PemBuffer certificate;
+  int failed = generate_key(*key.get());
+  if (failed == 0) failed = mbedtls_pk_write_key_pem(key.get(), key_text.data(), key_text.size());
+  if (failed == 0) {
+    failed = sign({distinguished(unit_of(role), name), distinguished(kAuthorityUnit, signer.name),
+                   from, until},
+                  *key.get(), signer.key, certificate);
+  }
+  if (failed != 0) return problem("no certificate could be made", failed);
+  return Identity{certificate.text(), key_text.text(), certificate_in(pem)};
+}
+
 }  // namespace
 
 base::Result<Subject, std::string> subject_of(const std::string& certificate) {
@@ -259,7 +284,8 @@ base::Result<Subject, std::string> subject_of(const std::string& certificate) {
     serial += kDigits[static_cast<unsigned char>(byte) & 15U];
   }
   return Subject{node ? Role::node : Role::agent, parts->name, serial,
-                 time_of(read->valid_to).time_since_epoch().count()};
+                 time_of(read->valid_to).time_since_epoch().count(),
+                 time_of(read->valid_from).time_since_epoch().count()};
 }
 
 base::Result<Authority, std::string> Authority::create(const std::string& cluster) {
@@ -273,7 +299,8 @@ base::Result<Authority, std::string> Authority::create(const std::string& cluste
   if (failed == 0) failed = generate_key(*key.get());
   if (failed == 0) failed = mbedtls_pk_write_key_pem(key.get(), key_text.data(), key_text.size());
   if (failed == 0) {
-    failed = sign({name, name, now - days(1), now + kAuthorityLife, true}, key, key, certificate);
+    failed =
+        sign({name, name, now - days(1), now + kAuthorityLife, true}, *key.get(), key, certificate);
   }
   if (failed != 0) return problem("no certificate could be made", failed);
   Authority made;
@@ -291,7 +318,6 @@ base::Result<Authority, std::string> Authority::read(const std::string& pem) {
 
 base::Result<Identity, std::string> Authority::issue(Role role, const std::string& name,
                                                      std::int64_t now, unsigned days) const {
-  if (!is_plain(name)) return problem(std::string("the name ") + kPlainNames);
   Signer signer;
   if (const auto done = read_signer(pem_, signer); !done) return base::error(done.error());
   const sys_seconds today{seconds(now)};
@@ -299,19 +325,40 @@ base::Result<Identity, std::string> Authority::issue(Role role, const std::strin
   if (today >= end)
     return problem("the certificate of the authority itself has expired; make a new authority");
   const sys_seconds until = std::min(end, today + std::chrono::days(days));
-  Key key;
-  PemBuffer key_text;
-  PemBuffer certificate;
-  int failed = start_mbedtls();
-  if (failed == 0) failed = generate_key(*key.get());
-  if (failed == 0) failed = mbedtls_pk_write_key_pem(key.get(), key_text.data(), key_text.size());
-  if (failed == 0) {
-    failed = sign({distinguished(unit_of(role), name), distinguished(kAuthorityUnit, signer.name),
-                   today - std::chrono::days(1), until, false},
-                  key, signer.key, certificate);
-  }
-  if (failed != 0) return problem("no certificate could be made", failed);
-  return Identity{certificate.text(), key_text.text(), certificate_in(pem_)};
+  return new_identity(signer, pem_, role, name, today - std::chrono::days(1), until);
+}
+
+base::Result<Identity, std::string> Authority::issue_for_node(const std::string& name) const {
+  Signer signer;
+  if (const auto done = read_signer(pem_, signer); !done) return base::error(done.error());
+  return new_identity(signer, pem_, Role::node, name, time_of(signer.certificate->valid_from),
+                      time_of(signer.certificate->valid_to));
+}
+
+base::Result<std::string, std::string> Authority::renew(const std::string& certificate,
+                                                        std::int64_t now) const {
+  Signer signer;
+  if (const auto done = read_signer(pem_, signer); !done) return base::error(done.error());
+  Certificate old;
+  if (const auto done = read_certificate(certificate, old); !done) return base::error(done.error());
+  const auto parts = parts_of(old->subject);
+  if (!parts || parts->unit != unit_of(Role::agent))
+    return problem("the certificate is not that of an agent");
+  const sys_seconds today{seconds(now)};
+  if (today > time_of(old->valid_to)) return problem("the certificate has already expired");
+  const seconds validity = time_of(old->valid_to) - time_of(old->valid_from);
+  const sys_seconds from = today - std::min<seconds>(days(1), validity / 2);
+  const sys_seconds until = std::min(from + validity, time_of(signer.certificate->valid_to));
+  const Terms terms{distinguished(parts->unit, parts->name),
+                    distinguished(kAuthorityUnit, signer.name),
+                    from,
+                    until,
+                    false,
+                    view(old->serial)};
+  PemBuffer renewed;
+  if (const int failed = sign(terms, old->pk, signer.key, renewed); failed != 0)
+    return problem("no certificate could be made", failed);
+  return renewed.text();
 }
 
 }  // namespace lockd

@@ -25,6 +25,10 @@ struct Subject {
   std::string name;          // Of an agent as it was given; of a node its number.
   std::string serial;        // In hexadecimal digits, as openssl prints it.
   std::int64_t expires = 0;  // Seconds since 1970.
+  std::int64_t begins = 0;
+
+  // Whether less than a third of the certificate's validity is left.
+  bool is_due_for_renewal(std::int64_t now) const { return expires - now < (expires - begins) / 3; }
 };
 
 // Of a certificate in DER or PEM. The error says what is wrong with it.
@@ -44,6 +48,15 @@ class Authority {
   // never longer than the authority's own certificate.
   base::Result<Identity, std::string> issue(Role role, const std::string& name, std::int64_t now,
                                             unsigned days) const;
+
+  // Signs a new key for a node. It is valid whenever the authority is, whatever the clock says now.
+  base::Result<Identity, std::string> issue_for_node(const std::string& name) const;
+
+  // Signs a verified certificate again, for as long as it was valid at first, and returns it in
+  // PEM. The key, the name and the serial number stay, so a ban of the old one also covers the new
+  // one.
+  base::Result<std::string, std::string> renew(const std::string& certificate,
+                                               std::int64_t now) const;
 
  private:
   std::string pem_;

@@ -35,19 +35,20 @@ std::string text_of_errno(int code) {
 
 }  // namespace
 
-Carrier::Carrier(uv_loop_t& loop, int fd, const std::shared_ptr<const TlsIdentity>& identity,
+Carrier::Carrier(uv_loop_t& loop, liblock::Descriptor socket, std::unique_ptr<Tls> tls,
                  const LinkHello& hello, Listener& listener)
     : listener_(&listener),
-      fd_(fd),
+      socket_(std::move(socket)),
       poll_(new uv_poll_t),
       timer_(new uv_timer_t),
-      tls_(identity),
-      link_(identity->end() == Role::node ? Link::Side::node : Link::Side::agent, hello,
+      tls_(std::move(tls)),
+      link_(tls_->end() == Role::node ? Link::Side::node : Link::Side::agent, hello,
             base::read_clocks().boot) {
   const int on = 1;
-  setsockopt(fd_, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-  setsockopt(fd_, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &kUnsentInKernelMax, sizeof kUnsentInKernelMax);
-  CHECK(uv_poll_init(&loop, poll_, fd_) == 0);
+  setsockopt(socket_.get(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+  setsockopt(socket_.get(), IPPROTO_TCP, TCP_NOTSENT_LOWAT, &kUnsentInKernelMax,
+             sizeof kUnsentInKernelMax);
+  CHECK(uv_poll_init(&loop, poll_, socket_.get()) == 0);
   CHECK(uv_timer_init(&loop, timer_) == 0);
   poll_->data = timer_->data = this;
   writable_watched_ = true;
@@ -59,7 +60,6 @@ Carrier::~Carrier() {
   uv_poll_stop(poll_);
   evs::net::close_and_delete(poll_);
   evs::net::close_and_delete(timer_);
-  ::close(fd_);
 }
 
 void Carrier::watch(bool writable) {
@@ -74,9 +74,10 @@ void Carrier::on_ready(int status, int events) {
   if (!connected_) {
     int error = 0;
     socklen_t size = sizeof error;
-    getsockopt(fd_, SOL_SOCKET, SO_ERROR, &error, &size);
+    getsockopt(socket_.get(), SOL_SOCKET, SO_ERROR, &error, &size);
     if (error != 0) link_.end(text_of_errno(error));
     connected_ = error == 0;
+    if (connected_) decrypt();  // Bytes may have come together with the end of the handshake.
   }
   // After an error the read says what happened, once all that had come is read.
   if (connected_ && (status < 0 || (events & UV_READABLE) != 0)) read_some();
@@ -87,18 +88,22 @@ void Carrier::on_ready(int status, int events) {
 
 void Carrier::read_some() {
   std::array<std::byte, kLinkBytesPerTurn> bytes;
-  const ssize_t size = ::read(fd_, bytes.data(), bytes.size());
+  const ssize_t size = ::read(socket_.get(), bytes.data(), bytes.size());
   if (size < 0 && (errno == EAGAIN || errno == EINTR)) return;
   if (size < 0) return link_.end(text_of_errno(errno));
   if (size == 0) return link_.end("the other end has closed the connection");
-  tls_.receive(base::Bytes(bytes).first(static_cast<std::size_t>(size)));
+  tls_->receive(base::Bytes(bytes).first(static_cast<std::size_t>(size)));
+  decrypt();
+}
+
+void Carrier::decrypt() {
   while (!link_.over()) {
-    const base::Bytes said = tls_.read();
+    const base::Bytes said = tls_->read();
     if (said.empty()) break;
     link_.receive(said);
     hear();
   }
-  if (tls_.failure()) link_.end(*tls_.failure());
+  if (tls_->failure()) link_.end(*tls_->failure());
 }
 
 void Carrier::hear() {
@@ -107,20 +112,21 @@ void Carrier::hear() {
 
 void Carrier::send_some() {
   for (;;) {
-    while (tls_.peer() && tls_.unsent().size() < kSealedBytesMax && !link_.unsent().empty()) {
+    while (tls_->peer() && tls_->unsent().size() < kSealedBytesMax && !link_.unsent().empty()) {
       const base::Bytes all = link_.unsent();
       const base::Bytes some = all.first(std::min(all.size(), kSealedBytesMax));
-      tls_.write(some);
+      tls_->write(some);
       link_.sent(some.size());
     }
-    const base::Bytes sealed = tls_.unsent();
+    const base::Bytes sealed = tls_->unsent();
     if (sealed.empty() || !connected_) break;
-    const ssize_t size = ::send(fd_, sealed.data(), sealed.size(), MSG_NOSIGNAL | MSG_DONTWAIT);
+    const ssize_t size =
+        ::send(socket_.get(), sealed.data(), sealed.size(), MSG_NOSIGNAL | MSG_DONTWAIT);
     if (size < 0 && errno == EINTR) continue;
     if (size <= 0) break;  // The read says why, unless there is only no room.
-    tls_.sent(static_cast<std::size_t>(size));
+    tls_->sent(static_cast<std::size_t>(size));
   }
-  const bool waits = !connected_ || !tls_.unsent().empty();
+  const bool waits = !connected_ || !tls_->unsent().empty();
   if (waits != writable_watched_) watch(waits);
 }
 

@@ -9,6 +9,7 @@
 #include <string>
 
 #include "base/bytes.h"
+#include "liblock/api/descriptor.h"
 #include "lockd/agent/link.h"
 #include "lockd/agent/tls.h"
 
@@ -26,9 +27,9 @@ class Carrier {
     virtual void on_over(Carrier& carrier, const std::string& why) = 0;
   };
 
-  // Takes `fd`, a socket that does not block, and may still be connecting. The identity says which
-  // end this is. The loop and the listener outlive it.
-  Carrier(uv_loop_t& loop, int fd, const std::shared_ptr<const TlsIdentity>& identity,
+  // The socket does not block, and may still be connecting. The handshake of `tls` may be done
+  // already. The loop and the listener outlive the carrier.
+  Carrier(uv_loop_t& loop, liblock::Descriptor socket, std::unique_ptr<Tls> tls,
           const LinkHello& hello, Listener& listener);
 
   // Closes the connection. The loop must run once more before it is closed.
@@ -44,11 +45,13 @@ class Carrier {
   void hand_over(Listener& listener) { listener_ = &listener; }
 
   // Once the link has a LinkHello of the other end.
-  const Subject& peer() const { return *tls_.peer(); }
+  const Subject& peer() const { return *tls_->peer(); }
+  const Tls& tls() const { return *tls_; }
 
  private:
   void on_ready(int status, int events);
   void read_some();
+  void decrypt();
   void hear();
   void send_some();
   void look();
@@ -56,10 +59,10 @@ class Carrier {
   void finish();
 
   Listener* listener_;
-  int fd_;
+  liblock::Descriptor socket_;
   uv_poll_t* poll_;
   uv_timer_t* timer_;
-  Tls tls_;
+  std::unique_ptr<Tls> tls_;
   Link link_;
   bool connected_ = false;
   bool writable_watched_ = false;

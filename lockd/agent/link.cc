@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/address.h"
 #include "base/check.h"
 #include "base/fields.h"
 #include "base/mutant.h"
@@ -100,6 +101,38 @@ struct NotLetIn {
   }
 };
 
+struct ListedAddress {
+  // So the longest list fits into a message.
+  static constexpr std::size_t kBytesMax = 254;
+  std::string text;
+
+  template <typename Io, typename V>
+  static void fields(Io& io, V& v) {
+    io.text("address", v.text, kBytesMax);
+  }
+};
+
+struct AddressList {
+  static constexpr std::uint8_t kType = 10;
+  std::vector<ListedAddress> addresses;
+
+  template <typename Io, typename V>
+  static void fields(Io& io, V& v) {
+    io.list("addresses", v.addresses, MemberAddresses::kMax);
+  }
+};
+
+struct CertificateText {
+  static constexpr std::uint8_t kType = 11;
+  static constexpr std::size_t kBytesMax = 4096;
+  std::string pem;
+
+  template <typename Io, typename V>
+  static void fields(Io& io, V& v) {
+    io.text("pem", v.pem, kBytesMax);
+  }
+};
+
 template <typename Message>
 constexpr std::uint8_t type_of() {
   if constexpr (std::is_same_v<Message, LinkHello>) {
@@ -154,6 +187,20 @@ void Link::refuse(const std::string& why) {
   end(why);
 }
 
+void Link::tell(const MemberAddresses& members) {
+  CHECK(side_ == Side::node && introduced_);
+  AddressList list;
+  for (const std::string& address : members.addresses) {
+    if (address.size() <= ListedAddress::kBytesMax) list.addresses.push_back({address});
+  }
+  if (is_up_to_date() && !list.addresses.empty()) say(list);
+}
+
+void Link::tell(const RenewedCertificate& certificate) {
+  CHECK(side_ == Side::node && introduced_);
+  if (is_up_to_date()) say(CertificateText{certificate.pem});
+}
+
 // ---- Bytes in ----
 
 void Link::receive(base::Bytes bytes) {
@@ -197,6 +244,7 @@ std::optional<LinkEvent> Link::on(const LinkHello& hello) {
   if ((side_ == Side::agent) != (hello.node != base::NodeId{}))
     return refuse_bytes("a link has a node at one end, and an agent at the other");
   greeted_ = true;
+  other_version_ = hello.version;
   if (side_ == Side::agent) {
     serves_ = hello.serves;
     look_at_ -= std::exchange(period_, period_of(hello.lease)) - period_;
@@ -245,6 +293,21 @@ std::optional<LinkEvent> Link::on(const NotLetIn& refusal) {
   return std::nullopt;
 }
 
+template <>
+std::optional<LinkEvent> Link::on(const AddressList& list) {
+  MemberAddresses members;
+  for (const ListedAddress& address : list.addresses) {
+    if (!base::parse_address(address.text)) return refuse_bytes("an address is not valid");
+    members.addresses.push_back(address.text);
+  }
+  return members;
+}
+
+template <>
+std::optional<LinkEvent> Link::on(const CertificateText& certificate) {
+  return RenewedCertificate{certificate.pem};
+}
+
 template <typename Message>
 std::optional<LinkEvent> Link::read(base::Bytes content) {
   base::FieldReader in(content, base::Counts::two_bytes);
@@ -290,6 +353,12 @@ std::optional<LinkEvent> Link::take(base::Bytes content) {
       break;
     case NotLetIn::kType:
       if (!of_agent) return read<NotLetIn>(fields);
+      break;
+    case AddressList::kType:
+      if (!of_agent) return read<AddressList>(fields);
+      break;
+    case CertificateText::kType:
+      if (!of_agent) return read<CertificateText>(fields);
       break;
     default:
       break;

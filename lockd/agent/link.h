@@ -11,6 +11,7 @@
 #include <optional>
 #include <string>
 #include <variant>
+#include <vector>
 
 #include "base/bytes.h"
 #include "base/ids.h"
@@ -38,6 +39,9 @@ struct Claim {
     io("pid", v.pid);
   }
 };
+
+// From this version on, an agent understands MemberAddresses and RenewedCertificate.
+constexpr std::uint16_t kLinkVersion = 2;
 
 // The first message of each end.
 struct LinkHello {
@@ -84,8 +88,19 @@ struct ChannelEnded {
   HangUp how{};
 };
 
-using LinkEvent =
-    std::variant<LinkHello, ChannelOpened, ChannelBytes, ChannelWritable, ChannelEnded>;
+// Where the members of the cluster admit agents.
+struct MemberAddresses {
+  static constexpr std::size_t kMax = 64;
+  std::vector<std::string> addresses;
+};
+
+// The agent's own certificate with a later end.
+struct RenewedCertificate {
+  std::string pem;
+};
+
+using LinkEvent = std::variant<LinkHello, ChannelOpened, ChannelBytes, ChannelWritable,
+                               ChannelEnded, MemberAddresses, RenewedCertificate>;
 
 class Link {
  public:
@@ -141,6 +156,11 @@ class Link {
   void let_in();
   void refuse(const std::string& why);
 
+  // For a node that has let the agent in. An agent that is too old for them is sent nothing.
+  bool is_up_to_date() const { return other_version_ >= kLinkVersion; }
+  void tell(const MemberAddresses& members);
+  void tell(const RenewedCertificate& certificate);
+
   // The link is over: poll_event() has the end of each channel, as far as it was not told.
   void end(std::string why);
   const std::optional<std::string>& over() const { return over_; }
@@ -173,6 +193,7 @@ class Link {
   bool serves_;
   bool introduced_ = false;  // The other end has our LinkHello.
   bool greeted_ = false;     // We have its.
+  std::uint16_t other_version_ = 0;
   base::Duration period_;
   base::Duration look_at_;
   bool heard_ = false;

@@ -7,10 +7,13 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 
 #include "base/bytes.h"
 #include "base/result.h"
 #include "lockd/agent/authority.h"
+
+struct mbedtls_ssl_context;
 
 namespace lockd {
 
@@ -18,9 +21,10 @@ namespace lockd {
 class TlsIdentity {
  public:
   // `end` is the one that this process is; whether the certificate is that of such an end, the
-  // others judge. The error says which part of the identity is wrong.
+  // others judge. The error says which part of the identity is wrong. A node with a
+  // `ticket_secret` lets agents resume the sessions of all nodes that have the same one.
   static base::Result<std::shared_ptr<const TlsIdentity>, std::string> create(
-      const Identity& identity, Role end);
+      const Identity& identity, Role end, std::string_view ticket_secret = {});
 
   ~TlsIdentity();
   TlsIdentity(const TlsIdentity&) = delete;
@@ -40,16 +44,36 @@ class TlsIdentity {
   Role end_;
 };
 
+// What an agent keeps of a connection, so that the next one needs no public-key operation.
+struct TlsResumption {
+  base::Buffer session;  // As mbedTLS has saved it. If this is empty, there is nothing to resume.
+  std::string certificate;  // The one that the node has shown.
+};
+
 // One connection. An agent begins it, a node answers.
 class Tls {
  public:
-  explicit Tls(std::shared_ptr<const TlsIdentity> identity);
+  explicit Tls(std::shared_ptr<const TlsIdentity> identity, const TlsResumption& resumption = {});
   ~Tls();
   Tls(const Tls&) = delete;
   Tls& operator=(const Tls&) = delete;
 
   // Bytes from the socket; drain read() before more are given.
   void receive(base::Bytes bytes);
+
+  // For a node, before anything else. It processes only the agent's first message, which is cheap.
+  // Returns true once that is done; is_resumed() then says whether the rest is cheap too.
+  bool read_hello();
+
+  // Advances the handshake, as read() does too. Returns true once both ends have proved who they
+  // are.
+  bool handshake();
+
+  bool is_resumed() const;
+  Role end() const { return identity_->end(); }
+
+  // For an agent, once the other end is known. It may be called only once.
+  TlsResumption resumption() const;
 
   // What the other end has said, borrowed until the next call; empty if that is all for now, at the
   // end, and after a failure.
@@ -65,13 +89,17 @@ class Tls {
   // Who is at the other end; none before that is proved.
   const std::optional<Subject>& peer() const { return peer_; }
 
+  // The certificate of the other end in DER, once that end is known.
+  const std::string& peer_certificate() const;
+
   // Why nothing more is said here.
   const std::optional<std::string>& failure() const { return failure_; }
 
  private:
   struct Session;
 
-  bool greet();
+  int call(int step(mbedtls_ssl_context*));
+  void accept_resumed();
   void fail(int code);
 
   std::shared_ptr<const TlsIdentity> identity_;

@@ -1,18 +1,17 @@
 #include "lockd/shell/agent_listener.h"
 
-#include <netinet/in.h>
+#include <sys/eventfd.h>
 #include <sys/socket.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
-#include <chrono>
 #include <ctime>
+#include <functional>
 #include <utility>
 #include <vector>
 
+#include "base/address.h"
 #include "base/check.h"
-#include "base/os/clocks.h"
 #include "evs/net/address.h"
 #include "evs/net/close.h"
 #include "lockd/clients/fair_share.h"
@@ -21,18 +20,17 @@ namespace lockd {
 
 namespace {
 
-// To prove who one is takes some milliseconds of this thread, which the ring needs too. Agents come
-// together when another node has died: so many are let in quickly. Beyond that they get a small
-// part of the time, whoever knocks. The others wait in the queue of the kernel.
-constexpr base::Duration kTimeOfAgent = std::chrono::milliseconds(50);
-constexpr base::Duration kTimeOfCrowd = 64 * kTimeOfAgent;
-constexpr std::uint64_t kPauseInCrowdMs = 10;
-constexpr int kAgentsWaitingMax = 512;
+// All agents of a cluster can arrive at once. The kernel may grant less.
+constexpr int kAgentsWaitingMax = 4096;
 
-constexpr unsigned kDaysOfNode = 3650;
 constexpr std::uint64_t kHourMs = std::uint64_t{3600} * 1000;
 
-base::Result<std::shared_ptr<const TlsIdentity>, std::string> identity_of(const Config& config) {
+struct NodeCredentials {
+  Authority authority;
+  std::shared_ptr<const TlsIdentity> identity;
+};
+
+base::Result<NodeCredentials, std::string> credentials_of(const Config& config) {
   const std::string& path = config.agents_authority;
   const auto pem = read_private_file(path);
   if (!pem) {
@@ -42,25 +40,25 @@ base::Result<std::shared_ptr<const TlsIdentity>, std::string> identity_of(const 
   }
   const auto authority = Authority::read(*pem);
   if (!authority) return base::error(path + ": " + authority.error());
-  const auto issued =
-      authority->issue(Role::node, base::to_string(config.self), std::time(nullptr), kDaysOfNode);
+  const auto issued = authority->issue_for_node(base::to_string(config.self));
   if (!issued) return base::error(path + ": " + issued.error());
-  auto identity = TlsIdentity::create(*issued, Role::node);
+  auto identity = TlsIdentity::create(*issued, Role::node, *pem);
   if (!identity) return base::error(path + ": " + identity.error());
-  return identity;
+  return NodeCredentials{*authority, std::move(*identity)};
 }
 
 // A socket that listens, or why there is none.
-base::Result<int, std::string> listen_at(const std::string& text) {
+base::Result<liblock::Descriptor, std::string> listen_at(const std::string& text) {
   const auto address = evs::net::Address::parse(text);
   if (!address) return base::error(address.error());
-  const int fd = socket(address->get()->sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+  liblock::Descriptor fd(
+      socket(address->get()->sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
   const int on = 1;
-  if (fd >= 0 && setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) == 0 &&
-      bind(fd, address->get(), address->size()) == 0 && ::listen(fd, kAgentsWaitingMax) == 0)
+  if (fd && setsockopt(fd.get(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) == 0 &&
+      bind(fd.get(), address->get(), address->size()) == 0 &&
+      ::listen(fd.get(), kAgentsWaitingMax) == 0)
     return fd;
   const std::string cause = reason(errno);
-  if (fd >= 0) ::close(fd);
   return base::error("cannot listen for agents on " + text + ": " + cause +
                      "; choose an address of this machine and a free TCP port ([agents] listen)");
 }
@@ -70,27 +68,28 @@ base::Result<int, std::string> listen_at(const std::string& text) {
 base::Result<std::unique_ptr<AgentListener>, std::string> AgentListener::open(
     uv_loop_t& loop, const Config& config, ClientServer::Listener& clients, Log& log,
     std::size_t links_max) {
-  auto identity = identity_of(config);
-  if (!identity) return base::error(identity.error());
-  const auto fd = listen_at(config.agents_listen);
-  if (!fd) return base::error(fd.error());
+  auto credentials = credentials_of(config);
+  if (!credentials) return base::error(credentials.error());
+  auto listening = listen_at(config.agents_listen);
+  if (!listening) return base::error(listening.error());
+  liblock::Descriptor stop(eventfd(0, EFD_CLOEXEC));
+  if (!stop) return base::error("cannot listen for agents: " + reason(errno));
   std::unique_ptr<AgentListener> made(new AgentListener(loop, config, clients, log));
-  made->identity_ = std::move(*identity);
-  made->links_max_ = links_max;
-  made->fd_ = *fd;
-  CHECK(uv_poll_init(&loop, made->listening_, *fd) == 0);
-  made->listening_->data = made.get();
-  made->accept_when_ready();
-  made->warn_of_ends();
+  AgentListener& self = *made;
+  self.identity_ = credentials->identity;
+  self.links_max_ = links_max;
+  self.renewals_.emplace(loop, std::move(credentials->authority), log,
+                         std::bind_front(&AgentListener::hand_out, &self));
+  self.handshakes_.emplace(loop, std::move(*listening), std::move(stop), self.identity_,
+                           std::bind_front(&AgentListener::take, &self));
+  self.check_certificates();
   log.info("agents are let in", {{"address", config.agents_listen}});
   return made;
 }
 
 base::Result<void, std::string> AgentListener::check(const Config& config) {
-  if (const auto identity = identity_of(config); !identity) return base::error(identity.error());
-  const auto fd = listen_at(config.agents_listen);
-  if (!fd) return base::error(fd.error());
-  ::close(*fd);
+  if (const auto read = credentials_of(config); !read) return base::error(read.error());
+  if (const auto fd = listen_at(config.agents_listen); !fd) return base::error(fd.error());
   return {};
 }
 
@@ -99,16 +98,15 @@ AgentListener::AgentListener(uv_loop_t& loop, const Config& config, ClientServer
     : loop_(loop),
       listener_(clients),
       log_(log),
-      hello_{1, RINGLOCK_VERSION, config.self, config.lease, false},
+      hello_{kLinkVersion, RINGLOCK_VERSION, config.self, config.lease, false},
       refused_names_(config.agents_refused),
-      listening_(new uv_poll_t),
-      pause_(new uv_timer_t),
+      port_(base::parse_address(config.agents_listen).value_or(base::Address{}).port),
       hourly_(new uv_timer_t) {
-  CHECK(uv_timer_init(&loop_, pause_) == 0);
   CHECK(uv_timer_init(&loop_, hourly_) == 0);
-  pause_->data = hourly_->data = this;
+  hourly_->data = this;
   uv_timer_start(
-      hourly_, [](uv_timer_t* timer) { static_cast<AgentListener*>(timer->data)->warn_of_ends(); },
+      hourly_,
+      [](uv_timer_t* timer) { static_cast<AgentListener*>(timer->data)->check_certificates(); },
       kHourMs, kHourMs);
 }
 
@@ -117,15 +115,8 @@ AgentListener::~AgentListener() {
 }
 
 void AgentListener::stop_listening() {
-  if (pause_ == nullptr) return;
-  if (fd_ >= 0) {
-    evs::net::close_and_delete(listening_);
-    ::close(fd_);
-  } else {
-    delete listening_;
-  }
-  evs::net::close_and_delete(std::exchange(pause_, nullptr));
-  evs::net::close_and_delete(hourly_);
+  handshakes_.reset();
+  if (hourly_ != nullptr) evs::net::close_and_delete(std::exchange(hourly_, nullptr));
 }
 
 void AgentListener::stop() {
@@ -135,43 +126,29 @@ void AgentListener::stop() {
     link.end("this node stops");
     while (const auto event = link.poll_event()) on_event(*guest->carrier, *event);
   }
+  unflushed_.clear();
   guests_.clear();
+  links_of_name_.clear();
+  agents_ = 0;
 }
 
 // ---- Who comes ----
 
-void AgentListener::accept_when_ready() {
-  uv_poll_start(listening_, UV_READABLE, [](uv_poll_t* handle, int, int) {
-    static_cast<AgentListener*>(handle->data)->accept_one();
-  });
-}
-
-void AgentListener::accept_one() {
-  sockaddr_in6 from{};
-  socklen_t size = sizeof from;
-  const int fd =
-      accept4(fd_, reinterpret_cast<sockaddr*>(&from), &size, SOCK_NONBLOCK | SOCK_CLOEXEC);
-  if (fd >= 0) {
+void AgentListener::take(HandshakeThread::Report report) {
+  for (SecuredConnection& connection : report.secured) {
+    resumed_ += connection.tls->is_resumed() ? 1 : 0;
     auto guest = std::make_unique<Guest>();
-    guest->address = evs::net::Address(from).to_string();
+    guest->address = connection.address;
     Carrier::Listener& self = *this;
-    guest->carrier = std::make_unique<Carrier>(loop_, fd, identity_, hello_, self);
+    guest->carrier = std::make_unique<Carrier>(loop_, std::move(connection.socket),
+                                               std::move(connection.tls), hello_, self);
     const Carrier* key = guest->carrier.get();
     guests_.emplace(key, std::move(guest));
-  } else if (errno == EMFILE || errno == ENFILE) {
-    log_.repeated(LogLevel::warning, "agent not let in",
-                  {{"cause", "no file descriptor is left; raise the limit of open files"}});
   }
-  const base::Duration now = base::read_clocks().boot;
-  taken_until_ = std::max(taken_until_, now) + kTimeOfAgent;
-  const bool too_many = taken_until_ - now > kTimeOfCrowd;
-  uv_poll_stop(listening_);
-  uv_timer_start(
-      pause_,
-      [](uv_timer_t* timer) { static_cast<AgentListener*>(timer->data)->accept_when_ready(); },
-      too_many ? static_cast<std::uint64_t>(kTimeOfAgent / std::chrono::milliseconds(1))
-               : kPauseInCrowdMs,
-      0);
+  if (report.failures == 0) return;
+  refused_ += report.failures;
+  log_.repeated(LogLevel::warning, "agent not let in",
+                {{"address", report.address}, {"cause", report.cause}});
 }
 
 std::string AgentListener::why_refused(const Subject& agent) const {
@@ -182,9 +159,8 @@ std::string AgentListener::why_refused(const Subject& agent) const {
 
 // Machines that use the same certificate count as one agent.
 std::string AgentListener::limit_reached(const Subject& agent) const {
-  const auto own = static_cast<std::size_t>(std::ranges::count_if(guests_, [&](const auto& one) {
-    return one.second->let_in && one.first->peer().name == agent.name;
-  }));
+  const auto found = links_of_name_.find(agent.name);
+  const std::size_t own = found == links_of_name_.end() ? 0 : found->second;
   const std::size_t taken = agents();
   if (is_within_share(links_max_, taken, own)) return "";
   if (taken < links_max_) {
@@ -201,19 +177,57 @@ void AgentListener::on(Guest& guest, const LinkHello& hello) {
   if (why.empty()) why = limit_reached(agent);
   if (!why.empty()) return guest.carrier->link().refuse(why);
   guest.let_in = true;
+  ++agents_;
+  ++links_of_name_[agent.name];
   guest.carrier->link().set_serves(hello_.serves);
   guest.carrier->link().let_in();
+  guest.carrier->link().tell(members_);
   log_.info("agent came",
             {{"agent", agent.name}, {"address", guest.address}, {"version", hello.program}});
-  warn_of_end(agent);
+  check_certificate(guest);
 }
 
-std::size_t AgentListener::agents() const {
-  return static_cast<std::size_t>(
-      std::ranges::count_if(guests_, [](const auto& one) { return one.second->let_in; }));
+void AgentListener::set_members(const MemberSet& members, const AddressBook& book) {
+  std::vector<std::string> addresses;
+  for (const Member& member : members.members) {
+    if (member.witness) continue;
+    for (const std::string& of_ring : book.of(member.id)) {
+      const auto parsed = base::parse_address(of_ring);
+      if (!parsed || addresses.size() == MemberAddresses::kMax) continue;
+      const std::string address = to_string(base::Address{parsed->host, port_});
+      if (base::parse_address(address) && std::ranges::count(addresses, address) == 0)
+        addresses.push_back(address);
+    }
+  }
+  if (addresses == members_.addresses) return;
+  members_.addresses = std::move(addresses);
+  for (auto& [carrier, guest] : guests_) {
+    if (!guest->let_in) continue;
+    guest->carrier->link().tell(members_);
+    guest->carrier->flush();
+  }
+}
+
+void AgentListener::add_counters(std::vector<liblock::protocol::Counter>& counters) const {
+  counters.push_back({"agents", agents_});
+  counters.push_back({"agent_clients", clients_.size()});
+  counters.push_back({"agents_refused", refused_});
+  counters.push_back({"agents_malformed", malformed_});
+  counters.push_back({"agent_handshakes_resumed", resumed_});
+  std::int64_t first = identity_->subject().expires;
+  for (const auto& [carrier, guest] : guests_) {
+    if (guest->let_in) first = std::min(first, carrier->peer().expires);
+  }
+  counters.push_back({"agent_certificate_expires", static_cast<std::uint64_t>(first)});
 }
 
 void AgentListener::refuse(const std::set<std::string>& refused) {
+  for (const std::string& name : refused) {
+    if (!refused_names_.contains(name)) log_.info("an agent is banned", {{"agent", name}});
+  }
+  for (const std::string& name : refused_names_) {
+    if (!refused.contains(name)) log_.info("an agent is no longer banned", {{"agent", name}});
+  }
   refused_names_ = refused;
   for (auto& [carrier, guest] : guests_) {
     if (!guest->let_in || guest->carrier->link().over()) continue;
@@ -224,10 +238,32 @@ void AgentListener::refuse(const std::set<std::string>& refused) {
   }
 }
 
-void AgentListener::warn_of_ends() {
+void AgentListener::check_certificates() {
   warn_of_end(identity_->subject());
   for (const auto& [carrier, guest] : guests_) {
-    if (guest->let_in) warn_of_end(carrier->peer());
+    if (guest->let_in) check_certificate(*guest);
+  }
+}
+
+void AgentListener::check_certificate(Guest& guest) {
+  const Subject& agent = guest.carrier->peer();
+  const std::int64_t now = std::time(nullptr);
+  const bool is_renewable = guest.carrier->link().is_up_to_date() && now < agent.expires &&
+                            agent.expires < identity_->subject().expires;
+  if (!is_renewable) {
+    warn_of_end(agent);
+  } else if (agent.is_due_for_renewal(now)) {
+    renewals_->request(agent.serial, guest.carrier->tls().peer_certificate());
+  }
+}
+
+void AgentListener::hand_out(const std::string& serial, const std::string& certificate) {
+  for (auto& [carrier, guest] : guests_) {
+    if (!guest->let_in || carrier->peer().serial != serial) continue;
+    guest->carrier->link().tell(RenewedCertificate{certificate});
+    guest->carrier->flush();
+    log_.info("the certificate of an agent was renewed",
+              {{"agent", carrier->peer().name}, {"serial", serial}});
   }
 }
 
@@ -296,7 +332,10 @@ void AgentListener::on_over(Carrier& carrier, const std::string& why) {
   const std::unique_ptr<Guest> guest = std::move(found->second);
   guests_.erase(found);
   malformed_ += carrier.link().malformed() ? 1 : 0;
+  unflushed_.erase(&carrier);
   if (guest->let_in) {
+    --agents_;
+    if (--links_of_name_[carrier.peer().name] == 0) links_of_name_.erase(carrier.peer().name);
     log_.warning("agent has gone",
                  {{"agent", carrier.peer().name}, {"address", guest->address}, {"cause", why}});
   } else {
@@ -309,6 +348,7 @@ void AgentListener::on_over(Carrier& carrier, const std::string& why) {
 std::size_t AgentListener::write(ConnectionId id, base::Bytes bytes) {
   const auto found = clients_.find(id);
   if (found == clients_.end()) return 0;
+  unflushed_.insert(found->second.guest->carrier.get());
   return found->second.guest->carrier->link().write(found->second.channel, bytes);
 }
 
@@ -319,16 +359,15 @@ void AgentListener::close(ConnectionId id) {
   clients_.erase(found);
   client.guest->clients.erase(client.channel);
   client.guest->carrier->link().hang_up(client.channel, HangUp::broken);
+  unflushed_.insert(client.guest->carrier.get());
 }
 
 void AgentListener::flush() {
-  for (auto& [carrier, guest] : guests_) {
-    if (!guest->carrier->link().unsent().empty()) guest->carrier->flush();
-  }
+  for (Carrier* carrier : std::exchange(unflushed_, {})) carrier->flush();
 }
 
 void AgentListener::set_serves(bool serves) {
-  hello_.serves = serves;
+  if (std::exchange(hello_.serves, serves) == serves) return;
   for (auto& [carrier, guest] : guests_) guest->carrier->link().set_serves(serves);
 }
 

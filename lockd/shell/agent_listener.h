@@ -9,14 +9,19 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "base/bytes.h"
 #include "base/result.h"
-#include "base/time.h"
+#include "liblock/protocol/messages.h"
 #include "lockd/agent/carrier.h"
 #include "lockd/clients/client_connection.h"
+#include "lockd/members/address_book.h"
+#include "lockd/shell/agents/certificate_renewals.h"
+#include "lockd/shell/agents/handshake_thread.h"
 #include "lockd/shell/client_server.h"
 #include "lockd/shell/config.h"
 #include "lockd/shell/log/log.h"
@@ -56,6 +61,9 @@ class AgentListener : private Carrier::Listener {
   // Agents prefer a node that grants locks.
   void set_serves(bool serves);
 
+  // Tells the agents where the members are. They are assumed to use the same port as this node.
+  void set_members(const MemberSet& members, const AddressBook& book);
+
   // Who is in this list from now on: names and serial numbers of certificates.
   void refuse(const std::set<std::string>& refused);
 
@@ -66,10 +74,9 @@ class AgentListener : private Carrier::Listener {
   // go on with what they hold.
   void stop();
 
-  std::size_t agents() const;
+  std::size_t agents() const { return agents_; }
   std::size_t clients() const { return clients_.size(); }
-  std::uint64_t refused() const { return refused_; }
-  std::uint64_t malformed() const { return malformed_; }
+  void add_counters(std::vector<liblock::protocol::Counter>& counters) const;
 
  private:
   static constexpr std::uint64_t kFirstConnection = std::uint64_t{1} << 63;
@@ -87,9 +94,7 @@ class AgentListener : private Carrier::Listener {
 
   AgentListener(uv_loop_t& loop, const Config& config, ClientServer::Listener& clients, Log& log);
 
-  base::Result<void, std::string> listen(const std::string& address);
-  void accept_when_ready();
-  void accept_one();
+  void take(HandshakeThread::Report report);
   void on_event(Carrier& carrier, const LinkEvent& event) override;
   void on_over(Carrier& carrier, const std::string& why) override;
   void on(Guest& guest, const LinkHello& hello);
@@ -97,9 +102,13 @@ class AgentListener : private Carrier::Listener {
   void on(Guest& guest, const ChannelBytes& bytes);
   void on(Guest& guest, const ChannelWritable& writable);
   void on(Guest& guest, const ChannelEnded& ended);
+  void on(Guest&, const MemberAddresses&) {}  // Only nodes send these.
+  void on(Guest&, const RenewedCertificate&) {}
   std::string why_refused(const Subject& agent) const;
   std::string limit_reached(const Subject& agent) const;
-  void warn_of_ends();
+  void check_certificates();
+  void check_certificate(Guest& guest);
+  void hand_out(const std::string& serial, const std::string& certificate);
   void warn_of_end(const Subject& subject);
 
   uv_loop_t& loop_;
@@ -109,17 +118,21 @@ class AgentListener : private Carrier::Listener {
   LinkHello hello_;
   std::set<std::string> refused_names_;
   std::size_t links_max_ = kAgentsMax;
-  int fd_ = -1;
-  uv_poll_t* listening_ = nullptr;
-  uv_timer_t* pause_ = nullptr;
+  std::uint16_t port_ = 0;
+  MemberAddresses members_;
+  std::optional<HandshakeThread> handshakes_;
+  std::optional<CertificateRenewals> renewals_;
   uv_timer_t* hourly_ = nullptr;
-  base::Duration taken_until_{0};  // By agents that have come, if each had its share of the time.
   std::map<const Carrier*, std::unique_ptr<Guest>> guests_;
+  std::set<Carrier*> unflushed_;
+  std::size_t agents_ = 0;                            // The guests that were let in.
+  std::map<std::string, std::size_t> links_of_name_;  // The same, by the agent's name.
   std::map<ConnectionId, Client> clients_;
   std::uint64_t last_connection_ = kFirstConnection;
   std::map<std::string, std::int64_t> warned_;  // When, by the name in the certificate.
   std::uint64_t refused_ = 0;
   std::uint64_t malformed_ = 0;
+  std::uint64_t resumed_ = 0;
 };
 
 }  // namespace lockd

@@ -177,16 +177,12 @@ base::Result<void, std::string> Service::open(const Config& config, evs::net::Ke
     return addresses.empty() ? "" : addresses.front();
   };
   settings.queries.more_counters = [this](auto& counters) {
+    if (reload_failed_) counters.push_back({"reload_failed", 1});
+    if (agents_ != nullptr) agents_->add_counters(counters);
     add_counters(*member_, counters);
     counters.push_back({"record_writes_failed", writer_.failures()});
     const auto sync_time = std::chrono::ceil<std::chrono::microseconds>(probe_->sync_time());
     counters.push_back({"disk_sync_microseconds", static_cast<std::uint64_t>(sync_time.count())});
-    if (agents_ != nullptr) {
-      counters.push_back({"agents", agents_->agents()});
-      counters.push_back({"agent_clients", agents_->clients()});
-      counters.push_back({"agents_refused", agents_->refused()});
-      counters.push_back({"agents_malformed", agents_->malformed()});
-    }
     add_narrow_paths(steward_->paths().states(base::read_clocks()), counters);
   };
   settings.queries.more_meters = [this](auto& meters) {
@@ -313,6 +309,7 @@ void Service::before_waiting() {
   if (daemon_->waits_for_readers()) pump(now);
   write_record();
   steward_->attend(now);
+  follow_members();
   advice_->attend(now);
   watch_disk(now);
   probation_log_.attend(now, member_->node());
@@ -329,6 +326,17 @@ void Service::before_waiting() {
       timer_, [](uv_timer_t*) {},
       static_cast<std::uint64_t>(std::chrono::ceil<std::chrono::milliseconds>(left).count()), 0);
   if (may_poll_) poll_for_input();
+}
+
+void Service::follow_members() {
+  MemberSetPtr members = daemon_->replica().member_set();
+  if (members == members_ || !is_member_set(members)) return;
+  if (members_ == nullptr || members_->id != members->id) {
+    log_.info("these members and rules are in force",
+              {{"version", members->version}, {"change", members->change}});
+  }
+  members_ = std::move(members);
+  if (agents_ != nullptr) agents_->set_members(*members_, addresses_->book());
 }
 
 // The loop's descriptor is readable when one of its sockets is.
@@ -495,15 +503,15 @@ void Service::begin_leaving(Instant now) {
 }
 
 void Service::reread() {
-  reread_keys();
-  reread_configuration();
+  const bool keys_reread = reread_keys();
+  reload_failed_ = !reread_configuration() || !keys_reread;
 }
 
-void Service::reread_configuration() {
+bool Service::reread_configuration() {
   const auto config = load_config(config_.source);
   if (!config) {
     log_.error("configuration not reread", {{"cause", config.error()}});
-    return;
+    return false;
   }
   steward_->learn(addresses_in(*config));
   unsettled_ = true;
@@ -517,9 +525,11 @@ void Service::reread_configuration() {
     steward_->use_datagram_bytes(config->datagram_bytes);
     log_.info("datagrams have another size", {{"datagram_bytes", config->datagram_bytes}});
   }
+  if (agents_ != nullptr && members_) agents_->set_members(*members_, addresses_->book());
   if (agents_ != nullptr) agents_->refuse(config->agents_refused);
   if (!keys.empty())
     log_.warning("what else has changed takes effect at the next start", {{"keys", keys}});
+  return true;
 }
 
 // Of an address that a node is to have on a link.
@@ -535,18 +545,19 @@ std::optional<std::string> Service::wrong_address(base::NodeId node, const std::
                        : member_->wrong_address(found.number, link);
 }
 
-void Service::reread_keys() {
+bool Service::reread_keys() {
   auto keys = evs::net::read_key_file(config_.key_file);
   if (!keys) {
     log_.error("keys not reread", {{"cause", keys.error()}});
-    return;
+    return false;
   }
   keys->set_cluster(cluster_);
   if (const auto used = member_->use_keys(*keys); !used) {
     log_.error("keys not reread", {{"cause", used.error()}});
-    return;
+    return false;
   }
   log_.info("keys reread", {{"keys", keys->keys.size()}, {"in_use", base::value(keys->in_use)}});
+  return true;
 }
 
 // Tells the ring, lets go of clients and sockets, and ends the loop when the disk is done too.

@@ -74,8 +74,8 @@ class Service : private evs::net::Member::Listener, private ClientServer::Listen
 
   base::Result<void, std::string> open(const Config& config, evs::net::Keyring keys);
   base::Result<void, std::string> join(const Config& config, evs::net::Keyring keys);
-  void reread_keys();
-  void reread_configuration();
+  bool reread_keys();
+  bool reread_configuration();
   std::optional<std::string> wrong_address(base::NodeId node, const std::string& address,
                                            std::size_t link);
 
@@ -93,6 +93,7 @@ class Service : private evs::net::Member::Listener, private ClientServer::Listen
   void on_writable(ConnectionId connection) override;
 
   void before_waiting();
+  void follow_members();
   void poll_for_input();
   void obey();
   void watch_clocks(Instant now);
@@ -136,6 +137,8 @@ class Service : private evs::net::Member::Listener, private ClientServer::Listen
 
   Config config_;  // As at the start, but for the size of datagrams.
   evs::net::ClusterId cluster_{};
+  MemberSetPtr members_;  // As follow_members() saw them last.
+  bool reload_failed_ = false;
   std::uint64_t turned_away_told_ = 0;
   std::uint64_t without_memory_told_ = 0;
 

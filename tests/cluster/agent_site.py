@@ -10,6 +10,7 @@ from harness import AGENT, LOCKCTL, check, wait_until
 
 NAME = "db7"
 NODES = (1, 2, 3)
+NEW_KEY = ("-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes")
 
 # Longer than a loaded machine stands still, and than these tests wait for anything: what is free again was freed.
 LONG = 300_000
@@ -42,13 +43,15 @@ class AgentSite(h.Cluster):
         self.listen()
 
     def sign(self):
-        new_key = ("-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes")
-        openssl(self.folder, "req", "-x509", *new_key, "-days", "20", "-subj", "/OU=authority/CN=demo", "-keyout", "ca.key",
+        openssl(self.folder, "req", "-x509", *NEW_KEY, "-days", "20", "-subj", "/OU=authority/CN=demo", "-keyout", "ca.key",
                 "-out", "ca.pem")
         write(self.path("agents.pem"), read(self.path("ca.key")) + read(self.path("ca.pem")))
-        openssl(self.folder, "req", *new_key, "-subj", f"/OU=agent/CN={NAME}", "-keyout", "agent.key", "-out", "agent.csr")
+        self.sign_agent(NAME)
+
+    def sign_agent(self, name):
+        openssl(self.folder, "req", *NEW_KEY, "-subj", f"/OU=agent/CN={name}", "-keyout", f"{name}.key", "-out", "agent.csr")
         openssl(self.folder, "x509", "-req", "-in", "agent.csr", "-CA", "ca.pem", "-CAkey", "ca.key", "-CAcreateserial",
-                "-days", "20", "-out", "agent.pem")
+                "-days", "20", "-out", f"{name}.pem")
 
     def listen(self):
         probes = [socket.create_server(("127.0.0.1", 0)) for _ in NODES]
@@ -61,11 +64,17 @@ class AgentSite(h.Cluster):
             self.init(node, "--fresh")
         self.start(*NODES)
         wait_until(lambda: all(self.status(node)["holders"] == 3 for node in NODES), "all nodes have the table")
+        self.write_agent("agent", NAME)
+
+    def write_agent(self, machine, name):
+        """Writes the configuration of an agent whose socket is MACHINE.sock, and returns its path."""
         pem = {part: read(self.path(file)) for part, file in
-               (("certificate", "agent.pem"), ("key", "agent.key"), ("authority", "ca.pem"))}
-        h.write_configuration(self.path("agent.toml"), {"name": NAME, "nodes": [f"127.0.0.1:{port}" for port in self.ports],
-                                                        "socket": "agent.sock", **pem})
-        os.chmod(self.path("agent.toml"), 0o600)
+               (("certificate", f"{name}.pem"), ("key", f"{name}.key"), ("authority", "ca.pem"))}
+        path = self.path(f"{machine}.toml")
+        h.write_configuration(path, {"name": name, "nodes": [f"127.0.0.1:{port}" for port in self.ports],
+                                     "socket": f"{machine}.sock", **pem})
+        os.chmod(path, 0o600)
+        return path
 
     @property
     def outside(self):

@@ -21,8 +21,9 @@ constexpr std::int64_t kBetweenWarnings = std::int64_t{24} * 60 * 60;
 // Who says so much at once has more to say: it is read in large portions.
 constexpr std::size_t kMuchBytes = 4096;
 
-// Of a lease: a node that has granted no locks for longer is left, if another one does.
-constexpr int kIdlePart = 4;
+// Of a lease: a node that has granted no locks for longer is left, if another one does. A
+// node knows of its isolation only when a third of the lease is over, so this must be short.
+constexpr int kIdlePart = 32;
 
 base::Duration now_on_boot_clock() {
   return base::read_clocks().boot;
@@ -44,6 +45,7 @@ base::Result<std::unique_ptr<Agent>, std::string> Agent::start(uv_loop_t& loop,
 Agent::Agent(uv_loop_t& loop, Log& log)
     : loop_(loop),
       log_(log),
+      state_writer_(loop, log),
       seeker_(loop, log, [this](NodeFound found) { adopt(std::move(found)); }),
       prepare_(new uv_prepare_t),
       timer_(new uv_timer_t) {
@@ -67,13 +69,35 @@ Agent::~Agent() {
 
 void Agent::use(const AgentConfig& config) {
   config_ = config;
-  auto identity = TlsIdentity::create(config.identity, Role::agent);
-  CHECK(identity.has_value());  // The configuration was checked.
-  identity_ = std::move(*identity);
-  seeker_.use(config.nodes, identity_);
+  AgentStart start = start_of(config);
+  // What the agent has learned may not be on the disk.
+  const bool is_same = start.state.serial == state_.serial;
+  if (!is_same) state_ = std::move(start.state);
+  use_nodes();
+  const bool keeps_renewed =
+      is_same && identity_->subject().expires > start.identity->subject().expires;
+  use_identity(keeps_renewed ? identity_ : start.identity);
+}
+
+// Behind a gateway the members' own addresses are of no use, and must not delay the search.
+void Agent::use_nodes() {
+  if (state_.members_reachable) return seeker_.set_nodes(state_.members, config_.nodes);
+  seeker_.set_nodes(config_.nodes, state_.members);
+}
+
+// A link that stands is kept until there is a new one.
+void Agent::use_identity(std::shared_ptr<const TlsIdentity> identity) {
+  identity_ = std::move(identity);
+  seeker_.use(identity_);
   warned_at_ = 0;
   renews_ = link_.has_value();
   seeker_.seek(true, renews_);
+}
+
+void Agent::remember(const AgentState& state) {
+  if (state == state_) return;
+  state_ = state;
+  if (!config_.state_file.empty()) state_writer_.write(config_.state_file, state_);
 }
 
 // ---- The link ----
@@ -91,6 +115,8 @@ void Agent::adopt(NodeFound found) {
                                  {"clients", clients_.size()}});
   for (auto& [id, client] : clients_) open_channel(id, client);
   link_->carrier->flush();
+  if (link_->members) on(*link_->members);
+  if (link_->certificate) on(*link_->certificate);
 }
 
 // For another one. Its clients come back to that.
@@ -142,6 +168,35 @@ void Agent::on(const ChannelEnded& ended) {
   client.channel.reset();
   client.closed = true;
   if (client.gone || client.to_client.empty() || link_->carrier->link().over()) hang_up(id);
+}
+
+void Agent::on(const MemberAddresses& members) {
+  const auto has_link = [&](const std::vector<std::string>& addresses) {
+    return std::ranges::count(addresses, link_->address) > 0;
+  };
+  if (members.addresses != state_.members)
+    log_.info("the addresses of the members have changed",
+              {{"addresses", members.addresses.size()}});
+  AgentState state = state_;
+  state.members = members.addresses;
+  state.members_reachable = has_link(members.addresses) || has_link(state_.members);
+  remember(state);
+  use_nodes();
+}
+
+void Agent::on(const RenewedCertificate& certificate) {
+  auto renewed =
+      renewed_identity(config_.identity, identity_->subject(), certificate.pem, std::time(nullptr));
+  if (!renewed) {
+    log_.repeated(LogLevel::warning, "a renewed certificate was not used",
+                  {{"cause", renewed.error()}});
+    return;
+  }
+  AgentState state = state_;
+  state.certificate = certificate.pem;
+  remember(state);
+  log_.info("the certificate of this agent was renewed");
+  use_identity(std::move(*renewed));
 }
 
 // ---- The clients ----

@@ -78,7 +78,12 @@ class Agent : private ClientServer::Listener, private Carrier::Listener {
   void on(const ChannelBytes& bytes);
   void on(const ChannelWritable& writable);
   void on(const ChannelEnded& ended);
+  void on(const MemberAddresses& members);
+  void on(const RenewedCertificate& certificate);
 
+  void use_nodes();
+  void use_identity(std::shared_ptr<const TlsIdentity> identity);
+  void remember(const AgentState& state);
   void adopt(NodeFound found);
   void let_go_of_link();
   void open_channel(ConnectionId id, Client& client);
@@ -92,6 +97,8 @@ class Agent : private ClientServer::Listener, private Carrier::Listener {
   Log& log_;
   AgentConfig config_;
   std::shared_ptr<const TlsIdentity> identity_;
+  AgentState state_;
+  AgentStateWriter state_writer_;
   NodeSeeker seeker_;
   std::unique_ptr<ClientServer> server_;
   uv_prepare_t* prepare_;

@@ -2,12 +2,13 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <limits>
 #include <map>
 #include <set>
 #include <utility>
 
 #include "base/address.h"
-#include "lockd/agent/tls.h"
+#include "base/check.h"
 #include "lockd/shell/config.h"
 #include "lockd/shell/config_table.h"
 
@@ -39,6 +40,7 @@ class AgentConfigReader {
     }
     top.check_socket(config_.socket);
     config_.socket_mode = read_socket_mode(top);
+    read_state_dir(top);
     config_.identity.certificate = top.text("certificate", "this machine's certificate, in PEM");
     config_.identity.key = top.text("key", "the key of the certificate, in PEM");
     config_.identity.authority = top.text("authority", "the authority's certificate, in PEM");
@@ -59,6 +61,16 @@ class AgentConfigReader {
   }
 
  private:
+  void read_state_dir(TableReader& top) {
+    const bool is_system = config_.source == kDefaultAgentConfig;
+    const std::string folder =
+        top.text("state_dir", "the path of a folder in which the agent can write",
+                 is_system ? "/var/lib/lockd-agent" : ".");
+    const auto beside = std::filesystem::absolute(config_.source).parent_path();
+    config_.state_file =
+        (beside / folder / ("agent-" + config_.name + ".state")).lexically_normal();
+  }
+
   void read_nodes(TableReader& top) {
     const std::string what =
         "a list of nodes such as [\"192.0.2.1:5600\", \"node2.example:5600\"], each with the TCP "
@@ -117,9 +129,38 @@ base::Result<AgentConfig, std::string> load_agent_config(const std::string& path
   }
 }
 
+base::Result<std::shared_ptr<const TlsIdentity>, std::string> renewed_identity(
+    Identity identity, const Subject& current, const std::string& certificate, std::int64_t now) {
+  identity.certificate = certificate;
+  auto renewed = TlsIdentity::create(identity, Role::agent);
+  if (!renewed) return renewed;
+  const Subject& subject = (*renewed)->subject();
+  if (subject.role != Role::agent || subject.name != current.name ||
+      subject.serial != current.serial)
+    return base::error(std::string("it is another certificate"));
+  if (subject.expires <= current.expires) return base::error(std::string("it does not end later"));
+  if (subject.begins > now)
+    return base::error(
+        std::string("it is not valid yet; compare the clocks of the agent and the node"));
+  return renewed;
+}
+
+AgentStart start_of(const AgentConfig& config) {
+  const auto configured = TlsIdentity::create(config.identity, Role::agent);
+  CHECK(configured.has_value());  // The configuration was checked.
+  const Subject& subject = (*configured)->subject();
+  AgentState state = load_agent_state(config.state_file, subject.serial);
+  if (state.certificate.empty()) return {std::move(state), *configured};
+  // The clock may be behind at boot, and must not cost the agent its certificate.
+  const auto renewed = renewed_identity(config.identity, subject, state.certificate,
+                                        std::numeric_limits<std::int64_t>::max());
+  return {std::move(state), renewed.value_or(*configured)};
+}
+
 std::string advice_on_end(const Subject& subject, std::int64_t now) {
   const std::int64_t left = subject.expires - now;
-  if (left > kEndsSoon) return "";
+  // Until the renewal is overdue, the agent needs no help.
+  if (left > std::min(kEndsSoon, (subject.expires - subject.begins) / 4)) return "";
   const std::string days = std::to_string(std::max<std::int64_t>(left, 0) / kDay);
   const std::string when = left <= 0 ? "has ended" : "ends in " + days + " days";
   return "the certificate " + when + "; run \"lockctl setup agent " + subject.name +

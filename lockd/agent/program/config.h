@@ -2,14 +2,20 @@
 // machine needs, its key included.
 #pragma once
 
+#include <cstdint>
+#include <memory>
 #include <string>
 #include <vector>
 
 #include "base/result.h"
 #include "lockd/agent/authority.h"
+#include "lockd/agent/program/state_file.h"
+#include "lockd/agent/tls.h"
 #include "lockd/shell/log/log.h"
 
 namespace lockd {
+
+constexpr const char* kDefaultAgentConfig = "/etc/lockd/agent.toml";
 
 struct AgentConfig {
   std::string source;  // The file.
@@ -18,6 +24,7 @@ struct AgentConfig {
   std::string socket;
   unsigned socket_mode = 0660;
   Identity identity;
+  std::string state_file;  // If this is empty, the agent keeps nothing.
   LogLevel log_level = LogLevel::info;
   LogFormat log_format = LogFormat::text;
 };
@@ -25,6 +32,18 @@ struct AgentConfig {
 // All errors at once, one a line, each with file:line:column, the key and what it should be. Nobody
 // but its owner may use the file.
 base::Result<AgentConfig, std::string> load_agent_config(const std::string& path);
+
+// The identity with a renewed certificate. That fails unless the certificate is the same one with a
+// later end, and is valid `now`.
+base::Result<std::shared_ptr<const TlsIdentity>, std::string> renewed_identity(
+    Identity identity, const Subject& current, const std::string& certificate, std::int64_t now);
+
+// What an agent starts with: its state, and the newest certificate that it can use.
+struct AgentStart {
+  AgentState state;
+  std::shared_ptr<const TlsIdentity> identity;
+};
+AgentStart start_of(const AgentConfig& config);
 
 // What to do about a certificate that has ended, or ends soon; empty: nothing. Times are seconds
 // since 1970.

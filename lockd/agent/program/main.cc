@@ -22,7 +22,7 @@ namespace {
 
 using lockd::AgentConfig;
 
-constexpr const char* kDefaultConfig = "/etc/lockd/agent.toml";
+constexpr const char* kDefaultConfig = lockd::kDefaultAgentConfig;
 constexpr std::uint64_t kStatusPeriodMs = 1000;
 
 int fail(int code, const std::string& text) {
@@ -33,8 +33,8 @@ int fail(int code, const std::string& text) {
 int check(const std::string& path, bool running) {
   const auto config = lockd::load_agent_config(path);
   if (!config) return fail(EX_CONFIG, config.error());
-  const auto identity = lockd::TlsIdentity::create(config->identity, lockd::Role::agent);
-  const std::string advice = lockd::advice_on_end((*identity)->subject(), std::time(nullptr));
+  const auto identity = lockd::start_of(*config).identity;
+  const std::string advice = lockd::advice_on_end(identity->subject(), std::time(nullptr));
   if (!advice.empty()) std::fprintf(stderr, "%s: %s\n", path.c_str(), advice.c_str());
   if (!running) {
     if (const auto free = lockd::ClientServer::check(config->socket); !free)

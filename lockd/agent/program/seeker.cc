@@ -1,7 +1,6 @@
 #include "lockd/agent/program/seeker.h"
 
 #include <sys/socket.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
@@ -18,13 +17,12 @@ namespace lockd {
 namespace {
 
 // A socket on its way to this address, or the errno of what went wrong at once.
-base::Result<int, int> connect_to(const evs::net::Address& address) {
-  const int fd = socket(address.get()->sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-  if (fd < 0) return base::error(errno);
-  if (connect(fd, address.get(), address.size()) == 0 || errno == EINPROGRESS) return fd;
-  const int code = errno;
-  ::close(fd);
-  return base::error(code);
+base::Result<liblock::Descriptor, int> connect_to(const evs::net::Address& address) {
+  liblock::Descriptor fd(
+      socket(address.get()->sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+  if (fd && (connect(fd.get(), address.get(), address.size()) == 0 || errno == EINPROGRESS))
+    return fd;
+  return base::error(errno);
 }
 
 }  // namespace
@@ -39,11 +37,15 @@ NodeSeeker::~NodeSeeker() {
   evs::net::close_and_delete(timer_);
 }
 
-void NodeSeeker::use(std::vector<std::string> nodes, std::shared_ptr<const TlsIdentity> identity) {
+void NodeSeeker::use(std::shared_ptr<const TlsIdentity> identity) {
   attempts_.clear();
-  nodes_ = std::move(nodes);
   identity_ = std::move(identity);
-  last_.clear();
+  resumption_ = {};
+}
+
+void NodeSeeker::set_nodes(std::vector<std::string> preferred, std::vector<std::string> others) {
+  preferred_ = std::move(preferred);
+  others_ = std::move(others);
 }
 
 void NodeSeeker::seek(bool same_first, bool serving_only) {
@@ -65,17 +67,24 @@ void NodeSeeker::begin_round() {
   tried_.clear();
   names_.attend(base::read_clocks());
   names_.refresh();
-  for (const std::string& address : nodes_) {
+  for (const std::string& address : preferred_) {
     const NameResolver::Found name = names_.find(address);
     if (name.numbers.empty() && !name.wrong.empty()) note(address, name.wrong);
   }
-  try_next();
+  try_next(untried());
 }
 
 // In the order in which they are tried. An answer of the name service counts as soon as it arrives.
 std::vector<NodeSeeker::Target> NodeSeeker::untried() {
+  std::vector<Target> targets = in_order(preferred_);
+  for (Target& target : in_order(others_)) targets.push_back(std::move(target));
+  std::erase_if(targets, [&](const Target& target) { return tried_.contains(target.number); });
+  return targets;
+}
+
+std::vector<NodeSeeker::Target> NodeSeeker::in_order(const std::vector<std::string>& nodes) {
   std::vector<Target> targets;
-  for (const std::string& address : nodes_) {
+  for (const std::string& address : nodes) {
     const NameResolver::Found name = names_.find(address);
     for (const std::string& number : name.numbers) targets.push_back({address, number});
   }
@@ -88,7 +97,6 @@ std::vector<NodeSeeker::Target> NodeSeeker::untried() {
     ++first;
   }
   std::rotate(targets.begin(), first, targets.end());
-  std::erase_if(targets, [&](const Target& target) { return tried_.contains(target.number); });
   return targets;
 }
 
@@ -105,21 +113,22 @@ void NodeSeeker::wait(base::Duration time, bool late) {
 }
 
 // Goes on until there is one to wait for.
-void NodeSeeker::try_next() {
-  for (const Target& target : untried()) {
-    tried_.insert(target.number);
+void NodeSeeker::try_next(const std::vector<Target>& targets) {
+  for (const Target& target : targets) {
+    if (!tried_.insert(target.number).second) continue;
     const auto is_tried = [&](const Attempt& one) { return one.target.number == target.number; };
     if (std::ranges::any_of(attempts_, is_tried)) continue;
     const auto address = evs::net::Address::parse(target.number);
-    const auto fd = address ? connect_to(*address) : base::Result<int, int>(base::error(EINVAL));
+    auto fd = address ? connect_to(*address) : base::error(EINVAL);
     if (!fd) {
       note(target.address, reason(fd.error()));
       continue;
     }
     Carrier::Listener& self = *this;
-    const LinkHello hello{1, RINGLOCK_VERSION, {}, {}, false};
-    auto carrier = std::make_unique<Carrier>(loop_, *fd, identity_, hello, self);
-    attempts_.push_back({target, std::move(carrier), {}});
+    const LinkHello hello{kLinkVersion, RINGLOCK_VERSION, {}, {}, false};
+    auto carrier = std::make_unique<Carrier>(
+        loop_, std::move(*fd), std::make_unique<Tls>(identity_, resumption_), hello, self);
+    attempts_.push_back({target, std::move(carrier)});
     return wait(kHeadStart, false);
   }
   wait(base::Duration::zero(), false);
@@ -133,27 +142,33 @@ void NodeSeeker::choose(bool late) {
   };
   auto best = std::ranges::find_if(
       attempts_, [&](const Attempt& one) { return is_there(one) && one.carrier->link().serves(); });
-  const bool all_tried = untried().empty();
+  const std::vector<Target> targets = untried();
+  const bool all_tried = targets.empty();
   const bool all_answered = all_tried && std::ranges::all_of(attempts_, is_there);
   if (best == attempts_.end() && !serving_only_ && (all_answered || late))
     best = std::ranges::find_if(attempts_, is_there);
   if (best != attempts_.end()) {
-    NodeFound found{std::move(best->carrier), best->target.address, *best->greeted};
+    resumption_ = best->carrier->tls().resumption();
+    NodeFound found{std::move(best->carrier), best->target.address, *best->greeted,
+                    std::move(best->members), std::move(best->certificate)};
     last_ = best->target.number;
     trouble_.clear();
     rest();
     return found_(std::move(found));
   }
-  if (!all_tried) return try_next();
+  if (!all_tried) return try_next(targets);
   if (!late) return wait(all_answered ? pause_ : kHeadStart, true);
   pause_ = std::min(2 * pause_, kPauseMax);
   begin_round();
 }
 
 void NodeSeeker::on_event(Carrier& carrier, const LinkEvent& event) {
+  Attempt& attempt = *attempt_of(carrier);
+  if (const auto* members = std::get_if<MemberAddresses>(&event)) attempt.members = *members;
+  if (const auto* renewed = std::get_if<RenewedCertificate>(&event)) attempt.certificate = *renewed;
   const auto* hello = std::get_if<LinkHello>(&event);
   if (hello == nullptr) return;
-  attempt_of(carrier)->greeted = *hello;
+  attempt.greeted = *hello;
   wait(base::Duration::zero(), false);
 }
 

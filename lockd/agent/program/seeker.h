@@ -8,6 +8,7 @@
 #include <cstddef>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -24,6 +25,10 @@ struct NodeFound {
   std::unique_ptr<Carrier> carrier;
   std::string address;
   LinkHello node;
+
+  // What the node has sent since its hello.
+  std::optional<MemberAddresses> members;
+  std::optional<RenewedCertificate> certificate;
 };
 
 class NodeSeeker : private Carrier::Listener {
@@ -43,8 +48,11 @@ class NodeSeeker : private Carrier::Listener {
   NodeSeeker(const NodeSeeker&) = delete;
   NodeSeeker& operator=(const NodeSeeker&) = delete;
 
-  // From the next seek() on. Agents begin at different nodes, by their names.
-  void use(std::vector<std::string> nodes, std::shared_ptr<const TlsIdentity> identity);
+  // From the next seek() on, with a full handshake.
+  void use(std::shared_ptr<const TlsIdentity> identity);
+
+  // Agents begin at different ones of the `preferred` nodes, by their names. The others come last.
+  void set_nodes(std::vector<std::string> preferred, std::vector<std::string> others);
 
   // Begins with the node that was found last, or with the one behind it. With `serving_only` one
   // that grants no locks is no use.
@@ -65,14 +73,17 @@ class NodeSeeker : private Carrier::Listener {
   struct Attempt {
     Target target;
     std::unique_ptr<Carrier> carrier;
-    std::optional<LinkHello> greeted;
+    std::optional<LinkHello> greeted{};
+    std::optional<MemberAddresses> members{};
+    std::optional<RenewedCertificate> certificate{};
   };
 
   void on_event(Carrier& carrier, const LinkEvent& event) override;
   void on_over(Carrier& carrier, const std::string& why) override;
   void begin_round();
   std::vector<Target> untried();
-  void try_next();
+  std::vector<Target> in_order(const std::vector<std::string>& nodes);
+  void try_next(const std::vector<Target>& targets);
   void choose(bool late);
   void wait(base::Duration time, bool late);
   std::vector<Attempt>::iterator attempt_of(const Carrier& carrier);
@@ -83,8 +94,10 @@ class NodeSeeker : private Carrier::Listener {
   std::function<void(NodeFound)> found_;
   NameResolver names_;
   uv_timer_t* timer_;
-  std::vector<std::string> nodes_;
+  std::vector<std::string> preferred_;
+  std::vector<std::string> others_;
   std::shared_ptr<const TlsIdentity> identity_;
+  TlsResumption resumption_;
   std::vector<Attempt> attempts_;
   std::string last_;             // The number of the node that was found last.
   bool same_first_ = true;       // A round begins with that node, or with the one after it.

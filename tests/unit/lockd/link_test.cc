@@ -8,6 +8,8 @@
 #include <string>
 #include <vector>
 
+#include "tests/unit/has.h"
+
 using namespace lockd;
 using namespace std::chrono_literals;
 
@@ -310,6 +312,31 @@ TEST_CASE("who says something else first, or is the same end, is none") {
   longer.push_back(std::byte{7});
   longer[0] = std::byte{static_cast<unsigned char>(longer.size() - 4)};
   CHECK_FALSE(is_refused(Link::Side::node, longer));
+}
+
+TEST_CASE("only an agent that understands them is sent the members and a certificate") {
+  for (const std::uint16_t version : {std::uint16_t{1}, kLinkVersion}) {
+    Link agent(Link::Side::agent, {version, "", {}, {}, false}, 0s);
+    End node(Link::Side::node, hello_of_node());
+    node.link.receive(agent.unsent());
+    node.hear();
+    const std::vector<std::string> addresses = {"192.0.2.1:5600", "node2.example:5600"};
+    node.link.tell(MemberAddresses{addresses});
+    node.link.tell(RenewedCertificate{"text"});
+    agent.receive(node.link.unsent());
+    CHECK(std::holds_alternative<LinkHello>(agent.poll_event().value()));
+    if (version == kLinkVersion) {
+      CHECK(std::get<MemberAddresses>(agent.poll_event().value()).addresses == addresses);
+      CHECK(std::get<RenewedCertificate>(agent.poll_event().value()).pem == "text");
+    }
+    CHECK_FALSE(agent.poll_event());
+    agent.receive(frame(10, {1, 0, 1, 0, 'x'}));
+    CHECK_FALSE(agent.poll_event());
+    CHECK(has(agent.over().value(), "an address is not valid"));
+    node.link.receive(frame(11, {0, 0}));
+    node.hear();
+    CHECK(node.link.malformed());
+  }
 }
 
 TEST_CASE("an end that sends beyond its room, or does not read, is given up") {

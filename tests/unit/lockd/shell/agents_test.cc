@@ -1,5 +1,6 @@
 // Links between nodes and agents: TLS, who is let in, and what becomes of the clients.
 #include <doctest/doctest.h>
+#include <poll.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
@@ -9,11 +10,13 @@
 #include <array>
 #include <chrono>
 #include <cstring>
+#include <ctime>
 #include <map>
 #include <memory>
 #include <string>
 #include <vector>
 
+#include "evs/net/address.h"
 #include "lockd/agent/authority.h"
 #include "lockd/agent/program/agent.h"
 #include "lockd/agent/program/config.h"
@@ -49,9 +52,10 @@ Identity identity_of(Role role, const std::string& name,
 
 // Both ends of a connection without a network.
 struct Ends {
-  Ends(const Identity& of_agent, const Identity& of_node)
-      : agent(*TlsIdentity::create(of_agent, Role::agent)),
-        node(*TlsIdentity::create(of_node, Role::node)) {
+  Ends(const Identity& of_agent, const Identity& of_node, const TlsResumption& resumption = {},
+       std::string_view ticket_secret = "secret")
+      : agent(*TlsIdentity::create(of_agent, Role::agent), resumption),
+        node(*TlsIdentity::create(of_node, Role::node, ticket_secret)) {
     carry();
   }
 
@@ -143,6 +147,120 @@ TEST_CASE("bytes that are no TLS end the connection") {
   CHECK(has(made.error(), "does not belong"));
 }
 
+TEST_CASE("an agent resumes its session at every node that has the same secret") {
+  const Identity agent = identity_of(Role::agent, "db7");
+  const Ends first(agent, identity_of(Role::node, "1"));
+  CHECK_FALSE(first.node.is_resumed());
+  TlsResumption resumption = first.agent.resumption();
+  for (const std::string secret : {"secret", "secret", "another", ""}) {
+    CAPTURE(secret);
+    Ends next(agent, identity_of(Role::node, "2"), resumption, secret);
+    REQUIRE(next.node.peer());
+    REQUIRE(next.agent.peer());
+    CHECK(next.node.is_resumed() == (secret == "secret"));
+    CHECK(next.agent.is_resumed() == (secret == "secret"));
+    CHECK(next.node.peer()->name == "db7");
+    CHECK(next.node.peer()->serial == first.node.peer()->serial);
+    next.agent.write(base::bytes_of("hello"));
+    next.carry();
+    CHECK(next.heard_by_node == "hello");
+    resumption = next.agent.resumption();
+  }
+}
+
+TEST_CASE("a session ticket ends with the certificate in it") {
+  const Identity node = identity_of(Role::node, "1");
+  const Identity lasting = identity_of(Role::agent, "db7");
+  // On a busy machine the certificate can expire before the first handshake is done.
+  for (std::int64_t seconds_left = 1;; seconds_left *= 2) {
+    const std::int64_t end = today() + seconds_left;
+    const Identity expiring =
+        identity_of(Role::agent, "db7", the_authority(), end - 100 * kSecondsOfDay);
+    const Ends first(expiring, node);
+    if (!first.agent.peer() && today() > end) continue;
+    while (std::time(nullptr) <= end) poll(nullptr, 0, 50);
+    const Ends resumed(lasting, node, first.agent.resumption());
+    CHECK(resumed.node.is_resumed());
+    CHECK_FALSE(resumed.node.peer());
+    CHECK(has(resumed.node.failure().value(), "expired"));
+    // The agent itself makes a full handshake, and so hears that it is refused.
+    CHECK(has(Ends(expiring, node, first.agent.resumption()).agent.failure().value(),
+              "does not accept"));
+    return;
+  }
+}
+
+TEST_CASE("the certificate of a node is valid for as long as the authority") {
+  const Subject node = subject_of(the_authority().issue_for_node("1").value().certificate).value();
+  CHECK(node.role == Role::node);
+  CHECK(node.begins <= today() - kSecondsOfDay);
+  CHECK(node.expires - node.begins == (20 * 365 + 6) * kSecondsOfDay);
+}
+
+TEST_CASE("an agent uses a renewed certificate only if it is its own, valid, and ends later") {
+  const Identity old =
+      identity_of(Role::agent, "db7", the_authority(), today() - 80 * kSecondsOfDay);
+  const Subject subject = subject_of(old.certificate).value();
+  const auto objection = [&](const std::string& certificate) {
+    const auto renewed = renewed_identity(old, subject, certificate, today());
+    return renewed ? "" : renewed.error();
+  };
+  const auto renewed_at = [&](std::int64_t now) {
+    return the_authority().renew(old.certificate, now);
+  };
+  const std::int64_t now = today();
+  CHECK(objection(renewed_at(now).value()).empty());
+  CHECK(subject_of(renewed_at(now).value()).value().expires == now + 100 * kSecondsOfDay);
+  CHECK(has(objection(renewed_at(now + 2 * kSecondsOfDay).value()), "compare the clocks"));
+  CHECK(has(objection(old.certificate), "does not end later"));
+  CHECK(has(objection(identity_of(Role::agent, "db7").certificate), "does not belong"));
+  CHECK(has(objection("nonsense"), "can not be read"));
+  CHECK(has(renewed_at(now + 21 * kSecondsOfDay).error(), "expired"));
+  CHECK_FALSE(the_authority().renew(identity_of(Role::node, "1").certificate, now));
+}
+
+// ---- The order of handshakes ----
+
+liblock::Descriptor connect_by_tcp(const std::string& text) {
+  const evs::net::Address address = evs::net::Address::parse(text).value();
+  liblock::Descriptor fd(socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
+  REQUIRE(connect(fd.get(), address.get(), address.size()) == 0);
+  return fd;
+}
+
+TEST_CASE("resumed handshakes go first, and then the newest of the full ones") {
+  const std::string text = free_addresses(1).front();
+  const evs::net::Address address = evs::net::Address::parse(text).value();
+  liblock::Descriptor listening(socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+  REQUIRE(bind(listening.get(), address.get(), address.size()) == 0);
+  REQUIRE(listen(listening.get(), 10) == 0);
+  const Identity node = identity_of(Role::node, "1");
+  const Identity agent = identity_of(Role::agent, "db7");
+  Handshakes handshakes(
+      std::move(listening), *TlsIdentity::create(node, Role::node, "secret"),
+      {[](SecuredConnection) {}, [](const auto&, const auto& cause) { FAIL(cause); }});
+
+  std::vector<liblock::Descriptor> sockets;
+  for (const TlsResumption& resumption : {Ends(agent, node).agent.resumption(), {}, {}, {}}) {
+    const Tls tls(*TlsIdentity::create(agent, Role::agent), resumption);
+    sockets.push_back(connect_by_tcp(text));
+    REQUIRE(send(sockets.back().get(), tls.unsent().data(), tls.unsent().size(), 0) > 0);
+  }
+  const auto answered_after_turn = [&] {
+    REQUIRE(handshakes.turn(-1));
+    std::string answered;
+    for (const liblock::Descriptor& one : sockets) {
+      pollfd polled{one.get(), POLLIN, 0};
+      answered += poll(&polled, 1, 0) == 1 ? 'x' : '-';
+    }
+    return answered;
+  };
+  CHECK(answered_after_turn() == "----");
+  CHECK(answered_after_turn() == "x--x");
+  CHECK(answered_after_turn() == "x-xx");
+  CHECK(answered_after_turn() == "xxxx");
+}
+
 // ---- A node, an agent and programs ----
 
 // What a daemon hears of its clients.
@@ -230,10 +348,12 @@ struct Place : Loop {
     for (const std::uint32_t node : known) config.nodes.push_back(addresses[node]);
     config.socket = socket;
     config.identity = identity;
+    config.state_file = folder.path() + "/state";
     return config;
   }
-  void start_agent() {
-    auto started = Agent::start(loop, agent_config(), log);
+  void start_agent(const Identity& identity = identity_of(Role::agent, "db7")) {
+    agent.reset();
+    auto started = Agent::start(loop, agent_config(identity), log);
     REQUIRE_MESSAGE(started, started.error());
     agent = std::move(*started);
   }
@@ -244,6 +364,16 @@ struct Place : Loop {
       if (listener->agents() > 0 && has(agent->status(), addresses[node].c_str())) return node;
     }
     return 0;
+  }
+  AgentState stored(const Identity& identity) const {
+    return load_agent_state(folder.path() + "/state",
+                            subject_of(identity.certificate).value().serial);
+  }
+  std::uint64_t counter(std::uint32_t node, const std::string& name) {
+    std::vector<liblock::protocol::Counter> counters;
+    nodes[node]->add_counters(counters);
+    const auto found = std::ranges::find(counters, name, &liblock::protocol::Counter::name);
+    return found == counters.end() ? 0 : found->value;
   }
   bool is_linked() { return where() != 0; }
 
@@ -315,6 +445,79 @@ TEST_CASE_FIXTURE(Place,
   Program again(socket);  // As liblock does.
   again.say("hello again");
   REQUIRE(run_until([&] { return daemons[second].text[daemons[second].last] == "hello again"; }));
+  CHECK(counter(second, "agent_handshakes_resumed") > 0);
+}
+
+TEST_CASE_FIXTURE(Place, "connections that say nothing do not keep an agent out") {
+  start_node(1);
+  known = {1};
+  ClientServer::raise_descriptor_limit();
+  std::vector<liblock::Descriptor> idle;
+  while (idle.size() < Handshakes::kPendingMax + 10) idle.push_back(connect_by_tcp(addresses[1]));
+  start_agent();
+  REQUIRE(run_until([&] { return is_linked(); }));
+  CHECK(counter(1, "agents_refused") >= 10);
+}
+
+TEST_CASE_FIXTURE(Place, "an agent follows the members, and remembers them") {
+  addresses = free_addresses(3);
+  addresses[2] = "127.0.0.2" + addresses[1].substr(addresses[1].find(':'));
+  known = {1};
+  start_node(1);
+  start_node(2);
+  const Identity identity = identity_of(Role::agent, "db7");
+  const AddressBook book({{base::NodeId{1}, {"127.0.0.1:5500"}},
+                          {base::NodeId{2}, {"127.0.0.2:5500"}},
+                          {base::NodeId{3}, {"127.0.0.3:5500"}}});
+  MemberSet set;
+  set.members.emplace_back().id = base::NodeId{1};
+  nodes[1]->set_members(set, book);
+  start_agent(identity);
+  REQUIRE(run_until([&] { return stored(identity).members == std::vector{addresses[1]}; }));
+
+  set.members.front().id = base::NodeId{2};
+  set.members.emplace_back().id = base::NodeId{3};
+  set.members.back().witness = true;
+  nodes[1]->set_members(set, book);
+  REQUIRE(run_until([&] { return stored(identity).members == std::vector{addresses[2]}; }));
+  CHECK(stored(identity).members_reachable);
+  nodes.erase(1);
+  REQUIRE(run_until([&] { return where() == 2; }));
+  start_agent(identity);
+  REQUIRE(run_until([&] { return has(agent->status(), "linked to node 2"); }));
+
+  CHECK(stored(identity_of(Role::agent, "db7")).members.empty());
+  folder.write("state", "members = [");
+  CHECK(stored(identity).members.empty());
+}
+
+TEST_CASE_FIXTURE(Place, "an agent behind a gateway goes on preferring its configured addresses") {
+  start_node(1);
+  known = {1};
+  MemberSet set;
+  set.members.emplace_back().id = base::NodeId{1};
+  nodes[1]->set_members(set, AddressBook({{base::NodeId{1}, {"127.0.0.9:5500"}}}));
+  const Identity identity = identity_of(Role::agent, "db7");
+  start_agent(identity);
+  REQUIRE(run_until([&] { return !stored(identity).members.empty(); }));
+  CHECK_FALSE(stored(identity).members_reachable);
+}
+
+TEST_CASE_FIXTURE(Place, "a certificate is renewed in its last third, and a ban still covers it") {
+  start_node(1);
+  known = {1};
+  const Identity identity =
+      identity_of(Role::agent, "db7", the_authority(), today() - 70 * kSecondsOfDay);
+  const Subject old = subject_of(identity.certificate).value();
+  CHECK_FALSE(old.is_due_for_renewal(today() - 10 * kSecondsOfDay));
+  start_agent(identity);
+  const auto renewed_end = static_cast<std::uint64_t>(today() + 99 * kSecondsOfDay);
+  REQUIRE(run_until(
+      [&] { return is_linked() && counter(1, "agent_certificate_expires") > renewed_end; }));
+  REQUIRE(run_until([&] { return !stored(identity).certificate.empty(); }));
+  CHECK(start_of(agent_config(identity)).identity->subject().expires > old.expires);
+  nodes[1]->refuse({old.serial});
+  REQUIRE(run_until([&] { return has(agent->status(), "refuse has"); }));
 }
 
 TEST_CASE_FIXTURE(Place, "clients wait at the agent until there is a node") {
@@ -361,7 +564,7 @@ TEST_CASE_FIXTURE(Place, "an agent that is refused hears why, and one that is le
   REQUIRE(run_until([&] { return daemon.ends.contains(daemon.last); }));
   CHECK(daemon.ends[daemon.last] == HangUp::broken);
   REQUIRE(run_until([&] { return has(agent->status(), "refuse has db7"); }));
-  REQUIRE(run_until([&] { return nodes[1]->refused() > 0; }));
+  REQUIRE(run_until([&] { return counter(1, "agents_refused") > 0; }));
   CHECK(nodes[1]->agents() == 0);
   nodes[1]->refuse({});
   REQUIRE(run_until([&] { return nodes[1]->agents() == 1; }));
@@ -473,7 +676,7 @@ TEST_CASE_FIXTURE(Written,
 }
 
 TEST_CASE("the end of a certificate is told 30 days before") {
-  const Subject subject{Role::agent, "db7", "1", 100 * kSecondsOfDay};
+  const Subject subject{Role::agent, "db7", "1", 100 * kSecondsOfDay, -630 * kSecondsOfDay};
   CHECK(advice_on_end(subject, 69 * kSecondsOfDay).empty());
   CHECK(has(advice_on_end(subject, 71 * kSecondsOfDay),
             "ends in 29 days; run \"lockctl setup agent db7\""));
