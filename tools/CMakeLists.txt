@@ -1,10 +1,11 @@
-# What lockctl is made of and can be tested without a daemon. One file a line, sorted.
+# What lockctl and lockd-web share, and what can be tested without a daemon. One file a line, sorted.
 ringlock_library(lockctl_parts
   SOURCES
     lockctl/ask/barrier_text.cc
     lockctl/ask/blocking.cc
     lockctl/ask/columns.cc
     lockctl/ask/deadlocks.cc
+    lockctl/ask/doctor.cc
     lockctl/ask/evs_text.cc
     lockctl/ask/happenings.cc
     lockctl/ask/health.cc
@@ -12,8 +13,10 @@ ringlock_library(lockctl_parts
     lockctl/ask/lists.cc
     lockctl/ask/members.cc
     lockctl/ask/narrow_paths.cc
+    lockctl/ask/query.cc
     lockctl/ask/reports.cc
     lockctl/ask/rules.cc
+    lockctl/ask/settings.cc
     lockctl/ask/showing.cc
     lockctl/ask/status.cc
     lockctl/ask/watch_json.cc
@@ -21,6 +24,7 @@ ringlock_library(lockctl_parts
     lockctl/complete_cursor.cc
     lockctl/duration.cc
     lockctl/evs_verbs.cc
+    lockctl/failure.cc
     lockctl/help.cc
     lockctl/hold/ancestry.cc
     lockctl/hold/hold_verbs.cc
@@ -28,6 +32,7 @@ ringlock_library(lockctl_parts
     lockctl/hold/keeper_place.cc
     lockctl/keys.cc
     lockctl/machine.cc
+    lockctl/members.cc
     lockctl/members_verb.cc
     lockctl/name.cc
     lockctl/options.cc
@@ -50,21 +55,13 @@ ringlock_library(lockctl_parts
     lockctl/shared_options.cc
     lockctl/value.cc
     lockctl/words.cc
-  LINKS base)
+  LINKS base liblock_static)
 target_compile_definitions(lockctl_parts PRIVATE RINGLOCK_VERSION="${PROJECT_VERSION}")
-target_include_directories(lockctl_parts PUBLIC ${PROJECT_SOURCE_DIR}/liblock/include)
-
-# Questions to a daemon, for lockctl and lockd-web.
-ringlock_library(lockctl_questions
-  SOURCES
-    lockctl/ask/query.cc
-    lockctl/failure.cc
-    lockctl/members.cc
-  LINKS lockctl_parts liblock_static)
 
 # Linked with the static library, so that the program can be copied anywhere.
 ringlock_program(lockctl
   SOURCES
+    lockctl/backup.cc
     lockctl/barrier.cc
     lockctl/complete.cc
     lockctl/evs.cc
@@ -79,7 +76,7 @@ ringlock_program(lockctl
     lockctl/run/wrapped.cc
     lockctl/setup/agent.cc
     lockctl/top/top.cc
-  LINKS lockctl_questions lockd_authority ncurses)
+  LINKS lockctl_parts lockd_authority ncurses)
 set_target_properties(lockctl PROPERTIES PORTABLE ON)
 
 # Metrics, health checks and the live page, with its files inside.
@@ -95,10 +92,11 @@ ringlock_library(web_parts
     web/access.cc
     web/daemon_view.cc
     web/http_server.cc
+    web/local_user.cc
     web/metrics.cc
     web/site.cc
     ${CMAKE_CURRENT_BINARY_DIR}/files.cc
-  LINKS lockctl_questions PkgConfig::MICROHTTPD PkgConfig::GNUTLS)
+  LINKS lockctl_parts PkgConfig::MICROHTTPD PkgConfig::GNUTLS)
 ringlock_program(lockd-web SOURCES web/main.cc LINKS web_parts)
 target_compile_definitions(lockd-web PRIVATE RINGLOCK_VERSION="${PROJECT_VERSION}")
 ringlock_install(lockctl lockd lockd-agent lockd-web)
@@ -135,7 +133,7 @@ add_subdirectory(man)
 # These programs mostly wait for the daemon, but CLI11 and JSON make them the slowest to optimise. Packages optimise them.
 option(RINGLOCK_QUICK_TOOLS "Compile lockctl and lockd-web without optimisation, for a shorter build" OFF)
 if(RINGLOCK_QUICK_TOOLS)
-  foreach(target lockctl lockctl_parts lockctl_questions lockd-web web_parts)
+  foreach(target lockctl lockctl_parts lockd-web web_parts)
     target_compile_options(${target} PRIVATE -O0)
   endforeach()
 endif()

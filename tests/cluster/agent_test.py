@@ -55,6 +55,8 @@ def test_programs_work_unchanged():
         status = json.loads(site.succeed("--json", "status"))
         check(status["counters"]["agents"] == 1 and status["counters"]["agent_clients"] >= 1, f"{status['counters']}")
         check(status["node"] == site.where(), "the status is that of the node")
+        check(status["agent"] and not site.status(1)["agent"], "but it says that this is an agent")
+        check("this machine is an agent" in site.succeed("status"), "to people too")
 
         reader = subprocess.Popen([LOCKCTL, "--json", "--socket", site.outside, "evs", "join", "chat"],
                                   stdout=subprocess.PIPE, text=True)
@@ -78,6 +80,7 @@ def test_a_lock_outlives_the_node_of_the_agent():
         wait_until(lambda: site.where() is not None, "the agent is at another node")
         second = site.where()
         check(second != first, "another one")
+        check(site.counter(second, "agent_handshakes_resumed") > 0, "which knows the session ticket of the first")
         wait_until(lambda: site.status(second)["counters"]["sessions_resumed"] > 0, "the session goes on there")
         (token, _), = site.held(second, "precious")
         check(token == holder.token, "with the same token")

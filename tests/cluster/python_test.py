@@ -207,6 +207,15 @@ def candidate(cluster, node, value):
         process.communicate()
 
 
+def test_leaders_does_not_keep_a_leader_that_it_cannot_confirm(cluster):
+    with ringlock.Client(cluster.socket(3)) as client, candidate(cluster, 1, "one:80") as leader:
+        leader.stdout.readline()
+        changes = client.leaders("web")
+        check(next(changes).value == "one:80", "it leads")
+        cluster.kill(1, 2)
+        check(next(changes) is None, "the node has no majority")
+
+
 def test_leaders(cluster):
     with ringlock.Client(cluster.socket(3)) as client, contextlib.ExitStack() as stack:
         changes = client.leaders("web")

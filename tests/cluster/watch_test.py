@@ -361,3 +361,13 @@ def test_a_leader_without_a_majority(cluster):
             check(json.loads(programs.next())["stale"] is False, "all is well")
             cluster.kill(2, 3)
             check(json.loads(programs.next())["stale"] is True, "this node may be wrong now, and says so")
+            told = json.loads(programs.next())
+            while not told["unknown"]:
+                told = json.loads(programs.next())
+            check(told["value"] is None, f"after the lease it names no leader: {told}")
+            asked = cluster.lockctl(1, "leader", "web")
+            check(asked.returncode == 69 and asked.stdout == "" and "is unknown" in asked.stderr, f"{asked}")
+            cluster.start(2, 3)
+            wait_until(lambda: not json.loads(programs.next())["unknown"], "with a majority it knows again")
+            cluster.kill(1)
+            wait_until(lambda: json.loads(programs.next())["unknown"], "without a daemon it does not")

@@ -7,11 +7,17 @@ import fcntl
 import json
 import os
 import pty
+import pwd
+import re
+import select
 import shutil
+import signal
+import socket
 import struct
 import subprocess
 import tempfile
 import termios
+import time
 import urllib.error
 import urllib.parse
 import urllib.request
@@ -20,6 +26,7 @@ import pytest
 
 import harness as h
 import browser
+from agent_site import AgentSite
 from harness import check
 from web_server import WEB, Web
 
@@ -100,7 +107,57 @@ def test_who_may_ask(start_cluster):
     with Web(cluster.socket(1), "--token-file", path) as web:
         check(web.get("metrics")[0] == web.get("metrics", Authorization="Bearer other")[0] == 401, "refused")
         check(web.get("metrics", Authorization="Bearer secret")[0] == 200, "a token")
+        check(web.get("metrics", Authorization="bearer secret")[0] == 200, "the case of the scheme does not matter")
         check(web.get("metrics", Authorization="Basic YW55OnNlY3JldA==")[0] == 200, "a password")
+
+
+def test_a_local_user_sees_no_more_than_the_socket_would_show(start_cluster):
+    h.require_root("to be another user")
+    cluster = start_cluster(1)
+    nobody = pwd.getpwnam("nobody")
+
+    def status_of(path):
+        return h.call("setpriv", f"--reuid={nobody.pw_uid}", f"--regid={nobody.pw_gid}", "--clear-groups", "curl", "-sg",
+                      "--noproxy", "*", "-o", "/dev/null", "-w", "%{http_code}", web.address + path)
+
+    with Web(cluster.socket(1)) as web:
+        os.chown(cluster.socket(1), -1, nobody.pw_gid)
+        check(status_of("api/v1/locks") == "403", "the folder keeps the user out")
+        cluster.open_to_users()
+        check(status_of("api/v1/locks") == "200", "the user is in the socket's group")
+        os.chown(cluster.socket(1), -1, 0)
+        check(status_of("api/v1/locks") == status_of("api/v1/events") == "403", "the user is not")
+        check([status_of(path) for path in ("", "metrics", "health/ready")] == 3 * ["200"], "these show no names")
+        os.chown(cluster.socket(1), -1, nobody.pw_gid)
+        check(cluster.lockctl(1, "rules", "add", "deny", "everyone", "read", "secret/*").returncode == 0, "a rule")
+        h.wait_until(lambda: status_of("api/v1/locks") == "403", "the rule counts")
+        web.api("locks")
+
+
+def test_idle_connections_do_not_shut_out_a_health_check(start_cluster):
+    with Web(start_cluster(1).socket(1)) as web, contextlib.ExitStack() as stack:
+        address = urllib.parse.urlsplit(web.address)
+        idle = [stack.enter_context(socket.create_connection((address.hostname, address.port))) for _ in range(600)]
+        check(web.get("health/live")[0] == 200, "it is answered")
+        ended = select.poll()
+        for connection in idle:
+            ended.register(connection, select.POLLIN)
+        check(len(ended.poll(0)) > 0, "the oldest connections have made room")
+
+
+def test_metrics_of_agents_and_reloads():
+    with AgentSite() as site, site.agent():
+        node = site.where()
+        with Web(site.socket(node)) as web:
+            check((web.metric("agents"), web.metric("reload_failed")) == (1, 0), "all is well")
+            days = (web.metric("agent_certificate_expiry_timestamp_seconds") - time.time()) / 86400
+            check(19 < days <= 20, f"the certificate was signed for 20 days: {days}")
+            os.rename(site.path("key"), site.path("moved"))
+            site.daemons[node].send_signal(signal.SIGHUP)
+            h.wait_until(lambda: web.metric("reload_failed") == 1, "the reload has failed")
+            os.rename(site.path("moved"), site.path("key"))
+            site.daemons[node].send_signal(signal.SIGHUP)
+            h.wait_until(lambda: web.metric("reload_failed") == 0, "the next one has not")
 
 
 def test_certificates(start_cluster):
@@ -129,6 +186,17 @@ def test_certificates(start_cluster):
         check(ask() in ("403", "000"), "none")
         stranger = ask("--cert", cluster.path("stranger.pem"), "--key", cluster.path("stranger.key"))
         check(stranger in ("403", "000"), "a stranger's")
+        with open(cluster.path("purpose"), "w", encoding="ascii") as file:
+            file.write("extendedKeyUsage = serverAuth\n")
+        openssl("x509", "-req", "-in", "client.csr", "-CA", "ca.pem", "-CAkey", "ca.key", "-days", "2", "-extfile", "purpose",
+                "-out", "wrong.pem")
+        check(ask("--cert", cluster.path("wrong.pem"), "--key", cluster.path("client.key")) == "403", "a server's")
+        for version, is_accepted in (("-tls1", False), ("-tls1_1", False), ("-tls1_2", True)):
+            ended = h.run("openssl", "s_client", "-connect", web.address.split("/")[2], version, "-cipher", "ALL:@SECLEVEL=0",
+                          stdin=subprocess.DEVNULL)
+            check(("CN" in ended.stdout) == is_accepted, f"{version}: {ended}")
+    refused = h.run(WEB, "--listen", "127.0.0.1:0", *options[:-1], cluster.path("purpose"))
+    check(refused.returncode == 78 and "has no certificate" in refused.stderr, f"{refused}")
 
 
 def test_the_same_in_a_terminal():
@@ -208,14 +276,23 @@ def prometheus_installed():
     h.require_programs("prometheus", "promtool")
 
 
+def documented(language):
+    """The first block of this language in the manual's section on Prometheus."""
+    with open(os.path.join(h.ROOT, "docs", "operating.md"), encoding="utf-8") as file:
+        section = file.read().partition("### Prometheus")[2]
+    return re.search(f"```{language}\n(.*?)```", section, re.S)[1]
+
+
 class Prometheus:
+    """It has the configuration from the manual, with other paths and addresses."""
+
     def __init__(self, folder, targets):
         self.folder = folder
-        names = ", ".join(f'"{target}"' for target in targets)
+        jobs = documented("yaml").replace("/usr/share/ringlock", MONITORING).replace("/etc/prometheus/ringlock-", folder + "/")
+        for number, target in enumerate(targets, 1):
+            jobs = jobs.replace(f"192.0.2.{number}:7080", target)
         with open(os.path.join(folder, "prometheus.yml"), "w", encoding="utf-8") as file:
-            file.write("global: {scrape_interval: 1s, evaluation_interval: 1s}\n"
-                       f"rule_files: ['{MONITORING}/alerts.yml']\n"
-                       f"scrape_configs: [{{job_name: ringlock, static_configs: [{{targets: [{names}]}}]}}]\n")
+            file.write("global: {scrape_interval: 1s, evaluation_interval: 1s}\n" + jobs)
 
     def __enter__(self):
         log = os.path.join(self.folder, "log")
@@ -277,8 +354,10 @@ def test_rules():
 def test_dashboard_and_alert():
     with contextlib.ExitStack() as stack:
         cluster = stack.enter_context(h.Cluster(3))
-        webs = [stack.enter_context(Web(cluster.socket(node))) for node in (1, 2, 3)]
         folder = stack.enter_context(tempfile.TemporaryDirectory(prefix="ringlock-prometheus."))
+        with open(f"{folder}/token", "w", encoding="ascii") as file:
+            file.write("secret\n")
+        webs = [stack.enter_context(Web(cluster.socket(node), "--token-file", f"{folder}/token")) for node in (1, 2, 3)]
         prometheus = stack.enter_context(Prometheus(folder, [web.address.split("/")[2] for web in webs]))
         h.wait_until(lambda: len(prometheus.query("ringlock_up == 1")) == 3, "all three are asked")
         for node in (1, 2, 3):

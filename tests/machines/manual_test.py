@@ -39,6 +39,9 @@ def test_the_readme_installs_a_node_that_survives_a_reboot_and_can_be_removed(la
     machine.do(pages.first_block(pages.page(OPERATING), "sh"))
     assert machine.do(f"ps -o user= {machine.main_pid()}").strip() == "lockd"
     machine.await_success("""python3 -c 'import urllib.request as r; r.urlopen("http://127.0.0.1:7080/health/ready")'""")
+    machine.do("echo secret >ringlock-token\n" + pages.first_block(pages.section(OPERATING, "### Prometheus"), "sh"))
+    machine.await_success("""python3 -c 'import urllib.request as r
+r.urlopen(r.Request("http://127.0.0.2:7080/metrics", headers={"Authorization": "Bearer secret"}))'""")
     assert not machine.do("systemctl --failed --no-legend; find /dev -name 'watchdog*'")
 
     remove, purge = pages.first_block(pages.section(OPERATING, "## Remove the packages"), "sh").splitlines()

@@ -1,7 +1,9 @@
 // lockctl: cluster locks from the command line.
+#include <sys/timex.h>
 #include <unistd.h>
 
 #include <cstdio>
+#include <ctime>
 #include <optional>
 #include <string_view>
 #include <utility>
@@ -9,8 +11,10 @@
 
 #include "tools/lockctl/ask/barrier_text.h"
 #include "tools/lockctl/ask/blocking.h"
+#include "tools/lockctl/ask/doctor.h"
 #include "tools/lockctl/ask/evs_text.h"
 #include "tools/lockctl/ask/query.h"
+#include "tools/lockctl/backup.h"
 #include "tools/lockctl/barrier.h"
 #include "tools/lockctl/complete.h"
 #include "tools/lockctl/evs.h"
@@ -31,6 +35,18 @@ namespace {
 
 void print(std::FILE* to, const std::string& text) {
   std::fwrite(text.data(), 1, text.size(), to);
+}
+
+base::Result<Examination, Failure> examine(const std::string& socket) {
+  auto query = Query::connect(socket);
+  if (!query) return base::error(query.error());
+  auto status = query->full_status();
+  if (!status) return base::error(status.error());
+  auto members = query->members();
+  if (!members) return base::error(members.error());
+  timex clock{};  // Without modes, adjtimex() only reads.
+  const bool synchronised = adjtimex(&clock) < 0 || (clock.status & STA_UNSYNC) == 0;
+  return Examination{std::move(*status), std::move(*members), std::time(nullptr), synchronised};
 }
 
 // Does one verb; answers the exit code.
@@ -99,10 +115,14 @@ class Main {
     if (!query) return fail(query.error());
     std::optional<Leadership> last;
     std::uint64_t lines = 0;
+    const std::string unknown =
+        "the leader of " + printable(verb.name) +
+        " is unknown, because this node is out of touch with the majority; see \"lockctl status\"";
     const auto tell = [&](const Leadership& now) {
       // People hear of leaders, programs also of the quorum.
       const bool changed = options_.json || !last || last->leader != now.leader;
       last = now;
+      if (verb.watch && now.unknown && !options_.json) print(stderr, "lockctl: " + unknown + "\n");
       if (!verb.watch) return !now.leader;
       if (!changed) return true;
       print(stdout, options_.json ? json_of(verb.name, now) : text_of(now));
@@ -112,6 +132,7 @@ class Main {
     const auto asked = query->lead(options_.lockspace, verb.name, wait, tell);
     if (!asked) return fail(asked.error());
     if (verb.watch) return kOk;
+    if (last && last->unknown) return fail({kUnavailable, unknown});
     if (!last || !last->leader) return fail({kNobody, "nobody leads " + printable(verb.name)});
     if (last->stale && !options_.json) print(stderr, kStaleNotice);
     print(stdout, options_.json ? json_of(verb.name, *last) : text_of(*last));
@@ -181,6 +202,28 @@ class Main {
     return ask([](Query& query) { return query.rules(); });
   }
   int operator()(const ChangeRulesOptions& verb) const { return change(verb); }
+
+  int operator()(const DoctorOptions&) const {
+    const auto seen = examine(socket_);
+    const Diagnosis diagnosis =
+        seen ? diagnose(*seen)
+             : Diagnosis{{{Severity::critical, "daemon", seen.error().message, ""}}};
+    print(stdout, options_.json ? json_of(diagnosis) : text_of(diagnosis));
+    return static_cast<int>(diagnosis.worst());
+  }
+
+  int operator()(const ExportOptions&) const {
+    auto query = Query::connect(socket_);
+    const auto settings = query ? read_settings(*query) : base::error(query.error());
+    if (!settings) return fail(settings.error());
+    print(stdout, file_of(*settings));
+    if (std::fflush(stdout) == 0 && std::ferror(stdout) == 0) return kOk;
+    return fail({kInternal, "the export could not be written; check that the disk has room"});
+  }
+  int operator()(const RestoreOptions& verb) const {
+    auto query = Query::connect(socket_);
+    return query ? tell(restore(*query, verb, progress())) : fail(query.error());
+  }
 
   // A line for programs each, asked for or not.
   int operator()(const WatchOptions& verb) const {
@@ -285,16 +328,16 @@ class Main {
     print(stdout, options_.json ? json_of_held(name, answer) : text_of_held(answer));
   }
 
+  Query::Progress progress() const {
+    return [this](const std::string& text) {
+      if (!options_.json) print(stderr, text + " ...\n");
+    };
+  }
+
   template <typename Change>
   int change(const Change& wanted) const {
     auto query = Query::connect(socket_);
-    if (!query) return fail(query.error());
-    const auto changed = query->change(wanted, [&](const std::string& text) {
-      if (!options_.json) print(stderr, text + " ...\n");
-    });
-    if (!changed) return fail(changed.error());
-    print(stdout, options_.json ? json_of(*changed) : text_of(*changed));
-    return kOk;
+    return query ? tell(query->change(wanted, progress())) : fail(query.error());
   }
 
   template <typename Question>

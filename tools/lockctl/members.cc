@@ -2,6 +2,7 @@
 #include <liblock/members.h>
 
 #include <chrono>
+#include <optional>
 #include <string>
 #include <thread>
 #include <utility>
@@ -85,12 +86,19 @@ base::Result<MembersChanged, Failure> Query::change(const ChangeRulesOptions& op
   if (!now) return base::error(now.error());
   auto wanted = changed(std::move(now->rules), options);
   if (!wanted) return base::error(Failure{kBusy, "refused: " + wanted.error()});
+  ChangeRulesOptions terms = options;
+  if (terms.from == 0) terms.from = now->version;
+  return set_rules(std::move(*wanted), terms, progress);
+}
+
+base::Result<MembersChanged, Failure> Query::set_rules(std::vector<base::AccessRule> rules,
+                                                       const ChangeRulesOptions& terms,
+                                                       const Progress& progress) {
   protocol::ChangeMember wish;
   wish.change = protocol::MemberChange::set_rules;
-  wish.only_try = options.dry_run;
-  wish.rules = std::move(*wanted);
-  return carry_out(std::move(wish), options.from != 0 ? options.from : now->version, options.wait,
-                   progress);
+  wish.only_try = terms.dry_run;
+  wish.rules = std::move(rules);
+  return carry_out(std::move(wish), terms.from, terms.wait, progress);
 }
 
 base::Result<MembersChanged, Failure> Query::await_change(std::uint32_t from, base::Duration wait,
@@ -99,6 +107,7 @@ base::Result<MembersChanged, Failure> Query::await_change(std::uint32_t from, ba
   using protocol::ChangeOutcome;
   const auto end = std::chrono::steady_clock::now() + wait;
   std::string told;
+  std::optional<std::uint32_t> first_version;
   for (;;) {
     const auto answer = ask(from);
     if (!answer) {
@@ -110,12 +119,14 @@ base::Result<MembersChanged, Failure> Query::await_change(std::uint32_t from, ba
                                  "this: update it"});
     }
     const std::string& said = answer->text;
+    if (!first_version) first_version = answer->version;
     // The others may finish a change that is under way, while this node is cut off for a moment.
     const bool cut_off = !told.empty() && said.starts_with("no majority here");
     if (answer->outcome == ChangeOutcome::refused && !cut_off)
       return base::error(Failure{kBusy, "refused: " + said});
     if (answer->outcome != ChangeOutcome::under_way && !cut_off) {
-      return MembersChanged{answer->outcome == ChangeOutcome::done, answer->version, said};
+      const bool done = answer->outcome == ChangeOutcome::done;
+      return MembersChanged{done, answer->version, said, done && answer->version != first_version};
     }
     if (said != told) progress(told = said);
     // What it has asked for is a change of this version; another one may come first.

@@ -57,6 +57,25 @@ Exit codes:
   69 no daemon, or it has 64 watchers already. It waits for a daemon that goes away later.
   64 usage, 77 permission, 78 configuration, 70 internal)";
 
+constexpr const char* kDoctorFooter =
+    R"(It checks the votes, the links, the size of packets and the versions of all members. The disk, the
+clock and the certificates of agents are those of this node, so run it on every node.
+
+Exit codes, as for a Nagios plugin:
+  0 no problem was found
+  1 there are warnings
+  2 no locks are granted here, or no daemon answers)";
+
+constexpr const char* kRestoreFooter = R"(Example:
+  lockctl export >settings.json
+  lockctl restore settings.json
+
+It replaces the rules and the limit of sessions, and renames the members that the file lists. It adds
+and removes no members. It is safe to run again, also after a failure.
+
+Exit codes: 75 refused, or not done in time; 78 the file is damaged, or from another cluster.
+69 no daemon; 64 usage, 77 permission, 70 internal.)";
+
 class Parser {
  public:
   Parser() {
@@ -77,6 +96,7 @@ class Parser {
     barrier_ = barrier_verb_.add_to(app_);
     add_lockspace(barrier_);
     add_queries();
+    add_administration();
     add_watch();
     evs_verbs_.add_to(app_);
     setup_verb_.add_to(app_);
@@ -156,6 +176,21 @@ class Parser {
         "A graph for graphviz: who waits for whom now, and those deadlocks in red");
     members_verb_.add_to(app_);
     rules_verb_.add_to(app_);
+  }
+
+  void add_administration() {
+    doctor_ =
+        app_.add_subcommand("doctor", "Check the cluster, and say what to do about each problem");
+    doctor_->footer(kDoctorFooter);
+    export_ = app_.add_subcommand("export", "Print the rules, the names and the limits, as JSON");
+    export_->footer("It also works without a majority. \"lockctl restore\" reads the output.");
+    restore_ =
+        app_.add_subcommand("restore", "Set the rules, the names and the limits from an export");
+    restore_->footer(kRestoreFooter);
+    restore_->add_option("FILE", restore_options_.file, "The output of \"lockctl export\"")
+        ->required();
+    restore_->add_flag("--other-cluster", restore_options_.other_cluster,
+                       "Accept the export of another cluster");
   }
 
   void add_watch() {
@@ -245,6 +280,12 @@ class Parser {
       options_.verb = why_options_;
     } else if (deadlocks_->parsed()) {
       options_.verb = deadlocks_options_;
+    } else if (doctor_->parsed()) {
+      options_.verb = DoctorOptions{};
+    } else if (export_->parsed()) {
+      options_.verb = ExportOptions{};
+    } else if (restore_->parsed()) {
+      options_.verb = restore_options_;
     } else if (top_->parsed()) {
       options_.verb = TopOptions{};
     } else if (watch_->parsed()) {
@@ -281,6 +322,10 @@ class Parser {
   CLI::App* ring_log_ = nullptr;
   CLI::App* why_ = nullptr;
   CLI::App* deadlocks_ = nullptr;
+  CLI::App* doctor_ = nullptr;
+  CLI::App* export_ = nullptr;
+  CLI::App* restore_ = nullptr;
+  RestoreOptions restore_options_;
   CLI::App* watch_ = nullptr;
   CLI::App* top_ = nullptr;
   CLI::App* keygen_ = nullptr;

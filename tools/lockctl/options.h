@@ -219,13 +219,23 @@ struct ImportOptions {
 
 struct TopOptions {};
 
+struct DoctorOptions {};
+
+struct ExportOptions {};
+
+struct RestoreOptions {
+  std::string file;
+  bool other_cluster = false;
+};
+
 using Verb =
     std::variant<RunOptions, LockOptions, ConvertOptions, UnlockOptions, HeldOptions,
                  BarrierOptions, LeaderOptions, ListOptions, ShowOptions, StatusOptions,
                  ReadyOptions, RingLogOptions, WhyOptions, DeadlocksOptions, MembersOptions,
                  ChangeMembersOptions, RulesOptions, ChangeRulesOptions, WatchOptions,
                  EvsJoinOptions, EvsSendOptions, EvsMembersOptions, EvsGroupsOptions, KeygenOptions,
-                 KeysOptions, SetupOptions, AgentSetupOptions, ImportOptions, TopOptions>;
+                 KeysOptions, SetupOptions, AgentSetupOptions, ImportOptions, TopOptions,
+                 DoctorOptions, ExportOptions, RestoreOptions>;
 
 struct Options {
   std::string socket;

@@ -1,6 +1,7 @@
 #include "tools/web/access.h"
 
 #include <arpa/inet.h>
+#include <strings.h>
 
 #include <algorithm>
 
@@ -24,15 +25,19 @@ bool is_number(const std::string& name) {
 }  // namespace
 
 Verdict judge(const Access& access, const HttpRequest& request) {
-  if (access.certificates) return request.certified ? Verdict::welcome : Verdict::needs_certificate;
+  if (access.certificates && !request.certified) return Verdict::needs_certificate;
   if (!access.token.empty()) {
     return base::same_secret(base::bytes_of(access.token), base::bytes_of(request.authorization))
                ? Verdict::welcome
                : Verdict::needs_token;
   }
+  if (access.certificates) return Verdict::welcome;
   const std::string name = name_in(request.host);
-  const bool ours = name.empty() || name == "localhost" || is_number(name) ||
-                    std::ranges::find(access.names, name) != access.names.end();
+  const auto is_named = [&](const std::string& one) {
+    return strcasecmp(name.c_str(), one.c_str()) == 0;
+  };
+  const bool ours = name.empty() || is_named("localhost") || is_number(name) ||
+                    std::ranges::any_of(access.names, is_named);
   return ours ? Verdict::welcome : Verdict::wrong_host;
 }
 

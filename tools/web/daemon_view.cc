@@ -143,6 +143,17 @@ std::string DaemonView::why_not_ready() {
   });
 }
 
+bool DaemonView::rules_limit_reading() {
+  return *rules_limit_reading_.get([this] {
+    auto query = connect();
+    const auto list = query ? query->rules() : base::error(query.error());
+    return !list || std::ranges::any_of(list->rules, [](const base::AccessRule& rule) {
+      return !rule.allow &&
+             (rule.what == base::Access::read || rule.what == base::Access::everything);
+    });
+  });
+}
+
 std::string DaemonView::metrics() {
   return *metrics_.get([this]() -> std::string {
     Reading reading;

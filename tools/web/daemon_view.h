@@ -51,6 +51,11 @@ class DaemonView {
 
   std::string metrics();
 
+  const std::string& socket() const { return socket_; }
+
+  // Whether any rule denies reading. It is also true if the daemon does not answer.
+  bool rules_limit_reading();
+
  private:
   using LockList = base::Result<lockctl::LockList, lockctl::Failure>;
   template <typename Answer>
@@ -72,6 +77,7 @@ class DaemonView {
   Cached<LockList> locks_;
   Cached<std::string> not_ready_;
   Cached<std::string> metrics_;
+  Cached<bool> rules_limit_reading_;
 };
 
 }  // namespace tools::web

@@ -2,8 +2,10 @@
 
 #include <arpa/inet.h>
 #include <gnutls/gnutls.h>
+#include <gnutls/x509.h>
 #include <microhttpd.h>
 #include <netinet/in.h>
+#include <strings.h>
 #include <sys/socket.h>
 
 #include <array>
@@ -13,13 +15,16 @@
 #include <utility>
 #include <vector>
 
+#include "tools/web/local_user.h"
+
 namespace tools::web {
 namespace {
 
 // Each may hold a thread while the daemon is asked.
 constexpr unsigned kThreads = 4;
-constexpr unsigned kConnectionsMax = 256;
-constexpr unsigned kConnectionsPerAddressMax = 64;
+// The rest is for connections that have been ended, but not yet closed.
+constexpr unsigned kConnectionsMax = 2 * OpenConnections::kMax;
+constexpr const char* kTlsVersions = "NORMAL:-VERS-TLS1.0:-VERS-TLS1.1";
 constexpr unsigned kSilenceSeconds = 15;
 constexpr std::size_t kRequestBytesMax = std::size_t{32} * 1024;
 
@@ -40,7 +45,8 @@ std::string header(MHD_Connection* connection, const char* name) {
 std::string authorization(MHD_Connection* connection) {
   constexpr std::string_view kBearer = "Bearer ";
   std::string value = header(connection, MHD_HTTP_HEADER_AUTHORIZATION);
-  if (value.starts_with(kBearer)) return value.substr(kBearer.size());
+  if (strncasecmp(value.c_str(), kBearer.data(), kBearer.size()) == 0)
+    return value.substr(kBearer.size());
   char* password = nullptr;
   char* user = MHD_basic_auth_get_username_password(connection, &password);
   std::string text = password == nullptr ? "" : password;
@@ -49,14 +55,29 @@ std::string authorization(MHD_Connection* connection) {
   return text;
 }
 
-// Whether the other side has shown a certificate that our authority has signed.
+// Whether the other side has shown a client certificate that our authority has signed.
 bool is_certified(MHD_Connection* connection) {
   const MHD_ConnectionInfo* info =
       MHD_get_connection_info(connection, MHD_CONNECTION_INFO_GNUTLS_SESSION);
   if (info == nullptr || info->tls_session == nullptr) return false;
   auto* session = static_cast<gnutls_session_t>(info->tls_session);
   unsigned status = 0;
-  return gnutls_certificate_verify_peers2(session, &status) == GNUTLS_E_SUCCESS && status == 0;
+  std::string client = GNUTLS_KP_TLS_WWW_CLIENT;
+  gnutls_typed_vdata_st purpose{GNUTLS_DT_KEY_PURPOSE_OID,
+                                reinterpret_cast<unsigned char*>(client.data()), 0};
+  return gnutls_certificate_verify_peers(session, &purpose, 1, &status) == GNUTLS_E_SUCCESS &&
+         status == 0;
+}
+
+int socket_of(MHD_Connection* connection) {
+  return MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
+}
+
+void on_connection(void* shared, MHD_Connection* connection, void**,
+                   MHD_ConnectionNotificationCode code) {
+  OpenConnections& connections = static_cast<HttpServer::Shared*>(shared)->connections;
+  if (code == MHD_CONNECTION_NOTIFY_STARTED) return connections.opened(socket_of(connection));
+  connections.closing(socket_of(connection));
 }
 
 MHD_Result send(MHD_Connection* connection, const HttpResponse& answer) {
@@ -100,7 +121,10 @@ MHD_Result handle(void* self, MHD_Connection* connection, const char* path, cons
                                                            std::strlen(name), &value, &size);
     return found == MHD_YES && value != nullptr ? std::string(value, size) : "";
   };
-  return send(connection, (*static_cast<HttpServer::Handler*>(self))(request));
+  request.local_user = [connection] { return user_at_other_end(socket_of(connection)); };
+  auto& shared = *static_cast<HttpServer::Shared*>(self);
+  shared.connections.used(socket_of(connection));
+  return send(connection, shared.handler(request));
 }
 
 struct SocketAddress {
@@ -127,6 +151,17 @@ std::optional<SocketAddress> address_of(const HttpOptions& options) {
 
 }  // namespace
 
+bool has_certificate(const std::string& pem) {
+  gnutls_x509_crt_t certificate = nullptr;
+  if (gnutls_x509_crt_init(&certificate) != GNUTLS_E_SUCCESS) return false;
+  std::string copy = pem;
+  const gnutls_datum_t text{reinterpret_cast<unsigned char*>(copy.data()),
+                            static_cast<unsigned>(copy.size())};
+  const int result = gnutls_x509_crt_import(certificate, &text, GNUTLS_X509_FMT_PEM);
+  gnutls_x509_crt_deinit(certificate);
+  return result == GNUTLS_E_SUCCESS;
+}
+
 void HttpServer::Stop::operator()(MHD_Daemon* daemon) const {
   MHD_stop_daemon(daemon);
 }
@@ -136,7 +171,8 @@ base::Result<HttpServer, std::string> HttpServer::start(const HttpOptions& optio
   const auto address = address_of(options);
   if (!address) return base::error(options.host + " is no IP address");
   HttpServer server;
-  server.handler_ = std::make_unique<Handler>(std::move(handler));
+  server.shared_ = std::make_unique<Shared>();
+  server.shared_->handler = std::move(handler);
 
   unsigned flags = MHD_USE_AUTO | MHD_USE_INTERNAL_POLLING_THREAD;
   if (address->ipv6) flags |= MHD_USE_IPv6;
@@ -144,7 +180,10 @@ base::Result<HttpServer, std::string> HttpServer::start(const HttpOptions& optio
   const auto add_pem = [&](MHD_OPTION option, const std::string& pem) {
     if (!pem.empty()) more.push_back({option, 0, const_cast<char*>(pem.c_str())});
   };
-  if (!options.certificate.empty()) flags |= MHD_USE_TLS;
+  if (!options.certificate.empty()) {
+    flags |= MHD_USE_TLS;
+    more.push_back({MHD_OPTION_HTTPS_PRIORITIES, 0, const_cast<char*>(kTlsVersions)});
+  }
   add_pem(MHD_OPTION_HTTPS_MEM_CERT, options.certificate);
   add_pem(MHD_OPTION_HTTPS_MEM_KEY, options.key);
   add_pem(MHD_OPTION_HTTPS_MEM_TRUST, options.client_authority);
@@ -152,10 +191,10 @@ base::Result<HttpServer, std::string> HttpServer::start(const HttpOptions& optio
 
   errno = 0;
   server.daemon_.reset(MHD_start_daemon(
-      flags, options.port, nullptr, nullptr, handle, server.handler_.get(), MHD_OPTION_SOCK_ADDR,
+      flags, options.port, nullptr, nullptr, handle, server.shared_.get(), MHD_OPTION_SOCK_ADDR,
       reinterpret_cast<const sockaddr*>(&address->storage), MHD_OPTION_THREAD_POOL_SIZE, kThreads,
-      MHD_OPTION_CONNECTION_LIMIT, kConnectionsMax, MHD_OPTION_PER_IP_CONNECTION_LIMIT,
-      kConnectionsPerAddressMax, MHD_OPTION_CONNECTION_TIMEOUT, kSilenceSeconds,
+      MHD_OPTION_CONNECTION_LIMIT, kConnectionsMax, MHD_OPTION_NOTIFY_CONNECTION, on_connection,
+      server.shared_.get(), MHD_OPTION_CONNECTION_TIMEOUT, kSilenceSeconds,
       MHD_OPTION_CONNECTION_MEMORY_LIMIT, kRequestBytesMax, MHD_OPTION_ARRAY, more.data(),
       MHD_OPTION_END));
   if (server.daemon_) return server;

@@ -2,13 +2,17 @@
 // ask, and what is answered, others decide.
 #pragma once
 
+#include <sys/types.h>
+
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 
 #include "base/result.h"
+#include "tools/web/open_connections.h"
 
 struct MHD_Daemon;
 
@@ -22,6 +26,9 @@ struct HttpRequest {
 
   // What stands behind "?name="; empty if nothing does.
   std::function<std::string(const char* name)> argument;
+
+  // The user of this machine who has sent it, if that can be found out.
+  std::function<std::optional<uid_t>()> local_user{};
 };
 
 struct HttpResponse {
@@ -40,6 +47,9 @@ struct HttpOptions {
   std::string client_authority;
 };
 
+// Whether the text has a certificate in PEM.
+bool has_certificate(const std::string& pem);
+
 class HttpServer {
  public:
   using Handler = std::function<HttpResponse(const HttpRequest&)>;
@@ -49,12 +59,18 @@ class HttpServer {
 
   std::uint16_t port() const;
 
+  // What the threads of libmicrohttpd use.
+  struct Shared {
+    Handler handler;
+    OpenConnections connections;
+  };
+
  private:
   struct Stop {
     void operator()(MHD_Daemon* daemon) const;
   };
 
-  std::unique_ptr<Handler> handler_;
+  std::unique_ptr<Shared> shared_;
   std::unique_ptr<MHD_Daemon, Stop> daemon_;
 };
 

@@ -102,7 +102,10 @@ int main(int argc, char** argv) {
       "  /metrics          for Prometheus\n"
       "  /health/live      200 if the daemon answers\n"
       "  /health/ready     200 if locks are granted here\n"
-      "  /api/v1/...       status, members, locks, lock, barriers, deadlocks, changes, events");
+      "  /api/v1/...       status, members, locks, lock, barriers, deadlocks, changes, events\n"
+      "\n"
+      "Without a token or client certificates, /api/ answers only users who may use lockd's "
+      "socket.");
   Options options;
   app.set_version_flag("--version", std::string("lockd-web ") + RINGLOCK_VERSION);
   app.add_option("--listen", options.listen, "Where to listen (127.0.0.1:7080)")
@@ -150,6 +153,11 @@ int main(int argc, char** argv) {
   access.token = token->substr(0, token->find_first_of("\r\n"));
   if (!options.token_file.empty() && access.token.empty())
     return fail(lockctl::kConfig, options.token_file + " has no token in its first line");
+  if (access.certificates && !web::has_certificate(*authority)) {
+    return fail(lockctl::kConfig,
+                options.client_authority +
+                    " has no certificate; --client-ca needs that of the authority, in PEM");
+  }
   http.certificate = *certificate;
   http.key = *key;
   http.client_authority = *authority;

@@ -30,6 +30,7 @@ constexpr Row kCounters[] = {
     {"sessions_lost", "sessions_lost_total",
      "Sessions of this node that ended with their locks before their clients did."},
     {"sessions_refused", "sessions_refused_total", "Sessions refused for a limit."},
+    {"requests_denied", "requests_denied_total", "Requests that the access rules have denied."},
     {"connections_refused", "connections_refused_total", "Connections refused for a limit."},
     {"ring_installs", "ring_changes_total", "Rings that this node has formed with others."},
     {"ring_token_losses", "ring_token_losses_total",
@@ -76,6 +77,34 @@ void add_cluster(Exposition& out, const protocol::Status& status) {
   out.gauge("table_holders", "Nodes that hold the table of locks.", status.holders);
 }
 
+void add_second_links(Exposition& out, const protocol::ClusterView& cluster) {
+  out.metric(
+      "network_link_broken", MetricType::gauge,
+      "Whether this one of the member's two networks carries nothing while the other one works.");
+  for (const protocol::ClusterNode& node : cluster.nodes) {
+    if (!node.member || node.second_address.empty()) continue;
+    for (const int link : {1, 2}) {
+      out.sample(node.broken_link == link ? 1.0 : 0.0,
+                 {{"member", base::to_string(node.node)}, {"link", std::to_string(link)}});
+    }
+  }
+}
+
+void add_agents(Exposition& out, const protocol::Status& status) {
+  if (std::ranges::count(status.counters, "agents", &protocol::Counter::name) == 0) return;
+  out.gauge("agents", "Agents that are linked to this node.",
+            static_cast<double>(counter(status, "agents")));
+  out.gauge("agent_clients", "Programs that are connected through those agents.",
+            static_cast<double>(counter(status, "agent_clients")));
+  out.counter("agents_refused_total", "Connections to the port for agents that were not admitted.",
+              counter(status, "agents_refused"));
+  const std::uint64_t expires = counter(status, "agent_certificate_expires");
+  if (expires == 0) return;  // An older daemon does not report it.
+  out.gauge("agent_certificate_expiry_timestamp_seconds",
+            "When the first certificate of a linked agent, or that of their authority, expires.",
+            static_cast<double>(expires));
+}
+
 void add_members(Exposition& out, const lockctl::MemberList& list) {
   if (list.members.empty()) return;
   out.metric("member_up", MetricType::gauge, "Whether this node hears the member.");
@@ -89,6 +118,7 @@ void add_members(Exposition& out, const lockctl::MemberList& list) {
     if (!node.member) continue;
     out.sample(1.0, {{"member", std::to_string(value(node.node))}, {"version", node.program}});
   }
+  add_second_links(out, *list.cluster);
   out.gauge("cluster_format", "The features that all members support.", list.cluster->format);
 }
 
@@ -227,6 +257,9 @@ std::string metrics_of(const Reading& reading) {
   add_links(out, reading.status->health.links);
   add_probation(out, reading.status->health);
   for (const Row& row : kCounters) out.counter(row.metric, row.help, counter(status, row.counter));
+  out.gauge("reload_failed", "Whether the last reload of the configuration or the keys has failed.",
+            static_cast<double>(counter(status, "reload_failed")));
+  add_agents(out, status);
   add_disk(out, status);
   add_refusals(out, status);
   if (reading.meters) add_meters(out, *reading.meters);

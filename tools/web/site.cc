@@ -1,5 +1,7 @@
 #include "tools/web/site.h"
 
+#include <unistd.h>
+
 #include <charconv>
 #include <cstdint>
 #include <map>
@@ -9,6 +11,7 @@
 
 #include "tools/lockctl/ask/reports.h"
 #include "tools/lockctl/failure.h"
+#include "tools/web/local_user.h"
 
 namespace tools::web {
 namespace {
@@ -106,7 +109,29 @@ HttpResponse Site::answer(const HttpRequest& request) const {
     case Verdict::welcome:
       break;
   }
-  return serve(request);
+  const std::string why = why_hidden(request);
+  if (why.empty()) return serve(request);
+  return {403, "application/json", json_of(lockctl::Failure{lockctl::kPermission, why})};
+}
+
+// The API shows names and command lines. A client without credentials is on this machine, and gets
+// no more than the daemon's socket would give its user.
+std::string Site::why_hidden(const HttpRequest& request) const {
+  if (access_.certificates || !access_.token.empty() || !request.path.starts_with("/api/"))
+    return "";
+  const std::optional<uid_t> user = request.local_user();
+  if (user && (*user == 0 || *user == geteuid())) return "";
+  const std::string remedy = "start lockd-web with --token-file";
+  if (!user) return "the user of this connection cannot be determined; " + remedy;
+  if (!may_connect(*user, view_.socket())) {
+    return "user " + std::to_string(*user) +
+           " may not use lockd's socket, or lockd is not running; add the user to the socket's "
+           "group, or " +
+           remedy;
+  }
+  if (view_.rules_limit_reading())
+    return "the access rules may hide some locks from this user; connect as root, or " + remedy;
+  return "";
 }
 
 HttpResponse Site::serve(const HttpRequest& request) const {

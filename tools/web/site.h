@@ -18,6 +18,7 @@ class Site {
   HttpResponse answer(const HttpRequest& request) const;
 
  private:
+  std::string why_hidden(const HttpRequest& request) const;
   HttpResponse serve(const HttpRequest& request) const;
 
   DaemonView& view_;

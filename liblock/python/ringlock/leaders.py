@@ -83,6 +83,7 @@ class _Standing(typing.NamedTuple):
     """A leader, and the number of its session and of its request, which name a lock for its whole life."""
     leader: Leader
     lock: tuple[int, int]
+    stale: bool = False  # The node has no majority, and shows what it knew last.
 
 
 def _standing(told: typing.Any, second: int) -> _Standing:
@@ -100,7 +101,7 @@ def ask(session: Session, lockspace: bytes, name: bytes) -> _Standing | None:
         lock = item.contents
         # A node that keeps the right to the lock is nobody's leader, and has no process.
         if lock.granted and lock.mode == library.EXCLUSIVE and lock.session and lock.pid:
-            found.append(_standing(lock, lock.since))
+            found.append(_standing(lock, lock.since)._replace(stale=bool(lock.stale)))
         return 0
 
     error = liblock.lock_show(session.handle, lockspace, name, len(name), library.SHOW_FN(note), None)
@@ -126,6 +127,7 @@ class _Watch:
         self._standing: _Standing | None = None
         self._token = 0  # The highest that was seen.
         self._missed = False  # Events were: who leads has to be asked.
+        self._doubtful = False  # The last look found no daemon with a majority.
         self._stop = ctypes.c_int(0)
         self.thread = threading.Thread(target=self._run, name="ringlock leaders", daemon=True)
         self.all.add(self)
@@ -149,16 +151,14 @@ class _Watch:
         told = event.contents if event else None
         if told is None or told.kind in (_RESYNC, _LOST):
             self._missed = self._missed or told is not None
-            if not self._missed:
+            if not self._missed and self._standing is None:
                 return 0
             try:
-                self._standing = ask(self.session, *self.words)
+                if not self._look():
+                    return 0
             except LockError as error:
-                if error.code in (library.NO_DAEMON, library.DAEMON_GONE):
-                    return 0  # It is asked again.
                 self.failure = error
                 return error.code
-            self._missed = False
         elif told.kind != _RELEASED and told.mode == library.EXCLUSIVE:
             # What was granted before we asked is told once more.
             if told.token > self._token:
@@ -167,6 +167,24 @@ class _Watch:
             self._standing = None
         self._note()
         return 0
+
+    def _look(self) -> bool:
+        """Asks who leads, and returns whether that is settled.
+
+        A leader that cannot be confirmed twice in a row may have been replaced, and is dropped."""
+        was_doubtful = self._doubtful
+        try:
+            standing = ask(self.session, *self.words)
+            self._doubtful = standing is not None and standing.stale
+        except LockError as error:
+            if error.code not in (library.NO_DAEMON, library.DAEMON_GONE):
+                raise
+            standing, self._doubtful = None, True
+        if self._doubtful and was_doubtful:
+            self._standing, self._missed = None, True
+        elif self._missed and not self._doubtful:
+            self._standing, self._missed = standing, False
+        return was_doubtful or not self._doubtful
 
     def _note(self) -> None:
         leader = self._standing.leader if self._standing else None
@@ -201,8 +219,9 @@ class _Watch:
 
 
 class Leaders:
-    """As client.leaders() makes it: first who leads now, then each change. None stands for nobody. For `for` and `async for`,
-    without end. Who is slow gets the last 1,000 changes."""
+    """As client.leaders() makes it: first who leads now, then each change. None stands for nobody, or for a leader that is
+    unknown because the node has lost its majority. For `for` and `async for`, without end. Who is slow gets the last 1,000
+    changes."""
 
     def __init__(self, session: Session, lockspace: str, name: str | bytes) -> None:
         self._watch = _Watch(session, lockspace.encode(), name.encode() if isinstance(name, str) else name)

@@ -59,6 +59,8 @@ TEST_CASE("rules are added and removed at their numbers, as far as there is room
   CHECK(*changed(two, change) == std::vector{rule("a"), rule("b"), rule("new")});
   change.number = 1;
   CHECK(*changed(two, change) == std::vector{rule("new"), rule("a"), rule("b")});
+  CHECK(*changed({rule("a"), rule("new")}, change) == std::vector{rule("new"), rule("a")});
+  CHECK(*changed({rule("new"), rule("a")}, change) == std::vector{rule("new"), rule("a")});
   change.number = 4;
   CHECK(changed(two, change).error() ==
         "there are 2 rules, so there can be no rule 4; see lockctl rules");

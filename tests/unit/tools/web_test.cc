@@ -51,6 +51,11 @@ TEST_CASE("who may ask") {
   const Access certificates{"", true, {}};
   CHECK(verdict(certificates, "localhost", "") == Verdict::needs_certificate);
   CHECK(verdict(certificates, "localhost", "", true) == Verdict::welcome);
+  const Access both{"secret", true, {}};
+  CHECK(verdict(both, "localhost", "secret") == Verdict::needs_certificate);
+  CHECK(verdict(both, "localhost", "", true) == Verdict::needs_token);
+  CHECK(verdict(both, "localhost", "secret", true) == Verdict::welcome);
+  CHECK(verdict(open, "LOCALHOST:7080", "") == Verdict::welcome);
 }
 
 }  // namespace

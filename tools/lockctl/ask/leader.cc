@@ -66,7 +66,8 @@ std::string json_of(std::string_view name, const Leadership& leadership) {
                {"since", told([](const Leader& leader) {
                   return or_null(leader.since != 0, leader.since);
                 })},
-               {"stale", leadership.stale}});
+               {"stale", leadership.stale},
+               {"unknown", leadership.unknown}});
 }
 
 std::string checked_leader_value(const std::string& value) {

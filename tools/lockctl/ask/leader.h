@@ -24,6 +24,9 @@ struct Leader {
 struct Leadership {
   std::optional<Leader> leader;  // None: nobody leads.
   bool stale = false;            // Without a quorum: what was known last.
+  bool unknown = false;          // The node's lease is over, so anybody may lead by now.
+
+  static Leadership not_known() { return {std::nullopt, true, true}; }
 
   bool operator==(const Leadership&) const = default;
 };

@@ -9,6 +9,7 @@
 #include <thread>
 #include <tuple>
 
+#include "base/os/clocks.h"
 #include "liblock/api/ask.h"
 #include "tools/lockctl/ask/watch_json.h"
 
@@ -410,15 +411,20 @@ class Election {
   using Show = std::function<base::Result<Showing, Failure>()>;
   using Tell = std::function<bool(const Leadership&)>;
 
-  Election(Show show, const Tell& tell) : show_(std::move(show)), tell_(tell) {}
+  using LeaseLeft = std::function<base::Duration()>;
+
+  Election(Show show, LeaseLeft lease_left, const Tell& tell)
+      : show_(std::move(show)), lease_left_(std::move(lease_left)), tell_(tell) {}
 
   // False: enough was told, or `failure` has happened.
   bool hear(const protocol::Response* news) {
     if (news != nullptr) std::visit([this](const auto& one) { take(one); }, *news);
+    if (!has_lease()) {
+      behind_ = true;
+      return tell_once(Leadership::not_known());
+    }
     if (behind_ && !look()) return false;
-    if (behind_ || told_ == succession_.now()) return true;
-    told_ = succession_.now();
-    return tell_(*told_);
+    return behind_ || tell_once(succession_.now());
   }
 
   const std::optional<Failure>& failure() const { return failure_; }
@@ -428,6 +434,17 @@ class Election {
   void take(const protocol::LockWatched& news) { succession_.take(news); }
   void take(const protocol::QuorumWatched& news) { succession_.take(news); }
   void take(const auto&) {}
+
+  // The daemon is asked only when the lease that it stated last has ended.
+  bool has_lease() {
+    const base::Duration now = base::read_clocks().boot;
+    if (now >= lease_until_) lease_until_ = now + lease_left_();
+    return now < lease_until_;
+  }
+
+  bool tell_once(const Leadership& leadership) {
+    return std::exchange(told_, leadership) == leadership || tell_(leadership);
+  }
 
   // A daemon that is away for a moment is asked again.
   bool look() {
@@ -442,6 +459,8 @@ class Election {
   }
 
   Show show_;
+  LeaseLeft lease_left_;
+  base::Duration lease_until_{};
   const Tell& tell_;
   Succession succession_;
   std::optional<Leadership> told_;
@@ -455,12 +474,17 @@ base::Result<void, Failure> Query::lead(const std::string& lockspace, const std:
                                         std::optional<base::Duration> wait,
                                         const std::function<bool(const Leadership&)>& tell) {
   constexpr int kEnough = 1;
+  const auto lease_left = [this] {
+    if (const auto measured = meters()) return measured->lease_left;
+    const auto now = status();  // An older daemon has no meters.
+    return now && now->primary ? now->lease : base::Duration::zero();
+  };
   if (wait == base::Duration(0)) {  // A question, and no watch.
     const auto showing = locks_on(lockspace, name);
     if (!showing) return base::error(showing.error());
     Succession succession;
     succession.take(*showing);
-    tell(succession.now());
+    tell(lease_left() > base::Duration::zero() ? succession.now() : Leadership::not_known());
     return {};
   }
   constexpr std::chrono::milliseconds kLook{200};  // At the clock, and at a daemon that was away.
@@ -469,7 +493,7 @@ base::Result<void, Failure> Query::lead(const std::string& lockspace, const std:
   wish.events = watch_events({"granted", "converted", "released", "quorum"});
   wish.lockspace = lockspace.empty() ? "default" : lockspace;
   wish.resource = name;
-  Election election([&] { return locks_on(lockspace, name); }, tell);
+  Election election([&] { return locks_on(lockspace, name); }, lease_left, tell);
   const auto on_news = [&](const protocol::Response* news) {
     const bool over = wait && std::chrono::steady_clock::now() - begun >= *wait;
     return election.hear(news) && !over ? 0 : kEnough;

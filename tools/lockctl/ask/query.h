@@ -69,6 +69,11 @@ class Query {
                                                const Progress& progress);
   base::Result<MembersChanged, Failure> change(const ChangeRulesOptions& options,
                                                const Progress& progress);
+
+  // Replaces all rules. Of `terms` only the version, the dry run and the time to wait count.
+  base::Result<MembersChanged, Failure> set_rules(std::vector<base::AccessRule> rules,
+                                                  const ChangeRulesOptions& terms,
+                                                  const Progress& progress);
   base::Result<RuleList, Failure> rules();
   base::Result<KeyUse, Failure> key_use();
 

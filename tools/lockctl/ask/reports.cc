@@ -39,8 +39,10 @@ std::string json_of(const RunReport& report) {
 }
 
 std::string json_of(const MembersChanged& changed) {
-  return line(
-      {{"done", changed.done}, {"members_version", changed.version}, {"text", text(changed.text)}});
+  return line({{"done", changed.done},
+               {"members_version", changed.version},
+               {"text", text(changed.text)},
+               {"changed", changed.changed}});
 }
 
 std::string json_of(const KeyListing& listing) {

@@ -28,6 +28,7 @@ struct MembersChanged {
   bool done = false;  // Else it was only tried.
   std::uint32_t version = 0;
   std::string text;
+  bool changed = false;  // Otherwise the cluster already was as it should be.
 };
 
 // What a key file has, without the secrets.

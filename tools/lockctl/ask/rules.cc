@@ -1,5 +1,6 @@
 #include "tools/lockctl/ask/rules.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "tools/lockctl/ask/columns.h"
@@ -45,6 +46,11 @@ std::string json_of(const RuleList& list) {
 
 base::Result<std::vector<base::AccessRule>, std::string> changed(
     std::vector<base::AccessRule> rules, const ChangeRulesOptions& change) {
+  // The first rule that fits decides, so a second copy of a rule would never count.
+  if (const auto same = std::ranges::find(rules, change.rule); change.add && same != rules.end()) {
+    if (change.number == 0 || same - rules.begin() < std::ptrdiff_t{change.number}) return rules;
+    rules.erase(same);
+  }
   const std::size_t last = rules.size() + (change.add ? 1 : 0);
   const std::size_t number = change.number == 0 ? last : change.number;
   if (number > last) {

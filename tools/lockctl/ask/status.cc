@@ -184,6 +184,10 @@ std::string ring_details(const FullStatus& full) {
 
 }  // namespace
 
+static bool is_through_agent(const protocol::Status& status) {
+  return std::ranges::count(status.counters, "asked_through_agent", &protocol::Counter::name) > 0;
+}
+
 std::string text_of(const FullStatus& full) {
   const protocol::Status& status = full.status;
   if (full.only_ring) return ring_details(full);
@@ -191,6 +195,8 @@ std::string text_of(const FullStatus& full) {
                     ": " + printable(status.state) +
                     (status.primary ? ", in the primary component" : ", no quorum") +
                     (status.voter ? "" : ", without a vote") + "\n";
+  if (is_through_agent(status))
+    out += "this machine is an agent, and that is the node which it uses now\n";
   if (!full.advice.empty()) out += printable(full.advice) + "\n";
   if (!full.narrow_paths.empty()) out += in_words(full.narrow_paths) + "\n";
   std::vector<Row> rows = {
@@ -243,6 +249,7 @@ std::string json_of(const FullStatus& full) {
   const Json all = {{"cluster", text(status.cluster)},
                     {"node", value(status.node)},
                     {"name", or_null(!full.name.empty(), text(full.name))},
+                    {"agent", is_through_agent(status)},
                     {"state", text(status.state)},
                     {"primary", status.primary},
                     {"voter", status.voter},

@@ -46,12 +46,14 @@ constexpr const char* kLeaderFooter = R"(Examples:
   lockctl leader web --wait 10s          waits until somebody leads
   lockctl leader web --watch | while read -r leader; do echo "now: $leader"; done
 
-With --watch, the first line says who leads now. An empty line says that nobody leads. Characters
-that would break the line are escaped; with --json each value comes as it is.
+With --watch, the first line says who leads now. An empty line says that nobody leads, or that
+the leader is unknown because this node has lost touch with the majority. Characters that would
+break the line are escaped; with --json each value comes as it is.
 
 Exit codes:
     1 nobody leads
-   69 no daemon; 64 usage, 77 permission, 78 configuration, 70 internal)";
+   69 no daemon, or the leader is unknown
+   64 usage, 77 permission, 78 configuration, 70 internal)";
 
 }  // namespace
 

@@ -1,6 +1,7 @@
 # Alerts on lockd-web's metrics. In prometheus.yml:
 #   rule_files: [/usr/share/ringlock/alerts.yml]
 # docs/operating.md, "Alarms", says what to do about each.
+# Clusters are told apart by the label job or cluster. The name of each job begins with "ringlock".
 groups:
   - name: ringlock
     rules:
@@ -13,7 +14,7 @@ groups:
           description: "Start the missing members, or repair the network between them. \"lockctl members\" names them."
 
       - alert: RinglockDown
-        expr: ringlock_up == 0 or up{job="ringlock"} == 0
+        expr: ringlock_up == 0 or up{job=~"ringlock.*"} == 0
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -29,7 +30,7 @@ groups:
           description: "\"lockctl ready\" there says why."
 
       - alert: RinglockMemberAbsent
-        expr: max by (member) (ringlock_member_up) == 0
+        expr: max by (job, cluster, member) (ringlock_member_up) == 0
         for: 2m
         labels: {severity: warning}
         annotations:
@@ -99,7 +100,7 @@ groups:
 
       # A member that sends nothing at all is left to RinglockMemberAbsent.
       - alert: RinglockMemberOnProbation
-        expr: max by (member) (avg_over_time(ringlock_member_on_probation[5m]) > 0.5 and on (instance, member) min_over_time(ringlock_link_loss_ratio{direction="in"}[2m]) < 1)
+        expr: max by (job, cluster, member) (avg_over_time(ringlock_member_on_probation[5m]) > 0.5 and on (job, cluster, instance, member) min_over_time(ringlock_link_loss_ratio{direction="in"}[2m]) < 1)
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -115,14 +116,46 @@ groups:
           description: "\"lockctl status\" shows the loss on each link. Check the network between the two nodes, and their load."
 
       - alert: RinglockStrangeDatagrams
-        expr: sum by (instance, reason) (increase(ringlock_datagrams_refused_total{reason=~"forged|wrong_key_id|wrong_cipher|unknown_sender"}[5m])) > 10
+        expr: sum by (job, cluster, instance, reason) (increase(ringlock_datagrams_refused_total{reason=~"forged|wrong_key_id|wrong_cipher|unknown_sender"}[5m])) > 10
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} refuses datagrams: {{ $labels.reason }}"
           description: "A node has another key or cipher, or somebody else sends to the port of lockd. The log of lockd names the address."
 
+      - alert: RinglockNetworkLinkBroken
+        expr: ringlock_network_link_broken == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not reach member {{ $labels.member }} over network {{ $labels.link }}"
+          description: "Repair this network before the other one fails too. \"lockctl members\" shows the addresses."
+
+      - alert: RinglockReloadFailed
+        expr: ringlock_reload_failed == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "lockd on {{ $labels.instance }} could not reload its configuration or its keys"
+          description: "It would not start again with these files. Correct what its log names, and reload it."
+
+      - alert: RinglockAgentCertificateExpires
+        expr: ringlock_agent_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        for: 2h
+        labels: {severity: warning}
+        annotations:
+          summary: "The certificate of an agent of {{ $labels.instance }}, or of their authority, expires within 14 days"
+          description: "The log of lockd names it. Update that agent, so that it renews its certificate by itself."
+
+      - alert: RinglockAgentsRefused
+        expr: increase(ringlock_agents_refused_total[5m]) > 50
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} keeps refusing connections at its port for agents"
+          description: "An agent is banned or has a wrong certificate, or somebody else connects. The log of lockd names the address."
+
       - alert: RinglockVersionsDiffer
-        expr: count(count by (version) (ringlock_member_info)) > 1
+        expr: count by (job, cluster) (count by (job, cluster, version) (ringlock_member_info unless ignoring (version) ringlock_member_up == 0)) > 1
         for: 6h
         labels: {severity: info}
         annotations:

@@ -32,6 +32,21 @@ tests:
     promql_expr_test:
       - {expr: 'count(max_over_time(ALERTS{alertstate="firing"}[70m]))', eval_time: 70m, exp_samples: []}
 
+  - name: clusters are judged separately, and the version of an absent member does not count
+    interval: 1m
+    input_series:
+      - {series: 'ringlock_member_up{job="ringlock-a",instance="a",member="3"}', values: "0x430"}
+      - {series: 'ringlock_member_up{job="ringlock-b",instance="b",member="3"}', values: "1x430"}
+      - {series: 'ringlock_member_up{job="ringlock-b",cluster="c",instance="c",member="3"}', values: "0x430"}
+      - {series: 'ringlock_member_info{job="ringlock-a",instance="a",member="1",version="2"}', values: "1x430"}
+      - {series: 'ringlock_member_info{job="ringlock-a",instance="a",member="3",version="1"}', values: "1x430"}
+      - {series: 'ringlock_member_info{job="ringlock-b",instance="b",member="3",version="3"}', values: "1x430"}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 7h
+        exp_samples:
+          - {labels: '{alertname="RinglockMemberAbsent"}', value: 2}
+
   - name: everything is wrong
     interval: 1m
     input_series:
@@ -45,7 +60,11 @@ tests:
       - {series: 'ringlock_votes_configured{instance="b"}', values: "3x430"}
       - {series: 'ringlock_member_up{instance="b",member="3"}', values: "0x430"}
       - {series: 'ringlock_member_info{instance="b",member="2",version="1"}', values: "1x430"}
-      - {series: 'ringlock_member_info{instance="b",member="3",version="2"}', values: "1x430"}
+      - {series: 'ringlock_member_info{instance="b",member="4",version="2"}', values: "1x430"}
+      - {series: 'ringlock_network_link_broken{instance="b",member="2",link="2"}', values: "1x430"}
+      - {series: 'ringlock_reload_failed{instance="b"}', values: "1x430"}
+      - {series: 'ringlock_agent_certificate_expiry_timestamp_seconds{instance="b"}', values: "86400x430"}
+      - {series: 'ringlock_agents_refused_total{instance="b"}', values: "0+60x430"}
       - {series: 'ringlock_record_write_failures_total{instance="b"}', values: "0+1x430"}
       - {series: 'ringlock_disk_sync_seconds{instance="b"}', values: "2x430"}
       - {series: 'ringlock_ring_changes_total{instance="b"}', values: "0+2x430"}
@@ -61,6 +80,10 @@ tests:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 7h
         exp_samples:
+          - {labels: '{alertname="RinglockAgentCertificateExpires"}', value: 1}
+          - {labels: '{alertname="RinglockAgentsRefused"}', value: 1}
+          - {labels: '{alertname="RinglockNetworkLinkBroken"}', value: 1}
+          - {labels: '{alertname="RinglockReloadFailed"}', value: 1}
           - {labels: '{alertname="RinglockDiskSlow"}', value: 1}
           - {labels: '{alertname="RinglockDown"}', value: 1}
           - {labels: '{alertname="RinglockLeaseShort"}', value: 1}

@@ -1,0 +1,123 @@
+// What `lockctl doctor` finds, and the file of `lockctl export`.
+#include "tools/lockctl/ask/doctor.h"
+
+#include <doctest/doctest.h>
+
+#include <chrono>
+#include <functional>
+#include <string>
+#include <vector>
+
+#include "tests/unit/has.h"
+#include "tools/lockctl/ask/settings.h"
+
+namespace tools::lockctl {
+namespace {
+
+Examination three_healthy_nodes() {
+  Examination seen;
+  protocol::Status& status = seen.status.status;
+  status.primary = true;
+  status.state = "active";
+  status.votes = 3;
+  status.quorum = 2;
+  status.lease = std::chrono::seconds(2);
+  status.counters = {{"disk_sync_microseconds", 500'000}, {"agent_certificate_expires", 1'209'600}};
+  seen.members.cluster.emplace();
+  for (const std::uint32_t id : {1U, 2U, 3U}) {
+    protocol::Member& member = seen.members.members.emplace_back();
+    protocol::ClusterNode& node = seen.members.cluster->nodes.emplace_back();
+    member.node = node.node = protocol::NodeId{id};
+    member.votes = 1;
+    member.state = protocol::MemberState::active;
+    node.member = node.has_disk = true;
+    node.program = "1.0";
+  }
+  seen.status.health.links.emplace_back().loss_in_percent = 10;
+  return seen;
+}
+
+TEST_CASE("the doctor finds each fault, and nothing else") {
+  CHECK(diagnose(three_healthy_nodes()).worst() == Severity::ok);
+  struct Case {
+    std::string checks;
+    const char* words;
+    std::function<void(Examination&)> harm;
+  };
+  const std::vector<Case> cases = {
+      {"quorum ", "critical: this node grants no locks",
+       [](Examination& seen) { seen.status.status.primary = false; }},
+      {"members votes ", "if node 1 or node 2 fails",
+       [](Examination& seen) {
+         seen.members.members[2].state = protocol::MemberState::absent;
+         seen.members.cluster->nodes[2].program = "0.9";
+         seen.status.health.links[0].loss_in_percent = 100;
+         seen.status.status.votes = 2;
+       }},
+      {"votes votes ", "members replace 3",
+       [](Examination& seen) {
+         seen.members.cluster->nodes[2].has_disk = false;
+         seen.status.status.votes = 2;
+       }},
+      {"votes ", "if node 1 fails",
+       [](Examination& seen) {
+         seen.members.members[0].votes = seen.status.status.quorum = 3;
+         seen.status.status.votes = 5;
+       }},
+      {"disk ", "faster one", [](Examination& seen) { ++seen.status.status.counters[0].value; }},
+      {"links ", "loses 11 %",
+       [](Examination& seen) { seen.status.health.links[0].loss_out_percent = 11; }},
+      {"links ", "link 2 to node 3",
+       [](Examination& seen) {
+         seen.status.status.counters.push_back({"broken_link_of_node_3", 2});
+       }},
+      {"packet_size ", "large datagrams",
+       [](Examination& seen) { seen.status.narrow_paths.emplace_back(); }},
+      {"configuration ", "other time-outs",
+       [](Examination& seen) { seen.status.health.links[0].other_timeouts = true; }},
+      {"configuration ", "reload",
+       [](Examination& seen) {
+         seen.status.status.counters.push_back({"reload_failed", 1});
+       }},
+      {"versions ", "1.0, 1.1",
+       [](Examination& seen) { seen.members.cluster->nodes[1].program = "1.1"; }},
+      {"certificates ", "13 days left", [](Examination& seen) { seen.now = 1; }},
+      {"clock ", "NTP", [](Examination& seen) { seen.clock_is_synchronised = false; }},
+  };
+  for (const Case& one : cases) {
+    Examination seen = three_healthy_nodes();
+    one.harm(seen);
+    const Diagnosis diagnosis = diagnose(seen);
+    std::string checks;
+    for (const Finding& finding : diagnosis.findings) checks += finding.check + " ";
+    CHECK(checks == one.checks);
+    CHECK_MESSAGE(has(text_of(diagnosis), one.words), text_of(diagnosis));
+  }
+}
+
+TEST_CASE("an export keeps every byte, and a damaged one is refused") {
+  using Who = base::AccessRule::Who;
+  const Settings settings{
+      "demo 01",
+      {{false, Who::user_at_agent, 1000, "web3", base::Access::read, "space", "a\"\xff*"},
+       {true, Who::everyone, 0, "", base::Access::everything, "", "é\n"}},
+      {{1, "db1"}},
+      512};
+  const std::string file = file_of(settings);
+  CHECK(settings_in(file).value() == settings);
+  for (std::size_t size = 0; size + 1 < file.size(); ++size)
+    CHECK_FALSE(settings_in(file.substr(0, size)));
+  const auto error_with = [&](const std::string& old, const std::string& other) {
+    return settings_in(std::string(file).replace(file.find(old), old.size(), other)).error();
+  };
+  CHECK(has(error_with("export\": 1", "export\": 2"), "newer version"));
+  CHECK(has(error_with("1000", "-1"), "id must be a whole number"));
+  CHECK(has(error_with("512", "16385"), "up to 16384"));
+  CHECK(has(error_with("\"read\"", "\"write\""), "what cannot be \"write\""));
+  CHECK(has(error_with("web3", std::string(65, 'x')), "longer than 64"));
+  CHECK(has(error_with("db1", "d b"), "name of a node"));
+  CHECK(has(error_with("\"rules\"", "\"rulez\""), "'rules' not found"));
+}
+
+}  // namespace
+}  // namespace tools::lockctl

@@ -1,0 +1,224 @@
+#include "tools/lockctl/ask/doctor.h"
+
+#include <algorithm>
+#include <chrono>
+#include <optional>
+#include <set>
+#include <string_view>
+#include <utility>
+
+#include "tools/lockctl/ask/columns.h"
+#include "tools/lockctl/duration.h"
+#include "tools/lockctl/name.h"
+
+namespace tools::lockctl {
+namespace {
+
+class Doctor {
+ public:
+  explicit Doctor(const Examination& examination)
+      : examination_(examination), status_(examination.status.status) {}
+
+  Diagnosis examine() {
+    check_quorum();
+    check_members();
+    check_spare_votes();
+    check_disk();
+    check_links();
+    check_networks();
+    check_versions();
+    check_certificates();
+    if (counter("reload_failed")) {
+      warn("configuration", "the last reload has failed, so lockd may not start again",
+           "correct the file that its log names, and reload it");
+    }
+    if (!examination_.clock_is_synchronised) {
+      warn("clock", "the clock of this machine is not synchronised",
+           "install chrony or another NTP client");
+    }
+    return std::move(diagnosis_);
+  }
+
+ private:
+  // The limits are those of the alert rules.
+  static constexpr int kLossPercentMax = 10;
+  static constexpr std::int64_t kCertificateDaysMin = 14;
+  static constexpr std::int64_t kSecondsPerDay = 86400;
+
+  void check_quorum() {
+    if (status_.primary && status_.state == "active") return;
+    const std::string& advice = examination_.status.advice;
+    const std::string text = "this node grants no locks; " + std::to_string(status_.votes) +
+                             " votes are here, and " + std::to_string(status_.quorum) +
+                             " are needed";
+    const std::string remedy = !advice.empty() ? advice
+                               : status_.votes < status_.quorum
+                                   ? "start the absent nodes, or repair the network"
+                                   : "\"lockctl ready\" says what the node waits for";
+    diagnosis_.findings.push_back({Severity::critical, "quorum", text, remedy});
+  }
+
+  void check_members() {
+    for (const protocol::Member& member : examination_.members.members) {
+      const std::string id = base::to_string(member.node);
+      if (member.state == protocol::MemberState::absent) {
+        warn("members", "node " + id + " is absent",
+             "start lockd there, or run \"lockctl members remove " + id +
+                 "\" if it is gone for good");
+      } else if (has_new_disk(member)) {
+        warn("votes", "node " + id + " has a new disk, and so no vote",
+             "run \"lockctl members replace " + id + "\"");
+      }
+    }
+  }
+
+  // A single node never has a vote to spare, and its owner knows that.
+  void check_spare_votes() {
+    const std::vector<protocol::Member>& members = examination_.members.members;
+    if (!status_.primary || members.size() == 1) return;
+    std::string needed;
+    bool all_vote = true;
+    for (const protocol::Member& member : members) {
+      const protocol::ClusterNode* node = known(member);
+      if (member.state == protocol::MemberState::absent || has_new_disk(member) ||
+          (node != nullptr && node->joining)) {
+        all_vote = false;
+      } else if (status_.votes < status_.quorum + member.votes) {
+        needed += (needed.empty() ? "node " : " or node ") + base::to_string(member.node);
+      }
+    }
+    if (needed.empty()) return;
+    warn("votes", "no locks are granted if " + needed + " fails",
+         all_vote ? "add a node or a witness, or spread the votes more evenly"
+                  : "bring back the missing votes before you stop any node");
+  }
+
+  void check_disk() {
+    const std::chrono::microseconds sync(counter("disk_sync_microseconds").value_or(0));
+    if (sync > status_.lease / 4) {
+      warn("disk",
+           "a write to this node's disk takes " + format_duration(sync) +
+               ", so the loss of another node can cost locks",
+           "take other load off that disk, or move state_dir to a faster one");
+    }
+  }
+
+  void check_links() {
+    const protocol::Health& health = examination_.status.health;
+    for (const protocol::PeerLink& link : health.links) {
+      if (link.loss_in_percent == 100) continue;  // The node is absent.
+      const std::string node = "node " + base::to_string(link.node);
+      const int loss = std::max<int>(link.loss_in_percent, link.loss_out_percent.value_or(0));
+      if (loss > kLossPercentMax) {
+        warn("links",
+             "the link to " + node + " loses " + std::to_string(loss) + " % of its heartbeats",
+             "check the network between the two nodes, and their load");
+      }
+      if (link.other_timeouts) {
+        warn("configuration", node + " has other time-outs than this node",
+             "give all nodes the same [timing] settings");
+      }
+    }
+  }
+
+  void check_networks() {
+    if (const auto broken = broken_links_of(status_.counters); !broken.empty()) {
+      warn("links", "nothing arrives over " + in_words(broken),
+           "repair that network before the other one fails too");
+    }
+    if (const auto& narrow = examination_.status.narrow_paths; !narrow.empty()) {
+      warn("packet_size", "large datagrams are lost", in_words(narrow));
+    }
+  }
+
+  void check_versions() {
+    std::set<std::string> versions;
+    for (const protocol::Member& member : examination_.members.members) {
+      const protocol::ClusterNode* node = known(member);
+      if (member.state != protocol::MemberState::absent && node != nullptr &&
+          !node->program.empty())
+        versions.insert(node->program);
+    }
+    if (versions.size() < 2) return;
+    std::string list;
+    for (const std::string& version : versions) list += (list.empty() ? "" : ", ") + version;
+    warn("versions", "the members run different versions: " + list,
+         "update the older nodes, one at a time");
+  }
+
+  void check_certificates() {
+    const auto expires = counter("agent_certificate_expires");
+    if (!expires) return;
+    const std::int64_t days =
+        (static_cast<std::int64_t>(*expires) - examination_.now) / kSecondsPerDay;
+    if (days >= kCertificateDaysMin) return;
+    warn("certificates",
+         "the certificate of an agent, or of their authority, has " +
+             std::to_string(std::max<std::int64_t>(days, 0)) + " days left",
+         "renew the one that the log of this node names");
+  }
+
+  const protocol::ClusterNode* known(const protocol::Member& member) const {
+    const auto& cluster = examination_.members.cluster;
+    if (!cluster) return nullptr;
+    const auto found = std::ranges::find(cluster->nodes, member.node, &protocol::ClusterNode::node);
+    return found != cluster->nodes.end() && found->member ? &*found : nullptr;
+  }
+
+  bool has_new_disk(const protocol::Member& member) const {
+    const protocol::ClusterNode* node = known(member);
+    return node != nullptr && member.votes > 0 && !node->joining && !node->has_disk;
+  }
+
+  std::optional<std::uint64_t> counter(std::string_view name) const {
+    const auto found = std::ranges::find(status_.counters, name, &protocol::Counter::name);
+    return found == status_.counters.end() ? std::nullopt : std::optional(found->value);
+  }
+
+  void warn(std::string check, std::string text, std::string remedy) {
+    diagnosis_.findings.push_back(
+        {Severity::warning, std::move(check), std::move(text), std::move(remedy)});
+  }
+
+  const Examination& examination_;
+  const protocol::Status& status_;
+  Diagnosis diagnosis_;
+};
+
+const char* severity_word(Severity severity) {
+  return severity == Severity::ok ? "ok" : severity == Severity::warning ? "warning" : "critical";
+}
+
+}  // namespace
+
+Severity Diagnosis::worst() const {
+  Severity worst = Severity::ok;
+  for (const Finding& finding : findings) worst = std::max(worst, finding.severity);
+  return worst;
+}
+
+Diagnosis diagnose(const Examination& examination) {
+  return Doctor(examination).examine();
+}
+
+std::string text_of(const Diagnosis& diagnosis) {
+  std::string out = diagnosis.findings.empty() ? "ok: no problems were found\n" : "";
+  for (const Finding& finding : diagnosis.findings) {
+    out += std::string(severity_word(finding.severity)) + ": " + printable(finding.text) + "\n";
+    if (!finding.remedy.empty()) out += "  what to do: " + printable(finding.remedy) + "\n";
+  }
+  return out;
+}
+
+std::string json_of(const Diagnosis& diagnosis) {
+  Json findings = Json::array();
+  for (const Finding& finding : diagnosis.findings) {
+    findings.push_back({{"severity", severity_word(finding.severity)},
+                        {"check", finding.check},
+                        {"text", text(finding.text)},
+                        {"remedy", text(finding.remedy)}});
+  }
+  return line({{"severity", severity_word(diagnosis.worst())}, {"findings", findings}});
+}
+
+}  // namespace tools::lockctl

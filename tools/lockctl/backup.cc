@@ -1,0 +1,112 @@
+#include "tools/lockctl/backup.h"
+
+#include <algorithm>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "tools/lockctl/machine.h"
+#include "tools/lockctl/name.h"
+
+namespace tools::lockctl {
+namespace {
+
+std::uint32_t stored_session_limit(const protocol::Status& status) {
+  constexpr std::uint64_t kDefault = 256;
+  const auto& counters = status.counters;
+  auto found = std::ranges::find(counters, "sessions_per_user_set", &protocol::Counter::name);
+  if (found != counters.end()) return static_cast<std::uint32_t>(found->value);
+  // An older daemon reports only the limit in force.
+  found = std::ranges::find(counters, "sessions_per_user_max", &protocol::Counter::name);
+  return found == counters.end() || found->value == kDefault
+             ? 0
+             : static_cast<std::uint32_t>(found->value);
+}
+
+std::string_view uuid_of_cluster(std::string_view cluster) {
+  return cluster.substr(cluster.rfind(' ') + 1);
+}
+
+base::Result<Settings, Failure> read_export(const RestoreOptions& options,
+                                            const Settings& current) {
+  const auto file = read_file(options.file);
+  if (!file) return base::error(Failure{kUsage, file.error()});
+  auto wanted = settings_in(*file);
+  if (!wanted) {
+    return base::error(Failure{kConfig, printable(options.file) +
+                                            " cannot be restored: " + wanted.error() +
+                                            "; use a file that \"lockctl export\" has written"});
+  }
+  if (uuid_of_cluster(wanted->cluster) != uuid_of_cluster(current.cluster) &&
+      !options.other_cluster) {
+    return base::error(Failure{
+        kConfig, printable(options.file) + " is from the cluster " + printable(wanted->cluster) +
+                     ", and this is " + printable(current.cluster) +
+                     "; add --other-cluster if you mean to copy its settings here"});
+  }
+  return std::move(*wanted);
+}
+
+}  // namespace
+
+base::Result<Settings, Failure> read_settings(Query& query) {
+  const auto status = query.status();
+  if (!status) return base::error(status.error());
+  auto rules = query.rules();
+  if (!rules) return base::error(rules.error());
+  const auto members = query.members();
+  if (!members) return base::error(members.error());
+  if (rules->version == 0) {
+    return base::error(Failure{
+        kUnavailable, "this node does not know the cluster's settings yet; run this on a member"});
+  }
+  Settings settings{status->cluster, std::move(rules->rules), {}, stored_session_limit(*status)};
+  if (!members->names) return settings;
+  for (const protocol::NodeName& one : members->names->names)
+    settings.names[value(one.node)] = one.name;
+  return settings;
+}
+
+base::Result<MembersChanged, Failure> restore(Query& query, const RestoreOptions& options,
+                                              const Query::Progress& progress) {
+  const auto current = read_settings(query);
+  if (!current) return base::error(current.error());
+  const auto wanted = read_export(options, *current);
+  if (!wanted) return base::error(wanted.error());
+  const auto members = query.members();
+  if (!members) return base::error(members.error());
+
+  using Change = ChangeMembersOptions::Change;
+  std::vector<ChangeMembersOptions> steps(1);
+  steps.front().change = Change::set_sessions;
+  steps.front().votes = wanted->sessions_per_user;
+  std::string skipped;
+  for (const auto& [node, name] : wanted->names) {
+    if (std::ranges::count(members->members, protocol::NodeId{node}, &protocol::Member::node) ==
+        0) {
+      skipped +=
+          ". Node " + std::to_string(node) + " (" + name + ") is not a member, and was skipped";
+      continue;
+    }
+    ChangeMembersOptions& step = steps.emplace_back();
+    step.change = Change::set_name;
+    step.node = node;
+    step.name = name;
+  }
+
+  auto result = query.set_rules(wanted->rules, {}, progress);
+  if (!result) return result;
+  for (const ChangeMembersOptions& step : steps) {
+    auto done = query.change(step, progress);
+    if (!done) return done;
+    result->version = done->version;
+    result->changed |= done->changed;
+  }
+  result->text = (result->changed ? "the rules, the names and the limit were restored"
+                                  : "the cluster has these settings already") +
+                 skipped;
+  return result;
+}
+
+}  // namespace tools::lockctl

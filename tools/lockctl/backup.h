@@ -1,0 +1,17 @@
+// `lockctl export` and `lockctl restore`.
+#pragma once
+
+#include "base/result.h"
+#include "tools/lockctl/ask/query.h"
+#include "tools/lockctl/ask/settings.h"
+
+namespace tools::lockctl {
+
+// A node without a majority answers with what it has stored.
+base::Result<Settings, Failure> read_settings(Query& query);
+
+// The rules come first, then the limit, then the names. If a step fails, a second run continues.
+base::Result<MembersChanged, Failure> restore(Query& query, const RestoreOptions& options,
+                                              const Query::Progress& progress);
+
+}  // namespace tools::lockctl
