@@ -221,6 +221,18 @@ TEST_CASE("an agent uses a renewed certificate only if it is its own, valid, and
 
 // ---- The order of handshakes ----
 
+// Each process has loopback addresses of its own. The port is not one that the kernel gives to
+// outgoing connections, so nothing else can be using it.
+std::string host_of_node(unsigned node) {
+  const auto pid = static_cast<unsigned>(getpid());  // It has at most 22 bits.
+  return "127." + std::to_string(node << 6U | pid >> 16U) + "." + std::to_string(pid >> 8U & 255U) +
+         "." + std::to_string(pid & 255U);
+}
+
+std::string address_of_node(unsigned node) {
+  return host_of_node(node) + ":25600";
+}
+
 liblock::Descriptor connect_by_tcp(const std::string& text) {
   const evs::net::Address address = evs::net::Address::parse(text).value();
   liblock::Descriptor fd(socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
@@ -229,9 +241,11 @@ liblock::Descriptor connect_by_tcp(const std::string& text) {
 }
 
 TEST_CASE("resumed handshakes go first, and then the newest of the full ones") {
-  const std::string text = free_addresses(1).front();
+  const std::string text = address_of_node(3);
   const evs::net::Address address = evs::net::Address::parse(text).value();
   liblock::Descriptor listening(socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+  const int on = 1;
+  REQUIRE(setsockopt(listening.get(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) == 0);
   REQUIRE(bind(listening.get(), address.get(), address.size()) == 0);
   REQUIRE(listen(listening.get(), 10) == 0);
   const Identity node = identity_of(Role::node, "1");
@@ -327,7 +341,6 @@ struct Place : Loop {
   }
 
   Config config_of(std::uint32_t node) {
-    if (addresses.empty()) addresses = free_addresses(3);
     Config config;
     config.self = base::NodeId{node};
     config.lease = 2s;
@@ -380,7 +393,7 @@ struct Place : Loop {
   TemporaryFolder folder;
   std::string socket = folder.path() + "/lockd.sock";
   Log log{STDERR_FILENO, LogLevel::error, LogFormat::text};
-  std::vector<std::string> addresses;
+  std::vector<std::string> addresses{"", address_of_node(1), address_of_node(2)};
   std::vector<std::uint32_t> known{1, 2};  // To the agent.
   std::map<std::uint32_t, NodeHears> daemons;
   std::map<std::uint32_t, std::unique_ptr<AgentListener>> nodes;
@@ -460,15 +473,13 @@ TEST_CASE_FIXTURE(Place, "connections that say nothing do not keep an agent out"
 }
 
 TEST_CASE_FIXTURE(Place, "an agent follows the members, and remembers them") {
-  addresses = free_addresses(3);
-  addresses[2] = "127.0.0.2" + addresses[1].substr(addresses[1].find(':'));
   known = {1};
   start_node(1);
   start_node(2);
   const Identity identity = identity_of(Role::agent, "db7");
-  const AddressBook book({{base::NodeId{1}, {"127.0.0.1:5500"}},
-                          {base::NodeId{2}, {"127.0.0.2:5500"}},
-                          {base::NodeId{3}, {"127.0.0.3:5500"}}});
+  const AddressBook book({{base::NodeId{1}, {host_of_node(1) + ":5500"}},
+                          {base::NodeId{2}, {host_of_node(2) + ":5500"}},
+                          {base::NodeId{3}, {host_of_node(3) + ":5500"}}});
   MemberSet set;
   set.members.emplace_back().id = base::NodeId{1};
   nodes[1]->set_members(set, book);
@@ -521,7 +532,6 @@ TEST_CASE_FIXTURE(Place, "a certificate is renewed in its last third, and a ban 
 }
 
 TEST_CASE_FIXTURE(Place, "clients wait at the agent until there is a node") {
-  addresses = free_addresses(3);
   start_agent();
   Program program(socket);
   program.say("early");
