@@ -952,6 +952,28 @@ TEST_CASE("LVB: who reads an old value, or no mark, is seen") {
   CHECK(read(block(0), false, true) == std::set<std::string>{"LVB"});
 }
 
+TEST_CASE("LVB: a writer that was demoted before it was lost leaves no mark") {
+  const auto reports = [](dlm::LockFlags flags, Mode last) {
+    Kinds k;
+    k.asks(lock(kA, 1), "k", Mode::pw, kValue);
+    k.asks(lock(kC, 1), "k", Mode::cr);
+    k.asks(lock(kB, 1), "k", Mode::pr, kValue);
+    k.apply({with(granted(lock(kA, 1), "k", Mode::pw, 1), block(0)),
+             granted(lock(kC, 1), "k", Mode::cr, 2)});
+    k.converts(lock(kA, 1), 2, Mode::ex, kValue | flags);
+    k.apply({by(queued(lock(kA, 1), "k", Mode::ex), 2)});
+    k.checker().client_closed(ms(12), kA);
+    Applied end = k.next({by(released(lock(kA, 1), last, 1), 2)});
+    end.ended = {{kA, OrderedEnd::How::expired}};
+    k.apply(end);
+    k.apply({with(granted(lock(kB, 1), "k", Mode::pr, 3), block(0), false)});
+    return k.violations().contains("LVB");
+  };
+  CHECK_FALSE(reports(base::lock_flag::demote_on_deadlock, Mode::nl));
+  CHECK(reports(base::lock_flag::demote_on_deadlock, Mode::pw));
+  CHECK(reports(0, Mode::nl));
+}
+
 TEST_CASE("LVB: what a client has lost while it could write is marked when it is given back") {
   for (const bool marked : {true, false}) {
     Kinds k;
@@ -1189,6 +1211,26 @@ TEST_CASE("RX: a forced leave may free promised locks only before format 6") {
   CHECK(history(OrderedEnd::How::forced, 5) == kNothing);
   CHECK(history(OrderedEnd::How::forced, 6) == std::set<std::string>{"ME", "RX"});
   CHECK(history(OrderedEnd::How::expired, 5) == std::set<std::string>{"ME", "RX"});
+}
+
+TEST_CASE("RX: a late CLOSE after a forced leave is answered, but must free nothing") {
+  const auto history = [](bool frees, bool expires) {
+    Kinds k;
+    k.asks(lock(kA, 1), "k", Mode::ex);
+    k.apply({granted(lock(kA, 1), "k", Mode::ex, 1)});
+    k.checker().client_granted(ms(12), lock(kA, 1), {Token{1}, Mode::ex});
+    Applied leave = k.next({});
+    leave.ended = {{kA, OrderedEnd::How::forced, true}};
+    leave.format = 6;
+    k.apply(leave);
+    Applied close = frees ? k.next({released(lock(kA, 1), Mode::ex, 1)}) : k.next({});
+    close.ended = {{kA, OrderedEnd::How::expired, expires}};
+    k.apply(close);
+    return k.violations();
+  };
+  CHECK(history(false, false) == kNothing);
+  CHECK(history(true, false) == std::set<std::string>{"RX"});
+  CHECK(history(false, true) == std::set<std::string>{"RX"});
 }
 
 TEST_CASE("RX: who hangs up may lose at once what he does not believe in, and nothing else") {

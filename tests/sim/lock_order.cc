@@ -221,6 +221,8 @@ void LockChecker::Impl::end_session(const Applied& applied, const OrderedEnd& en
   const bool is_of_old_table =
       session.attached_by.epoch != 0 && session.attached_by.epoch < last_cold_;
   if (is_of_old_table && !end.with_node) return;
+  // Nor does the CLOSE of a session that a forced leave has ended. Its locks go on waiting.
+  if (session.forced && !end.with_node && applied.effects.empty()) return;
   if (end.how == OrderedEnd::How::closed) {
     report("RX", text(applied.at) + text(end.session) + " is closed by " + text(applied.place) +
                      ", but its client has not closed it");
@@ -474,6 +476,10 @@ void LockChecker::Impl::free(const Applied& applied, const dlm::Effect& effect) 
       (lock.ordered_flags & persistent) != 0) {
     wrong("ORPHAN", "with its process, which it should outlive");
   }
+  // No effect reports the demotion of a conversion that is still waiting when its lock ends.
+  const bool may_be_demoted =
+      effect.request != RequestId{} && (lock.ordered_flags & demote_on_deadlock) != 0;
+  if (may_be_demoted && effect.mode == Mode::nl) demote(name);
   value_of_released(name);
   lock.held = false;
   erase(resource.holders[number(lock.granted_mode)], name);
