@@ -15,8 +15,8 @@ using Format = std::uint16_t;
 // The feature level of one daemon towards its clients, which it states in its Welcome.
 using ProtocolVersion = std::uint16_t;
 
-inline constexpr Format kNewestFormat = 7;
-inline constexpr ProtocolVersion kNewestProtocolVersion = 6;
+inline constexpr Format kNewestFormat = 8;
+inline constexpr ProtocolVersion kNewestProtocolVersion = 7;
 
 struct Feature {
   Format format;
@@ -70,6 +70,19 @@ inline constexpr Feature prompt_epochs{7, 1, "epochs that do not wait for slow d
 
 // The daemon reports the quality of its links and the nodes on probation.
 inline constexpr Feature link_health{1, 6, "the health of links"};
+
+// The member set lists the banned agents, and the nodes that were removed last.
+inline constexpr Feature agent_bans{8, 7, "bans of agents"};
+inline constexpr Feature former_members{8, 1, "former members"};
+
+// lockctl reaches the daemons of other nodes through the ring (lockd/admin/tunnels.h).
+inline constexpr Feature tunnels{8, 7, "the administration of other nodes"};
+
+// A cluster that its survivors found again begins with their settings [safety rule 73].
+inline constexpr Feature inherited_settings{8, 1, "inherited settings"};
+
+// The name of an agent no longer shortens the labels of its sessions.
+inline constexpr Feature whole_labels{8, 1, "whole labels behind agents"};
 
 }  // namespace feature
 

@@ -84,15 +84,16 @@ ringlock_require(python3 Python3_FOUND)
 ringlock_report_missing()
 
 # A program with the property PORTABLE links the archives of mbedTLS, if the system has them.
+ringlock_find_beside(MBEDTLS_ARCHIVE ${MBEDTLS_LIBRARY} libmbedtls.a)
 ringlock_find_beside(MBEDX509_ARCHIVE ${MBEDX509_LIBRARY} libmbedx509.a)
 ringlock_find_beside(MBEDCRYPTO_ARCHIVE ${MBEDCRYPTO_LIBRARY} lib${crypto_name}.a)
 set(portable 0)
-if(MBEDX509_ARCHIVE AND MBEDCRYPTO_ARCHIVE)
+if(MBEDTLS_ARCHIVE AND MBEDX509_ARCHIVE AND MBEDCRYPTO_ARCHIVE)
   set(portable $<BOOL:$<TARGET_PROPERTY:PORTABLE>>)
 endif()
 add_library(mbedx509 INTERFACE)
 add_library(mbedtls INTERFACE)
-target_link_libraries(mbedtls INTERFACE ${MBEDTLS_LIBRARY} mbedx509)
+target_link_libraries(mbedtls INTERFACE $<IF:${portable},${MBEDTLS_ARCHIVE},${MBEDTLS_LIBRARY}> mbedx509)
 target_link_libraries(mbedx509 INTERFACE $<IF:${portable},${MBEDX509_ARCHIVE},${MBEDX509_LIBRARY}> mbedcrypto)
 target_link_libraries(mbedcrypto INTERFACE $<IF:${portable},${MBEDCRYPTO_ARCHIVE},${MBEDCRYPTO_LIBRARY}>)
 

@@ -76,15 +76,20 @@ ringlock_library(lockd_core MUTABLE
     paths/sizes.cc
   LINKS lockd_replica)
 
-# Who signs the certificates of agents and nodes: for the daemon, and for "lockctl setup".
-ringlock_library(lockd_authority SOURCES agent/authority.cc LINKS base mbedx509)
+# The certificates and the TLS that both the daemon and lockctl use.
+ringlock_library(lockd_authority SOURCES admin/operations.cc admin/psk_tls.cc agent/authority.cc LINKS base mbedtls)
 
 # The daemon's adapters (files, sockets, clocks) and its program.
 ringlock_library(lockd_shell
   SOURCES
+    admin/tunnels.cc
     agent/carrier.cc
     agent/session_tickets.cc
     agent/tls.cc
+    shell/admin/administration.cc
+    shell/admin/members_file.cc
+    shell/admin/node_secrets.cc
+    shell/admin/recovery.cc
     shell/agent_listener.cc
     shell/agents/certificate_renewals.cc
     shell/agents/handshake_thread.cc

@@ -61,6 +61,7 @@ enum class PayloadKind : std::uint8_t {
   group = 2,    // evs/group_message.h
   flow = 3,     // lockd/clients/group_flow.h
   process = 4,  // evs/process_word.h; needs feature::process_groups
+  admin = 5,    // lockd/admin/tunnels.h; needs feature::tunnels. The driver handles these itself.
 };
 
 struct DaemonConfig {

@@ -40,17 +40,20 @@ FOLDERS = {
     "lockd/clients": ["base", "evs", "dlm", "barrier", "liblock/protocol", "lockd/members", "lockd/state", "lockd/replica"],
     "lockd": ["base", "evs", "lockd/record", "lockd/replica", "lockd/clients"],
     "lockd/agent": ["base", "base/os", "evs/net", "liblock/api", "liblock/protocol", "lockd/clients"],
+    "lockd/admin": ["base", "evs/net", "liblock/protocol", "lockd/agent"],
     "lockd/agent/program": ["base", "base/os", "evs/net", "liblock/api", "liblock/protocol", "lockd/agent", "lockd/clients",
                             "lockd/shell"],
     "lockd/shell": ["base", "base/os", "evs", "evs/net", "liblock/api", "liblock/protocol", "lockd", "lockd/agent", "lockd/members",
-                    "lockd/record", "lockd/state", "lockd/replica", "lockd/paths", "lockd/clients"],
+                    "lockd/record", "lockd/state", "lockd/replica", "lockd/paths", "lockd/clients", "lockd/admin"],
     "tools": ["base", "base/os", "liblock"],
     "tools/lockctl": ["base", "base/os", "liblock", "liblock/api", "tools", "tools/lockctl/ask", "tools/lockctl/hold", "tools/lockctl/run",
-                      "tools/lockctl/setup", "tools/lockctl/top"],
+                      "tools/lockctl/setup", "tools/lockctl/top", "tools/lockctl/admin"],
+    "tools/lockctl/admin": ["base", "base/os", "liblock/api", "lockd/admin", "lockd/agent", "tools/lockctl", "tools/lockctl/ask",
+                            "tools/lockctl/setup"],
     "tools/lockctl/ask": ["base", "base/os", "liblock", "liblock/protocol", "liblock/api", "tools", "tools/lockctl", "tools/lockctl/hold"],
     "tools/lockctl/hold": ["base", "base/os", "liblock", "tools", "tools/lockctl", "tools/lockctl/run"],
     "tools/lockctl/run": ["base", "base/os", "liblock", "tools", "tools/lockctl", "tools/lockctl/ask"],
-    "tools/lockctl/setup": ["base", "base/os", "liblock/api", "lockd/agent", "tools", "tools/lockctl"],
+    "tools/lockctl/setup": ["base", "base/os", "liblock/api", "lockd/admin", "lockd/agent", "tools", "tools/lockctl"],
     "tools/lockctl/top": ["base", "liblock/protocol", "tools/lockctl", "tools/lockctl/ask"],
     "tools/web": ["base", "base/os", "liblock/api", "liblock/protocol", "tools/lockctl", "tools/lockctl/ask"],
     "tools/relay": ["base", "base/os", "evs/net"],
@@ -78,7 +81,8 @@ DOORS = {
     "lockd/paths": ["sizes"],
     "lockd/clients": ["clients", "client_connection", "daemon_event", "fair_share", "instances", "member_requests", "queries", "watchers"],
     "lockd": ["daemon"],
-    "lockd/agent": ["authority", "carrier", "link", "tls"],
+    "lockd/agent": ["authority", "carrier", "link", "tls", "tls_defaults"],
+    "lockd/admin": ["files", "operations", "psk_tls", "tunnels"],
     "lockd/shell": ["background", "client_server", "config", "config_table", "log/log", "ring/name_resolver",
                     "service_manager"],
     "tools/lockctl/ask": ["query", "barrier_text", "blocking", "cached", "columns", "evs_text", "happenings", "leader",
@@ -86,7 +90,8 @@ DOORS = {
                           "members", "reports", "showing", "status", "watch_json"],
     "tools/lockctl/hold": ["hold", "keeper_message"],
     "tools/lockctl/run": ["run", "acquire", "guard", "patience", "signals"],
-    "tools/lockctl/setup": ["agent", "import", "setup"],
+    "tools/lockctl/setup": ["agent", "cluster_file", "import", "local_node", "setup"],
+    "tools/lockctl/admin": ["agents", "invite", "join", "key_rotation", "recover"],
     "tools/lockctl/top": ["top"],
 }
 
@@ -118,7 +123,8 @@ FORBIDDEN_WORDS = {
 PURE_FOLDERS = ["base", "evs", "dlm", "barrier", "liblock/protocol", "liblock/client", "lockd/members", "lockd/record",
                 "lockd/state", "lockd/replica", "lockd/paths", "lockd/clients", "lockd"]
 PURE_NOUNS = ["evs/net/aead", "evs/net/lives", "evs/net/opener", "evs/net/record", "evs/net/repeater",
-              "evs/net/replay_window", "evs/net/sealer", "liblock/evs/evs_machine", "lockd/agent/link"]
+              "evs/net/replay_window", "evs/net/sealer", "liblock/evs/evs_machine", "lockd/agent/link",
+              "lockd/admin/operations", "lockd/admin/tunnels"]
 
 SOURCE = re.compile(r"\.(h|cc|c|cpp|hpp)$")
 INCLUDE = re.compile(r'^\s*#\s*include\s*(["<])([^">]+)[">]', re.M)

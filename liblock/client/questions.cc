@@ -43,6 +43,12 @@ bool can_be_asked(const protocol::NameMember& wish) {
          fits(wish.address, protocol::kTextBytesMax) &&
          fits(wish.second_address, protocol::kTextBytesMax);
 }
+bool can_be_asked(const protocol::ChangeBan& change) {
+  return protocol::within(change.agent.name, base::kAgentNameBytesMax);
+}
+bool can_be_asked(const protocol::AdminCall& call) {
+  return fits(call.data, protocol::kAdminBytesMax);
+}
 bool can_be_asked(const protocol::Watch& watch) {
   return fits(watch.lockspace, protocol::kLockspaceBytesMax) &&
          fits(watch.resource, protocol::kResourceBytesMax);
@@ -63,6 +69,11 @@ const base::Feature* feature_of(const protocol::Request& question) {
     return &base::feature::process_groups;
   }
   if (std::holds_alternative<protocol::HealthQuery>(question)) return &base::feature::link_health;
+  if (std::holds_alternative<protocol::ChangeBan>(question) ||
+      std::holds_alternative<protocol::BansQuery>(question)) {
+    return &base::feature::agent_bans;
+  }
+  if (std::holds_alternative<protocol::AdminCall>(question)) return &base::feature::tunnels;
   return nullptr;
 }
 
@@ -121,8 +132,7 @@ void Questions::send_all() {
     } else {
       on_answer(id, protocol::Refused{protocol::Refusal::version,
                                       "The lockd of this machine does not know " +
-                                          std::string(needed->name) +
-                                          ": install version 0.4.0 or a newer one."});
+                                          std::string(needed->name) + ": update it."});
     }
   }
 }

@@ -71,6 +71,9 @@ template <> constexpr std::uint8_t kType<EvsPosted> = 56;
 template <> constexpr std::uint8_t kType<Capabilities> = 57;
 template <> constexpr std::uint8_t kType<ConfirmHold> = 58;
 template <> constexpr std::uint8_t kType<HealthQuery> = 59;
+template <> constexpr std::uint8_t kType<ChangeBan> = 60;
+template <> constexpr std::uint8_t kType<BansQuery> = 61;
+template <> constexpr std::uint8_t kType<AdminCall> = 62;
 template <> constexpr std::uint8_t kType<Welcome> = 65;
 template <> constexpr std::uint8_t kType<Refused> = 66;
 template <> constexpr std::uint8_t kType<Reply> = 67;
@@ -121,6 +124,8 @@ template <> constexpr std::uint8_t kType<Keys> = 112;
 template <> constexpr std::uint8_t kType<Names> = 113;
 template <> constexpr std::uint8_t kType<Margin> = 114;
 template <> constexpr std::uint8_t kType<Health> = 115;
+template <> constexpr std::uint8_t kType<Bans> = 116;
+template <> constexpr std::uint8_t kType<AdminAnswer> = 117;
 
 // A message that has grown has a second type for its new form: a program that does not know the new
 // one takes the old one as it always was.
@@ -159,6 +164,7 @@ static_assert(base::AccessRule::kNameBytesMax == kResourceBytesMax);
 static_assert(64 + 2 * kTextBytesMax + base::kAccessRulesMax + base::kAccessRulesBytesMax <
               kRequestBytesMax);
 static_assert(64 + kAdviceBytesMax < kResponseBytesMax);
+static_assert(64 + kAdminBytesMax < kRequestBytesMax);
 static_assert(kListItemsMax * (64 + kLockspaceBytesMax + kResourceBytesMax + kCommandBytesMax) <
               kResponseBytesMax);
 static_assert(128 + kBarrierLostMax * 20 + kBarrierMembersMax * (22 + kBarrierValueBytesMax) <

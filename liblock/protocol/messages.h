@@ -25,6 +25,7 @@
 #include <string>
 #include <variant>
 
+#include "liblock/protocol/admin_messages.h"
 #include "liblock/protocol/barrier_messages.h"
 #include "liblock/protocol/evs_messages.h"
 #include "liblock/protocol/health_messages.h"
@@ -140,16 +141,15 @@ struct Capabilities {
   friend bool operator==(const Capabilities&, const Capabilities&) = default;
 };
 
-using Request =
-    std::variant<Hello, Acquire, Release, Cancel, Keepalive, Close, List, Show, StatusQuery,
-                 MembersQuery, EvsJoin, EvsLeave, EvsMulticast, EvsGroupsQuery, RingStatusQuery,
-                 RingLogQuery, WhyQuery, AcquireAll, Convert, DropOrphans, JoinLockspace,
-                 LeaveLockspace, DeadlockQuery, LockspacesQuery, Watch, BarrierCreate,
-                 BarrierChange, BarrierArrive, BarrierLeave, BarrierWithdraw, BarrierCancel,
-                 BarrierDelete, BarrierConfirm, BarrierMore, BarriersQuery, LastCallQuery,
-                 ClusterQuery, ChangeMember, MetersQuery, UnderRights, RulesQuery, EvsEnter,
-                 EvsExit, EvsFollow, EvsProcessesQuery, StopNode, ChangeKey, KeysQuery, NamesQuery,
-                 NameMember, EvsPosted, Capabilities, ConfirmHold, HealthQuery>;
+using Request = std::variant<
+    Hello, Acquire, Release, Cancel, Keepalive, Close, List, Show, StatusQuery, MembersQuery,
+    EvsJoin, EvsLeave, EvsMulticast, EvsGroupsQuery, RingStatusQuery, RingLogQuery, WhyQuery,
+    AcquireAll, Convert, DropOrphans, JoinLockspace, LeaveLockspace, DeadlockQuery, LockspacesQuery,
+    Watch, BarrierCreate, BarrierChange, BarrierArrive, BarrierLeave, BarrierWithdraw,
+    BarrierCancel, BarrierDelete, BarrierConfirm, BarrierMore, BarriersQuery, LastCallQuery,
+    ClusterQuery, ChangeMember, MetersQuery, UnderRights, RulesQuery, EvsEnter, EvsExit, EvsFollow,
+    EvsProcessesQuery, StopNode, ChangeKey, KeysQuery, NamesQuery, NameMember, EvsPosted,
+    Capabilities, ConfirmHold, HealthQuery, ChangeBan, BansQuery, AdminCall>;
 
 // ---- Daemon to client ----
 
@@ -257,6 +257,6 @@ using Response =
                  LockspaceWatched, ConfigurationWatched, QuorumWatched, BarrierOutcome,
                  BarriersPage, LastCall, ClusterView, ChangeAnswer, Meters, HoldSettled, Lent,
                  Rules, EvsDenied, EvsView, EvsSettled, EvsQuorum, EvsProcesses, NodeAnswer, Keys,
-                 Names, Margin, Health>;
+                 Names, Margin, Health, Bans, AdminAnswer>;
 
 }  // namespace liblock::protocol

@@ -17,6 +17,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/agents.h"
 #include "lockd/agent/pem_key.h"
 
 namespace lockd {
@@ -26,7 +27,6 @@ using std::chrono::days;
 using std::chrono::seconds;
 using std::chrono::sys_seconds;
 
-constexpr std::size_t kNameBytesMax = 64;
 constexpr std::size_t kSerialBytes = 16;
 constexpr std::size_t kPemBytesMax = 4096;  // Of what this file writes: a key, or a certificate.
 constexpr days kAuthorityLife{20 * 365 + 5};
@@ -85,11 +85,7 @@ class PemBuffer {
 
 // Also of what stands in a certificate. No such byte has a meaning in a distinguished name.
 bool is_plain(std::string_view name) {
-  const auto plain = [](char c) {
-    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '.' ||
-           c == '-' || c == '_';
-  };
-  return !name.empty() && name.size() <= kNameBytesMax && std::ranges::all_of(name, plain);
+  return base::is_agent_name(name);
 }
 
 constexpr const char* kPlainNames =
@@ -248,26 +244,46 @@ std::string certificate_in(const std::string& pem) {
   return pem.substr(begin, end + kEnd.size() - begin) + "\n";
 }
 
-// Generates a key, and signs a certificate for it.
-base::Result<Identity, std::string> new_identity(Signer& signer, const std::string& pem, Role role,
-                                                 const std::string& name, sys_seconds from,
-                                                 sys_seconds until) {
+base::Result<std::string, std::string> new_certificate(Signer& signer, Role role,
+                                                       const std::string& name,
+                                                       const std::string& public_key,
+                                                       sys_seconds from, sys_seconds until) {
   if (!is_plain(name)) return problem(std::string("the name ") + kPlainNames);
   Key key;
-  PemBuffer key_text;
   PemBuffer certificate;
-  int failed = generate_key(*key.get());
-  if (failed == 0) failed = mbedtls_pk_write_key_pem(key.get(), key_text.data(), key_text.size());
+  int failed = mbedtls_pk_parse_public_key(key.get(), as_pem(public_key), public_key.size() + 1);
   if (failed == 0) {
     failed = sign({distinguished(unit_of(role), name), distinguished(kAuthorityUnit, signer.name),
                    from, until},
                   *key.get(), signer.key, certificate);
   }
   if (failed != 0) return problem("no certificate could be made", failed);
-  return Identity{certificate.text(), key_text.text(), certificate_in(pem)};
+  return certificate.text();
+}
+
+// Generates a key, and lets `certify` sign its public part.
+template <typename Certify>
+base::Result<Identity, std::string> new_identity(const std::string& pem, const Certify& certify) {
+  const auto keys = generate_key_pair();
+  if (!keys) return base::error(keys.error());
+  const auto certificate = certify(keys->public_key);
+  if (!certificate) return base::error(certificate.error());
+  return Identity{*certificate, keys->private_key, certificate_in(pem)};
 }
 
 }  // namespace
+
+base::Result<KeyPair, std::string> generate_key_pair() {
+  Key key;
+  PemBuffer secret;
+  PemBuffer open;
+  int failed = start_mbedtls();
+  if (failed == 0) failed = generate_key(*key.get());
+  if (failed == 0) failed = mbedtls_pk_write_key_pem(key.get(), secret.data(), secret.size());
+  if (failed == 0) failed = mbedtls_pk_write_pubkey_pem(key.get(), open.data(), open.size());
+  if (failed != 0) return problem("no key could be generated", failed);
+  return KeyPair{secret.text(), open.text()};
+}
 
 base::Result<Subject, std::string> subject_of(const std::string& certificate) {
   Certificate read;
@@ -318,6 +334,18 @@ base::Result<Authority, std::string> Authority::read(const std::string& pem) {
 
 base::Result<Identity, std::string> Authority::issue(Role role, const std::string& name,
                                                      std::int64_t now, unsigned days) const {
+  return new_identity(pem_, [&](const std::string& public_key) {
+    return certify(role, name, public_key, now, days);
+  });
+}
+
+std::string Authority::certificate() const {
+  return certificate_in(pem_);
+}
+
+base::Result<std::string, std::string> Authority::certify(Role role, const std::string& name,
+                                                          const std::string& public_key,
+                                                          std::int64_t now, unsigned days) const {
   Signer signer;
   if (const auto done = read_signer(pem_, signer); !done) return base::error(done.error());
   const sys_seconds today{seconds(now)};
@@ -325,14 +353,17 @@ base::Result<Identity, std::string> Authority::issue(Role role, const std::strin
   if (today >= end)
     return problem("the certificate of the authority itself has expired; make a new authority");
   const sys_seconds until = std::min(end, today + std::chrono::days(days));
-  return new_identity(signer, pem_, role, name, today - std::chrono::days(1), until);
+  return new_certificate(signer, role, name, public_key, today - std::chrono::days(1), until);
 }
 
 base::Result<Identity, std::string> Authority::issue_for_node(const std::string& name) const {
   Signer signer;
   if (const auto done = read_signer(pem_, signer); !done) return base::error(done.error());
-  return new_identity(signer, pem_, Role::node, name, time_of(signer.certificate->valid_from),
-                      time_of(signer.certificate->valid_to));
+  return new_identity(pem_, [&](const std::string& public_key) {
+    return new_certificate(signer, Role::node, name, public_key,
+                           time_of(signer.certificate->valid_from),
+                           time_of(signer.certificate->valid_to));
+  });
 }
 
 base::Result<std::string, std::string> Authority::renew(const std::string& certificate,

@@ -34,6 +34,13 @@ struct Subject {
 // Of a certificate in DER or PEM. The error says what is wrong with it.
 base::Result<Subject, std::string> subject_of(const std::string& certificate);
 
+// Both keys are PEM.
+struct KeyPair {
+  std::string private_key;
+  std::string public_key;
+};
+base::Result<KeyPair, std::string> generate_key_pair();
+
 class Authority {
  public:
   // A new one, with a key that nobody else has.
@@ -44,10 +51,18 @@ class Authority {
 
   const std::string& pem() const { return pem_; }
 
+  // The public part of pem().
+  std::string certificate() const;
+
   // Signs a new key. Valid from a day before `now`, in seconds since 1970, for so many days, but
   // never longer than the authority's own certificate.
   base::Result<Identity, std::string> issue(Role role, const std::string& name, std::int64_t now,
                                             unsigned days) const;
+
+  // The same for a public key whose owner keeps the private one. Returns the certificate.
+  base::Result<std::string, std::string> certify(Role role, const std::string& name,
+                                                 const std::string& public_key, std::int64_t now,
+                                                 unsigned days) const;
 
   // Signs a new key for a node. It is valid whenever the authority is, whatever the clock says now.
   base::Result<Identity, std::string> issue_for_node(const std::string& name) const;

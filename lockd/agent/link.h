@@ -41,15 +41,18 @@ struct Claim {
 };
 
 // From this version on, an agent understands MemberAddresses and RenewedCertificate.
-constexpr std::uint16_t kLinkVersion = 2;
+constexpr std::uint16_t kLinkVersionOfRenewals = 2;
+constexpr std::uint16_t kLinkVersionOfGenerations = 3;
+constexpr std::uint16_t kLinkVersion = 3;
 
 // The first message of each end.
 struct LinkHello {
   std::uint16_t version = 1;
-  std::string program;     // Its version, for people.
-  base::NodeId node{};     // 0 for an agent.
-  base::Duration lease{};  // Of the node: how long its clients may rely on their locks.
-  bool serves = false;     // The node grants locks.
+  std::string program;           // Its version, for people.
+  base::NodeId node{};           // 0 for an agent.
+  base::Duration lease{};        // Of the node: how long its clients may rely on their locks.
+  bool serves = false;           // The node grants locks.
+  std::uint32_t generation = 0;  // How often the node's cluster has been recovered.
 
   friend bool operator==(const LinkHello&, const LinkHello&) = default;
 
@@ -62,6 +65,7 @@ struct LinkHello {
     io("node", v.node);
     io("lease", v.lease);
     io("serves", v.serves);
+    if (v.version >= kLinkVersionOfGenerations) io("generation", v.generation);
     io.skip();  // Later versions may say more.
   }
 };
@@ -157,7 +161,7 @@ class Link {
   void refuse(const std::string& why);
 
   // For a node that has let the agent in. An agent that is too old for them is sent nothing.
-  bool is_up_to_date() const { return other_version_ >= kLinkVersion; }
+  bool is_up_to_date() const { return other_version_ >= kLinkVersionOfRenewals; }
   void tell(const MemberAddresses& members);
   void tell(const RenewedCertificate& certificate);
 

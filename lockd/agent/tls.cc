@@ -15,6 +15,7 @@
 #include "evs/net/psa_lock.h"
 #include "lockd/agent/pem_key.h"
 #include "lockd/agent/session_tickets.h"
+#include "lockd/agent/tls_defaults.h"
 
 namespace lockd {
 
@@ -27,21 +28,6 @@ constexpr std::size_t kKeptSendBytes = std::size_t{256} * 1024;
 constexpr int kCiphers[] = {MBEDTLS_TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256,
                             MBEDTLS_TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384,
                             MBEDTLS_TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256, 0};
-
-// The longest curves would be chosen, and cost a node several times as much for each agent that
-// comes.
-void use_short_curves(mbedtls_ssl_config& config) {
-#if MBEDTLS_VERSION_MAJOR >= 3
-  static constexpr std::uint16_t kCurves[] = {MBEDTLS_SSL_IANA_TLS_GROUP_X25519,
-                                              MBEDTLS_SSL_IANA_TLS_GROUP_SECP256R1,
-                                              MBEDTLS_SSL_IANA_TLS_GROUP_NONE};
-  mbedtls_ssl_conf_groups(&config, kCurves);
-#else
-  static constexpr mbedtls_ecp_group_id kCurves[] = {MBEDTLS_ECP_DP_CURVE25519,
-                                                     MBEDTLS_ECP_DP_SECP256R1, MBEDTLS_ECP_DP_NONE};
-  mbedtls_ssl_conf_curves(&config, kCurves);
-#endif
-}
 
 std::string text_of_code(int code) {
   std::array<char, 160> text{};
@@ -147,24 +133,8 @@ base::Result<std::shared_ptr<const TlsIdentity>, std::string> TlsIdentity::creat
   made->subject_ = std::move(*subject);
 
   mbedtls_ssl_config& config = parts.config;
-  if (const int code = mbedtls_ssl_config_defaults(
-          &config, end == Role::node ? MBEDTLS_SSL_IS_SERVER : MBEDTLS_SSL_IS_CLIENT,
-          MBEDTLS_SSL_TRANSPORT_STREAM, MBEDTLS_SSL_PRESET_DEFAULT);
-      code != 0)
+  if (const int code = use_tls_defaults(config, end == Role::node, kCiphers); code != 0)
     return base::error(text_of_code(code));
-#if MBEDTLS_VERSION_NUMBER >= 0x03020000
-  // Links use TLS 1.2, as they do with mbedTLS 2.28. With TLS 1.3, an end whose certificate is
-  // refused cannot decrypt the alert that says so.
-  mbedtls_ssl_conf_min_tls_version(&config, MBEDTLS_SSL_VERSION_TLS1_2);
-  mbedtls_ssl_conf_max_tls_version(&config, MBEDTLS_SSL_VERSION_TLS1_2);
-#else
-  mbedtls_ssl_conf_min_version(&config, MBEDTLS_SSL_MAJOR_VERSION_3, MBEDTLS_SSL_MINOR_VERSION_3);
-#endif
-  mbedtls_ssl_conf_ciphersuites(&config, kCiphers);
-  use_short_curves(config);
-#if MBEDTLS_VERSION_MAJOR < 4
-  mbedtls_ssl_conf_rng(&config, draw_bytes, nullptr);
-#endif
   mbedtls_ssl_conf_authmode(&config, MBEDTLS_SSL_VERIFY_REQUIRED);
   mbedtls_ssl_conf_ca_chain(&config, &parts.authority, nullptr);
   if (const int code = mbedtls_ssl_conf_own_cert(&config, &parts.certificate, &parts.key);

@@ -119,6 +119,10 @@ void Clients::on(Instant now, ConnectionId id, const Request& request) {
     instance_clients_.on(now, id, request);
   } else if constexpr (requires { node_requests_.on(now, id, request); }) {
     node_requests_.on(now, id, request);
+  } else if constexpr (requires(const Peer& peer) { members_.answer(now, peer, request); }) {
+    connections_.send(now, id, members_.answer(now, connections_.find(id)->wire.peer(), request));
+  } else if constexpr (requires { members_.answer(request); }) {
+    connections_.send(now, id, members_.answer(request));
   } else if constexpr (requires(const Reader& reader) { queries_.answer(reader, request); }) {
     const Reader reader(access_, connections_.find(id)->wire.peer());
     connections_.send(now, id, queries_.answer(reader, request));
@@ -218,22 +222,6 @@ void Clients::on(Instant now, ConnectionId id, const protocol::LastCallQuery& qu
 
 void Clients::on(Instant now, ConnectionId id, const protocol::ClusterQuery& query) {
   connections_.send(now, id, members_.answer(now, query));
-}
-
-void Clients::on(Instant now, ConnectionId id, const protocol::ChangeMember& wish) {
-  connections_.send(now, id, members_.answer(now, connections_.find(id)->wire.peer(), wish));
-}
-
-void Clients::on(Instant now, ConnectionId id, const protocol::RulesQuery& query) {
-  connections_.send(now, id, members_.answer(query));
-}
-
-void Clients::on(Instant now, ConnectionId id, const protocol::NamesQuery& query) {
-  connections_.send(now, id, members_.answer(query));
-}
-
-void Clients::on(Instant now, ConnectionId id, const protocol::NameMember& wish) {
-  connections_.send(now, id, members_.answer(now, connections_.find(id)->wire.peer(), wish));
 }
 
 void Clients::on(Instant now, ConnectionId id, const protocol::StatusQuery& query) {

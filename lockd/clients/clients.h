@@ -113,10 +113,6 @@ class Clients {
   void on(Instant now, ConnectionId id, const liblock::protocol::LastCallQuery& query);
   void on(Instant now, ConnectionId id, const liblock::protocol::MetersQuery& query);
   void on(Instant now, ConnectionId id, const liblock::protocol::ClusterQuery& query);
-  void on(Instant now, ConnectionId id, const liblock::protocol::ChangeMember& wish);
-  void on(Instant now, ConnectionId id, const liblock::protocol::RulesQuery& query);
-  void on(Instant now, ConnectionId id, const liblock::protocol::NamesQuery& query);
-  void on(Instant now, ConnectionId id, const liblock::protocol::NameMember& wish);
 
   template <typename Outcome>
   void on(Instant now, const Outcome& outcome);

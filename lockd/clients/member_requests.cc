@@ -83,6 +83,37 @@ protocol::ChangeAnswer MemberRequests::answer(Instant now, const Peer& peer,
   return carry_out(now, peer, std::move(wish), request.query, request.only_try);
 }
 
+protocol::ChangeAnswer MemberRequests::answer(Instant now, const Peer& peer,
+                                              const protocol::ChangeBan& request) {
+  MemberWish wish;
+  wish.kind = request.banned ? MemberWish::Kind::ban : MemberWish::Kind::unban;
+  wish.name = request.agent.name;
+  if (request.from != 0) wish.from = request.from;
+  return carry_out(now, peer, std::move(wish), request.query, request.only_try);
+}
+
+protocol::AdminAnswer MemberRequests::answer(Instant now, const Peer& peer,
+                                             const protocol::AdminCall& call) const {
+  const auto refuse = [&](std::string why) {
+    return protocol::AdminAnswer{call.query, protocol::AdminOutcome::refused, std::move(why)};
+  };
+  if (!is_administrator(peer) || !config_.forward)
+    return refuse("only root and the user of lockd may do this, on a member");
+  const MemberSetPtr set = replica_.member_set();
+  if (set == nullptr || set->format < feature::tunnels.format)
+    return refuse("a node runs an older version; update all nodes first, and see lockctl members");
+  if (call.kind == protocol::AdminCallKind::exchange &&
+      !is_in(replica_.status(now).configuration.members, call.node)) {
+    return refuse("node " + base::to_string(call.node) +
+                  " is away; start it or remove it from the members, and run the command again");
+  }
+  return config_.forward(call, describe(peer));
+}
+
+std::string MemberRequests::describe(const Peer& peer) const {
+  return user_of(peer.uid) + " on node " + base::to_string(self_.node);
+}
+
 protocol::ChangeAnswer MemberRequests::carry_out(Instant now, const Peer& peer, MemberWish wish,
                                                  std::uint32_t query, bool only_try) {
   using Kind = MemberWish::Kind;
@@ -93,7 +124,7 @@ protocol::ChangeAnswer MemberRequests::carry_out(Instant now, const Peer& peer, 
     answer.text = text.substr(0, protocol::kAdviceBytesMax);
     return answer;
   };
-  if (peer.uid != 0 && peer.uid != config_.uid) {
+  if (!is_administrator(peer)) {
     return say(ChangeOutcome::refused, "only root and the user of lockd may change the members");
   }
   const MembersStatus members = replica_.members();
@@ -124,7 +155,7 @@ protocol::ChangeAnswer MemberRequests::carry_out(Instant now, const Peer& peer, 
     std::string why = what_keeps_out(now, replica_, wish.node);
     if (!why.empty()) return say(ChangeOutcome::refused, why);
   }
-  wish.by = user_of(peer.uid) + " on node " + base::to_string(self_.node);
+  wish.by = describe(peer);
   ChangePlan plan = plan_change(wish, membership, members.disks, members.done);
   const bool is_new = plan.outcome == ChangePlan::Outcome::possible;
   if (is_new) {
@@ -160,6 +191,11 @@ protocol::Rules MemberRequests::answer(const protocol::RulesQuery& query) const 
     rules.rules = set->settings.rules;
   }
   return rules;
+}
+
+protocol::Bans MemberRequests::answer(const protocol::BansQuery& query) const {
+  const MemberSetPtr set = replica_.member_set();
+  return {query.query, set ? set->settings.bans : std::vector<base::AgentBan>()};
 }
 
 protocol::Names MemberRequests::answer(const protocol::NamesQuery& query) const {

@@ -33,6 +33,11 @@ struct MemberRequestsConfig {
 
   // Where a node is reached, as this one has it.
   std::function<std::vector<std::string>(base::NodeId)> addresses_of;
+
+  // Takes a call that is permitted and can reach its node. The text says who has made it.
+  std::function<liblock::protocol::AdminAnswer(const liblock::protocol::AdminCall&,
+                                               const std::string&)>
+      forward;
 };
 
 class MemberRequests {
@@ -50,14 +55,21 @@ class MemberRequests {
                                          const liblock::protocol::ChangeMember& wish);
   liblock::protocol::ChangeAnswer answer(Instant now, const Peer& peer,
                                          const liblock::protocol::NameMember& wish);
+  liblock::protocol::ChangeAnswer answer(Instant now, const Peer& peer,
+                                         const liblock::protocol::ChangeBan& change);
+  liblock::protocol::AdminAnswer answer(Instant now, const Peer& peer,
+                                        const liblock::protocol::AdminCall& call) const;
 
   liblock::protocol::Rules answer(const liblock::protocol::RulesQuery& query) const;
   liblock::protocol::Names answer(const liblock::protocol::NamesQuery& query) const;
+  liblock::protocol::Bans answer(const liblock::protocol::BansQuery& query) const;
 
   liblock::protocol::ClusterView answer(Instant now,
                                         const liblock::protocol::ClusterQuery& query) const;
 
  private:
+  bool is_administrator(const Peer& peer) const { return peer.uid == 0 || peer.uid == config_.uid; }
+  std::string describe(const Peer& peer) const;
   liblock::protocol::ChangeAnswer carry_out(Instant now, const Peer& peer, MemberWish wish,
                                             std::uint32_t query, bool only_try);
   std::optional<liblock::protocol::ChangeAnswer> wrong_addresses(Instant now,

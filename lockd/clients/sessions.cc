@@ -52,6 +52,16 @@ std::size_t Sessions::per_user_max(std::uint32_t uid) const {
   return table == nullptr ? config_.sessions_per_user_max : table->sessions_per_user(uid);
 }
 
+// Others see where a program runs.
+std::string Sessions::text_of_session(const Peer& peer, const std::string& command) const {
+  std::string label = command.substr(0, kProgramBytesMax);
+  if (peer.is_local()) return label;
+  label.insert(0, base::kAgentSeparator);
+  const MemberSetPtr set = replica_.member_set();
+  if (set != nullptr && set->format >= feature::whole_labels.format) return peer.agent + label;
+  return (peer.agent.substr(0, kProgramBytesMax / 2) + label).substr(0, kProgramBytesMax);
+}
+
 void Sessions::open(Instant now, ConnectionId id, const protocol::Hello& hello) {
   Connection& connection = *connections_.find(id);
   const Peer& peer = connection.wire.peer();
@@ -62,11 +72,7 @@ void Sessions::open(Instant now, ConnectionId id, const protocol::Hello& hello) 
   command.gid = peer.gid;
   command.pid = peer.pid;
   command.groups = peer.groups;
-  // Others see where it runs.
-  command.program = peer.is_local()
-                        ? hello.command
-                        : peer.agent.substr(0, kProgramBytesMax / 2) + ": " + hello.command;
-  command.program.resize(std::min(command.program.size(), kProgramBytesMax));
+  command.program = text_of_session(peer, hello.command);
   connection.stage = stage::Opening{slots_.open(now, {id, std::move(command)})};
 }
 

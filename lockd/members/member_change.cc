@@ -148,7 +148,13 @@ ChangePlan add_node(const MemberWish& wish, const MemberSet& set, std::span<cons
 }
 
 ChangePlan remove(const MemberWish& wish, const MemberSet& set, std::span<const Disk> here) {
+  const bool remembers = set.format >= feature::former_members.format;
   if (set.find(wish.node) == nullptr) {
+    if (remembers && std::ranges::count(set.settings.former_members, wish.node) == 0) {
+      return refused(node_text(wish.node) +
+                     " is no member, and was not removed recently; check the id with lockctl "
+                     "members");
+    }
     return {Outcome::fulfilled, node_text(wish.node) + " is no member", {}};
   }
   if (set.members.size() == 1) {
@@ -157,6 +163,12 @@ ChangePlan remove(const MemberWish& wish, const MemberSet& set, std::span<const 
   }
   MemberSet next = successor_of(set);
   std::erase_if(next.members, [&](const Member& member) { return member.id == wish.node; });
+  if (remembers) {
+    std::vector<base::NodeId>& former = next.settings.former_members;
+    std::erase(former, wish.node);
+    if (former.size() == kFormerMembersMax) former.erase(former.begin());
+    former.push_back(wish.node);
+  }
   next.change = node_text(wish.node) + " was removed by " + wish.by;
   return if_possible(set, std::move(next), here, "without " + node_text(wish.node));
 }
@@ -254,6 +266,33 @@ ChangePlan set_rules(const MemberWish& wish, const MemberSet& set, std::span<con
   return plan;
 }
 
+ChangePlan change_ban(const MemberWish& wish, const MemberSet& set, std::span<const Disk> here) {
+  if (set.format < feature::agent_bans.format) {
+    return refused(
+        "a node runs an older version, which would ignore the ban; update all nodes, or use refuse "
+        "in the [agents] table of each");
+  }
+  if (!base::is_agent_name(wish.name))
+    return refused("the name of an agent has 1 to 64 letters, digits, '.', '-' and '_'");
+  const bool bans = wish.kind == MemberWish::Kind::ban;
+  const std::string agent = "agent " + wish.name;
+  const std::string state = agent + (bans ? " is banned" : " is not banned");
+  MemberSet next = successor_of(set);
+  std::vector<base::AgentBan>& list = next.settings.bans;
+  const bool was_banned = std::erase(list, base::AgentBan{wish.name}) > 0;
+  if (was_banned == bans) return {Outcome::fulfilled, state, {}};
+  if (bans) list.push_back({wish.name});
+  if (list.size() > base::kAgentBansMax || base::bytes_of(list) > base::kAgentBansBytesMax) {
+    return refused("a cluster has at most " + std::to_string(base::kAgentBansMax) + " bans, with " +
+                   std::to_string(base::kAgentBansBytesMax) +
+                   " bytes together; lift those of expired certificates first");
+  }
+  next.change = agent + (bans ? " was banned by " : " was unbanned by ") + wish.by;
+  ChangePlan plan = if_possible(set, std::move(next), here, "then");
+  if (plan.outcome == Outcome::possible) plan.text = "then " + state;
+  return plan;
+}
+
 ChangePlan set_addresses(const MemberWish& wish, const MemberSet& set, std::span<const Disk> here) {
   const Member* member = set.find(wish.node);
   if (member == nullptr) {
@@ -318,6 +357,10 @@ ChangePlan plan_change(const MemberWish& wish, const Membership& membership,
       break;
     case MemberWish::Kind::set_name:
       plan = set_name(wish, set, here);
+      break;
+    case MemberWish::Kind::ban:
+    case MemberWish::Kind::unban:
+      plan = change_ban(wish, set, here);
       break;
   }
   // What was wished for is no reason to complain.

@@ -23,7 +23,9 @@ struct MemberWish {
     set_addresses,
     set_sessions,
     set_rules,
-    set_name
+    set_name,
+    ban,
+    unban
   };
 
   Kind kind{};
@@ -32,7 +34,7 @@ struct MemberWish {
   bool witness = false;    // Of add.
   std::string address;     // Of add and set_addresses, as is the second one, which may be empty.
   std::string second_address;
-  std::string name;            // Of set_name and add, where it may be empty.
+  std::string name;            // Of set_name, ban and unban; and of add, where it may be empty.
   std::uint32_t sessions = 0;  // Of set_sessions: for each user and node; 0: the usual number.
   std::vector<base::AccessRule> rules;  // Of set_rules: all that there are to be.
   std::optional<std::uint32_t> from;  // The version that the person has seen; none: whatever it is.

@@ -63,9 +63,16 @@ void write_settings(base::ByteWriter& out, const ClusterSettings& settings, Form
   base::Buffer bytes;
   base::FieldWriter fields(bytes, base::Counts::one_byte);
   fields("sessions_per_user", settings.sessions_per_user);
-  const bool counted = !settings.rules.empty() || !settings.more.empty();
+  const bool has_lists =
+      format >= feature::agent_bans.format &&
+      (!settings.bans.empty() || !settings.former_members.empty() || !settings.more.empty());
+  const bool counted = !settings.rules.empty() || has_lists || !settings.more.empty();
   if (format >= kFormatOfSlots && counted) {
     fields.list("rules", settings.rules, base::kAccessRulesMax);
+  }
+  if (has_lists) {
+    fields.list("bans", settings.bans, base::kAgentBansMax);
+    fields.list("former_members", settings.former_members, kFormerMembersMax);
   }
   fields.bytes().bytes(settings.more);
   out.bytes16(bytes);
@@ -77,6 +84,10 @@ ClusterSettings read_settings(base::ByteReader& in, Format format) {
   fields("sessions_per_user", settings.sessions_per_user);
   if (format >= kFormatOfSlots && fields.bytes().left() > 0) {
     fields.list("rules", settings.rules, base::kAccessRulesMax);
+  }
+  if (format >= feature::agent_bans.format && fields.bytes().left() > 0) {
+    fields.list("bans", settings.bans, base::kAgentBansMax);
+    fields.list("former_members", settings.former_members, kFormerMembersMax);
   }
   const base::Bytes more = fields.bytes().rest();
   settings.more.assign(more.begin(), more.end());

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "base/access_rule.h"
+#include "base/agents.h"
 #include "base/bytes.h"
 #include "base/ids.h"
 #include "lockd/members/formats.h"
@@ -46,11 +47,17 @@ struct Member {
   friend bool operator==(const Member&, const Member&) = default;
 };
 
+constexpr std::size_t kFormerMembersMax = 32;
+
 // What holds for the whole cluster, and people may change.
 struct ClusterSettings {
   std::uint32_t sessions_per_user = 0;  // Of one user at one node; 0: the usual number.
   std::vector<base::AccessRule> rules;  // From kFormatOfSlots on; the first that fits decides.
   base::Buffer more;                    // What later versions add: kept as it came.
+
+  // Both are empty before feature::agent_bans.
+  std::vector<base::AgentBan> bans{};
+  std::vector<base::NodeId> former_members{};  // The last one was removed last.
 
   friend bool operator==(const ClusterSettings&, const ClusterSettings&) = default;
 };

@@ -103,6 +103,25 @@ class Electing {
     return set;
   }
 
+  // A survivor may have missed the last changes, so the newest set counts [safety rule 73].
+  MemberSet with_inheritance(MemberSet set) const {
+    MemberSetPtr newest;
+    for (const auto& [processor, told] : exchanges_) {
+      const MemberSetPtr& old = told.sets->wanted;
+      if (old != nullptr && (newest == nullptr || old->version > newest->version)) newest = old;
+    }
+    if (newest == nullptr || set.format < feature::inherited_settings.format) return set;
+    set.settings = newest->settings;
+    for (Member& member : set.members) {
+      const Member* before = newest->find(member.id);
+      if (before == nullptr) continue;
+      member.name = before->name;
+      member.placed = before->placed;
+      if (before->placed) member.addresses = before->addresses;
+    }
+    return set;
+  }
+
   // Safety rules 27 and 28: all, or nobody.
   bool found(bool unfinished) {
     basis_.by_all = true;
@@ -111,7 +130,7 @@ class Electing {
         return told.second.sets->role == RecordRole::amnesiac;
       };
       if (std::any_of(exchanges_.begin(), exchanges_.end(), joins)) return false;
-      basis_.set = std::make_shared<const MemberSet>(listed(false));
+      basis_.set = std::make_shared<const MemberSet>(with_inheritance(listed(false)));
       return true;
     }
     MemberSet again = *united_.set_before();

@@ -76,6 +76,10 @@ struct ReplicaConfig {
   // it hears the cluster that it should have joined [safety rule 27].
   bool founding_unconfirmed = false;
 
+  // The last set of a cluster that has lost its majority, if this node is among its survivors. The
+  // cluster that they found takes over its settings [safety rule 73].
+  MemberSetPtr inherited;
+
   // A digest of the table is compared after this many deliveries.
   std::uint64_t digest_interval = 1024;
 

@@ -71,6 +71,7 @@ SetsClaim Replica::Impl::sets_claim() const {
     claim.role = yielded_ ? RecordRole::removed : record->role;
     claim.set = record->set;
     claim.overruled = record->overruled;
+    if (record->last_active.number == 0 && !table_) claim.wanted = config_.inherited;
   }
   claim.holds_off = holds_off() || listens_first();
   if (table_) {

@@ -70,7 +70,8 @@ struct SetsClaim {
   // A founding, or the change to member sets, failed for want of somebody's disk: not now.
   bool holds_off = false;
 
-  // Of the table that it holds: the attempt of its label, and the set that is to be next.
+  // Of the table that it holds: the attempt of its label, and the set that is to be next. A founder
+  // has no table, and states ReplicaConfig::inherited as `wanted` instead.
   std::optional<Attempt> labelled;
   MemberSetPtr wanted;
 };

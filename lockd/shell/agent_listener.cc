@@ -1,5 +1,6 @@
 #include "lockd/shell/agent_listener.h"
 
+#include <strings.h>
 #include <sys/eventfd.h>
 #include <sys/socket.h>
 
@@ -14,6 +15,7 @@
 #include "base/check.h"
 #include "evs/net/address.h"
 #include "evs/net/close.h"
+#include "evs/net/psa_lock.h"
 #include "lockd/clients/fair_share.h"
 
 namespace lockd {
@@ -31,6 +33,7 @@ struct NodeCredentials {
 };
 
 base::Result<NodeCredentials, std::string> credentials_of(const Config& config) {
+  const auto lock = evs::net::lock_psa();
   const std::string& path = config.agents_authority;
   const auto pem = read_private_file(path);
   if (!pem) {
@@ -68,23 +71,33 @@ base::Result<liblock::Descriptor, std::string> listen_at(const std::string& text
 base::Result<std::unique_ptr<AgentListener>, std::string> AgentListener::open(
     uv_loop_t& loop, const Config& config, ClientServer::Listener& clients, Log& log,
     std::size_t links_max) {
+  std::unique_ptr<AgentListener> made(new AgentListener(loop, config, clients, log));
+  made->links_max_ = links_max;
+  if (const auto started = made->restart(config); !started) return base::error(started.error());
+  return made;
+}
+
+base::Result<void, std::string> AgentListener::restart(const Config& config) {
+  stop();
   auto credentials = credentials_of(config);
   if (!credentials) return base::error(credentials.error());
   auto listening = listen_at(config.agents_listen);
   if (!listening) return base::error(listening.error());
-  liblock::Descriptor stop(eventfd(0, EFD_CLOEXEC));
-  if (!stop) return base::error("cannot listen for agents: " + reason(errno));
-  std::unique_ptr<AgentListener> made(new AgentListener(loop, config, clients, log));
-  AgentListener& self = *made;
-  self.identity_ = credentials->identity;
-  self.links_max_ = links_max;
-  self.renewals_.emplace(loop, std::move(credentials->authority), log,
-                         std::bind_front(&AgentListener::hand_out, &self));
-  self.handshakes_.emplace(loop, std::move(*listening), std::move(stop), self.identity_,
-                           std::bind_front(&AgentListener::take, &self));
-  self.check_certificates();
-  log.info("agents are let in", {{"address", config.agents_listen}});
-  return made;
+  liblock::Descriptor stop_signal(eventfd(0, EFD_CLOEXEC));
+  if (!stop_signal) return base::error("cannot listen for agents: " + reason(errno));
+  identity_ = credentials->identity;
+  authority_ = credentials->authority.certificate();
+  renewals_.emplace(loop_, std::move(credentials->authority), log_,
+                    std::bind_front(&AgentListener::hand_out, this));
+  handshakes_.emplace(loop_, std::move(*listening), std::move(stop_signal), identity_,
+                      std::bind_front(&AgentListener::take, this));
+  uv_timer_start(
+      hourly_,
+      [](uv_timer_t* timer) { static_cast<AgentListener*>(timer->data)->check_certificates(); },
+      kHourMs, kHourMs);
+  check_certificates();
+  log_.info("agents are let in", {{"address", config.agents_listen}});
+  return {};
 }
 
 base::Result<void, std::string> AgentListener::check(const Config& config) {
@@ -98,25 +111,23 @@ AgentListener::AgentListener(uv_loop_t& loop, const Config& config, ClientServer
     : loop_(loop),
       listener_(clients),
       log_(log),
-      hello_{kLinkVersion, RINGLOCK_VERSION, config.self, config.lease, false},
+      hello_{kLinkVersion, RINGLOCK_VERSION, config.self, config.lease, false, config.generation},
       refused_names_(config.agents_refused),
       port_(base::parse_address(config.agents_listen).value_or(base::Address{}).port),
       hourly_(new uv_timer_t) {
   CHECK(uv_timer_init(&loop_, hourly_) == 0);
   hourly_->data = this;
-  uv_timer_start(
-      hourly_,
-      [](uv_timer_t* timer) { static_cast<AgentListener*>(timer->data)->check_certificates(); },
-      kHourMs, kHourMs);
 }
 
 AgentListener::~AgentListener() {
   stop_listening();
+  evs::net::close_and_delete(hourly_);
 }
 
 void AgentListener::stop_listening() {
   handshakes_.reset();
-  if (hourly_ != nullptr) evs::net::close_and_delete(std::exchange(hourly_, nullptr));
+  authority_.clear();
+  uv_timer_stop(hourly_);
 }
 
 void AgentListener::stop() {
@@ -154,6 +165,10 @@ void AgentListener::take(HandshakeThread::Report report) {
 std::string AgentListener::why_refused(const Subject& agent) const {
   if (refused_names_.contains(agent.name)) return "[agents] refuse has " + agent.name;
   if (refused_names_.contains(agent.serial)) return "[agents] refuse has " + agent.serial;
+  for (const base::AgentBan& ban : bans_) {
+    if (ban.name == agent.name || strcasecmp(ban.name.c_str(), agent.serial.c_str()) == 0)
+      return "it is banned; to admit it, run on a member: lockctl agents unban " + ban.name;
+  }
   return "";
 }
 
@@ -188,6 +203,7 @@ void AgentListener::on(Guest& guest, const LinkHello& hello) {
 }
 
 void AgentListener::set_members(const MemberSet& members, const AddressBook& book) {
+  if (std::exchange(bans_, members.settings.bans) != members.settings.bans) dismiss_refused();
   std::vector<std::string> addresses;
   for (const Member& member : members.members) {
     if (member.witness) continue;
@@ -229,6 +245,10 @@ void AgentListener::refuse(const std::set<std::string>& refused) {
     if (!refused.contains(name)) log_.info("an agent is no longer banned", {{"agent", name}});
   }
   refused_names_ = refused;
+  dismiss_refused();
+}
+
+void AgentListener::dismiss_refused() {
   for (auto& [carrier, guest] : guests_) {
     if (!guest->let_in || guest->carrier->link().over()) continue;
     const std::string why = why_refused(guest->carrier->peer());
@@ -282,11 +302,10 @@ void AgentListener::warn_of_end(const Subject& subject) {
          {"days", days},
          {"advice", "run \"lockctl setup agent " + subject.name + "\" on a member again"}});
   } else {
-    log_.warning("the authority of the agents ends soon",
-                 {{"days", days},
-                  {"advice",
-                   "make a new one: remove the file of [agents] authority on all nodes, "
-                   "and run \"lockctl setup agent\" for each agent again"}});
+    log_.warning(
+        "the authority of the agents ends soon",
+        {{"days", days},
+         {"advice", "run \"lockctl agents enable --new-authority\", and invite all agents again"}});
   }
 }
 

@@ -42,6 +42,12 @@ class AgentListener : private Carrier::Listener {
       uv_loop_t& loop, const Config& config, ClientServer::Listener& clients, Log& log,
       std::size_t links_max = kAgentsMax);
 
+  // Ends all links, and listens again at the same port with the authority of this configuration.
+  base::Result<void, std::string> restart(const Config& config);
+
+  // The certificate of the authority. It is empty while no new links are accepted.
+  const std::string& authority() const { return authority_; }
+
   // Whether open() would succeed; changes nothing.
   static base::Result<void, std::string> check(const Config& config);
 
@@ -61,7 +67,8 @@ class AgentListener : private Carrier::Listener {
   // Agents prefer a node that grants locks.
   void set_serves(bool serves);
 
-  // Tells the agents where the members are. They are assumed to use the same port as this node.
+  // Applies the bans, and tells the agents where the members are. Those are assumed to use the same
+  // port as this node.
   void set_members(const MemberSet& members, const AddressBook& book);
 
   // Who is in this list from now on: names and serial numbers of certificates.
@@ -106,6 +113,7 @@ class AgentListener : private Carrier::Listener {
   void on(Guest&, const RenewedCertificate&) {}
   std::string why_refused(const Subject& agent) const;
   std::string limit_reached(const Subject& agent) const;
+  void dismiss_refused();
   void check_certificates();
   void check_certificate(Guest& guest);
   void hand_out(const std::string& serial, const std::string& certificate);
@@ -117,6 +125,8 @@ class AgentListener : private Carrier::Listener {
   std::shared_ptr<const TlsIdentity> identity_;
   LinkHello hello_;
   std::set<std::string> refused_names_;
+  std::vector<base::AgentBan> bans_;
+  std::string authority_;
   std::size_t links_max_ = kAgentsMax;
   std::uint16_t port_ = 0;
   MemberAddresses members_;

@@ -16,6 +16,7 @@
 #include "base/os/secret_file.h"
 #include "evs/net/address.h"
 #include "evs/net/key_file.h"
+#include "lockd/shell/admin/node_secrets.h"
 #include "lockd/shell/config_table.h"
 #include "lockd/shell/disk/record_file.h"
 
@@ -159,6 +160,7 @@ class ConfigReader {
     if (id) config_.cluster = *id;
     if (!id && !uuid.empty())
       table.wrong("uuid", "is \"" + shown(uuid) + "\"; it has to be " + what);
+    config_.generation = static_cast<std::uint32_t>(table.number("generation", 0, 4294967295, 0));
     using evs::net::Cipher;
     config_.cipher =
         table.choice<std::optional<Cipher>>("cipher",
@@ -400,10 +402,12 @@ class ConfigReader {
 
   void read_agents(TableReader table) {
     const std::string what =
-        "\"none\", or an address of this machine with a TCP port, such as \"0.0.0.0:5600\"";
-    const std::string listen = table.text("listen", what, "none");
-    if (listen != "none") config_.agents_listen = listen;
-    if (listen != "none" && !listen.empty() && !evs::net::Address::parse(listen))
+        "\"auto\", \"none\", or an address of this machine with a TCP port, such as "
+        "\"0.0.0.0:5600\"";
+    const std::string listen = table.text("listen", what, "auto");
+    if (listen != "none" && listen != "auto") config_.agents_listen = listen;
+    config_.refuses_agents = listen == "none";
+    if (!config_.agents_listen.empty() && !evs::net::Address::parse(listen))
       table.wrong("listen", "is \"" + shown(listen) + "\"; it has to be " + what);
     config_.agents_authority = path(
         table, "authority", "the path of the authority's file, which \"lockctl setup agent\" makes",
@@ -474,6 +478,7 @@ class ConfigReader {
     if (!serves) {
       top.wrong("node", "entries are all witnesses; at least one node has to serve programs");
     }
+    config_.refuses_agents |= config_.own().witness;
     if (config_.own().witness && !config_.agents_listen.empty()) {
       top.wrong("agents",
                 "has a \"listen\", but this node is a witness, which serves no programs; "
@@ -588,7 +593,9 @@ base::Result<Config, std::string> load_config(const std::string& path) {
   if (!text) return base::error(text.error());
   const auto overrides = overrides_from_environment();
   if (!overrides) return base::error(overrides.error());
-  return parse_config(*text, path, *overrides);
+  auto config = parse_config(*text, path, *overrides);
+  if (config) use_stored_authority(*config);
+  return config;
 }
 
 std::vector<std::string> changed_keys(const Config& before, const Config& after) {

@@ -57,6 +57,7 @@ struct Config {
   // The same on every node of the cluster.
   std::string cluster_name;
   ClusterId cluster{};
+  std::uint32_t generation = 0;            // How often the cluster has been recovered.
   std::optional<evs::net::Cipher> cipher;  // None: the nodes choose, see evs::net::Offer.
   Profile profile = Profile::standard;
   std::optional<base::Address> multicast;  // None: a copy for each node.
@@ -108,6 +109,7 @@ struct Config {
   std::string agents_authority;
   std::set<std::string> agents_refused;
   std::size_t agent_clients_max = 0;
+  bool refuses_agents = false;  // The node is a witness, or its file says listen = "none".
 
   // Where lockspaces are shown as files (lockd/shell/dlm_tree.h); empty: nowhere.
   std::string dlm_tree;
@@ -128,7 +130,7 @@ struct Config {
 base::Result<Config, std::string> parse_config(std::string_view text, const std::string& source,
                                                const ConfigOverrides& overrides = {});
 
-// Reads the file, and applies the overrides of this process's environment.
+// Reads the file, and applies the overrides of this process's environment and the stored authority.
 base::Result<Config, std::string> load_config(const std::string& path);
 
 // Reads a file that holds a secret, if base/os/secret_file.h accepts its mode. The error says what

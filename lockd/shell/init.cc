@@ -149,6 +149,13 @@ base::Result<std::string, std::string> initialize(const std::string& state_dir,
   return "created " + path + " for node " + base::to_string(self);
 }
 
+bool is_initialized(const Config& config, bool joins) {
+  const auto store = RecordStore::examine(config.state_dir, config.cluster, config.self);
+  if (!store) return !joins && store.error().trouble == RecordFile::Trouble::in_use;
+  return store->loss() == RecordStore::Loss::none &&
+         store->record().role == (joins ? RecordRole::amnesiac : RecordRole::voter);
+}
+
 Legacy assumed_legacy(const Config& config) {
   return {first_ceiling(std::time(nullptr)), config.lease, true};
 }

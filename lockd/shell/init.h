@@ -32,6 +32,10 @@ base::Result<std::string, std::string> initialize(const std::string& state_dir,
                                                   const ClusterId& cluster, base::NodeId self,
                                                   RecordRole role, const Legacy& legacy = {});
 
+// Whether `lockd init` has nothing left to do. With `joins` that is so only for a record without a
+// vote, because a person who means to discard an old record must learn that it is still there.
+bool is_initialized(const Config& config, bool joins);
+
 // The legacy of a plain `lockd init`, which has to assume that there was an earlier cluster.
 Legacy assumed_legacy(const Config& config);
 

@@ -16,8 +16,10 @@
 #include <utility>
 #include <vector>
 
-#include "evs/net/key_file.h"
 #include "lockd/members/member_change.h"
+#include "lockd/shell/admin/members_file.h"
+#include "lockd/shell/admin/node_secrets.h"
+#include "lockd/shell/admin/recovery.h"
 #include "lockd/shell/block_cache.h"
 #include "lockd/shell/client_server.h"
 #include "lockd/shell/config.h"
@@ -43,6 +45,7 @@ struct Options {
   std::string print;
   std::string log_format;
   std::string evs_trace;
+  std::string recover;
   bool dev = false;
   bool auto_init = false;
   bool join = false;  // Also by its older name, --replace.
@@ -88,8 +91,10 @@ int check(const Options& options) {
   if (!found.errors.empty()) return EX_CONFIG;
   if (const std::string advice = lockd::advice_on_clock(lockd::clock_status()); !advice.empty())
     std::fprintf(stderr, "the clock is not synchronised; %s\n", advice.c_str());
-  std::printf("%s: good; node %s of %zu\n", config->source.c_str(),
-              base::to_string(config->self).c_str(), config->nodes.size());
+  const std::size_t members = lockd::count_members(*config);
+  std::printf("%s: good; node %s%s of %zu\n", config->source.c_str(),
+              base::to_string(config->self).c_str(),
+              base::value(config->self) > members ? ", one" : "", members);
   return EX_OK;
 }
 
@@ -117,7 +122,19 @@ std::string what_follows(const Config& config, bool join) {
          " as soon as all of them are there";
 }
 
+int recover(const Options& options) {
+  const auto old = load(options.recover, false);
+  const auto config = load(options.config, false);
+  if (!old || !config) return EX_CONFIG;
+  lockd::become_owner(*config);
+  const auto made = lockd::recover_record(*old, *config, options.above.value_or(0));
+  if (!made) return fail(EX_CANTCREAT, made.error());
+  std::printf("%s; %s\n", made->c_str(), what_follows(*config, false).c_str());
+  return EX_OK;
+}
+
 int initialize(const Options& options) {
+  if (!options.recover.empty()) return recover(options);
   const auto config = load(options.config, !options.join && !options.moved);
   if (!config) return EX_CONFIG;
   lockd::make_state_folder(*config);
@@ -127,6 +144,11 @@ int initialize(const Options& options) {
         lockd::RecordStore::accept_copy(config->state_dir, config->cluster, config->self);
     if (!moved) return fail(EX_CANTCREAT, moved.error());
     std::printf("%s\n", moved->c_str());
+    return EX_OK;
+  }
+  if (!options.above && !options.new_cluster && lockd::is_initialized(*config, options.join)) {
+    std::printf("%s exists already and was not touched; this node is initialized\n",
+                lockd::record_path(config->state_dir).c_str());
     return EX_OK;
   }
   lockd::Legacy legacy = options.fresh ? lockd::Legacy{} : lockd::assumed_legacy(*config);
@@ -305,7 +327,7 @@ int run(const Options& options) {
   signal(SIGHUP, SIG_IGN);
   prepare_process();
 
-  auto keys = evs::net::read_key_file(config->key_file);
+  auto keys = lockd::load_keys(*config);
   if (!keys) {
     log.error("not started", {{"cause", keys.error()}});
     return EX_CONFIG;
@@ -319,6 +341,7 @@ int run(const Options& options) {
     if (record.error().trouble == Trouble::unwritten) return EX_CANTCREAT;
     return record.error().trouble == Trouble::in_use ? EX_UNAVAILABLE : EX_CONFIG;
   }
+  lockd::finish_storing_keys(*config);
   if (!record->record().has_sets()) tell_of_votes(*config);
   if (const std::string advice = lockd::advice_on_state_folder(config->state_dir); !advice.empty())
     log.warning("the state folder is not safe", {{"advice", advice}});
@@ -453,6 +476,13 @@ int main(int argc, char** argv) {
                  "locks even if it hears that one. --fresh and --above imply this")
       ->excludes(join)
       ->excludes(moved);
+  init->add_option("--recover", options.recover,
+                   "Replace the record of the cluster with this old configuration, and inherit its "
+                   "settings. \"lockctl recover\" uses this")
+      ->type_name("FILE")
+      ->excludes(join)
+      ->excludes(moved)
+      ->excludes(fresh);
   moved->excludes(join)->excludes(fresh);
   app.footer(kFooter);
   try {

@@ -17,9 +17,10 @@
 #include "base/os/shared_memory.h"
 #include "evs/net/close.h"
 #include "evs/net/entropy.h"
-#include "evs/net/key_file.h"
 #include "lockd/members/member_change.h"
 #include "lockd/paths/sizes.h"
+#include "lockd/shell/admin/node_secrets.h"
+#include "lockd/shell/admin/recovery.h"
 #include "lockd/shell/cpu_quota.h"
 #include "lockd/shell/log/event_log.h"
 #include "lockd/shell/ring/ring_counters.h"
@@ -130,6 +131,9 @@ base::Result<void, std::string> Service::join(const Config& config, evs::net::Ke
 
 base::Result<void, std::string> Service::open(const Config& config, evs::net::Keyring keys) {
   config_ = config;
+  keys_ = keys;
+  administration_.emplace(loop_, static_cast<Administration::Node&>(*this), log_);
+  members_file_.emplace(loop_, config, log_);
   // Polling would use up the quota, and the kernel would then stop the daemon for a whole period.
   may_poll_ = config.busy_polling && !has_cpu_quota();
   if (config.busy_polling && !may_poll_) log_.info("busy polling is off because of a CPU quota");
@@ -152,6 +156,12 @@ base::Result<void, std::string> Service::open(const Config& config, evs::net::Ke
   };
   settings.members.broken_link = [this](base::NodeId node) { return member_->broken_link(node); };
   settings.members.addresses_of = [this](base::NodeId node) { return addresses_->book().of(node); };
+  settings.members.forward = std::bind_front(&Tunnels::answer, &administration_->tunnels());
+  if (record_.record().last_active.number == 0) {
+    const auto inherited = inherited_members(config);
+    if (!inherited) return base::error(inherited.error());
+    settings.replica.inherited = *inherited;
+  }
   settings.replica.program = RINGLOCK_VERSION;
   settings.replica.founding_unconfirmed = record_.is_founding_unconfirmed();
   settings.replica.name = config.own().name.empty() ? host_name() : config.own().name;
@@ -178,6 +188,8 @@ base::Result<void, std::string> Service::open(const Config& config, evs::net::Ke
   };
   settings.queries.more_counters = [this](auto& counters) {
     if (reload_failed_) counters.push_back({"reload_failed", 1});
+    if (const std::uint64_t malformed = administration_->tunnels().malformed(); malformed != 0)
+      counters.push_back({"admin_messages_malformed", malformed});
     if (agents_ != nullptr) agents_->add_counters(counters);
     add_counters(*member_, counters);
     counters.push_back({"record_writes_failed", writer_.failures()});
@@ -209,9 +221,7 @@ base::Result<void, std::string> Service::open(const Config& config, evs::net::Ke
   clients_ = std::move(*clients);
 
   if (!config.agents_listen.empty()) {
-    auto agents = AgentListener::open(loop_, config, *this, log_);
-    if (!agents) return base::error(agents.error());
-    agents_ = std::move(*agents);
+    if (auto admitted = admit_agents(config); !admitted) return admitted;
   }
 
   if (!config.dlm_tree.empty()) {
@@ -230,11 +240,37 @@ base::Result<void, std::string> Service::open(const Config& config, evs::net::Ke
   return {};
 }
 
+base::Result<void, std::string> Service::admit_agents(const Config& config) {
+  if (agents_ != nullptr) return agents_->restart(config);
+  auto agents = AgentListener::open(loop_, config, *this, log_);
+  if (!agents) return base::error(agents.error());
+  agents_ = std::move(*agents);
+  if (members_) agents_->set_members(*members_, addresses_->book());
+  return {};
+}
+
+base::Result<void, std::string> Service::admit_agents_as_stored() {
+  if (ended_ || stage_ == Stage::leaving)
+    return base::error(std::string("it is stopping; run the command again when it is back"));
+  Config config = config_;
+  use_stored_authority(config);
+  auto admitted = admit_agents(config);
+  if (admitted) config_ = std::move(config);
+  if (agents_ == nullptr) forget_stored_address(config_);
+  return admitted;
+}
+
 // ---- The ring ----
 
 void Service::on_event(Instant now, evs::Event&& event) {
   if (ended_) return;
   if (trace_ != nullptr) trace_->told(event);
+  if (auto* delivery = std::get_if<evs::Delivery>(&event);
+      delivery != nullptr && !delivery->payload.empty() &&
+      delivery->payload.back() == static_cast<std::byte>(PayloadKind::admin)) {
+    delivery->payload.pop_back();
+    return administration_->handle_delivery(now.boot, delivery->sender.node, delivery->payload);
+  }
   daemon_->handle_event(now, std::move(event));
 }
 
@@ -336,6 +372,7 @@ void Service::follow_members() {
               {{"version", members->version}, {"change", members->change}});
   }
   members_ = std::move(members);
+  members_file_->write(*members_, addresses_->book());
   if (agents_ != nullptr) agents_->set_members(*members_, addresses_->book());
 }
 
@@ -375,7 +412,7 @@ void Service::pump(Instant now) {
   daemon_->handle_evidence(
       now, node.state() == evs::NodeState::operational ? &node.evidence() : nullptr);
   bool any = false;
-  while (auto message = daemon_->poll_multicast(node.send_room())) {
+  while (auto message = poll_multicast(node.send_room())) {
     if (trace_ != nullptr) trace_->gave(message->service, message->payload);
     const auto queued = member_->queue(message->service, std::move(message->payload));
     // It had room, and it leaves only when this is over.
@@ -383,6 +420,14 @@ void Service::pump(Instant now) {
     any = true;
   }
   if (any) member_->send_queued();
+}
+
+// The tunnels go first, because a busy group would leave them no room.
+std::optional<Outgoing> Service::poll_multicast(std::size_t room) {
+  auto message = room == 0 ? std::nullopt : administration_->tunnels().poll_multicast(room - 1);
+  if (!message) return daemon_->poll_multicast(room);
+  message->push_back(static_cast<std::byte>(PayloadKind::admin));
+  return Outgoing{evs::Service::agreed, std::move(*message)};
 }
 
 void Service::shed_memory(Instant now) {
@@ -526,6 +571,8 @@ bool Service::reread_configuration() {
     log_.info("datagrams have another size", {{"datagram_bytes", config->datagram_bytes}});
   }
   if (agents_ != nullptr && members_) agents_->set_members(*members_, addresses_->book());
+  if (members_) members_file_->write(*members_, addresses_->book());
+  config_.agents_refused = config->agents_refused;
   if (agents_ != nullptr) agents_->refuse(config->agents_refused);
   if (!keys.empty())
     log_.warning("what else has changed takes effect at the next start", {{"keys", keys}});
@@ -538,21 +585,28 @@ std::optional<std::string> Service::wrong_address(base::NodeId node, const std::
   const NameResolver::Found found = addresses_->names().find(address);
   if (found.number.empty() && found.wrong.empty()) return std::nullopt;
   if (found.number.empty()) return found.wrong;
-  std::string wrong = addresses_->wrong_number(node, address, found.number);
+  std::string wrong =
+      addresses_->wrong_number(node, address, found.number, *daemon_->replica().member_set());
   if (!wrong.empty()) return wrong;
   const bool listens_there = node == config_.self && (link > 0 || config_.bind.empty());
   return listens_there ? member_->wrong_own_address(found.number, link)
                        : member_->wrong_address(found.number, link);
 }
 
+base::Result<void, std::string> Service::use_keys(evs::net::Keyring keys) {
+  keys.set_cluster(cluster_);
+  auto used = member_->use_keys(keys);
+  if (used) keys_ = std::move(keys);
+  return used;
+}
+
 bool Service::reread_keys() {
-  auto keys = evs::net::read_key_file(config_.key_file);
+  const auto keys = load_keys(config_);
   if (!keys) {
     log_.error("keys not reread", {{"cause", keys.error()}});
     return false;
   }
-  keys->set_cluster(cluster_);
-  if (const auto used = member_->use_keys(*keys); !used) {
+  if (const auto used = use_keys(*keys); !used) {
     log_.error("keys not reread", {{"cause", used.error()}});
     return false;
   }

@@ -14,6 +14,8 @@
 #include "evs/net/member.h"
 #include "lockd/daemon.h"
 #include "lockd/replica/clock_watch.h"
+#include "lockd/shell/admin/administration.h"
+#include "lockd/shell/admin/members_file.h"
 #include "lockd/shell/agent_listener.h"
 #include "lockd/shell/busy_polling.h"
 #include "lockd/shell/client_server.h"
@@ -34,7 +36,9 @@
 
 namespace lockd {
 
-class Service : private evs::net::Member::Listener, private ClientServer::Listener {
+class Service : private evs::net::Member::Listener,
+                private ClientServer::Listener,
+                private Administration::Node {
  public:
   // Binds everything and joins the ring; `loop`, `log`, `record` and `trace`, which may be null,
   // outlive the service. The error says what is wrong, and what to do.
@@ -92,6 +96,16 @@ class Service : private evs::net::Member::Listener, private ClientServer::Listen
   void on_hang_up(ConnectionId connection, HangUp how) override;
   void on_writable(ConnectionId connection) override;
 
+  // What lockctl changes from any node.
+  const Config& config() const override { return config_; }
+  const evs::net::Keyring& keys() const override { return keys_; }
+  base::Result<void, std::string> use_keys(evs::net::Keyring keys) override;
+  std::string authority() const override { return agents_ ? agents_->authority() : ""; }
+  base::Result<void, std::string> admit_agents_as_stored() override;
+  void on_admin_reply() override { unsettled_ = true; }
+
+  base::Result<void, std::string> admit_agents(const Config& config);
+  std::optional<Outgoing> poll_multicast(std::size_t room);
   void before_waiting();
   void follow_members();
   void poll_for_input();
@@ -132,10 +146,13 @@ class Service : private evs::net::Member::Listener, private ClientServer::Listen
   std::unique_ptr<ClientServer> clients_;
   std::unique_ptr<AgentListener> agents_;  // Null: none is let in.
   std::optional<DlmTree> tree_;
+  std::optional<Administration> administration_;
+  std::optional<MembersFile> members_file_;
   uv_prepare_t* prepare_ = nullptr;
   uv_timer_t* timer_ = nullptr;
 
-  Config config_;  // As at the start, but for the size of datagrams.
+  Config config_;  // As at the start, but for the size of datagrams and for agents.
+  evs::net::Keyring keys_;
   evs::net::ClusterId cluster_{};
   MemberSetPtr members_;  // As follow_members() saw them last.
   bool reload_failed_ = false;

@@ -9,7 +9,7 @@
 #include <utility>
 
 #include "base/check.h"
-#include "evs/net/key_file.h"
+#include "lockd/shell/admin/node_secrets.h"
 #include "lockd/shell/agent_listener.h"
 #include "lockd/shell/client_server.h"
 #include "lockd/shell/disk/record_store.h"
@@ -89,7 +89,7 @@ std::string advice_on_clock(int status) {
 
 StartCheck check_start(const Config& config) {
   StartCheck found;
-  const auto keys = evs::net::read_key_file(config.key_file);
+  const auto keys = load_keys(config);
   if (!keys) found.errors.push_back(keys.error());
   const auto record = RecordStore::examine(config.state_dir, config.cluster, config.self);
   if (!record) {

@@ -12,6 +12,7 @@
 #include <variant>
 #include <vector>
 
+#include "base/agents.h"
 #include "base/bytes.h"
 #include "base/ids.h"
 #include "dlm/lock.h"
@@ -32,7 +33,7 @@ constexpr std::size_t kGroupsMax = 256;
 
 // Uids from here on are those of agents, each of which speaks for a machine outside the ring; the
 // users of nodes are below.
-constexpr std::uint32_t kFirstUidOfAgents = std::uint32_t{1} << 31;
+using base::kFirstUidOfAgents;
 constexpr std::size_t kUsersOfAgent = 64;
 
 // Steps of a ring of waits that are told.
@@ -44,6 +45,10 @@ constexpr std::size_t kRightsPublishedMax = 128;
 
 // What is kept of a client's command line, for people who ask who holds a lock.
 constexpr std::size_t kProgramBytesMax = 64;
+
+// From feature::whole_labels on, the name of an agent comes on top of that.
+constexpr std::size_t kSessionTextBytesMax =
+    base::kAgentNameBytesMax + base::kAgentSeparator.size() + kProgramBytesMax;
 
 // Number of an OPEN within one incarnation of a daemon: 1, 2, 3, ... An OPEN that is not above the
 // highest applied one of its daemon does nothing, so that it never opens twice and never revives.
@@ -97,7 +102,7 @@ struct Open {
     io("uid", v.uid);
     io("gid", v.gid);
     io("pid", v.pid);
-    io.short_text("program", v.program, kProgramBytesMax);
+    io.short_text("program", v.program, kSessionTextBytesMax);
     if (io.grown()) io.long_list("groups", v.groups, kGroupsMax);
   }
 

@@ -164,7 +164,7 @@ Session read_session(base::ByteReader& in, const SessionLimits& limits, bool wit
   session.uid = in.u32();
   session.gid = in.u32();
   session.pid = in.u32();
-  session.program = base::text_of(in.bytes(in.count16(kProgramBytesMax)));
+  session.program = base::text_of(in.bytes(in.count16(kSessionTextBytesMax)));
   if (with_groups) session.groups.resize(in.count16(kGroupsMax));
   for (std::uint32_t& group : session.groups) group = in.u32();
   session.acknowledged = RequestId{in.u64()};

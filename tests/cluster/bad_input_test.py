@@ -131,7 +131,7 @@ def test_state_folders():
     with Node() as node:
         record = node.path("state/record")
         again = h.run(h.LOCKD, "init", "--config", node.config)
-        check(again.returncode == EX_CANTCREAT and "exists already" in again.stderr, f"init: {again.stderr}")
+        check(again.returncode == 0 and "exists already" in again.stdout, f"init: {again}")
         if os.geteuid() != 0:  # Permissions do not hold root back.
             os.chmod(record, 0o400)
             node.refused_by_check(record, "cannot be opened for writing", "Permission denied")

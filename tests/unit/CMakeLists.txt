@@ -69,6 +69,7 @@ ringlock_test(lockd_steps_test MUTABLE
 ringlock_test(lockd_members_test MUTABLE
   SOURCES
     lockd/clients/member_requests_test.cc
+    lockd/members/bans_test.cc
     lockd/members/parts_test.cc
     lockd/paths/sizes_test.cc
     lockd/replica/choice_by_sets_test.cc
@@ -91,6 +92,7 @@ ringlock_test(lockd_replica_test MUTABLE
   LINKS lockd_core)
 ringlock_test(lockd_shell_test
   SOURCES
+    lockd/admin/tunnels_test.cc
     lockd/agent_test.cc
     lockd/sent_before_test.cc
     lockd/shell/agents_test.cc

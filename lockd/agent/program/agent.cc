@@ -81,6 +81,7 @@ void Agent::use(const AgentConfig& config) {
 
 // Behind a gateway the members' own addresses are of no use, and must not delay the search.
 void Agent::use_nodes() {
+  seeker_.require_generation(state_.generation);
   if (state_.members_reachable) return seeker_.set_nodes(state_.members, config_.nodes);
   seeker_.set_nodes(config_.nodes, state_.members);
 }
@@ -109,6 +110,10 @@ void Agent::adopt(NodeFound found) {
   idle_since_.reset();
   renews_ = false;
   link_->carrier->hand_over(*this);
+  AgentState state = state_;
+  state.generation = link_->node.generation;
+  remember(state);
+  use_nodes();
   log_.info("linked to a node", {{"node", base::value(link_->node.node)},
                                  {"address", link_->address},
                                  {"grants_locks", link_->carrier->link().serves()},

@@ -168,6 +168,10 @@ void NodeSeeker::on_event(Carrier& carrier, const LinkEvent& event) {
   if (const auto* renewed = std::get_if<RenewedCertificate>(&event)) attempt.certificate = *renewed;
   const auto* hello = std::get_if<LinkHello>(&event);
   if (hello == nullptr) return;
+  if (hello->generation < generation_) {
+    return carrier.link().end(
+        "this node belongs to the cluster that \"lockctl recover\" has replaced; wipe the node");
+  }
   attempt.greeted = *hello;
   wait(base::Duration::zero(), false);
 }

@@ -54,6 +54,9 @@ class NodeSeeker : private Carrier::Listener {
   // Agents begin at different ones of the `preferred` nodes, by their names. The others come last.
   void set_nodes(std::vector<std::string> preferred, std::vector<std::string> others);
 
+  // Nodes of a lower generation belong to a cluster that has been replaced [safety rule 73].
+  void require_generation(std::uint32_t generation) { generation_ = generation; }
+
   // Begins with the node that was found last, or with the one behind it. With `serving_only` one
   // that grants no locks is no use.
   void seek(bool same_first, bool serving_only);
@@ -103,6 +106,7 @@ class NodeSeeker : private Carrier::Listener {
   bool same_first_ = true;       // A round begins with that node, or with the one after it.
   std::set<std::string> tried_;  // The numbers that this round has tried.
   base::Duration pause_ = kPauseMin;
+  std::uint32_t generation_ = 0;
   bool seeks_ = false;
   bool serving_only_ = false;
   bool late_ = false;  // When the timer fires.

@@ -1,37 +1,17 @@
 #include "lockd/agent/program/state_file.h"
 
-#include <fcntl.h>
 #include <toml++/toml.h>
-#include <unistd.h>
 
-#include <cerrno>
-#include <cstdio>
 #include <memory>
 #include <sstream>
 #include <utility>
 
 #include "base/address.h"
-#include "liblock/api/descriptor.h"
+#include "base/os/durable_file.h"
 #include "lockd/agent/link.h"
 #include "lockd/shell/config.h"
 
 namespace lockd {
-
-namespace {
-
-// Returns 0, or the errno.
-int replace_state_file(const std::string& path, const std::string& text) {
-  const std::string draft = path + ".new";
-  unlink(draft.c_str());
-  const liblock::Descriptor file(
-      open(draft.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
-  if (!file) return errno;
-  const ssize_t written = write(file.get(), text.data(), text.size());
-  if (written != std::ssize(text)) return written < 0 ? errno : ENOSPC;
-  return fsync(file.get()) == 0 && std::rename(draft.c_str(), path.c_str()) == 0 ? 0 : errno;
-}
-
-}  // namespace
 
 AgentState load_agent_state(const std::string& path, const std::string& serial) {
   AgentState state;
@@ -46,6 +26,7 @@ AgentState load_agent_state(const std::string& path, const std::string& serial) 
   }
   if (file["serial"].value_or(std::string()) != serial) return state;
   state.certificate = file["certificate"].value_or(std::string());
+  state.generation = file["generation"].value_or(std::uint32_t{0});
   state.members_reachable = file["members_reachable"].value_or(false);
   if (const toml::array* members = file["members"].as_array()) {
     for (const toml::node& member : *members) {
@@ -64,6 +45,7 @@ void AgentStateWriter::write(const std::string& path, const AgentState& state) {
   text << "# lockd-agent writes this file. Its configuration is elsewhere.\n"
        << toml::table{{"serial", state.serial},
                       {"members", members},
+                      {"generation", state.generation},
                       {"members_reachable", state.members_reachable},
                       {"certificate", state.certificate}}
        << "\n";
@@ -76,7 +58,7 @@ void AgentStateWriter::begin_next() {
   const Content content = *std::exchange(next_, std::nullopt);
   const auto failure = std::make_shared<int>(0);
   const auto replace = [content, failure] {
-    *failure = replace_state_file(content.path, content.text);
+    *failure = base::replace_private_file(content.path, base::bytes_of(content.text));
   };
   background_.run(replace, [this, failure, path = content.path] {
     if (*failure != 0) {

@@ -19,6 +19,7 @@ struct AgentState {
   std::vector<std::string> members;  // The addresses at which they admit agents.
   bool members_reachable = false;    // The agent has had a link at one of those addresses.
   std::string certificate;           // The renewed one in PEM, or empty.
+  std::uint32_t generation = 0;      // The highest one that a node has stated.
 
   friend bool operator==(const AgentState&, const AgentState&) = default;
 };

@@ -107,7 +107,7 @@ std::vector<NodeAddresses> RingAddresses::found(const std::vector<base::NodeId>&
 }
 
 std::string RingAddresses::wrong_number(base::NodeId node, const std::string& address,
-                                        const std::string& number) {
+                                        const std::string& number, const MemberSet& members) {
   if (isolated_) {
     return "this node runs with --dev, so it stays alone; use \"lockctl setup\" to create a "
            "cluster";
@@ -116,6 +116,7 @@ std::string RingAddresses::wrong_number(base::NodeId node, const std::string& ad
     if (std::string why = hidden(address, number); !why.empty()) return why;
   }
   for (const auto& [other, texts] : book_.all()) {
+    if (members.find(other) == nullptr) continue;  // The file may still list a removed node.
     for (const std::string& text : texts) {
       if (other == node || names_.find(text).number != number) continue;
       return "node " + base::to_string(other) + " has the address " + number +

@@ -43,8 +43,8 @@ class RingAddresses {
   std::vector<evs::net::NodeAddresses> of(const std::vector<base::NodeId>& nodes);
 
   // What is wrong with the number of an address that a node is to have; empty: nothing is known.
-  std::string wrong_number(base::NodeId node, const std::string& address,
-                           const std::string& number);
+  std::string wrong_number(base::NodeId node, const std::string& address, const std::string& number,
+                           const MemberSet& members);
 
  private:
   std::vector<evs::net::NodeAddresses> found(const std::vector<base::NodeId>& nodes);

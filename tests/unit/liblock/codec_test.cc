@@ -66,6 +66,9 @@ std::vector<Request> requests() {
       RingLogQuery{8, 99},
       WhyQuery{9, 3},
       HealthQuery{9},
+      ChangeBan{9, {"db7"}, false, 3, true},
+      BansQuery{9},
+      AdminCall{9, AdminCallKind::close, NodeId{2}, 7, 1, "data"},
       DeadlockQuery{10, 2},
       LastCallQuery{10, SessionId{7}},
       MetersQuery{10},
@@ -291,6 +294,8 @@ std::vector<Response> responses(bool full) {
       log,
       why,
       health,
+      Bans{9, {{"db7"}, {"db8"}}},
+      AdminAnswer{9, AdminOutcome::busy, "data"},
       outcome,
       barriers,
       detailed};

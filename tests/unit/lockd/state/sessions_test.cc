@@ -194,7 +194,7 @@ TEST_CASE("an image over the limits, or one that contradicts itself, is refused"
                 s.standing = Dead{};
               })).has_value());
   CHECK_FALSE(
-      table_of(image_with([](Session& s) { s.program = std::string(65, 'p'); })).has_value());
+      table_of(image_with([](Session& s) { s.program = std::string(131, 'p'); })).has_value());
   CHECK_FALSE(table_of(image_with([](Session& s) { s.id = SessionId{0}; })).has_value());
 }
 

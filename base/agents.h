@@ -1,0 +1,55 @@
+// What daemons and tools both know about agents: their names, their user ids, and bans.
+#pragma once
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <span>
+#include <string>
+#include <string_view>
+
+namespace base {
+
+constexpr std::size_t kAgentNameBytesMax = 64;
+
+// The serial number of a certificate has this form too.
+inline bool is_agent_name(std::string_view name) {
+  const auto is_allowed = [](char c) {
+    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '.' ||
+           c == '-' || c == '_';
+  };
+  return !name.empty() && name.size() <= kAgentNameBytesMax &&
+         std::ranges::all_of(name, is_allowed);
+}
+
+// All programs behind an agent are one user, with an id from here on.
+constexpr std::uint32_t kFirstUidOfAgents = std::uint32_t{1} << 31;
+
+// The text of a session behind an agent is the agent's name, this separator, and the label that the
+// program has given.
+constexpr std::string_view kAgentSeparator = ": ";
+
+inline std::string label_of_session(std::uint32_t uid, const std::string& text) {
+  const std::size_t at = uid < kFirstUidOfAgents ? std::string::npos : text.find(kAgentSeparator);
+  return at == std::string::npos ? text : text.substr(at + kAgentSeparator.size());
+}
+
+// Bans share a record with the members and the rules.
+constexpr std::size_t kAgentBansMax = 128;
+constexpr std::size_t kAgentBansBytesMax = 2048;
+
+struct AgentBan {
+  std::string name;  // The name of an agent, or the serial number of a certificate.
+
+  static void fields(auto& io, auto& v) { io.name("name", v.name, kAgentNameBytesMax); }
+
+  friend bool operator==(const AgentBan&, const AgentBan&) = default;
+};
+
+inline std::size_t bytes_of(std::span<const AgentBan> bans) {
+  std::size_t bytes = 0;
+  for (const AgentBan& ban : bans) bytes += 1 + ban.name.size();
+  return bytes;
+}
+
+}  // namespace base
