@@ -26,6 +26,7 @@ VALUE_BYTES_MAX = 64  # More of the text of a session is not kept.
 CHANGES_MAX = 1000
 END_SECONDS = 1.0
 LOOK_MS = 500
+FIRST_UID_OF_AGENTS = 1 << 31
 
 _GRANTED, _CONVERTED, _RELEASED, _RESYNC, _LOST = 0, 1, 5, 11, 12  # Kinds of events.
 _KINDS = 1 << _GRANTED | 1 << _CONVERTED | 1 << _RELEASED
@@ -89,6 +90,8 @@ class _Standing(typing.NamedTuple):
 def _standing(told: typing.Any, second: int) -> _Standing:
     """Of an event, or of a lock that is shown."""
     value = ctypes.string_at(told.command.data, told.command.len).decode(errors="backslashreplace")
+    if told.uid >= FIRST_UID_OF_AGENTS:  # The text begins with the name of the agent.
+        value = value.split(": ", 1)[-1]
     since = datetime.datetime.fromtimestamp(second, datetime.UTC) if second else None
     return _Standing(Leader(value, told.node, told.pid, told.token, since), (told.session, told.request))
 
@@ -99,8 +102,9 @@ def ask(session: Session, lockspace: bytes, name: bytes) -> _Standing | None:
 
     def note(item: typing.Any, _: object) -> int:
         lock = item.contents
-        # A node that keeps the right to the lock is nobody's leader, and has no process.
-        if lock.granted and lock.mode == library.EXCLUSIVE and lock.session and lock.pid:
+        # A node that caches the lock is no candidate. A program has no pid either if the daemon is in another PID namespace.
+        is_program = lock.pid or ctypes.string_at(lock.command.data, lock.command.len) not in (b"", b"lockd")
+        if lock.granted and lock.mode == library.EXCLUSIVE and lock.session and is_program:
             found.append(_standing(lock, lock.since)._replace(stale=bool(lock.stale)))
         return 0
 

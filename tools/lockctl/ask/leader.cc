@@ -2,15 +2,18 @@
 
 #include <algorithm>
 
+#include "base/agents.h"
 #include "tools/lockctl/ask/columns.h"
 #include "tools/lockctl/name.h"
 
 namespace tools::lockctl {
 namespace {
 
-// A node that keeps the right to a lock, and one of a table that was lost, have no process.
+// The session in which a node caches locks is no candidate, nor is one that has ended. A pid of 0
+// alone says nothing: the daemon may run in another PID namespace than the program.
 bool leads(const ShownLock& lock) {
-  return lock.granted && lock.mode == base::LockMode::ex && lock.pid != 0;
+  const bool is_program = lock.pid != 0 || (!lock.command.empty() && lock.command != "lockd");
+  return lock.granted && lock.mode == base::LockMode::ex && is_program;
 }
 
 // JSON has escapes of its own for control characters.
@@ -26,7 +29,8 @@ Json or_nothing(const Leadership& leadership, auto member) {
 }  // namespace
 
 void Succession::lead(const auto& lock, std::uint32_t since) {
-  now_.leader = Leader{lock.command, lock.node, lock.pid, lock.token, since};
+  now_.leader = Leader{base::label_of_session(lock.uid, lock.command), lock.node, lock.pid,
+                       lock.token, since};
   highest_ = std::max(highest_, lock.token);
   session_ = lock.session;
   request_ = lock.request;
