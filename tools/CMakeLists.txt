@@ -1,6 +1,9 @@
 # What lockctl and lockd-web share, and what can be tested without a daemon. One file a line, sorted.
 ringlock_library(lockctl_parts
   SOURCES
+    lockctl/admin/invitations.cc
+    lockctl/admin/join_token.cc
+    lockctl/admin_verbs.cc
     lockctl/ask/barrier_text.cc
     lockctl/ask/blocking.cc
     lockctl/ask/columns.cc
@@ -49,6 +52,7 @@ ringlock_library(lockctl_parts
     lockctl/setup/corosync_cluster.cc
     lockctl/setup/corosync_file.cc
     lockctl/setup/import.cc
+    lockctl/setup/local_node.cc
     lockctl/setup/setup.cc
     lockctl/setup/setup_verb.cc
     lockctl/top/screen.cc
@@ -61,6 +65,16 @@ target_compile_definitions(lockctl_parts PRIVATE RINGLOCK_VERSION="${PROJECT_VER
 # Linked with the static library, so that the program can be copied anywhere.
 ringlock_program(lockctl
   SOURCES
+    lockctl/admin/admission.cc
+    lockctl/admin/agents.cc
+    lockctl/admin/cluster_nodes.cc
+    lockctl/admin/invite.cc
+    lockctl/admin/join.cc
+    lockctl/admin/join_connection.cc
+    lockctl/admin/join_server.cc
+    lockctl/admin/key_rotation.cc
+    lockctl/admin/recover.cc
+    lockctl/admin/tunnel.cc
     lockctl/backup.cc
     lockctl/barrier.cc
     lockctl/complete.cc

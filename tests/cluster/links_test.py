@@ -205,6 +205,8 @@ def machine_moves(cluster, programs):
     """A node comes back with other addresses, which a member has been told."""
     cluster.end(3)
     wait_until(lambda: cluster.members(1)[0] == [1, 2], "node 3 is gone")
+    stays = cluster.answer(1, "members")["members"][2]["address"]
+    cluster.answer(1, "members", "set-addresses", "3", stays)  # The machine will have only one network.
     moved = f"{NETWORKS[1]}33:5500"
     done = cluster.lockctl(1, "members", "set-addresses", "3", moved)
     check(done.returncode == 0, f"{done}")

@@ -45,7 +45,13 @@ def test_alone():
         folder = os.path.join(parent, "node")
         made = setup("--alone", "--folder", folder)
         check(made.returncode == 0 and "run hello" in made.stdout, f"{made}")
-        again = setup("--alone", "--folder", folder)
+        before = read(folder, "lockd.toml")
+        again = setup("--alone", "--folder", folder, "--json")
+        check(json.loads(again.stdout)["changed"] is False and read(folder, "lockd.toml") == before, f"{again}")
+        init = [h.LOCKD, "init", "--config", os.path.join(folder, "lockd.toml")]
+        codes = [h.run(*init, *more).returncode for more in ([], ["--join"], ["--above", "7"])]
+        check(codes == [0, EX_CANNOT_CREATE, EX_CANNOT_CREATE], f"only the same init can be repeated: {codes}")
+        again = setup("--alone", "--name", "other", "--folder", folder)
         check(again.returncode == EX_CONFIG and "set up already" in again.stderr, f"nothing is overwritten: {again}")
         with Daemon(folder) as daemon:
             ready = daemon.lockctl("ready", "--wait", "1m")
@@ -173,6 +179,9 @@ def test_members_share_the_authority():
         for node in (second, third):
             check(read(node, "agents.pem") == read(first, "agents.pem") and mode(node, "agents.pem") == 0o600, "one authority")
             check(h.run(h.LOCKD, "--check-config", os.path.join(node, "lockd.toml")).returncode == 0, "lockd takes it")
+        check("already has" in agent("--from", os.path.join(first, "agents.pem"), "--folder", second), "it can be repeated")
+        os.remove(os.path.join(first, "agents.pem"))
+        agent("db8", "--folder", first, cwd=parent)
         again = agent("--from", os.path.join(first, "agents.pem"), "--folder", second, code=EX_CONFIG)
         check("--force" in again, f"it is not replaced by mistake: {again}")
 

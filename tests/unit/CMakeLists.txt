@@ -31,7 +31,7 @@ ringlock_test(tools_test
   SOURCES
     tools/ancestry_test.cc tools/answers_test.cc tools/barriers_test.cc tools/cached_test.cc tools/small_parts_test.cc tools/guard_test.cc
     tools/doctor_test.cc tools/health_test.cc tools/keeper_test.cc tools/lists_test.cc tools/web_test.cc
-    tools/options_test.cc tools/relay_test.cc tools/words_test.cc
+    tools/joining_test.cc tools/options_test.cc tools/relay_test.cc tools/words_test.cc
   LINKS lockctl_parts relay_parts web_parts base)
 ringlock_test(lockd_test MUTABLE
   SOURCES

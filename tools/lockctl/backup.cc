@@ -62,6 +62,11 @@ base::Result<Settings, Failure> read_settings(Query& query) {
         kUnavailable, "this node does not know the cluster's settings yet; run this on a member"});
   }
   Settings settings{status->cluster, std::move(rules->rules), {}, stored_session_limit(*status)};
+  if (members->cluster && members->cluster->format >= base::feature::agent_bans.format) {
+    auto bans = query.bans();
+    if (!bans) return base::error(bans.error());
+    settings.bans = std::move(*bans);
+  }
   if (!members->names) return settings;
   for (const protocol::NodeName& one : members->names->names)
     settings.names[value(one.node)] = one.name;
@@ -99,6 +104,13 @@ base::Result<MembersChanged, Failure> restore(Query& query, const RestoreOptions
   if (!result) return result;
   for (const ChangeMembersOptions& step : steps) {
     auto done = query.change(step, progress);
+    if (!done) return done;
+    result->version = done->version;
+    result->changed |= done->changed;
+  }
+  // An old export must not admit an agent that has been banned since, so no ban is lifted.
+  for (const base::AgentBan& ban : wanted->bans) {
+    auto done = query.change(BanOptions{ban.name}, progress);
     if (!done) return done;
     result->version = done->version;
     result->changed |= done->changed;

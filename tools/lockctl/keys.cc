@@ -78,9 +78,12 @@ template <typename Change>
 base::Result<KeyListing, Failure> change(const std::string& path, Change what) {
   auto file = read_keys(path);
   if (!file) return base::error(file.error());
+  const KeyListing before = listing_of(*file);
   if (const auto changed = what(file->keys); !changed) return base::error(changed.error());
   if (const auto replaced = replace(*file); !replaced) return base::error(replaced.error());
-  return listing_of(*file);
+  KeyListing after = listing_of(*file);
+  after.changed = after.ids != before.ids || after.in_use != before.in_use;
+  return after;
 }
 
 std::string no_such_key(std::uint16_t id) {

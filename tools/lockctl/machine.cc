@@ -13,6 +13,8 @@
 #include <fstream>
 #include <iterator>
 
+#include "base/check.h"
+#include "base/os/durable_file.h"
 #include "liblock/api/descriptor.h"
 #include "tools/lockctl/failure.h"
 
@@ -23,11 +25,6 @@ namespace fs = std::filesystem;
 
 constexpr std::uintmax_t kFileBytesMax = std::uintmax_t{1024} * 1024;
 constexpr std::size_t kSaidMax = std::size_t{64} * 1024;
-
-bool become(const Account& account) {
-  return initgroups(account.name.c_str(), account.gid) == 0 && setgid(account.gid) == 0 &&
-         setuid(account.uid) == 0;
-}
 
 std::string read_all(int fd) {
   std::string text;
@@ -47,20 +44,28 @@ bool write_whole(int fd, base::Bytes content) {
          fsync(fd) == 0;
 }
 
-// The folder too, so that the new name survives a power cut.
-void sync_folder(const std::string& path) {
-  const std::size_t slash = path.rfind('/');
-  const std::string folder = slash == path.npos ? "." : path.substr(0, slash + 1);
-  const liblock::Descriptor fd(open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-  if (fd) fsync(fd.get());
-}
-
 }  // namespace
 
 std::optional<Account> find_account(const std::string& name) {
   const passwd* entry = getpwnam(name.c_str());
   if (entry == nullptr) return std::nullopt;
   return Account{name, entry->pw_uid, entry->pw_gid};
+}
+
+bool become(const Account& account) {
+  return initgroups(account.name.c_str(), account.gid) == 0 && setgid(account.gid) == 0 &&
+         setuid(account.uid) == 0;
+}
+
+std::string random_bytes(std::size_t count) {
+  std::string bytes(count, '\0');
+  CHECK(getentropy(bytes.data(), count) == 0);
+  return bytes;
+}
+
+bool file_exists(const std::string& path) {
+  std::error_code ignored;
+  return fs::exists(fs::symlink_status(path, ignored));
 }
 
 base::Result<std::string, std::string> read_file(const std::string& path) {
@@ -94,7 +99,7 @@ int replace_file(const std::string& path, base::Bytes content, mode_t mode,
     unlink(fresh.c_str());
     return reason;
   }
-  sync_folder(path);
+  base::sync_folder_of(path);
   return 0;
 }
 

@@ -22,7 +22,16 @@ struct Account {
 // None: there is no such user.
 std::optional<Account> find_account(const std::string& name);
 
+// Makes this process that user, for good. Returns false if it may not.
+bool become(const Account& account);
+
+// At most 256, from the kernel.
+std::string random_bytes(std::size_t count);
+
 // ---- Files ----
+
+// A dangling link counts too.
+bool file_exists(const std::string& path);
 
 // At most 1 MiB. The error says what is wrong with the file.
 base::Result<std::string, std::string> read_file(const std::string& path);

@@ -9,6 +9,11 @@
 #include <utility>
 #include <variant>
 
+#include "tools/lockctl/admin/agents.h"
+#include "tools/lockctl/admin/invite.h"
+#include "tools/lockctl/admin/join.h"
+#include "tools/lockctl/admin/key_rotation.h"
+#include "tools/lockctl/admin/recover.h"
 #include "tools/lockctl/ask/barrier_text.h"
 #include "tools/lockctl/ask/blocking.h"
 #include "tools/lockctl/ask/doctor.h"
@@ -297,7 +302,23 @@ class Main {
   }
 
   int operator()(const AgentSetupOptions& verb) const { return tell(set_up_agent(verb)); }
-  int operator()(const SetupOptions& verb) const { return tell(set_up(verb)); }
+  int operator()(const SetupOptions& verb) const {
+    const auto report = set_up(verb);
+    return tell(report && verb.invite ? invite_founders(verb, *report) : report);
+  }
+  int operator()(const InviteOptions& verb) const { return tell(invite(verb)); }
+  int operator()(const JoinOptions& verb) const { return tell(join(verb)); }
+  int operator()(const RecoverOptions& verb) const { return tell(recover(verb)); }
+  int operator()(const EnableAgentsOptions& verb) const { return tell(enable_agents(verb)); }
+  int operator()(const BanOptions& verb) const { return change(verb); }
+  int operator()(const ListBansOptions&) const {
+    return ask([](Query& query) {
+      return query.bans().map([](const auto& bans) { return BanList{bans}; });
+    });
+  }
+  int operator()(const RotateKeyOptions&) const {
+    return ask([this](Query& query) { return rotate_key(query, progress()); });
+  }
   int operator()(const ImportOptions& verb) const {
     const auto report = import_corosync(verb);
     if (!report || options_.json || !verb.output.empty()) return tell(report);

@@ -42,23 +42,53 @@ protocol::NameMember named_wish_of(const ChangeMembersOptions& options) {
   return wish;
 }
 
+base::Result<protocol::ChangeAnswer, int> ask_for_change(lock_client* client,
+                                                         const ChangeMembersOptions& options) {
+  const lock_member_wish wish = wish_of(options);
+  lock_member_answer answer{};
+  const int error = lock_change_members(client, &wish, &answer);
+  if (error != 0) return base::error(error);
+  return protocol::ChangeAnswer{0, static_cast<protocol::ChangeOutcome>(answer.outcome),
+                                answer.version, std::string(answer.text.data, answer.text.len)};
+}
+
 }  // namespace
 
-base::Result<MembersChanged, Failure> Query::change(const ChangeMembersOptions& options,
+base::Result<MembersChanged, Failure> Query::change(ChangeMembersOptions options,
                                                     const Progress& progress) {
+  const bool keeps_one_address = options.change == ChangeMembersOptions::Change::set_addresses &&
+                                 options.second_address.empty();
+  if (!options.node_name.empty() || keeps_one_address) {
+    const auto list = members();
+    if (!list) return base::error(list.error());
+    const auto id =
+        options.node_name.empty() ? options.node : member_called(*list, options.node_name);
+    if (!id) return base::error(id.error());
+    options.node = *id;
+    const protocol::ClusterNode* node = find_node(*list, *id);
+    if (keeps_one_address && node != nullptr && !node->second_address.empty()) {
+      if (options.address != node->address && options.address != node->second_address) {
+        return base::error(
+            Failure{kBusy,
+                    "refused: the node would lose its second network. Name both "
+                    "addresses; or, to drop a network, name only the one that stays"});
+      }
+      progress("node " + std::to_string(*id) + " will have only one network");
+    }
+  }
   if (!options.name.empty()) {
     return carry_out(named_wish_of(options), options.from, options.wait, progress);
   }
-  lock_member_wish wish = wish_of(options);
-  const auto ask = [&](std::uint32_t from) -> base::Result<protocol::ChangeAnswer, int> {
-    wish.from = from;
-    lock_member_answer answer{};
-    const int error = lock_change_members(client_.get(), &wish, &answer);
-    if (error != 0) return base::error(error);
-    return protocol::ChangeAnswer{0, static_cast<protocol::ChangeOutcome>(answer.outcome),
-                                  answer.version, std::string(answer.text.data, answer.text.len)};
-  };
-  return await_change(options.from, options.wait, progress, ask);
+  return await_change(options.from, options.wait, progress, [&](std::uint32_t from) {
+    options.from = from;
+    return ask_for_change(client_.get(), options);
+  });
+}
+
+base::Result<protocol::ChangeAnswer, Failure> Query::propose(const ChangeMembersOptions& options) {
+  return ask_for_change(client_.get(), options).map_error([this](int error) {
+    return failure(error);
+  });
 }
 
 template <typename Request>
@@ -77,6 +107,12 @@ base::Result<MembersChanged, Failure> Query::carry_out(Request request, std::uin
     return answer;
   };
   return await_change(from, wait, progress, ask);
+}
+
+base::Result<MembersChanged, Failure> Query::change(const BanOptions& options,
+                                                    const Progress& progress) {
+  return carry_out(protocol::ChangeBan{0, {options.agent}, options.banned, 0, options.dry_run},
+                   options.from, options.wait, progress);
 }
 
 // The wish has all rules as they are to be: asked again, it means the same.

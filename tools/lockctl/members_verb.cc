@@ -8,10 +8,7 @@ namespace {
 constexpr const char* kFooter = R"(Without a verb it shows who the members are, and how they are.
 A second table shows the links of this node, as lockctl status does.
 
-To let a new machine in:
-  1. There: write lockd.toml with a [[node]] entry for itself and one for each member,
-     run "lockd init --join --config FILE", and start lockd.
-  2. On a member: lockctl members add ID ADDRESS
+To add a machine, or to replace its disk, use "lockctl invite". It runs add or replace for you.
 
 Locks and programs go on through every change. Root and the user of lockd may change members.
 
@@ -35,7 +32,9 @@ CLI::App* MembersVerb::add_change(const std::string& name, const std::string& he
 
 CLI::App* MembersVerb::add_change_of_node(const std::string& name, const std::string& help) {
   CLI::App* verb = add_change(name, help);
-  verb->add_option("ID", options_.node, "The node")->required()->check(CLI::Range(1u, 4294967295u));
+  verb->add_option("ID", node_, "The id of the node, or the name of a member")
+      ->required()
+      ->check(checked_node);
   return verb;
 }
 
@@ -85,7 +84,10 @@ std::optional<Verb> MembersVerb::options() const {
   if (!verb_->parsed()) return std::nullopt;
   ChangeMembersOptions options = options_;
   options.wait = duration_of(wait_).value_or(options.wait);
+  options.node = node_id_of(node_);
+  if (options.node == 0) options.node_name = node_;
   if (add_->parsed()) {
+    if (options.node == 0) throw CLI::ValidationError("ID", "a new node needs a number as its id");
     options.change = Change::add;
   } else if (remove_->parsed()) {
     options.change = Change::remove;

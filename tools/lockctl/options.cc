@@ -5,6 +5,7 @@
 #include <span>
 #include <utility>
 
+#include "tools/lockctl/admin_verbs.h"
 #include "tools/lockctl/ask/watch_json.h"
 #include "tools/lockctl/help.h"
 #include "tools/lockctl/shared_options.h"
@@ -32,7 +33,11 @@ constexpr const char* kExitCodes = R"(Exit codes:
    69 no daemon or no quorum; 64 usage, 77 permission, 78 configuration, 70 internal
   "lockctl run" ends with the command's own code, or with 126, 127 or 128+N like a shell.)";
 
-constexpr const char* kKeysFooter = R"(To change the key of a cluster while it runs:
+constexpr const char* kKeysFooter =
+    R"(To change the key of a running cluster, run "lockctl keys --rotate" on any member. All members must
+be there. If it is interrupted, run it again.
+
+If lockd cannot write its key file, as with a secret of a container, change the file yourself:
   1. lockctl keys FILE --add          on one node. Copy the file to the others.
   2. lockctl keys FILE --use ID       on every node. "lockctl keys" then shows who uses it.
   3. lockctl keys FILE --remove OLD   on every node, when nobody uses the old key any more.
@@ -71,7 +76,7 @@ constexpr const char* kRestoreFooter = R"(Example:
   lockctl restore settings.json
 
 It replaces the rules and the limit of sessions, and renames the members that the file lists. It adds
-and removes no members. It is safe to run again, also after a failure.
+the bans, but lifts none. It adds and removes no members. It is safe to run again, also after a failure.
 
 Exit codes: 75 refused, or not done in time; 78 the file is damaged, or from another cluster.
 69 no daemon; 64 usage, 77 permission, 70 internal.)";
@@ -100,6 +105,7 @@ class Parser {
     add_watch();
     evs_verbs_.add_to(app_);
     setup_verb_.add_to(app_);
+    admin_verbs_.add_to(app_);
     add_keygen();
     add_keys();
     for (CLI::App* verb : app_.get_subcommands([](CLI::App*) { return true; })) {
@@ -235,6 +241,7 @@ class Parser {
     add->needs(file)->excludes(use)->excludes(remove);
     use->needs(file)->excludes(remove);
     remove->needs(file);
+    keys_->add_flag("--rotate", rotate_key_, "Give all members a new key")->excludes(file);
   }
 
   CLI::Option* add_lockspace(CLI::App* verb) {
@@ -260,6 +267,18 @@ class Parser {
       options_.verb = std::move(*setup);
     } else if (auto other = setup_verb_.import_options()) {
       options_.verb = std::move(*other);
+    } else if (auto admin = admin_verbs_.options()) {
+      options_.verb = std::move(*admin);
+      // Otherwise the command would act on another node than the user has in mind.
+      const auto uses_folder = [](const auto& verb) {
+        return requires {
+          verb.folder;
+        };
+      };
+      if (!options_.socket.empty() && std::visit(uses_folder, options_.verb))
+        throw CLI::ValidationError("--socket", "this command needs --folder instead");
+    } else if (rotate_key_) {
+      options_.verb = RotateKeyOptions{};
     } else if (run_->parsed()) {
       options_.verb = run_verb_.options();
     } else if (barrier_->parsed()) {
@@ -339,6 +358,7 @@ class Parser {
   MembersVerb members_verb_;
   RulesVerb rules_verb_;
   SetupVerb setup_verb_;
+  AdminVerbs admin_verbs_;
   ListOptions list_options_;
   ShowOptions show_options_;
   StatusOptions status_options_;
@@ -350,6 +370,7 @@ class Parser {
   KeysOptions keys_options_;
   bool version_ = false;
   bool add_key_ = false;
+  bool rotate_key_ = false;
   unsigned use_key_ = 0;
   unsigned remove_key_ = 0;
 };

@@ -132,6 +132,7 @@ struct ChangeMembersOptions {
   };  // As lock_member_change, which has no set_name.
   Change change = Change::add;
   std::uint32_t node = 0;
+  std::string node_name;  // If this is not empty, it names the member instead.
   std::string address;
   std::string second_address;  // Empty: one link.
   std::string name;            // Of set_name, and of add, where it may be empty.
@@ -198,6 +199,7 @@ struct SetupOptions {
   std::uint32_t id = 0;  // 0: found by the addresses.
   std::string folder;    // Empty: those of the system.
   bool no_start = false;
+  bool invite = false;  // The other machines get tokens.
 };
 
 struct AgentSetupOptions {
@@ -228,6 +230,53 @@ struct RestoreOptions {
   bool other_cluster = false;
 };
 
+struct RotateKeyOptions {};
+
+// In these commands, an empty `folder` stands for /etc/lockd.
+
+struct InviteOptions {
+  std::string folder;
+  std::string agent;    // If this and the next are empty, a new node is invited.
+  std::string replace;  // The id or name of a member.
+  bool revoke = false;
+  std::uint32_t id = 0;  // 0 stands for the next one.
+  std::uint32_t votes = 1;
+  bool witness = false;
+  unsigned days = 730;
+  std::vector<std::string> nodes;
+  base::Duration valid_for = std::chrono::minutes(15);
+};
+
+struct JoinOptions {
+  std::string folder;
+  std::string token;
+  std::vector<std::string> addresses;
+  bool force = false;
+  bool no_start = false;
+};
+
+struct EnableAgentsOptions {
+  std::string folder;
+  unsigned port = 0;  // 0 stands for the port in use, or else the default.
+  bool new_authority = false;
+};
+
+struct RecoverOptions {
+  std::string folder;
+  std::vector<std::string> survivors;
+  std::uint64_t above = 0;
+};
+
+struct ListBansOptions {};
+
+struct BanOptions {
+  std::string agent;
+  bool banned = true;
+  std::uint32_t from = 0;
+  bool dry_run = false;
+  base::Duration wait = std::chrono::seconds(60);
+};
+
 using Verb =
     std::variant<RunOptions, LockOptions, ConvertOptions, UnlockOptions, HeldOptions,
                  BarrierOptions, LeaderOptions, ListOptions, ShowOptions, StatusOptions,
@@ -235,7 +284,8 @@ using Verb =
                  ChangeMembersOptions, RulesOptions, ChangeRulesOptions, WatchOptions,
                  EvsJoinOptions, EvsSendOptions, EvsMembersOptions, EvsGroupsOptions, KeygenOptions,
                  KeysOptions, SetupOptions, AgentSetupOptions, ImportOptions, TopOptions,
-                 DoctorOptions, ExportOptions, RestoreOptions>;
+                 DoctorOptions, ExportOptions, RestoreOptions, RotateKeyOptions, InviteOptions,
+                 JoinOptions, EnableAgentsOptions, RecoverOptions, ListBansOptions, BanOptions>;
 
 struct Options {
   std::string socket;

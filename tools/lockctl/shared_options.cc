@@ -1,5 +1,6 @@
 #include "tools/lockctl/shared_options.h"
 
+#include "base/ids.h"
 #include "tools/lockctl/duration.h"
 #include "tools/lockctl/name.h"
 
@@ -15,6 +16,17 @@ std::string checked_lockspace(const std::string& text) {
     return "the name of a lockspace has 1 to 64 readable bytes";
   }
   return {};
+}
+
+std::uint32_t node_id_of(const std::string& text) {
+  std::uint32_t id = 0;
+  return CLI::detail::lexical_cast(text, id) ? id : 0;
+}
+
+std::string checked_node(const std::string& text) {
+  const bool is_name =
+      base::is_node_name(text) && text.find_first_not_of("-0123456789") != text.npos;
+  return is_name || node_id_of(text) != 0 ? "" : "a node has an id from 1 to 4294967295, or a name";
 }
 
 std::string checked_duration(const std::string& text) {

@@ -15,6 +15,12 @@ namespace tools::lockctl {
 std::string checked_name(const std::string& text);
 std::string checked_lockspace(const std::string& text);
 
+// A node is given by its id or its name. A word that looks like a number must be an id.
+std::string checked_node(const std::string& text);
+
+// It is 0 if the text is not an id.
+std::uint32_t node_id_of(const std::string& text);
+
 std::string checked_duration(const std::string& text);
 
 // Of a text that was checked; none if it is empty, since no option was given then.

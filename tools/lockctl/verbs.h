@@ -35,6 +35,7 @@ class MembersVerb {
   CLI::App* set_sessions_ = nullptr;
   CLI::App* set_name_ = nullptr;
   ChangeMembersOptions options_;
+  std::string node_;
   std::string wait_;
 };
 

@@ -244,6 +244,9 @@ TEST_CASE("members are listed with what their cluster knows of them, and who ask
                     "192.0.2.5:5500", "", 0}};
   const std::string out = text_of(listing);
   CHECK(out.find("none (new disk)  0.2.0    now") != std::string::npos);
+  MemberList forming = listing;
+  forming.members.front().state = protocol::MemberState::member;
+  CHECK(text_of(forming).find("new disk") == std::string::npos);
   CHECK(out.find(" 198.51.100.2:5500 (link 2 is broken)\n") != std::string::npos);
   CHECK(out.find("asks to be let in: node 5 from 192.0.2.5:5500, version 0.1.9\n") !=
         std::string::npos);
@@ -368,6 +371,7 @@ TEST_CASE("a succession has each leader in turn, whenever it begins to look") {
 TEST_CASE("a node that keeps the right to a lock does not lead") {
   ShownLock house = holder(1, base::LockMode::ex);
   house.pid = 0;
+  house.command = "lockd";
   Succession succession;
   succession.take(showing({house}));
   CHECK_FALSE(succession.now().leader.has_value());

@@ -249,7 +249,7 @@ std::string completed(const std::string& kept, const std::string& typed,
 }  // namespace
 
 TEST_CASE("commands are offered with their help") {
-  CHECK(offered({"r"}) == Words{"run", "ready", "ring-log", "rules", "restore"});
+  CHECK(offered({"r"}) == Words{"run", "ready", "ring-log", "rules", "restore", "recover"});
   CHECK(cursor({"ru"}).words.front().help.starts_with("Run a command"));
   CHECK(offered({"members", "set-v"}) == Words{"set-votes"});
   CHECK(offered({"setup", "a"}) == Words{"agent"});

@@ -15,17 +15,19 @@ namespace {
 struct KnownMember : protocol::Member {
   std::optional<protocol::ClusterNode> known;
   std::optional<std::string> name;  // Empty: it has none.
+  bool is_disk_known = false;
 };
 
 std::vector<KnownMember> known_members(const MemberList& list) {
+  // While a ring forms, the daemon knows nobody's disk, not even its own.
+  const bool knows_disks =
+      list.cluster && std::ranges::any_of(list.cluster->nodes, &protocol::ClusterNode::has_disk);
   std::vector<KnownMember> members;
   for (const protocol::Member& member : list.members) {
     members.push_back({member, std::nullopt, std::nullopt});
     if (list.names) members.back().name = name_in(*list.names, member.node);
-    if (!list.cluster) continue;
-    const auto& nodes = list.cluster->nodes;
-    const auto found = std::ranges::find(nodes, member.node, &protocol::ClusterNode::node);
-    if (found != nodes.end()) members.back().known = *found;
+    if (const auto* known = find_node(list, value(member.node))) members.back().known = *known;
+    members.back().is_disk_known = knows_disks || member.state == protocol::MemberState::active;
   }
   return members;
 }
@@ -49,7 +51,7 @@ Cell votes(const KnownMember& member) {
   if (!member.known || !member.known->member) return {votes, member.votes};
   if (member.known->joining) return {votes + " (joining)", member.votes};
   const bool here = member.state != protocol::MemberState::absent;
-  const bool none = here && !member.known->has_disk && member.votes > 0;
+  const bool none = here && member.is_disk_known && !member.known->has_disk && member.votes > 0;
   return {none ? "none (new disk)" : votes, member.votes};
 }
 
@@ -137,6 +139,26 @@ std::vector<protocol::ClusterNode> strangers(const protocol::ClusterView& cluste
 std::string name_in(const protocol::Names& names, protocol::NodeId node) {
   const auto found = std::ranges::find(names.names, node, &protocol::NodeName::node);
   return found == names.names.end() ? std::string() : found->name;
+}
+
+const protocol::ClusterNode* find_node(const MemberList& list, std::uint32_t node) {
+  if (!list.cluster) return nullptr;
+  const auto& nodes = list.cluster->nodes;
+  const auto found = std::ranges::find(nodes, protocol::NodeId{node}, &protocol::ClusterNode::node);
+  return found == nodes.end() ? nullptr : &*found;
+}
+
+base::Result<std::uint32_t, Failure> member_called(const MemberList& list,
+                                                   const std::string& word) {
+  for (const protocol::Member& member : list.members) {
+    if (word == base::to_string(member.node)) return value(member.node);
+  }
+  for (const protocol::Member& member : list.members) {
+    if (list.names && base::is_same_node_name(word, name_in(*list.names, member.node)))
+      return value(member.node);
+  }
+  return base::error(
+      Failure{kBusy, "refused: no member is called " + printable(word) + "; see lockctl members"});
 }
 
 std::string text_of(const MemberList& list) {

@@ -5,7 +5,9 @@
 #include <string>
 #include <vector>
 
+#include "base/result.h"
 #include "liblock/protocol/messages.h"
+#include "tools/lockctl/failure.h"
 
 namespace tools::lockctl {
 
@@ -20,6 +22,12 @@ struct MemberList {
 
 // Empty: the node has none.
 std::string name_in(const protocol::Names& names, protocol::NodeId node);
+
+// Null if the cluster does not know the node.
+const protocol::ClusterNode* find_node(const MemberList& list, std::uint32_t node);
+
+// The id of the member that has this word as its id or as its name.
+base::Result<std::uint32_t, Failure> member_called(const MemberList& list, const std::string& word);
 
 std::string text_of(const MemberList& list);
 std::string json_of(const MemberList& list);

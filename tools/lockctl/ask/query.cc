@@ -291,6 +291,16 @@ base::Result<RuleList, Failure> Query::rules() {
   return RuleList{rules->version, std::move(rules->rules)};
 }
 
+base::Result<std::vector<base::AgentBan>, Failure> Query::bans() {
+  auto answer = ask<protocol::Bans>(protocol::BansQuery{});
+  if (!answer) return base::error(answer.error());
+  return std::move(answer->bans);
+}
+
+base::Result<protocol::AdminAnswer, Failure> Query::call(const protocol::AdminCall& call) {
+  return ask<protocol::AdminAnswer>(call);
+}
+
 std::vector<NarrowPath> Query::narrow_paths(const protocol::Status& status) {
   std::vector<NarrowPath> paths = narrow_paths_of(status.counters);
   if (paths.empty()) return paths;

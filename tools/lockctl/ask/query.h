@@ -65,16 +65,22 @@ class Query {
   // Asks the daemon until the change is done, refused, or the time to wait is over. `progress`
   // hears of what happens meanwhile, in words.
   using Progress = std::function<void(const std::string&)>;
-  base::Result<MembersChanged, Failure> change(const ChangeMembersOptions& options,
+  base::Result<MembersChanged, Failure> change(ChangeMembersOptions options,
                                                const Progress& progress);
   base::Result<MembersChanged, Failure> change(const ChangeRulesOptions& options,
                                                const Progress& progress);
+  base::Result<MembersChanged, Failure> change(const BanOptions& options, const Progress& progress);
+
+  // These ask once, and do not wait for the outcome.
+  base::Result<protocol::ChangeAnswer, Failure> propose(const ChangeMembersOptions& options);
+  base::Result<protocol::AdminAnswer, Failure> call(const protocol::AdminCall& call);
 
   // Replaces all rules. Of `terms` only the version, the dry run and the time to wait count.
   base::Result<MembersChanged, Failure> set_rules(std::vector<base::AccessRule> rules,
                                                   const ChangeRulesOptions& terms,
                                                   const Progress& progress);
   base::Result<RuleList, Failure> rules();
+  base::Result<std::vector<base::AgentBan>, Failure> bans();
   base::Result<KeyUse, Failure> key_use();
 
   // How long things take there. None: an older daemon.

@@ -46,8 +46,9 @@ std::string json_of(const MembersChanged& changed) {
 }
 
 std::string json_of(const KeyListing& listing) {
-  return line(
-      {{"key_file", text(listing.file)}, {"keys", listing.ids}, {"in_use", listing.in_use}});
+  Json json = {{"key_file", text(listing.file)}, {"keys", listing.ids}, {"in_use", listing.in_use}};
+  if (listing.changed) json["changed"] = *listing.changed;
+  return line(json);
 }
 
 std::string json_of(const Failure& failure) {

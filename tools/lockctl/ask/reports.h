@@ -4,6 +4,7 @@
 #include <sys/types.h>
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -36,6 +37,7 @@ struct KeyListing {
   std::string file;
   std::vector<std::uint16_t> ids;
   std::uint16_t in_use = 0;
+  std::optional<bool> changed{};  // It is there if a change was asked for.
 };
 
 std::string text_of(const MembersChanged& changed);

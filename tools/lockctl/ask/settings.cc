@@ -90,6 +90,12 @@ Settings import_settings(const Json& file) {
   }
   settings.sessions_per_user =
       import_number(file.at("sessions_per_user"), "sessions_per_user", kExportedSessionsMax);
+  if (!file.contains("banned_agents")) return settings;
+  for (const Json& name : import_list(file, "banned_agents")) {
+    settings.bans.push_back({name.get<std::string>()});
+    if (!base::is_agent_name(settings.bans.back().name))
+      throw std::invalid_argument(name.dump() + " cannot be the name of an agent");
+  }
   return settings;
 }
 
@@ -108,10 +114,13 @@ std::string file_of(const Settings& settings) {
   }
   Json names = Json::array();
   for (const auto& [node, name] : settings.names) names.push_back({{"node", node}, {"name", name}});
+  Json bans = Json::array();
+  for (const base::AgentBan& ban : settings.bans) bans.push_back(ban.name);
   const Json file = {{"ringlock_export", kExportVersion},
                      {"cluster", settings.cluster},
                      {"rules", rules},
                      {"names", names},
+                     {"banned_agents", bans},
                      {"sessions_per_user", settings.sessions_per_user}};
   return file.dump(2, ' ', false, Json::error_handler_t::replace) + "\n";
 }

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "base/access_rule.h"
+#include "base/agents.h"
 #include "base/result.h"
 
 namespace tools::lockctl {
@@ -16,6 +17,7 @@ struct Settings {
   std::vector<base::AccessRule> rules;
   std::map<std::uint32_t, std::string> names;  // By node.
   std::uint32_t sessions_per_user = 0;         // 0 stands for the default.
+  std::vector<base::AgentBan> bans{};
 
   friend bool operator==(const Settings&, const Settings&) = default;
 };

@@ -19,6 +19,7 @@
 #include "lockd/agent/authority.h"
 #include "tools/lockctl/machine.h"
 #include "tools/lockctl/setup/cluster_file.h"
+#include "tools/lockctl/setup/local_node.h"
 #include "tools/lockctl/setup/setup.h"
 
 namespace tools::lockctl {
@@ -42,11 +43,6 @@ std::string date_of(std::int64_t seconds) {
   gmtime_r(&time, &parts);
   std::array<char, 32> text{};
   return {text.data(), std::strftime(text.data(), text.size(), "%Y-%m-%d", &parts)};
-}
-
-bool is_there(const std::string& path) {
-  std::error_code ignored;
-  return fs::exists(fs::symlink_status(path, ignored));
 }
 
 bool is_local(const std::string& address) {
@@ -74,7 +70,7 @@ class Member {
   // A new certificate, and the file with it.
   base::Result<AgentReport, Failure> sign() {
     const std::string path = options_.file.empty() ? options_.name + ".agent.toml" : options_.file;
-    if (!options_.force && is_there(path))
+    if (!options_.force && file_exists(path))
       return refuse(kUsage, path + " is there; --force replaces it, --file names another one");
     if (Done read = read_config(); !read) return base::error(read.error());
     const auto authority = find_authority();
@@ -117,7 +113,13 @@ class Member {
   base::Result<AgentReport, Failure> take(const std::string& pem) {
     if (Done read = read_config(); !read) return base::error(read.error());
     const std::string path = authority_path();
-    if (!options_.force && is_there(path)) {
+    if (!agents_.listen.empty() && read_file(path).value_or("") == pem) {
+      report_.file = path;
+      report_.changed = false;
+      report_.said.emplace_back("this node already has this authority");
+      return report_;
+    }
+    if (!options_.force && file_exists(path)) {
       return refuse(kConfig, path +
                                  " is there. --force replaces it: agents with certificates of "
                                  "the old authority are then refused");
@@ -143,8 +145,12 @@ class Member {
     const auto nodes = nodes_in(*file);
     if (!nodes) return refuse(kConfig, config_ + ": " + nodes.error());
     text_ = std::move(*file);
-    nodes_ = *nodes;
+    nodes_ = current_nodes(folder_, *nodes);
     agents_ = agents_in(text_);
+    if (const auto node = LocalNode::read(options_.folder); node && !node->authority_file.empty()) {
+      agents_.listen = node->agents_listen;
+      agents_.authority = node->authority_file;
+    }
     return {};
   }
 
@@ -173,7 +179,7 @@ class Member {
   // The one of the cluster, or a new one that is written later.
   base::Result<lockd::Authority, Failure> find_authority() {
     const std::string path = authority_path();
-    report_.new_authority = !is_there(path);
+    report_.new_authority = !file_exists(path);
     if (report_.new_authority) {
       auto made = lockd::Authority::create(agents_.cluster);
       if (!made) return refuse(kConfig, made.error());
@@ -283,13 +289,13 @@ class Agent {
     report_.said.push_back("wrote " + config_ + " for the agent " + agent->name +
                            "; its certificate is valid until " + date_of(subject->expires));
     start();
-    say_next();
+    if (!options_.from.empty() || !report_.started) say_next();
     return report_;
   }
 
  private:
   Done write(const std::string& file, const AgentPart& agent) {
-    renewed_ = is_there(config_);
+    renewed_ = file_exists(config_);
     if (renewed_ && !options_.force) return renew(agent);
     const bool system = options_.folder.empty();
     const auto owner = system && geteuid() == 0 ? find_account(kDaemonUser) : std::nullopt;
@@ -310,6 +316,7 @@ class Agent {
                                  (before ? ": this machine is the agent " + before->name : "") +
                                  ". --force replaces it");
     }
+    report_.changed = renewed_agent_file(*old, agent) != *old;
     struct stat status {};
     if (stat(config_.c_str(), &status) != 0) return not_written(config_, errno);
     const int failed =
@@ -347,7 +354,8 @@ class Agent {
       said.push_back("  take the first lock: lockctl " + socket + "run hello -- echo it works");
       if (system) said.emplace_back("  let a user take locks: adduser USER lockd");
     }
-    said.push_back("  delete " + options_.from + ": it has a secret key");
+    if (!options_.from.empty())
+      said.push_back("  delete " + options_.from + ": it has a secret key");
   }
 
   const AgentSetupOptions& options_;
@@ -366,7 +374,7 @@ base::Result<AgentReport, Failure> set_up_agent(const AgentSetupOptions& options
   }
   const auto file = read_file(options.from);
   if (!file) return refuse(kUsage, file.error());
-  const bool member = is_there(folder_of(options) + "/lockd.toml");
+  const bool member = file_exists(folder_of(options) + "/lockd.toml");
   const auto authority = lockd::Authority::read(*file);
   if (authority && member) return Member(options).take(*file);
   if (authority) {
@@ -379,6 +387,11 @@ base::Result<AgentReport, Failure> set_up_agent(const AgentSetupOptions& options
                   "this machine is a node of a cluster; its programs use that, and need no agent");
   }
   return Agent(options).install(*file);
+}
+
+base::Result<AgentReport, Failure> install_agent(const AgentSetupOptions& options,
+                                                 const AgentPart& agent) {
+  return Agent(options).install(new_agent_file(agent));
 }
 
 std::string text_of(const AgentReport& report) {
@@ -395,6 +408,7 @@ std::string json_of(const AgentReport& report) {
   }
   json["new_authority"] = report.new_authority;
   json["started"] = report.started;
+  json["changed"] = report.changed;
   return json.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace) + "\n";
 }
 

@@ -10,6 +10,7 @@
 #include "base/result.h"
 #include "tools/lockctl/failure.h"
 #include "tools/lockctl/options.h"
+#include "tools/lockctl/setup/cluster_file.h"
 
 namespace tools::lockctl {
 
@@ -19,10 +20,15 @@ struct AgentReport {
   std::int64_t expires = 0;  // The certificate, in seconds since 1970.
   bool new_authority = false;
   bool started = false;
+  bool changed = true;
   std::vector<std::string> said;  // As of SetupReport.
 };
 
 base::Result<AgentReport, Failure> set_up_agent(const AgentSetupOptions& options);
+
+// Writes the configuration of this agent, and starts it.
+base::Result<AgentReport, Failure> install_agent(const AgentSetupOptions& options,
+                                                 const AgentPart& agent);
 
 std::string text_of(const AgentReport& report);
 std::string json_of(const AgentReport& report);

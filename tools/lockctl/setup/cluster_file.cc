@@ -8,6 +8,8 @@
 #include <string_view>
 #include <utility>
 
+#include "base/address.h"
+
 namespace tools::lockctl {
 namespace {
 
@@ -94,6 +96,20 @@ std::string wrong_at(const toml::parse_error& error) {
          std::string(error.description());
 }
 
+// The nodes come last, so that another entry can be appended.
+std::string rewritten(toml::table table, const std::vector<ClusterNode>& nodes) {
+  table.erase("node");
+  for (auto&& [key, value] : table) {
+    if (toml::table* inner = value.as_table()) inner->is_inline(false);
+  }
+  std::ostringstream text;
+  text << "# The configuration of lockd, written by lockctl. The manual page lockd.toml(5) has all "
+          "keys.\n"
+       << toml::toml_formatter(table, toml::format_flags::none) << "\n";
+  for (const ClusterNode& node : nodes) text << node_entry(node);
+  return text.str();
+}
+
 }  // namespace
 
 std::string with_port(const std::string& address) {
@@ -114,6 +130,7 @@ std::string node_entry(const ClusterNode& node) {
   if (!node.name.empty()) keys.emplace_back("name", toml_string(node.name));
   keys.emplace_back("addresses", list_of(node.addresses));
   if (node.votes != 1) keys.emplace_back("votes", std::to_string(node.votes));
+  if (node.witness) keys.emplace_back("witness", "true");
   return "\n[[node]]\n" + lines_of(keys);
 }
 
@@ -155,11 +172,58 @@ std::string adopted_file(const std::string& file, const OwnPart& own) {
   return with_keys(file, keys_of(own));
 }
 
+OwnPart own_part_in(const std::string& file) {
+  const toml::table table = toml::parse(file);
+  return {node_id_in(file), table["key_file"].value_or("key"),
+          table["state_dir"].value_or("/var/lib/lockd"),
+          table["socket"].value_or("/run/lockd/lockd.sock")};
+}
+
+ClusterIdentity identity_in(const std::string& file) {
+  const toml::table table = toml::parse(file);
+  ClusterIdentity cluster{table["cluster"]["name"].value_or(""),
+                          table["cluster"]["uuid"].value_or(""),
+                          table["cluster"]["generation"].value_or(std::uint32_t{0})};
+  for (char& c : cluster.uuid) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+  return cluster;
+}
+
+std::string with_nodes(const std::string& file, const std::vector<ClusterNode>& nodes) {
+  const auto is_same = [](const ClusterNode& a, const ClusterNode& b) {
+    return a.id == b.id && a.witness == b.witness && !a.addresses.empty() && !b.addresses.empty() &&
+           a.addresses.front() == b.addresses.front();
+  };
+  return std::ranges::is_permutation(*nodes_in(file), nodes, is_same)
+             ? file
+             : rewritten(toml::parse(file), nodes);
+}
+
+std::string with_cluster(const std::string& file, const ClusterIdentity& cluster,
+                         const std::vector<ClusterNode>& nodes) {
+  toml::table table = toml::parse(file);
+  if (toml::table* inner = table["cluster"].as_table()) {
+    inner->insert_or_assign("uuid", cluster.uuid);
+    inner->insert_or_assign("generation", cluster.generation);
+  }
+  return rewritten(std::move(table), nodes);
+}
+
+std::string without_machine_settings(const std::string& file) {
+  toml::table table = toml::parse(file);
+  const auto erase = [&](const char* name, const char* key) -> std::size_t {
+    toml::table* inner = table[name].as_table();
+    return inner == nullptr ? 0 : inner->erase(key);
+  };
+  const std::size_t erased =
+      erase("network", "bind") + erase("agents", "listen") + erase("agents", "authority");
+  return erased == 0 ? file : rewritten(std::move(table), *nodes_in(file));
+}
+
 AgentsPart agents_in(const std::string& file) {
   const toml::table table = toml::parse(file);
   const auto text = [](const auto& value) { return value.value_or(std::string()); };
   const std::string listen = text(table["agents"]["listen"]);
-  return {table.contains("agents"), listen == "none" ? "" : listen,
+  return {table.contains("agents"), listen == "none" || listen == "auto" ? "" : listen,
           text(table["agents"]["authority"]), text(table["cluster"]["name"]),
           text(table["key_file"])};
 }
@@ -170,6 +234,17 @@ std::string listen_for(const std::vector<ClusterNode>& nodes) {
     if (std::ranges::any_of(node.addresses, ipv6)) return std::string("[::]") + kAgentPort;
   }
   return std::string("0.0.0.0") + kAgentPort;
+}
+
+// Nodes on loopback addresses share a machine, so they cannot all listen on all addresses.
+std::string listen_like(const std::string& listen, const ClusterNode& node) {
+  const auto like = base::parse_address(listen);
+  const auto own = base::parse_address(node.addresses.front());
+  if (!like || !own) return listen;
+  const bool is_wildcard = like->host == "0.0.0.0" || like->host == "::";
+  if (is_wildcard && !own->host.starts_with("127.")) return listen;
+  const char* wildcard = listen.starts_with('[') ? "::" : "0.0.0.0";
+  return to_string(base::Address{own->is_name() ? wildcard : own->host, like->port});
 }
 
 std::string agents_entry(const std::string& listen, const std::string& authority) {

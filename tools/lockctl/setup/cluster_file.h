@@ -29,6 +29,12 @@ struct OwnPart {
   std::string socket;
 };
 
+struct ClusterIdentity {
+  std::string name;
+  std::string uuid;  // In lower case.
+  std::uint32_t generation = 0;
+};
+
 // An address as lockd wants it: with a port, which is 5500 if none is there.
 std::string with_port(const std::string& address);
 
@@ -52,6 +58,21 @@ std::string adopted_file(const std::string& file, const OwnPart& own);
 
 std::string node_entry(const ClusterNode& node);
 
+// The following functions need a file of which nodes_in() has read the nodes. Those that change it
+// drop its comments.
+
+OwnPart own_part_in(const std::string& file);
+ClusterIdentity identity_in(const std::string& file);
+
+// It returns the file as it is if that has these ids and first addresses.
+std::string with_nodes(const std::string& file, const std::vector<ClusterNode>& nodes);
+
+std::string with_cluster(const std::string& file, const ClusterIdentity& cluster,
+                         const std::vector<ClusterNode>& nodes);
+
+// Drops the addresses and paths that another machine cannot use, other than those of OwnPart.
+std::string without_machine_settings(const std::string& file);
+
 // ---- Agents: machines outside the ring ----
 
 // What a node's file says of them.
@@ -69,6 +90,9 @@ AgentsPart agents_in(const std::string& file);
 // Where nodes listen for agents if nobody says otherwise: on all addresses, which is the same text
 // on each node.
 std::string listen_for(const std::vector<ClusterNode>& nodes);
+
+// Where this node listens if another one listens at `listen`: also on all addresses, or on its own.
+std::string listen_like(const std::string& listen, const ClusterNode& node);
 
 // The table for a node's file. Without a path the authority is where lockd looks for it.
 std::string agents_entry(const std::string& listen, const std::string& authority);

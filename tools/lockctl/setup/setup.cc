@@ -20,10 +20,12 @@
 #include <sstream>
 #include <utility>
 
+#include "lockd/admin/files.h"
 #include "tools/lockctl/failure.h"
 #include "tools/lockctl/keys.h"
 #include "tools/lockctl/machine.h"
 #include "tools/lockctl/setup/cluster_file.h"
+#include "tools/lockctl/setup/local_node.h"
 
 namespace tools::lockctl {
 namespace {
@@ -37,23 +39,12 @@ using Wrote = base::Result<void, Failure>;
 
 // ---- This machine's addresses ----
 
-std::string number_of(const sockaddr* address) {
-  if (address == nullptr) return "";
-  const bool ipv6 = address->sa_family == AF_INET6;
-  if (!ipv6 && address->sa_family != AF_INET) return "";
-  std::array<char, NI_MAXHOST> text{};
-  const socklen_t size = ipv6 ? sizeof(sockaddr_in6) : sizeof(sockaddr_in);
-  if (getnameinfo(address, size, text.data(), text.size(), nullptr, 0, NI_NUMERICHOST) != 0)
-    return "";
-  return text.data();
-}
-
 std::set<std::string> own_numbers() {
   std::set<std::string> numbers;
   ifaddrs* all = nullptr;
   if (getifaddrs(&all) != 0) return numbers;
   for (const ifaddrs* one = all; one != nullptr; one = one->ifa_next)
-    numbers.insert(number_of(one->ifa_addr));
+    numbers.insert(numeric_host(one->ifa_addr));
   freeifaddrs(all);
   numbers.erase("");
   return numbers;
@@ -66,7 +57,7 @@ bool is_own(const std::string& address, const std::set<std::string>& numbers) {
   if (getaddrinfo(host_of(address).c_str(), nullptr, &hints, &found) != 0) return false;
   const std::unique_ptr<addrinfo, void (*)(addrinfo*)> all(found, freeaddrinfo);
   for (const addrinfo* one = found; one != nullptr; one = one->ai_next) {
-    const std::string number = number_of(one->ai_addr);
+    const std::string number = numeric_host(one->ai_addr);
     // All of 127/8 is this machine.
     if (numbers.contains(number) || number.starts_with("127.")) return true;
   }
@@ -75,14 +66,6 @@ bool is_own(const std::string& address, const std::set<std::string>& numbers) {
 
 // ---- What is to be written ----
 
-struct Plan {
-  std::string file;  // Of the configuration.
-  std::uint32_t self = 0;
-  std::vector<ClusterNode> nodes;
-  std::optional<std::string> key;        // That of another node; else the file is there, or made.
-  std::optional<std::string> authority;  // The other node's, if agents use the cluster.
-};
-
 // Empty if /proc is not there.
 std::string draw_uuid() {
   std::string uuid;
@@ -90,13 +73,8 @@ std::string draw_uuid() {
   return uuid;
 }
 
-OwnPart own_part(const SetupOptions& options, std::uint32_t id) {
-  if (!options.folder.empty()) return {id, "key", "state", "lockd.sock"};
-  return {id, "key", kStateFolder, "/run/lockd/lockd.sock"};
-}
-
-base::Result<Plan, Failure> plan_new_cluster(const SetupOptions& options) {
-  Plan plan;
+base::Result<NodePlan, Failure> plan_new_cluster(const SetupOptions& options) {
+  NodePlan plan;
   std::vector<std::string> addresses = options.addresses;
   // Nobody else has to reach it. Its address is changed when another node comes.
   if (options.alone) addresses = {"127.0.0.1"};
@@ -123,12 +101,12 @@ base::Result<Plan, Failure> plan_new_cluster(const SetupOptions& options) {
   return plan;
 }
 
-base::Result<Plan, Failure> plan_by_file(const SetupOptions& options) {
+base::Result<NodePlan, Failure> plan_by_file(const SetupOptions& options) {
   const auto file = read_file(options.config);
   if (!file) return refuse(kUsage, file.error());
   const auto nodes = nodes_in(*file);
   if (!nodes) return refuse(kConfig, options.config + ": " + nodes.error());
-  Plan plan{*file, options.id, *nodes, std::nullopt, std::nullopt};
+  NodePlan plan{*file, options.id, *nodes, std::nullopt, std::nullopt};
   if (plan.self == 0) {
     const auto self = find_self(*nodes);
     if (!self) return base::error(self.error());
@@ -138,22 +116,30 @@ base::Result<Plan, Failure> plan_by_file(const SetupOptions& options) {
   return plan;
 }
 
-base::Result<Plan, Failure> plan_like_another(const SetupOptions& options) {
+base::Result<NodePlan, Failure> plan_like_another(const SetupOptions& options) {
   constexpr const char* kWhat = "; --from names a copy of /etc/lockd";
   const auto file = read_file(options.from + "/lockd.toml");
   if (!file) return refuse(kUsage, file.error() + kWhat);
   const auto key = read_file(options.from + "/key");
   if (!key) return refuse(kUsage, key.error() + kWhat);
-  const auto nodes = nodes_in(*file);
+  auto nodes = nodes_in(*file);
   if (!nodes) return refuse(kConfig, options.from + "/lockd.toml: " + nodes.error());
-  Plan plan{*file, options.id, *nodes, *key, std::nullopt};
+  if (options.replace || !options.join.empty()) nodes = current_nodes(options.from, *nodes);
+  // The node may have been added before it is set up.
+  const auto listed = std::ranges::find_if(*nodes, [&](const ClusterNode& node) {
+    return !options.join.empty() && std::ranges::count(node.addresses, with_port(options.join)) > 0;
+  });
+  const bool is_listed = listed != nodes->end() && (options.id == 0 || options.id == listed->id);
+  NodePlan plan{with_nodes(*file, *nodes), options.id, *nodes, *key, std::nullopt};
   std::error_code ignored;
   if (const std::string path = options.from + kAuthorityFile; fs::exists(path, ignored)) {
     const auto authority = read_file(path);
     if (!authority) return refuse(kUsage, authority.error() + kWhat);
     plan.authority = *authority;
   }
-  if (!options.join.empty()) {
+  if (is_listed) {
+    plan.self = listed->id;
+  } else if (!options.join.empty()) {
     if (plan.self == 0) plan.self = std::ranges::max(*nodes, {}, &ClusterNode::id).id + 1;
     const ClusterNode own{plan.self, {with_port(options.join)}};
     plan.file += node_entry(own);
@@ -208,18 +194,6 @@ Wrote write_once(const std::string& path, const std::string& text, mode_t mode, 
   return {};
 }
 
-Wrote make_folder(const std::string& path, mode_t mode, const std::optional<Account>& owner) {
-  std::error_code code;
-  const bool fresh = fs::create_directories(path, code);
-  if (code) return not_written(path, code.value());
-  if (!fresh) return {};
-  if (chmod(path.c_str(), mode) != 0 ||
-      (owner && chown(path.c_str(), owner->uid, owner->gid) != 0)) {
-    return not_written(path, errno);
-  }
-  return {};
-}
-
 // One run of the verb.
 class Setup {
  public:
@@ -232,39 +206,84 @@ class Setup {
         lockd_(find_daemon("lockd")) {}
 
   base::Result<SetupReport, Failure> run() {
-    std::error_code ignored;
-    if (fs::exists(config_, ignored)) {
-      return refuse(kConfig, config_ +
-                                 " is there: this machine is set up already. \"lockctl status\" "
-                                 "shows how it is");
-    }
+    if (file_exists(config_)) return confirm();
     const auto plan = !options_.from.empty()     ? plan_like_another(options_)
                       : !options_.config.empty() ? plan_by_file(options_)
                                                  : plan_new_cluster(options_);
     if (!plan) return base::error(plan.error());
-    report_.config = config_;
-    report_.node = plan->self;
+    if (options_.invite) return install(*plan);
     if (const Wrote written = write(*plan); !written) return base::error(written.error());
     start();
     say_next(*plan);
     return report_;
   }
 
+  base::Result<SetupReport, Failure> install(const NodePlan& plan) {
+    if (const Wrote written = write(plan); !written) return base::error(written.error());
+    return start_or_advise();
+  }
+
+  SetupReport start_or_advise() {
+    start();
+    if (!report_.started) report_.said.push_back("Start the daemon with: " + start_command());
+    return report_;
+  }
+
  private:
+  // The same command succeeds a second time, and changes nothing.
+  base::Result<SetupReport, Failure> confirm() const {
+    const auto node = LocalNode::read(options_.folder);
+    if (node && is_as_asked(*node))
+      return SetupReport{config_, node->own.id, false, {"this machine is set up already"}, false};
+    return refuse(kConfig, config_ +
+                               " is there: this machine is set up already, in another way. See "
+                               "\"lockctl status\"; \"lockctl join --force\" replaces this node");
+  }
+
+  bool is_as_asked(const LocalNode& node) const {
+    if (options_.id != 0 && options_.id != node.own.id) return false;
+    // Whoever asks for a new record must not be told that there is one.
+    if (options_.replace || !file_exists(node.own.state_dir + "/record")) return false;
+    if (!options_.from.empty() || !options_.config.empty()) {
+      const auto other =
+          read_file(options_.from.empty() ? options_.config : options_.from + "/lockd.toml");
+      return other && nodes_in(*other) && identity_in(*other).uuid == node.cluster.uuid;
+    }
+    const auto is_listed = [](const std::string& address, const ClusterNode& listed) {
+      return listed.addresses == std::vector{with_port(address)};
+    };
+    const auto addresses =
+        options_.alone ? std::vector<std::string>{"127.0.0.1"} : options_.addresses;
+    const std::vector<ClusterNode> nodes = *nodes_in(node.text);
+    return node.cluster.name == options_.name &&
+           std::equal(addresses.begin(), addresses.end(), nodes.begin(), nodes.end(), is_listed);
+  }
+
   // The configuration gets its name last: so a set-up that failed can be done again.
-  Wrote write(const Plan& plan) {
+  Wrote write(const NodePlan& plan) {
+    report_.config = config_;
+    report_.node = plan.self;
+    const std::string record = fs::path(folder_) / own_part_in(plan.file).state_dir;
     Written written;
     if (Wrote made = make_folder(folder_, 0755, std::nullopt); !made) return made;
     if (Wrote made = write_key_file(plan, written); !made) return made;
     if (Wrote made = write_authority(plan, written); !made) return made;
     if (options_.folder.empty()) {
-      if (Wrote made = make_folder(kStateFolder, 0700, account_); !made) return made;
+      if (Wrote made = make_folder(record, 0700, account_); !made) return made;
+      // A new disk may be mounted there.
+      if (Wrote made = give_to_daemon(record); !made) return made;
       // systemd makes it anew at each start.
       if (Wrote made = make_folder("/run/lockd", 0755, account_); !made) return made;
     }
     const std::string fresh = config_ + ".new";
     fs::remove(fresh);
     if (Wrote made = write_once(fresh, plan.file, 0644, written); !made) return made;
+    if (file_exists(record + "/record")) {
+      return refuse(kCannotCreate, "record " + record +
+                                       "/record exists already; if the node that it "
+                                       "belongs to is gone for good, delete " +
+                                       record + "/record*");
+    }
     std::vector<std::string> words = {lockd_, "init", "--config", fresh};
     if (joins()) words.emplace_back("--join");
     const Ended ended = run_program(words, account_);
@@ -272,11 +291,11 @@ class Setup {
       return refuse(kCannotCreate, "there is no program lockd; install it first");
     const std::string told = with_name(ended.said, fresh);
     if (ended.exit_code != 0) return refuse(ended.exit_code, told);
-    const std::string record = options_.folder.empty() ? kStateFolder : folder_ + "/state";
     written.add_folder(record);
     written.add(record + "/record.unconfirmed");
     written.add(record + "/record2");
     written.add(record + "/record");
+    if (Wrote made = write_daemon_files(plan, record, written); !made) return made;
     const Ended checked = run_program({lockd_, "--check-config", fresh}, account_);
     if (checked.exit_code != 0) return refuse(checked.exit_code, with_name(checked.said, fresh));
     if (link(fresh.c_str(), config_.c_str()) != 0) return not_written(config_, errno);
@@ -298,7 +317,7 @@ class Setup {
     return text;
   }
 
-  Wrote write_key_file(const Plan& plan, Written& written) {
+  Wrote write_key_file(const NodePlan& plan, Written& written) {
     const std::string path = folder_ + "/key";
     std::error_code ignored;
     if (plan.key) {
@@ -310,11 +329,25 @@ class Setup {
     return give_to_daemon(path);
   }
 
-  Wrote write_authority(const Plan& plan, Written& written) {
+  Wrote write_authority(const NodePlan& plan, Written& written) {
     if (!plan.authority) return {};
     const std::string path = folder_ + kAuthorityFile;
     if (Wrote made = write_once(path, *plan.authority, 0600, written); !made) return made;
     return give_to_daemon(path);
+  }
+
+  // The daemon keeps these files current from now on.
+  Wrote write_daemon_files(const NodePlan& plan, const std::string& state_dir, Written& written) {
+    const auto write = [&](const std::string& path, const std::string& text, mode_t mode) {
+      unlink(path.c_str());
+      written.add(path);
+      const int failed = write_new(path, base::bytes_of(text), mode, account_);
+      return failed == 0 ? Wrote() : not_written(path, failed);
+    };
+    Wrote made = write(folder_ + lockd::kMembersFile, "", 0644);
+    if (!made || plan.stored_authority.empty()) return made;
+    made = write(state_dir + lockd::kStoredAuthorityFile, plan.stored_authority, 0600);
+    return made ? write(state_dir + lockd::kStoredListenFile, plan.stored_listen, 0600) : made;
   }
 
   Wrote give_to_daemon(const std::string& path) const {
@@ -339,14 +372,16 @@ class Setup {
     return as + lockd_ + (options_.folder.empty() ? "" : " --config " + config_);
   }
 
-  void say_next(const Plan& plan) {
+  void say_next(const NodePlan& plan) {
     std::vector<std::string>& said = report_.said;
     said.emplace_back("Next:");
     if (!report_.started) said.push_back("  start the daemon: " + start_command());
     const std::string socket =
         options_.folder.empty() ? "" : "--socket " + folder_ + "/lockd.sock ";
     if (options_.from.empty() && plan.nodes.size() > 1) {
-      said.push_back("  copy " + folder_ + " to each other machine, and run there:");
+      said.emplace_back(
+          "  run this command again with --invite, for tokens for the other machines;");
+      said.push_back("  or copy " + folder_ + " to each other machine, and run there:");
       said.emplace_back("    lockctl setup --from FOLDER");
     }
     if (!options_.join.empty()) {
@@ -391,6 +426,34 @@ base::Result<SetupOptions, Failure> completed(SetupOptions options) {
 
 }  // namespace
 
+std::string numeric_host(const sockaddr* address) {
+  if (address == nullptr) return "";
+  const bool ipv6 = address->sa_family == AF_INET6;
+  if (!ipv6 && address->sa_family != AF_INET) return "";
+  std::array<char, NI_MAXHOST> text{};
+  const socklen_t size = ipv6 ? sizeof(sockaddr_in6) : sizeof(sockaddr_in);
+  if (getnameinfo(address, size, text.data(), text.size(), nullptr, 0, NI_NUMERICHOST) != 0)
+    return "";
+  return text.data();
+}
+
+OwnPart own_part(const SetupOptions& options, std::uint32_t id) {
+  if (!options.folder.empty()) return {id, "key", "state", "lockd.sock"};
+  return {id, "key", kStateFolder, kSystemSocket};
+}
+
+Wrote make_folder(const std::string& path, mode_t mode, const std::optional<Account>& owner) {
+  std::error_code code;
+  const bool fresh = fs::create_directories(path, code);
+  if (code) return not_written(path, code.value());
+  if (!fresh) return {};
+  if (chmod(path.c_str(), mode) != 0 ||
+      (owner && chown(path.c_str(), owner->uid, owner->gid) != 0)) {
+    return not_written(path, errno);
+  }
+  return {};
+}
+
 tl::unexpected<Failure> refuse(int exit_code, std::string message) {
   return base::error(Failure{exit_code, std::move(message)});
 }
@@ -422,6 +485,14 @@ base::Result<SetupReport, Failure> set_up(const SetupOptions& options) {
   return Setup(*complete).run();
 }
 
+base::Result<SetupReport, Failure> install_node(const SetupOptions& options, const NodePlan& plan) {
+  return Setup(options).install(plan);
+}
+
+SetupReport start_node(const SetupOptions& options) {
+  return Setup(options).start_or_advise();
+}
+
 std::string text_of(const SetupReport& report) {
   std::string text;
   for (const std::string& line : report.said) text += line + "\n";
@@ -429,8 +500,11 @@ std::string text_of(const SetupReport& report) {
 }
 
 std::string json_of(const SetupReport& report) {
-  const nlohmann::ordered_json json = {
-      {"config", report.config}, {"node", report.node}, {"started", report.started}};
+  nlohmann::ordered_json json = {{"config", report.config},
+                                 {"node", report.node},
+                                 {"started", report.started},
+                                 {"changed", report.changed}};
+  for (const auto& [node, token] : report.tokens) json["tokens"][std::to_string(node)] = token;
   return json.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace) + "\n";
 }
 

@@ -3,11 +3,16 @@
 // written is removed again.
 #pragma once
 
+#include <sys/socket.h>
+
+#include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "base/result.h"
 #include "tools/lockctl/failure.h"
+#include "tools/lockctl/machine.h"
 #include "tools/lockctl/options.h"
 #include "tools/lockctl/setup/cluster_file.h"
 
@@ -18,9 +23,31 @@ struct SetupReport {
   std::uint32_t node = 0;
   bool started = false;
   std::vector<std::string> said;  // What was done, and what comes next; a line each.
+  bool changed = true;
+  std::map<std::uint32_t, std::string> tokens{};  // For the other nodes, with --invite.
+};
+
+struct NodePlan {
+  std::string file;  // Of the configuration.
+  std::uint32_t self = 0;
+  std::vector<ClusterNode> nodes;
+  std::optional<std::string> key;        // That of another node; else the file is there, or made.
+  std::optional<std::string> authority;  // The other node's, if agents use the cluster.
+
+  // These go into the state folder, unless they are empty (lockd/admin/files.h).
+  std::string stored_authority{};
+  std::string stored_listen{};
 };
 
 base::Result<SetupReport, Failure> set_up(const SetupOptions& options);
+
+// Writes the files of this plan, and starts the node.
+base::Result<SetupReport, Failure> install_node(const SetupOptions& options, const NodePlan& plan);
+
+// Starts lockd if systemd runs, and otherwise says how to.
+SetupReport start_node(const SetupOptions& options);
+
+OwnPart own_part(const SetupOptions& options, std::uint32_t id);
 
 std::string text_of(const SetupReport& report);
 std::string json_of(const SetupReport& report);
@@ -28,6 +55,7 @@ std::string json_of(const SetupReport& report);
 // ---- For each kind of set-up ----
 
 constexpr const char* kSystemFolder = "/etc/lockd";
+constexpr const char* kSystemSocket = "/run/lockd/lockd.sock";
 constexpr const char* kDaemonUser = "lockd";
 constexpr int kCannotCreate = 73;  // The exit code.
 
@@ -35,6 +63,13 @@ tl::unexpected<Failure> refuse(int exit_code, std::string message);
 
 // Which of the nodes this machine is, by their addresses. Host names are looked up.
 base::Result<std::uint32_t, Failure> find_self(const std::vector<ClusterNode>& nodes);
+
+// It is empty unless the address is IPv4 or IPv6.
+std::string numeric_host(const sockaddr* address);
+
+// A folder that exists stays as it is.
+base::Result<void, Failure> make_folder(const std::string& path, mode_t mode,
+                                        const std::optional<Account>& owner);
 
 // `reason` is an errno.
 tl::unexpected<Failure> not_written(const std::string& path, int reason);

@@ -6,7 +6,9 @@ namespace {
 
 constexpr const char* kSetupFooter = R"(Examples:
   lockctl setup --alone                             This machine alone
-  lockctl setup 192.0.2.1 192.0.2.2 192.0.2.3       The first machine of three
+  lockctl setup --invite node1 node2 node3          The first machine of three. It prints a
+                                                    "lockctl join" command for each of the others
+  lockctl setup 192.0.2.1 192.0.2.2 192.0.2.3       The same without tokens
   lockctl setup --from FOLDER                       The other two: FOLDER is a copy of /etc/lockd
                                                     of the first one
   lockctl setup --from FOLDER --join 192.0.2.4      A new machine for a cluster that runs
@@ -19,9 +21,11 @@ It writes the configuration, the key and the record of this node, starts lockd i
 here, and says what to do next. It never changes files that are there.
 
 Exit codes: 64 usage; 73 a file can not be written; 77 permission; 78 this machine is set up
-already, or lockd refuses the configuration.)";
+in another way, or lockd refuses the configuration.)";
 
-constexpr const char* kAgentFooter = R"(Two commands give a machine outside the ring its locks:
+constexpr const char* kAgentFooter =
+    R"("lockctl invite --agent" is the usual way to add an agent. These commands do it with a file
+instead, for example for a container:
   lockctl setup agent db7                           On a member: it writes db7.agent.toml
   lockctl setup agent --from db7.agent.toml         On the machine, with a copy of that file
 
@@ -31,10 +35,7 @@ the same authority.
   lockctl setup agent --from agents.pem             On a member, with a copy of the file
 
 Before the certificate ends, run both commands again. What you have changed in the configuration of
-the agent stays. To refuse an agent from now on, write its name into lockd.toml on each node, and
-reload lockd:
-  [agents]
-  refuse = ["db7"]
+the agent stays. To refuse an agent, run "lockctl agents ban".
 
 Exit codes: 64 usage; 73 a file can not be written; 77 permission; 78 the configuration does not
 allow it, or this machine is set up already.)";
@@ -143,6 +144,9 @@ void SetupVerb::add_to(CLI::App& app) {
                    "/var/lib/lockd and /run/lockd")
       ->type_name("FOLDER");
   verb_->add_flag("--no-start", options_.no_start, "Do not start lockd");
+  verb_->add_flag("--invite", options_.invite, "Print a token for each of the other machines")
+      ->excludes(alone)
+      ->excludes(from);
   add_agent();
   add_import(app);
 }

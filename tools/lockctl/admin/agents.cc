@@ -1,0 +1,109 @@
+#include "tools/lockctl/admin/agents.h"
+
+#include <algorithm>
+
+#include "tools/lockctl/admin/cluster_nodes.h"
+#include "tools/lockctl/admin/tunnel.h"
+#include "tools/lockctl/name.h"
+
+namespace tools::lockctl {
+
+namespace {
+
+base::Result<lockd::Authority, Failure> choose_authority(const LocalNode& node,
+                                                         const std::list<Tunnel>& tunnels,
+                                                         bool replaces) {
+  const bool creates = replaces || node.authority_file.empty();
+  const auto as_failure = [](const std::string& why) { return Failure{kConfig, why}; };
+  auto authority = creates ? lockd::Authority::create(node.cluster.name).map_error(as_failure)
+                           : authority_of(node);
+  if (!authority || replaces) return authority;
+  for (const Tunnel& tunnel : tunnels) {
+    const std::string& other = tunnel.state().authority;
+    if (other.empty() || other == authority->certificate()) continue;
+    if (creates) {
+      return refuse(kConfig, "this node does not admit agents, but " + tunnel.name() +
+                                 " does; run \"lockctl agents enable\" there");
+    }
+    return refuse(kConfig, tunnel.name() +
+                               " has another authority of agents; run \"lockctl agents enable "
+                               "--new-authority\", and invite all agents again");
+  }
+  return authority;
+}
+
+}  // namespace
+
+std::string text_of(const BanList& list) {
+  std::string text = list.bans.empty() ? "no agent is banned\n" : "";
+  for (const base::AgentBan& ban : list.bans) text += printable(ban.name) + " is banned\n";
+  return text;
+}
+
+std::string json_of(const BanList& list) {
+  Json names = Json::array();
+  for (const base::AgentBan& ban : list.bans) names.push_back(printable(ban.name));
+  return line({{"banned", names}});
+}
+
+base::Result<lockd::Authority, Failure> authority_of(const LocalNode& node) {
+  if (node.authority_file.empty())
+    return refuse(kConfig, "this node does not admit agents; run the command on another member");
+  const auto pem = read_file(node.authority_file);
+  if (!pem) return refuse(kPermission, pem.error() + "; run this as root");
+  auto authority = lockd::Authority::read(*pem);
+  if (!authority) return refuse(kConfig, node.authority_file + ": " + authority.error());
+  if (pem->size() > lockd::AdminOperation::kAuthorityBytesMax)
+    return refuse(kConfig, node.authority_file + " is too long; keep only the key and certificate");
+  return std::move(*authority);
+}
+
+AdminResult enable_agents(const EnableAgentsOptions& options) {
+  auto node = LocalNode::read(options.folder);
+  auto query = node ? Query::connect(node->own.socket) : base::error(node.error());
+  const auto members = query ? current_members(*query) : base::error(query.error());
+  auto tunnels = members ? open_tunnels(*query, *members, true) : base::error(members.error());
+  if (!tunnels) return base::error(tunnels.error());
+  node = LocalNode::read(options.folder);  // Another command may have come first.
+  if (!node) return base::error(node.error());
+  const auto authority = choose_authority(*node, *tunnels, options.new_authority);
+  if (!authority) return base::error(authority.error());
+
+  const std::vector<ClusterNode> nodes = nodes_of(*members);
+  const std::string port = ":" + std::to_string(options.port);
+  std::string listen = node->agents_listen;
+  if (listen.empty()) {
+    listen = listen_for(nodes);
+    if (options.port != 0) listen = listen.substr(0, listen.rfind(':')) + port;
+  } else if (options.port != 0 && !listen.ends_with(port)) {
+    return refuse(kConfig,
+                  "this node already admits agents at " + listen +
+                      "; to change the port, set listen in the [agents] table of each node");
+  }
+
+  AdminReport report;
+  std::vector<std::uint32_t> admitting;
+  for (Tunnel& tunnel : *tunnels) {
+    if (tunnel.state().refuses_agents) continue;
+    admitting.push_back(value(tunnel.node()));
+    if (tunnel.state().authority == authority->certificate()) continue;
+    const ClusterNode& target = *std::ranges::find(nodes, admitting.back(), &ClusterNode::id);
+    const auto done = tunnel.execute({lockd::AdminOperation::Kind::admit_agents,
+                                      0,
+                                      {},
+                                      authority->pem(),
+                                      listen_like(listen, target)});
+    if (!done) return base::error(done.error());
+    report.changed = true;
+  }
+  if (admitting.empty()) {
+    return refuse(kConfig,
+                  "all nodes have listen = \"none\" in [agents]; remove that, and restart them");
+  }
+  report.lines = {std::string("the members ") + (report.changed ? "now" : "already") +
+                  " admit agents at TCP port " + listen.substr(listen.rfind(':') + 1)};
+  report.details["nodes"] = admitting;
+  return report;
+}
+
+}  // namespace tools::lockctl

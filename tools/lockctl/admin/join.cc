@@ -1,0 +1,267 @@
+#include "tools/lockctl/admin/join.h"
+
+#include <filesystem>
+#include <iostream>
+#include <thread>
+
+#include "base/address.h"
+#include "base/os/durable_file.h"
+#include "lockd/admin/files.h"
+#include "lockd/agent/authority.h"
+#include "tools/lockctl/admin/cluster_nodes.h"
+#include "tools/lockctl/admin/invitations.h"
+#include "tools/lockctl/admin/join_connection.h"
+#include "tools/lockctl/name.h"
+#include "tools/lockctl/setup/agent.h"
+
+namespace tools::lockctl {
+
+namespace {
+
+constexpr std::chrono::minutes kJoinReadyTimeout{1};
+
+// The record must never be used again. The other files are kept, with ".old" after their names.
+base::Result<void, Failure> retire(const LocalNode& node, bool keeps_authority) {
+  if (auto stopped = node.stop_daemon(); !stopped) return stopped;
+  const Invitations invitations(node);
+  for (const std::string& id : invitations.outstanding()) invitations.consume(id);
+  for (const char* name : {"/record", "/record2", lockd::kInheritanceFile, lockd::kPendingKeyFile,
+                           lockd::kStoredAuthorityFile, lockd::kStoredListenFile}) {
+    const std::string path = node.own.state_dir + name;
+    if (unlink(path.c_str()) != 0 && errno != ENOENT) return not_written(path, errno);
+  }
+  std::vector<std::string> kept = {node.folder + "/key", node.config};
+  if (!keeps_authority) kept.push_back(node.folder + "/agents.pem");
+  for (const std::string& path : kept) {
+    if (rename(path.c_str(), (path + ".old").c_str()) != 0 && errno != ENOENT)
+      return not_written(path, errno);
+  }
+  return {};
+}
+
+bool await_vote(const std::string& socket, std::uint32_t node) {
+  const auto deadline = std::chrono::steady_clock::now() + kJoinReadyTimeout;
+  while (std::chrono::steady_clock::now() < deadline) {
+    auto query = Query::connect(socket);
+    const auto members = query ? current_members(*query) : base::error(query.error());
+    if (members && has_its_vote(*members, node)) return true;
+    std::this_thread::sleep_for(std::chrono::milliseconds(50));
+  }
+  return false;
+}
+
+// Its functions throw if a message lacks a field.
+class Joiner {
+ public:
+  Joiner(const JoinOptions& options, const JoinToken& token, JoinConnection connection)
+      : options_(options),
+        token_(token),
+        folder_(options.folder.empty() ? kSystemFolder : options.folder),
+        connection_(std::move(connection)) {}
+
+  AdminResult run() {
+    const auto offer = receive();
+    if (!offer) return base::error(offer.error());
+    const auto kind = offer->at("kind").get<Invitation::Kind>();
+    return kind == Invitation::Kind::agent ? join_as_agent(offer->at("agent"))
+                                           : join_as_node(kind, *offer);
+  }
+
+ private:
+  base::Result<Json, Failure> receive() {
+    auto message = connection_.receive();
+    if (!message)
+      return refuse(kUnavailable, "the connection to the member broke; run the command again");
+    if (!message->contains("error")) return std::move(*message);
+    return refuse(std::clamp<int>(message->at("exit_code"), kUsage, kConfig),
+                  "the member refused: " + printable(message->at("error").get<std::string>()));
+  }
+
+  static base::Result<void, Failure> require_program(const std::string& name) {
+    if (run_program({find_daemon(name), "--version"}, {}).exit_code == 0) return {};
+    return refuse(kCannotCreate, "there is no program " + name + "; install it first");
+  }
+
+  AdminResult join_as_agent(const std::string& name) {
+    if (LocalNode::exists(options_.folder))
+      return refuse(kConfig,
+                    "this token is for an agent, but this machine is a node; use it elsewhere");
+    const auto before = read_file(folder_ + "/agent.toml").and_then(agent_in);
+    if (before && before->name != name && !options_.force) {
+      return refuse(kConfig, "this machine is the agent " + printable(before->name) +
+                                 "; add --force to replace it");
+    }
+    if (const auto there = require_program("lockd-agent"); !there)
+      return base::error(there.error());
+    const auto keys = lockd::generate_key_pair();
+    if (!keys) return refuse(kInternal, keys.error());
+    connection_.send({{"public_key", keys->public_key}});
+    const auto files = receive();
+    if (!files) return base::error(files.error());
+
+    AgentSetupOptions setup;
+    setup.folder = options_.folder;
+    setup.force = options_.force;
+    setup.no_start = options_.no_start;
+    const auto installed = install_agent(setup, {name, files->at("nodes"), files->at("certificate"),
+                                                 keys->private_key, files->at("authority")});
+    if (!installed) return base::error(installed.error());
+    const bool waits = installed->started && !before;  // An older file may name another socket.
+    if (const auto failure = waits ? await_ready({kJoinReadyTimeout}, kSystemSocket) : std::nullopt)
+      return refuse(kBusy, "the agent is set up, but " + failure->message);
+    return AdminReport{true, installed->said, {{"agent", name}, {"started", installed->started}}};
+  }
+
+  AdminResult join_as_node(Invitation::Kind kind, const Json& offer) {
+    if (LocalNode::exists(options_.folder)) {
+      auto node = LocalNode::read(options_.folder);
+      if (!node) return base::error(node.error());
+      old_ = std::move(*node);
+    }
+    const std::string old_id = std::to_string(old_ ? old_->own.id : 0);
+    const bool is_of_cluster = old_ && old_->cluster.uuid == offer.at("uuid").get<std::string>();
+    const bool is_member = is_of_cluster && offer.at("members").contains(old_id);
+    const bool replaces = kind == Invitation::Kind::replacement;
+    const auto invited = offer.at("node").get<std::uint32_t>();
+    keeps_config_ = is_member && replaces && old_->own.id == invited;
+    if (old_ && !keeps_config_ && !options_.force) {
+      if (is_member && (invited == 0 || invited == old_->own.id)) {
+        connection_.send({{"unneeded", true}});
+        return AdminReport{false,
+                           {"this machine is already node " + old_id + " of the cluster"},
+                           {{"node", old_->own.id}}};
+      }
+      // Only a node that the cluster has removed loses its files without a question.
+      if (!is_of_cluster || is_member || old_->own.id == 0) {
+        return refuse(kConfig, std::string("this machine is ") +
+                                   (is_of_cluster ? "another node of this" : "a node of another") +
+                                   " cluster; if that node is no longer needed, add --force");
+      }
+    }
+    if (const auto ready = check_machine(kind, offer); !ready) return base::error(ready.error());
+    connection_.send(
+        {{"addresses", own_addresses()}, {"former_id", is_of_cluster ? old_->own.id : 0}});
+    const auto files = receive();
+    if (!files) return base::error(files.error());
+    const auto installed = install(kind, *files);
+    connection_.send({{"installed", installed.has_value()}});
+    if (!installed) {
+      return refuse(installed.error().exit_code,
+                    installed.error().message + "\nThe token is used up; ask for a new one.");
+    }
+    return report_on(kind, *installed);
+  }
+
+  base::Result<void, Failure> check_machine(Invitation::Kind kind, const Json& offer) const {
+    const std::string id = offer.at("node").dump();
+    if (kind != Invitation::Kind::node && !options_.addresses.empty())
+      return refuse(kUsage,
+                    "the cluster knows the addresses of node " + id + "; leave out --address");
+    if (kind != Invitation::Kind::node && !offer.at("members").contains(id))
+      return refuse(kBusy,
+                    "node " + id + " has been removed; run \"lockctl invite\" to add it again");
+    const auto addresses = kind == Invitation::Kind::node
+                               ? own_addresses()
+                               : offer.at("members").at(id).get<std::vector<std::string>>();
+    if (!keeps_config_ && !addresses.empty() && !find_self({{1, {addresses.front()}}})) {
+      return refuse(kUsage, "the node is to have the address " + printable(addresses.front()) +
+                                ", which is not one of this machine; use the token there, or "
+                                "correct the address");
+    }
+    if (file_exists(folder_ + "/agent.toml"))
+      return refuse(kConfig, "this machine is an agent; stop it and delete agent.toml first");
+    return require_program("lockd");
+  }
+
+  // By default the node uses the address from which it has reached the member, and the same port.
+  std::vector<std::string> own_addresses() const {
+    if (options_.addresses.empty())
+      return {to_string(
+          base::Address{connection_.own_host(), base::parse_address(token_.address)->port})};
+    std::vector<std::string> addresses = options_.addresses;
+    for (std::string& address : addresses) address = with_port(address);
+    return addresses;
+  }
+
+  base::Result<SetupReport, Failure> install(Invitation::Kind kind, const Json& files) const {
+    SetupOptions setup;
+    setup.folder = options_.folder;
+    setup.no_start = options_.no_start;
+    setup.replace = kind != Invitation::Kind::founder;
+    NodePlan plan;
+    plan.self = files.at("node");
+    plan.file = files.at("config");
+    plan.key = files.at("key").get<std::string>();
+    plan.stored_authority = files.value("authority", "");
+    plan.stored_listen = files.value("listen", "");
+    const auto nodes = nodes_in(plan.file);
+    if (!nodes) return refuse(kConfig, "the member's configuration: " + nodes.error());
+    OwnPart own = keeps_config_ ? own_part_in(old_->text) : own_part(setup, plan.self);
+    own.key_file = "key";
+    plan.file = adopted_file(keeps_config_ ? with_nodes(old_->text, *nodes) : plan.file, own);
+
+    // A machine without a configuration can still have a key or a record.
+    LocalNode leftovers;
+    leftovers.folder = folder_;
+    leftovers.own.state_dir = std::filesystem::path(folder_) / own.state_dir;
+    leftovers.own.socket = std::filesystem::path(folder_) / own.socket;
+    if (old_ || kind == Invitation::Kind::replacement || options_.force) {
+      const auto retired = retire(old_.value_or(leftovers), keeps_config_);
+      if (!retired) return base::error(retired.error());
+    }
+    return install_node(setup, plan);
+  }
+
+  AdminResult report_on(Invitation::Kind kind, const SetupReport& installed) const {
+    AdminReport report{
+        true, installed.said, {{"node", installed.node}, {"started", installed.started}}};
+    if (!installed.started || kind == Invitation::Kind::founder) return report;
+    const std::string name = "node " + std::to_string(installed.node);
+    if (!await_vote(keeps_config_ ? old_->own.socket : kSystemSocket, installed.node)) {
+      return refuse(kBusy,
+                    name +
+                        " is set up, but has no vote yet; check that UDP reaches it, and see "
+                        "\"lockctl members\"");
+    }
+    report.lines.push_back(name + " is a member");
+    return report;
+  }
+
+  const JoinOptions& options_;
+  const JoinToken& token_;
+  std::string folder_;
+  JoinConnection connection_;
+  std::optional<LocalNode> old_;  // The node that this machine has been so far.
+  bool keeps_config_ = false;
+};
+
+}  // namespace
+
+AdminResult join(const JoinOptions& options) try {
+  std::string text = options.token;
+  if (text == "-") {
+    text.assign(1024, ' ');
+    std::cin.read(text.data(), std::ssize(text));
+  }
+  const auto token = parse_join_token(text);
+  if (!token) return refuse(kUsage, "the token is mistyped or incomplete; copy all of it again");
+
+  const std::string folder = options.folder.empty() ? kSystemFolder : options.folder;
+  const std::string receipt = folder + "/joined";
+  const bool is_set_up = LocalNode::exists(options.folder) || file_exists(folder + "/agent.toml");
+  if (is_set_up && read_file(receipt).value_or("") == token->id + "\n")
+    return AdminReport{false, {"this machine has already joined with this token"}};
+  if (const auto made = make_folder(folder, 0755, std::nullopt); !made)
+    return base::error(made.error());
+  if (access(folder.c_str(), W_OK) != 0) return not_written(folder, errno);
+
+  auto connection = JoinConnection::connect(*token);
+  if (!connection) return base::error(connection.error());
+  AdminResult report = Joiner(options, *token, std::move(*connection)).run();
+  if (report) base::replace_private_file(receipt, base::bytes_of(token->id + "\n"));
+  return report;
+} catch (const Json::exception&) {
+  return refuse(kInternal, "the member's answer is malformed; install the same version here");
+}
+
+}  // namespace tools::lockctl

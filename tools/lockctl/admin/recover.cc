@@ -1,0 +1,204 @@
+#include "tools/lockctl/admin/recover.h"
+
+#include <sys/stat.h>
+
+#include <algorithm>
+
+#include "base/hash.h"
+#include "base/os/durable_file.h"
+#include "tools/lockctl/admin/cluster_nodes.h"
+#include "tools/lockctl/admin/join_token.h"
+#include "tools/lockctl/name.h"
+#include "tools/lockctl/setup/local_node.h"
+
+namespace tools::lockctl {
+
+namespace {
+
+// Survivors that name the same nodes get the same uuid, without talking to each other.
+std::string successor_uuid(const std::string& uuid, const std::vector<ClusterNode>& survivors) {
+  std::string input = uuid;
+  for (const ClusterNode& node : survivors) input += " " + std::to_string(node.id);
+  base::Buffer bytes;
+  for (const std::uint64_t seed : {1U, 2U})
+    base::ByteWriter(bytes).u64(base::hash_bytes(seed, base::bytes_of(input)));
+  std::string text = to_hex(base::text_of(bytes));
+  for (const std::size_t at : {8U, 13U, 18U, 23U}) text.insert(at, 1, '-');
+  return text;
+}
+
+std::uint32_t total_votes(const std::vector<ClusterNode>& nodes) {
+  std::uint32_t votes = 0;
+  for (const ClusterNode& node : nodes) votes += node.votes;
+  return votes;
+}
+
+class Recovery {
+ public:
+  Recovery(const RecoverOptions& options, LocalNode node)
+      : options_(options),
+        node_(std::move(node)),
+        old_config_(node_.config + ".before-recovery"),
+        new_config_(node_.config + ".recovering") {}
+
+  AdminResult run() {
+    if (Step done = read_old_cluster(); !done) return base::error(done.error());
+    if (Step done = choose_survivors(); !done) return base::error(done.error());
+    const std::string uuid = successor_uuid(old_.uuid, survivors_);
+    const bool all_survive = survivors_.size() == old_nodes_.size();
+    if (uuid == node_.cluster.uuid ||
+        (all_survive && old_.uuid == node_.cluster.uuid && old_.generation > 0))
+      return AdminReport{false, {"this node already belongs to the cluster of these survivors"}};
+    if (Step done = check_majority_is_lost(); !done) return base::error(done.error());
+
+    // The survivors may disagree on the old votes, and a founding needs equal lists.
+    for (ClusterNode& survivor : survivors_) survivor.votes = 1;
+    const auto switched =
+        switch_to(with_cluster(node_.text, {old_.name, uuid, old_.generation + 1}, survivors_));
+    if (!switched) return base::error(switched.error());
+    SetupOptions setup;
+    setup.folder = options_.folder;
+    const SetupReport start = start_node(setup);
+    AdminReport report{true, {*switched}, {{"uuid", uuid}, {"started", start.started}}};
+    report.lines.insert(report.lines.end(), start.said.begin(), start.said.end());
+    report.lines.emplace_back(
+        "Locks are granted when all survivors have run this command, and the longest lease has "
+        "passed.");
+    const std::string warning =
+        "The lost nodes could still restart the old cluster, and grant the same locks. Wipe them "
+        "before they run again.";
+    report.lines.push_back("WARNING: " + warning);
+    report.details["warning"] = warning;
+    return report;
+  }
+
+ private:
+  using Step = base::Result<void, Failure>;
+
+  // The daemon knows the old members, unless an earlier run has already replaced its record.
+  Step read_old_cluster() {
+    auto query = Query::connect(node_.own.socket);
+    const auto members = query ? query->members() : base::error(query.error());
+    if (members && members->cluster && members->cluster->version != 0) {
+      const auto status = query->status();
+      if (!status) return base::error(status.error());
+      has_majority_ = status->primary;
+      node_.own.id = value(status->node);
+      running_ = *members;
+      old_ = node_.cluster;
+      old_nodes_ = nodes_of(*members);
+      return {};
+    }
+    const bool is_unfinished = members ? node_.cluster.generation > 0 : file_exists(new_config_);
+    const auto saved = read_file(old_config_);
+    const auto nodes = saved.and_then(nodes_in);
+    if (is_unfinished && nodes) {
+      old_ = identity_in(*saved);
+      old_nodes_ = *nodes;
+      return {};
+    }
+    if (!members) return base::error(members.error());
+    return refuse(
+        kConfig,
+        "this node does not know the members, so it cannot be a survivor; recover with the "
+        "other nodes, and add this one afterwards");
+  }
+
+  Step choose_survivors() {
+    const auto is_called = [](const ClusterNode& node, const std::string& word) {
+      return word == std::to_string(node.id) ||
+             (!node.name.empty() && base::is_same_node_name(word, node.name));
+    };
+    for (const std::string& word : options_.survivors) {
+      const auto found = std::ranges::find_if(
+          old_nodes_, [&](const ClusterNode& node) { return is_called(node, word); });
+      if (found == old_nodes_.end())
+        return refuse(kUsage, printable(word) + " is no member; see \"lockctl members\"");
+      if (!survives(found->id)) survivors_.push_back(*found);
+    }
+    std::ranges::sort(survivors_, {}, &ClusterNode::id);
+    if (node_.own.id != 0 && !survives(node_.own.id))
+      return refuse(
+          kUsage, "this is node " + std::to_string(node_.own.id) + "; name it among the survivors");
+    if (std::ranges::all_of(survivors_, &ClusterNode::witness))
+      return refuse(
+          kUsage,
+          "witnesses alone cannot be a cluster; run \"lockctl export\", and set up a new one");
+    return {};
+  }
+
+  bool survives(std::uint32_t id) const {
+    return std::ranges::count(survivors_, id, &ClusterNode::id) > 0;
+  }
+
+  Step check_majority_is_lost() const {
+    if (has_majority_)
+      return refuse(kBusy,
+                    "the cluster has a majority; use \"lockctl members remove\" for lost nodes");
+    if (2 * total_votes(survivors_) > total_votes(old_nodes_)) {
+      return refuse(
+          kBusy,
+          "these nodes are a majority, so the cluster goes on when they all run; leave out "
+          "those that have lost their disks");
+    }
+    for (const ClusterNode& node : old_nodes_) {
+      if (running_ && !survives(node.id) && has_its_vote(*running_, node.id)) {
+        return refuse(kBusy, "node " + std::to_string(node.id) +
+                                 " is running; name it among the survivors, or stop and wipe it");
+      }
+    }
+    return {};
+  }
+
+  Step write(const std::string& path, const std::string& text) const {
+    struct stat like {};
+    if (stat(node_.config.c_str(), &like) != 0) return not_written(path, errno);
+    unlink((path + ".new").c_str());
+    const int code = replace_file(path, base::bytes_of(text), like.st_mode & 0777,
+                                  Account{{}, like.st_uid, like.st_gid});
+    return code == 0 ? Step() : not_written(path, code);
+  }
+
+  // The new configuration gets its name last. Until then it marks the recovery as unfinished.
+  base::Result<std::string, Failure> switch_to(const std::string& text) const {
+    Step done = running_ ? write(node_.config + ".old", node_.text) : Step();
+    if (done) done = write(old_config_, with_cluster(node_.text, old_, old_nodes_));
+    if (done) done = write(new_config_, text);
+    if (!done) return base::error(done.error());
+    const std::string lockd = find_daemon("lockd");
+    if (const Ended read = run_program({lockd, "--print-config", new_config_}, {});
+        read.exit_code != 0) {
+      unlink(new_config_.c_str());
+      return refuse(kConfig, "lockd refuses the configuration: " + read.said);
+    }
+    if (done = node_.stop_daemon(); !done) return base::error(done.error());
+    const Ended made = run_program({lockd, "init", "--config", new_config_, "--recover",
+                                    node_.config, "--above", std::to_string(options_.above)},
+                                   {});
+    if (made.exit_code != 0) return refuse(made.exit_code, made.said);
+    if (rename(new_config_.c_str(), node_.config.c_str()) != 0)
+      return not_written(node_.config, errno);
+    base::sync_folder_of(node_.config);
+    return made.said;
+  }
+
+  const RecoverOptions& options_;
+  LocalNode node_;
+  std::string old_config_;
+  std::string new_config_;
+  ClusterIdentity old_;
+  std::vector<ClusterNode> old_nodes_;
+  std::optional<MemberList> running_;  // It is there while the daemon is of the old cluster.
+  bool has_majority_ = false;
+  std::vector<ClusterNode> survivors_;
+};
+
+}  // namespace
+
+AdminResult recover(const RecoverOptions& options) {
+  auto node = LocalNode::read(options.folder);
+  if (!node) return base::error(node.error());
+  return Recovery(options, std::move(*node)).run();
+}
+
+}  // namespace tools::lockctl

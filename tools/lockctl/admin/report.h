@@ -1,0 +1,33 @@
+// What an administrative command has done, for people and for programs.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "base/result.h"
+#include "tools/lockctl/ask/columns.h"
+#include "tools/lockctl/failure.h"
+
+namespace tools::lockctl {
+
+struct AdminReport {
+  bool changed = false;
+  std::vector<std::string> lines;
+  Json details = Json::object();  // These are the other fields of the JSON output.
+};
+
+using AdminResult = base::Result<AdminReport, Failure>;
+
+inline std::string text_of(const AdminReport& report) {
+  std::string text;
+  for (const std::string& one : report.lines) text += one + "\n";
+  return text;
+}
+
+inline std::string json_of(const AdminReport& report) {
+  Json json = report.details;
+  json["changed"] = report.changed;
+  return line(json);
+}
+
+}  // namespace tools::lockctl

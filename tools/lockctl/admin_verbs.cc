@@ -1,0 +1,189 @@
+#include "tools/lockctl/admin_verbs.h"
+
+#include "base/address.h"
+#include "base/agents.h"
+#include "tools/lockctl/shared_options.h"
+#include "tools/lockctl/words.h"
+
+namespace tools::lockctl {
+namespace {
+
+constexpr const char* kInviteFooter = R"(Examples, on a member:
+  lockctl invite                  For a new node
+  lockctl invite --agent db7      For a machine outside the cluster that needs locks
+  lockctl invite --replace 3      For a member that has lost its disk or its key
+
+It prints a "lockctl join" command for the other machine. The token in it can be used once. While a
+token is outstanding, a background process accepts TCP connections at this node's address and port.
+
+Exit codes: 75 refused; 69 no daemon or no majority; 64 usage, 77 permission, 78 configuration.)";
+
+constexpr const char* kJoinFooter =
+    R"("lockctl invite" prints the token. This command fetches the configuration from that member, and
+starts lockd or the agent if systemd runs here. It is safe to run twice.
+
+Exit codes: 77 the token is expired, used or unknown; 69 the member cannot be reached; 75 refused, or
+not done in time; 78 this machine is another node or agent; 73 a file cannot be written; 64 usage.)";
+
+constexpr const char* kAgentsFooter = R"(Without a verb it lists the bans. Examples, on a member:
+  lockctl invite --agent db7      Add an agent
+  lockctl agents ban db7          Make all nodes refuse it
+
+Exit codes: 75 refused, or not done in time; 69 no daemon; 64 usage, 77 permission, 78 configuration.)";
+
+constexpr const char* kRecoverFooter =
+    R"(Example, on node 1 and on node 2, after the nodes 3, 4 and 5 are lost:
+  lockctl recover 1 2
+
+THIS IS DANGEROUS. If the lost nodes ever run together again, two clusters grant the same locks. Make
+sure that they are off, and wipe them.
+
+Name the same survivors on each of them. They found a new cluster in which each has one vote. All
+locks are lost. Rules, bans, names and limits stay, and fencing tokens go on rising.
+
+Exit codes: 75 refused; 69 no daemon; 73 a file cannot be written; 64 usage, 77 permission,
+78 configuration.)";
+
+std::string checked_agent_name(const std::string& text) {
+  return base::is_agent_name(text) ? "" : "a name has 1 to 64 letters, digits, '.', '-' and '_'";
+}
+
+void add_folder_option(CLI::App& verb, std::string& folder) {
+  verb.add_option("--folder", folder, "The folder of the configuration, if it is not /etc/lockd")
+      ->type_name("FOLDER");
+}
+
+}  // namespace
+
+void AdminVerbs::add_to(CLI::App& app) {
+  add_invite(app);
+  add_join(app);
+  add_agents(app);
+  add_recover(app);
+}
+
+void AdminVerbs::add_invite(CLI::App& app) {
+  invite_ = app.add_subcommand("invite", "Print a token with which a machine joins the cluster");
+  invite_->footer(kInviteFooter);
+  InviteOptions& options = invite_options_;
+  auto* agent = invite_->add_option("--agent", options.agent, "Invite an agent with this name");
+  agent->type_name("AGENT")->check(checked_agent_name);
+  auto* replace = invite_->add_option("--replace", options.replace,
+                                      "Give this member a new record and the current key");
+  replace->type_name("NODE")->excludes(agent)->check(checked_node);
+  auto* revoke = invite_->add_flag("--revoke", options.revoke, "Cancel all tokens of this node");
+  revoke->excludes(agent)->excludes(replace);
+  for (CLI::Option* of_node :
+       {invite_->add_option("--id", options.id, "The id of the new node (the next one)")
+            ->type_name("N")
+            ->check(CLI::Range(1U, 4294967295U)),
+        invite_->add_option("--votes", options.votes, "Its votes (1)")
+            ->type_name("N")
+            ->check(CLI::Range(0U, 255U)),
+        invite_->add_flag("--witness", options.witness, "It votes, and serves no programs")}) {
+    of_node->excludes(agent)->excludes(replace)->excludes(revoke);
+  }
+  invite_->add_option("--days", options.days, "How long the agent's certificate is valid (730)")
+      ->type_name("N")
+      ->check(CLI::Range(1U, 7300U))
+      ->needs(agent);
+  add_words(*invite_, "--node",
+            "Where the agent reaches a node, such as 192.0.2.1:5600, if not at the member's own "
+            "address; give it once for each node")
+      ->type_name("ADDRESS")
+      ->needs(agent);
+  invite_->add_option("--valid-for", valid_for_, "How long the token is valid, up to 24h (15m)")
+      ->type_name("TIME")
+      ->check(checked_duration);
+  add_folder_option(*invite_, options.folder);
+}
+
+void AdminVerbs::add_join(CLI::App& app) {
+  join_ = app.add_subcommand("join", "Make this machine a node or an agent, with a token");
+  join_->footer(kJoinFooter);
+  join_->add_option("TOKEN", join_options_.token, "The token, or - to read it from standard input")
+      ->required();
+  add_words(*join_, "--address",
+            "The address of a new node, if not the one from which it reaches the member; give it "
+            "twice for two networks")
+      ->type_name("ADDRESS");
+  join_->add_flag("--force", join_options_.force,
+                  "Stop and replace the node or the agent that this machine is");
+  join_->add_flag("--no-start", join_options_.no_start, "Do not start lockd or the agent");
+  add_folder_option(*join_, join_options_.folder);
+}
+
+CLI::App* AdminVerbs::add_ban_change(const std::string& name, const std::string& help) {
+  CLI::App* verb = agents_->add_subcommand(name, help);
+  verb->footer(kAgentsFooter);
+  verb->add_option("AGENT", ban_options_.agent, "Its name, or the serial number of a certificate")
+      ->required()
+      ->check(checked_agent_name);
+  add_change_terms(*verb, ban_options_.dry_run, ban_options_.from, wait_);
+  return verb;
+}
+
+void AdminVerbs::add_agents(CLI::App& app) {
+  agents_ = app.add_subcommand("agents", "Ban agents, and let the members admit agents");
+  agents_->footer(kAgentsFooter);
+  agents_->require_subcommand(0, 1);
+  ban_ = add_ban_change("ban", "Make all nodes refuse an agent");
+  unban_ = add_ban_change("unban", "Lift a ban");
+  enable_ = agents_->add_subcommand(
+      "enable", "Make all members admit agents, as the first \"invite --agent\" does");
+  enable_->footer(kAgentsFooter);
+  enable_->add_option("--port", enable_options_.port, "The TCP port for agents (5600)")
+      ->type_name("N")
+      ->check(CLI::Range(1U, 65535U));
+  enable_->add_flag("--new-authority", enable_options_.new_authority,
+                    "Replace the authority. All agents are refused until they are invited again");
+  add_folder_option(*enable_, enable_options_.folder);
+}
+
+void AdminVerbs::add_recover(CLI::App& app) {
+  recover_ = app.add_subcommand("recover", "Go on after the majority has been lost for good");
+  recover_->footer(kRecoverFooter);
+  add_words(*recover_, "ID", "The ids or names of all survivors, including this node")->required();
+  recover_->add_option("--above", recover_options_.above, "Start above this fencing token")
+      ->type_name("TOKEN")
+      ->check(CLI::Range(std::uint64_t{0}, std::uint64_t{1} << 62U));
+  add_folder_option(*recover_, recover_options_.folder);
+}
+
+InviteOptions AdminVerbs::invite_options() const {
+  InviteOptions options = invite_options_;
+  options.nodes = invite_->get_option("--node")->results();
+  options.valid_for = duration_of(valid_for_).value_or(options.valid_for);
+  if (options.valid_for < std::chrono::seconds(1) || options.valid_for > std::chrono::hours(24))
+    throw CLI::ValidationError("--valid-for", "a token is valid for 1s to 24h");
+  for (const std::string& address : options.nodes) {
+    if (!base::parse_address(address))
+      throw CLI::ValidationError("--node", "an address looks like 192.0.2.1:5600");
+  }
+  return options;
+}
+
+std::optional<Verb> AdminVerbs::options() const {
+  if (invite_->parsed()) return invite_options();
+  if (join_->parsed()) {
+    JoinOptions options = join_options_;
+    options.addresses = join_->get_option("--address")->results();
+    return options;
+  }
+  if (recover_->parsed()) {
+    RecoverOptions options = recover_options_;
+    options.survivors = recover_->get_option("ID")->results();
+    return options;
+  }
+  if (ban_->parsed() || unban_->parsed()) {
+    BanOptions options = ban_options_;
+    options.banned = ban_->parsed();
+    options.wait = duration_of(wait_).value_or(options.wait);
+    return options;
+  }
+  if (enable_->parsed()) return enable_options_;
+  if (agents_->parsed()) return ListBansOptions{};
+  return std::nullopt;
+}
+
+}  // namespace tools::lockctl

@@ -1,0 +1,82 @@
+#include "tools/lockctl/setup/local_node.h"
+
+#include <poll.h>
+#include <pwd.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+
+#include <csignal>
+#include <filesystem>
+
+#include "liblock/api/descriptor.h"
+#include "lockd/admin/files.h"
+#include "tools/lockctl/setup/setup.h"
+
+namespace tools::lockctl {
+
+bool LocalNode::exists(const std::string& folder) {
+  return file_exists((folder.empty() ? kSystemFolder : folder) + "/lockd.toml");
+}
+
+base::Result<LocalNode, Failure> LocalNode::read(const std::string& folder) {
+  LocalNode node;
+  std::error_code ignored;
+  node.is_system = folder.empty();
+  node.folder = std::filesystem::absolute(folder.empty() ? kSystemFolder : folder, ignored);
+  node.config = node.folder + "/lockd.toml";
+  const auto text = read_file(node.config);
+  if (!text) return refuse(kConfig, text.error() + "; run this on a member, or name its --folder");
+  if (const auto nodes = nodes_in(*text); !nodes)
+    return refuse(kConfig, node.config + ": " + nodes.error());
+  node.text = *text;
+  node.cluster = identity_in(*text);
+  node.own = own_part_in(*text);
+  const std::filesystem::path base = node.folder;
+  for (std::string* path : {&node.own.key_file, &node.own.state_dir, &node.own.socket})
+    *path = base / *path;
+
+  const AgentsPart agents = agents_in(*text);
+  const std::string stored = node.own.state_dir + lockd::kStoredAuthorityFile;
+  node.agents_listen = agents.listen;
+  if (file_exists(stored)) {
+    if (node.agents_listen.empty())
+      node.agents_listen = read_file(node.own.state_dir + lockd::kStoredListenFile).value_or("");
+    if (!node.agents_listen.empty()) node.authority_file = stored;
+  } else if (!agents.listen.empty()) {
+    node.authority_file =
+        base / (agents.authority.empty() ? "/etc/lockd/agents.pem" : agents.authority);
+  }
+  return node;
+}
+
+std::optional<Account> LocalNode::daemon_account() const {
+  struct stat status {};
+  if (geteuid() != 0 || stat(own.state_dir.c_str(), &status) != 0 || status.st_uid == 0)
+    return std::nullopt;
+  const passwd* user = getpwuid(status.st_uid);
+  if (user == nullptr) return Account{"", status.st_uid, status.st_gid};
+  return Account{user->pw_name, user->pw_uid, user->pw_gid};
+}
+
+base::Result<void, Failure> LocalNode::stop_daemon() const {
+  constexpr int kStopTimeoutMs = 90'000;
+  if (is_system && systemd_runs()) run_program({"systemctl", "stop", "lockd.service"}, {});
+  const auto connection = liblock::connected_to(own.socket);
+  if (!connection && (connection.error() == ENOENT || connection.error() == ECONNREFUSED))
+    return {};
+  ucred peer{};
+  socklen_t size = sizeof peer;
+  if (connection) getsockopt(connection->get(), SOL_SOCKET, SO_PEERCRED, &peer, &size);
+  if (peer.pid > 1) {
+    const liblock::Descriptor process(static_cast<int>(syscall(SYS_pidfd_open, peer.pid, 0)));
+    pollfd ended{process.get(), POLLIN, 0};
+    if (process && kill(peer.pid, SIGTERM) == 0 && poll(&ended, 1, kStopTimeoutMs) == 1) return {};
+  }
+  return refuse(kUnavailable, "lockd could not be stopped; stop it, and run the command again");
+}
+
+std::vector<ClusterNode> current_nodes(const std::string& folder, std::vector<ClusterNode> listed) {
+  return nodes_in(read_file(folder + lockd::kMembersFile).value_or("")).value_or(std::move(listed));
+}
+
+}  // namespace tools::lockctl

@@ -1,0 +1,42 @@
+// The node on this machine, as its files describe it.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/result.h"
+#include "tools/lockctl/failure.h"
+#include "tools/lockctl/machine.h"
+#include "tools/lockctl/setup/cluster_file.h"
+
+namespace tools::lockctl {
+
+struct LocalNode {
+  // An empty `folder` stands for /etc/lockd.
+  static bool exists(const std::string& folder);
+  static base::Result<LocalNode, Failure> read(const std::string& folder);
+
+  bool is_system = false;  // The files are in /etc/lockd, so systemd may manage the daemon.
+  std::string folder;
+  std::string config;  // The path of lockd.toml.
+  std::string text;    // Its content.
+  OwnPart own;         // Its paths are absolute.
+  ClusterIdentity cluster;
+
+  // Both are empty unless the node admits agents.
+  std::string authority_file;
+  std::string agents_listen;
+
+  // The owner of the state folder, if this process is root and that is somebody else.
+  std::optional<Account> daemon_account() const;
+
+  // Returns when no daemon runs with these files.
+  base::Result<void, Failure> stop_daemon() const;
+};
+
+// The nodes in the folder's members.toml, or `listed` if that file names none.
+std::vector<ClusterNode> current_nodes(const std::string& folder, std::vector<ClusterNode> listed);
+
+}  // namespace tools::lockctl
