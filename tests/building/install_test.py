@@ -26,7 +26,7 @@ get_target_property(include ringlock::evs INTERFACE_INCLUDE_DIRECTORIES)
 message(STATUS "files: ${archive};${include}")
 """
 FOUND = {"": True, "0.1": True, "0.1.0": True, "0.0.9": True, "0.2": True, "0.1.999": True, "0.3": True, "0.4": True,
-         "0.5": True, "0.6": False, "1.0": False}
+         "0.5": True, "0.6": True, "0.7": False, "1.0": False}
 
 
 def write(path, text, mode=0o644):

@@ -2,6 +2,7 @@
 
 import pytest
 
+from admin_site import AdminSite
 from member_site import Site
 
 
@@ -9,3 +10,9 @@ from member_site import Site
 def site(networks_if_possible, start_cluster):
     """A cluster without nodes. Each daemon will have a host of its own, if there are namespaces."""
     return start_cluster(kind=Site, networks=networks_if_possible)
+
+
+@pytest.fixture
+def admin_site(namespace, start_cluster):
+    """A function that starts an AdminSite with so many nodes."""
+    return lambda count, **options: start_cluster(count, kind=AdminSite, **options)

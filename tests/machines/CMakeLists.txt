@@ -1,6 +1,6 @@
 # The packages and the manual, on machines with a real systemd and apt. The packages would need the runtime of a sanitizer.
 if(NOT RINGLOCK_SANITIZE)
-  foreach(name packages lockd_unit restart jobs corosync_switch released_packages)
+  foreach(name packages lockd_unit restart jobs procedures corosync_switch released_packages)
     ringlock_pytest(machines_${name} ${name}_test.py -m "not long_run" TIMEOUT 1500)
   endforeach()
   # The longest page runs beside the others.

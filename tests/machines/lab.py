@@ -88,6 +88,16 @@ class Lab:
         return machines
 
 
+def offer(machines, version):
+    """Puts the packages where the pages expect them."""
+    for machine in machines:
+        machine.do(f"rm -f ./*.deb; ln -s /packages/{version}/*.deb .")
+
+
+def boot_without_packages(lab, *nodes):
+    offer(lab.boot(*nodes, installed=False), "current")
+
+
 def install_command(version):
     return f"apt install --allow-downgrades /packages/{version}/ringlock*.deb"
 

@@ -6,25 +6,15 @@ import pytest
 
 import harness as h
 import pages
-from lab import CONFIG, files_of_ringlock
+from lab import CONFIG, boot_without_packages, files_of_ringlock, offer
 
 pytestmark = pytest.mark.required_in_ci
 
 OPERATING = "docs/operating.md"
 
 
-def offer(machines, version):
-    """Puts the packages where the pages expect them."""
-    for machine in machines:
-        machine.do(f"rm -f ./*.deb; ln -s /packages/{version}/*.deb .")
-
-
 def on(nodes, command):
     return lambda lab: [lab[node].do(command.format(node=node)) for node in nodes]
-
-
-def boot_without_packages(lab, *nodes):
-    offer(lab.boot(*nodes, installed=False), "current")
 
 
 def test_the_readme_installs_a_node_that_survives_a_reboot_and_can_be_removed(lab):
@@ -59,14 +49,8 @@ def lose_two_machines(lab):
         lab[node].cut_power()
 
 
-def install_again(lab):
-    boot_without_packages(lab, 2, 3)
-    lab[1].do("ip address flush dev eth1; ip address add 192.0.2.1/24 dev eth1")
-    pages.follow(lab, pages.section(OPERATING, "### Three machines"))
-
-
 EVENTS = {
-    "## Give a node a new record": on([1], "lockctl members remove 4"),
+    "## Give a node a new record": on([1], "lockctl members remove node4"),
     "The disk or the folder is lost": on([3], "systemctl stop lockd; rm -r /var/lib/lockd"),
     "You moved the folder to another disk yourself": on(
         [3], "systemctl stop lockd; cp -a /var/lib/lockd moved; rm -r /var/lib/lockd; mv moved /var/lib/lockd"),
@@ -75,7 +59,6 @@ EVENTS = {
     "When the machines have their new addresses": on(
         [1, 2, 3], "ip address flush dev eth1; ip address add 198.51.100.{node}/24 dev eth1"),
     "## No majority": lose_two_machines,
-    "[Install](#three-machines) the cluster on the machines that you have": install_again,
 }
 
 
@@ -85,6 +68,9 @@ def test_operating(lab):
     for machine in lab.machines.values():
         machine.do("ip address flush dev eth2")  # The page moves eth1 to the addresses of that network.
     pages.follow(lab, text, EVENTS)
+    for node in (1, 7):
+        lab[node].do("apt purge 'ringlock*'")
+        assert not files_of_ringlock(lab[node])
 
 
 FULL_DISK = """
@@ -167,25 +153,18 @@ def expire_the_certificate(node, agent):
     """All machines share one clock, so the agent gets a certificate that ended yesterday."""
     agent.do("openssl pkey -in /etc/lockd/agent.toml -pubout -out /share/public")
     certificate = node.do("openssl x509 -new -subj /OU=agent/CN=db7 -force_pubkey /share/public -days -1 "
-                          "-CA /etc/lockd/agents.pem -CAkey /etc/lockd/agents.pem")
+                          "-CA /var/lib/lockd/agents.pem -CAkey /var/lib/lockd/agents.pem")
     text = re.sub(r'(?<=^certificate = """\n)[^"]*', certificate, agent.do("cat /etc/lockd/agent.toml"), flags=re.M)
     agent.write("/etc/lockd/agent.toml", text)
 
 
 def test_agents(lab):
-    nodes = lab.cluster(3)
+    lab.cluster(3)
     boot_without_packages(lab, 7)
     first, agent = lab[1], lab[7]
-    text = pages.page("docs/agents.md")
-    pages.follow(lab, text)
-
-    # Shutting an agent out can be repeated.
-    pages.follow(lab, text[text.index("**To shut an agent out,**"):])
-    assert first.do(f"grep -c ^refuse {CONFIG}") == "1\n"
+    pages.follow(lab, pages.page("docs/agents.md"))
 
     expire_the_certificate(first, agent)
-    for node in nodes:
-        node.do(f"sed -i /^refuse/d {CONFIG}; systemctl reload lockd")
     journal = agent.journal_from_now("ringlock-agent")
     agent.do("systemctl restart ringlock-agent")
     first.await_output("journalctl -u lockd", "validity has expired")

@@ -1,6 +1,7 @@
 """Types the commands of a page of the manual, and compares what comes back with what the page shows.
 
-A console block has prompts such as "node2,3# ", which name the machines. In its output, "..." stands for any text."""
+A console block has prompts such as "node2,3# ", which name the machines. In its output, "..." stands for any text.
+In a command, "ringlock1_..." stands for the next join token that the block has printed."""
 
 import re
 from pathlib import Path
@@ -83,6 +84,14 @@ def type_command(machine, command, expected):
             h.check(is_right(), shown)
     finally:
         print(f"{machine.name}# {command}\n{output}(exit code {code})")
+    return output
+
+
+def type_block(lab, block):
+    tokens = []
+    for node, command, expected in commands(block):
+        command = re.sub(r"ringlock1_\.\.\.", lambda _: tokens.pop(0), command)
+        tokens += re.findall(r"ringlock1_\w+", type_command(lab[node], command, expected))
 
 
 def follow(lab, text, events=None):
@@ -91,6 +100,5 @@ def follow(lab, text, events=None):
     for before, block in blocks(text, "console"):
         for words in [words for words in pending if words in before]:
             pending.pop(words)(lab)
-        for node, command, expected in commands(block):
-            type_command(lab[node], command, expected)
+        type_block(lab, block)
     h.check(not pending, f"the page no longer has these words: {list(pending)}")

@@ -1,0 +1,121 @@
+"""`lockctl recover`: the survivors go on after the majority is lost for good [safety rule 73]."""
+
+import os
+import shutil
+import time
+
+import harness as h
+from admin_site import REFUSED, USAGE, fail, succeed
+
+
+def lose(site, *nodes):
+    site.kill(*nodes)
+    left = [node for node in site.nodes if site.is_running(node)]
+    h.wait_until(lambda: all(site.status(node)["votes"] == len(left) for node in left), "the survivors are alone")
+
+
+def recover(site, node, *words):
+    report = succeed("recover", *words, *site.on(node))
+    assert report["changed"] and "Wipe them" in report["warning"]
+    site.spawn(node)
+    h.wait_until(lambda: site.ask(node, "status"), f"node {node} answers")
+    return report["uuid"]
+
+
+def test_the_survivors_begin_with_the_newest_settings_once_all_have_agreed(admin_site):
+    site = admin_site(5)
+    fail(REFUSED, "has a majority", "recover", 1, 2, *site.on(1))
+    site.stop(1)  # It misses the changes.
+    for change in ("rules add deny user:7 lock billing/*", "members set-name 1 db1", "members set-name 2 db2",
+                   "members set-sessions 99", "agents ban db9"):
+        succeed(*change.split(), *site.at(2))
+    before = site.answer(2, "export")
+    token = site.token(3)
+    lose(site, 3, 4, 5)
+    site.start(1)
+    lose(site)
+    fail(USAGE, "name it among the survivors", "recover", 2, *site.on(1))
+    fail(USAGE, "needs --folder", "recover", 1, 2, *site.at(2), *site.on(1))
+    fail(USAGE, "7 is no member", "recover", 1, 7, *site.on(1))
+    fail(REFUSED, "node 2 is running", "recover", 1, *site.on(1))
+    fail(REFUSED, "are a majority", "recover", 1, 2, 3, *site.on(1))
+
+    uuid = recover(site, 1, 1, 2)
+    assert not succeed("recover", 2, 1, *site.on(1))["changed"]
+    h.wait_until(lambda: site.status(2)["votes"] == 1, "node 2 is alone")
+    assert recover(site, 2, 2, 3) != uuid
+    for node in (1, 2):
+        assert "no cluster yet" in site.lockctl(node, "ready").stderr
+    assert recover(site, 2, 2, "db1") == uuid
+    site.await_service([1, 2])
+
+    after = site.answer(1, "export")
+    assert after.pop("cluster") != before.pop("cluster") and after == before
+    assert site.answer(1, "members")["members_version"] == 1  # The first set has the rules, so no grant came before them.
+    assert site.token(1) > token
+    assert not succeed("recover", 1, 2, *site.on(2))["changed"]
+
+
+def test_the_new_cluster_and_its_agents_refuse_the_old_nodes(admin_site):
+    site = admin_site(3)
+    site.add_agent("db7")
+    lose(site, 2, 3)
+    recover(site, 1, 1)
+    succeed("ready", "--wait", "1m", *site.at("db7"))
+    h.wait_until(lambda: any("generation = 1" in site.read("db7", name) for name in os.listdir(site.path("db7")) if "state" in name
+                             and not name.endswith(".new")), "the agent has stored the generation")
+
+    site.start(2, 3)  # The warning is true: they are the old cluster again.
+    site.await_log(1, "can not be opened")
+    assert site.status(1)["votes_configured"] == 1 and site.status(2)["votes"] == 2
+    site.stop(1)
+    site.agents["db7"].end()
+    os.remove(site.path("db7.log"))
+    site.start_agent("db7")
+    site.agents["db7"].await_log("no link to a node", "wipe the node")
+    assert "linked to a node" not in site.agents["db7"].log()
+
+    site.start(1)
+    succeed(*site.joining(2, site.invite(1)), "--force")
+    site.spawn(2)
+    site.await_votes(2)
+    assert h.read_configuration(site.config(2))["cluster"]["generation"] == 1
+
+
+def test_tokens_exceed_those_that_the_survivor_never_saw_and_the_longest_lease_passes(admin_site):
+    site = admin_site(3, settings={"timing": {"lease_ms": 6000}})
+    site.kill(1, 2, 3)
+    for node in site.nodes:
+        shutil.rmtree(site.state(node))
+        site.init(node, "--fresh")
+    site.start(1, 2, 3)
+    site.stop(1)
+    for _ in range(3):  # Each epoch has a higher range of tokens.
+        site.stop(3)
+        site.start(3)
+    token = site.token(2)
+    site.kill(2, 3)
+    site.configure(1, {"timing": None})
+    site.start(1)
+    began = time.monotonic()
+    recover(site, 1, 1)
+    assert site.token(1) > token
+    assert time.monotonic() - began > 6  # A slow machine cannot fail this.
+
+
+def test_an_interrupted_recovery_is_finished_by_the_next_run(admin_site):
+    site = admin_site(2)
+    succeed(*"rules add deny user:7 lock billing/*".split(), *site.at(1))
+    rules = site.answer(1, "export")["rules"]
+    lose(site, 2)
+    words = ("recover", 1, "--above", 2**60, *site.on(1))
+    succeed(*words)
+    for has_new_record in (True, False):
+        os.rename(site.config(1), site.config(1) + ".recovering")
+        shutil.copy(site.config(1) + ".old", site.config(1))
+        if not has_new_record:
+            os.remove(site.file(1, "state/record"))
+        assert succeed(*words)["changed"]
+    site.spawn(1)
+    site.await_service([1])
+    assert site.answer(1, "export")["rules"] == rules and site.token(1) > 2**60
