@@ -102,7 +102,8 @@ def check_leader_value(candidate, reader):
         with subprocess.Popen(elect, stdin=subprocess.PIPE):
             assert watcher.stdout.readline() == f"{value}\n"
             assert succeed("--socket", reader, "leader", "web")["value"] == value
-            assert h.call(sys.executable, "-c", "import ringlock; print(ringlock.leader('web').value)", env=python) == f"{value}\n"
+            script = "import ringlock; print(ringlock.leader('web').value)"
+            assert h.call(sys.executable, "-c", script, env=python) == f"{value}\n"
 
 
 def test_the_value_of_a_leader_behind_an_agent_arrives_unchanged(admin_site):

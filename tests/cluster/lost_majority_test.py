@@ -62,8 +62,7 @@ def test_the_new_cluster_and_its_agents_refuse_the_old_nodes(admin_site):
     lose(site, 2, 3)
     recover(site, 1, 1)
     succeed("ready", "--wait", "1m", *site.at("db7"))
-    h.wait_until(lambda: any("generation = 1" in site.read("db7", name) for name in os.listdir(site.path("db7")) if "state" in name
-                             and not name.endswith(".new")), "the agent has stored the generation")
+    h.wait_until(lambda: "generation = 1" in site.read("db7", "agent-db7.state"), "the agent has stored the generation")
 
     site.start(2, 3)  # The warning is true: they are the old cluster again.
     site.await_log(1, "can not be opened")

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "tests/unit/has.h"
 #include "tools/lockctl/complete_cursor.h"
 #include "tools/lockctl/options.h"
 

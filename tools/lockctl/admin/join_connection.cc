@@ -21,8 +21,9 @@ AddressInfo look_up(const base::Address& address, int flags) {
   hints.ai_socktype = SOCK_STREAM;
   hints.ai_flags = flags;
   addrinfo* found = nullptr;
-  getaddrinfo(address.host.c_str(), std::to_string(address.port).c_str(), &hints, &found);
-  return {found, freeaddrinfo};
+  const int code =
+      getaddrinfo(address.host.c_str(), std::to_string(address.port).c_str(), &hints, &found);
+  return {code == 0 ? found : nullptr, freeaddrinfo};
 }
 
 liblock::Descriptor socket_for(const addrinfo& address) {
