@@ -36,6 +36,13 @@ def test_both_builds_share_a_lock(start_cluster, cipher):
     assert ended.returncode == 0 and [lock["node"] for lock in json.loads(ended.stdout)["holders"]] == [1]
 
 
+def test_each_build_changes_the_key_of_both(start_cluster):
+    cluster = start_cluster(2, kind=Mixed)
+    for node, build in BUILDS.items():
+        output = h.call(os.path.join(build, "tools", "lockctl"), "--socket", cluster.socket(node), "keys", "--rotate")
+        assert f"all members use key {node + 1}," in output
+
+
 @pytest.mark.parametrize("node, agent, signer", [(1, 2, 2), (2, 1, 1), (2, 2, 1)])
 def test_an_agent_takes_a_lock(start_cluster, node, agent, signer):
     """The numbers say which build is the node, which is the agent, and which makes the keys and certificates."""

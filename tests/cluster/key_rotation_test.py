@@ -86,6 +86,15 @@ def test_a_second_change_is_refused_while_one_is_running(admin_site):
     check_one_key_everywhere(site)
 
 
+def test_a_change_stops_if_a_node_has_joined_meanwhile(admin_site):
+    site = admin_site(3)
+    with stuck_rotation(site) as first:
+        succeed(*site.joining(4, site.invite(1)))
+        os.remove(site.path("slow"))
+        assert first.wait(h.DEADLINE) == REFUSED and "members have changed" in first.stderr.read()
+    assert not any("use 2" in text for text in key_files(site))
+
+
 @pytest.mark.parametrize("victim", ["node", "command"])
 def test_an_interrupted_change_is_finished_by_the_next_one(admin_site, victim):
     site = admin_site(3)

@@ -27,6 +27,7 @@ class KeyRotation {
     progress("all members have stored key " + std::to_string(key));
     if (Step done = check_members(); !done) return done;
     if (Step done = on_all({Kind::use_key, key}); !done) return done;
+    if (Step done = check_members(); !done) return done;
     return remove_unused_keys();
   }
 
@@ -51,7 +52,8 @@ class KeyRotation {
     return {};
   }
 
-  // A node that was added meanwhile may lack the new key, and one that was removed has it.
+  // A node that was added meanwhile may lack the new key or still use the old one, and a node that
+  // was removed has the new key.
   Step check_members() {
     const auto now = current_members(query_);
     if (!now) return base::error(now.error());
