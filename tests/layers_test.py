@@ -91,7 +91,7 @@ DOORS = {
     "tools/lockctl/hold": ["hold", "keeper_message"],
     "tools/lockctl/run": ["run", "acquire", "guard", "patience", "signals"],
     "tools/lockctl/setup": ["agent", "cluster_file", "import", "local_node", "setup"],
-    "tools/lockctl/admin": ["agents", "invite", "join", "key_rotation", "recover"],
+    "tools/lockctl/admin": ["agents", "invite", "join", "key_rotation", "node_entries", "recover"],
     "tools/lockctl/top": ["top"],
 }
 

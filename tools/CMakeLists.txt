@@ -73,6 +73,7 @@ ringlock_program(lockctl
     lockctl/admin/join_connection.cc
     lockctl/admin/join_server.cc
     lockctl/admin/key_rotation.cc
+    lockctl/admin/node_entries.cc
     lockctl/admin/recover.cc
     lockctl/admin/tunnel.cc
     lockctl/backup.cc

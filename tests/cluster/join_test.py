@@ -213,3 +213,15 @@ def test_a_second_network_is_not_dropped_by_mistake(admin_site):
     fail(REFUSED, "no member is called db2", *site.at(1), "members", "remove", "db2")
     assert "will have only one network" in h.run(h.LOCKCTL, *change, site.address(1)).stderr
     assert not site.answer(1, "members")["members"][0]["second_address"]
+
+
+def test_a_cluster_is_founded_without_a_machine_that_never_comes(admin_site):
+    site = admin_site(0)
+    succeed("setup", site.address(1), site.address(2), "--id", 1, *site.on(1))
+    before = site.read(1, "lockd.toml")
+    fail(USAGE, "looks like 1=", "set-nodes", site.address(1), *site.on(1))
+    for wrong in (f"2={site.address(2)}", '1=a"b'):
+        fail(CONFIG, "would refuse", "set-nodes", wrong, *site.on(1))
+    assert [succeed("set-nodes", f"1={site.address(1)}", *site.on(1))["changed"] for _ in range(2)] == [True, False]
+    assert site.read(1, "lockd.toml.old") == before
+    site.start(1)

@@ -44,6 +44,16 @@ locks are lost. Rules, bans, names and limits stay, and fencing tokens go on ris
 Exit codes: 75 refused; 69 no daemon; 73 a file cannot be written; 64 usage, 77 permission,
 78 configuration.)";
 
+constexpr const char* kSetNodesFooter =
+    R"(Example, on each node, after all machines have got new addresses:
+  lockctl set-nodes 1=198.51.100.1 2=198.51.100.2 3=198.51.100.3
+
+The entries say which nodes found a cluster, and where this node looks for the others. They do not
+change the members of an existing cluster; "lockctl members" does that. The new file has no comments,
+and the old one is kept as lockd.toml.old.
+
+Exit codes: 73 the file cannot be written; 64 usage, 77 permission, 78 configuration.)";
+
 std::string checked_agent_name(const std::string& text) {
   return base::is_agent_name(text) ? "" : "a name has 1 to 64 letters, digits, '.', '-' and '_'";
 }
@@ -60,6 +70,7 @@ void AdminVerbs::add_to(CLI::App& app) {
   add_join(app);
   add_agents(app);
   add_recover(app);
+  add_set_nodes(app);
 }
 
 void AdminVerbs::add_invite(CLI::App& app) {
@@ -150,6 +161,24 @@ void AdminVerbs::add_recover(CLI::App& app) {
   add_folder_option(*recover_, recover_options_.folder);
 }
 
+void AdminVerbs::add_set_nodes(CLI::App& app) {
+  set_nodes_ = app.add_subcommand("set-nodes", "Replace the list of nodes in this node's file");
+  set_nodes_->footer(kSetNodesFooter);
+  add_words(*set_nodes_, "NODE", "All nodes, including this one, each as ID=ADDRESS")->required();
+  add_folder_option(*set_nodes_, set_nodes_options_.folder);
+}
+
+SetNodesOptions AdminVerbs::set_nodes_options() const {
+  SetNodesOptions options = set_nodes_options_;
+  for (const std::string& word : set_nodes_->get_option("NODE")->results()) {
+    const std::size_t sign = word.find('=');
+    const std::uint32_t id = sign == std::string::npos ? 0 : node_id_of(word.substr(0, sign));
+    if (id == 0) throw CLI::ValidationError("NODE", "a node looks like 1=192.0.2.1");
+    options.nodes.emplace_back(id, word.substr(sign + 1));
+  }
+  return options;
+}
+
 InviteOptions AdminVerbs::invite_options() const {
   InviteOptions options = invite_options_;
   options.nodes = invite_->get_option("--node")->results();
@@ -165,6 +194,7 @@ InviteOptions AdminVerbs::invite_options() const {
 
 std::optional<Verb> AdminVerbs::options() const {
   if (invite_->parsed()) return invite_options();
+  if (set_nodes_->parsed()) return set_nodes_options();
   if (join_->parsed()) {
     JoinOptions options = join_options_;
     options.addresses = join_->get_option("--address")->results();

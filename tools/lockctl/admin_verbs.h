@@ -1,4 +1,4 @@
-// The options of `lockctl invite`, `join`, `agents` and `recover`.
+// The options of `lockctl invite`, `join`, `agents`, `recover` and `set-nodes`.
 #pragma once
 
 #include <CLI/CLI.hpp>
@@ -22,7 +22,9 @@ class AdminVerbs {
   void add_agents(CLI::App& app);
   CLI::App* add_ban_change(const std::string& name, const std::string& help);
   void add_recover(CLI::App& app);
+  void add_set_nodes(CLI::App& app);
   InviteOptions invite_options() const;
+  SetNodesOptions set_nodes_options() const;
 
   CLI::App* invite_ = nullptr;
   CLI::App* join_ = nullptr;
@@ -31,11 +33,13 @@ class AdminVerbs {
   CLI::App* unban_ = nullptr;
   CLI::App* enable_ = nullptr;
   CLI::App* recover_ = nullptr;
+  CLI::App* set_nodes_ = nullptr;
   InviteOptions invite_options_;
   JoinOptions join_options_;
   BanOptions ban_options_;
   EnableAgentsOptions enable_options_;
   RecoverOptions recover_options_;
+  SetNodesOptions set_nodes_options_;
   std::string valid_for_;
   std::string wait_;
 };

@@ -13,6 +13,7 @@
 #include "tools/lockctl/admin/invite.h"
 #include "tools/lockctl/admin/join.h"
 #include "tools/lockctl/admin/key_rotation.h"
+#include "tools/lockctl/admin/node_entries.h"
 #include "tools/lockctl/admin/recover.h"
 #include "tools/lockctl/ask/barrier_text.h"
 #include "tools/lockctl/ask/blocking.h"
@@ -310,6 +311,7 @@ class Main {
   int operator()(const JoinOptions& verb) const { return tell(join(verb)); }
   int operator()(const RecoverOptions& verb) const { return tell(recover(verb)); }
   int operator()(const EnableAgentsOptions& verb) const { return tell(enable_agents(verb)); }
+  int operator()(const SetNodesOptions& verb) const { return tell(set_node_entries(verb)); }
   int operator()(const BanOptions& verb) const { return change(verb); }
   int operator()(const ListBansOptions&) const {
     return ask([](Query& query) {

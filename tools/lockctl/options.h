@@ -267,6 +267,11 @@ struct RecoverOptions {
   std::uint64_t above = 0;
 };
 
+struct SetNodesOptions {
+  std::string folder;
+  std::vector<std::pair<std::uint32_t, std::string>> nodes;  // Each has an id and an address.
+};
+
 struct ListBansOptions {};
 
 struct BanOptions {
@@ -277,15 +282,14 @@ struct BanOptions {
   base::Duration wait = std::chrono::seconds(60);
 };
 
-using Verb =
-    std::variant<RunOptions, LockOptions, ConvertOptions, UnlockOptions, HeldOptions,
-                 BarrierOptions, LeaderOptions, ListOptions, ShowOptions, StatusOptions,
-                 ReadyOptions, RingLogOptions, WhyOptions, DeadlocksOptions, MembersOptions,
-                 ChangeMembersOptions, RulesOptions, ChangeRulesOptions, WatchOptions,
-                 EvsJoinOptions, EvsSendOptions, EvsMembersOptions, EvsGroupsOptions, KeygenOptions,
-                 KeysOptions, SetupOptions, AgentSetupOptions, ImportOptions, TopOptions,
-                 DoctorOptions, ExportOptions, RestoreOptions, RotateKeyOptions, InviteOptions,
-                 JoinOptions, EnableAgentsOptions, RecoverOptions, ListBansOptions, BanOptions>;
+using Verb = std::variant<
+    RunOptions, LockOptions, ConvertOptions, UnlockOptions, HeldOptions, BarrierOptions,
+    LeaderOptions, ListOptions, ShowOptions, StatusOptions, ReadyOptions, RingLogOptions,
+    WhyOptions, DeadlocksOptions, MembersOptions, ChangeMembersOptions, RulesOptions,
+    ChangeRulesOptions, WatchOptions, EvsJoinOptions, EvsSendOptions, EvsMembersOptions,
+    EvsGroupsOptions, KeygenOptions, KeysOptions, SetupOptions, AgentSetupOptions, ImportOptions,
+    TopOptions, DoctorOptions, ExportOptions, RestoreOptions, RotateKeyOptions, InviteOptions,
+    JoinOptions, EnableAgentsOptions, RecoverOptions, ListBansOptions, BanOptions, SetNodesOptions>;
 
 struct Options {
   std::string socket;

@@ -1,11 +1,8 @@
 #include "tools/lockctl/admin/recover.h"
 
-#include <sys/stat.h>
-
 #include <algorithm>
 
 #include "base/hash.h"
-#include "base/os/durable_file.h"
 #include "tools/lockctl/admin/cluster_nodes.h"
 #include "tools/lockctl/admin/join_token.h"
 #include "tools/lockctl/name.h"
@@ -150,35 +147,20 @@ class Recovery {
     return {};
   }
 
-  Step write(const std::string& path, const std::string& text) const {
-    struct stat like {};
-    if (stat(node_.config.c_str(), &like) != 0) return not_written(path, errno);
-    unlink((path + ".new").c_str());
-    const int code = replace_file(path, base::bytes_of(text), like.st_mode & 0777,
-                                  Account{{}, like.st_uid, like.st_gid});
-    return code == 0 ? Step() : not_written(path, code);
-  }
-
   // The new configuration gets its name last. Until then it marks the recovery as unfinished.
   base::Result<std::string, Failure> switch_to(const std::string& text) const {
-    Step done = running_ ? write(node_.config + ".old", node_.text) : Step();
-    if (done) done = write(old_config_, with_cluster(node_.text, old_, old_nodes_));
-    if (done) done = write(new_config_, text);
+    Step done = running_ ? node_.write_like_config(node_.config + ".old", node_.text) : Step();
+    if (done)
+      done = node_.write_like_config(old_config_, with_cluster(node_.text, old_, old_nodes_));
+    if (done) done = node_.write_checked(new_config_, text);
+    if (done) done = node_.stop_daemon();
     if (!done) return base::error(done.error());
-    const std::string lockd = find_daemon("lockd");
-    if (const Ended read = run_program({lockd, "--print-config", new_config_}, {});
-        read.exit_code != 0) {
-      unlink(new_config_.c_str());
-      return refuse(kConfig, "lockd refuses the configuration: " + read.said);
-    }
-    if (done = node_.stop_daemon(); !done) return base::error(done.error());
-    const Ended made = run_program({lockd, "init", "--config", new_config_, "--recover",
-                                    node_.config, "--above", std::to_string(options_.above)},
-                                   {});
+    const Ended made =
+        run_program({find_daemon("lockd"), "init", "--config", new_config_, "--recover",
+                     node_.config, "--above", std::to_string(options_.above)},
+                    {});
     if (made.exit_code != 0) return refuse(made.exit_code, made.said);
-    if (rename(new_config_.c_str(), node_.config.c_str()) != 0)
-      return not_written(node_.config, errno);
-    base::sync_folder_of(node_.config);
+    if (done = node_.adopt(new_config_); !done) return base::error(done.error());
     return made.said;
   }
 

@@ -8,6 +8,7 @@
 #include <csignal>
 #include <filesystem>
 
+#include "base/os/durable_file.h"
 #include "liblock/api/descriptor.h"
 #include "lockd/admin/files.h"
 #include "tools/lockctl/setup/setup.h"
@@ -56,6 +57,32 @@ std::optional<Account> LocalNode::daemon_account() const {
   const passwd* user = getpwuid(status.st_uid);
   if (user == nullptr) return Account{"", status.st_uid, status.st_gid};
   return Account{user->pw_name, user->pw_uid, user->pw_gid};
+}
+
+base::Result<void, Failure> LocalNode::write_like_config(const std::string& path,
+                                                         const std::string& content) const {
+  struct stat like {};
+  if (stat(config.c_str(), &like) != 0) return not_written(path, errno);
+  unlink((path + ".new").c_str());
+  const int code = replace_file(path, base::bytes_of(content), like.st_mode & 0777,
+                                Account{{}, like.st_uid, like.st_gid});
+  if (code != 0) return not_written(path, code);
+  return {};
+}
+
+base::Result<void, Failure> LocalNode::write_checked(const std::string& path,
+                                                     const std::string& content) const {
+  if (auto written = write_like_config(path, content); !written) return written;
+  const Ended checked = run_program({find_daemon("lockd"), "--print-config", path}, {});
+  if (checked.exit_code == 0) return {};
+  unlink(path.c_str());
+  return refuse(kConfig, "lockd would refuse the new configuration: " + checked.said);
+}
+
+base::Result<void, Failure> LocalNode::adopt(const std::string& path) const {
+  const int code = rename(path.c_str(), config.c_str()) == 0 ? base::sync_folder_of(config) : errno;
+  if (code != 0) return not_written(config, code);
+  return {};
 }
 
 base::Result<void, Failure> LocalNode::stop_daemon() const {

@@ -32,6 +32,16 @@ struct LocalNode {
   // The owner of the state folder, if this process is root and that is somebody else.
   std::optional<Account> daemon_account() const;
 
+  // These write a file with the owner and the mode of the configuration. The second one removes it
+  // again if lockd cannot read it as a configuration.
+  base::Result<void, Failure> write_like_config(const std::string& path,
+                                                const std::string& content) const;
+  base::Result<void, Failure> write_checked(const std::string& path,
+                                            const std::string& content) const;
+
+  // Makes such a file the configuration.
+  base::Result<void, Failure> adopt(const std::string& path) const;
+
   // Returns when no daemon runs with these files.
   base::Result<void, Failure> stop_daemon() const;
 };
