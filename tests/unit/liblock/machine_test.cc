@@ -743,7 +743,7 @@ TEST_CASE("a watch is told of again and again, across connections, until it is f
   CHECK(wire.machine.query(wire.now, wish).has_value());
 }
 
-TEST_CASE("an older daemon gets no message about rules, and who asks hears which version does") {
+TEST_CASE("an older daemon gets no message about rules, and the caller is told to update it") {
   ClientConfig config;
   config.query_only = true;
   for (const std::uint16_t version :
@@ -765,7 +765,7 @@ TEST_CASE("an older daemon gets no message about rules, and who asks hears which
       const auto* answer = answered ? std::get_if<protocol::Refused>(&answered->answer) : nullptr;
       if (answer == nullptr) continue;
       ++refused;
-      CHECK(answer->advice.find("version 0.4.0") != std::string::npos);
+      CHECK(answer->advice.find("does not know rules: update it") != std::string::npos);
     }
     CHECK(refused == (knows ? 0U : 2U));
   }
