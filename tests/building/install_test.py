@@ -16,7 +16,7 @@ ROOT, BUILD = Path(h.ROOT), Path(h.BUILD).resolve()
 # Asks for the package as a program does, and prints what it found.
 PACKAGE_USER = """cmake_minimum_required(VERSION 3.25)
 project(user C)
-foreach(version "" 0.1 0.1.0 0.0.9 0.2 0.1.999 0.3 0.4 0.5 0.6 1.0)
+foreach(version "" 0.1 0.1.0 0.0.9 0.2 0.1.999 0.3 0.4 0.5 0.6 0.7 1.0)
   find_package(ringlock ${version} QUIET)
   message(STATUS "version '${version}': ${ringlock_FOUND}")
 endforeach()

@@ -97,7 +97,8 @@ def test_a_change_of_keys(cluster):
     own_files(cluster)
     with h.holder(cluster, 1, "precious"):
         ring = cluster.status(1)["ring"]
-        check(keys(cluster, 1, "--add") == {"key_file": key_file(cluster, 1), "keys": [1, 2], "in_use": 1}, "added")
+        check(keys(cluster, 1, "--add") == {"key_file": key_file(cluster, 1), "keys": [1, 2], "in_use": 1, "changed": True},
+              "added")
         for node in NODES[1:]:
             shutil.copy2(key_file(cluster, 1), key_file(cluster, node))
         for node in NODES:
