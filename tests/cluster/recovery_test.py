@@ -2,6 +2,7 @@
 has restarted anything."""
 
 import contextlib
+import itertools
 import os
 import re
 import resource
@@ -218,17 +219,26 @@ def test_a_daemon_with_a_bad_network(start_cluster):
     wait_until(lambda: link(1, "status", 3).get("grade") == "steady", "the link to node 3 is steady")
     check(cluster.counter(1, "ring_heartbeats_received") > 0, "heartbeats are counted")
     logged = len(cluster.log(1))
-    cluster.relay.ask("set 3 * loss=90")
-    for node in (1, 2):
-        for verb in ("status", "members", "why"):
-            wait_until(lambda n=node, v=verb: [one["node"] for one in cluster.answer(n, v)["probation"]] == [3],
-                       f"{verb} on node {node} lists the probation")
-            wait_until(lambda n=node, v=verb: "node 3 has been on probation for " in cluster.lockctl(n, v).stdout,
-                       f"{verb} on node {node} explains it")
-        wait_until(lambda n=node: link(n, "members", 3)["loss_in_percent"] > 50, "the loss is shown")
-        wait_until(lambda n=node: link(n, "why", 3 - n)["round_trip_seconds"] is not None, "a round trip is shown")
-        removal = next(one for one in changes(cluster, node) if one["nodes"] == [1, 2])
-        check(re.search(r"the links? to nodes? (\d and )?3 ", removal["trigger"]), f"node 3 is named: {removal}")
+
+    def take_locks():
+        """A lossy node is removed only for the work that it delays, and an idle ring has almost none."""
+        for number in itertools.takewhile(lambda _: not work.over.is_set(), itertools.count()):
+            cluster.lockctl(1, "run", f"job{number}", "--", "true")
+
+    work = h.Background()
+    work.add(take_locks)
+    with work:
+        cluster.relay.ask("set 3 * loss=90")
+        for node in (1, 2):
+            for verb in ("status", "members", "why"):
+                wait_until(lambda n=node, v=verb: [one["node"] for one in cluster.answer(n, v)["probation"]] == [3],
+                           f"{verb} on node {node} lists the probation")
+                wait_until(lambda n=node, v=verb: "node 3 has been on probation for " in cluster.lockctl(n, v).stdout,
+                           f"{verb} on node {node} explains it")
+            wait_until(lambda n=node: link(n, "members", 3)["loss_in_percent"] > 50, "the loss is shown")
+            wait_until(lambda n=node: link(n, "why", 3 - n)["round_trip_seconds"] is not None, "a round trip is shown")
+            removal = next(one for one in changes(cluster, node) if one["nodes"] == [1, 2])
+            check(re.search(r"the links? to nodes? (\d and )?3 ", removal["trigger"]), f"node 3 is named: {removal}")
 
     cluster.relay.ask("reset")
     wait_until(lambda: cluster.status(1)["votes"] == 3 and not cluster.status(1)["probation"], "node 3 is back")
