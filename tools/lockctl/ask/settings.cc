@@ -53,8 +53,8 @@ Enum import_word(const Json& object, const std::string& key, const auto& words) 
   return static_cast<Enum>(found - words.begin());
 }
 
-const Json& import_list(const Json& object, const std::string& key) {
-  if (!object.at(key).is_array()) throw std::invalid_argument(key + " must be a list");
+const Json& import_list(const Json& object, const char* key) {
+  if (!object.at(key).is_array()) throw std::invalid_argument(std::string(key) + " must be a list");
   return object.at(key);
 }
 
