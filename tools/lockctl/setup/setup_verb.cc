@@ -1,3 +1,5 @@
+#include <algorithm>
+
 #include "tools/lockctl/verbs.h"
 #include "tools/lockctl/words.h"
 
@@ -93,9 +95,11 @@ void SetupVerb::add_agent() {
                    "The folder of lockd.toml, or of the agent's files, if it is not /etc/lockd")
       ->type_name("FOLDER");
   agent_->add_flag("--no-start", agent_options_.no_start, "Do not start the agent")->needs(from);
-  // Of these it has some of its own.
+  // Of these it has some of its own. Newer versions of CLI11 also list the options of lockctl here.
+  const std::vector<CLI::Option*> global = verb_->get_parent()->get_options();
   for (CLI::Option* option : verb_->get_options()) {
-    if (option != verb_->get_help_ptr()) agent_->excludes(option);
+    if (option != verb_->get_help_ptr() && std::ranges::count(global, option) == 0)
+      agent_->excludes(option);
   }
 }
 
