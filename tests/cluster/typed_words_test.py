@@ -21,7 +21,8 @@ from harness import LOCKCTL, ROOT, Background, check, wait_until
 SESSIONS_OF_A_USER = 256
 
 # What parsers of command lines like to take for something of their own.
-ODD_WORDS = [b"-s", b"--version", b"--help", b"--json", b"[a,b]", b"[]", b"{}", b"%%", b"", b"--", b"\xff\xfe", b"a\nb", b"*"]
+ODD_WORDS = [b"-s", b"--version", b"--help", b"--json", b"[a,b]", b"[[aa]]", b"[]", b"{}", b"%%", b"", b"--",
+             b"\xff\xfe", b"a\nb", b"*"]
 
 
 def test_commands_arrive_as_typed(start_cluster):

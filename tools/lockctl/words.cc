@@ -16,6 +16,14 @@
 namespace tools::lockctl {
 namespace {
 
+// Newer versions of CLI11 unpack a word in brackets whatever the option says, so such a word takes
+// the place of a plain one.
+void add_as_typed(CLI::Option& option, const std::string& word) {
+  const bool has_bracket = word.starts_with('[');
+  option.add_result(has_bracket ? std::string("word") : word);
+  if (has_bracket) const_cast<CLI::results_t&>(option.results()).back() = word;
+}
+
 using Done = base::Result<void, std::string>;
 
 // ---- What a person may have meant ----
@@ -171,10 +179,10 @@ class Reader {
       return base::error(in_quotes(word) + " is one word too many for \"" + full_name(verb()) +
                          "\"");
     }
-    argument->add_result(word);
+    add_as_typed(*argument, word);
     if (verb().get_prefix_command() && takes_many(*argument)) {
       command_ = words_.size() - left_.size() - 1;
-      while (!left_.empty()) argument->add_result(next());
+      while (!left_.empty()) add_as_typed(*argument, next());
     }
     return {};
   }
@@ -240,7 +248,7 @@ class Reader {
       without_value_ = &option;
       return base::error(name + " needs a value behind it");
     }
-    option.add_result(value ? *value : next());
+    add_as_typed(option, value ? *value : next());
     return {};
   }
 
