@@ -42,7 +42,8 @@ inline std::string words_of_dying(const std::function<void()>& act) {
   REQUIRE(waitpid(child, &status, 0) == child);
   CHECK(WIFSIGNALED(status));
   CHECK(WTERMSIG(status) == SIGABRT);
-  return said;
+  // qemu-user, which runs the tests for arm64, adds a line of its own.
+  return said.substr(0, said.find("qemu: uncaught target signal"));
 }
 
 }  // namespace base
