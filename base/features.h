@@ -15,8 +15,8 @@ using Format = std::uint16_t;
 // The feature level of one daemon towards its clients, which it states in its Welcome.
 using ProtocolVersion = std::uint16_t;
 
-inline constexpr Format kNewestFormat = 8;
-inline constexpr ProtocolVersion kNewestProtocolVersion = 7;
+inline constexpr Format kNewestFormat = 9;
+inline constexpr ProtocolVersion kNewestProtocolVersion = 8;
 
 struct Feature {
   Format format;
@@ -83,6 +83,9 @@ inline constexpr Feature inherited_settings{8, 1, "inherited settings"};
 
 // The name of an agent no longer shortens the labels of its sessions.
 inline constexpr Feature whole_labels{8, 1, "whole labels behind agents"};
+
+// Programs written for corosync have a quorum of their own (lockd/clients/vote_quorum.h).
+inline constexpr Feature vote_quorum{9, 8, "the quorum of corosync's programs"};
 
 }  // namespace feature
 

@@ -53,6 +53,7 @@ ringlock_library(lockd_core MUTABLE
     clients/client_connection.cc
     clients/clients.cc
     clients/connections.cc
+    clients/corosync_clients.cc
     clients/deadlock_patrol.cc
     clients/group_flow.cc
     clients/instance_clients.cc
@@ -70,6 +71,7 @@ ringlock_library(lockd_core MUTABLE
     clients/ring_queries.cc
     clients/sessions.cc
     clients/slots.cc
+    clients/vote_quorum.cc
     clients/waits.cc
     clients/watchers.cc
     daemon.cc

@@ -53,6 +53,7 @@ void Daemon::handle_event(Instant now, evs::Event&& event) {
   const auto& change = std::get<evs::ConfigurationChange>(event);
   events_.push_back(ConfigurationChanged{change});
   clients_.instances().tell(instances_.on_configuration(now, change));
+  clients_.corosync().quorum().on_configuration(now, change.configuration);
   watchers_.on_configuration(now, change);
   clients_.watchers().tell();
   replica_.handle_event(now, std::move(event));
@@ -79,6 +80,10 @@ void Daemon::handle_delivery(Instant now, evs::Delivery&& delivery) {
     delivery.payload.pop_back();
     instances_.on_process_word(delivery.sender, delivery.payload);
     tell_instances();
+  } else if (kind == static_cast<std::byte>(PayloadKind::votes)) {
+    delivery.payload.pop_back();
+    if (!clients_.corosync().on_delivery(delivery.sender.node, delivery.payload))
+      ++foreign_payloads_;
   } else {
     ++foreign_payloads_;
   }
@@ -99,6 +104,10 @@ std::optional<Outgoing> Daemon::poll_multicast(std::size_t room) {
     next.payload = std::move(*process_word);
   } else if (instances_.processes().list_due()) {
     return std::nullopt;  // It needs more room.
+  } else if (auto votes = clients_.corosync().quorum().poll_multicast(room - 1)) {
+    kind = PayloadKind::votes;
+    next.service = evs::Service::agreed;
+    next.payload = std::move(*votes);
   } else if (auto message = replica_.poll_multicast(room - 1)) {
     next.payload = std::move(*message);
     if (MUTANT("grant_on_agreed")) next.service = evs::Service::agreed;
@@ -136,6 +145,7 @@ void Daemon::handle_evidence(Instant now, const evs::TokenEvidence* evidence) {
   if (const auto quorum = instances_.review_quorum(now, replica_.phase())) {
     clients_.instances().tell(*quorum);
   }
+  clients_.corosync().review(now);
   shut_down(now);
   note_phase(now);
 }

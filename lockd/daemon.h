@@ -62,6 +62,7 @@ enum class PayloadKind : std::uint8_t {
   flow = 3,     // lockd/clients/group_flow.h
   process = 4,  // evs/process_word.h; needs feature::process_groups
   admin = 5,    // lockd/admin/tunnels.h; needs feature::tunnels. The driver handles these itself.
+  votes = 6,    // lockd/clients/vote_quorum.h; needs feature::vote_quorum
 };
 
 struct DaemonConfig {

@@ -18,7 +18,9 @@
 #include <vector>
 
 #include "liblock/api/clocks.h"
+#include "liblock/corosync/link_status.h"
 #include "liblock/corosync/nodes.h"
+#include "liblock/corosync/reload.h"
 
 namespace corosync {
 
@@ -307,17 +309,23 @@ cs_error_t corosync_cfg_kill_node(std::uint64_t handle, unsigned node, const cha
   if (std::strlen(reason) > kReasonBytesMax) return CS_ERR_NAME_TOO_LONG;
   return with<Cfg>(handle, [&](Cfg& cfg) { return cfg.stop(node, reason); });
 }
-cs_error_t corosync_cfg_ring_status_get(std::uint64_t handle, char***, char***, unsigned*) {
-  return not_supported<Cfg>(handle);
+cs_error_t corosync_cfg_ring_status_get(std::uint64_t handle, char*** addresses, char*** states,
+                                        unsigned* count) {
+  if (addresses == nullptr || states == nullptr || count == nullptr) return CS_ERR_INVALID_PARAM;
+  return with<Cfg>(handle,
+                   [&](Cfg& cfg) { return get_ring_status(cfg, *addresses, *states, *count); });
 }
-cs_error_t corosync_cfg_node_status_get(std::uint64_t handle, unsigned, int, void*) {
-  return not_supported<Cfg>(handle);
+cs_error_t corosync_cfg_node_status_get(std::uint64_t handle, unsigned node, int version,
+                                        NodeStatus* status) {
+  if (status == nullptr || version != NodeStatus::kVersion) return CS_ERR_INVALID_PARAM;
+  return with<Cfg>(handle, [&](Cfg& cfg) { return get_node_status(cfg, node, *status); });
 }
 cs_error_t corosync_cfg_reload_config(std::uint64_t handle) {
-  return not_supported<Cfg>(handle);
+  return with<Cfg>(handle, [](Cfg& cfg) { return reload_configuration(cfg); });
 }
+// Log rotation calls this. lockd keeps no log file open, so there is nothing to do.
 cs_error_t corosync_cfg_reopen_log_files(std::uint64_t handle) {
-  return not_supported<Cfg>(handle);
+  return with<Cfg>(handle, [](Cfg& cfg) { return cfg.is_connected() ? CS_OK : CS_ERR_LIBRARY; });
 }
 
 }  // extern "C"

@@ -1,178 +1,19 @@
-// libcmap: what corosync's programs read of the configuration and the state, under the names that
-// they have there, and keys of their own. Each question is answered from what lockd says then.
+// The functions of libcmap. They check their arguments, and call liblock/corosync/cmap_handle.h.
 #include <algorithm>
 #include <cctype>
 #include <cstdlib>
 #include <cstring>
-#include <iterator>
-#include <map>
 #include <string>
 #include <string_view>
 #include <utility>
 
-#include "liblock/corosync/nodes.h"
+#include "liblock/corosync/cmap_handle.h"
 
 namespace corosync {
 namespace {
 
 constexpr std::size_t kKeyBytesMin = 3;
 constexpr std::size_t kKeyBytesMax = protocol::kKeyNameBytesMax;
-
-// Keys that programs may not write, beside those that are there without them.
-constexpr std::string_view kGuarded[] = {
-    "internal_configuration.", "nodelist.", "runtime.config.", "runtime.services.",
-    "runtime.totem.",          "system.",   "totem.",          "uidgid.config."};
-
-// cmap_value_types_t.
-enum ValueType : int {
-  kInt8 = 1,
-  kUint8,
-  kInt16,
-  kUint16,
-  kInt32,
-  kUint32,
-  kInt64,
-  kUint64,
-  kFloat,
-  kDouble,
-  kString,
-  kBinary
-};
-
-struct Value {
-  ValueType type = kString;
-  std::string bytes;  // Of a text with the zero at its end.
-};
-
-// A program could have written it past this library.
-bool is_valid(int type, const std::string& bytes) {
-  constexpr std::size_t kSizes[] = {1, 1, 2, 2, 4, 4, 8, 8, sizeof(float), sizeof(double)};
-  if (type >= kInt8 && type <= kDouble) return bytes.size() == kSizes[type - kInt8];
-  return type == kBinary || (type == kString && bytes.find('\0') == bytes.size() - 1);
-}
-
-Value value_of(const std::string& words) {
-  return {kString, words + '\0'};
-}
-
-Value value_of(std::uint32_t number) {
-  return {kUint32, std::string(reinterpret_cast<const char*>(&number), sizeof number)};
-}
-
-// In the order of their names, as they are listed.
-using Keys = std::map<std::string, Value>;
-
-class Cmap : public NodesHandle {
- public:
-  base::Result<Keys, cs_error_t> keys();
-  cs_error_t write(const std::string& key, int type, std::string bytes);
-  cs_error_t remove(const std::string& key);
-
-  std::uint64_t begin(Keys found);
-  cs_error_t next(std::uint64_t iteration, char* key, std::size_t* size, int* type);
-  cs_error_t end(std::uint64_t iteration);
-
- private:
-  base::Result<Keys, cs_error_t> fixed_keys();
-  cs_error_t change(const protocol::ChangeKey& wish);
-
-  std::uint64_t last_iteration_ = 0;
-  std::map<std::uint64_t, Keys> iterations_;  // What each still has to list.
-};
-
-base::Result<Keys, cs_error_t> Cmap::keys() {
-  auto keys = fixed_keys();
-  protocol::KeysQuery question;
-  while (keys) {
-    auto page = ask<protocol::Keys>(question);
-    if (!page) return base::error(page.error());
-    if (page->keys.empty()) break;
-    // A listing that does not move on would never end.
-    if (page->keys.back().name <= question.after) return base::error(CS_ERR_LIBRARY);
-    question.after = page->keys.back().name;
-    for (protocol::Key& key : page->keys) {
-      if (!is_valid(key.type, key.value)) continue;
-      keys->try_emplace(key.name, Value{ValueType{key.type}, std::move(key.value)});
-    }
-  }
-  return keys;
-}
-
-base::Result<Keys, cs_error_t> Cmap::fixed_keys() {
-  const auto all = nodes();
-  if (!all) return base::error(all.error());
-  const auto now = status();
-  if (!now) return base::error(now.error());
-  Keys keys;
-  for (std::size_t at = 0; at < all->size(); ++at) {
-    const Node& one = (*all)[at];
-    const std::string listed = "nodelist.node." + std::to_string(at) + ".";
-    keys[listed + "nodeid"] = value_of(one.id);
-    keys[listed + "name"] = value_of(one.name);
-    for (std::size_t link = 0; link < one.hosts.size(); ++link) {
-      keys[listed + "ring" + std::to_string(link) + "_addr"] = value_of(one.hosts[link]);
-    }
-    if (one.id == node()) {
-      keys["nodelist.local_node_pos"] = value_of(static_cast<std::uint32_t>(at));
-    }
-    const std::string member = "runtime.members." + std::to_string(one.id) + ".";
-    if (!one.hosts.empty()) keys[member + "ip"] = value_of("r(0) ip(" + one.hosts.front() + ") ");
-    keys[member + "status"] = value_of(one.in_ring ? "joined" : "left");
-  }
-  // Status has the name, and behind it the id.
-  keys["totem.cluster_name"] = value_of(now->cluster.substr(0, now->cluster.rfind(' ')));
-  keys["quorum.provider"] = value_of("corosync_votequorum");
-  keys["quorum.expected_votes"] = value_of(now->votes_configured);
-  keys["runtime.votequorum.this_node_id"] = value_of(node());
-  return keys;
-}
-
-cs_error_t Cmap::write(const std::string& key, int type, std::string bytes) {
-  if (!is_valid(type, bytes) || bytes.size() > protocol::kKeyValueBytesMax) {
-    return CS_ERR_INVALID_PARAM;
-  }
-  return change({0, false, {key, static_cast<std::uint8_t>(type), std::move(bytes)}});
-}
-
-cs_error_t Cmap::remove(const std::string& key) {
-  return change({0, true, {key, 0, ""}});
-}
-
-cs_error_t Cmap::change(const protocol::ChangeKey& wish) {
-  const std::string& name = wish.key.name;
-  if (std::any_of(std::begin(kGuarded), std::end(kGuarded),
-                  [&](std::string_view prefix) { return name.starts_with(prefix); })) {
-    return CS_ERR_ACCESS;
-  }
-  const auto fixed = fixed_keys();
-  if (!fixed) return fixed.error();
-  if (fixed->count(name) > 0) return CS_ERR_ACCESS;
-  const auto answer = ask<protocol::NodeAnswer>(wish);
-  return answer ? error_of(answer->outcome) : answer.error();
-}
-
-std::uint64_t Cmap::begin(Keys found) {
-  const Lock lock(mutex_);
-  iterations_.emplace(++last_iteration_, std::move(found));
-  return last_iteration_;
-}
-
-cs_error_t Cmap::next(std::uint64_t iteration, char* key, std::size_t* size, int* type) {
-  const Lock lock(mutex_);
-  const auto found = iterations_.find(iteration);
-  if (found == iterations_.end()) return CS_ERR_BAD_HANDLE;
-  if (found->second.empty()) return CS_ERR_NO_SECTIONS;
-  const auto one = found->second.extract(found->second.begin());
-  std::memcpy(key, one.key().c_str(), one.key().size() + 1);
-  if (size != nullptr) *size = one.mapped().bytes.size();
-  if (type != nullptr) *type = one.mapped().type;
-  return CS_OK;
-}
-
-cs_error_t Cmap::end(std::uint64_t iteration) {
-  const Lock lock(mutex_);
-  return iterations_.erase(iteration) > 0 ? CS_OK : CS_ERR_BAD_HANDLE;
-}
 
 cs_error_t check(const char* key) {
   if (key == nullptr) return CS_ERR_INVALID_PARAM;
@@ -216,10 +57,10 @@ cs_error_t get_number(std::uint64_t handle, const char* key, Number* result, Val
 extern "C" {
 
 cs_error_t cmap_initialize(std::uint64_t* handle) {
-  return initialize<Cmap>(handle, nullptr);
+  return initialize<Cmap>(handle, nullptr, false);
 }
 cs_error_t cmap_initialize_map(std::uint64_t* handle, int map) {
-  return map == 0 ? cmap_initialize(handle) : CS_ERR_NOT_SUPPORTED;
+  return map == 0 || map == 1 ? initialize<Cmap>(handle, nullptr, map == 1) : CS_ERR_NOT_EXIST;
 }
 cs_error_t cmap_finalize(std::uint64_t handle) {
   return finalize<Cmap>(handle);
@@ -298,8 +139,7 @@ cs_error_t cmap_iter_init(std::uint64_t handle, const char* prefix, std::uint64_
     auto keys = cmap.keys();
     if (!keys) return keys.error();
     std::erase_if(*keys, [&](const auto& key) { return !key.first.starts_with(begin); });
-    *iteration = cmap.begin(std::move(*keys));
-    return CS_OK;
+    return cmap.begin(std::move(*keys), *iteration);
   });
 }
 cs_error_t cmap_iter_next(std::uint64_t handle, std::uint64_t iteration, char* key,
@@ -361,20 +201,25 @@ cs_error_t cmap_delete(std::uint64_t handle, const char* key) {
   return with<Cmap>(handle, [&](Cmap& cmap) { return cmap.remove(key); });
 }
 
-// ---- No change is told, and none is made of what another program may have changed since ----
-
+// The daemon does not know the types of values, so it could not do these two atomically.
 cs_error_t cmap_inc(std::uint64_t handle, const char*) {
   return not_supported<Cmap>(handle);
 }
 cs_error_t cmap_dec(std::uint64_t handle, const char*) {
   return not_supported<Cmap>(handle);
 }
-cs_error_t cmap_track_add(std::uint64_t handle, const char*, std::int32_t, void (*)(), void*,
-                          std::uint64_t*) {
-  return not_supported<Cmap>(handle);
+
+// An absent key counts as the empty prefix.
+cs_error_t cmap_track_add(std::uint64_t handle, const char* key, std::int32_t flags,
+                          CmapNotify* notify, void* context, std::uint64_t* tracker) {
+  if (notify == nullptr || tracker == nullptr) return CS_ERR_INVALID_PARAM;
+  if (key != nullptr && std::strlen(key) > kKeyBytesMax) return CS_ERR_NAME_TOO_LONG;
+  return with<Cmap>(handle, [&](Cmap& cmap) {
+    return cmap.add_tracker({key == nullptr ? "" : key, flags, notify, context}, *tracker);
+  });
 }
-cs_error_t cmap_track_delete(std::uint64_t handle, std::uint64_t) {
-  return not_supported<Cmap>(handle);
+cs_error_t cmap_track_delete(std::uint64_t handle, std::uint64_t tracker) {
+  return with<Cmap>(handle, [&](Cmap& cmap) { return cmap.remove_tracker(tracker); });
 }
 
 }  // extern "C"

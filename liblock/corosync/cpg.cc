@@ -173,7 +173,7 @@ class Cpg : public Handle {
   void on(protocol::EvsView&& view);
   void on(protocol::EvsConfiguration&& configuration);
   void on(protocol::EvsSettled&& settled);
-  void on(protocol::EvsQuorum&& quorum);
+  void on(protocol::VoteState&& quorum);
   template <typename Other>
   void on(Other&&) {}
   void tell_message(const base::Processor& sender, std::uint32_t pid, std::byte* bytes,
@@ -232,8 +232,8 @@ void Cpg::on(protocol::EvsView&& view) {
       [this, group = group_, members = addresses_of(view.members, 0),
        left = addresses_of(view.left, reason), joined = addresses_of(view.joined, reason)] {
         if (callbacks_.view == nullptr) return;
-        callbacks_.view(number, &group->name, members.data(), members.size(), left.data(),
-                        left.size(), joined.data(), joined.size());
+        callbacks_.view(number, &group->name, address_of(members), members.size(), address_of(left),
+                        left.size(), address_of(joined), joined.size());
       },
       protocol::evs_cost(0, view.members.size() * sizeof(cpg_address)));
   for (const protocol::EvsProcess& one : view.left) assembly_.forget(one.node, one.pid);
@@ -253,7 +253,7 @@ void Cpg::on(protocol::EvsSettled&& settled) {
   if (is_new && callbacks_.totem != nullptr) tell_ring();
 }
 
-void Cpg::on(protocol::EvsQuorum&& quorum) {
+void Cpg::on(protocol::VoteState&& quorum) {
   if (quorum.ring == ring().ring) release();
 }
 
@@ -263,17 +263,16 @@ void Cpg::tell_ring() {
   const cpg_ring_id id{base::value(ring().ring.representative), ring().ring.sequence};
   tell([this, id, nodes] {
     if (callbacks_.totem == nullptr) return;
-    callbacks_.totem(number, id, static_cast<std::uint32_t>(nodes.size()), nodes.data());
+    const std::vector<std::uint32_t> shown = without_witnesses(nodes);
+    callbacks_.totem(number, id, static_cast<std::uint32_t>(shown.size()), address_of(shown));
   });
 }
 
 // ---- What the program wants ----
 
-// From now on the daemon tells when the views of a ring are complete, and of its quorum.
 cs_error_t Cpg::follow() {
-  Lock lock(mutex_);
-  told_ = ring().ring;
-  return wait_for(lock, machine_.follow());
+  told_ = ring().ring;  // No other thread has the handle yet.
+  return Handle::follow();
 }
 
 cs_error_t Cpg::join(const cpg_name& name) {
@@ -320,6 +319,7 @@ cs_error_t Cpg::multicast(protocol::Guarantee guarantee, Gathered message) {
   if (message.size() > kMessageBytesMax) return CS_ERR_TOO_BIG;
   Lock lock(mutex_);
   if (group_ == nullptr || group_->leaves) {
+    if (!is_connected()) return CS_ERR_LIBRARY;
     // As there: a message of one piece goes to nobody, and that is no error.
     return message.size() > CpgPiece::kBytesMax ? CS_ERR_NOT_EXIST : CS_OK;
   }
@@ -344,8 +344,9 @@ cs_error_t Cpg::multicast(protocol::Guarantee guarantee, Gathered message) {
     if (!sent && sent.error() == liblock::EvsError::try_again && piece.offset > 0) {
       if (const cs_error_t error = wait(lock, done); error != CS_OK) return error;
     }
-    if (!sent) return leave(lock, error_of(sent.error()));
+    if (!sent) return leave(lock, is_connected() ? error_of(sent.error()) : CS_ERR_LIBRARY);
     send(lock);
+    if (is_broken()) return CS_ERR_LIBRARY;
     piece.offset += static_cast<std::uint32_t>(payload.size() - CpgPiece::kHeaderBytes);
   } while (piece.offset < piece.total);
   return leave(lock, CS_OK);

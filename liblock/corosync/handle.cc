@@ -44,13 +44,14 @@ Handle::Handle(protocol::HelloKind kind)
 // ---- Beginning and end ----
 
 cs_error_t Handle::connect() {
-  const auto paths = liblock::socket_paths(nullptr);
+  const auto paths = liblock::socket_paths(path_.empty() ? nullptr : path_.c_str());
   if (!paths) return CS_ERR_INVALID_PARAM;
   int error = 0;
   for (const std::string& path : *paths) {
     auto fd = liblock::connected_to(path);
     if (fd) {
       socket_ = std::move(*fd);
+      path_ = path;
       return CS_OK;
     }
     error = fd.error();
@@ -77,9 +78,35 @@ cs_error_t Handle::open() {
   }
 }
 
+// A second connection keeps answers from making the polled socket readable. If the program has
+// changed its user, or has no connection left, the first one has to do.
+Handle& Handle::connection_for_questions() {
+  const Lock lock(mutex_);
+  if (questions_ == nullptr && is_exposed_ && ::geteuid() == user_) {
+    auto second = std::make_unique<Handle>(protocol::HelloKind::query);
+    second->path_ = path_;
+    if (second->open() == CS_OK) questions_ = std::move(second);
+  }
+  return questions_ != nullptr ? *questions_ : *this;
+}
+
+bool Handle::is_connected() const {
+  const Uncancelled all_of_it;
+  pollfd state{socket_.get(), POLLRDHUP, 0};
+  return ::poll(&state, 1, 0) != 1;
+}
+
+cs_error_t Handle::follow() {
+  Lock lock(mutex_);
+  if (!knows(base::feature::vote_quorum)) return wait_for(lock, machine_.follow());
+  const protocol::CorosyncCall call{0, protocol::CorosyncAction::follow_votes};
+  return wait_for(lock, machine_.question(call));
+}
+
 void Handle::finalize() {
   Lock lock(mutex_);
   finalized_ = true;
+  if (questions_ != nullptr) questions_->finalize();
   if (takes_leave()) {
     machine_.close();
     send(lock);
@@ -139,6 +166,7 @@ void Handle::send(Lock& lock) {
       ::poll(&room, 1, -1);
       lock.lock();
     } else if (errno != EINTR) {
+      is_broken_ = true;
       break;  // The next read says what has happened.
     }
   }
@@ -156,6 +184,7 @@ bool Handle::read() {
     if (count < 0 && errno == EINTR) continue;
     if (count < 0 && errno == EAGAIN) break;
     came = true;
+    last_reader_ = std::this_thread::get_id();
     if (count <= 0) {
       machine_.handle_disconnected();
       break;
@@ -200,9 +229,28 @@ void Handle::take_events() {
     const auto* configuration = std::get_if<protocol::EvsConfiguration>(&event);
     if (configuration != nullptr && configuration->kind == protocol::EvsKind::regular) {
       ring_ = *configuration;
+    } else if (configuration != nullptr) {
+      departed_ = configuration->left;
+    }
+    // An older daemon knows only the strict majority.
+    if (const auto* strict = std::get_if<protocol::EvsQuorum>(&event))
+      event = protocol::VoteState{strict->ring, strict->quorate};
+    if (const auto* votes = std::get_if<protocol::VoteState>(&event)) {
+      // A witness that has just been removed is still in the ring, or is reported as leaving it.
+      std::erase_if(witnesses_, [this](base::NodeId node) {
+        return std::ranges::count(ring_.members, node, &base::Processor::node) == 0 &&
+               std::ranges::count(departed_, node, &base::Processor::node) == 0;
+      });
+      witnesses_.insert(votes->witnesses.begin(), votes->witnesses.end());
     }
     hear(std::move(event));
   }
+}
+
+std::vector<std::uint32_t> Handle::without_witnesses(std::vector<std::uint32_t> nodes) {
+  const Lock lock(mutex_);
+  std::erase_if(nodes, [this](std::uint32_t id) { return witnesses_.contains(base::NodeId{id}); });
+  return nodes;
 }
 
 void Handle::tell(std::function<void()> callback, std::size_t bytes) {
@@ -236,8 +284,11 @@ cs_error_t Handle::leave(Lock& lock, cs_error_t result) {
 cs_error_t Handle::dispatch(cs_dispatch_flags_t how) {
   if (how < CS_DISPATCH_ONE || how > CS_DISPATCH_ONE_NONBLOCKING) return CS_ERR_INVALID_PARAM;
   Lock lock(mutex_);
+  // Another thread may have taken the bytes for which the program's poll() has returned.
+  const std::thread::id self = std::this_thread::get_id();
+  const bool was_taken = std::exchange(last_reader_, self) != self && is_exposed_;
   // The reminder is read with the last event that waits, and not before.
-  const bool came = events_.size() < 2 && read();
+  const bool came = (events_.size() < 2 && read()) || was_taken;
   if (how == CS_DISPATCH_ALL) return dispatch_all(lock);
   for (bool first = true;; first = false) {
     if (finalized_) return CS_ERR_BAD_HANDLE;

@@ -1,8 +1,8 @@
-// A handle of one of corosync's libraries: a connection to lockd with nothing between it and the
-// program, which polls the socket itself and may look who is at its other end. So there is no
-// thread and no other descriptor. What the daemon tells becomes callbacks in the file of each
-// library.
+// A handle of one of corosync's libraries: a connection to lockd whose socket the program polls
+// itself. There is no thread. Each library turns the daemon's events into its own callbacks.
 #pragma once
+
+#include <unistd.h>
 
 #include <atomic>
 #include <condition_variable>
@@ -15,9 +15,12 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <set>
+#include <string>
 #include <thread>
 #include <utility>
 #include <variant>
+#include <vector>
 
 #include "base/bytes.h"
 #include "base/result.h"
@@ -28,6 +31,13 @@
 namespace corosync {
 
 namespace protocol = liblock::protocol;
+
+// corosync passes a real address for an empty list too, and its Rust bindings rely on that.
+template <typename Item>
+const Item* address_of(const std::vector<Item>& list) {
+  static const Item kNothing{};
+  return list.empty() ? &kNothing : list.data();
+}
 
 class Handle {
  public:
@@ -46,7 +56,18 @@ class Handle {
   // than an event, ONE returns without one.
   cs_error_t dispatch(cs_dispatch_flags_t how);
 
-  int fd() const { return socket_.get(); }
+  // From now on the program may poll the socket, so questions use a second connection.
+  int expose_socket() {
+    is_exposed_ = true;
+    return socket_.get();
+  }
+
+  // Whether the daemon is still there. This reads nothing.
+  bool is_connected() const;
+
+  // Subscribes to the end of each ring's views, and to its quorum.
+  cs_error_t follow();
+
   std::uint32_t node() const { return base::value(machine_.self().node); }
 
   // What the program calls it, and a pointer that belongs to the program.
@@ -100,6 +121,12 @@ class Handle {
 
   template <typename Answer, typename Question>
   base::Result<Answer, cs_error_t> ask(Question question) {
+    if (!is_connected()) return base::error(CS_ERR_LIBRARY);
+    return connection_for_questions().ask_here<Answer>(std::move(question));
+  }
+
+  template <typename Answer, typename Question>
+  base::Result<Answer, cs_error_t> ask_here(Question question) {
     Lock lock(mutex_);
     const auto query = machine_.question(std::move(question));
     if (const cs_error_t error = wait_for(lock, query); error != CS_OK) return base::error(error);
@@ -122,6 +149,17 @@ class Handle {
   // The last regular configuration.
   const protocol::EvsConfiguration& ring() const { return ring_; }
 
+  // Removes the witnesses, on which no program runs. It takes the mutex.
+  std::vector<std::uint32_t> without_witnesses(std::vector<std::uint32_t> nodes);
+
+  // The version of the daemon does not change after open(), so this needs no mutex.
+  bool knows(const base::Feature& feature) const { return machine_.knows(feature); }
+
+  bool is_finalized() const { return finalized_; }
+
+  // Whether a write has failed, because the daemon is gone.
+  bool is_broken() const { return is_broken_; }
+
   std::mutex mutex_;  // Guards all below.
   liblock::EvsMachine machine_;
 
@@ -129,7 +167,7 @@ class Handle {
   static constexpr base::Duration kPatience = std::chrono::seconds(5);
 
   // A program that sends and never dispatches has so much kept here.
-  static constexpr std::size_t kEventBytesMax = std::size_t{64} * 1024 * 1024;
+  static constexpr std::size_t kEventBytesMax = std::size_t{192} * 1024 * 1024;
 
   struct Event {
     std::function<void()> callback;
@@ -137,6 +175,7 @@ class Handle {
   };
 
   cs_error_t connect();
+  Handle& connection_for_questions();
   cs_error_t dispatch_all(Lock& lock);
   void take_events();
   void run_next(Lock& lock);
@@ -144,6 +183,14 @@ class Handle {
 
   const bool has_groups_;
   liblock::Descriptor socket_;
+  const uid_t user_ = ::geteuid();
+  std::atomic<bool> is_exposed_ = false;
+  std::string path_;  // Of the daemon's socket.
+  std::unique_ptr<Handle> questions_;
+  std::thread::id last_reader_;  // The last thread that has read or dispatched.
+  std::set<base::NodeId> witnesses_;
+  std::vector<base::Processor> departed_;  // In the last change of the ring.
+  bool is_broken_ = false;
   bool finalized_ = false;
   bool polling_ = false;  // A thread waits for bytes, and reads them.
   std::condition_variable polled_;
@@ -237,7 +284,7 @@ template <typename Kind>
 cs_error_t get_fd(std::uint64_t number, int* fd) {
   return with<Kind>(number, [&](Kind& handle) {
     if (fd == nullptr) return CS_ERR_INVALID_PARAM;
-    *fd = handle.fd();
+    *fd = handle.expose_socket();
     return CS_OK;
   });
 }
@@ -246,6 +293,7 @@ template <typename Kind>
 cs_error_t get_node(std::uint64_t number, unsigned int* node) {
   return with<Kind>(number, [&](Kind& handle) {
     if (node == nullptr) return CS_ERR_INVALID_PARAM;
+    if (!handle.is_connected()) return CS_ERR_LIBRARY;
     *node = handle.node();
     return CS_OK;
   });

@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <array>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -20,6 +21,11 @@ struct Node {
   std::vector<std::string> hosts;  // One for each link: an address or a name, without the port.
   std::uint32_t votes = 0;
   bool in_ring = false;
+  bool is_reachable = false;     // A node can answer heartbeats without being in the ring.
+  std::uint8_t broken_link = 0;  // 1 or 2, while the other one works.
+  std::optional<base::Duration> round_trip{};
+
+  bool is_connected(std::size_t link) const { return is_reachable && broken_link != link + 1; }
 };
 
 class NodesHandle : public Handle {
@@ -34,6 +40,10 @@ class NodesHandle : public Handle {
     if (!cluster) return base::error(cluster.error());
     const auto names = ask<protocol::Names>(protocol::NamesQuery{});
     if (!names) return base::error(names.error());
+    const auto health = knows(base::feature::link_health)
+                            ? ask<protocol::Health>(protocol::HealthQuery{})
+                            : protocol::Health{};
+    if (!health) return base::error(health.error());
     std::vector<Node> all;
     for (const protocol::Member& member : members->members) {
       if (member.witness) continue;
@@ -49,6 +59,8 @@ class NodesHandle : public Handle {
            {here ? known->address : member.address, here ? known->second_address : std::string()}) {
         if (!address.empty()) node.hosts.push_back(host_of(address));
       }
+      if (here) node.broken_link = known->broken_link;
+      add_health(*health, node);
       all.push_back(std::move(node));
     }
     return all;
@@ -76,6 +88,26 @@ class NodesHandle : public Handle {
     return ask<protocol::Status>(protocol::StatusQuery{});
   }
 
+  // Of an older daemon only the votes are known, by the strict majority.
+  base::Result<protocol::CorosyncInfo, cs_error_t> info() {
+    if (knows(base::feature::vote_quorum))
+      return ask<protocol::CorosyncInfo>(protocol::CorosyncCall{});
+    return status().map([](const protocol::Status& now) {
+      protocol::CorosyncInfo old;
+      old.votes = {now.ring,  now.primary, false, false, now.votes_configured,
+                   now.votes, now.quorum};
+      return old;
+    });
+  }
+
+  cs_error_t change_quorum(const protocol::CorosyncCall& call) {
+    if (!knows(base::feature::vote_quorum)) return CS_ERR_NOT_SUPPORTED;
+    const auto answer = ask<protocol::NodeAnswer>(call);
+    if (!answer) return answer.error();
+    const bool is_too_old = answer->outcome == protocol::NodeOutcome::too_old;
+    return is_too_old ? CS_ERR_NOT_SUPPORTED : error_of(answer->outcome);
+  }
+
  protected:
   using Handle::error_of;
   static cs_error_t error_of(protocol::NodeOutcome outcome) {
@@ -88,6 +120,8 @@ class NodesHandle : public Handle {
         return CS_ERR_NOT_EXIST;
       case protocol::NodeOutcome::too_many:
         return CS_ERR_NO_RESOURCES;
+      case protocol::NodeOutcome::invalid:
+        return CS_ERR_INVALID_PARAM;
       case protocol::NodeOutcome::too_old:
         break;
     }
@@ -95,6 +129,15 @@ class NodesHandle : public Handle {
   }
 
  private:
+  static void add_health(const protocol::Health& health, Node& node) {
+    node.is_reachable = node.in_ring;
+    for (const protocol::PeerLink& link : health.links) {
+      if (base::value(link.node) != node.id) continue;
+      node.is_reachable |= link.grade != protocol::LinkGrade::down;
+      node.round_trip = link.round_trip;
+    }
+  }
+
   // Programs want a name for each node, and no two the same. Who has none in the cluster gets one
   // here.
   static std::string name_of(const protocol::Member& member,

@@ -57,20 +57,21 @@ class Quorum : public RingHandle {
 void Quorum::tell_nodes(NodeIds joined, NodeIds left) {
   if (!callbacks_.has_nodelist) return;
   tell([this, ring = ring_number(), now = members(), joined = std::move(joined),
-        left = std::move(left)] {
+        left = std::move(left)]() mutable {
     if (callbacks_.nodelist == nullptr) return;
-    callbacks_.nodelist(number, ring, size_of(now), now.data(), size_of(joined), joined.data(),
-                        size_of(left), left.data());
+    for (NodeIds* list : {&now, &joined, &left}) *list = without_witnesses(*list);
+    callbacks_.nodelist(number, ring, size_of(now), now.data(), size_of(joined), address_of(joined),
+                        size_of(left), address_of(left));
   });
 }
 
 void Quorum::tell_quorum(bool quorate) {
-  tell([this, quorate, ring = ring_number(), now = members()] {
+  tell([this, quorate, ring = ring_number(), all = members()] {
+    NodeIds now = without_witnesses(all);
     if (callbacks_.v1 != nullptr) {
       callbacks_.v1(number, quorate ? 1 : 0, ring, size_of(now), now.data());
     } else if (callbacks_.v0 != nullptr) {
-      NodeIds own = now;  // The program may write there.
-      callbacks_.v0(number, quorate ? 1 : 0, ring.sequence, size_of(own), own.data());
+      callbacks_.v0(number, quorate ? 1 : 0, ring.sequence, size_of(now), now.data());
     }
   });
 }

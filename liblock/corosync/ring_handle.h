@@ -32,12 +32,9 @@ class RingHandle : public NodesHandle {
  public:
   RingHandle() : NodesHandle(protocol::HelloKind::evs) {}
 
-  cs_error_t follow() {
-    Lock lock(mutex_);
-    return wait_for(lock, machine_.follow());
-  }
-
   base::Result<bool, cs_error_t> is_quorate() {
+    if (knows(base::feature::vote_quorum))
+      return info().map([](const auto& now) { return now.votes.quorate; });
     Lock lock(mutex_);
     // Behind this question comes what was told before it, and the first word at the latest then.
     cs_error_t error = wait_for(lock, machine_.echo());
@@ -69,6 +66,7 @@ class RingHandle : public NodesHandle {
   // Of the ring that stands. With the mutex held, as all below.
   virtual void tell_nodes(NodeIds joined, NodeIds left) = 0;
   virtual void tell_quorum(bool quorate) = 0;
+  virtual void tell_expected(std::uint32_t) {}
 
   RingNumber ring_number() const {
     return {base::value(ring().ring.representative), ring().ring.sequence};
@@ -89,6 +87,7 @@ class RingHandle : public NodesHandle {
   }
   void on(const protocol::EvsConfiguration& configuration) {
     changes_ = configuration.kind == protocol::EvsKind::transitional;
+    if (changes_) hold();  // The quorum says which of the new nodes are witnesses.
     for (const base::Processor& one : configuration.left) gone_.insert(base::value(one.node));
   }
   void on(const protocol::EvsSettled&) {
@@ -107,16 +106,19 @@ class RingHandle : public NodesHandle {
     gone_.clear();
     if (tracks_) tell_nodes(std::move(joined), std::move(left));
   }
-  void on(const protocol::EvsQuorum& quorum) {
-    quorum_ = quorum;
-    if (tracks_) tell_quorum(quorum.quorate);
+  void on(const protocol::VoteState& quorum) {
+    const auto before = std::exchange(quorum_, quorum).value_or(protocol::VoteState{});
+    if (is_known()) release();
+    if (!tracks_) return;
+    if (before.expected != quorum.expected) tell_expected(quorum.expected);
+    if (before.ring != quorum.ring || before.quorate != quorum.quorate) tell_quorum(quorum.quorate);
   }
   template <typename Other>
   void on(const Other&) {}
 
   bool tracks_ = false;
   bool changes_ = false;  // A ring is followed by another one.
-  std::optional<protocol::EvsQuorum> quorum_;
+  std::optional<protocol::VoteState> quorum_;
   NodeIds before_;                // The members when last told, or of the first ring.
   std::set<std::uint32_t> gone_;  // Those of them that have left since, if only for a moment.
 };

@@ -1,8 +1,9 @@
-// libvotequorum: the votes of the nodes, by corosync's functions. There are no quorum devices here,
-// and the votes that are expected are always those of all members.
+// libvotequorum: the votes of the nodes, by corosync's functions. The witnesses together appear as
+// the quorum device, and no other device can register.
 #include <algorithm>
 #include <cstdint>
 #include <set>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -37,7 +38,7 @@ using votequorum_nodelist_fn = void(std::uint64_t, std::uint64_t context, RingNu
 using votequorum_expected_fn = void(std::uint64_t, std::uint64_t context, std::uint32_t votes);
 struct votequorum_callbacks {
   votequorum_quorum_fn* quorum;
-  votequorum_expected_fn* expected;  // Never called: nobody sets them.
+  votequorum_expected_fn* expected;
   votequorum_nodelist_fn* nodelist;
 };
 
@@ -45,7 +46,12 @@ namespace {
 
 constexpr std::uint32_t kMember = 1;  // States of nodes.
 constexpr std::uint32_t kDead = 2;
-constexpr unsigned kQuorate = 2;  // A flag.
+constexpr unsigned kTwoNode = 1;  // Flags.
+constexpr unsigned kQuorate = 2;
+constexpr unsigned kWaitForAll = 4;
+constexpr unsigned kDeviceRegistered = 64;
+constexpr unsigned kDeviceAlive = 128;
+constexpr unsigned kDeviceCastsVote = 256;
 
 class VoteQuorum : public RingHandle {
  public:
@@ -59,6 +65,7 @@ class VoteQuorum : public RingHandle {
  private:
   void tell_nodes(NodeIds joined, NodeIds left) override;
   void tell_quorum(bool quorate) override;
+  void tell_expected(std::uint32_t votes) override;
 
   const votequorum_callbacks callbacks_;
 
@@ -70,6 +77,7 @@ class VoteQuorum : public RingHandle {
 void VoteQuorum::tell_nodes(NodeIds, NodeIds) {
   tell([this, about = tracking_context_, ring = ring_number(), now = members()]() mutable {
     if (callbacks_.nodelist == nullptr) return;
+    now = without_witnesses(now);
     callbacks_.nodelist(number, about, ring, size_of(now), now.data());
   });
 }
@@ -77,14 +85,19 @@ void VoteQuorum::tell_nodes(NodeIds, NodeIds) {
 void VoteQuorum::tell_quorum(bool quorate) {
   const NodeIds now = members();
   seen_.insert(now.begin(), now.end());
-  std::vector<votequorum_node> nodes;
-  for (const std::uint32_t node : seen_) {
-    nodes.push_back({node, std::count(now.begin(), now.end(), node) > 0 ? kMember : kDead});
-  }
-  tell([this, about = tracking_context_, quorate, nodes = std::move(nodes)]() mutable {
+  tell([this, about = tracking_context_, quorate, now, seen = NodeIds(seen_.begin(), seen_.end())] {
     if (callbacks_.quorum == nullptr) return;
+    std::vector<votequorum_node> nodes;
+    for (const std::uint32_t node : without_witnesses(seen))
+      nodes.push_back({node, std::ranges::count(now, node) > 0 ? kMember : kDead});
     callbacks_.quorum(number, about, quorate ? 1 : 0, static_cast<std::uint32_t>(nodes.size()),
                       nodes.data());
+  });
+}
+
+void VoteQuorum::tell_expected(std::uint32_t votes) {
+  tell([this, about = tracking_context_, votes] {
+    if (callbacks_.expected != nullptr) callbacks_.expected(number, about, votes);
   });
 }
 
@@ -99,19 +112,28 @@ cs_error_t VoteQuorum::track_for(std::uint64_t about, unsigned flags) {
 base::Result<votequorum_info, cs_error_t> VoteQuorum::look_up(std::uint32_t wanted) {
   const auto found = find(wanted);
   if (!found) return base::error(found.error());
-  const auto now = status();
+  const auto now = info();
   if (!now) return base::error(now.error());
-  const auto quorate = is_quorate();
-  if (!quorate) return base::error(quorate.error());
-  votequorum_info info{};
-  info.node = found->id;
-  info.state = found->in_ring ? kMember : kDead;
-  info.votes = found->votes;
-  info.expected = info.highest_expected = now->votes_configured;
-  info.total = now->votes;
-  info.quorum = now->quorum;
-  info.flags = *quorate ? kQuorate : 0;
-  return info;
+  const auto all = ask<protocol::Members>(protocol::MembersQuery{});
+  if (!all) return base::error(all.error());
+  const protocol::VoteState& votes = now->votes;
+  votequorum_info result{};
+  result.node = found->id;
+  result.state = found->in_ring ? kMember : kDead;
+  result.votes = found->votes;
+  result.expected = result.highest_expected = votes.expected;
+  result.total = votes.present;
+  result.quorum = votes.needed;
+  result.flags = (votes.two_node ? kTwoNode : 0) | (votes.quorate ? kQuorate : 0) |
+                 (votes.wait_for_all ? kWaitForAll : 0);
+  for (const protocol::Member& member : all->members) {
+    if (!member.witness) continue;
+    const bool is_present = member.state != protocol::MemberState::absent;
+    result.flags |= kDeviceRegistered | (is_present ? kDeviceAlive | kDeviceCastsVote : 0);
+    result.device_votes += member.votes;
+    std::ranges::copy(std::string_view("Witness"), result.device_name);
+  }
+  return result;
 }
 
 // The same wish again is how to learn what has become of it.
@@ -163,12 +185,12 @@ cs_error_t votequorum_getinfo(std::uint64_t handle, unsigned node, votequorum_in
   });
 }
 
-// They follow from the votes of the members.
 cs_error_t votequorum_setexpected(std::uint64_t handle, unsigned expected) {
   return with<VoteQuorum>(handle, [&](VoteQuorum& votes) {
-    const auto now = votes.status();
+    const auto now = votes.info();
     if (!now) return now.error();
-    return expected == now->votes_configured ? CS_OK : CS_ERR_NOT_SUPPORTED;
+    if (expected == now->votes.expected) return CS_OK;
+    return votes.change_quorum({0, protocol::CorosyncAction::set_expected, expected});
   });
 }
 cs_error_t votequorum_setvotes(std::uint64_t handle, unsigned node, unsigned votes) {

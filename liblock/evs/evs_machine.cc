@@ -155,6 +155,14 @@ void EvsMachine::on(protocol::EvsQuorum&& quorum) {
   keep<protocol::EvsQuorum>(quorum);
 }
 
+void EvsMachine::on(protocol::VoteState&& votes) {
+  keep<protocol::VoteState>(std::move(votes));
+}
+
+void EvsMachine::on(protocol::KeyChanged&& change) {
+  keep<protocol::KeyChanged>(std::move(change));
+}
+
 void EvsMachine::on(protocol::Refused&& refused) {
   finish({EvsEnd::Why::refused, refused.error, std::move(refused.advice)});
 }
@@ -255,7 +263,7 @@ base::Result<std::uint32_t, EvsError> EvsMachine::leave(std::span<const base::Gr
 template <typename Wish>
 base::Result<std::uint32_t, EvsError> EvsMachine::ask(Wish wish) {
   if (end_) return base::error(EvsError::ended);
-  if (version_ < base::feature::process_groups.version) return base::error(EvsError::too_old);
+  if (!knows(base::feature::process_groups)) return base::error(EvsError::too_old);
   wish.query = ++asked_;
   say(std::move(wish));
   return asked_;
@@ -284,6 +292,8 @@ std::optional<protocol::EvsDenial> EvsMachine::denial(std::uint32_t query) const
 
 // An instance leaves no group at all.
 base::Result<std::uint32_t, EvsError> EvsMachine::echo() {
+  if (kind_ == protocol::HelloKind::query)
+    return question(protocol::CorosyncCall{0, protocol::CorosyncAction::echo});
   return question(protocol::EvsLeave{});
 }
 

@@ -58,7 +58,8 @@ class KeptDelivery {
 };
 
 using EvsEvent = std::variant<KeptDelivery, protocol::EvsConfiguration, EvsWritable,
-                              protocol::EvsView, protocol::EvsSettled, protocol::EvsQuorum>;
+                              protocol::EvsView, protocol::EvsSettled, protocol::EvsQuorum,
+                              protocol::VoteState, protocol::KeyChanged>;
 
 enum class EvsError : std::uint8_t {
   invalid,  // No group, too many, or a message that is too long.
@@ -154,6 +155,7 @@ class EvsMachine {
   const EvsEvent& next_event() const { return events_[taken_events_]; }
 
   const std::optional<EvsEnd>& end() const { return end_; }
+  bool knows(const base::Feature& feature) const { return version_ >= feature.version; }
   base::Processor self() const { return self_.value_or(base::Processor{}); }
 
  private:
@@ -170,6 +172,8 @@ class EvsMachine {
   void on(protocol::EvsView&& view);
   void on(protocol::EvsSettled&& settled);
   void on(protocol::EvsQuorum&& quorum);
+  void on(protocol::VoteState&& votes);
+  void on(protocol::KeyChanged&& change);
   void on(protocol::Refused&& refused);
   void on(protocol::Welcome&& welcome);
   template <typename Other>

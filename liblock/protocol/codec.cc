@@ -74,6 +74,7 @@ template <> constexpr std::uint8_t kType<HealthQuery> = 59;
 template <> constexpr std::uint8_t kType<ChangeBan> = 60;
 template <> constexpr std::uint8_t kType<BansQuery> = 61;
 template <> constexpr std::uint8_t kType<AdminCall> = 62;
+template <> constexpr std::uint8_t kType<CorosyncCall> = 63;
 template <> constexpr std::uint8_t kType<Welcome> = 65;
 template <> constexpr std::uint8_t kType<Refused> = 66;
 template <> constexpr std::uint8_t kType<Reply> = 67;
@@ -126,6 +127,9 @@ template <> constexpr std::uint8_t kType<Margin> = 114;
 template <> constexpr std::uint8_t kType<Health> = 115;
 template <> constexpr std::uint8_t kType<Bans> = 116;
 template <> constexpr std::uint8_t kType<AdminAnswer> = 117;
+template <> constexpr std::uint8_t kType<VoteState> = 118;
+template <> constexpr std::uint8_t kType<CorosyncInfo> = 119;
+template <> constexpr std::uint8_t kType<KeyChanged> = 120;
 
 // A message that has grown has a second type for its new form: a program that does not know the new
 // one takes the old one as it always was.

@@ -223,8 +223,7 @@ static_assert(evs_cost(kEvsGroupsMax, kEvsPayloadBytesMax) <= kEvsWindow / 2);
 
 // Answer to its Hello. The configuration that stands follows at once.
 struct EvsWelcome {
-  std::uint16_t version =
-      base::feature::process_groups.version;  // The first programs do not look at it.
+  std::uint16_t version = base::kNewestProtocolVersion;  // The first programs do not look at it.
   Processor self;
   std::uint64_t window = kEvsWindow;
 

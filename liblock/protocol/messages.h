@@ -27,6 +27,7 @@
 
 #include "liblock/protocol/admin_messages.h"
 #include "liblock/protocol/barrier_messages.h"
+#include "liblock/protocol/corosync_messages.h"
 #include "liblock/protocol/evs_messages.h"
 #include "liblock/protocol/health_messages.h"
 #include "liblock/protocol/lock_messages.h"
@@ -149,7 +150,7 @@ using Request = std::variant<
     BarrierCancel, BarrierDelete, BarrierConfirm, BarrierMore, BarriersQuery, LastCallQuery,
     ClusterQuery, ChangeMember, MetersQuery, UnderRights, RulesQuery, EvsEnter, EvsExit, EvsFollow,
     EvsProcessesQuery, StopNode, ChangeKey, KeysQuery, NamesQuery, NameMember, EvsPosted,
-    Capabilities, ConfirmHold, HealthQuery, ChangeBan, BansQuery, AdminCall>;
+    Capabilities, ConfirmHold, HealthQuery, ChangeBan, BansQuery, AdminCall, CorosyncCall>;
 
 // ---- Daemon to client ----
 
@@ -257,6 +258,6 @@ using Response =
                  LockspaceWatched, ConfigurationWatched, QuorumWatched, BarrierOutcome,
                  BarriersPage, LastCall, ClusterView, ChangeAnswer, Meters, HoldSettled, Lent,
                  Rules, EvsDenied, EvsView, EvsSettled, EvsQuorum, EvsProcesses, NodeAnswer, Keys,
-                 Names, Margin, Health, Bans, AdminAnswer>;
+                 Names, Margin, Health, Bans, AdminAnswer, VoteState, CorosyncInfo, KeyChanged>;
 
 }  // namespace liblock::protocol

@@ -65,6 +65,7 @@ enum class NodeOutcome : std::uint8_t {
   not_there = 2,  // The node is not in the ring, or there is no such key.
   too_many = 3,   // Keys.
   too_old = 4,    // The cluster has members that know no such order.
+  invalid = 5,    // Only in the answer to a CorosyncCall.
 };
 struct NodeAnswer {
   std::uint32_t query = 0;
@@ -72,7 +73,7 @@ struct NodeAnswer {
 
   static void fields(auto& io, auto& v) {
     io("query", v.query);
-    io.word("outcome", v.outcome, NodeOutcome::done, NodeOutcome::too_old);
+    io.word("outcome", v.outcome, NodeOutcome::done, NodeOutcome::invalid);
   }
 
   friend bool operator==(const NodeAnswer&, const NodeAnswer&) = default;

@@ -1,5 +1,8 @@
 #include "lockd/clients/client_connection.h"
 
+#include <algorithm>
+#include <utility>
+
 #include "base/check.h"
 #include "base/hash.h"
 
@@ -23,19 +26,25 @@ ClientConnection::ClientConnection(const Peer& peer, std::size_t unwritten_max)
     : peer_(peer), unwritten_max_(unwritten_max), cutter_(protocol::kRequestBytesMax) {}
 
 template <typename Message>
-bool ClientConnection::send_message(const Message& message) {
-  const std::size_t before = out_.size();
-  protocol::encode(message, out_);
-  if (out_.size() - written_ <= unwritten_max_) return true;
-  out_.resize(before);
-  return false;
+bool ClientConnection::send_message(const Message& message, std::size_t limit) {
+  base::Buffer* last = later_chunks_.empty() ? &out_ : &later_chunks_.back();
+  if (last->size() >= kChunkBytes) last = &later_chunks_.emplace_back();
+  const std::size_t before = last->size();
+  protocol::encode(message, *last);
+  const std::size_t added = last->size() - before;
+  if (unwritten_bytes_ + added > limit) {
+    last->resize(before);
+    return false;
+  }
+  unwritten_bytes_ += added;
+  return true;
 }
 
-template bool ClientConnection::send_message(const protocol::Response&);
-template bool ClientConnection::send_message(const protocol::EvsDeliveryView&);
+template bool ClientConnection::send_message(const protocol::Response&, std::size_t);
+template bool ClientConnection::send_message(const protocol::EvsDeliveryView&, std::size_t);
 
 void ClientConnection::send_last(const protocol::Response& response) {
-  protocol::encode(response, out_);
+  send_message(response, SIZE_MAX);
 }
 
 void ClientConnection::expect_groups(std::size_t unwritten_max) {
@@ -51,11 +60,15 @@ void ClientConnection::wrote(std::size_t bytes) {
   CHECK(bytes <= out_.size() - written_);
   written_ += bytes;
   written_ever_ += bytes;
+  unwritten_bytes_ -= bytes;
   if (written_ == out_.size()) {
     // A burst's buffer is not kept for a client that goes quiet.
-    if (out_.capacity() > unwritten_max_ / 4) base::Buffer().swap(out_);
+    if (out_.capacity() > std::min(unwritten_max_ / 4, kChunkBytes)) base::Buffer().swap(out_);
     out_.clear();
     written_ = 0;
+    if (later_chunks_.empty()) return;
+    out_ = std::move(later_chunks_.front());
+    later_chunks_.pop_front();
   } else if (written_ > out_.size() / 2) {
     out_.erase(out_.begin(), out_.begin() + static_cast<std::ptrdiff_t>(written_));
     written_ = 0;

@@ -5,6 +5,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <list>
 #include <optional>
 #include <string>
 #include <vector>
@@ -60,13 +61,19 @@ class ClientConnection {
 
   // Queues a response. False, and nothing is queued, if too much waits already: the client does not
   // read.
-  bool send(const liblock::protocol::Response& response) { return send_message(response); }
-  bool send(const liblock::protocol::EvsDeliveryView& delivery) { return send_message(delivery); }
+  bool send(const liblock::protocol::Response& response) {
+    return send_message(response, unwritten_max_);
+  }
+  bool send(const liblock::protocol::EvsDeliveryView& delivery) {
+    return send_message(delivery, unwritten_max_);
+  }
 
   // Queues a response whatever waits: the last one.
   void send_last(const liblock::protocol::Response& response);
 
+  // The bytes to write next. Of a long queue they are only the beginning.
   base::Bytes unwritten() const;
+  std::size_t unwritten_bytes() const { return unwritten_bytes_; }
   void wrote(std::size_t bytes);
   std::uint64_t written() const { return written_ever_; }
 
@@ -74,14 +81,19 @@ class ClientConnection {
   void shed_memory();
 
  private:
+  // A long queue is kept in chunks, because copying it as a whole would delay the token.
+  static constexpr std::size_t kChunkBytes = std::size_t{8} * 1024 * 1024;
+
   template <typename Message>
-  bool send_message(const Message& message);
+  bool send_message(const Message& message, std::size_t limit);
 
   Peer peer_;
   std::size_t unwritten_max_;
   liblock::protocol::FrameCutter cutter_;
   base::Buffer out_;
   std::size_t written_ = 0;  // Of `out_`.
+  std::list<base::Buffer> later_chunks_;
+  std::size_t unwritten_bytes_ = 0;
   std::uint64_t written_ever_ = 0;
 };
 

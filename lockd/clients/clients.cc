@@ -37,7 +37,9 @@ Clients::Clients(const SessionsConfig& config, base::Processor self, Replica& re
                 std::move(draw_secret)),
       watcher_clients_(replica, access_, queries, watchers, connections_),
       instance_clients_(config_, self, access_, replica, instances, connections_, statistics_),
-      node_requests_(access_, self, replica, instances, connections_, statistics_) {
+      node_requests_(access_, self, replica, instances, connections_, statistics_),
+      corosync_clients_(config_, self.node, access_, replica, instance_clients_, connections_,
+                        statistics_) {
   if (const MemberSetPtr set = replica.member_set()) access_.use(set->settings.rules);
 }
 
@@ -119,6 +121,8 @@ void Clients::on(Instant now, ConnectionId id, const Request& request) {
     instance_clients_.on(now, id, request);
   } else if constexpr (requires { node_requests_.on(now, id, request); }) {
     node_requests_.on(now, id, request);
+  } else if constexpr (requires { corosync_clients_.on(now, id, request); }) {
+    corosync_clients_.on(now, id, request);
   } else if constexpr (requires(const Peer& peer) { members_.answer(now, peer, request); }) {
     connections_.send(now, id, members_.answer(now, connections_.find(id)->wire.peer(), request));
   } else if constexpr (requires { members_.answer(request); }) {
@@ -157,7 +161,8 @@ void Clients::on(Instant now, ConnectionId id, const protocol::Hello& hello) {
     return connections_.refuse(now, id, protocol::Refusal::no_clients,
                                "this node is a witness; ask a daemon of another node");
   }
-  if (hello.kind == protocol::HelloKind::evs) return instance_clients_.open(now, id);
+  if (hello.kind == protocol::HelloKind::evs)
+    return instance_clients_.open(now, id, corosync_clients_.is_privileged(connection.wire.peer()));
   sessions_.on(now, id, hello);
 }
 
@@ -377,8 +382,9 @@ void Clients::advance(Instant now) {
 
 std::optional<base::Duration> Clients::next_timeout() const {
   std::optional<base::Duration> next = next_sweep_;
-  for (const auto& due : {waits_.next_timeout(), barriers_.receipts_due(), rights_.next_timeout(),
-                          outbox_.next_timeout(), old_libraries_.next_timeout()}) {
+  for (const auto& due :
+       {waits_.next_timeout(), barriers_.receipts_due(), rights_.next_timeout(),
+        outbox_.next_timeout(), old_libraries_.next_timeout(), corosync_clients_.next_timeout()}) {
     if (due) next = next ? std::min(*next, *due) : due;
   }
   return next;

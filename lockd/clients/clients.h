@@ -13,6 +13,7 @@
 #include "lockd/clients/answers.h"
 #include "lockd/clients/barrier_outcomes.h"
 #include "lockd/clients/connections.h"
+#include "lockd/clients/corosync_clients.h"
 #include "lockd/clients/instance_clients.h"
 #include "lockd/clients/instances.h"
 #include "lockd/clients/lock_times.h"
@@ -84,6 +85,7 @@ class Clients {
   // Who has an EVS instance, and who watches.
   InstanceClients& instances() { return instance_clients_; }
   WatcherClients& watchers() { return watcher_clients_; }
+  CorosyncClients& corosync() { return corosync_clients_; }
 
   std::size_t connections() const { return connections_.all().size(); }
   std::size_t sessions() const { return slots_.size(); }
@@ -148,6 +150,7 @@ class Clients {
   WatcherClients watcher_clients_;
   InstanceClients instance_clients_;
   NodeRequests node_requests_;
+  CorosyncClients corosync_clients_;
 
   std::uint64_t reviewed_version_ = 0;
   bool recheck_waiting_ = false;

@@ -187,7 +187,9 @@ std::optional<ClientOutput> Connections::poll_output() {
 void Connections::wrote(ConnectionId id, std::size_t bytes) {
   Connection* connection = find(id);
   if (connection == nullptr) return;
+  const bool took_all = bytes == connection->wire.unwritten().size();
   connection->wire.wrote(bytes);
+  if (took_all) writable(id, *connection);
   if (connection->is<stage::CutOff>() && connection->wire.unwritten().empty()) close(id);
 }
 

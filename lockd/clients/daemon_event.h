@@ -52,6 +52,12 @@ struct PhaseChanged {
   ReplicaStatus to;
 };
 
+// An administrator has changed the quorum of corosync's programs.
+struct QuorumRuleChanged {
+  std::string change;
+  base::NodeId node{};
+};
+
 struct DaemonStopping {
   std::size_t sessions = 0;
 };
@@ -68,6 +74,6 @@ struct EventsDropped {
 
 using DaemonEvent =
     std::variant<ClientRefused, ClientDropped, RequestDenied, SessionLost, ConfigurationChanged,
-                 PhaseChanged, DaemonStopping, DaemonFailed, EventsDropped>;
+                 PhaseChanged, QuorumRuleChanged, DaemonStopping, DaemonFailed, EventsDropped>;
 
 }  // namespace lockd

@@ -10,10 +10,10 @@ namespace lockd {
 
 namespace protocol = liblock::protocol;
 
-void InstanceClients::open(Instant now, ConnectionId id) {
+void InstanceClients::open(Instant now, ConnectionId id, bool is_privileged) {
   Connection& connection = *connections_.find(id);
   const Peer& peer = connection.wire.peer();
-  if (const auto opened = instances_.open(id, peer.uid); !opened) {
+  if (const auto opened = instances_.open(id, peer.uid, is_privileged); !opened) {
     return connections_.refuse(
         now, id, protocol::Refusal::limit,
         opened.error() == OpenInstanceError::too_many
@@ -113,7 +113,9 @@ void InstanceClients::answer(ConnectionId id, std::uint32_t query,
 
 void InstanceClients::on(Instant now, ConnectionId id, const protocol::EvsEnter& wish) {
   if (!is_instance(now, id) || !may_use(now, id, wish.group, wish.title)) return;
-  std::get<stage::Instance>(connections_.find(id)->stage).has_entered = true;
+  Connection& connection = *connections_.find(id);
+  std::get<stage::Instance>(connection.stage).has_entered = true;
+  connection.wire.expect_groups(config_.member_unwritten_bytes_max);
   answer(id, wish.query,
          knows_processes(replica_) ? instances_.enter(id, wish) : protocol::EvsDenial::too_old);
 }
@@ -128,6 +130,13 @@ void InstanceClients::on(Instant now, ConnectionId id, const protocol::EvsFollow
   tell(id, protocol::EvsDone{wish.query});
   instances_.follow(id);
   while (const auto news = instances_.poll_news()) tell(*news);
+}
+
+bool InstanceClients::follow_quietly(Instant now, ConnectionId id) {
+  if (!is_instance(now, id)) return false;
+  instances_.follow(id, true);
+  while (const auto news = instances_.poll_news()) tell(*news);
+  return true;
 }
 
 void InstanceClients::on(Instant now, ConnectionId id, const protocol::EvsProcessesQuery& query) {
@@ -187,7 +196,7 @@ void InstanceClients::tell_credits() {
 
 // Every instance may have some bytes unread. Users share the memory for anything beyond that.
 bool InstanceClients::has_room(ConnectionId id, const Connection& connection) const {
-  if (connection.wire.unwritten().size() <= config_.instance_unwritten_bytes_max) return true;
+  if (connection.wire.unwritten_bytes() <= config_.instance_unwritten_bytes_max) return true;
   const bool reads = !instances_.is_left_behind(id) && !MUTANT("groups_reader_cut_off");
   if (!reads && !std::get<stage::Instance>(connection.stage).has_entered) return false;
   const std::uint32_t uid = connection.wire.peer().uid;
@@ -214,7 +223,7 @@ void InstanceClients::cut_off(ConnectionId id) {
   connection.stage = stage::CutOff{};
   connection.wire.send_last(protocol::Refused{
       protocol::Refusal::too_slow,
-      "this instance did not read while " + std::to_string(connection.wire.unwritten().size()) +
+      "this instance did not read while " + std::to_string(connection.wire.unwritten_bytes()) +
           " bytes waited for it; open another one and dispatch more often"});
   connections_.writable(id, connection);
 }
@@ -222,7 +231,7 @@ void InstanceClients::cut_off(ConnectionId id) {
 GroupFlow::Reading InstanceClients::reading(ConnectionId id) const {
   const auto found = connections_.all().find(id);
   if (found == connections_.all().end()) return {};
-  return {found->second.wire.unwritten().size(), found->second.wire.written()};
+  return {found->second.wire.unwritten_bytes(), found->second.wire.written()};
 }
 
 }  // namespace lockd

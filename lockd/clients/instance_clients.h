@@ -23,7 +23,10 @@ class InstanceClients {
         statistics_(statistics) {}
 
   // The client has said Hello, and wants an instance.
-  void open(Instant now, ConnectionId id);
+  void open(Instant now, ConnectionId id, bool is_privileged);
+
+  // See Instances::follow(). It returns false and refuses a connection that has no instance.
+  bool follow_quietly(Instant now, ConnectionId id);
 
   void on(Instant now, ConnectionId id, const liblock::protocol::EvsJoin& join);
   void on(Instant now, ConnectionId id, const liblock::protocol::EvsLeave& leave);

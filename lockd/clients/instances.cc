@@ -52,12 +52,14 @@ void end_turn(Queue& queue, typename Queue::iterator entry, bool has_more) {
 
 }  // namespace
 
-base::Result<void, OpenInstanceError> Instances::open(ConnectionId connection, std::uint32_t uid) {
+base::Result<void, OpenInstanceError> Instances::open(ConnectionId connection, std::uint32_t uid,
+                                                      bool is_privileged) {
   const auto user = users_.find(uid);
   const std::size_t own = user == users_.end() ? 0 : user->second.instances;
-  if (own >= config_.instances_per_user_max)
+  if (own >=
+      (is_privileged ? config_.instances_per_privileged_user_max : config_.instances_per_user_max))
     return base::error(OpenInstanceError::too_many_of_user);
-  if (uid != 0 && !is_within_share(config_.instances_max, instances_.size(), own)) {
+  if (!is_privileged && !is_within_share(config_.instances_max, shared_instances(), own)) {
     return base::error(own == 0 ? OpenInstanceError::too_many
                                 : OpenInstanceError::too_many_of_user);
   }
@@ -67,6 +69,13 @@ base::Result<void, OpenInstanceError> Instances::open(ConnectionId connection, s
   const bool fresh = instances_.emplace(connection, std::move(instance)).second;
   CHECK(fresh);
   return {};
+}
+
+std::size_t Instances::shared_instances() const {
+  std::size_t count = 0;
+  for (const auto& [uid, user] : users_)
+    count += std::min(user.instances, config_.instances_per_user_max);
+  return count;
 }
 
 bool Instances::join(ConnectionId connection, std::span<const base::GroupKey> groups) {
@@ -145,11 +154,12 @@ const std::string& Instances::title_of(ConnectionId connection, const base::Grou
   return found == titles.end() ? kNone : found->second;
 }
 
-void Instances::follow(ConnectionId connection) {
+void Instances::follow(ConnectionId connection, bool is_quiet) {
+  instances_.at(connection).is_quiet = is_quiet;
   instances_.at(connection).follows = true;
   if (!processes_.settled()) return;
   news_.push_back({{connection}, protocol::EvsSettled{processes_.ring()}});
-  if (quorum_.told() && quorum_.told()->ring == processes_.ring()) {
+  if (!is_quiet && quorum_.told() && quorum_.told()->ring == processes_.ring()) {
     news_.push_back({{connection}, *quorum_.told()});
   }
 }
@@ -303,7 +313,8 @@ GroupMulticast Instances::take_next(ConnectionId connection, Instance& instance)
 }
 
 void Instances::credit(ConnectionId connection, Instance& instance) {
-  const bool due = instance.waiting.empty() || instance.taken - instance.told >= kCreditPortion;
+  const bool due = (instance.waiting.empty() && !instance.is_quiet) ||
+                   instance.taken - instance.told >= kCreditPortion;
   if (due && !instance.muted) credits_.insert(connection);
 }
 
@@ -422,7 +433,9 @@ std::optional<InstanceNews> Instances::poll_news() {
 std::optional<InstanceNews> Instances::review_quorum(Instant now, ReplicaPhase phase) {
   const auto word = quorum_.review(now, phase);
   if (!word) return std::nullopt;
-  return InstanceNews{followers(), *word};
+  InstanceNews news{followers(), *word};
+  std::erase_if(news.to, [this](ConnectionId to) { return instances_.at(to).is_quiet; });
+  return news;
 }
 
 std::optional<base::Duration> Instances::next_timeout() const {
@@ -432,7 +445,8 @@ std::optional<base::Duration> Instances::next_timeout() const {
 }
 
 void Instances::check_invariants() const {
-  CHECK(instances_.size() <= config_.instances_max + config_.instances_per_user_max);
+  for (const auto& [uid, user] : users_)
+    CHECK(user.instances <= config_.instances_per_privileged_user_max);
   std::size_t waiting = 0;
   for (const auto& [connection, instance] : instances_) {
     CHECK(instance.given - instance.taken <= protocol::kEvsWindow);

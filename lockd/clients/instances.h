@@ -31,10 +31,12 @@ namespace lockd {
 
 struct InstancesConfig {
   // Each may keep its window in this daemon, and its unread deliveries
-  // (lockd/clients/sessions_config.h). Users and agents share the first number, and root is bound
-  // only by the second.
+  // (lockd/clients/sessions_config.h). Users and agents share the first number.
   std::size_t instances_max = 256;
   std::size_t instances_per_user_max = 48;
+
+  // The limit of a user whom corosync would admit. Only the first 48 count against other users.
+  std::size_t instances_per_privileged_user_max = 1024;
 
   // Of the ring member's send queue (evs::Config). Messages to groups are added while less than
   // `ring_backlog_bytes` wait in it: more would not be sooner ordered, and locks would wait behind.
@@ -79,7 +81,8 @@ class Instances {
   Instances(const InstancesConfig& config, const base::Processor& self)
       : config_(config), processes_(self) {}
 
-  base::Result<void, OpenInstanceError> open(ConnectionId connection, std::uint32_t uid);
+  base::Result<void, OpenInstanceError> open(ConnectionId connection, std::uint32_t uid,
+                                             bool is_privileged = false);
 
   // False: it would be in more groups than there may be, and is in those of before.
   bool join(ConnectionId connection, std::span<const base::GroupKey> groups);
@@ -100,8 +103,9 @@ class Instances {
     return processes_.order_stop(node, reason);
   }
 
-  // It is told from now on when views and quorum are settled.
-  void follow(ConnectionId connection);
+  // It is told from now on when views and quorum are settled. A quiet instance belongs to a program
+  // that takes a readable socket for an event. It gets no EvsQuorum, and credit only in portions.
+  void follow(ConnectionId connection, bool is_quiet = false);
 
   // Of all instances; as evs::Groups has it.
   std::vector<base::GroupKey> joined_behind(const base::GroupKey& after) const {
@@ -188,6 +192,7 @@ class Instances {
     bool muted = false;
     bool closed = false;
     bool follows = false;
+    bool is_quiet = false;
     std::uint64_t given = 0;  // All that it ever sent, as evs_cost() counts.
     std::uint64_t taken = 0;  // Of that, handed to the ring.
     std::uint64_t told = 0;   // Of that, told to the client.
@@ -207,6 +212,7 @@ class Instances {
     liblock::protocol::EvsDelivery delivery;
   };
 
+  std::size_t shared_instances() const;
   bool has_share_of_processes(std::uint32_t uid, const base::GroupKey& group) const;
   std::vector<base::GroupKey> groups_to_pause(const std::vector<ConnectionId>& readers) const;
   bool is_paused(ConnectionId connection);

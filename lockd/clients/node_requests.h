@@ -1,4 +1,4 @@
-// What programs that manage a cluster ask of this node beside groups: that a daemon ends, and keys.
+// What programs that manage a cluster ask of this node beside groups: that a daemon ends.
 // Here is who may; the order to end takes its way by lockd/clients/instances.h.
 #pragma once
 
@@ -8,7 +8,6 @@
 #include "lockd/clients/access_rules.h"
 #include "lockd/clients/connections.h"
 #include "lockd/clients/instances.h"
-#include "lockd/clients/program_keys.h"
 #include "lockd/replica/replica.h"
 
 namespace lockd {
@@ -28,16 +27,6 @@ class NodeRequests {
   void on(Instant now, ConnectionId id, const liblock::protocol::StopNode& wish) {
     const Peer& peer = connections_.find(id)->wire.peer();
     answer(now, id, wish.query, access_.is_owner(peer) ? stop(peer, wish) : Outcome::not_permitted);
-  }
-
-  void on(Instant now, ConnectionId id, const liblock::protocol::ChangeKey& wish) {
-    const Peer& peer = connections_.find(id)->wire.peer();
-    const bool may = access_.is_owner(peer) || peer.gid == 0 || keys_.lets_write(peer);
-    answer(now, id, wish.query, may ? keys_.change(wish) : Outcome::not_permitted);
-  }
-
-  void on(Instant now, ConnectionId id, const liblock::protocol::KeysQuery& query) {
-    connections_.send(now, id, keys_.answer(query));
   }
 
  private:
@@ -62,7 +51,6 @@ class NodeRequests {
   Instances& instances_;
   Connections& connections_;
   SessionsStatistics& statistics_;
-  ProgramKeys keys_;
 };
 
 }  // namespace lockd

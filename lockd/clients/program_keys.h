@@ -5,6 +5,7 @@
 
 #include <cstddef>
 #include <map>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -29,6 +30,11 @@ class ProgramKeys {
     if (keys_.size() >= kMost && keys_.count(wish.key.name) == 0) return Outcome::too_many;
     keys_.insert_or_assign(wish.key.name, wish.key);
     return Outcome::done;
+  }
+
+  std::optional<liblock::protocol::Key> find(const std::string& name) const {
+    const auto found = keys_.find(name);
+    return found == keys_.end() ? std::nullopt : std::optional(found->second);
   }
 
   liblock::protocol::Keys answer(const liblock::protocol::KeysQuery& query) const {

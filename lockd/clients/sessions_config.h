@@ -61,11 +61,15 @@ struct SessionsConfig {
   // Of an EVS instance that has stopped reading: some of the longest messages.
   std::size_t instance_unwritten_bytes_max = std::size_t{4} * 1024 * 1024;
 
-  // Of one that reads: what is on its way before the senders pause must fit. And of one that has
-  // entered a process group: such programs were made for a daemon that keeps all of it. The second
-  // number bounds what all instances have beyond the limit above, and users share it.
+  // Of one that reads: what is on its way before the senders pause must fit.
   std::size_t reader_unwritten_bytes_max = std::size_t{32} * 1024 * 1024;
-  std::size_t all_unwritten_bytes_max = std::size_t{128} * 1024 * 1024;
+
+  // Of one that has entered a process group. Such programs were written for a daemon that keeps
+  // everything, and Proxmox sends a database of up to 128 MiB at once.
+  std::size_t member_unwritten_bytes_max = std::size_t{192} * 1024 * 1024;
+
+  // This bounds what all instances have beyond instance_unwritten_bytes_max. Users share it.
+  std::size_t all_unwritten_bytes_max = std::size_t{256} * 1024 * 1024;
 
   // Memory that the instance on this connection has too, with the next bytes that it gets; null if
   // there is none.
@@ -87,6 +91,9 @@ struct SessionsConfig {
   base::Duration receipts_collected = std::chrono::milliseconds(5);
 
   RightsConfig rights;
+
+  // What corosync's programs learn about the configuration. `settings` are those at the start.
+  liblock::protocol::CorosyncInfo corosync;
 
   // A witness serves only queries and lockd-restart.
   bool witness = false;

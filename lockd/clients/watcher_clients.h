@@ -84,7 +84,7 @@ inline void WatcherClients::tell() {
       if (connection == nullptr) continue;
       const Reader reader(access_, connection->wire.peer());
       if (!std::visit(MayHear{reader}, news->event)) continue;
-      const std::size_t unread = connection->wire.unwritten().size();
+      const std::size_t unread = connection->wire.unwritten_bytes();
       for (const auto& message : watchers_.take(id, unread, news->event)) tell(id, message);
     }
   }
@@ -93,7 +93,7 @@ inline void WatcherClients::tell() {
 inline void WatcherClients::on_written(ConnectionId id) {
   const Connection* connection = connections_.find(id);
   if (connection == nullptr) return;
-  if (const auto gap = watchers_.take_gap(id, connection->wire.unwritten().size())) tell(id, *gap);
+  if (const auto gap = watchers_.take_gap(id, connection->wire.unwritten_bytes())) tell(id, *gap);
 }
 
 // The limit of what waits for a watcher leaves room for answers: of events alone nobody is hung up

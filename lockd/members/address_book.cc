@@ -4,11 +4,8 @@
 
 namespace lockd {
 
-// The second link is on if the member set names a second address: older files may have more than
-// one.
 void AddressBook::learn(Addresses of_file) {
   of_file_ = std::move(of_file);
-  for (auto& [node, addresses] : of_file_) addresses.resize(1);
 }
 
 void AddressBook::learn(const MemberSet& set) {

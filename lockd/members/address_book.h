@@ -14,7 +14,7 @@ namespace lockd {
 
 class AddressBook {
  public:
-  // By node. Those of the file are of one link, the best first.
+  // By node. Each address belongs to one link.
   using Addresses = std::map<base::NodeId, std::vector<std::string>>;
 
   explicit AddressBook(Addresses of_file) { learn(std::move(of_file)); }

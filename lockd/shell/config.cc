@@ -103,6 +103,7 @@ class ConfigReader {
     const toml::table* locks = top.table("locks");
     const toml::table* agents = top.table("agents");
     const toml::table* compat = top.table("compat");
+    const toml::table* corosync = top.table("corosync");
     pending_.push_back(top);
 
     read_cluster(reader(cluster, "cluster"));
@@ -115,6 +116,7 @@ class ConfigReader {
     read_locks(reader(locks, "locks"));
     read_agents(reader(agents, "agents"));
     read_compat(reader(compat, "compat"));
+    read_corosync(reader(corosync, "corosync"));
     finish_tables();
     if (!complaints_.any()) final_checks(top);
     if (complaints_.any()) return base::error(complaints_.text());
@@ -382,6 +384,7 @@ class ConfigReader {
     config_.datagram_bytes = table.number("datagram_bytes", 512, 60'000, kDatagramBytes);
     config_.offload = table.flag("offload", true);
     config_.busy_polling = table.flag("busy_polling", true);
+    config_.second_link = table.flag("second_link", false);
     pending_.push_back(std::move(table));
   }
 
@@ -438,6 +441,13 @@ class ConfigReader {
     const std::string what = "\"none\", or the path of a folder that only this lockd writes in";
     const std::string text = table.text("dlm_tree", what, "none");
     if (text != "none") config_.dlm_tree = full_path(text);
+    pending_.push_back(std::move(table));
+  }
+
+  void read_corosync(TableReader table) {
+    config_.corosync.two_node = table.flag("two_node", false);
+    config_.corosync.wait_for_all = table.flag("wait_for_all", false);
+    config_.corosync.config_version = table.number("config_version", 0, INT64_MAX, 0);
     pending_.push_back(std::move(table));
   }
 
@@ -552,6 +562,18 @@ ReplicaConfig Config::replica() const {
   replica.persist_timeout = persist_timeout;
   replica.listen_first = kListenFirst;
   return replica;
+}
+
+liblock::protocol::CorosyncInfo Config::corosync_info() const {
+  liblock::protocol::CorosyncInfo info;
+  info.settings = corosync;
+  info.token_timeout = token_timeout;
+  info.consensus_timeout = consensus_timeout;
+  info.datagram_bytes = static_cast<std::uint32_t>(datagram_bytes);
+  std::error_code ignored;
+  info.folder = std::filesystem::absolute(source, ignored).parent_path();
+  if (is_dev || info.folder.size() > liblock::protocol::kFolderBytesMax) info.folder.clear();
+  return info;
 }
 
 base::Result<Config, std::string> parse_config(std::string_view text, const std::string& source,

@@ -17,6 +17,7 @@
 #include "base/result.h"
 #include "evs/config.h"
 #include "evs/net/aead.h"
+#include "liblock/protocol/messages.h"
 #include "lockd/replica/config.h"
 #include "lockd/shell/config_overrides.h"
 #include "lockd/shell/log/log.h"
@@ -82,6 +83,9 @@ struct Config {
   bool offload = true;
   bool busy_polling = true;
 
+  // Whether the second address of each [[node]] entry is used without `members set-addresses`.
+  bool second_link = false;
+
   LogLevel log_level = LogLevel::info;
   LogFormat log_format = LogFormat::text;
 
@@ -114,6 +118,8 @@ struct Config {
   // Where lockspaces are shown as files (lockd/shell/dlm_tree.h); empty: nowhere.
   std::string dlm_tree;
 
+  liblock::protocol::CorosyncSettings corosync;
+
   // Allowed, but not what most people want. Each names its line.
   std::vector<std::string> warnings;
   std::vector<std::string> vote_warnings;  // While the file founds the cluster, and not later.
@@ -123,6 +129,7 @@ struct Config {
   const NodeConfig& own() const;
   evs::Config ring() const;
   ReplicaConfig replica() const;
+  liblock::protocol::CorosyncInfo corosync_info() const;
 };
 
 // Reads the text of a file. `source` is its path, for the errors and for relative paths in it. All

@@ -165,6 +165,7 @@ base::Result<void, std::string> Service::open(const Config& config, evs::net::Ke
   settings.replica.program = RINGLOCK_VERSION;
   settings.replica.founding_unconfirmed = record_.is_founding_unconfirmed();
   settings.replica.name = config.own().name.empty() ? host_name() : config.own().name;
+  settings.sessions.corosync = config.corosync_info();
   settings.sessions.connections_max = config.connections_max;
   settings.sessions.agent_connections_max = config.agent_clients_max;
   bound_connections(settings.sessions, log_);

@@ -2,6 +2,7 @@
 """Calls corosync's client libraries, whichever ones the loader finds, so it also runs on corosync itself. It evaluates
 lines of Python from standard input, and prints their results and the callbacks. corosync_test.py drives it."""
 
+import concurrent.futures
 import ctypes
 import json
 import os
@@ -12,9 +13,10 @@ import sys
 import time
 
 OK, LIBRARY, TRY_AGAIN, INVALID, BAD_HANDLE, BUSY, ACCESS, NOT_EXIST, TOO_LONG, EXIST = 1, 2, 6, 7, 9, 10, 11, 12, 13, 14
-NO_SECTIONS = 27
+NO_RESOURCES, NOT_SUPPORTED, NO_SECTIONS = 18, 19, 27
 ONE, ALL, BLOCKING, NONBLOCKING = 1, 2, 3, 4
 JOIN, LEAVE, NODEDOWN, NODEUP, PROCDOWN = 1, 2, 3, 4, 5
+DELETED, MODIFIED, ADDED, PREFIX = 1, 2, 4, 8
 
 
 def check(condition, what):
@@ -134,6 +136,7 @@ class Cpg(Library):
         self.on_deliver()
 
     def view(self, _handle, _name, *lists):
+        check(all(lists[::2]), "no list is NULL")
         say("view", *([[one.pid, one.reason] for one in lists[at][:lists[at + 1]]] for at in (0, 2, 4)))
         self.on_view()
 
@@ -185,6 +188,7 @@ class Quorum(Library):
         say("quorum", ring.sequence, quorate, nodes[:size])
 
     def nodes(self, _handle, ring, *lists):
+        check(all(lists[1::2]), "no list is NULL")
         say("nodes", ring.sequence, *(lists[at + 1][:lists[at]] for at in (0, 2, 4)))
 
     def is_quorate(self):
@@ -214,10 +218,31 @@ class VoteQuorum(Library):
         return [getattr(votes, field) for field, _ in Votes._fields_[:-1]] if code == OK else code
 
 
+class TrackedValue(ctypes.Structure):
+    _fields_ = [("kind", ctypes.c_int), ("size", SIZE), ("data", ctypes.c_void_p)]
+
+    def decoded(self):
+        data = ctypes.string_at(self.data, self.size)
+        return None if self.kind == 0 else data[:-1].decode() if self.kind == 11 else int.from_bytes(data, sys.byteorder)
+
+
+KEY_CHANGED = ctypes.CFUNCTYPE(None, U64, U64, ctypes.c_int32, ctypes.c_char_p, TrackedValue, TrackedValue, ctypes.c_void_p)
+
+
 class Cmap(Library):
-    def __init__(self):
+    """["key", EVENT, NAME, BEFORE, AFTER] for each change of a tracked key."""
+
+    def __init__(self, which=0):
         super().__init__("libcmap.so.4", "cmap_")
-        self.opened = self.functions.cmap_initialize(ctypes.byref(self.handle))
+        self.opened = self.functions.cmap_initialize_map(ctypes.byref(self.handle), which)
+        self.callback = KEY_CHANGED(self.changed)
+        self.tracker = U64(0)  # The last one.
+
+    def changed(self, _handle, _tracker, event, key, after, before, _context):
+        say("key", event, key.decode(), before.decoded(), after.decoded())
+
+    def track(self, key, flags=ADDED | MODIFIED | DELETED | PREFIX):
+        return self.track_add(key.encode(), flags, self.callback, None, ctypes.byref(self.tracker))
 
     def write(self, key, value, kind):
         return self.set(key.encode(), value.encode(), SIZE(len(value)), kind)
@@ -258,6 +283,19 @@ def peer(handle):
 
 def is_readable(handle, seconds):
     return bool(select.select([handle.fd()], [], [], seconds)[0])
+
+
+def in_thread(call):
+    return concurrent.futures.ThreadPoolExecutor(1).submit(call)
+
+
+def times_readable_during(handle, call):
+    count = is_readable(handle, 0)
+    calls = in_thread(lambda: [call() for _ in range(200)])
+    while not calls.done():
+        count += is_readable(handle, 0.01)
+    calls.result()
+    return int(count)
 
 
 def watch(*handles):

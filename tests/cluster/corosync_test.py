@@ -1,29 +1,16 @@
 """Corosync's client libraries over real daemons: the order of callbacks, and the codes. corosync_program.py makes the calls."""
 
-import contextlib
-import json
 import os
-import queue
 import shutil
 import signal
 import socket
 import subprocess
-import sys
-import threading
 
-import corosync_program
 import harness as h
-from corosync_program import (ACCESS, BAD_HANDLE, BUSY, EXIST, INVALID, JOIN, LEAVE, LIBRARY, NODEDOWN, NOT_EXIST, OK, PROCDOWN,
-                              TOO_LONG, TRY_AGAIN)
-from harness import BUILD, check
-
-LIBRARIES = os.path.join(BUILD, "liblock", "corosync")
-
-
-# ---- Who talks to it ----
-
-def environment(cluster, node):
-    return {**os.environ, "LD_LIBRARY_PATH": LIBRARIES, "LOCKD_SOCKET": cluster.socket(node)}
+from corosync_driver import environment, programs
+from corosync_program import (ACCESS, BAD_HANDLE, BUSY, EXIST, INVALID, JOIN, LEAVE, LIBRARY, NODEDOWN, NO_RESOURCES, NOT_EXIST,
+                              OK, PROCDOWN, TOO_LONG, TRY_AGAIN)
+from harness import check
 
 
 def is_running(pid):
@@ -32,71 +19,6 @@ def is_running(pid):
         return bool(os.readlink(f"/proc/{pid}/exe"))
     except OSError:
         return False
-
-
-class Program:
-    """One process with the libraries."""
-
-    def __init__(self, cluster, node):
-        self.process = subprocess.Popen([sys.executable, corosync_program.__file__], stdin=subprocess.PIPE,
-                                        stdout=subprocess.PIPE, text=True, env=environment(cluster, node))
-        self.pid = self.process.pid
-        self.said = queue.Queue()
-        self.events = []
-        threading.Thread(target=lambda: [self.said.put(json.loads(line)) for line in self.process.stdout], daemon=True).start()
-
-    def hear(self):
-        try:
-            return self.said.get(timeout=h.DEADLINE)
-        except queue.Empty:
-            raise AssertionError(f"deadline: {self.events[-5:]}") from None
-
-    def ask(self, request):
-        """What the request gives. What was called back before is in `events`."""
-        self.begin(request)
-        while (said := self.hear())[0] != "=":
-            self.events.append(said)
-        return said[1]
-
-    def expect(self, request, result):
-        answer = self.ask(request)
-        check(answer == result, f"{request}: {answer}, not {result}")
-
-    def watch_until(self, *handles, done):
-        """Dispatches until an event is so, and answers all events since the last time."""
-        self.begin(f"watch({', '.join(handles)})")
-        while not any(done(event) for event in self.events):
-            said = self.hear()
-            check(said[0] != "=", f"it ended with {said}, after {self.events[-5:]}")
-            self.events.append(said)
-        self.stop_watching()
-        events, self.events = self.events, []
-        return events
-
-    def begin(self, request):
-        self.process.stdin.write(request + "\n")
-        self.process.stdin.flush()
-
-    def stop_watching(self):
-        self.begin("")
-        while (said := self.hear())[0] != "=":
-            self.events.append(said)
-
-    def end(self):
-        self.process.kill()
-        self.process.wait()
-
-
-@contextlib.contextmanager
-def programs(cluster, *nodes):
-    started = []
-    try:
-        for node in nodes:
-            started.append(Program(cluster, node))
-        yield started
-    finally:
-        for one in started:
-            one.end()
 
 
 # ---- What they see ----
@@ -187,17 +109,6 @@ def test_each_mistake_has_its_code(start_cluster):
         # A handle that ends in its own callback.
         one.ask("c.on_deliver = c.finalize")
         one.expect("(c.send('x'), c.dispatch(BLOCKING), c.dispatch(ALL))", [OK, BAD_HANDLE, BAD_HANDLE])
-        # Much is kept for whoever does not read. When it is too much, the connection ends.
-        one.events.clear()
-        one.ask("late, never = Cpg(), Cpg()")
-        one.expect("(late.enter('late'), never.enter('never'))", [OK, OK])
-        other.expect("(d.enter('late'), [d.send_patiently('x' * 1_000_000) for _ in range(20)][-1], d.exit('late'))", [OK] * 3)
-        other.ask("e = Cpg()")
-        other.expect("(e.enter('never'), [e.send_patiently('x' * 1_000_000) for _ in range(50)][-1])", [OK, OK])
-        heard = one.watch_until("late", done=lambda event: event[0] == "view" and event[2] != [])
-        check(len([event for event in heard if event[0] == "deliver"]) == 20, "all that it had not read")
-        check(one.ask("watch(never)") == LIBRARY, "it did not read")
-        one.events.clear()
         # Nobody else has noticed.
         other.expect("(c.enter('chat'), c.send('well'))", [OK, OK])
         other.watch_until("c", done=is_text("well"))
@@ -210,7 +121,6 @@ def test_the_socket_is_readable_as_long_as_events_wait(start_cluster):
         one.expect("peer(c)", [cluster.pid(1), os.getuid()])
         # A message that is no event can follow the view. The answer to a question comes behind it.
         one.expect("(c.enter('chat'), c.dispatch(ONE), len(c.found()), is_readable(c, 0))", [OK, OK, 1, False])
-        # The answer to a question comes behind the messages, so they are read with it.
         one.expect("[c.send(text) for text in 'abc']", [OK] * 3)
         one.expect("len(c.found())", 1)
         for _ in range(3):
@@ -263,7 +173,7 @@ def test_votes_are_those_of_the_members(cluster):
         check([event[0:2] + event[3:] for event in now[:2]] ==
               [["vote nodes", 99, [1, 2, 3]], ["vote quorum", 99, [[1, 1], [2, 1], [3, 1]]]], f"{now}")
         one.expect("(v.setexpected(3), v.setexpected(2), v.setvotes(2, 2), v.setvotes(9, 1), v.info(2))",
-                   [OK, 19, OK, INVALID, [2, 1, 2, 4, 4, 4, 3, 2, 0]])
+                   [OK, INVALID, OK, INVALID, [2, 1, 2, 4, 4, 4, 3, 2, 0]])
         if shutil.which("corosync-quorumtool"):
             shown = h.run("corosync-quorumtool", "-s", env=environment(cluster, 1))
             lines = [" ".join(line.split()) for line in shown.stdout.splitlines()]
@@ -348,3 +258,41 @@ def test_an_inherited_socket_keeps_its_maker(start_cluster):
                 daemon.terminate()
                 said = daemon.communicate(timeout=h.DEADLINE)[1]
         check(daemon.returncode == 0 and os.path.exists(cluster.socket(1)), said)
+
+
+def test_more_than_128_mib_wait_for_a_member_that_does_not_dispatch(start_cluster):
+    """The sender does not dispatch either, as when Proxmox sends its database from within a callback."""
+    cluster = start_cluster(1)
+    with programs(cluster, 1, 1) as (sender, busy):
+        for each in (busy, sender):
+            each.ask("c = Cpg()")
+            each.expect("c.enter('bulk')", OK)
+        sender.expect("list({c.send_patiently(text) for text in ['x' * 1_000_000] * 140 + ['the end']})", [OK])
+        for each in (sender, busy):
+            assert sum(event[3:] == [[1_000_000] * 2] for event in each.watch_until("c", done=is_text("the end"))) == 140
+        sender.expect("list({(c.send_patiently('x' * 1_000_000), c.dispatch(ALL)) for _ in range(210)})", [[OK, OK]])
+        h.wait_until(lambda: cluster.counter(1, "clients_slow") == 1, "the member is cut off at the limit")
+        busy.expect("watch(c)", LIBRARY)
+
+
+def test_a_user_has_1024_handles_and_all_calls_fail_without_the_daemon(start_cluster):
+    cluster = start_cluster(1)
+    with programs(cluster, 1) as (one,):
+        one.ask("c, q, v, f, m, idle = Cpg(), Quorum(), VoteQuorum(), Cfg(), Cmap(), Cpg()")
+        one.expect("(c.enter('chat'), c.fd() > 0, q.fd() > 0)", [OK, True, True])
+        one.expect("[Cpg().opened for _ in range(1020)]", [OK] * 1019 + [NO_RESOURCES])
+        cluster.kill(1)
+        cluster.start(1)
+        one.ask("out = ctypes.byref(U32())")
+        one.expect("(c.send('x'), idle.send('x'), c.local_get(out), q.getquorate(out), v.info(0), f.local_get(out), "
+                   "m.read('a.b'))", [LIBRARY] * 7)
+
+
+def test_the_calls_of_another_thread_do_not_block_an_event_loop(start_cluster):
+    cluster = start_cluster(1)
+    with programs(cluster, 1) as (one,):
+        one.ask("c, f = Cpg(), Cfg()")
+        one.expect("(c.enter('chat'), c.dispatch(ONE), times_readable_during(c, c.found))", [OK, OK, 0])
+        # The answer to this call has to use the polled socket. A loop that has seen it calls dispatch afterwards.
+        one.expect("(f.fd() > 0, in_thread(lambda: f.trackstart(0)).result(), is_readable(f, 0), f.dispatch(ONE))",
+                   [True, OK, False, OK])

@@ -365,6 +365,7 @@ void of_requests(Seeds& seeds) {
        HealthQuery{9},
        ChangeBan{9, {"db7"}, false, 3, true},
        BansQuery{9},
+       CorosyncCall{9, CorosyncAction::set_expected, 1},
        AdminCall{9, AdminCallKind::close, NodeId{2}, 7, 1, "data"},
        UnderRights{RequestId{9}},
        Capabilities{RequestId{9}, true, true},

@@ -59,7 +59,8 @@ int main(void) {
  * by an instance; 64 processes of a node in one group, and 1,024 in all; about 2 MiB sent and not
  * yet handed to the ring (then TRY_AGAIN, and later the callback `writable`); 32 MiB delivered and
  * not read, or 4 MiB if nobody waits for this reader any more (then the stream ends with TOO_SLOW);
- * 256 instances at a daemon, 48 of them of one user. Users share these limits, so one user may be
+ * 256 instances at a daemon, 48 of them of one user (root may have 1,024). Users share these
+limits, so one user may be
  * refused while there is still room for others. When half a MiB waits for a reader, messages to its
  * groups are held back on all nodes until it has caught up, and so are later messages of the same
  * senders. Below cluster format 6 this holds back messages to all groups. A reader that takes less

@@ -113,6 +113,11 @@ void write_one(Log& log, const PhaseChanged& event) {
     log.error("the record is full: this node can not take part in activations any more");
 }
 
+void write_one(Log& log, const QuorumRuleChanged& event) {
+  log.info("administrative action",
+           {{"action", event.change}, {"by", "node " + base::to_string(event.node)}});
+}
+
 void write_one(Log& log, const DaemonStopping& event) {
   log.info("leaving", {{"sessions", event.sessions}});
 }

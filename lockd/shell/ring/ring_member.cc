@@ -47,8 +47,10 @@ base::Result<std::unique_ptr<evs::net::Member>, std::string> create_ring_member(
 AddressBook::Addresses addresses_in(const Config& config) {
   AddressBook::Addresses addresses;
   for (const NodeConfig& node : config.nodes) {
-    for (const base::Address& address : node.addresses)
-      addresses[node.id].push_back(to_string(address));
+    // Older files may list several addresses, of which older versions used only the first.
+    const std::size_t links = config.second_link ? kMemberAddressesMax : 1;
+    for (std::size_t link = 0; link < std::min(links, node.addresses.size()); ++link)
+      addresses[node.id].push_back(to_string(node.addresses[link]));
   }
   return addresses;
 }

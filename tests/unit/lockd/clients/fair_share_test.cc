@@ -130,7 +130,7 @@ TEST_CASE_FIXTURE(SharedNode,
   CHECK(open_all(local_user(1000)) > 0);
   for (std::uint32_t uid = 1001; open_all(local_user(uid)) > 0;) ++uid;
   CHECK(cluster.daemon(0).instances().size() == limits.instances_max);
-  CHECK(open_all(local_user(0)) == limits.instances_per_user_max);
+  CHECK(open_all(local_user(0)) == limits.instances_per_privileged_user_max);
 }
 
 TEST_CASE_FIXTURE(SharedNode,

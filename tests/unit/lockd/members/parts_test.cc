@@ -38,8 +38,7 @@ TEST_CASE("what people have set counts first, then the file, the member set, and
   CHECK(book.of(kNode) == Texts{"told:1"});
   book.learn(set_with({"set:1"}, false));
   CHECK(book.of(kNode) == Texts{"set:1"});
-  // An older file may have more than one, of which the first is used.
-  book.learn(AddressBook::Addresses{{kNode, {"file:1", "file:2"}}});
+  book.learn(AddressBook::Addresses{{kNode, {"file:1"}}});
   CHECK(book.of(kNode) == Texts{"file:1"});
   CHECK(book.all().at(kNode) == Texts{"file:1"});
   book.learn(set_with({"placed:1", "placed:2"}, true));
