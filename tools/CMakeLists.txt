@@ -25,6 +25,7 @@ ringlock_library(lockctl_parts
     lockctl/ask/watch_json.cc
     lockctl/barrier_verb.cc
     lockctl/complete_cursor.cc
+    lockctl/corosync/reload_plan.cc
     lockctl/duration.cc
     lockctl/evs_verbs.cc
     lockctl/failure.cc
@@ -49,8 +50,10 @@ ringlock_library(lockctl_parts
     lockctl/run/run_verb.cc
     lockctl/run/signals.cc
     lockctl/setup/cluster_file.cc
+    lockctl/setup/corosync_advice.cc
     lockctl/setup/corosync_cluster.cc
     lockctl/setup/corosync_file.cc
+    lockctl/setup/corosync_options.cc
     lockctl/setup/import.cc
     lockctl/setup/local_node.cc
     lockctl/setup/setup.cc
@@ -79,6 +82,9 @@ ringlock_program(lockctl
     lockctl/backup.cc
     lockctl/barrier.cc
     lockctl/complete.cc
+    lockctl/corosync/configure.cc
+    lockctl/corosync/linked_files.cc
+    lockctl/corosync/reload.cc
     lockctl/evs.cc
     lockctl/hold/caller.cc
     lockctl/hold/hold.cc

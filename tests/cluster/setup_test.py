@@ -296,7 +296,7 @@ def test_a_cluster_of_corosync_is_taken_over():
         fresh = os.path.join(parent, "fresh.toml")
         for text, words, code, said in ((None, [], EX_USAGE, "can not be read"), ("x = 1\n", [], EX_CONFIG, "line 1: "),
                                         (COROSYNC.format("192.0.2"), ["--node", "8"], EX_USAGE, "it has 7, 9"),
-                                        (COROSYNC.format("192.0.2").replace("nodeid: 7", ""), [], EX_CONFIG, "no nodeid")):
+                                        (COROSYNC.format("192.0.2").replace("nodeid: 7", "nodeid: x"), [], EX_CONFIG, "nodeid")):
             write(old, text) if text else os.remove(old)
             ended = import_corosync(old, "--output", fresh, *words, code=code)
             check(said in ended.stderr and ended.stderr.count("\n") == 1 and not os.path.exists(fresh), f"{text}: {ended}")

@@ -54,6 +54,14 @@ and the old one is kept as lockd.toml.old.
 
 Exit codes: 73 the file cannot be written; 64 usage, 77 permission, 78 configuration.)";
 
+constexpr const char* kCorosyncFooter =
+    R"(Examples, on a machine that "ringlock-corosync enable" has switched:
+  lockctl corosync configure      This runs by itself before each start of lockd
+  lockctl corosync reload         This is what "corosync-cfgtool -R" runs
+
+Exit codes: 75 refused, or not done in time; 69 no daemon; 73 a file cannot be written; 64 usage,
+77 permission, 78 configuration.)";
+
 std::string checked_agent_name(const std::string& text) {
   return base::is_agent_name(text) ? "" : "a name has 1 to 64 letters, digits, '.', '-' and '_'";
 }
@@ -71,6 +79,7 @@ void AdminVerbs::add_to(CLI::App& app) {
   add_agents(app);
   add_recover(app);
   add_set_nodes(app);
+  add_corosync(app);
 }
 
 void AdminVerbs::add_invite(CLI::App& app) {
@@ -168,6 +177,22 @@ void AdminVerbs::add_set_nodes(CLI::App& app) {
   add_folder_option(*set_nodes_, set_nodes_options_.folder);
 }
 
+void AdminVerbs::add_corosync(CLI::App& app) {
+  CLI::App* corosync = app.add_subcommand("corosync", "Apply corosync.conf and authkey");
+  corosync->footer(kCorosyncFooter)->require_subcommand(1);
+  configure_ =
+      corosync->add_subcommand("configure", "Write the files of lockd from those of corosync");
+  configure_
+      ->add_option("--id", configure_options_.node,
+                   "The nodeid of this machine (found by its name or address)")
+      ->type_name("N")
+      ->check(CLI::Range(1U, 4294967295U));
+  add_folder_option(*configure_, configure_options_.folder);
+  reload_ =
+      corosync->add_subcommand("reload", "Apply a changed corosync.conf to the running cluster");
+  add_folder_option(*reload_, reload_options_.folder);
+}
+
 SetNodesOptions AdminVerbs::set_nodes_options() const {
   SetNodesOptions options = set_nodes_options_;
   for (const std::string& word : set_nodes_->get_option("NODE")->results()) {
@@ -195,6 +220,8 @@ InviteOptions AdminVerbs::invite_options() const {
 std::optional<Verb> AdminVerbs::options() const {
   if (invite_->parsed()) return invite_options();
   if (set_nodes_->parsed()) return set_nodes_options();
+  if (configure_->parsed()) return configure_options_;
+  if (reload_->parsed()) return reload_options_;
   if (join_->parsed()) {
     JoinOptions options = join_options_;
     options.addresses = join_->get_option("--address")->results();

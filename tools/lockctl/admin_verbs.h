@@ -1,4 +1,4 @@
-// The options of `lockctl invite`, `join`, `agents`, `recover` and `set-nodes`.
+// The options of `lockctl invite`, `join`, `agents`, `recover`, `set-nodes` and `corosync`.
 #pragma once
 
 #include <CLI/CLI.hpp>
@@ -23,6 +23,7 @@ class AdminVerbs {
   CLI::App* add_ban_change(const std::string& name, const std::string& help);
   void add_recover(CLI::App& app);
   void add_set_nodes(CLI::App& app);
+  void add_corosync(CLI::App& app);
   InviteOptions invite_options() const;
   SetNodesOptions set_nodes_options() const;
 
@@ -34,12 +35,16 @@ class AdminVerbs {
   CLI::App* enable_ = nullptr;
   CLI::App* recover_ = nullptr;
   CLI::App* set_nodes_ = nullptr;
+  CLI::App* configure_ = nullptr;
+  CLI::App* reload_ = nullptr;
   InviteOptions invite_options_;
   JoinOptions join_options_;
   BanOptions ban_options_;
   EnableAgentsOptions enable_options_;
   RecoverOptions recover_options_;
   SetNodesOptions set_nodes_options_;
+  CorosyncConfigureOptions configure_options_;
+  CorosyncReloadOptions reload_options_;
   std::string valid_for_;
   std::string wait_;
 };

@@ -23,6 +23,8 @@
 #include "tools/lockctl/backup.h"
 #include "tools/lockctl/barrier.h"
 #include "tools/lockctl/complete.h"
+#include "tools/lockctl/corosync/configure.h"
+#include "tools/lockctl/corosync/reload.h"
 #include "tools/lockctl/evs.h"
 #include "tools/lockctl/failure.h"
 #include "tools/lockctl/hold/hold.h"
@@ -312,6 +314,10 @@ class Main {
   int operator()(const RecoverOptions& verb) const { return tell(recover(verb)); }
   int operator()(const EnableAgentsOptions& verb) const { return tell(enable_agents(verb)); }
   int operator()(const SetNodesOptions& verb) const { return tell(set_node_entries(verb)); }
+  int operator()(const CorosyncConfigureOptions& verb) const {
+    return tell(configure_from_corosync(verb));
+  }
+  int operator()(const CorosyncReloadOptions& verb) const { return tell(reload_corosync(verb)); }
   int operator()(const BanOptions& verb) const { return change(verb); }
   int operator()(const ListBansOptions&) const {
     return ask([](Query& query) {

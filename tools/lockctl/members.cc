@@ -38,12 +38,25 @@ protocol::NameMember named_wish_of(const ChangeMembersOptions& options) {
   wish.witness = options.witness;
   wish.address = options.address;
   wish.second_address = options.second_address;
+  wish.from = options.from;
   wish.only_try = options.dry_run;
   return wish;
 }
 
+base::Result<protocol::ChangeAnswer, int> ask_once(lock_client* client,
+                                                   const protocol::Request& request) {
+  protocol::ChangeAnswer answer;
+  const int error = liblock::ask<protocol::ChangeAnswer>(client, request, [&](const auto& told) {
+    answer = told;
+    return 0;
+  });
+  if (error != 0) return base::error(error);
+  return answer;
+}
+
 base::Result<protocol::ChangeAnswer, int> ask_for_change(lock_client* client,
                                                          const ChangeMembersOptions& options) {
+  if (!options.name.empty()) return ask_once(client, named_wish_of(options));
   const lock_member_wish wish = wish_of(options);
   lock_member_answer answer{};
   const int error = lock_change_members(client, &wish, &answer);
@@ -76,9 +89,6 @@ base::Result<MembersChanged, Failure> Query::change(ChangeMembersOptions options
       progress("node " + std::to_string(*id) + " will have only one network");
     }
   }
-  if (!options.name.empty()) {
-    return carry_out(named_wish_of(options), options.from, options.wait, progress);
-  }
   return await_change(options.from, options.wait, progress, [&](std::uint32_t from) {
     options.from = from;
     return ask_for_change(client_.get(), options);
@@ -97,14 +107,7 @@ base::Result<MembersChanged, Failure> Query::carry_out(Request request, std::uin
                                                        const Progress& progress) const {
   const auto ask = [&](std::uint32_t version) -> base::Result<protocol::ChangeAnswer, int> {
     request.from = version;
-    protocol::ChangeAnswer answer;
-    const int error =
-        liblock::ask<protocol::ChangeAnswer>(client_.get(), request, [&](const auto& told) {
-          answer = told;
-          return 0;
-        });
-    if (error != 0) return base::error(error);
-    return answer;
+    return ask_once(client_.get(), request);
   };
   return await_change(from, wait, progress, ask);
 }

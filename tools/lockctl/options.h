@@ -267,6 +267,15 @@ struct RecoverOptions {
   std::uint64_t above = 0;
 };
 
+struct CorosyncConfigureOptions {
+  std::string folder;
+  std::uint32_t node = 0;  // With 0, the name or an address of this machine selects the node.
+};
+
+struct CorosyncReloadOptions {
+  std::string folder;
+};
+
 struct SetNodesOptions {
   std::string folder;
   std::vector<std::pair<std::uint32_t, std::string>> nodes;  // Each has an id and an address.
@@ -282,14 +291,16 @@ struct BanOptions {
   base::Duration wait = std::chrono::seconds(60);
 };
 
-using Verb = std::variant<
-    RunOptions, LockOptions, ConvertOptions, UnlockOptions, HeldOptions, BarrierOptions,
-    LeaderOptions, ListOptions, ShowOptions, StatusOptions, ReadyOptions, RingLogOptions,
-    WhyOptions, DeadlocksOptions, MembersOptions, ChangeMembersOptions, RulesOptions,
-    ChangeRulesOptions, WatchOptions, EvsJoinOptions, EvsSendOptions, EvsMembersOptions,
-    EvsGroupsOptions, KeygenOptions, KeysOptions, SetupOptions, AgentSetupOptions, ImportOptions,
-    TopOptions, DoctorOptions, ExportOptions, RestoreOptions, RotateKeyOptions, InviteOptions,
-    JoinOptions, EnableAgentsOptions, RecoverOptions, ListBansOptions, BanOptions, SetNodesOptions>;
+using Verb =
+    std::variant<RunOptions, LockOptions, ConvertOptions, UnlockOptions, HeldOptions,
+                 BarrierOptions, LeaderOptions, ListOptions, ShowOptions, StatusOptions,
+                 ReadyOptions, RingLogOptions, WhyOptions, DeadlocksOptions, MembersOptions,
+                 ChangeMembersOptions, RulesOptions, ChangeRulesOptions, WatchOptions,
+                 EvsJoinOptions, EvsSendOptions, EvsMembersOptions, EvsGroupsOptions, KeygenOptions,
+                 KeysOptions, SetupOptions, AgentSetupOptions, ImportOptions, TopOptions,
+                 DoctorOptions, ExportOptions, RestoreOptions, RotateKeyOptions, InviteOptions,
+                 JoinOptions, EnableAgentsOptions, RecoverOptions, ListBansOptions, BanOptions,
+                 SetNodesOptions, CorosyncConfigureOptions, CorosyncReloadOptions>;
 
 struct Options {
   std::string socket;

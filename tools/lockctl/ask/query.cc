@@ -227,6 +227,7 @@ base::Result<FullStatus, Failure> Query::full_status() {
   if (const auto names = this->names()) full.name = name_in(*names, full.status.node);
   full.narrow_paths = narrow_paths(full.status);
   full.health = health();
+  if (const auto info = corosync_info()) full.corosync = info->votes;
   std::ranges::copy(full.health.counters, std::back_inserter(full.status.counters));
   return full;
 }
@@ -272,6 +273,20 @@ std::optional<protocol::ClusterView> Query::cluster() const {
 std::optional<protocol::Names> Query::names() const {
   auto names = ask<protocol::Names>(protocol::NamesQuery{});
   return names ? std::optional(std::move(*names)) : std::nullopt;
+}
+
+base::Result<protocol::CorosyncInfo, Failure> Query::corosync_info() {
+  return ask<protocol::CorosyncInfo>(protocol::CorosyncCall{});
+}
+
+base::Result<void, Failure> Query::use_settings(const protocol::CorosyncSettings& settings) {
+  const auto answer = ask<protocol::NodeAnswer>(
+      protocol::CorosyncCall{0, protocol::CorosyncAction::use_settings, 0, settings});
+  if (!answer) return base::error(answer.error());
+  if (answer->outcome == protocol::NodeOutcome::done) return {};
+  if (answer->outcome == protocol::NodeOutcome::not_permitted)
+    return base::error(Failure{kPermission, "only root and the user of lockd may do this"});
+  return base::error(Failure{kBusy, "another change came first; try again"});
 }
 
 protocol::Health Query::health() const {

@@ -75,6 +75,10 @@ class Query {
   base::Result<protocol::ChangeAnswer, Failure> propose(const ChangeMembersOptions& options);
   base::Result<protocol::AdminAnswer, Failure> call(const protocol::AdminCall& call);
 
+  // The quorum and the settings of programs that were written for corosync.
+  base::Result<protocol::CorosyncInfo, Failure> corosync_info();
+  base::Result<void, Failure> use_settings(const protocol::CorosyncSettings& settings);
+
   // Replaces all rules. Of `terms` only the version, the dry run and the time to wait count.
   base::Result<MembersChanged, Failure> set_rules(std::vector<base::AccessRule> rules,
                                                   const ChangeRulesOptions& terms,

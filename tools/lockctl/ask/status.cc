@@ -170,6 +170,30 @@ std::vector<Row> ring_rows(const protocol::Status& status, const protocol::RingS
   return rows;
 }
 
+// It is empty while programs written for corosync have the same quorum as the locks.
+std::string corosync_quorum(const FullStatus& full) {
+  if (!full.corosync || full.corosync->quorate == full.status.primary) return "";
+  const protocol::VoteState& votes = *full.corosync;
+  const std::string expected = "the expected votes were set to " + n(votes.expected);
+  if (!votes.quorate) {
+    if (votes.ring != full.status.ring) return "";
+    return "locks have a majority, but programs written for corosync have no quorum, because " +
+           (votes.wait_for_all ? "wait_for_all waits for the other nodes" : expected) + "\n";
+  }
+  // With a majority present, the two differ only while a ring forms.
+  if (2 * votes.present > full.status.votes_configured) return "";
+  return "no locks are granted, but programs written for corosync have quorum, because " +
+         (votes.two_node ? "two_node is set" : expected) + "\n";
+}
+
+Json corosync_json(const std::optional<protocol::VoteState>& votes) {
+  if (!votes) return nullptr;
+  return {{"quorate", votes->quorate},
+          {"expected_votes", votes->expected},
+          {"two_node", votes->two_node},
+          {"wait_for_all", votes->wait_for_all}};
+}
+
 std::string ring_details(const FullStatus& full) {
   const protocol::Status& status = full.status;
   const protocol::RingStatus& ring = full.ring;
@@ -197,6 +221,7 @@ std::string text_of(const FullStatus& full) {
                     (status.voter ? "" : ", without a vote") + "\n";
   if (is_through_agent(status))
     out += "this machine is an agent, and that is the node which it uses now\n";
+  out += corosync_quorum(full);
   if (!full.advice.empty()) out += printable(full.advice) + "\n";
   if (!full.narrow_paths.empty()) out += in_words(full.narrow_paths) + "\n";
   std::vector<Row> rows = {
@@ -258,6 +283,7 @@ std::string json_of(const FullStatus& full) {
                     {"votes", status.votes},
                     {"quorum", status.quorum},
                     {"votes_configured", status.votes_configured},
+                    {"corosync", corosync_json(full.corosync)},
                     {"holders", status.holders},
                     {"lease_seconds", seconds(status.lease)},
                     {"sessions", status.sessions},

@@ -1,6 +1,7 @@
 // How this machine's daemon and its ring stand, and why the ring changed.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -19,6 +20,7 @@ struct FullStatus {
   protocol::Health health{};  // An older daemon leaves it empty.
   bool only_ring = false;
   bool counters = false;
+  std::optional<protocol::VoteState> corosync{};  // An older daemon leaves it empty.
 };
 
 struct Reasons {

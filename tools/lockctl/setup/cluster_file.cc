@@ -198,6 +198,21 @@ std::string with_nodes(const std::string& file, const std::vector<ClusterNode>& 
              : rewritten(toml::parse(file), nodes);
 }
 
+std::string with_tables(const std::string& file, const std::string& tables,
+                        const std::vector<ClusterNode>& nodes) {
+  const toml::table before = toml::parse(file);
+  toml::table after = before;
+  for (auto&& [name, wanted] : toml::parse(tables)) {
+    toml::table* inner = after.insert(name, toml::table{}).first->second.as_table();
+    if (inner == nullptr) continue;  // lockd will report the mistake.
+    for (auto&& [key, value] : *wanted.as_table()) {
+      if (key != "lease_ms" || (*inner)[key].value_or(0) < value.value_or(0))
+        inner->insert_or_assign(key, value);
+    }
+  }
+  return after == before && nodes_in(file) == nodes ? file : rewritten(std::move(after), nodes);
+}
+
 std::string with_cluster(const std::string& file, const ClusterIdentity& cluster,
                          const std::vector<ClusterNode>& nodes) {
   toml::table table = toml::parse(file);

@@ -70,6 +70,11 @@ std::string with_nodes(const std::string& file, const std::vector<ClusterNode>& 
 std::string with_cluster(const std::string& file, const ClusterIdentity& cluster,
                          const std::vector<ClusterNode>& nodes);
 
+// Sets the keys in `tables`, which is TOML, and the nodes. It never shortens the lease, and returns
+// the file as it is if nothing changes.
+std::string with_tables(const std::string& file, const std::string& tables,
+                        const std::vector<ClusterNode>& nodes);
+
 // Drops the addresses and paths that another machine cannot use, other than those of OwnPart.
 std::string without_machine_settings(const std::string& file);
 

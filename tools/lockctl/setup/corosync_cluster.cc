@@ -1,3 +1,5 @@
+#include <arpa/inet.h>
+
 #include <algorithm>
 #include <array>
 #include <charconv>
@@ -13,6 +15,7 @@
 #include "base/hash.h"
 #include "base/ids.h"
 #include "tools/lockctl/name.h"
+#include "tools/lockctl/setup/corosync_advice.h"
 #include "tools/lockctl/setup/corosync_file.h"
 
 namespace tools::lockctl {
@@ -29,88 +32,6 @@ constexpr const char* kUnnamed = "ringlock";
 std::string as_it_stands(std::string_view text) {
   return "\"" + printable(text.substr(0, 64)) + "\"";
 }
-
-// ---- What has no counterpart ----
-
-// On a setting, or on all that begin so if it ends with '.' or '_'. The first that fits counts.
-// Without a text nothing is lost.
-struct Advice {
-  std::string_view key;
-  const char* text;
-};
-
-constexpr const char* kKey =
-    "datagrams are always encrypted. The cluster gets a key of its own, which \"lockctl setup\" "
-    "makes";
-constexpr const char* kRing =
-    "the ring has values of its own. A silent node is removed after 0.3 seconds, and its locks are "
-    "free after 2. If your machines pause for longer, see token_timeout_ms and lease_ms in "
-    "lockd.toml(5)";
-constexpr const char* kSizes =
-    "datagrams fit into packets of 1280 bytes, which every network carries. For larger ones see "
-    "datagram_bytes in lockd.toml(5)";
-constexpr const char* kUnicast =
-    "each node gets its own copy of a datagram, by UDP. For a multicast group see multicast in "
-    "lockd.toml(5)";
-constexpr const char* kLinks = "both links are used all the time, with one address of a node each";
-constexpr const char* kMajority =
-    "locks are granted where more than half of all votes are together. Nothing changes that, so no "
-    "two parts of a cluster can grant the same lock";
-constexpr const char* kLog =
-    "lockd writes one log to standard error, which systemd keeps: journalctl -u lockd";
-constexpr const char* kUsers =
-    "members of the group lockd may take locks (adduser USER lockd). \"lockctl rules\" says who "
-    "may do what";
-constexpr const char* kSystem = "the systemd unit of lockd sets what it needs";
-constexpr const char* kNone = "there is nothing like it";
-
-constexpr std::array kAdvice = std::to_array<Advice>({
-    {"totem.version", ""},
-    {"totem.cluster_name", ""},
-    {"totem.config_version",
-     "the cluster keeps its members itself, and counts their versions: lockctl members"},
-    {"totem.crypto_", kKey},
-    {"totem.secauth", kKey},
-    {"totem.keyfile", kKey},
-    {"totem.key", kKey},
-    {"totem.transport", kUnicast},
-    {"totem.interface.mcastaddr", kUnicast},
-    {"totem.interface.broadcast", kUnicast},
-    {"totem.interface.bindnetaddr", kUnicast},
-    {"totem.interface.ttl", kUnicast},
-    {"totem.interface.ringnumber", ""},
-    {"totem.interface.linknumber", ""},
-    {"totem.interface.", kLinks},
-    {"totem.link_mode", kLinks},
-    {"totem.rrp_", kLinks},
-    {"totem.netmtu", kSizes},
-    {"totem.knet_mtu", kSizes},
-    {"totem.knet_pmtud_interval", kSizes},
-    {"totem.ip_version", "of a host name with IPv4 and IPv6 addresses, IPv4 is used"},
-    {"totem.block_unlisted_ips", "strangers are never let in: nobody can read without the key"},
-    {"totem.knet_compression_", kNone},
-    {"totem.", kRing},
-    {"nodelist.", kNone},
-    {"quorum.votes", "the votes of each node count"},
-    {"quorum.wait_for_all",
-     "all nodes have to be there once, when the cluster is founded. Later a majority is enough"},
-    {"quorum.", kMajority},
-    {"logging.", kLog},
-    {"uidgid.", kUsers},
-    {"system.", kSystem},
-    {"resources.", "systemd watches lockd, and starts it again"},
-});
-
-const char* advice_on(std::string_view key) {
-  const auto fits = [&](const Advice& advice) {
-    const bool begins = advice.key.ends_with('.') || advice.key.ends_with('_');
-    return begins ? key.starts_with(advice.key) : key == advice.key;
-  };
-  const auto found = std::ranges::find_if(kAdvice, fits);
-  return found == kAdvice.end() ? kNone : found->text;
-}
-
-// ---- The cluster ----
 
 std::optional<std::uint32_t> parse_number(std::string_view text) {
   std::uint32_t number = 0;
@@ -152,7 +73,8 @@ class Translation {
       : settings_(settings), port_(free_port(settings)) {}
 
   base::Result<CorosyncCluster, std::string> run() {
-    for (const auto step : {&Translation::read_name, &Translation::read_nodes,
+    for (const auto step : {&Translation::read_name, &Translation::read_options,
+                            &Translation::read_nodes, &Translation::read_member_blocks,
                             &Translation::check_nodes, &Translation::take_addresses}) {
       if (auto done = (this->*step)(); !done) return base::error(done.error());
     }
@@ -206,6 +128,18 @@ class Translation {
     return {};
   }
 
+  Done read_options() {
+    auto options = options_in(settings_);
+    if (!options) return base::error(options.error());
+    cluster_.options = std::move(*options);
+    leave_out("totem.token",
+              "the token time-out is " + std::to_string(cluster_.options.token) +
+                  " ms, so Ringlock's own locks of a failed node are free after " +
+                  std::to_string(cluster_.options.lease) +
+                  " ms. A shorter one frees them sooner, but gets nodes fenced for shorter pauses");
+    return {};
+  }
+
   Done read_nodes() {
     std::map<std::size_t, CorosyncNode> nodes;
     for (const Setting& setting : settings_) {
@@ -224,17 +158,73 @@ class Translation {
       } else if (setting.key == "name") {
         node.name = setting.value;
       } else if (const auto link = link_of(setting.key)) {
-        node.addresses[*link] = setting.value;
-        if (auto fine = check_address(setting); !fine) return fine;
+        if (auto fine = read_address(setting, node.addresses[*link]); !fine) return fine;
       }
     }
     for (auto& [part, node] : nodes) nodes_.push_back(std::move(node));
     return {};
   }
 
-  static Done check_address(const Setting& setting) {
+  // The link of the interface section that is, or contains, this part of the file.
+  std::uint32_t link_at(std::size_t part) const {
+    std::uint32_t link = 0;
+    for (const Setting& setting : settings_) {
+      const bool is_number = setting.key == "ringnumber" || setting.key == "linknumber";
+      if (is_number && setting.section == "totem.interface" && setting.part <= part)
+        link = parse_number(setting.value).value_or(0);
+    }
+    return link;
+  }
+
+  // Files from corosync 1 have no nodelist. Each interface lists the nodes, in the same order.
+  Done read_member_blocks() {
+    if (!nodes_.empty()) return {};
+    std::map<std::uint32_t, std::size_t> counts;
+    for (const Setting& setting : settings_) {
+      if (setting.full() != "totem.interface.member.memberaddr") continue;
+      const std::uint32_t link = link_at(setting.part);
+      const std::size_t position = counts[link]++;
+      if (position == nodes_.size()) nodes_.emplace_back().line = setting.line;
+      if (auto fine = read_address(setting, nodes_[position].addresses[link]); !fine) return fine;
+    }
+    return {};
+  }
+
+  // corosync takes the IPv4 address of the first link as the id.
+  std::uint32_t generated_id(const CorosyncNode& node) {
+    in_addr address{};
+    if (!node.addresses.empty() &&
+        inet_pton(AF_INET, node.addresses.begin()->second.c_str(), &address) == 1 &&
+        address.s_addr != 0) {
+      const bool clears_high_bit = std::ranges::any_of(settings_, [](const Setting& one) {
+        return one.full() == "totem.clear_node_high_bit" && one.value == "yes";
+      });
+      return ntohl(address.s_addr) & (clears_high_bit ? 0x7fffffffU : 0xffffffffU);
+    }
+    leave_out("nodelist.node.nodeid",
+              "nodes without an id or an IPv4 address are numbered in the order of the file. If "
+              "programs have stored the ids, add those that \"corosync-quorumtool -l\" shows");
+    std::uint32_t id = 1;
+    while (std::ranges::any_of(nodes_, [id](const CorosyncNode& one) { return one.id == id; }))
+      ++id;
+    return id;
+  }
+
+  std::uint16_t corosync_port(std::uint32_t link) const {
+    constexpr std::uint32_t kFirstPort = 5405;
+    std::uint32_t port = kFirstPort + link % kNearPorts;
+    for (const Setting& setting : settings_) {
+      if (setting.full() == "totem.interface.mcastport" && link_at(setting.part) == link)
+        port = parse_number(setting.value).value_or(port);
+    }
+    return static_cast<std::uint16_t>(port);
+  }
+
+  static Done read_address(const Setting& setting, std::string& address) {
+    address = setting.value;
+    if (address.ends_with('.')) address.pop_back();
     const bool has_port = std::ranges::count(setting.value, ':') == 1;
-    if (!has_port && base::parse_address(with_port(setting.value))) return {};
+    if (!has_port && base::parse_address(with_port(address))) return {};
     return wrong_in(setting.line, setting.key + " is " + as_it_stands(setting.value) +
                                       "; it has to be an address such as 192.0.2.1, or a host "
                                       "name");
@@ -252,12 +242,8 @@ class Translation {
                          "copy of the file; they can take locks as agents (lockctl setup agent)");
     }
     std::map<std::uint32_t, std::size_t> lines;
-    for (const CorosyncNode& node : nodes_) {
-      if (!node.id) {
-        return wrong_in(node.line,
-                        "this node has no nodeid. Add one to each node in a copy of the file, and "
-                        "import that. \"corosync-quorumtool -l\" shows the ids in use");
-      }
+    for (CorosyncNode& node : nodes_) {
+      if (!node.id) node.id = generated_id(node);
       const auto [other, fresh] = lines.emplace(*node.id, node.line);
       if (!fresh) {
         return wrong_in(node.line, "this node has the nodeid " + std::to_string(*node.id) +
@@ -284,6 +270,7 @@ class Translation {
       }
       if (own.size() != taken.size() + nodes_.size()) continue;
       links_.push_back(link);
+      cluster_.corosync_ports.push_back(corosync_port(link));
       if (links_.size() == kLinksMax) break;
       taken = std::move(own);
     }
@@ -352,6 +339,12 @@ class Translation {
       return leave_out(key, "lockd uses UDP port " + std::to_string(port_) +
                                 ", so that both can run at the same time. Open it in the firewall");
     }
+    if (key == "quorum.wait_for_all" && cluster_.options.two_node &&
+        !cluster_.options.wait_for_all) {
+      return leave_out(key,
+                       "two_node always implies wait_for_all. To start one node alone, make sure "
+                       "that the other one is off, and run \"corosync-quorumtool -e 1\"");
+    }
     // What is off in corosync, there is not here.
     const bool off = setting.value == "0" || setting.value == "no" || setting.value == "off";
     if (off && setting.section == "quorum") return;
@@ -378,43 +371,33 @@ class Translation {
   void advise_on_votes() {
     const auto has_vote = [](const ClusterNode& node) { return node.votes > 0; };
     const bool two = std::ranges::count_if(cluster_.nodes, has_vote) == 2;
-    bool two_node = false;
     bool has_device = false;
     std::string third = "a third machine";
     for (const Setting& setting : settings_) {
-      two_node = two_node || setting.full() == "quorum.two_node";
       if (!setting.section.starts_with("quorum.device")) continue;
       has_device = true;
       if (setting.key == "host") third = printable(setting.value);
     }
     const std::string witness =
         "Let " + third +
-        " vote as a witness, which serves no programs: set it up when the cluster runs, and add it "
-        "with \"lockctl members add ID ADDRESS --witness\"";
-    if (two) {
-      leave_out(two_node ? "quorum.two_node" : "nodelist",
-                "of two nodes both are needed: if one fails, nobody gets a lock. " + witness);
-    }
+        " vote as a witness, which serves no programs: when the cluster runs, run \"lockctl invite "
+        "--witness --id 1000\" on a node, and then the command that it prints on that machine";
     if (has_device) {
-      leave_out("quorum.device",
-                two ? "the witness takes its place" : "there is no such service. " + witness);
+      leave_out("quorum.device", "a witness takes the place of the quorum device. " + witness);
+    } else if (two && cluster_.options.two_node) {
+      leave_out("quorum.two_node",
+                "it applies to programs written for corosync, because they fence. Ringlock's own "
+                "locks still need both nodes. " +
+                    witness);
+    } else if (two) {
+      leave_out("nodelist", "both nodes are needed: if one fails, nobody gets a lock. " + witness);
     }
   }
 
   std::string uuid() const {
     std::string text = cluster_.name;
     for (const ClusterNode& node : cluster_.nodes) text += node_entry(node);
-    // Version 8, which is for UUIDs that are made in a way of one's own.
-    const std::uint64_t high =
-        (base::hash_bytes(1, base::bytes_of(text)) & ~std::uint64_t{0xf000}) | 0x8000;
-    const std::uint64_t low =
-        (base::hash_bytes(2, base::bytes_of(text)) >> 2) | (std::uint64_t{1} << 63);
-    std::array<char, 40> out{};
-    std::snprintf(out.data(), out.size(), "%08x-%04x-%04x-%04x-%012llx",
-                  static_cast<unsigned>(high >> 32), static_cast<unsigned>(high >> 16 & 0xffff),
-                  static_cast<unsigned>(high & 0xffff), static_cast<unsigned>(low >> 48),
-                  static_cast<unsigned long long>(low & 0xffffffffffff));
-    return out.data();
+    return uuid_of_text(text);
   }
 
   static constexpr std::size_t kLinksMax = 2;
@@ -427,6 +410,20 @@ class Translation {
 };
 
 }  // namespace
+
+std::string uuid_of_text(const std::string& text) {
+  // Version 8, which is for UUIDs that are made in a way of one's own.
+  const std::uint64_t high =
+      (base::hash_bytes(1, base::bytes_of(text)) & ~std::uint64_t{0xf000}) | 0x8000;
+  const std::uint64_t low =
+      (base::hash_bytes(2, base::bytes_of(text)) >> 2) | (std::uint64_t{1} << 63);
+  std::array<char, 40> out{};
+  std::snprintf(out.data(), out.size(), "%08x-%04x-%04x-%04x-%012llx",
+                static_cast<unsigned>(high >> 32), static_cast<unsigned>(high >> 16 & 0xffff),
+                static_cast<unsigned>(high & 0xffff), static_cast<unsigned>(low >> 48),
+                static_cast<unsigned long long>(low & 0xffffffffffff));
+  return out.data();
+}
 
 base::Result<CorosyncCluster, std::string> cluster_of(const CorosyncSettings& settings) {
   return Translation(settings).run();

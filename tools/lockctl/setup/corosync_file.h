@@ -9,6 +9,7 @@
 
 #include "base/result.h"
 #include "tools/lockctl/setup/cluster_file.h"
+#include "tools/lockctl/setup/corosync_options.h"
 
 namespace tools::lockctl {
 
@@ -41,7 +42,12 @@ struct CorosyncCluster {
   std::vector<ClusterNode> nodes;  // By id.
   bool debug = false;              // The log is to have all.
   std::vector<LeftOut> left_out;
+  CorosyncOptions options;
+  std::vector<std::uint16_t> corosync_ports;  // One for each address of a node.
 };
+
+// The same text always gives the same uuid.
+std::string uuid_of_text(const std::string& text);
 
 base::Result<CorosyncCluster, std::string> cluster_of(const CorosyncSettings& settings);
 

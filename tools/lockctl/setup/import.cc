@@ -23,19 +23,6 @@ std::string without_domain(const std::string& host) {
   return host.substr(0, host.find('.'));
 }
 
-// By its name, as corosync finds it, or else by its addresses; 0: this machine is none of them.
-std::uint32_t node_here(const std::vector<ClusterNode>& nodes) {
-  std::array<char, 256> host{};
-  if (gethostname(host.data(), host.size() - 1) == 0) {
-    const auto is_it = [&](const ClusterNode& node) {
-      return base::is_same_node_name(without_domain(node.name), without_domain(host.data()));
-    };
-    const auto found = std::ranges::find_if(nodes, is_it);
-    if (found != nodes.end() && !found->name.empty()) return found->id;
-  }
-  return find_self(nodes).value_or(0);
-}
-
 base::Result<std::uint32_t, Failure> choose_node(const std::vector<ClusterNode>& nodes,
                                                  const ImportOptions& options) {
   if (options.node == 0) return node_here(nodes);
@@ -49,6 +36,18 @@ base::Result<std::uint32_t, Failure> choose_node(const std::vector<ClusterNode>&
 }
 
 }  // namespace
+
+std::uint32_t node_here(const std::vector<ClusterNode>& nodes) {
+  std::array<char, 256> host{};
+  if (gethostname(host.data(), host.size() - 1) == 0) {
+    const auto is_it = [&](const ClusterNode& node) {
+      return base::is_same_node_name(without_domain(node.name), without_domain(host.data()));
+    };
+    const auto found = std::ranges::find_if(nodes, is_it);
+    if (found != nodes.end() && !found->name.empty()) return found->id;
+  }
+  return find_self(nodes).value_or(0);
+}
 
 base::Result<ImportReport, Failure> import_corosync(const ImportOptions& options) {
   const auto text = read_file(options.file);
@@ -65,6 +64,7 @@ base::Result<ImportReport, Failure> import_corosync(const ImportOptions& options
   const OwnPart own{report.node, "key", "/var/lib/lockd", "/run/lockd/lockd.sock"};
   report.configuration =
       new_cluster_file("lockctl import", cluster->name, cluster->uuid, cluster->nodes, own);
+  report.configuration += tables_of(cluster->options);
   if (cluster->debug) report.configuration += "\n[log]\nlevel = \"debug\"\n";
   if (options.output.empty()) return report;
   const int failed = write_new(options.output, base::bytes_of(report.configuration), 0644);

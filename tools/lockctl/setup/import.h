@@ -23,6 +23,10 @@ struct ImportReport {
 
 base::Result<ImportReport, Failure> import_corosync(const ImportOptions& options);
 
+// Finds this machine by its name, as corosync does, or else by its addresses. Returns 0 if it is
+// none of the nodes.
+std::uint32_t node_here(const std::vector<ClusterNode>& nodes);
+
 std::string text_of(const ImportReport& report);
 std::string json_of(const ImportReport& report);
 
