@@ -18,6 +18,9 @@ class ClusterSystem:
     title: str
     log: str  # On each node.
 
+    def __init__(self, token_ms: int | None = None) -> None:
+        self.token_ms = token_ms  # Without it, the system has its default time-outs.
+
     def why_not(self) -> str:
         """What is missing to run it, in words; nothing if nothing is."""
         return ""
@@ -31,13 +34,14 @@ class ClusterSystem:
 
 
 class Corosync(ClusterSystem):
-    """Debian's, with its usual time-outs, encrypted."""
+    """Debian's, encrypted."""
 
     title = "corosync"
     log = "/run/corosync.log"
     config = "/run/corosync.conf"
 
-    def __init__(self) -> None:
+    def __init__(self, token_ms: int | None = None) -> None:
+        super().__init__(token_ms)
         self.key = os.urandom(256)
 
     def why_not(self) -> str:
@@ -47,9 +51,10 @@ class Corosync(ClusterSystem):
         node.write("/run/authkey", self.key)
         members = "".join(f" node {{\n  nodeid: {each.number}\n  name: {each.name}\n  ring0_addr: {each.address}\n }}\n"
                           for each in nodes)
+        timing = f" token: {self.token_ms}\n token_coefficient: 0\n" if self.token_ms else ""
         node.write(self.config, (
             "totem {\n version: 2\n cluster_name: demo\n transport: knet\n crypto_cipher: aes256\n crypto_hash: sha256\n"
-            f" keyfile: /run/authkey\n}}\nnodelist {{\n{members}}}\nquorum {{\n provider: corosync_votequorum\n}}\n"
+            f"{timing} keyfile: /run/authkey\n}}\nnodelist {{\n{members}}}\nquorum {{\n provider: corosync_votequorum\n}}\n"
             f"logging {{\n to_stderr: no\n to_syslog: no\n to_logfile: yes\n logfile: {self.log}\n timestamp: hires\n}}\n"))
         node.do("mount", "-t", "tmpfs", "tmpfs", "/var/lib/corosync")
         node.start("/run/corosync.out", "corosync", "-f", "-c", self.config)
@@ -61,7 +66,7 @@ class Corosync(ClusterSystem):
 
 
 class Ringlock(ClusterSystem):
-    """lockd with its usual time-outs, and the libraries that programs made for corosync find in the place of corosync's."""
+    """lockd, and the libraries that programs made for corosync find in the place of corosync's."""
 
     title = "Ringlock"
     log = "/run/lockd.log"
@@ -70,7 +75,8 @@ class Ringlock(ClusterSystem):
     lockctl = os.path.join(BUILD, "tools", "lockctl")
     libraries = os.path.join(BUILD, "liblock", "corosync")
 
-    def __init__(self) -> None:
+    def __init__(self, token_ms: int | None = None) -> None:
+        super().__init__(token_ms)
         self.cluster = uuid.uuid4()
         self.key = b""  # As the first node makes it.
 
@@ -87,10 +93,11 @@ class Ringlock(ClusterSystem):
         node.write("/run/key", self.key)
         os.chmod(node.path("/run/key"), 0o600)
         members = "".join(f'[[node]]\nid = {each.number}\naddresses = ["{each.address}:5500"]\n' for each in nodes)
+        timing = f"[timing]\ntoken_timeout_ms = {self.token_ms}\nlease_ms = {7 * self.token_ms}\n" if self.token_ms else ""
         # Most of Pacemaker's daemons are not root's.
         node.write(self.config, (
             f'node_id = {node.number}\nkey_file = "/run/key"\nstate_dir = "/run/state"\nsocket_mode = "0666"\n'
-            f'[cluster]\nname = "demo"\nuuid = "{self.cluster}"\n{members}'))
+            f'[cluster]\nname = "demo"\nuuid = "{self.cluster}"\n{timing}{members}'))
         self.put_libraries(node)
         os.mkdir(node.path("/run/lockd"))
         node.do(self.lockd, "init", "--fresh", "--config", self.config)
@@ -118,4 +125,4 @@ class Ringlock(ClusterSystem):
             return False
         status = json.loads(asked.stdout)
         members = sum(peer["member"] for peer in status["peers"])
-        return bool(status["primary"] and status["state"] == "active" and members == count)
+        return bool(status["primary"] and members == count)

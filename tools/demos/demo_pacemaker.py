@@ -2,13 +2,14 @@
 """Shows how long a service is away when Pacemaker loses a node, on Ringlock and on corosync; tools/demo pacemaker builds and
 starts it.
 
-  tools/demo pacemaker [--only ringlock|corosync] [--logs FOLDER]
+  tools/demo pacemaker [--only ringlock|corosync] [--token MS] [--logs FOLDER]
 
 Three nodes run on this machine, each with Debian's unmodified pacemakerd. A service runs on one of them. That node is cut off
 from the network, and Pacemaker starts the service on another one. First all of this is done on Ringlock, then on corosync, or
 on one of them with --only. The exit code is 0 only if the service moved on Ringlock, or on the one that was asked for.
 
-Both have their usual time-outs, and Pacemaker is configured the same on both. Pacemaker itself often sleeps for a second
+Both have their default time-outs, which differ tenfold; --token gives both the same token time-out.
+Pacemaker is configured the same on both. It often sleeps for a second
 before it decides. No node is fenced: the node that is cut off stops the service when it learns that it is alone. --logs keeps
 the logs of all nodes.
 
@@ -260,9 +261,10 @@ def main() -> int:
     parser = argparse.ArgumentParser(prog="tools/demo pacemaker", description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--only", choices=SYSTEMS)
+    parser.add_argument("--token", type=int, metavar="MS")
     parser.add_argument("--logs", metavar="FOLDER")
     options = parser.parse_args()
-    systems = {name: kind() for name, kind in SYSTEMS.items() if options.only in (None, name)}
+    systems = {name: kind(options.token) for name, kind in SYSTEMS.items() if options.only in (None, name)}
     if missing := why_not([*systems.values()]):
         print(f"demo: {missing}", file=sys.stderr)
         return 1
