@@ -3,6 +3,17 @@
 SET_UP = "lockctl setup --alone; lockctl ready --wait 1m"
 
 
+def write_files(machines, token_ms=1000):
+    """Gives machines 1, 2 and so on the files of a corosync cluster."""
+    nodes = "".join(f"  node {{\n    nodeid: {node}\n    name: node{node}\n    ring0_addr: 192.0.2.{node}\n"
+                    f"    ring1_addr: 198.51.100.{node}\n  }}\n" for node in range(1, len(machines) + 1))
+    for machine in machines:
+        machine.write("/etc/corosync/corosync.conf",
+                      f"totem {{\n  version: 2\n  cluster_name: ha\n  token: {token_ms}\n}}\nnodelist {{\n{nodes}}}\n"
+                      "quorum {\n  provider: corosync_votequorum\n}\nsystem {\n  sched_rr: no\n  move_to_root_cgroup: no\n}\n")
+        machine.write("/etc/corosync/authkey", "k" * 256)
+
+
 def boot_with_corosync(lab):
     machine, = lab.boot(1, installed=False)
     machine.do("useradd --system hacluster; systemctl enable --now corosync")

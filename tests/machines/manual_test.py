@@ -6,6 +6,7 @@ import pytest
 
 import harness as h
 import pages
+from corosync_steps import write_files
 from lab import CONFIG, boot_without_packages, files_of_ringlock, offer
 
 pytestmark = pytest.mark.required_in_ci
@@ -174,12 +175,11 @@ def test_agents(lab):
     agent.do("lockctl setup agent --from db7.agent.toml; lockctl ready --wait 1m")
 
 
-# ---- docs/corosync.md. corosync_switch_test.py has its section "Switch a machine over". ----
+# ---- docs/corosync.md ----
 
 def test_corosync(lab):
     boot_without_packages(lab, 1, 2, 3)
-    nodes = "".join(f"  node {{\n    nodeid: {node}\n    name: db{node}\n    ring0_addr: 192.0.2.{node}\n"
-                    f"    ring1_addr: 198.51.100.{node}\n  }}\n" for node in (1, 2, 3))
-    lab[1].write("/etc/corosync/corosync.conf", "totem {\n  version: 2\n  cluster_name: ha\n  token: 1000\n}\n"
-                 f"nodelist {{\n{nodes}}}\nquorum {{\n  provider: corosync_votequorum\n}}\n")
+    write_files(lab.machines.values())
+    for machine in lab.machines.values():
+        machine.do("systemctl start corosync")
     pages.follow(lab, pages.page("docs/corosync.md"))

@@ -54,9 +54,10 @@ def test_a_machine_that_the_old_package_switched_stays_switched(lab):
     install(machine, "current")
     check_uses_ringlock(machine)
     assert machine.main_pid("dependent") == dependent
-    machine.do("ringlock-corosync status")
+    assert "are ignored" in machine.do("ringlock-corosync enable; ringlock-corosync status")
     machine.reboot()
     check_uses_ringlock(machine)
+    assert "does not use corosync.conf" in machine.do("! corosync-cfgtool -R")
 
     machine.do("systemctl stop corosync; apt remove ringlock-corosync; systemctl start corosync")
     check_uses_corosync(machine)
