@@ -79,7 +79,8 @@ ringlock_library(lockd_core MUTABLE
   LINKS lockd_replica)
 
 # The certificates and the TLS that both the daemon and lockctl use.
-ringlock_library(lockd_authority SOURCES admin/operations.cc admin/psk_tls.cc agent/authority.cc LINKS base mbedtls)
+ringlock_library(lockd_authority
+  SOURCES admin/derived_key.cc admin/operations.cc admin/psk_tls.cc agent/authority.cc LINKS base mbedtls)
 
 # The daemon's adapters (files, sockets, clocks) and its program.
 ringlock_library(lockd_shell

@@ -80,7 +80,7 @@ def test_sbd_without_a_disk_resets_only_the_node_that_is_cut_off(lab):
     guests = lab.boot(3)
     steps.install_and_switch(guests)
     steps.write_corosync_files(guests)
-    on_all(guests, "cat >/etc/default/sbd; systemctl enable sbd",
+    on_all(guests, "cat >/etc/default/sbd; SYSTEMCTL_SKIP_SYSV=1 systemctl enable sbd",
            "SBD_WATCHDOG_DEV=/dev/watchdog\nSBD_WATCHDOG_TIMEOUT=20\nSBD_PACEMAKER=yes\nSBD_STARTMODE=always\n")
     steps.start_cluster(guests)
     start_pacemaker(guests, SERVICE, {"stonith-watchdog-timeout": "40"})

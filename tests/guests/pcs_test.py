@@ -11,7 +11,7 @@ def test_pcs_sets_up_grows_stops_starts_and_shrinks_a_cluster(lab):
     on_all(guests, "rm /etc/corosync/corosync.conf; echo hacluster:for-this-test | chpasswd; systemctl start pcsd")
 
     def pcs(words):
-        print(f"\n# pcs {words}\n{first.do(f'pcs --request-timeout=300 {words}').splitlines()[-1:]}")
+        print(f"\n# pcs {words}\n{first.do(f'pcs {words}').splitlines()[-1:]}")
     pcs("host auth node1 node2 node3 -u hacluster -p for-this-test")
     pcs(f"cluster setup demo node1 node2 totem token={steps.TOKEN_MS} --start")
     await_online([first, second])

@@ -1,15 +1,12 @@
 #include "tools/lockctl/corosync/linked_files.h"
 
-#include <mbedtls/md.h>
 #include <unistd.h>
 
 #include <filesystem>
 
 #include "base/address.h"
-#include "base/check.h"
-#include "base/key_set.h"
 #include "liblock/protocol/messages.h"
-#include "lockd/agent/pem_key.h"
+#include "lockd/admin/derived_key.h"
 #include "tools/lockctl/setup/setup.h"
 
 namespace tools::lockctl {
@@ -59,14 +56,7 @@ base::Result<std::string, Failure> LinkedFiles::key() const {
   if (!authkey) return refuse(kConfig, authkey.error() + kRemedy);
   if (authkey->size() < kAuthkeyBytesMin)
     return refuse(kConfig, "the key in " + (is_inline ? path : file) + " is too short" + kRemedy);
-
-  const std::string input = "ringlock key from authkey\n" + *authkey;
-  std::string derived(base::kSecretBytes, '\0');
-  CHECK(lockd::start_mbedtls() == 0);
-  CHECK(mbedtls_md(mbedtls_md_info_from_type(MBEDTLS_MD_SHA256),
-                   reinterpret_cast<const unsigned char*>(input.data()), input.size(),
-                   reinterpret_cast<unsigned char*>(derived.data())) == 0);
-  return derived;
+  return lockd::key_from_authkey(*authkey);
 }
 
 std::string LinkedFiles::uuid() const {
