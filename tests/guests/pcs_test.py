@@ -8,6 +8,8 @@ from pacemaker_steps import await_online
 def test_pcs_sets_up_grows_stops_starts_and_shrinks_a_cluster(lab):
     guests = first, second, third = lab.boot(3)
     steps.install_and_switch(guests)
+    # An emulated guest can exceed this time-out, and "cluster setup" has no option for it.
+    first.do("echo default_request_timeout = 300 >>/usr/lib/python3/dist-packages/pcs/settings.py")
     on_all(guests, "rm /etc/corosync/corosync.conf; echo hacluster:for-this-test | chpasswd; systemctl start pcsd")
 
     def pcs(words):
