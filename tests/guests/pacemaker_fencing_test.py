@@ -91,7 +91,7 @@ def test_sbd_without_a_disk_resets_only_the_node_that_is_cut_off(lab):
     victim, = with_service(guests)
     others = monitor, _ = [guest for guest in guests if guest is not victim]
     monitor.do("systemd-run --unit notify -p Type=notify corosync-notifyd -f -l -n")
-    monitor.do("systemctl start prometheus-hacluster-exporter")
+    monitor.do("systemctl start ha_cluster_exporter")
 
     lab.disconnect(victim)
     wait_until(lambda: with_service(others), "the service moves")

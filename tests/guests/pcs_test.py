@@ -10,6 +10,7 @@ def test_pcs_sets_up_grows_stops_starts_and_shrinks_a_cluster(lab):
     steps.install_and_switch(guests)
     # An emulated guest can exceed this time-out, and "cluster setup" has no option for it.
     first.do("echo default_request_timeout = 300 >>/usr/lib/python3/dist-packages/pcs/settings.py")
+    on_all(guests, "rm /etc/init.d/sbd")  # The image has no runlevel links, without which "systemctl disable" fails.
     on_all(guests, "rm /etc/corosync/corosync.conf; echo hacluster:for-this-test | chpasswd; systemctl start pcsd")
 
     def pcs(words):
