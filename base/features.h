@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <string_view>
+#include <variant>
 
 namespace base {
 
@@ -15,14 +16,24 @@ using Format = std::uint16_t;
 // The feature level of one daemon towards its clients, which it states in its Welcome.
 using ProtocolVersion = std::uint16_t;
 
-inline constexpr Format kNewestFormat = 9;
-inline constexpr ProtocolVersion kNewestProtocolVersion = 8;
+inline constexpr Format kNewestFormat = 10;
+inline constexpr ProtocolVersion kNewestProtocolVersion = 9;
 
 struct Feature {
   Format format;
   ProtocolVersion version;
   std::string_view name;  // For messages, as in "the daemon does not know <name>".
 };
+
+// Returns the feature that a request needs, or null if it needs none.
+template <typename... Requests>
+const Feature* feature_of(const std::variant<Requests...>& request) {
+  const auto needed = [](const auto& one) -> const Feature* {
+    if constexpr (requires { one.feature(); }) return one.feature();
+    return nullptr;
+  };
+  return std::visit(needed, request);
+}
 
 namespace feature {
 
@@ -86,6 +97,9 @@ inline constexpr Feature whole_labels{8, 1, "whole labels behind agents"};
 
 // Programs written for corosync have a quorum of their own (lockd/clients/vote_quorum.h).
 inline constexpr Feature vote_quorum{9, 8, "the quorum of corosync's programs"};
+
+// The cluster keeps a lock for a time after its holder has gone (lockd/state/minimum_holds.h).
+inline constexpr Feature minimum_holds{10, 9, "minimum holds"};
 
 }  // namespace feature
 

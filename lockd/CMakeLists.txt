@@ -13,12 +13,14 @@ ringlock_library(lockd_state MUTABLE
     state/barrier_uses.cc
     state/barriers.cc
     state/command.cc
+    state/hold_commands.cc
     state/image_loader.cc
     state/image_writer.cc
     state/limit_advice.cc
     state/locks.cc
     state/lockspace_table.cc
     state/lockspaces.cc
+    state/minimum_holds.cc
     state/rights.cc
     state/session_table.cc
     state/state.cc

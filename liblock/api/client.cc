@@ -201,6 +201,11 @@ lock_client_state Client::state() {
   return machine_.open() && machine_.primary() ? LOCK_STATE_READY : LOCK_STATE_NOT_QUORATE;
 }
 
+bool Client::is_queued(std::uint64_t request) {
+  Call lock(*this);
+  return machine_.is_queued(read_clocks(), RequestId{request});
+}
+
 int Client::refuse(int error, std::string advice) {
   Call lock(*this);
   advice_ = std::move(advice);

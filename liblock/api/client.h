@@ -76,6 +76,10 @@ class Client {
   void close();
   int dispatch();
 
+  // Makes asynchronous calls, and then runs the callbacks that are due without reading the socket.
+  // A lock that is lent then costs no system call.
+  void call_and_dispatch(const std::function<void()>& calls);
+
   // Answers the error, and keeps the reason for lock_advice().
   int refuse(int error, std::string advice);
 
@@ -100,6 +104,7 @@ class Client {
   int release_async(const lock_grant& grant, LockFlags flags,
                     const std::optional<ValueBlock>& value, Callback callback);
   int cancel(std::uint64_t id);
+  int keep(const lock_grant& grant, std::uint32_t milliseconds, std::optional<Callback> callback);
 
   int drop_orphans(std::string_view lockspace, base::NodeId node, std::uint32_t pid,
                    std::optional<Callback> callback);
@@ -140,6 +145,7 @@ class Client {
   lock_health_state health(const lock_grant& grant);
   std::optional<Duration> timeout();
   lock_client_state state();
+  bool is_queued(std::uint64_t request);
   std::string advice();
 
   // Of this lock, or the last one; empty if none is known.
@@ -255,6 +261,7 @@ class Client {
   void complete(RequestId operation, std::vector<lock_outcome> outcomes);
 
   // client_dispatch.cc
+  void tell_all(std::optional<Call>& call);
   void tell(const Due& due, const Listeners& listeners);
   void tell_lockspaces(const Due& due, const Listeners& listeners);
   void tell_blocked(std::uint64_t lock, const Due::Notices& notices);

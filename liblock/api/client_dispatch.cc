@@ -27,6 +27,22 @@ int Client::dispatch() {
   std::optional<Call> call(std::in_place, *this);
   work();
   ++dispatching_;
+  tell_all(call);
+  return disabled_;
+}
+
+void Client::call_and_dispatch(const std::function<void()>& calls) {
+  {
+    const Lock lock(mutex_);
+    ++dispatching_;
+  }
+  calls();
+  std::optional<Call> call(std::in_place, *this);
+  tell_all(call);
+}
+
+// Ends the dispatch that the caller has counted.
+void Client::tell_all(std::optional<Call>& call) {
   for (int turn = 0; turn < kTurnsMax && !due_.empty(); ++turn) {
     const Due due = std::exchange(due_, {});
     const Listeners listeners = listeners_;
@@ -35,7 +51,6 @@ int Client::dispatch() {
     call.emplace(*this);
   }
   --dispatching_;
-  return disabled_;
 }
 
 void Client::tell(const Due& due, const Listeners& listeners) {

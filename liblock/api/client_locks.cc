@@ -216,6 +216,14 @@ int Client::cancel(std::uint64_t id) {
   return 0;
 }
 
+int Client::keep(const lock_grant& grant, std::uint32_t milliseconds,
+                 std::optional<Callback> callback) {
+  Call lock(*this);
+  const operations::KeepLock request{RequestId{grant.id}, milliseconds};
+  if (!request.has_valid_time()) advice_ = "A minimum hold lasts from 1 millisecond to 24 hours.";
+  return finish(lock, machine_.keep(read_clocks(), request), callback);
+}
+
 // ---- Conversions ----
 
 int Client::convert(const lock_grant& grant, const LockConversion& conversion, const Waiting& how,

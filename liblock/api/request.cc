@@ -27,6 +27,7 @@ static_assert(LOCK_FLAG_FORCE == base::lock_flag::force);
 static_assert(LOCK_NOTE_OTHER_MODE == base::grant_note::other_mode);
 static_assert(LOCK_VALUE_SIZE == sizeof(base::ValueBlock));
 static_assert(LOCK_SLOTS_MAX == std::numeric_limits<std::uint16_t>::max());
+static_assert(LOCK_KEEP_MS_MAX == liblock::operations::KeepLock::kMillisecondsMax);
 static_assert(LOCK_PARTS_MAX == liblock::protocol::kPartsMax);
 static_assert(LOCK_DEADLOCK_STEPS_MAX == liblock::protocol::kDeadlockStepsMax);
 
@@ -256,6 +257,17 @@ int lock_release_with_async(lock_client* client, const lock_grant* grant, unsign
                             const void* value, lock_done_fn* callback, void* arg) {
   return guarded(client, [&] {
     return client->client.release_async(*grant, flags, value_of(value), {callback, arg});
+  });
+}
+
+int lock_keep(lock_client* client, const lock_grant* grant, unsigned duration_ms) {
+  return guarded(client, [&] { return client->client.keep(*grant, duration_ms, std::nullopt); });
+}
+
+int lock_keep_async(lock_client* client, const lock_grant* grant, unsigned duration_ms,
+                    lock_done_fn* callback, void* arg) {
+  return guarded(client, [&] {
+    return client->client.keep(*grant, duration_ms, liblock::Callback(callback, arg));
   });
 }
 

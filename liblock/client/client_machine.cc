@@ -129,12 +129,15 @@ void ClientMachine::flush() {
   questions_.send_all();
   if (!session_.id()) return;
   while (const auto outgoing = session_.in_margin() ? std::nullopt : common_.requests.send_next()) {
-    const auto* acquire = std::get_if<AcquireCommand>(outgoing->command);
-    const base::Feature* needed = acquire != nullptr ? acquire->feature() : nullptr;
+    const base::Feature* needed = base::feature_of(*outgoing->command);
     if (needed != nullptr && !connection_.knows(*needed)) {
-      locks_.fail(outgoing->id, Failure::too_old,
-                  "The lockd of this machine does not know " + std::string(needed->name) +
-                      ": install a newer one.");
+      const std::string advice = "The lockd of this machine does not know " +
+                                 std::string(needed->name) + ": install a newer one.";
+      if (const auto* keep = std::get_if<KeepCommand>(outgoing->command)) {
+        common_.done(outgoing->id, keep->reported, Failure::too_old, advice);
+      } else {
+        locks_.fail(outgoing->id, Failure::too_old, advice);
+      }
       continue;
     }
     const protocol::AskedHeader header{outgoing->id, outgoing->acknowledged, common_.now};
@@ -316,6 +319,8 @@ void ClientMachine::end_commands_of_session(Failure failure) {
       if (release->reported) common_.tell(Released{release->lock, release->waited, id});
     } else if (const auto* drop = std::get_if<DropOrphansCommand>(command)) {
       if (drop->reported) common_.tell(Done{id, failure, ""});
+    } else if (const auto* keep = std::get_if<KeepCommand>(command)) {
+      if (keep->reported) common_.tell(Done{id, failure, ""});
     } else if (const auto* leave = std::get_if<LeaveCommand>(command)) {
       if (leave->reported) common_.tell(Done{id, failure, ""});
     } else if (!std::holds_alternative<CancelCommand>(*command)) {

@@ -165,6 +165,17 @@ class ClientMachine {
                      std::uint32_t pid) {
     return call(now, [&] { return lockspaces_.drop_orphans(lockspace, node, pid); });
   }
+
+  // Whether the cluster has queued this request, and still renews the session.
+  bool is_queued(Instant now, RequestId request) const {
+    return !common_.requests.awaits_first_answer(request) && session_.deadline().live(now);
+  }
+
+  // Asks for a minimum hold. The outcome is Done.
+  Asked keep(Instant now, const operations::KeepLock& request) {
+    return call(now, [&] { return locks_.keep(request); });
+  }
+
   Asked join(Instant now, std::string_view lockspace, protocol::JoinKind kind,
              std::uint16_t permissions) {
     return call(now, [&] { return lockspaces_.join(lockspace, kind, permissions); });

@@ -57,6 +57,11 @@ struct CancelCommand : operations::Cancel {
   RequestId target{};  // What waits: the acquire, or a conversion of its lock.
 };
 
+struct KeepCommand : operations::KeepLock {
+  using What = operations::KeepLock;
+  bool reported = true;
+};
+
 struct DropOrphansCommand : operations::DropOrphans {
   using What = operations::DropOrphans;
   bool reported = true;
@@ -99,6 +104,6 @@ struct BarrierCommand {
 using Command =
     std::variant<AcquireCommand, AcquireAllCommand, ConvertCommand, ReleaseCommand, CancelCommand,
                  DropOrphansCommand, JoinCommand, LeaveCommand, BarrierArriveCommand,
-                 BarrierLeaveCommand, BarrierWithdrawCommand, BarrierCommand>;
+                 BarrierLeaveCommand, BarrierWithdrawCommand, BarrierCommand, KeepCommand>;
 
 }  // namespace liblock

@@ -116,6 +116,15 @@ base::Result<void, CallError> Locks::cancel(RequestId acquire) {
   return {};
 }
 
+base::Result<RequestId, CallError> Locks::keep(const operations::KeepLock& request) {
+  if (common_.over()) return base::error(CallError::disabled);
+  if (!request.has_valid_time()) return base::error(CallError::invalid);
+  if (grants_.find(request.lock) == nullptr) return base::error(CallError::lost);
+  if (common_.requests.keeps() >= kLocksMax) return base::error(CallError::limit);
+  common_.to_send = true;
+  return common_.requests.add(KeepCommand{request});
+}
+
 void Locks::forget(RequestId acquire) {
   if (const Caller* caller = common_.requests.caller_of(acquire)) {
     if (*caller == Caller::waits) take_back(acquire);
@@ -132,6 +141,12 @@ void Locks::forget(RequestId acquire) {
 }
 
 // ---- Answers ----
+
+void Locks::on_outcome(const protocol::Reply& reply, KeepCommand& command) {
+  const bool done = reply.answer == Answer::done;
+  common_.done(reply.request, command.reported,
+               done ? std::nullopt : std::optional(failure_of(reply.answer)), reply.advice);
+}
 
 void Locks::on_outcome(const protocol::Reply& reply, AcquireCommand& command) {
   const RequestId id = reply.request;

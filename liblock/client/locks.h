@@ -29,8 +29,10 @@ class Locks {
   base::Result<RequestId, CallError> release(RequestId acquire, LockFlags flags,
                                              const std::optional<ValueBlock>& value);
   base::Result<void, CallError> cancel(RequestId acquire);
+  base::Result<RequestId, CallError> keep(const operations::KeepLock& request);
   void forget(RequestId acquire);
 
+  void on_outcome(const protocol::Reply& reply, KeepCommand& command);
   void on_outcome(const protocol::Reply& reply, AcquireCommand& command);
   void on_outcome(const protocol::Reply& reply, AcquireAllCommand& command);
   void on_outcome(const protocol::Reply& reply, ReleaseCommand& command);

@@ -62,6 +62,7 @@ std::size_t* Requests::counter_of(const Command& command) {
   if (is_any<BarrierArriveCommand>(command)) return &arrivals_;
   if (is_any<BarrierCommand>(command)) return &barrier_operations_;
   if (is_any<DropOrphansCommand, JoinCommand, LeaveCommand>(command)) return &others_;
+  if (is_any<KeepCommand>(command)) return &keeps_;
   return nullptr;
 }
 

@@ -49,6 +49,8 @@ class Requests {
   // Whether the daemon may have seen it in this session.
   bool seen(RequestId id) const;
 
+  bool awaits_first_answer(RequestId id) const { return unanswered_.contains(id); }
+
   // It stands in the queue: answered, but not for good. Of a command with several ids, each has to
   // be answered, one way or the other.
   void on_answered(RequestId id);
@@ -86,6 +88,7 @@ class Requests {
   std::size_t acquires() const { return acquires_; }        // Locks that are asked for,
   std::size_t conversions() const { return conversions_; }  // and locks that convert.
   std::size_t others() const { return others_; }            // On lockspaces and orphans.
+  std::size_t keeps() const { return keeps_; }              // Requests for minimum holds.
 
   std::size_t arrivals() const { return arrivals_; }                      // At barriers,
   std::size_t two_step_arrivals() const { return two_step_arrivals_; }    // some with two steps,
@@ -121,6 +124,7 @@ class Requests {
   std::size_t acquires_ = 0;
   std::size_t conversions_ = 0;
   std::size_t others_ = 0;
+  std::size_t keeps_ = 0;
   std::size_t arrivals_ = 0;
   std::size_t two_step_arrivals_ = 0;
   std::size_t barrier_operations_ = 0;

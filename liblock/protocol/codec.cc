@@ -13,7 +13,7 @@ namespace {
 using base::ByteReader;
 using base::Bytes;
 
-// The first byte of a frame's content. Requests are below 64, responses above.
+// The first byte of a frame's content. Responses have 64 to 127, and requests the rest.
 // clang-format off
 template <typename Message> constexpr std::uint8_t kType = 0;
 template <> constexpr std::uint8_t kType<Hello> = 1;
@@ -130,6 +130,7 @@ template <> constexpr std::uint8_t kType<AdminAnswer> = 117;
 template <> constexpr std::uint8_t kType<VoteState> = 118;
 template <> constexpr std::uint8_t kType<CorosyncInfo> = 119;
 template <> constexpr std::uint8_t kType<KeyChanged> = 120;
+template <> constexpr std::uint8_t kType<KeepLock> = 128;
 
 // A message that has grown has a second type for its new form: a program that does not know the new
 // one takes the old one as it always was.

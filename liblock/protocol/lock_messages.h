@@ -42,6 +42,7 @@ using AcquireAll = Asked<operations::AcquireAll>;
 using Convert = Asked<operations::Convert>;
 using Release = Asked<operations::Release>;
 using Cancel = Asked<operations::Cancel>;
+using KeepLock = Asked<operations::KeepLock>;
 using DropOrphans = Asked<operations::DropOrphans>;
 using JoinLockspace = Asked<operations::JoinLockspace>;
 using LeaveLockspace = Asked<operations::LeaveLockspace>;

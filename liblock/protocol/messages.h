@@ -142,15 +142,17 @@ struct Capabilities {
   friend bool operator==(const Capabilities&, const Capabilities&) = default;
 };
 
-using Request = std::variant<
-    Hello, Acquire, Release, Cancel, Keepalive, Close, List, Show, StatusQuery, MembersQuery,
-    EvsJoin, EvsLeave, EvsMulticast, EvsGroupsQuery, RingStatusQuery, RingLogQuery, WhyQuery,
-    AcquireAll, Convert, DropOrphans, JoinLockspace, LeaveLockspace, DeadlockQuery, LockspacesQuery,
-    Watch, BarrierCreate, BarrierChange, BarrierArrive, BarrierLeave, BarrierWithdraw,
-    BarrierCancel, BarrierDelete, BarrierConfirm, BarrierMore, BarriersQuery, LastCallQuery,
-    ClusterQuery, ChangeMember, MetersQuery, UnderRights, RulesQuery, EvsEnter, EvsExit, EvsFollow,
-    EvsProcessesQuery, StopNode, ChangeKey, KeysQuery, NamesQuery, NameMember, EvsPosted,
-    Capabilities, ConfirmHold, HealthQuery, ChangeBan, BansQuery, AdminCall, CorosyncCall>;
+using Request =
+    std::variant<Hello, Acquire, Release, Cancel, Keepalive, Close, List, Show, StatusQuery,
+                 MembersQuery, EvsJoin, EvsLeave, EvsMulticast, EvsGroupsQuery, RingStatusQuery,
+                 RingLogQuery, WhyQuery, AcquireAll, Convert, DropOrphans, JoinLockspace,
+                 LeaveLockspace, DeadlockQuery, LockspacesQuery, Watch, BarrierCreate,
+                 BarrierChange, BarrierArrive, BarrierLeave, BarrierWithdraw, BarrierCancel,
+                 BarrierDelete, BarrierConfirm, BarrierMore, BarriersQuery, LastCallQuery,
+                 ClusterQuery, ChangeMember, MetersQuery, UnderRights, RulesQuery, EvsEnter,
+                 EvsExit, EvsFollow, EvsProcessesQuery, StopNode, ChangeKey, KeysQuery, NamesQuery,
+                 NameMember, EvsPosted, Capabilities, ConfirmHold, HealthQuery, ChangeBan,
+                 BansQuery, AdminCall, CorosyncCall, KeepLock>;
 
 // ---- Daemon to client ----
 

@@ -153,6 +153,25 @@ struct Cancel {
   friend bool operator==(const Cancel&, const Cancel&) = default;
 };
 
+// Nobody else gets the resource of `lock` for this long, even if the lock ends sooner. Answers:
+// done, not_held, limit, or invalid if the lock is not exclusive or the time is out of range.
+struct KeepLock {
+  static constexpr std::uint32_t kMillisecondsMax = 24 * 60 * 60 * 1000;
+
+  RequestId lock{};
+  std::uint32_t milliseconds = 0;
+
+  static const base::Feature* feature() { return &base::feature::minimum_holds; }
+  bool has_valid_time() const { return milliseconds > 0 && milliseconds <= kMillisecondsMax; }
+
+  static void fields(auto& io, auto& v) {
+    io("lock", v.lock);
+    io("milliseconds", v.milliseconds);
+  }
+
+  friend bool operator==(const KeepLock&, const KeepLock&) = default;
+};
+
 // Drops the orphans that processes of a node left behind. Answers: done, not_permitted (others'
 // orphans are dropped by their user, root, or the daemon's own).
 struct DropOrphans {

@@ -52,6 +52,8 @@ void add(std::vector<protocol::Counter>& counters, const ReplicaStatistics& of) 
   for (const auto& [name, value] : values) counters.push_back({name, value});
 }
 
+constexpr const char* kMinimumHold = "minimum hold";
+
 protocol::ShowLock shown(const State& table, const dlm::LockView& lock) {
   protocol::ShowLock shown;
   shown.granted = lock.granted;
@@ -72,6 +74,11 @@ protocol::ShowLock shown(const State& table, const dlm::LockView& lock) {
     shown.pid = session->pid;
     shown.uid = session->uid;
     shown.command = session->program;
+  } else if (const MinimumHold* hold = table.minimum_holds().find(lock.lock.session)) {
+    shown.node = hold->node;
+    shown.pid = hold->pid;
+    shown.uid = hold->uid;
+    shown.command = kMinimumHold;
   }
   return shown;
 }
@@ -124,6 +131,9 @@ protocol::ListItem Queries::item_of(const State& table, const dlm::ResourceView&
       item.node = session->at.node;
       item.orphaned = session->orphaned();
       item.command = session->program;
+    } else if (const MinimumHold* hold = table.minimum_holds().find(lock.lock.session)) {
+      item.node = hold->node;
+      item.command = kMinimumHold;
     }
   });
   return item;

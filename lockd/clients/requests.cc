@@ -376,8 +376,7 @@ void Requests::on(Instant now, SessionSlot& slot, const Settled& settled) {
 
 // The feature that this request needs and the cluster does not have yet, or null.
 const Feature* Requests::missing_feature(const Command::Body& asked) const {
-  const auto* acquire = std::get_if<Acquire>(&asked);
-  const Feature* needed = acquire != nullptr ? acquire->feature() : nullptr;
+  const Feature* needed = base::feature_of(asked);
   const State* table = replica_.table();
   return needed != nullptr && table != nullptr && !table->has(*needed) ? needed : nullptr;
 }
@@ -389,6 +388,8 @@ std::string Requests::advice_on(Instant now, const SessionSlot& slot, const Comm
       const State& table = *replica_.table();
       const Session* session = table.find(slot.id);
       if (session == nullptr) return {};
+      if (std::holds_alternative<KeepLock>(asked))
+        return "this user has too many locks or minimum holds; use fewer names, or shorter holds";
       return std::holds_alternative<JoinLockspace>(asked)
                  ? LimitAdvice::on_lockspaces(table)
                  : limit_advice_.on_locks(now, table, *session);
@@ -402,6 +403,8 @@ std::string Requests::advice_on(Instant now, const SessionSlot& slot, const Comm
         return std::string(missing->name) + " need format " + std::to_string(missing->format) +
                " of the cluster: update lockd on all nodes (lockctl members shows the format)";
       }
+      if (std::holds_alternative<KeepLock>(asked))
+        return "a minimum hold needs an exclusive lock that is no slot of a semaphore";
       return "the flags do not go together, or not with the mode; see the header of the call";
     case Status::not_permitted:
       if (const auto* acquire = std::get_if<Acquire>(&asked);

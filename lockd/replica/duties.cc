@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <iterator>
 
+#include "base/check.h"
 #include "base/mutant.h"
 
 namespace lockd {
@@ -132,6 +133,7 @@ void Replica::Impl::keep_house(Instant now) {
   }
   expire_orphans(now);
   time_out_barriers(now);
+  tick_holds(now);
   end_cold(now);
   if (active_->server == self_) {
     start_snapshot();
@@ -202,6 +204,21 @@ void Replica::Impl::start_barrier_clock(Instant now, barrier::OutcomeKey key) {
   barrier_clocks_.start(now, *step);
 }
 
+void Replica::Impl::reset_hold_timer(Instant now, SessionId id) {
+  const MinimumHold* hold = table_->state.minimum_holds().find(id);
+  if (hold == nullptr) return hold_timers_.stop(id);
+  hold_timers_.set(id, now.boot + std::chrono::milliseconds(hold->interval_milliseconds()));
+}
+
+void Replica::Impl::tick_holds(Instant now) {
+  for (const SessionId id : hold_timers_.take_due(now, stagger(), config_.barrier_time_out_again,
+                                                  config_.housekeeping_under_way)) {
+    const MinimumHold* hold = table_->state.minimum_holds().find(id);
+    CHECK(hold != nullptr);
+    send_command(HoldTick{id, hold->milliseconds_left});
+  }
+}
+
 void Replica::Impl::end_cold(Instant now) {
   const std::optional<RingId> cold = table_->state.cold();
   if (!cold || !cold_wait_ || cold_wait_->ring != *cold || active_->cold_end_sent) {
@@ -263,7 +280,8 @@ std::optional<Duration> Replica::Impl::next_timeout() const {
         next = next ? std::min(*next, *due) : *due;
       }
     }
-    if (const std::optional<Duration> due = barrier_clocks_.next_due(stagger())) {
+    for (const auto due : {barrier_clocks_.next_due(stagger()), hold_timers_.next_due(stagger())}) {
+      if (!due) continue;
       const Duration when = std::max(now_.boot, *due);
       next = next ? std::min(*next, when) : when;
     }

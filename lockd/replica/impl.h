@@ -217,6 +217,8 @@ class Replica::Impl {
   void expire_orphans(Instant now);
   void end_cold(Instant now);
   void time_out_barriers(Instant now);
+  void reset_hold_timer(Instant now, SessionId id);
+  void tick_holds(Instant now);
   void start_barrier_clock(Instant now, barrier::OutcomeKey key);
   void raise_ceiling();
   void start_snapshot();
@@ -285,6 +287,7 @@ class Replica::Impl {
 
   Lease lease_;
   BarrierClocks barrier_clocks_;
+  Timers<SessionId> hold_timers_;
   OrphanWaits waits_;
   std::optional<ColdWait> cold_wait_;
   std::optional<Stopping> stopping_;

@@ -217,6 +217,7 @@ void Replica::Impl::begin_epoch(Instant now, const Activate& activate) {
     ++statistics_.cold_starts;
     discard_effects();
     barrier_clocks_.restart(now, {});
+    hold_timers_.clear();
     if (watcher_ != nullptr) watcher_->replaced(table_->state);
     return;
   }

@@ -43,6 +43,8 @@ void Replica::Impl::take_effects(Instant now, Effects&& effects, std::uint64_t c
       start_barrier_clock(now, opened->key);
     } else if (const auto* over = std::get_if<BarrierEnded>(&effect)) {
       barrier_clocks_.stop(over->key);
+    } else if (const auto* changed = std::get_if<HoldChanged>(&effect)) {
+      reset_hold_timer(now, changed->hold);
     }
     const Processor at = std::visit([](const auto& e) { return e.at; }, effect);
     if (at != self_) {
@@ -281,6 +283,8 @@ void Replica::Impl::adopt_staging(Instant now) {
     freeze(now, mark);
   }
   barrier_clocks_.restart(now, table_->state.barriers().open_steps());
+  hold_timers_.clear();
+  for (const auto& [id, hold] : table_->state.minimum_holds().all()) reset_hold_timer(now, id);
   // A cold table counts from the first ring in which this node received the flag [safety rule 52].
   const std::optional<RingId> cold = table_->state.cold();
   if (cold && (!cold_wait_ || cold_wait_->ring != *cold)) {

@@ -42,6 +42,8 @@ template <> constexpr std::uint8_t kKind<BarrierTimeOut> = 25;
 template <> constexpr std::uint8_t kKind<ChangeMembers> = 26;
 template <> constexpr std::uint8_t kKind<EndDeadlock> = 28;
 template <> constexpr std::uint8_t kKind<Publish> = 30;
+template <> constexpr std::uint8_t kKind<KeepLock> = 32;
+template <> constexpr std::uint8_t kKind<HoldTick> = 33;
 
 // A command that has grown has a second kind for its new form.
 template <typename Body> constexpr std::uint8_t kGrownKind = 0;
@@ -154,6 +156,13 @@ std::optional<OlderForm> older_form(const Command::Body& body) {
     Acquire plain = *acquire;
     plain.flags &= ~base::lock_flag::any_user;
     return OlderForm{feature::checked_adoption.format, plain};
+  }
+  if (const auto* keep = std::get_if<KeepLock>(&body)) {
+    Acquire refused;
+    refused.request = keep->request;
+    refused.lockspace = refused.resource = "minimum hold";
+    refused.flags = base::lock_flag::right;
+    return OlderForm{feature::minimum_holds.format, refused};
   }
   const auto* release = std::get_if<Release>(&body);
   if (release != nullptr && (release->flags & base::lock_flag::keep) != 0) {

@@ -158,6 +158,7 @@ using AcquireAll = SessionCommand<liblock::operations::AcquireAll>;
 using Convert = SessionCommand<liblock::operations::Convert>;
 using Release = SessionCommand<liblock::operations::Release>;
 using Cancel = SessionCommand<liblock::operations::Cancel>;
+using KeepLock = SessionCommand<liblock::operations::KeepLock>;
 using DropOrphans =
     SessionCommand<liblock::operations::DropOrphans>;  // `lockspace` from kFormatOfShares on.
 using JoinLockspace = SessionCommand<liblock::operations::JoinLockspace>;
@@ -278,13 +279,27 @@ struct Publish {
   friend bool operator==(const Publish&, const Publish&) = default;
 };
 
+// By the sender's clock, one interval has passed since a minimum hold had this much time left. The
+// command has no effect if another node's tick was ordered first.
+struct HoldTick {
+  SessionId hold{};
+  std::uint32_t milliseconds_left = 0;
+
+  static void fields(auto& io, auto& v) {
+    io("hold", v.hold);
+    io("milliseconds_left", v.milliseconds_left);
+  }
+
+  friend bool operator==(const HoldTick&, const HoldTick&) = default;
+};
+
 struct Command {
   using Body =
       std::variant<Open, Resume, Detached, Close, Acquire, Release, Cancel, Expire, Purge, ColdEnd,
                    AcquireAll, Convert, TimeOut, DropOrphans, JoinLockspace, LeaveLockspace,
                    BarrierCreate, BarrierChange, BarrierArrive, BarrierLeave, BarrierWithdraw,
                    BarrierCancel, BarrierDelete, BarrierAcknowledge, BarrierTimeOut, ChangeMembers,
-                   EndDeadlock, Publish>;
+                   EndDeadlock, Publish, KeepLock, HoldTick>;
 
   // The regular configuration in which it was multicast, as its RingMessage says. Numbered in
   // another, it is dropped by all.

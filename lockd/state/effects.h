@@ -138,6 +138,14 @@ struct BarrierOpened {
   friend bool operator==(const BarrierOpened&, const BarrierOpened&) = default;
 };
 
+// A minimum hold has begun its next interval, or has ended. Every replica resets its timer for it.
+struct HoldChanged {
+  Processor at;
+  SessionId hold{};
+
+  friend bool operator==(const HoldChanged&, const HoldChanged&) = default;
+};
+
 // `at` does not serve this attachment any more: the session was resumed anew, here or elsewhere.
 struct Superseded {
   Processor at;
@@ -167,9 +175,9 @@ struct SessionEnded {
   friend bool operator==(const SessionEnded&, const SessionEnded&) = default;
 };
 
-using Effect =
-    std::variant<Opened, Resumed, Replied, Settled, Superseded, BecameOrphan, SessionEnded, Blocked,
-                 Deadlocked, LockspaceChanged, BarrierEnded, BarrierOpened, Unsearched>;
+using Effect = std::variant<Opened, Resumed, Replied, Settled, Superseded, BecameOrphan,
+                            SessionEnded, Blocked, Deadlocked, LockspaceChanged, BarrierEnded,
+                            BarrierOpened, Unsearched, HoldChanged>;
 using Effects = std::vector<Effect>;
 
 }  // namespace lockd

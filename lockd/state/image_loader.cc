@@ -48,6 +48,7 @@ void State::Loader::read_head() {
   auto barriers = barrier::Table::deserialize(head.bytes32(), state_.limits_.barriers, shares);
   if (version != image::kVersion) state_.set_membership(read_membership(head));
   if (shares) read_drops(head);
+  if (state_.has(feature::minimum_holds)) state_.holds_ = MinimumHolds::deserialize(head);
   if (state_.has(feature::shares) != shares) head.fail();
   failed_ = !barriers || !head.finish();
   if (barriers) state_.barriers_ = std::move(*barriers);
@@ -87,6 +88,10 @@ bool State::consistent() const {
   std::size_t owners = locks_.count_of(kNobody) > 0 ? 1 : 0;
   for (const auto& [id, session] : sessions_.sessions()) {
     if (base::value(id) >= locks_.next_token()) return false;
+    if (locks_.count_of(id) > 0) ++owners;
+  }
+  for (const auto& [id, hold] : holds_.all()) {
+    if (base::value(id) >= locks_.next_token() || sessions_.find(id) != nullptr) return false;
     if (locks_.count_of(id) > 0) ++owners;
   }
   for (const auto& [name, lockspace] : lockspaces_.all()) {

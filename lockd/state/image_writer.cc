@@ -63,6 +63,7 @@ void State::write_head(base::Buffer& out) const {
       writer.bytes16(base::bytes_of(lockspace));
     }
   }
+  if (has(feature::minimum_holds)) holds_.serialize(writer);
   set_length(out, begin);
 }
 

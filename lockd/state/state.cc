@@ -414,6 +414,7 @@ std::uint64_t State::digest() const {
   digest = dlm::mix(digest, lockspaces_.digest());
   digest = dlm::mix(digest, barriers_.digest());
   digest = dlm::mix(digest, static_cast<std::uint64_t>(longest_lease_.count()));
+  if (!holds_.all().empty()) digest = dlm::mix(digest, holds_.digest());
   if (membership_) digest = dlm::mix(digest, membership_digest_);
   for (const auto& [session, lockspace] : drops_) {
     digest = dlm::hash_bytes(dlm::mix(digest, base::value(session)), base::bytes_of(lockspace));

@@ -27,6 +27,7 @@
 #include "lockd/state/command.h"
 #include "lockd/state/effects.h"
 #include "lockd/state/lockspace_table.h"
+#include "lockd/state/minimum_holds.h"
 #include "lockd/state/session_table.h"
 #include "lockd/state/work.h"
 
@@ -188,6 +189,8 @@ class State {
 
   const barrier::Table& barriers() const { return barriers_; }
 
+  const MinimumHolds& minimum_holds() const { return holds_; }
+
   // The last that were found here, newest last: for people. Not part of the state: who has loaded a
   // snapshot knows those that came after.
   const std::deque<SeenDeadlock>& deadlocks() const { return deadlocks_; }
@@ -272,6 +275,11 @@ class State {
   void on(const Step& step, const Cancel& cancel);
   void on(const Step& step, const TimeOut& time_out);
   void on(const Step& step, const EndDeadlock& end);
+
+  // Minimum holds: hold_commands.cc.
+  void on(const Step& step, const KeepLock& keep);
+  void on(const Step& step, const HoldTick& tick);
+  Status begin_hold(const KeepLock& keep, Effects& effects);
 
   // Rights of nodes: rights.cc.
   void on(const Step& step, const Publish& publish);
@@ -360,6 +368,7 @@ class State {
   SessionTable sessions_;
   LockspaceTable lockspaces_;
   barrier::Table barriers_;
+  MinimumHolds holds_;
   std::optional<RingId> cold_;
 
   // What ended sessions have left in these lockspaces is being freed.

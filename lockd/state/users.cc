@@ -22,7 +22,7 @@ std::size_t State::sessions_per_user(std::uint32_t uid) const {
 bool State::lets_lock(const Session& session, std::size_t more) const {
   if (!has(feature::shares) || MUTANT("shares_of_locks_ignored")) return true;
   return lets_take(limits_.locks.locks, locks_.locks(), more, session.uid == kRoot, [&] {
-    std::size_t own = 0;
+    std::size_t own = holds_.count_of(session.at.node, session.uid);
     for (const SessionId id : sessions_.of_user(session.at.node, session.uid)) {
       ++work_.others;
       own += locks_.count_of(id);

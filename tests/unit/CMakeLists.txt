@@ -48,6 +48,7 @@ ringlock_test(lockd_test MUTABLE
     lockd/clients/session_barriers_test.cc
     lockd/clients/session_locks_test.cc
     lockd/clients/sessions_test.cc
+    lockd/clients/minimum_holds_test.cc
     lockd/clients/vote_quorum_test.cc
     lockd/clients/watchers_test.cc
     lockd/replica/own_commands_test.cc

@@ -34,6 +34,7 @@ struct RunOptions {
   bool until_all_end = false;                   // Held as long as what the command started lives.
   bool quiet = false;                           // Nothing is said when the lock is busy.
   std::optional<base::Duration> hold_at_least;  // Longer than `wait`, which is set then.
+  bool return_at_once = false;  // The cluster keeps the lock for the rest of `hold_at_least`.
 };
 
 struct BarrierOptions {

@@ -161,6 +161,7 @@ class RunVerb {
   unsigned slots_ = 0;
   std::string label_;
   std::string hold_at_least_;
+  bool return_at_once_ = false;
 };
 
 // The options of `lockctl elect`, which runs a command as a leader, and of `lockctl leader`.

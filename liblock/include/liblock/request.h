@@ -29,6 +29,9 @@ extern "C" {
 #define LOCK_PARTS_MAX 64
 #define LOCK_SLOTS_MAX 65535
 
+/* The longest time for lock_keep(), which is 24 hours. */
+#define LOCK_KEEP_MS_MAX 86400000
+
 /* Steps of a deadlock that are told, at most: of a longer ring the first ones. */
 #define LOCK_DEADLOCK_STEPS_MAX 64
 
@@ -184,6 +187,16 @@ LOCK_API int lock_release_with(lock_client* client, const lock_grant* grant, uns
                                const void* value);
 LOCK_API int lock_release_with_async(lock_client* client, const lock_grant* grant, unsigned flags,
                                      const void* value, lock_done_fn* callback, void* arg);
+
+/* Sets a minimum hold on an exclusive lock. If the lock is released or lost within duration_ms, or
+ * its process ends, the cluster keeps the resource locked for the rest of that time. The hold
+ * counts against the user's locks, cannot be ended early, and does not survive a restart of the
+ * whole cluster. Blocks up to answer_timeout_ms. LOST: the lock is not held. INVALID: it is shared
+ * or a slot of a semaphore, the time is 0 or above LOCK_KEEP_MS_MAX, or another node is older than
+ * 0.8.0. VERSION: this node is. */
+LOCK_API int lock_keep(lock_client* client, const lock_grant* grant, unsigned duration_ms);
+LOCK_API int lock_keep_async(lock_client* client, const lock_grant* grant, unsigned duration_ms,
+                             lock_done_fn* callback, void* arg);
 
 /* Ends the orphans that processes of `node` (0: this daemon's) left behind, of process `pid` or, if
  * that is 0, of all; their values become invalid if they could write them. Only one's own user's,

@@ -598,6 +598,7 @@ class History {
   void on(std::uint32_t, const LockspaceChanged&) {}
   void on(std::uint32_t, const BarrierEnded&) {}
   void on(std::uint32_t, const BarrierOpened&) {}
+  void on(std::uint32_t, const HoldChanged&) {}
   void on(std::uint32_t, const Unsearched&) {}
 
   // ---- Judgement

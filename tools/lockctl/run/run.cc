@@ -1,6 +1,6 @@
 #include "tools/lockctl/run/run.h"
 
-#include <liblock/lock.h>
+#include <liblock/request.h>
 #include <unistd.h>
 
 #include <csignal>
@@ -67,7 +67,7 @@ base::Result<RunReport, Failure> run_under(const RunOptions& options, Held held,
     return base::error(ran.error());
   }
   int signal = 0;
-  if (!ran->lost && !ran->asked_to_end && options.hold_at_least) {
+  if (!ran->lost && !ran->asked_to_end && options.hold_at_least && !options.return_at_once) {
     signal = wrapped.keep(granted + *options.hold_at_least);
     if (lock_is_held(held.client.get(), &held.grant) != 1 && to_tell) {
       tell(options.name,
@@ -116,6 +116,12 @@ base::Result<RunReport, Failure> run(const RunOptions& options, const std::strin
       if (options.quiet && !json && !deadlock) failure.message.clear();
     }
     return base::error(failure);
+  }
+  if (options.return_at_once) {
+    const auto time = std::chrono::ceil<std::chrono::milliseconds>(*options.hold_at_least);
+    const int error =
+        lock_keep(held->client.get(), &held->grant, static_cast<unsigned>(time.count()));
+    if (error != 0) return base::error(failure_of(error, held->client.get(), socket));
   }
   const base::Duration waited = base::read_clock(CLOCK_BOOTTIME) - asked;
   auto report = run_under(options, std::move(*held), !json);

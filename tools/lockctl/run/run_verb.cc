@@ -115,6 +115,10 @@ CLI::App* RunVerb::add_to(CLI::App& app) {
                    "machines start almost together then runs once; goes with -n")
       ->type_name("D")
       ->check(checked_duration);
+  verb->add_flag("--return-at-once", return_at_once_,
+                 "Exit when the command ends, and let the cluster keep the lock for the rest of "
+                 "--hold-at-least (up to 24h)")
+      ->needs("--hold-at-least");
   command_.add_to(*verb);
   return verb;
 }
@@ -133,6 +137,13 @@ RunOptions RunVerb::options() const {
     throw CLI::ValidationError("--hold-at-least",
                                "it goes with -n, or with a --wait that is shorter. A job that "
                                "waits longer gets the lock after all, and runs again");
+  }
+  options.return_at_once = return_at_once_;
+  if (return_at_once_ && (options.slots > 1 || options.mode != base::LockMode::ex ||
+                          options.hold_at_least > std::chrono::milliseconds(LOCK_KEEP_MS_MAX))) {
+    throw CLI::ValidationError("--return-at-once",
+                               "the cluster keeps only exclusive locks without --slots, and for "
+                               "24h at most. Without this flag, lockctl keeps the lock itself");
   }
   return options;
 }

@@ -297,7 +297,7 @@ TEST_CASE_TEMPLATE("a request is the same to the daemon and in the order", What,
                    operations::JoinLockspace, operations::LeaveLockspace, operations::BarrierCreate,
                    operations::BarrierChange, operations::BarrierArrive, operations::BarrierLeave,
                    operations::BarrierWithdraw, operations::BarrierCancel,
-                   operations::BarrierDelete) {
+                   operations::BarrierDelete, operations::KeepLock) {
   for (std::uint64_t seed = 0; seed < 100; ++seed) check_both_ways<What>(seed);
 }
 

@@ -46,6 +46,10 @@ class RandomCommands {
       const auto uid = static_cast<std::uint32_t>(random_.below(3));
       return {any_daemon(), Open{OpenNumber{++opens_}, secret(1), instance(1), uid, uid, 7, "p"}};
     }
+    if (!state.minimum_holds().all().empty() && random_.chance(1, 10)) {
+      const auto [id, hold] = one_of(state.minimum_holds().all());
+      return {any_daemon(), HoldTick{id, hold.milliseconds_left}};
+    }
     if (random_.chance(1, 8)) return of_daemons(state, *one_of(clients));
     const Session& session = *one_of(clients);
     if (random_.chance(1, 8) && !state.houses().empty()) return publish(state, clients);
@@ -170,6 +174,8 @@ class RandomCommands {
     const dlm::LockView lock = one_of(locks);
     const RequestId id = lock.lock.acquired_by;
     const dlm::ValueBlock value{below<std::byte>(256)};
+    if (state.has(feature::minimum_holds) && random_.chance(1, 10))
+      return KeepLock{request(session), id, below<std::uint32_t>(400'000)};
     if (lock.waiting && kind < 10) return Cancel{request(session), id};
     if (lock.waiting && kind == 10) {
       return EndDeadlock{

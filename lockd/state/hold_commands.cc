@@ -1,0 +1,60 @@
+// The commands of lockd/state/state.h that begin and end minimum holds.
+#include <string>
+
+#include "lockd/state/shares.h"
+#include "lockd/state/state.h"
+
+namespace lockd {
+namespace {
+
+// The id of a hold is its own session id, and this is that session's only request.
+constexpr RequestId kRequestOfHold{1};
+
+}  // namespace
+
+void State::on(const Step& step, const KeepLock& keep) {
+  if (!has(feature::minimum_holds) || !admit(step, keep.request)) return;
+  answer(step, keep.request, begin_hold(keep, step.effects));
+  settle(0, step.effects);
+}
+
+Status State::begin_hold(const KeepLock& keep, Effects& effects) {
+  const Session& session = *sessions_.find(keep.request.session);
+  const auto lock = find_lock(session.id, keep.lock);
+  if (!lock || !lock->granted) return Status::no_such_lock;
+  if (lock->mode != dlm::Mode::ex || lock->slots != 0 || !keep.has_valid_time())
+    return Status::invalid;
+  const auto own = [&] { return holds_.count_of(session.at.node, session.uid); };
+  if (!lets_lock(session, 1) ||
+      !lets_take(MinimumHolds::kHoldsMax, holds_.all().size(), 1, session.uid == 0, own)) {
+    return Status::too_many_locks;
+  }
+
+  // The names of the view are valid only until the table changes.
+  const std::string lockspace(base::text_of(lock->on.lockspace));
+  const std::string resource(base::text_of(lock->on.resource));
+  const dlm::ResourceName name{base::bytes_of(lockspace), base::bytes_of(resource)};
+  const SessionId id{base::value(locks_.draw_token())};
+  locks_.acquire(
+      dlm::Acquire{
+          {id, kRequestOfHold}, name, dlm::Mode::ex, base::lock_flag::head_of_queue, {}, 0},
+      changes_);
+  if (locks_.count_of(id) == 0) return Status::too_many_locks;
+  holds_.add(id, {session.at.node, session.uid, session.pid, keep.milliseconds});
+  effects.emplace_back(HoldChanged{{}, id});
+  return Status::done;
+}
+
+void State::on(const Step& step, const HoldTick& tick) {
+  const MinimumHold* known = holds_.find(tick.hold);
+  if (known == nullptr || known->milliseconds_left != tick.milliseconds_left) return;
+  step.effects.emplace_back(HoldChanged{{}, tick.hold});
+  MinimumHold hold = holds_.remove(tick.hold);
+  hold.milliseconds_left -= hold.interval_milliseconds();
+  if (hold.milliseconds_left > 0) return holds_.add(tick.hold, hold);
+  const auto lock = find_lock(tick.hold, kRequestOfHold);
+  if (lock) locks_.release({lock->lock, lock->token, base::lock_flag::force, {}}, changes_);
+  settle(0, step.effects);
+}
+
+}  // namespace lockd

@@ -1,0 +1,59 @@
+// The minimum holds of the replicated state (docs/locks.md, "Minimum holds").
+//
+// In the lock table a hold is an exclusive request at the head of the queue, so it is granted as
+// soon as the program's own lock ends, in whatever way. Its session id belongs to no session. This
+// table says who asked for the hold and how much time is left.
+//
+// The time counts down in ordered steps. A node that loads the table repeats only the current
+// interval, so rolling restarts cannot prolong a hold without end.
+#pragma once
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <utility>
+
+#include "base/bytes.h"
+#include "base/ids.h"
+
+namespace lockd {
+
+struct MinimumHold {
+  static constexpr std::uint32_t kIntervalMillisecondsMax = 5 * 60 * 1000;
+
+  base::NodeId node{};
+  std::uint32_t uid = 0;
+  std::uint32_t pid = 0;
+  std::uint32_t milliseconds_left = 0;
+
+  std::uint32_t interval_milliseconds() const {
+    return std::min(milliseconds_left, kIntervalMillisecondsMax);
+  }
+};
+
+class MinimumHolds {
+ public:
+  static constexpr std::size_t kHoldsMax = 65536;
+
+  // The id must be new for add(), and known for remove().
+  void add(base::SessionId id, const MinimumHold& hold);
+  MinimumHold remove(base::SessionId id);
+
+  const MinimumHold* find(base::SessionId id) const;
+  const std::map<base::SessionId, MinimumHold>& all() const { return holds_; }
+  std::size_t count_of(base::NodeId node, std::uint32_t uid) const;
+
+  std::uint64_t digest() const { return digest_; }
+  void serialize(base::ByteWriter& out) const;
+
+  // Marks the reader as failed if the bytes are invalid.
+  static MinimumHolds deserialize(base::ByteReader& in);
+
+ private:
+  std::map<base::SessionId, MinimumHold> holds_;
+  std::map<std::pair<base::NodeId, std::uint32_t>, std::size_t> counts_by_user_;
+  std::uint64_t digest_ = 0;
+};
+
+}  // namespace lockd
