@@ -48,19 +48,29 @@ add_library(liblock_objects OBJECT
   fence/fence.cc
   fence/fence_file.cc
   fence/fence_record.cc)
-set_target_properties(liblock_objects PROPERTIES
+# These stay apart, so that a program that links the archive gets them only if it uses them.
+add_library(liblock_tickets OBJECT
+  ticket/acquisition.cc
+  ticket/connection.cc
+  ticket/group.cc
+  ticket/leader_watch.cc
+  ticket/operation.cc
+  ticket/registry.cc
+  ticket/showing.cc
+  ticket/ticket.cc)
+set_target_properties(liblock_objects liblock_tickets PROPERTIES
   CXX_VISIBILITY_PRESET hidden VISIBILITY_INLINES_HIDDEN ON)
-add_library(liblock SHARED $<TARGET_OBJECTS:liblock_objects>)
+add_library(liblock SHARED $<TARGET_OBJECTS:liblock_objects> $<TARGET_OBJECTS:liblock_tickets>)
 target_link_options(liblock PRIVATE
   -Wl,--version-script=${CMAKE_CURRENT_SOURCE_DIR}/liblock.map -Wl,--exclude-libs,ALL)
 set_target_properties(liblock PROPERTIES
   SOVERSION 0 VERSION ${PROJECT_VERSION} LINK_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/liblock.map)
 
 # The archive holds everything, so that -llock is enough.
-add_library(liblock_static STATIC $<TARGET_OBJECTS:liblock_objects>
+add_library(liblock_static STATIC $<TARGET_OBJECTS:liblock_objects> $<TARGET_OBJECTS:liblock_tickets>
   $<TARGET_OBJECTS:liblock_core> $<TARGET_OBJECTS:liblock_protocol> $<TARGET_OBJECTS:base>)
 
-foreach(library liblock_objects liblock liblock_static)
+foreach(library liblock_objects liblock_tickets liblock liblock_static)
   target_include_directories(${library} PUBLIC include)
   target_link_libraries(${library} PRIVATE ringlock_warnings)
 endforeach()

@@ -137,6 +137,7 @@ PAGES = {
         "lock_acquire_all lock_acquire_all_async": "take several locks at one moment",
         "lock_convert lock_convert_async": "change the mode of a lock",
         "lock_release_with lock_release_with_async": "give a lock back and leave a value behind",
+        "lock_keep lock_keep_async": "have the cluster keep a lock for a minimum time",
         "lock_drop_orphans lock_drop_orphans_async lock_drop_orphans_in": "end locks of processes that have ended",
         "lock_deadlock lock_deadlock_text": "tell who waits for whom in a deadlock",
     },
@@ -176,6 +177,16 @@ PAGES = {
     "watch": {
         "lock_watch": "hear what happens to the locks of the cluster",
     },
+    "ticket": {
+        "lock_ticket_new lock_ticket_wait lock_ticket_obstacle lock_ticket_advice lock_ticket_read lock_ticket_end "
+        "lock_ticket_free": "follow an operation without callbacks",
+        "lock_ticket_connect lock_ticket_close": "connect a language binding",
+        "lock_ticket_acquire lock_ticket_share lock_ticket_keep lock_ticket_token lock_ticket_valid_for_ns":
+            "take locks from a language binding",
+        "lock_ticket_arrive lock_ticket_show lock_ticket_watch_leader lock_ticket_enter_group lock_ticket_send":
+            "use barriers, queries and groups from a language binding",
+        "lock_ticket_open_channel lock_ticket_subscribe lock_ticket_next": "wait for tickets in an event loop",
+    },
 }
 TITLES = {
     "lock": "cluster locks from C",
@@ -183,6 +194,7 @@ TITLES = {
     "barrier": "barriers for programs on several machines",
     "evs": "messages to groups of programs, in one order everywhere",
     "query": "questions to the lock daemon",
+    "ticket": "cluster locks for language bindings",
 }
 CXX = {"lock": "lock", "request": "lock", "barrier": "barrier", "evs": "evs", "fence": "fence"}  # Headers for C++.
 NAME = re.compile(r"\b(?:lock|LOCK)_\w+")

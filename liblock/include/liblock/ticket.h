@@ -1,0 +1,166 @@
+/* Cluster locks for language bindings. Programs in C and C++ are better served by liblock/lock.h.
+ *
+ * In a language with asynchronous exceptions and garbage collection, callbacks and raw pointers are
+ * unsafe. This interface has neither. A ticket is a number that names one operation:
+ *  - The caller draws the number first and starts the operation afterwards. So it can always clean
+ *    up, even if it was interrupted before it saw the result of a call.
+ *  - The library never calls the program. The program asks for the status of a ticket, which is
+ *    LOCK_TICKET_PENDING, 0 for success, or an enum lock_error.
+ *  - Only lock_ticket_wait() blocks. Any thread may make any call at any time, also with a ticket
+ *    that another thread is closing or has freed.
+ *
+ * A ticket that was never started, or was freed, has the status NOT_HELD. So has every ticket of
+ * the parent in a forked child, where the library also closes the parent's connections.
+ *
+ * A call that starts an operation returns its status. It returns NOT_HELD and starts nothing if the
+ * connection or lock that it builds on is not established. It returns INVALID if the ticket is in
+ * use, and LIMIT if the process has 1,048,576 tickets.
+ */
+#ifndef LIBLOCK_TICKET_H
+#define LIBLOCK_TICKET_H
+
+#include <liblock/barrier.h>
+#include <liblock/evs.h>
+#include <liblock/request.h>
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+/* The status of an operation that has no outcome yet. */
+#define LOCK_TICKET_PENDING 1
+
+/* The number of an operation. It is never 0. */
+typedef uintptr_t lock_ticket;
+
+/* Returns a number that this process has not used. It allocates nothing. */
+LOCK_API lock_ticket lock_ticket_new(void);
+
+/* Waits up to timeout_ms while the ticket is pending, and returns its status. A signal need not end
+ * the wait, so a caller that handles signals should wait in short intervals. */
+LOCK_API int lock_ticket_wait(lock_ticket ticket, unsigned timeout_ms);
+
+/* Returns the error to report if the caller stops waiting now. TIMEOUT means that the cluster works
+ * and other programs are in the way. NOT_QUORATE and DAEMON_GONE mean an outage. A daemon that is
+ * merely silent counts as gone after 250 ms. */
+LOCK_API int lock_ticket_obstacle(lock_ticket ticket);
+
+/* Copies the explanation of the ticket's error, as lock_advice() does. */
+LOCK_API size_t lock_ticket_advice(lock_ticket ticket, char* text, size_t size);
+
+/* Releases a lock, withdraws a request or an arrival, leaves a group, or stops a watch. It returns
+ * the status, which is pending until the daemon has confirmed the end. A second call only returns
+ * the status. */
+LOCK_API int lock_ticket_end(lock_ticket ticket);
+
+/* Ends the operation and forgets the ticket, with one exception: a granted lock stays held until
+ * lock_ticket_end() or lock_ticket_close(). A connection stays open while an operation uses it. */
+LOCK_API void lock_ticket_free(lock_ticket ticket);
+
+/* Connects as lock_connect() does. The ticket may be given again, which repeats an attempt that has
+ * failed and otherwise returns the status. The connection and all its operations belong to
+ * `client`, which is any number from lock_ticket_new(). */
+LOCK_API int lock_ticket_connect(lock_ticket ticket, lock_ticket client,
+                                 const lock_options* options);
+
+/* Ends and frees all tickets that belong to `client`, including granted locks. */
+LOCK_API void lock_ticket_close(lock_ticket client);
+
+/* Requests one lock, or several as lock_acquire_all() does. The requests may not have `notify`.
+ * `waiter` is the owner that is blocked meanwhile, or 0. If that is not the owner of the request
+ * and has locks on this connection, deadlock detection counts the wait as the waiter's, and the
+ * granted lock as nobody's. The status of a granted lock changes to LOST when it is lost. */
+LOCK_API int lock_ticket_acquire(lock_ticket ticket, lock_ticket connection,
+                                 const lock_request* requests, size_t count, uint64_t waiter);
+
+/* Makes a second ticket for a granted lock, as a reentrant lock needs. The lock is released when
+ * all of its tickets have ended. Until then, `lock` may be any of them that is not freed. */
+LOCK_API int lock_ticket_share(lock_ticket ticket, lock_ticket lock);
+
+/* Sets a minimum hold on a granted lock, as lock_keep() does. */
+LOCK_API int lock_ticket_keep(lock_ticket ticket, lock_ticket lock, unsigned duration_ms);
+
+/* Returns the fencing token for the request with this index, or 0 if the lock has not been granted
+ * or all of its tickets have ended. */
+LOCK_API uint64_t lock_ticket_token(lock_ticket lock, size_t index);
+
+/* Returns how long all locks of the ticket are certainly still held. */
+LOCK_API uint64_t lock_ticket_valid_for_ns(lock_ticket lock);
+
+/* What an item describes, and what its data is. */
+enum lock_ticket_item_kind {
+  LOCK_ITEM_HOLDER = 0,      /* A holder or leader, with its label. */
+  LOCK_ITEM_WAITER = 1,      /* A waiting request, with its label. */
+  LOCK_ITEM_NO_LEADER = 2,   /* Nobody leads, or the leader is unknown. */
+  LOCK_ITEM_PARTICIPANT = 3, /* Another participant of a barrier, with its value. */
+  LOCK_ITEM_SELF = 4,        /* The caller as a participant, with its value. */
+  LOCK_ITEM_MESSAGE = 5,     /* A message to the group. */
+  LOCK_ITEM_VIEW = 6         /* A view of the group, with an array of lock_ticket_process. */
+};
+
+/* One result of an operation. Fields that do not apply are 0. */
+typedef struct lock_ticket_item {
+  size_t size; /* sizeof(lock_ticket_item). */
+  enum lock_ticket_item_kind kind;
+  enum lock_mode mode;
+  uint32_t node;
+  uint32_t pid;
+  uint32_t uid;
+  uint32_t since; /* Seconds since 1970. */
+  uint64_t token;
+  size_t data_len;
+} lock_ticket_item;
+
+/* A process in a view. */
+typedef struct lock_ticket_process {
+  uint32_t node;
+  uint32_t pid;
+  int32_t change; /* 1: it has joined. 0: it stays. -1: it has left. */
+  char name[68];
+} lock_ticket_process;
+
+/* Removes the next item of a ticket, and copies it and its data. NOT_FOUND: there is none. LIMIT:
+ * the data needs item->data_len bytes, and the item stays. */
+LOCK_API int lock_ticket_read(lock_ticket ticket, lock_ticket_item* item, void* data, size_t size);
+
+/* Arrives at a barrier with one step. The items are the participants. */
+LOCK_API int lock_ticket_arrive(lock_ticket ticket, lock_ticket connection,
+                                const lock_barrier* barrier, const void* value, size_t value_len);
+
+/* Asks who holds a lock and who waits for it. The items are programs and minimum holds. */
+LOCK_API int lock_ticket_show(lock_ticket ticket, lock_ticket connection, const char* lockspace,
+                              const void* name, size_t name_len);
+
+/* Follows the exclusive holder of a lock. The first item is the current one, and the last 1,000
+ * changes are kept. The status is 0 while there is an item, and CANCELLED after the end. A
+ * connection can have one watch. */
+LOCK_API int lock_ticket_watch_leader(lock_ticket ticket, lock_ticket connection,
+                                      const char* lockspace, const void* name, size_t name_len);
+
+/* Enters a group as lock_evs_enter() does, on a connection of its own. `socket_path` and `name` may
+ * be NULL. The status is 0 while there is an item, and CANCELLED after the end. When 16 MiB of
+ * items are unread, the library stops reading, and the limits of liblock/evs.h apply. */
+LOCK_API int lock_ticket_enter_group(lock_ticket ticket, lock_ticket client,
+                                     const char* socket_path, const char* group, const char* name);
+
+/* Sends a message as lock_evs_multicast() does. TRY_AGAIN: there is no room, or the group has not
+ * been entered yet. */
+LOCK_API int lock_ticket_send(lock_ticket group, enum lock_evs_guarantee guarantee,
+                              const void* message, size_t message_len);
+
+/* Opens a channel, through which an event loop waits for tickets. It returns a file descriptor or
+ * an error. Poll the descriptor, but do not read or close it. */
+LOCK_API int lock_ticket_open_channel(lock_ticket channel);
+
+/* Returns the status of a ticket. If it is pending, the channel becomes readable when it changes.
+ */
+LOCK_API int lock_ticket_subscribe(lock_ticket channel, lock_ticket ticket);
+
+/* Returns the next ticket that has changed, whose subscription has thereby ended, or 0. */
+LOCK_API lock_ticket lock_ticket_next(lock_ticket channel);
+
+#ifdef __cplusplus
+}
+#endif
+
+#endif

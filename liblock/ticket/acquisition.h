@@ -1,0 +1,66 @@
+// The tickets of locks, from the request until the daemon has confirmed the release.
+#pragma once
+
+#include <memory>
+#include <vector>
+
+#include "liblock/ticket/connection.h"
+
+namespace liblock::ticket {
+
+class Acquisition : public Operation {
+ public:
+  using Operation::Operation;
+
+  void start(const std::shared_ptr<Connection>& connection, std::vector<lock_request> requests,
+             std::uint64_t waiter);
+  void start(const Acquisition& shared);
+
+  int status() const override;
+  void end() override;
+  bool holds_lock() const override { return !ended_ && is_granted(); }
+
+  // Whether the locks were granted, and one of their tickets has not ended. They may be lost.
+  bool is_granted() const { return token(0) != 0; }
+  std::uint64_t token(std::size_t index) const;
+  std::uint64_t valid_for_ns() const;
+
+  // The locks must be granted.
+  const std::shared_ptr<Connection>& connection() const { return claim_->connection; }
+  const lock_grant& first_grant() const { return claim_->grants.front(); }
+
+ private:
+  // The state that all tickets of a reentrant lock share.
+  struct Claim {
+    std::shared_ptr<Connection> connection;
+    std::vector<lock_grant> grants;  // Their tokens are 0 while the request waits.
+    std::uint64_t owner = 0;
+    std::size_t tickets = 1;
+  };
+
+  static void on_outcome(lock_client* client, const lock_outcome* outcome, void* argument);
+  static void on_outcomes(lock_client* client, const lock_outcome* outcomes, std::size_t count,
+                          void* argument);
+  static void on_released(lock_client* client, int error, const lock_grant* grant, void* argument);
+  std::uint64_t queued_request() const override;
+  void request(const std::vector<lock_request>& requests);
+  Claim take_claim();
+  void withdraw(int error);
+  void release();
+  void release(const Claim& claim);
+
+  std::shared_ptr<Claim> claim_ = std::make_shared<Claim>();
+  bool ended_ = false;
+  std::size_t unconfirmed_releases_ = 0;
+  int release_error_ = 0;
+};
+
+// The ticket of lock_ticket_keep().
+class Keeping : public Operation {
+ public:
+  using Operation::Operation;
+
+  void start(const Acquisition& lock, unsigned duration_ms);
+};
+
+}  // namespace liblock::ticket
