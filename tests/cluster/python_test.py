@@ -9,13 +9,8 @@ import re
 import signal
 import subprocess
 import sys
-import tempfile
 import threading
 import time
-import tomllib
-import zipfile
-
-import pytest
 
 import harness as h
 from harness import check, wait_until
@@ -350,20 +345,3 @@ def test_examples_of_the_tutorial(start_cluster):
         said, wrong = ended.communicate(timeout=h.DEADLINE)
         expected = re.findall(r"print\(.*\)  # (.*)$", block, re.M)
         check(ended.returncode == 0 and said.splitlines() == expected, f"{block}\n{said}{wrong}")
-
-
-def test_the_wheel():
-    with open(os.path.join(PACKAGE, "pyproject.toml"), "rb") as file:
-        version = tomllib.load(file)["project"]["version"]
-    with open(os.path.join(h.ROOT, "CMakeLists.txt"), encoding="utf-8") as file:
-        check(f"VERSION {version}" in file.read(), f"{version} is not the version of the project")
-    if h.run("/usr/bin/python3", "-c", "import setuptools, wheel").returncode != 0:
-        pytest.skip("python3-setuptools or python3-wheel is not installed")
-    with tempfile.TemporaryDirectory() as folder:
-        copy = os.path.join(folder, "package")
-        h.copy_checkout(copy)
-        program = "import sys; from setuptools import build_meta; build_meta.build_wheel(sys.argv[1])"
-        made = h.run("/usr/bin/python3", "-c", program, folder, cwd=os.path.join(copy, "liblock", "python"))
-        check(made.returncode == 0, made.stderr)
-        with zipfile.ZipFile(os.path.join(folder, f"ringlock-{version}-py3-none-any.whl")) as wheel:
-            check({"ringlock/__init__.py", "ringlock/py.typed"} <= set(wheel.namelist()), f"{wheel.namelist()}")

@@ -1,4 +1,4 @@
-"""Locks for programs on several machines. One program holds a lock, the others wait, also when a machine crashes or the
+"""Locks for programs on several machines. One program holds a lock and the others wait, even if a machine crashes or the
 network splits.
 
     import ringlock
@@ -6,65 +6,40 @@ network splits.
     with ringlock.lock("jobs") as held:
         work(held.token)
 
-The daemon lockd has to run on this machine. Locks of a client of its own: ringlock.Client()."""
+The functions of this module are the methods of a default Client, which connects to the local lockd when it is first used."""
 
-from __future__ import annotations
-
-import os
-import threading
-
-from .client import Barrier, Client, Participant
+from . import client, library, locks
+from .arguments import Timeout
+from .barriers import Barrier, Participant
+from .client import Client, default_client as _client
+from .errors import (BrokenError, BusyError, DeadlockError, LockError, LockTimeoutError, LostError, SkippedError,
+                     UnavailableError)
+from .groups import Group, Member, Message, View
+from .held import Held, LossEvent
+from .holders import LockInfo
+from .jobs import Once
 from .leaders import Election, Leader, Leaders
-from .library import BrokenError, BusyError, DeadlockError, LockError, LockTimeoutError, LostError, UnavailableError
-from .locks import Held, Lock, LossEvent, RLock, Timeout
+from .locks import Lock
+from .reentrant import RLock
 
-__all__ = ["Barrier", "BrokenError", "BusyError", "Client", "DeadlockError", "Election", "Held", "Leader", "Leaders", "Lock",
-           "LockError", "LockTimeoutError", "LossEvent", "LostError", "Participant", "RLock", "Timeout", "UnavailableError",
-           "barrier", "elect", "leader", "leaders", "lock", "rlock"]
+__all__ = ["Barrier", "BrokenError", "BusyError", "Client", "DeadlockError", "Election", "Group", "Held", "Leader", "Leaders",
+           "Lock", "LockError", "LockInfo", "LockTimeoutError", "LossEvent", "LostError", "Member", "Message", "Once",
+           "Participant", "RLock", "SkippedError", "Timeout", "UnavailableError", "View", "barrier", "elect", "group", "leader",
+           "leaders", "lock", "lock_all", "once", "rlock", "semaphore"]
 
-_connecting = threading.Lock()
-_clients: list[Client] = []
-os.register_at_fork(before=_connecting.acquire, after_in_parent=_connecting.release, after_in_child=_connecting.release)
+barrier = _client.barrier
+elect = _client.elect
+group = _client.group
+leader = _client.leader
+leaders = _client.leaders
+lock = _client.lock
+lock_all = _client.lock_all
+once = _client.once
+rlock = _client.rlock
+semaphore = _client.semaphore
 
-
-def _client() -> Client:
-    """The one of all who need none of their own."""
-    with _connecting:
-        if not _clients:
-            _clients.append(Client())
-        return _clients[0]
-
-
-def lock(name: str | bytes, *, shared: bool = False, lockspace: str = "default", timeout: Timeout = None) -> Lock:
-    """As Client.lock()."""
-    return _client().lock(name, shared=shared, lockspace=lockspace, timeout=timeout)
-
-
-def semaphore(name: str | bytes, slots: int, *, lockspace: str = "default", timeout: Timeout = None) -> Lock:
-    """As Client.semaphore()."""
-    return _client().semaphore(name, slots, lockspace=lockspace, timeout=timeout)
-
-
-def barrier(name: str | bytes, parties: int, *, lockspace: str = "default") -> Barrier:
-    """As Client.barrier()."""
-    return _client().barrier(name, parties, lockspace=lockspace)
-
-
-def rlock(name: str | bytes, *, lockspace: str = "default", timeout: Timeout = None) -> RLock:
-    """As Client.rlock()."""
-    return _client().rlock(name, lockspace=lockspace, timeout=timeout)
-
-
-def elect(name: str | bytes, *, value: str, lockspace: str = "default", timeout: Timeout = None) -> Election:
-    """As Client.elect()."""
-    return _client().elect(name, value=value, lockspace=lockspace, timeout=timeout)
-
-
-def leader(name: str | bytes, *, lockspace: str = "default") -> Leader | None:
-    """As Client.leader()."""
-    return _client().leader(name, lockspace=lockspace)
-
-
-def leaders(name: str | bytes, *, lockspace: str = "default") -> Leaders:
-    """As Client.leaders()."""
-    return _client().leaders(name, lockspace=lockspace)
+# Tracebacks and editors showed these classes in other modules before version 0.8.0, so programs may import them from there.
+vars(library).update({error.__name__: error for error in (BrokenError, BusyError, DeadlockError, LockError, LockTimeoutError,
+                                                          LostError, UnavailableError)})
+vars(locks).update(LossEvent=LossEvent, RLock=RLock)
+vars(client).update(Participant=Participant)

@@ -1,63 +1,23 @@
-"""The C library liblock: its structs, functions and errors. What each of them does is in its headers, liblock/*.h."""
+"""The declarations of liblock/ticket.h, which documents each function. None of them calls back into Python."""
 
 from __future__ import annotations
 
 import ctypes
 import os
-from ctypes import POINTER, c_char_p, c_int, c_size_t, c_uint, c_uint32, c_uint64, c_void_p
+from ctypes import POINTER, c_char, c_char_p, c_int, c_int32, c_size_t, c_uint, c_uint32, c_uint64, c_void_p
 
-EXCLUSIVE, SHARED = 5, 3  # Modes.
-TRY, FORCE = 0x1, 0x20000  # Flags.
-OWNER_THREAD = 2**64 - 2
+NULL_MODE, SHARED, EXCLUSIVE = 0, 3, 5
+TRY = 0x1
+AGREED, SAFE = 2, 3
+SLOTS_MAX, PARTS_MAX, KEEP_SECONDS_MAX, MESSAGE_BYTES_MAX = 65535, 64, 86400, 1 << 20
 
+# The statuses of a ticket.
+PENDING = 1
 BUSY, TIMEOUT, CANCELLED, NOT_QUORATE, NO_DAEMON, DAEMON_GONE, LOST, NOT_HELD, INVALID, LIMIT, PERMISSION = range(-1, -12, -1)
-FORKED, DEADLOCK, BROKEN = -14, -23, -27
+FORKED, TRY_AGAIN, IN_USE, DEADLOCK, IN_PROGRESS, BROKEN = -14, -16, -20, -23, -24, -27
 
-
-class LockError(Exception):
-    """What went wrong, in a sentence. `code` is the number of liblock/lock.h."""
-
-    def __init__(self, code: int, advice: str = "") -> None:
-        text = (liblock.lock_strerror(code) or b"").decode()
-        super().__init__(f"{text}: {advice}" if advice else text)
-        self.code = code
-
-
-class LockTimeoutError(LockError, TimeoutError):
-    """Somebody else had the lock all the time, or the barrier was not complete."""
-
-
-class BusyError(LockTimeoutError):
-    """Somebody else has the lock, and you did not want to wait."""
-
-
-class LostError(LockError):
-    """The lock was lost: others may have had it meanwhile."""
-
-
-class DeadlockError(LockError):
-    """To wait for this lock would be to wait for yourself."""
-
-
-class UnavailableError(LockError, ConnectionError):
-    """No daemon answers, or it is not in a majority of its cluster."""
-
-
-class BrokenError(LockError):
-    """The barrier was broken: a participant has died, or somebody ended it."""
-
-
-_ERRORS: dict[int, type[LockError]] = {
-    BUSY: BusyError, TIMEOUT: LockTimeoutError, LOST: LostError, DEADLOCK: DeadlockError, BROKEN: BrokenError,
-    NOT_QUORATE: UnavailableError, NO_DAEMON: UnavailableError, DAEMON_GONE: UnavailableError}
-
-
-def error_of(code: int, client: c_void_p | None = None) -> LockError:
-    """To be raised. A client, or none after a connection has failed, knows more of the last refusal."""
-    advice = ctypes.create_string_buffer(512)
-    if code in (INVALID, LIMIT, PERMISSION, NO_DAEMON):
-        liblock.lock_advice(client, advice, len(advice))
-    return _ERRORS.get(code, LockError)(code, advice.value.decode(errors="replace"))
+# The kinds of items.
+HOLDER, WAITER, NO_LEADER, PARTICIPANT, SELF, MESSAGE, VIEW = range(7)
 
 
 class Options(ctypes.Structure):
@@ -66,46 +26,10 @@ class Options(ctypes.Structure):
                 ("no_rights", c_int)]
 
 
-class Grant(ctypes.Structure):
-    _fields_ = [("id", c_uint64), ("token", c_uint64)]
-
-
-SLOTS_MAX = 65535
-
-
 class Request(ctypes.Structure):
     _fields_ = [("size", c_size_t), ("lockspace", c_char_p), ("name", c_char_p), ("name_len", c_size_t), ("mode", c_int),
                 ("flags", c_uint), ("owner", c_uint64), ("patience_ms", c_uint), ("notify", c_void_p), ("notify_arg", c_void_p),
                 ("stop", c_void_p), ("slots", c_uint)]
-
-
-class Outcome(ctypes.Structure):
-    """Its beginning."""
-    _fields_ = [("size", c_size_t), ("error", c_int), ("grant", Grant)]
-
-
-class Bytes(ctypes.Structure):
-    _fields_ = [("data", c_void_p), ("len", c_size_t)]
-
-
-class ShownLock(ctypes.Structure):
-    """Its beginning."""
-    _fields_ = [("granted", c_int), ("mode", c_int), ("token", c_uint64), ("session", c_uint64), ("request", c_uint64),
-                ("node", c_uint32), ("orphaned", c_int), ("pid", c_uint32), ("uid", c_uint32), ("command", Bytes),
-                ("stale", c_int), ("waiting", c_int), ("wants", c_int), ("flags", c_uint32), ("position", c_uint32),
-                ("since", c_uint32)]
-
-
-class WatchOptions(ctypes.Structure):
-    _fields_ = [("size", c_size_t), ("kinds", c_uint32), ("lockspace", c_char_p), ("name", c_char_p), ("name_len", c_size_t),
-                ("prefix", c_int), ("idle_ms", c_int), ("stop", c_void_p)]
-
-
-class WatchEvent(ctypes.Structure):
-    """Its beginning."""
-    _fields_ = [("size", c_size_t), ("kind", c_int), ("second", c_uint32), ("lockspace", Bytes), ("name", Bytes), ("mode", c_int),
-                ("wants", c_int), ("token", c_uint64), ("reason", c_int), ("session", c_uint64), ("request", c_uint64),
-                ("node", c_uint32), ("pid", c_uint32), ("uid", c_uint32), ("command", Bytes)]
 
 
 class Barrier(ctypes.Structure):
@@ -113,54 +37,57 @@ class Barrier(ctypes.Structure):
                 ("unit", c_int), ("on_death", c_int), ("flags", c_uint), ("patience_ms", c_uint)]
 
 
-class BarrierMember(ctypes.Structure):
-    _fields_ = [("session", c_uint64), ("node", c_uint32), ("value", c_void_p), ("value_len", c_size_t)]
+class Item(ctypes.Structure):
+    _fields_ = [("size", c_size_t), ("kind", c_int), ("mode", c_int), ("node", c_uint32), ("pid", c_uint32), ("uid", c_uint32),
+                ("since", c_uint32), ("token", c_uint64), ("data_len", c_size_t)]
+    data: bytes
 
 
-class BarrierOutcome(ctypes.Structure):
-    """Its beginning."""
-    _fields_ = [("size", c_size_t), ("ending", c_int), ("step", c_int), ("generation", c_uint64), ("self", c_uint64),
-                ("ring_sequence", c_uint64), ("ring_node", c_uint32), ("ring_nonce", c_uint64), ("membership", c_uint64),
-                ("members", POINTER(BarrierMember)), ("members_len", c_size_t)]
+class Process(ctypes.Structure):
+    _fields_ = [("node", c_uint32), ("pid", c_uint32), ("change", c_int32), ("name", c_char * 68)]
 
 
-OUTCOME_FN = ctypes.CFUNCTYPE(None, c_void_p, POINTER(Outcome), c_void_p)
-DONE_FN = ctypes.CFUNCTYPE(None, c_void_p, c_int, POINTER(Grant), c_void_p)
-SHOW_FN = ctypes.CFUNCTYPE(c_int, POINTER(ShownLock), c_void_p)
-WATCH_FN = ctypes.CFUNCTYPE(c_int, c_void_p, POINTER(WatchEvent), c_void_p)
-BARRIER_FN = ctypes.CFUNCTYPE(None, c_void_p, c_uint64, c_int, POINTER(BarrierOutcome), c_void_p)
-
+_TICKET = c_size_t
+_BYTES = (c_char_p, c_size_t)
 _FUNCTIONS: dict[str, tuple[object, tuple[object, ...]]] = {
     "lock_strerror": (c_char_p, (c_int,)),
-    "lock_advice": (c_size_t, (c_void_p, c_char_p, c_size_t)),
-    "lock_connect": (c_int, (POINTER(Options), POINTER(c_void_p))),
-    "lock_close": (None, (c_void_p,)),
-    "lock_fd": (c_int, (c_void_p,)),
-    "lock_dispatch": (c_int, (c_void_p,)),
-    "lock_acquire_with_async": (c_int, (c_void_p, POINTER(Request), OUTCOME_FN, c_void_p, POINTER(c_uint64))),
-    "lock_release": (c_int, (c_void_p, POINTER(Grant))),
-    "lock_release_async": (c_int, (c_void_p, POINTER(Grant), DONE_FN, c_void_p)),
-    "lock_release_with_async": (c_int, (c_void_p, POINTER(Grant), c_uint, c_void_p, c_void_p, c_void_p)),
-    "lock_valid_for_ns": (c_uint64, (c_void_p, POINTER(Grant))),
-    "lock_lost_fd": (c_int, (c_void_p,)),
-    "lock_next_lost": (c_int, (c_void_p, POINTER(Grant))),
-    "lock_barrier_wait_async": (c_int, (c_void_p, POINTER(Barrier), c_char_p, c_size_t, BARRIER_FN, c_void_p, POINTER(c_uint64))),
-    "lock_barrier_withdraw": (c_int, (c_void_p, c_uint64)),
-    "lock_show": (c_int, (c_void_p, c_char_p, c_char_p, c_size_t, SHOW_FN, c_void_p)),
-    "lock_watch": (c_int, (c_void_p, POINTER(WatchOptions), WATCH_FN, c_void_p)),
-    "lock_wake": (None, (c_void_p,)),
+    "lock_ticket_new": (_TICKET, ()),
+    "lock_ticket_obstacle": (c_int, (_TICKET,)),
+    "lock_ticket_advice": (c_size_t, (_TICKET, *_BYTES)),
+    "lock_ticket_end": (c_int, (_TICKET,)),
+    "lock_ticket_free": (None, (_TICKET,)),
+    "lock_ticket_connect": (c_int, (_TICKET, _TICKET, POINTER(Options))),
+    "lock_ticket_close": (None, (_TICKET,)),
+    "lock_ticket_acquire": (c_int, (_TICKET, _TICKET, POINTER(Request), c_size_t, c_uint64)),
+    "lock_ticket_share": (c_int, (_TICKET, _TICKET)),
+    "lock_ticket_keep": (c_int, (_TICKET, _TICKET, c_uint)),
+    "lock_ticket_token": (c_uint64, (_TICKET, c_size_t)),
+    "lock_ticket_valid_for_ns": (c_uint64, (_TICKET,)),
+    "lock_ticket_read": (c_int, (_TICKET, POINTER(Item), *_BYTES)),
+    "lock_ticket_arrive": (c_int, (_TICKET, _TICKET, POINTER(Barrier), *_BYTES)),
+    "lock_ticket_show": (c_int, (_TICKET, _TICKET, c_char_p, *_BYTES)),
+    "lock_ticket_watch_leader": (c_int, (_TICKET, _TICKET, c_char_p, *_BYTES)),
+    "lock_ticket_enter_group": (c_int, (_TICKET, _TICKET, c_char_p, c_char_p, c_char_p)),
+    "lock_ticket_send": (c_int, (_TICKET, c_int, *_BYTES)),
+    "lock_ticket_open_channel": (c_int, (_TICKET,)),
+    "lock_ticket_subscribe": (c_int, (_TICKET, _TICKET)),
+    "lock_ticket_next": (_TICKET, (_TICKET,)),
 }
 
 
 def _load() -> ctypes.CDLL:
-    path = os.environ.get("RINGLOCK_LIBRARY", "liblock.so.0")
+    bundled = os.path.join(os.path.dirname(__file__), "liblock.so.0")
+    path = os.environ.get("RINGLOCK_LIBRARY") or (bundled if os.path.exists(bundled) else "liblock.so.0")
     try:
-        library = ctypes.CDLL(path)
-    except OSError as error:
-        raise ImportError(f"{error}. Install the package liblock0, or name the library in RINGLOCK_LIBRARY.") from None
-    for name, (result, arguments) in _FUNCTIONS.items():
-        function = getattr(library, name)
-        function.restype, function.argtypes = result, arguments
+        # Only the wait releases the GIL. Beside a busy thread, getting it back takes longer than any of the other calls.
+        library = ctypes.PyDLL(path)
+        setattr(library, "lock_ticket_wait", ctypes.CFUNCTYPE(c_int, _TICKET, c_uint)(("lock_ticket_wait", library)))
+        for name, (result, arguments) in _FUNCTIONS.items():
+            function = getattr(library, name)
+            function.restype, function.argtypes = result, arguments
+    except (OSError, AttributeError) as error:
+        raise ImportError(f"{error}. Install the package liblock0 in version 0.8.0 or later, or set RINGLOCK_LIBRARY to the "
+                          "path of the library.") from None
     return library
 
 

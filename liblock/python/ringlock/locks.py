@@ -1,277 +1,185 @@
-"""Locks, also those that a thread may take again, and what a program has of one that it holds."""
+"""Lock objects. One describes a request and holds nothing itself, so threads, tasks and greenlets can share it."""
 
 from __future__ import annotations
 
-import asyncio
 import ctypes
-import datetime
-import threading
+import functools
+import inspect
+import time
 import typing
+from types import FrameType
 
-from . import library
-from .library import BusyError, LockTimeoutError, LostError, error_of, liblock
-from .session import Session
+from . import blocks, holders, library
+from .arguments import Default, Timeout, encode_name, encode_text, seconds_of
+from .errors import BusyError
+from .held import ExceptionType, Held, leave_async
+from .holders import LockInfo
+from .library import liblock
+from .session import Connectable, Session
+from .statements import Requester, caller, callers, current_task, current_thread, statement_of
+from .tickets import Steps
+from .waiting import run, run_async
 
-if typing.TYPE_CHECKING:
-    from .client import Client
-
-Timeout = float | datetime.timedelta | None
-Result = tuple[int, library.Grant]
-
-
-def seconds_of(timeout: Timeout) -> float | None:
-    return timeout.total_seconds() if isinstance(timeout, datetime.timedelta) else timeout
-
-
-class LossEvent(threading.Event):
-    """Set when a lock is lost, and not when it is given back. is_set() also looks at the clocks: it is right after the
-    program stood still."""
-
-    def __init__(self, held: Held) -> None:
-        super().__init__()
-        self._held = held
-
-    def is_set(self) -> bool:
-        return super().is_set() or (not self._held.released and not self._held.is_held())
+Function = typing.TypeVar("Function", bound=typing.Callable[..., typing.Any])
+_REQUEST_SIZE = ctypes.sizeof(library.Request)
 
 
-class Held:
-    """A lock that was granted. `token` is higher than those of all who had the lock before: give it to what the lock
-    protects, and let it refuse lower ones."""
-
-    def __init__(self, session: Session, name: str | bytes, grant: library.Grant) -> None:
-        self.name = name
-        self.token: int = grant.token
-        self.released = False
-        self.ends_session = False  # Nobody else uses the session: it ends with the lock.
-        self._session, self._grant = session, grant
-        self._lost: LossEvent | None = None
-
-    def __repr__(self) -> str:
-        state = "released" if self.released else "held" if self.is_held() else "lost"
-        return f"<ringlock.Held {self.name!r} token={self.token} {state}>"
-
-    @property
-    def valid_for(self) -> float:
-        """For so many seconds the lock is certainly still held. Grows as long as the daemon answers."""
-        return 0.0 if self.released else self._session.valid_for(self._grant)
-
-    def is_held(self) -> bool:
-        """Ask before each step that the lock protects. Costs a microsecond."""
-        return self.valid_for > 0
-
-    @property
-    def lost(self) -> LossEvent:
-        """An event to wait for."""
-        if self._lost is None:
-            self._lost = LossEvent(self)
-            self._session.tell_loss(self._grant, self._lost)
-        return self._lost
-
-    def release(self) -> None:
-        """Gives the lock back. LostError: it was lost before. Without effect in a forked child, and the second time."""
-        if not self._ends():
-            return
-        self._end(liblock.lock_release(self._session.handle, ctypes.byref(self._grant)))
-
-    async def release_async(self) -> None:
-        if not self._ends():
-            return
-        loop = asyncio.get_running_loop()
-        answer: asyncio.Future[int] = loop.create_future()
-        with self._session.read_in(loop):
-            self._session.ask_for_release(self._grant, _teller(loop, answer))
-            error = await asyncio.shield(answer)
-        self._end(error)
-
-    def _ends(self) -> bool:
-        ends = not self.released and self._session.alive
-        self.released = True
-        return ends
-
-    def _end(self, error: int) -> None:
-        failure = error_of(error, self._session.handle) if error != 0 else None
-        if self.ends_session:
-            self._session.close()
-        if failure:
-            raise failure
-
-    def __enter__(self) -> Held:
-        return self
-
-    def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
-        try:
-            self.release()
-        except LostError:
-            if kind is None:
-                raise
+def _grants_of(block: blocks.Block, lock: Lock, frame: FrameType | None) -> list[Held]:
+    held = block.take_grant(lock)
+    return [held] if held else lock._direct_entries.take(frame)
 
 
-def _teller(loop: asyncio.AbstractEventLoop, answer: asyncio.Future[typing.Any]) -> typing.Callable[[typing.Any], None]:
-    def set_result(result: object) -> None:
-        if not answer.done():
-            answer.set_result(result)
+def _exit(block: blocks.Block, lock: Lock, raised: ExceptionType = None, *_: object) -> None:
+    grants = _grants_of(block, lock, caller())
+    for held in grants[1:]:
+        held._begin_release()
+    if grants:
+        grants[0]._leave(raised)
 
-    def tell(result: object) -> None:
-        loop.call_soon_threadsafe(set_result, result)
 
-    return tell
+def _exit_async(block: blocks.Block, lock: Lock, raised: ExceptionType = None, *_: object) -> typing.Awaitable[None]:
+    return leave_async(_grants_of(block, lock, caller()), raised)
 
 
 class Lock:
-    """A lock by its name, as client.lock() makes it. Any number of threads and tasks can use one object: each takes a lock of
-    its own."""
+    """A named lock, for `with`, `async with`, acquire(), or use as a decorator. Each use gets a grant of its own."""
 
-    def __init__(self, client: Client, name: str | bytes, shared: bool, lockspace: str, timeout: Timeout, slots: int = 0) -> None:
-        self._client, self.name, self._timeout, self._slots = client, name, timeout, slots
-        encoded = name.encode() if isinstance(name, str) else name
-        self._words = (lockspace.encode(), encoded, library.SHARED if shared else library.EXCLUSIVE)
-        self._entered: dict[object, list[Held]] = {}
+    _held_type = Held
 
-    def _request(self, owner: int, timeout: float | None) -> library.Request:
-        lockspace, name, mode = self._words
-        return library.Request(size=ctypes.sizeof(library.Request), lockspace=lockspace, name=name, name_len=len(name), mode=mode,
-                               flags=library.TRY if timeout is not None and timeout <= 0 else 0, owner=owner, slots=self._slots)
+    def __init__(self, client: Connectable, name: str | bytes, shared: bool, lockspace: str, timeout: Timeout, slots: int = 0,
+                 more_names: typing.Sequence[str | bytes] = ()) -> None:
+        self._client, self.name, self._timeout, self._slots = client, name, seconds_of(timeout), slots
+        self._names = {encode_name(one): one for one in (name, *more_names)}
+        self._lockspace, self._mode = encode_text(lockspace, "a lockspace"), library.SHARED if shared else library.EXCLUSIVE
+        self._direct_entries: blocks.DirectEntries[Held] = blocks.DirectEntries()
 
-    def _held(self, session: Session, result: Result) -> Held:
-        error, grant = result
-        if error != 0:
-            raise error_of(error, session.handle)
-        return Held(session, self.name, grant)
+    def __repr__(self) -> str:
+        return f"<ringlock.{type(self).__name__} {', '.join(map(repr, self._names.values()))}>"
 
-    def acquire(self, timeout: Timeout = None) -> Held:
-        """Waits up to `timeout`, in seconds or as a timedelta; None is without end. LockTimeoutError, which is a TimeoutError:
-        somebody else had it. With 0 it does not wait at all, and that is a BusyError."""
-        session, limit = self._client.session(), seconds_of(timeout)
-        results: list[Result] = []
-        number, lock = session.ask_for_lock(self._request(library.OWNER_THREAD, limit), results.append)
-        # The answer to who does not wait takes its time, too.
-        limit = limit if limit is None or limit > 0 else self._client.answer_timeout
-        return self._held(session, session.answer(results, limit, lambda: session.give_up_lock(number, lock)))
+    def _take(self, held: Held, seconds: float, requester: Requester) -> Steps[Held]:
+        """Subclasses override this. The caller ends `held` if anything is raised."""
+        return self._request(self._client._session, held, seconds, requester)
+
+    def _request(self, session: Session, held: Held, seconds: float, requester: Requester, deadline: float = 0) -> Steps[Held]:
+        deadline = deadline or time.monotonic() + (seconds or self._client.answer_timeout)
+        parts = [library.Request(_REQUEST_SIZE, self._lockspace, name, len(name), self._mode, 0 if seconds else library.TRY,
+                                 requester.owner, slots=self._slots) for name in self._names]
+        requests = parts[0] if len(parts) == 1 else (library.Request * len(parts))(*parts)
+        ticket = held._ticket
+        waiter = requester.waiter if seconds else 0
+        if status := (yield from session.start(liblock.lock_ticket_acquire, ticket, deadline, requests, len(parts), waiter)):
+            yield from ticket.succeed(status, deadline)
+        return self._with_tokens(held)
+
+    def _with_tokens(self, held: Held) -> Held:
+        for index, name in enumerate(self._names.values()):
+            held.tokens[name] = liblock.lock_ticket_token(held._ticket.number, index)
+        held.token = next(iter(held.tokens.values()))
+        if not held.token:
+            raise held._ticket.error(library.NOT_HELD)
+        return held
+
+    def _seconds(self, timeout: Timeout | Default) -> float:
+        return self._timeout if timeout is Default.TIMEOUT else seconds_of(timeout)
+
+    def acquire(self, timeout: Timeout | Default = Default.TIMEOUT) -> Held:
+        """Waits for the lock, which stays held until it is released. Without an argument, the lock's own time-out applies."""
+        held = self._held_type(self._client, self.name)
+        try:
+            return run(self._take(held, self._seconds(timeout), Requester(current_thread())))
+        except BaseException:
+            held._end()
+            raise
+
+    async def acquire_async(self, timeout: Timeout | Default = Default.TIMEOUT) -> Held:
+        held = self._held_type(self._client, self.name)
+        try:
+            return await run_async(self._take(held, self._seconds(timeout), Requester(current_task())))
+        except BaseException:
+            held._end()
+            raise
 
     def try_acquire(self) -> Held | None:
-        """Does not wait: None if somebody else has it."""
+        """Returns None instead of waiting."""
+        held = self._held_type(self._client, self.name)
         try:
-            return self.acquire(0)
+            return run(self._take(held, 0, Requester(None)))
         except BusyError:
             return None
-
-    async def acquire_async(self, timeout: Timeout = None) -> Held:
-        """As acquire(), for a task: the others of its loop go on."""
-        session, limit = self._client.session(), seconds_of(timeout)
-        loop, task = asyncio.get_running_loop(), asyncio.current_task()
-        answer: asyncio.Future[Result] = loop.create_future()
-        with session.read_in(loop):
-            number, lock = session.ask_for_lock(self._request(id(task) // 16 + 1, limit), _teller(loop, answer))
-            try:
-                async with asyncio.timeout(limit if limit is None or limit > 0 else self._client.answer_timeout):
-                    result = await answer
-            except TimeoutError:
-                session.give_up_lock(number, lock)
-                raise LockTimeoutError(library.TIMEOUT) from None
-            except BaseException:
-                session.give_up_lock(number, lock)
-                raise
-        return self._held(session, result)
+        except BaseException:
+            held._end()
+            raise
 
     def __enter__(self) -> Held:
-        held = self.acquire(self._timeout)
-        self._entered.setdefault(threading.get_ident(), []).append(held)
-        return held
-
-    def __exit__(self, *raised: typing.Any) -> None:
-        self._leave(threading.get_ident()).__exit__(*raised)
+        frame, held = caller(), self._held_type(self._client, self.name)
+        is_paired = blocks.pair(frame, self, held, held._end)
+        try:
+            run(self._take(held, self._timeout, Requester(current_thread(), statement_of(frame))))
+            if not is_paired:
+                self._direct_entries.add(held, callers(frame))
+            return held
+        except BaseException:
+            held._end()
+            self._direct_entries.discard(held)
+            raise
 
     async def __aenter__(self) -> Held:
-        held = await self.acquire_async(self._timeout)
-        self._entered.setdefault(asyncio.current_task(), []).append(held)
-        return held
-
-    async def __aexit__(self, kind: type[BaseException] | None, *_: object) -> None:
+        frame, held = caller(), self._held_type(self._client, self.name)
+        is_paired = blocks.pair(frame, self, held, held._end)
         try:
-            await self._leave(asyncio.current_task()).release_async()
-        except LostError:
-            if kind is None:
-                raise
+            await run_async(self._take(held, self._timeout, Requester(current_task(), statement_of(frame))))
+            if not is_paired:
+                self._direct_entries.add(held, callers(frame))
+            return held
+        except BaseException:
+            held._end()
+            self._direct_entries.discard(held)
+            raise
 
-    def _leave(self, who: object) -> Held:
-        """The innermost of this thread or task."""
-        mine = self._entered[who]
-        held = mine.pop()
-        if not mine:
-            del self._entered[who]
-        return held
+    if typing.TYPE_CHECKING:
+        def __exit__(self, *raised: object) -> None: ...
+        async def __aexit__(self, *raised: object) -> None: ...
+    else:
+        __exit__, __aexit__ = blocks.Exit(_exit), blocks.Exit(_exit_async)
 
+    def __call__(self, function: Function) -> Function:
+        """Decorates a function or a coroutine function, so that each call runs under the lock."""
+        def locked(*arguments: object, **options: object) -> object:
+            with self:
+                return function(*arguments, **options)
 
-# ---- Taken again ----
+        async def locked_async(*arguments: object, **options: object) -> object:
+            async with self:
+                return await function(*arguments, **options)
 
-class _Taken:
-    """A lock that a thread holds, and how often it has taken it."""
+        return decorate(function, locked, locked_async)
 
-    def __init__(self, held: Held) -> None:
-        self.held, self.levels = held, 0
+    def holders(self) -> list[LockInfo]:
+        """Returns the programs that hold the lock. The answer can be out of date as soon as it is returned."""
+        return holders.query(self._client, self._lockspace, [*self._names], library.HOLDER)
 
+    def waiters(self) -> list[LockInfo]:
+        """Returns the programs that wait, in the order of the queue."""
+        return holders.query(self._client, self._lockspace, [*self._names], library.WAITER)
 
-class Holdings(threading.local):
-    """What the calling thread holds of one client."""
+    def locked(self) -> bool:
+        """Returns whether any program holds the lock."""
+        return bool(self.holders())
 
-    def __init__(self) -> None:
-        self.taken: dict[object, _Taken] = {}
+    async def holders_async(self) -> list[LockInfo]:
+        return await holders.query_async(self._client, self._lockspace, [*self._names], library.HOLDER)
 
+    async def waiters_async(self) -> list[LockInfo]:
+        return await holders.query_async(self._client, self._lockspace, [*self._names], library.WAITER)
 
-class Level(Held):
-    """A lock as one of the `with` statements has it that took it. With the last of them it is given back."""
-
-    def __init__(self, holdings: Holdings, key: object, taken: _Taken) -> None:
-        super().__init__(taken.held._session, taken.held.name, taken.held._grant)
-        self._holdings, self._key, self._taken = holdings, key, taken
-
-    @property
-    def lost(self) -> LossEvent:
-        return self._taken.held.lost  # There is one for each lock.
-
-    def release(self) -> None:
-        """LostError: the lock was lost. Each level hears of it. RuntimeError: this thread did not take it."""
-        if not self.released and self._session.alive and self._holdings.taken.get(self._key) is not self._taken:
-            raise RuntimeError(f"the lock {self.name!r} belongs to the thread or task that took it: only that one can release it")
-        if not self._ends():
-            return
-        self._taken.levels -= 1
-        if self._taken.levels == 0:
-            del self._holdings.taken[self._key]
-            self._taken.held.release()
-        elif not self._taken.held.is_held():
-            raise error_of(library.LOST)
-
-    async def release_async(self) -> None:
-        self.release()
+    async def locked_async(self) -> bool:
+        return bool(await self.holders_async())
 
 
-class RLock(Lock):
-    """As client.rlock() makes it: as threading.RLock, for all objects of this client with the same name."""
-
-    def __init__(self, client: Client, name: str | bytes, lockspace: str, timeout: Timeout) -> None:
-        super().__init__(client, name, False, lockspace, timeout)
-        self._holdings = client.holdings
-
-    def acquire(self, timeout: Timeout = None) -> Held:
-        """At once if this thread holds it. LostError: it holds it no more, and has not yet left all that relied on it."""
-        key = (self._words, _current_task())
-        taken = self._holdings.taken.get(key)
-        if taken is None or not taken.held._session.alive:
-            taken = self._holdings.taken[key] = _Taken(super().acquire(timeout))
-        elif not taken.held.is_held():
-            raise error_of(library.LOST)
-        taken.levels += 1
-        return Level(self._holdings, key, taken)
-
-    async def acquire_async(self, timeout: Timeout = None) -> Held:
-        raise TypeError("a lock that can be taken again belongs to a thread, which tasks share: use client.lock() in a task")
-
-
-def _current_task() -> object:
-    """In a loop only the task that took the lock may take it again. The others get a DeadlockError."""
-    try:
-        return asyncio.current_task()
-    except RuntimeError:
-        return None
+def decorate(function: Function, wrapper: typing.Callable[..., object], async_wrapper: typing.Callable[..., object]) -> Function:
+    """Returns the wrapper that fits the function."""
+    if not callable(function) or inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
+        raise TypeError("a lock can decorate only a function that does its work before it returns; "
+                        "in a generator, use a `with` statement")
+    is_async = inspect.iscoroutinefunction(function) or inspect.iscoroutinefunction(type(function).__call__)
+    return typing.cast(Function, functools.wraps(function)(async_wrapper if is_async else wrapper))

@@ -1,0 +1,46 @@
+"""Checks and conversions of the arguments that several calls share."""
+
+from __future__ import annotations
+
+import datetime
+import enum
+import math
+
+from . import library
+from .errors import LockError
+
+Timeout = float | datetime.timedelta | None
+
+
+class Default(enum.Enum):
+    """Marks an omitted time-out, because None means that there is no limit."""
+    TIMEOUT = enum.auto()
+
+
+def seconds_of(timeout: Timeout) -> float:
+    """Returns a number from 0 to infinity. True and False mean what they mean to threading.Lock.acquire()."""
+    if timeout is None or timeout is True:
+        return math.inf
+    if isinstance(timeout, datetime.timedelta):
+        timeout = timeout.total_seconds()
+    if not hasattr(timeout, "__float__"):
+        raise TypeError(f"a time must be a number of seconds, a timedelta or None, not {timeout!r}")
+    if timeout != timeout:
+        raise ValueError("a time must not be NaN; use None to wait without a limit")
+    return float(max(timeout, 0)) if timeout < 1e18 else math.inf
+
+
+def encode_name(name: str | bytes) -> bytes:
+    """The library checks the length."""
+    if not isinstance(name, (str, bytes)):
+        raise TypeError(f"a name must be str or bytes, not {type(name).__name__}")
+    return name.encode() if isinstance(name, str) else name
+
+
+def encode_text(text: str, what: str) -> bytes:
+    """Encodes a text that the library takes as a C string."""
+    if not isinstance(text, str):
+        raise TypeError(f"{what} must be str, not {type(text).__name__}")
+    if "\0" in text:
+        raise LockError(library.INVALID, f"{what} must not contain a NUL character")
+    return text.encode()

@@ -1,0 +1,53 @@
+"""The exceptions of the package."""
+
+from __future__ import annotations
+
+from . import library
+
+
+class LockError(Exception):
+    """The base of all errors. `code` is the error number of liblock/lock.h."""
+
+    def __init__(self, code: int | str, advice: str = "") -> None:
+        # Pickle and Celery rebuild an exception from its `args`, which hold only the message. Pickle then restores `code`.
+        text = code if isinstance(code, str) else library.liblock.lock_strerror(code).decode()
+        super().__init__(f"{text}: {advice}" if advice else text)
+        self.code = 0 if isinstance(code, str) else code
+
+
+class LockTimeoutError(LockError, TimeoutError):
+    """The cluster works, but the lock, the other participants or a message did not come in time."""
+
+
+class BusyError(LockTimeoutError):
+    """Another program has the lock, and the caller did not want to wait."""
+
+
+class SkippedError(BusyError):
+    """The block of once() was skipped, because the job is running elsewhere or has just run."""
+
+
+class LostError(LockError):
+    """The lock was lost, and other programs may have held it since."""
+
+
+class DeadlockError(LockError):
+    """This request would wait for a lock that its own owner holds, directly or through other waiting programs."""
+
+
+class UnavailableError(LockError, ConnectionError):
+    """No daemon answers, or it is not in a majority of its cluster."""
+
+
+class BrokenError(LockError):
+    """The barrier was broken, because a participant died or a program cancelled it."""
+
+
+_ERRORS: dict[int, type[LockError]] = {
+    library.BUSY: BusyError, library.TIMEOUT: LockTimeoutError, library.LOST: LostError, library.DEADLOCK: DeadlockError,
+    library.BROKEN: BrokenError, library.NOT_QUORATE: UnavailableError, library.NO_DAEMON: UnavailableError,
+    library.DAEMON_GONE: UnavailableError}
+
+
+def error_of(code: int, advice: str = "") -> LockError:
+    return _ERRORS.get(code, LockError)(code, advice)

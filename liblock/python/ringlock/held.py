@@ -1,0 +1,143 @@
+"""A granted lock, and the event of its loss."""
+
+from __future__ import annotations
+
+import asyncio
+import functools
+import math
+import threading
+import time
+import typing
+
+from . import blocks, library
+from .library import PENDING, liblock
+from .session import Connectable
+from .statements import caller
+from .tickets import Steps, Ticket
+from .waiting import run, run_async
+
+ExceptionType = type[BaseException] | None
+
+# A waiter wakes at the lock's deadline. It also looks this often, because the daemon can end a session earlier.
+_LOSS_INTERVAL = 0.1
+_INTERRUPTED_RELEASE_MILLISECONDS = 100
+
+
+class LossEvent(threading.Event):
+    """Is set when the lock is lost, but not when it is released. A thread calls wait(), and a task awaits the event."""
+
+    def __init__(self, held: Held) -> None:
+        super().__init__()
+        self._held = held
+
+    def is_set(self) -> bool:
+        if self._held._is_lost():
+            self.set()
+        return super().is_set()
+
+    def _interval(self) -> float:
+        return min(self._held.valid_for, _LOSS_INTERVAL) if not self._held.released else _LOSS_INTERVAL
+
+    def wait(self, timeout: float | None = None) -> bool:
+        deadline = math.inf if timeout is None else time.monotonic() + timeout
+        while not self.is_set() and (left := deadline - time.monotonic()) > 0:
+            super().wait(min(left, self._interval()))
+        return self.is_set()
+
+    async def wait_async(self) -> bool:
+        while not self.is_set():
+            await asyncio.sleep(self._interval())
+        return True
+
+    def __await__(self) -> typing.Generator[typing.Any, None, bool]:
+        return self.wait_async().__await__()
+
+
+class Held:
+    """A lock that was granted. `token` is the fencing token, which is higher than that of every earlier holder."""
+
+    token = 0
+    released = False
+    _lost: LossEvent | None = None
+    _was_lost = False
+
+    def __init__(self, client: Connectable, name: str | bytes) -> None:
+        self.name = name
+        self.tokens: dict[str | bytes, int] = {}  # The token of each name, for lock_all().
+        self._client, self._ticket = client, Ticket()
+        self._end: typing.Callable[[], int] = functools.partial(liblock.lock_ticket_end, self._ticket.number)
+
+    def __repr__(self) -> str:
+        state = "released" if self.released else "held" if self.is_held() else "lost"
+        return f"<ringlock.Held {self.name!r} token={self.token} {state}>"
+
+    @property
+    def valid_for(self) -> float:
+        """The number of seconds for which the lock is certainly still held. It is renewed while the daemon answers."""
+        return int(liblock.lock_ticket_valid_for_ns(self._ticket.number)) / 1e9
+
+    def is_held(self) -> bool:
+        """Call this before each step that the lock protects. It only reads the clock."""
+        return self.valid_for > 0
+
+    @property
+    def lost(self) -> LossEvent:
+        if self._lost is None:
+            self._lost = LossEvent(self)
+        return self._lost
+
+    def _is_lost(self) -> bool:
+        return (not self.is_held() and not self.released) or self._was_lost
+
+    def release(self) -> None:
+        """Releases the lock, and raises LostError if it had been lost. It does nothing the second time, or in a forked child."""
+        self._leave(None)
+
+    async def release_async(self) -> None:
+        await leave_async([self], None)
+
+    def _begin_release(self) -> int:
+        """Returns the status that is to be reported."""
+        again, self.released = self.released, True
+        status = self._end()
+        self._was_lost |= status == library.LOST
+        return 0 if again else status
+
+    def _confirm(self, status: int, raised: ExceptionType) -> Steps[None]:
+        status = yield from self._ticket.outcome(status, self._client._answer_deadline())
+        if status not in (0, library.NOT_HELD) and raised is None:
+            raise self._ticket.error(status)
+
+    def _leave(self, raised: ExceptionType) -> None:
+        """Ends a block. A failed release never replaces the block's exception, and an outage does not delay Ctrl-C."""
+        status = self._begin_release()
+        if status and (raised is None or issubclass(raised, Exception)):
+            run(self._confirm(status, raised))
+        elif status == PENDING:
+            liblock.lock_ticket_wait(self._ticket.number, _INTERRUPTED_RELEASE_MILLISECONDS)
+
+    def __enter__(self) -> Held:
+        blocks.pair(caller(), self, self, self._end)
+        return self
+
+    async def __aenter__(self) -> Held:
+        blocks.pair(caller(), self, self, self._end)
+        return self
+
+    if typing.TYPE_CHECKING:
+        def __exit__(self, *raised: object) -> None: ...
+        async def __aexit__(self, *raised: object) -> None: ...
+    else:
+        __exit__ = blocks.Exit(lambda _block, held, raised=None, *_: held._leave(raised))
+        __aexit__ = blocks.Exit(lambda _block, held, raised=None, *_: leave_async([held], raised))
+
+
+def leave_async(grants: list[Held], raised: ExceptionType) -> typing.Coroutine[typing.Any, typing.Any, None]:
+    """Begins the releases now, and returns a coroutine that waits for their confirmation."""
+    return _confirm_async([(held, held._begin_release()) for held in grants], raised)
+
+
+async def _confirm_async(releases: list[tuple[Held, int]], raised: ExceptionType) -> None:
+    for held, status in releases:
+        if status and (raised is None or issubclass(raised, Exception)):
+            await run_async(held._confirm(status, raised))

@@ -1,0 +1,75 @@
+"""The query for the programs that hold a lock or wait for it."""
+
+from __future__ import annotations
+
+import ctypes
+import datetime
+import typing
+
+from . import library
+from .library import liblock
+from .session import Connectable, Session
+from .tickets import Steps, Ticket
+from .waiting import run, run_async
+
+
+class LockInfo(typing.NamedTuple):
+    """A program that holds a lock or waits for it. The token of a waiter is 0."""
+    label: str
+    node: int
+    pid: int
+    uid: int
+    shared: bool
+    token: int
+    since: datetime.datetime | None
+
+
+def info_of(item: library.Item) -> LockInfo:
+    since = datetime.datetime.fromtimestamp(item.since, datetime.UTC) if item.since else None
+    return LockInfo(item.data.decode(errors="backslashreplace"), item.node, item.pid, item.uid, item.mode != library.EXCLUSIVE,
+                    item.token, since)
+
+
+def show(session: Session, lockspace: bytes, name: bytes, kind: int, deadline: float) -> Steps[list[LockInfo]]:
+    ticket = Ticket()
+    status = yield from session.start(liblock.lock_ticket_show, ticket, deadline, lockspace, name, len(name))
+    yield from ticket.succeed(status, deadline)
+    return [info_of(item) for item in iter(ticket.read, None) if item.kind == kind and item.mode != library.NULL_MODE]
+
+
+def _refresh(session: Session, ticket: Ticket, lockspace: bytes, name: bytes, deadline: float) -> Steps[None]:
+    """Brings the node's table up to date with a request that conflicts with nothing. The caller ends the ticket on errors.
+
+    The request goes through the cluster, so it also reveals an outage, and it makes the node publish its cached locks."""
+    request = library.Request(ctypes.sizeof(library.Request), lockspace, name, len(name), library.NULL_MODE, library.TRY)
+    status = yield from session.start(liblock.lock_ticket_acquire, ticket, deadline, request, 1, 0)
+    status = yield from ticket.outcome(status, deadline)
+    ticket.end()
+    if status not in (0, library.BUSY, library.PERMISSION):
+        raise ticket.error(status)
+
+
+def _query(client: Connectable, lockspace: bytes, probes: dict[bytes, Ticket], kind: int) -> Steps[list[LockInfo]]:
+    deadline, found = client._answer_deadline(), []
+    for name, probe in probes.items():
+        yield from _refresh(client._session, probe, lockspace, name, deadline)
+        found += yield from show(client._session, lockspace, name, kind, deadline)
+    return found
+
+
+def query(client: Connectable, lockspace: bytes, names: list[bytes], kind: int) -> list[LockInfo]:
+    probes = {name: Ticket() for name in names}
+    try:
+        return run(_query(client, lockspace, probes, kind))
+    finally:
+        for probe in probes.values():
+            probe.end()
+
+
+async def query_async(client: Connectable, lockspace: bytes, names: list[bytes], kind: int) -> list[LockInfo]:
+    probes = {name: Ticket() for name in names}
+    try:
+        return await run_async(_query(client, lockspace, probes, kind))
+    finally:
+        for probe in probes.values():
+            probe.end()

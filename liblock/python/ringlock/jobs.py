@@ -1,0 +1,81 @@
+"""Jobs that several machines start and only one runs."""
+
+from __future__ import annotations
+
+import datetime
+import logging
+import math
+import time
+
+from . import holders, library
+from .arguments import encode_name, seconds_of
+from .errors import BusyError, SkippedError, UnavailableError
+from .held import Held
+from .library import liblock
+from .locks import Function, Lock, decorate
+from .session import Connectable
+from .statements import Requester
+from .tickets import Steps, Ticket
+
+_RETRY_INTERVAL = 0.1
+_log = logging.getLogger("ringlock")
+
+
+class Once(Lock):
+    """A lock that is not waited for, and that the cluster keeps for a minimum time."""
+
+    def __init__(self, client: Connectable, name: str | bytes, at_least: float | datetime.timedelta, lockspace: str,
+                 timeout: float | datetime.timedelta | None) -> None:
+        super().__init__(client, name, False, lockspace, timeout)
+        self._at_least = seconds_of(at_least)
+        if not 0 < self._at_least <= library.KEEP_SECONDS_MAX:
+            raise ValueError(f"at_least must be more than 0 and at most {library.KEEP_SECONDS_MAX} seconds, not {at_least!r}")
+
+    def _take(self, held: Held, seconds: float, requester: Requester) -> Steps[Held]:
+        session, deadline = self._client._session, time.monotonic() + (seconds or self._client.answer_timeout)
+        while not (yield from self._try(held, deadline, requester)):
+            if (yield from holders.show(session, self._lockspace, encode_name(self.name), library.HOLDER, deadline)):
+                raise SkippedError(library.BUSY, f"the job {self.name!r} is running elsewhere, or has just run")
+            # No program has the lock. After a cold start the cluster refuses all locks until old leases have expired.
+            if time.monotonic() + _RETRY_INTERVAL >= deadline:
+                raise UnavailableError(library.NOT_QUORATE, "the cluster is waiting for old leases to expire")
+            yield 0, _RETRY_INTERVAL
+        keeping = Ticket()
+        status = liblock.lock_ticket_keep(keeping.number, held._ticket.number, math.ceil(self._at_least * 1000))
+        yield from keeping.succeed(status, deadline)
+        return held
+
+    def _try(self, held: Held, deadline: float, requester: Requester) -> Steps[bool]:
+        try:
+            yield from self._request(self._client._session, held, 0, requester, deadline)
+        except BusyError:
+            held._ticket.finalize()  # The next attempt uses the same number.
+            return False
+        return True
+
+    def __call__(self, function: Function) -> Function:
+        """Decorates a job. A call that is skipped returns None."""
+        def job(*arguments: object, **options: object) -> object:
+            held = None
+            try:
+                with self as held:
+                    return function(*arguments, **options)
+            except SkippedError as error:
+                return _skip(error, held)
+
+        async def job_async(*arguments: object, **options: object) -> object:
+            held = None
+            try:
+                async with self as held:
+                    return await function(*arguments, **options)
+            except SkippedError as error:
+                return _skip(error, held)
+
+        return decorate(function, job, job_async)
+
+
+def _skip(error: SkippedError, held: Held | None) -> object:
+    if held is not None:
+        raise error  # It came from the job itself.
+    _log.info("%s", error)
+    return None

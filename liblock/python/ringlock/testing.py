@@ -1,0 +1,78 @@
+"""Helps to test applications against a real, throw-away daemon. This module is a pytest plugin."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import select
+import shutil
+import signal
+import subprocess
+import tempfile
+import time
+import typing
+
+import pytest
+
+from .client import Client, default_client
+from .errors import LostError
+
+_TIMEOUT = 60
+
+
+class Daemon:
+    """A running `lockd --dev`. The program is RINGLOCK_LOCKD, or else the lockd in PATH or /usr/sbin."""
+
+    def __init__(self) -> None:
+        folders = os.pathsep.join([*os.get_exec_path(), "/usr/local/sbin", "/usr/sbin"])
+        program = os.environ.get("RINGLOCK_LOCKD") or shutil.which("lockd", path=folders)
+        if program is None:
+            raise FileNotFoundError("lockd was not found. Install Ringlock's daemon, or set RINGLOCK_LOCKD to its path.")
+        with contextlib.ExitStack() as stack:
+            log = stack.enter_context(tempfile.TemporaryFile("w+"))
+            process = stack.enter_context(subprocess.Popen([program, "--dev"], stdout=subprocess.PIPE, stderr=log, text=True))
+            stack.callback(process.terminate)
+            line = process.stdout.readline() if process.stdout and select.select([process.stdout], [], [], _TIMEOUT)[0] else ""
+            if not line.startswith("LOCKD_SOCKET="):
+                log.seek(0)
+                raise RuntimeError(f"{program} --dev did not start:\n{log.read()}")
+            self.socket = line.removeprefix("LOCKD_SOCKET=").rstrip("\n")
+            self._process, self._cleanup = process, stack.pop_all()
+
+    def client(self) -> Client:
+        """Returns a new client, which can play another machine. It is closed with the daemon."""
+        return self._cleanup.enter_context(Client(self.socket))
+
+    @contextlib.contextmanager
+    def paused(self) -> typing.Iterator[None]:
+        """Causes an outage. The daemon does not answer during the block."""
+        self._process.send_signal(signal.SIGSTOP)
+        try:
+            os.waitid(os.P_PID, self._process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
+            yield
+        finally:
+            self._process.send_signal(signal.SIGCONT)
+
+    def lose_locks(self) -> None:
+        """Pauses the daemon until all held locks are lost, also those of other processes. This takes a few seconds."""
+        with Client(self.socket, rights=False) as client:
+            probe = client.lock("probe", lockspace="ringlock.testing", timeout=_TIMEOUT)
+            with contextlib.suppress(LostError), probe as held, self.paused():
+                # Another client's lease may have been renewed a little later than this one.
+                time.sleep(2 * held.valid_for)
+            probe.acquire().release()
+
+    def close(self) -> None:
+        self._cleanup.close()
+
+
+def _daemon(monkeypatch: pytest.MonkeyPatch) -> typing.Iterator[Daemon]:
+    """Starts a daemon for one test, and points LOCKD_SOCKET and the functions of the package at it."""
+    with contextlib.closing(Daemon()) as daemon:
+        monkeypatch.setenv("LOCKD_SOCKET", daemon.socket)
+        default_client._session.disconnect()
+        yield daemon
+        default_client._session.disconnect()
+
+
+ringlock_daemon = pytest.fixture(name="ringlock_daemon")(_daemon)
