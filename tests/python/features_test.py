@@ -57,8 +57,8 @@ def test_threads_and_tasks_meet_at_a_barrier():
     barrier = ringlock.barrier("b", 4)
 
     async def main():
-        return await asyncio.gather(*map(barrier.wait_async, (b"0", b"1")),
-                                    *(asyncio.to_thread(barrier.wait, value) for value in (b"2", b"3")))
+        return await asyncio.gather(*(barrier.wait_async(value, h.DEADLINE) for value in (b"0", b"1")),
+                                    *(asyncio.to_thread(barrier.wait, value, h.DEADLINE) for value in (b"2", b"3")))
     for _ in range(10):
         results = asyncio.run(main())
         assert [one.value for result in results for one in result if one.is_me] == [b"0", b"1", b"2", b"3"]

@@ -72,7 +72,8 @@ def test_the_hold_outlives_its_process_and_node_but_not_a_cold_start(cluster):
                 return client.once("job", HOUR)(lambda: "ran")()
 
     cluster.kill(1, 2, 3)
-    cluster.start(1, 2, 3)
+    for node in (1, 2, 3):
+        cluster.spawn(node)  # The jobs begin before the cluster grants locks.
     with ThreadPoolExecutor(3) as pool:
         assert [*pool.map(attempt, [1, 2, 3])].count("ran") == 1
 
