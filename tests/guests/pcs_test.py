@@ -36,4 +36,4 @@ def test_pcs_sets_up_grows_stops_starts_and_shrinks_a_cluster(lab):
     third.do("! pgrep -x lockd")
     assert "2Node" in second.do("corosync-quorumtool -s") and "node3" not in second.do("lockctl members")
     first.await_success("crm_mon -1 | grep 'service.*Started'")
-    assert "Quorate" in first.do("crm corosync reload; crm corosync status")
+    assert "2:\tconnected" in first.do("crm corosync reload; crm corosync status")
