@@ -176,12 +176,12 @@ TEST_CASE_FIXTURE(SharedNode, "one user's stalled readers leave memory for the r
     for (int i = 0; i < megabytes; ++i) cluster.daemon(0).handle_event(cluster.now, delivery);
   };
   const auto cut_off = [&] { return cluster.daemon(0).clients().statistics().slow_readers; };
-  for (int i = 0; i < 6; ++i) stalled_reader(1000, numbered_group(0));
+  for (int i = 0; i < 12; ++i) stalled_reader(1000, numbered_group(0));
   stalled_reader(1001, numbered_group(1));
   deliver(numbered_group(0), 30);
-  REQUIRE(cut_off() == 6);
+  REQUIRE(cut_off() == 12);
   deliver(numbered_group(1), 16);
-  CHECK(cut_off() == 6);
+  CHECK(cut_off() == 12);
 }
 
 TEST_CASE("users take turns at the ring, however many instances each one has") {
