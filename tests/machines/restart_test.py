@@ -22,7 +22,7 @@ import socket, sys, ringlock
 locks = [ringlock.lock(f"{socket.gethostname()}/{number}").acquire() for number in range(100)]
 print("held", flush=True)
 input()
-sys.exit(sum(not lock.is_held for lock in locks))'"""
+sys.exit(sum(not lock.is_held() for lock in locks))'"""
 
 
 def observed_cluster(lab, count, **options):
