@@ -78,6 +78,20 @@ def test_the_hold_outlives_its_process_and_node_but_not_a_cold_start(cluster):
         assert [*pool.map(attempt, [1, 2, 3])].count("ran") == 1
 
 
+def test_an_old_daemon_refuses_the_job_and_still_serves_locks(start_cluster):
+    old = h.released("7cd6cbb")
+
+    class OldCluster(h.Cluster):
+        def version(self, node):
+            return old
+
+    with ringlock.Client(start_cluster(1, kind=OldCluster).socket(1)) as client:
+        with pytest.raises(ringlock.LockError, match="does not know minimum holds"):
+            client.once("job")(pytest.fail)()
+        with client.lock("job", timeout=0):
+            assert client.lock("job").locked()
+
+
 def test_lockctl_returns_at_once(other):
     def run(*options):
         return h.run(h.LOCKCTL, "run", "job", "-n", "--return-at-once", *options, "--", "sh", "-c", "exit 4").returncode

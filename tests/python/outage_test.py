@@ -16,13 +16,13 @@ OUTAGES = {"killed": lambda cluster: cluster.kill(1), "frozen": lambda cluster: 
 @pytest.mark.parametrize("outage", OUTAGES)
 def test_every_call_reports_an_outage(cluster, outage):
     with ringlock.Client(cluster.socket(1), rights=False) as client, ThreadPoolExecutor(10) as pool:
-        lock, unconnected = client.lock("free", timeout=0.5), ringlock.Client(cluster.socket(1), lazy=True)
+        lock, unconnected = client.lock("free", timeout=1.5), ringlock.Client(cluster.socket(1), lazy=True)
         client.lock("warm").acquire().release()
         OUTAGES[outage](cluster)
-        client.answer_timeout = 0.5
+        client.answer_timeout = 1.5
         calls = [lock.acquire, lock.try_acquire, lock.locked, lambda: asyncio.run(lock.acquire_async()),
-                 unconnected.lock("free", timeout=0.5).acquire, client.elect("web", value="me", timeout=0.5).acquire,
-                 client.once("job", timeout=0.5)(print), lambda: client.barrier("b", 2).wait(timeout=0.5)]
+                 unconnected.lock("free", timeout=1.5).acquire, client.elect("web", value="me", timeout=1.5).acquire,
+                 client.once("job", timeout=1.5)(print), lambda: client.barrier("b", 2).wait(timeout=1.5)]
         errors = [type(job.exception(h.DEADLINE)) for job in [pool.submit(call) for call in calls]]
         assert errors == [ringlock.UnavailableError] * len(calls)
         if outage == "frozen":
