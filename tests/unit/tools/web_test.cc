@@ -273,8 +273,9 @@ quorum {
   CHECK(has(said_of(*cluster, "nodelist.node.ring1_addr"),
             "lockctl members set-addresses 20 db2.example:5500 198.51.100.2:5500"));
   CHECK(has(said_of(*cluster, "nodelist.node.ring2_addr"), "two links at most"));
-  CHECK(has(said_of(*cluster, "nodelist"), "of two nodes both are needed"));
-  CHECK(cluster->left_out.size() == 3);
+  CHECK(has(said_of(*cluster, "nodelist"), "both nodes are needed"));
+  CHECK(has(said_of(*cluster, "totem.token"), "3000 ms"));
+  CHECK(cluster->left_out.size() == 4);
 }
 
 TEST_CASE("each setting without a counterpart is named, with what to do instead") {
@@ -288,14 +289,14 @@ TEST_CASE("each setting without a counterpart is named, with what to do instead"
   const std::pair<const char*, const char*> expected[] = {
       {"totem.cluster_name", "called ringlock"},
       {"totem.crypto_cipher", "always encrypted"},
-      {"totem.token", "token_timeout_ms"},
+      {"totem.token", "the token time-out is 10000 ms"},
       {"totem.interface.mcastport", "UDP port 5500"},
       {"totem.interface.ttl", "multicast"},
-      {"quorum.two_node", "both are needed: if one fails, nobody gets a lock. Let arbiter vote"},
-      {"quorum.wait_for_all", "all nodes have to be there once"},
+      {"quorum.two_node", ""},
+      {"quorum.wait_for_all", ""},
       {"quorum.auto_tie_breaker", ""},
       {"quorum.expected_votes", "which are 2"},
-      {"quorum.device", "the witness takes its place"},
+      {"quorum.device", "takes the place of the quorum device. Let arbiter vote"},
       {"logging.debug", ""},
       {"logging.to_syslog", "journalctl"},
       {"nozzle.name", "nothing like it"},
@@ -347,7 +348,7 @@ TEST_CASE("what can not be taken over from corosync is refused, with the line an
       {"totem {\n}\n}\n", "line 3: this } ends no section"},
       {"totem { version: 2 }\n", "line 1: what is behind \"{\""},
       {totem, "no nodelist"},
-      {totem + nodelist({"ring0_addr: 192.0.2.1\n"}), "line 6: this node has no nodeid"},
+      {totem + nodelist({"ring0_addr: 2001:db8::1\n"}), "line 6: this node has no nodeid"},
       {totem + nodelist({"nodeid: 0\n"}), "line 6: nodeid is \"0\""},
       {totem + nodelist({"nodeid: 1 # one\n"}), "a number from 1 to 4294967295"},
       {totem + nodelist({"nodeid: 1\nring0_addr: 192.0.2\n"}), "line 7: ring0_addr is"},
