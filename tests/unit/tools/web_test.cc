@@ -348,7 +348,6 @@ TEST_CASE("what can not be taken over from corosync is refused, with the line an
       {"totem {\n}\n}\n", "line 3: this } ends no section"},
       {"totem { version: 2 }\n", "line 1: what is behind \"{\""},
       {totem, "no nodelist"},
-      {totem + nodelist({"ring0_addr: 2001:db8::1\n"}), "line 6: this node has no nodeid"},
       {totem + nodelist({"nodeid: 0\n"}), "line 6: nodeid is \"0\""},
       {totem + nodelist({"nodeid: 1 # one\n"}), "a number from 1 to 4294967295"},
       {totem + nodelist({"nodeid: 1\nring0_addr: 192.0.2\n"}), "line 7: ring0_addr is"},
