@@ -310,6 +310,12 @@ TEST_CASE("each setting without a counterpart is named, with what to do instead"
   CHECK(cluster->debug);
 }
 
+TEST_CASE("import says that two_node does not apply to Ringlock's own locks") {
+  const auto cluster = imported("totem {\nversion: 2\n}\nquorum {\ntwo_node: 1\n}\n" + kTwoNodes);
+  REQUIRE_MESSAGE(cluster, cluster.error());
+  CHECK(has(said_of(*cluster, "quorum.two_node"), "own locks still need both nodes"));
+}
+
 TEST_CASE("corosync and lockd never want the same port") {
   const auto cluster = imported("totem {\ninterface {\nmcastport: 5501\n}\n}\n" + kTwoNodes);
   REQUIRE_MESSAGE(cluster, cluster.error());
