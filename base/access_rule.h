@@ -8,6 +8,8 @@
 #include <string>
 #include <string_view>
 
+#include "base/callers.h"
+
 namespace base {
 
 // Of a cluster: so many, and so many bytes. They share a record with the members, of which 32 still
@@ -28,7 +30,7 @@ struct AccessRule {
     everyone = 0,
     user = 1,   // With this id, of a program on a node.
     group = 2,  // Likewise.
-    agent = 3,  // Every program behind it.
+    agent = 3,  // Every program behind it, or a caller (base/callers.h).
     user_at_agent = 4,
   };
 
@@ -89,7 +91,7 @@ inline std::string who_of(const AccessRule& rule) {
     case AccessRule::Who::group:
       return "group:" + std::to_string(rule.id);
     case AccessRule::Who::agent:
-      return "agent:" + rule.agent;
+      return rule.agent.starts_with(kCallerPrefix) ? rule.agent : "agent:" + rule.agent;
     case AccessRule::Who::user_at_agent:
       return "user:" + std::to_string(rule.id) + "@" + rule.agent;
   }

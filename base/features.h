@@ -17,7 +17,7 @@ using Format = std::uint16_t;
 using ProtocolVersion = std::uint16_t;
 
 inline constexpr Format kNewestFormat = 10;
-inline constexpr ProtocolVersion kNewestProtocolVersion = 9;
+inline constexpr ProtocolVersion kNewestProtocolVersion = 10;
 
 struct Feature {
   Format format;

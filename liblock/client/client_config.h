@@ -30,6 +30,9 @@ struct ClientConfig {
   // For people; cut to kCommandBytesMax.
   std::string command;
 
+  // A gateway names the caller for whom it acts. Other clients leave this empty.
+  std::string caller;
+
   // No session: only queries are answered.
   bool query_only = false;
 

@@ -251,6 +251,12 @@ class ClientMachine {
   // What was heard last: whether anything can be granted now.
   bool primary() const { return connection_.talking() && connection_.state().primary; }
 
+  // Whether the session has a lease that has not expired.
+  bool has_lease(Instant now) const { return session_.deadline().live(now); }
+
+  // How long a lock must stay blocked after a deadline. It is known before the first grant.
+  Duration margin() const { return session_.margin(); }
+
   // Whether anybody counts on the session: something is held, joined, waited for or on its way.
   bool relied_on() const;
 

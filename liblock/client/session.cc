@@ -15,6 +15,7 @@ constexpr Duration kKeepaliveMin = std::chrono::milliseconds(10);
 
 void Session::greet() {
   const ClientConfig& config = common_.config;
+  if (!config.caller.empty()) connection_.send(protocol::ActFor{config.caller});
   protocol::Hello hello;
   hello.instance = config.instance;
   hello.command = config.command.substr(0, protocol::kCommandBytesMax);

@@ -38,6 +38,7 @@ class Session {
   // A lock was lost at its deadline. Until the margin has passed, the client sends no request and
   // keeps its connection, because either could free the lock [safety rules 11, 13].
   void begin_margin();
+  Duration margin() const { return margin_; }
   bool in_margin() const { return margin_wait_.has_value(); }
   void end_margin_if_over();
   std::optional<Duration> margin_due() const;

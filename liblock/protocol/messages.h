@@ -25,6 +25,7 @@
 #include <string>
 #include <variant>
 
+#include "base/callers.h"
 #include "liblock/protocol/admin_messages.h"
 #include "liblock/protocol/barrier_messages.h"
 #include "liblock/protocol/corosync_messages.h"
@@ -87,6 +88,16 @@ struct Hello {
   }
 
   friend bool operator==(const Hello&, const Hello&) = default;
+};
+
+// A gateway sends this before Hello. The connection then has the rights of the caller, and its end
+// does not end its session [safety rule 74]. A daemon before version 10 refuses it as malformed.
+struct ActFor {
+  std::string caller;
+
+  static void fields(auto& io, auto& v) { io.name("caller", v.caller, base::kCallerNameBytesMax); }
+
+  friend bool operator==(const ActFor&, const ActFor&) = default;
 };
 
 // Answered with State at once. One that acknowledges nothing, and is not the first on its
@@ -152,7 +163,7 @@ using Request =
                  ClusterQuery, ChangeMember, MetersQuery, UnderRights, RulesQuery, EvsEnter,
                  EvsExit, EvsFollow, EvsProcessesQuery, StopNode, ChangeKey, KeysQuery, NamesQuery,
                  NameMember, EvsPosted, Capabilities, ConfirmHold, HealthQuery, ChangeBan,
-                 BansQuery, AdminCall, CorosyncCall, KeepLock>;
+                 BansQuery, AdminCall, CorosyncCall, KeepLock, ActFor>;
 
 // ---- Daemon to client ----
 

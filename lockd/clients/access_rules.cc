@@ -92,9 +92,35 @@ AccessRules::Judgement AccessRules::first_fit(const Peer& peer, base::Access wha
           static_cast<std::size_t>(first - rules_.begin()) + 1};
 }
 
+// A caller behind an agent has only the rights that both of them have.
+template <typename Fits>
+AccessRules::Judgement AccessRules::judge_with(const Peer& peer, base::Access what,
+                                               Fits fits) const {
+  const Judgement of_agent = first_fit(peer, what, fits);
+  if (peer.caller.empty() || of_agent.verdict == Verdict::denied) return of_agent;
+  const Judgement of_caller = first_fit(Peer{.agent = peer.caller}, what, fits);
+  return of_caller.verdict == Verdict::allowed ? of_agent : of_caller;
+}
+
+// A rule for all names is not enough, because its author may not have known about callers.
+std::optional<std::string> AccessRules::gateway_refusal(const Peer& gateway,
+                                                        const std::string& caller) const {
+  const Judgement judgement =
+      first_fit(gateway, base::Access::administer, [&](const AccessRule& rule) {
+        return rule.lockspace.empty() && rule.name.starts_with(base::kCallerPrefix) &&
+               pattern_matches(rule.name, caller);
+      });
+  if (judgement.verdict != Verdict::unsaid) return words(judgement);
+  const std::string user = gateway.is_local()
+                               ? std::to_string(gateway.uid)
+                               : std::to_string(gateway.claimed_uid) + "@" + gateway.agent;
+  return "the user of the gateway may not act for " + caller +
+         "; on a node, run: lockctl rules add allow user:" + user + " administer 'caller:*'";
+}
+
 AccessRules::Judgement AccessRules::judge(const Peer& peer, base::Access what,
                                           std::string_view lockspace, std::string_view name) const {
-  return first_fit(peer, what, [&](const AccessRule& rule) {
+  return judge_with(peer, what, [&](const AccessRule& rule) {
     return (rule.lockspace.empty() || rule.lockspace == lockspace) &&
            pattern_matches(rule.name, name);
   });
@@ -104,7 +130,7 @@ AccessRules::Judgement AccessRules::judge_group(const Peer& peer, base::Access w
                                                 const base::GroupKey& group,
                                                 const std::string& title) const {
   std::optional<GroupNames> names;  // Most messages meet no rule, and need no names.
-  return first_fit(peer, what, [&](const AccessRule& rule) {
+  return judge_with(peer, what, [&](const AccessRule& rule) {
     if (!rule.lockspace.empty()) return false;
     if (!names) names.emplace(group, title);
     return names->match(rule);

@@ -58,7 +58,12 @@ class AccessRules {
     return words(judge_group(peer, base::Access::lock, group, title));
   }
 
+  // Explains why the gateway may not act for the caller (Peer::caller). Returns nothing if it may.
+  std::optional<std::string> gateway_refusal(const Peer& gateway, const std::string& caller) const;
+
  private:
+  template <typename Fits>
+  Judgement judge_with(const Peer& peer, base::Access what, Fits fits) const;
   template <typename Fits>
   Judgement first_fit(const Peer& peer, base::Access what, Fits fits) const;
   std::optional<std::string> words(const Judgement& judgement) const;

@@ -18,7 +18,15 @@ Peer peer_behind(const std::string& agent, std::uint32_t claimed_uid, std::uint3
   return {uid, uid, pid, {}, agent, claimed_uid};
 }
 
+Peer peer_of_caller(const Peer& gateway, const std::string& name) {
+  const std::string caller = std::string(base::kCallerPrefix) + name;
+  Peer peer = gateway.is_local() ? peer_behind(caller, gateway.uid, gateway.pid) : gateway;
+  peer.caller = caller;
+  return peer;
+}
+
 std::string owner_of(const Peer& peer) {
+  if (peer.agent.starts_with(base::kCallerPrefix)) return peer.agent;
   return peer.is_local() ? "user " + std::to_string(peer.uid) : "agent " + peer.agent;
 }
 

@@ -34,10 +34,16 @@ struct Peer {
   std::string agent{};
   std::uint32_t claimed_uid = 0;
 
+  // The caller for whom a gateway acts, with base::kCallerPrefix. It is empty for other clients.
+  std::string caller{};
+
   bool is_local() const { return agent.empty(); }
 };
 
 Peer peer_behind(const std::string& agent, std::uint32_t claimed_uid, std::uint32_t pid);
+
+// On a node a caller counts as an agent of its own. Behind an agent it shares that agent's limits.
+Peer peer_of_caller(const Peer& gateway, const std::string& name);
 
 // "user 1000", or "agent db7": whose limits count.
 std::string owner_of(const Peer& peer);
@@ -51,7 +57,14 @@ class ClientConnection {
   // `unwritten_max`: responses that may wait for a client that does not read.
   ClientConnection(const Peer& peer, std::size_t unwritten_max);
 
-  const Peer& peer() const { return peer_; }
+  // The process that has connected.
+  const Peer& process() const { return peer_; }
+
+  // The client whose rights apply: the process, or the caller for whom it acts.
+  const Peer& peer() const { return caller_ ? *caller_ : peer_; }
+
+  void act_for(const std::string& caller) { caller_ = peer_of_caller(peer_, caller); }
+  bool is_gateway() const { return caller_.has_value(); }
 
   // Cuts the bytes from the client.
   liblock::protocol::FrameCutter& frames() { return cutter_; }
@@ -88,6 +101,7 @@ class ClientConnection {
   bool send_message(const Message& message, std::size_t limit);
 
   Peer peer_;
+  std::optional<Peer> caller_;
   std::size_t unwritten_max_;
   liblock::protocol::FrameCutter cutter_;
   base::Buffer out_;

@@ -82,6 +82,8 @@ void Clients::hang_up(Instant now, ConnectionId id, HangUp how) {
   Connection* connection = connections_.find(id);
   if (connection == nullptr) return connections_.forget(id);
   SessionSlot* slot = connections_.slot_of(*connection);
+  // A gateway's callers outlive it, and still rely on their locks [safety rule 74].
+  if (connection->wire.is_gateway() && !MUTANT("gateway_end_frees_locks")) how = HangUp::broken;
   if (slot != nullptr && how == HangUp::closed_by_client && !slot->may_be_served_elsewhere()) {
     // Every process that had the socket has closed it: the client's own end [safety rule 10].
     slot->connection.reset();
@@ -164,6 +166,23 @@ void Clients::on(Instant now, ConnectionId id, const protocol::Hello& hello) {
   if (hello.kind == protocol::HelloKind::evs)
     return instance_clients_.open(now, id, corosync_clients_.is_privileged(connection.wire.peer()));
   sessions_.on(now, id, hello);
+}
+
+void Clients::on(Instant now, ConnectionId id, const protocol::ActFor& request) {
+  Connection& connection = *connections_.find(id);
+  if (!connection.is<stage::Greeting>() || connection.wire.is_gateway() ||
+      !base::is_caller_name(request.caller)) {
+    return connections_.refuse(now, id, protocol::Refusal::malformed,
+                               "a gateway must name one valid caller, before Hello");
+  }
+  connection.wire.act_for(request.caller);
+  check_gateway(now, id, connection.wire);
+}
+
+void Clients::check_gateway(Instant now, ConnectionId id, const ClientConnection& wire) {
+  if (!wire.is_gateway()) return;
+  if (auto why = access_.gateway_refusal(wire.process(), wire.peer().caller))
+    connections_.refuse(now, id, protocol::Refusal::not_permitted, std::move(*why));
 }
 
 // Nodes take turns to restart by a lock (debian/lockd-restart). A witness needs that lock too.
@@ -346,6 +365,8 @@ void Clients::review(Instant now) {
     const bool known = rules_of_ != nullptr;
     if (access_.use(known ? rules_of_->settings.rules : std::vector<base::AccessRule>())) {
       new_rules_ = true;
+      for (const auto& [id, connection] : connections_.all())
+        check_gateway(now, id, connection.wire);
     }
   }
   if (replica_.table() == nullptr) return;

@@ -106,6 +106,8 @@ class Clients {
   template <typename Request>
   void on(Instant now, ConnectionId id, const Request& request);
   void on(Instant now, ConnectionId id, const liblock::protocol::Hello& hello);
+  void on(Instant now, ConnectionId id, const liblock::protocol::ActFor& request);
+  void check_gateway(Instant now, ConnectionId id, const ClientConnection& wire);
   bool restarts_the_daemon(const Peer& peer, const liblock::protocol::Hello& hello) const;
   void on(Instant now, ConnectionId id, const liblock::protocol::Keepalive& keepalive);
   void on(Instant now, ConnectionId id, const liblock::protocol::Close& close);

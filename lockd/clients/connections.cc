@@ -120,7 +120,7 @@ void Connections::part(Instant now, Connection& connection) {
 void Connections::forget(ConnectionId id) {
   const auto found = connections_.find(id);
   if (found == connections_.end()) return;
-  count_down(found->second.wire.peer());
+  count_down(found->second.wire.process());
   remove(id);
 }
 
@@ -176,7 +176,7 @@ std::optional<ClientOutput> Connections::poll_output() {
     Connection& connection = found->second;
     connection.has_output = false;
     if (!connection.closing) return ClientOutput{id, connection.wire.unwritten(), false};
-    count_down(connection.wire.peer());
+    count_down(connection.wire.process());
     parting_.emplace(std::move(connection.wire));
     remove(id);
     return ClientOutput{id, parting_->unwritten(), true};
@@ -236,7 +236,7 @@ void Connections::check_invariants() const {
     CHECK(open == nullptr || !open->connection || *open->connection == id);
   }
   const auto of_agents = std::ranges::count_if(
-      connections_, [](const auto& one) { return !one.second.wire.peer().is_local(); });
+      connections_, [](const auto& one) { return !one.second.wire.process().is_local(); });
   CHECK(static_cast<std::size_t>(of_agents) == of_agents_);
 }
 

@@ -293,7 +293,7 @@ def test_the_calls_of_another_thread_do_not_block_an_event_loop(start_cluster):
     with programs(cluster, 1) as (one,):
         one.ask("c, f = Cpg(), Cfg()")
         # An event loop polls before it dispatches. Otherwise the bytes that announce an event can arrive after its callback.
-        one.expect("(c.enter('chat'), is_readable(c, None), c.dispatch(ONE))", [OK, True, OK])
+        one.expect(f"(c.enter('chat'), is_readable(c, {h.DEADLINE}), c.dispatch(ONE))", [OK, True, OK])
         one.expect("times_readable_during(c, c.found)", 0)
         # The answer to this call has to use the polled socket. A loop that has seen it calls dispatch afterwards.
         one.expect("(f.fd() > 0, in_thread(lambda: f.trackstart(0)).result(), is_readable(f, 0), f.dispatch(ONE))",

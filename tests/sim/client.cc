@@ -18,6 +18,10 @@ liblock::ClientConfig client_config(base::Random& random, const Traffic& traffic
   // Some act as the library of version 0.3.0, which knows no margin.
   if (random.chance(traffic.old_libraries ? 4 : 1, 6))
     config.version = base::feature::client_margin.version - 1;
+  if (traffic.gateways && config.version == base::kNewestProtocolVersion && random.chance(1, 2)) {
+    config.caller = "simulated";
+    config.borrows = false;
+  }
   // Some begin where 32 bits would end.
   if (random.chance(1, 4)) {
     config.last_request = base::RequestId{(std::uint64_t{1} << 32) - 1 - random.below(8)};
@@ -264,13 +268,13 @@ void Client::end(base::RequestId id) {
 }
 
 void Client::die(Duration now) {
-  if (session_) checker_.client_closed(now, *session_);
+  if (session_ && !is_gateway()) checker_.client_closed(now, *session_);
   checker_.client_gone(number_);
   if (barriers_) barriers_->die();
 }
 
 void Client::hang_up() {
-  if (session_) checker_.client_hangs_up(*session_);
+  if (session_ && !is_gateway()) checker_.client_hangs_up(*session_);
 }
 
 std::vector<LeftBehind> Client::left_behind() const {

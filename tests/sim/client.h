@@ -70,6 +70,9 @@ class Client {
   // Whose clocks it has.
   std::size_t machine() const { return machine_; }
   liblock::ClientMachine& wire() { return wire_; }
+
+  // The deadlines of a gateway are judged even after it has died [safety rule 74].
+  bool is_gateway() const { return !wire_.config().caller.empty(); }
   bool is_old() const { return wire_.config().version < base::feature::client_margin.version; }
 
   // The script's next step, due at next_act().

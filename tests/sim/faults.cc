@@ -194,7 +194,7 @@ void World::kill_client(std::size_t index) {
   count(client);
   client.die(now_);
   if (client.connection) {
-    wire_tap_.process_ended(now_, *client.connection);
+    if (!client.is_gateway()) wire_tap_.process_ended(now_, *client.connection);
     disconnect(index);
   }
   const std::uint64_t timer_number = client.timer_number;

@@ -78,6 +78,8 @@ constexpr Mutant kMutants[] = {
      "safety rule 10: a daemon that hangs up on a client frees what it holds"},
     {"agent_end_frees_locks",
      "safety rule 71: the end of an agent's link is taken for the end of its clients"},
+    {"gateway_end_frees_locks",
+     "safety rule 74: the end of a gateway frees the locks of its callers"},
     {"wait_two_percent_short", "the inequality: W is two percent short"},
     {"grant_on_agreed", "what replicas order is delivered agreed, not safe"},
     {"attempt_taken_for_active", "safety rule 20: an attempt counts as an active epoch"},

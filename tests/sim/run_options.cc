@@ -104,6 +104,7 @@ std::string text_of(const Traffic& traffic) {
   text += traffic.own ? " own" : "";
   text += traffic.alone ? " alone" : "";
   text += traffic.brief ? " brief" : "";
+  text += traffic.gateways ? " gateways" : "";
   text += traffic.old_libraries ? " old-libraries" : "";
   text += traffic.slots ? " slots" : "";
   return text;

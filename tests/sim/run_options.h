@@ -48,8 +48,9 @@ struct Traffic {
   bool force = false;         // What waits is released by force.
   bool time_outs = false;     // Who has waited too long asks again, at once.
   bool own = false;           // Mostly one that a machine has for itself, and for a moment.
-  bool alone = false;  // With `own`: each client has such a lock, and asks for one at a time.
-  bool brief = false;  // With `own`: such a lock is seldom held for long, so it stays cached.
+  bool alone = false;     // With `own`: each client has such a lock, and asks for one at a time.
+  bool brief = false;     // With `own`: such a lock is seldom held for long, so it stays cached.
+  bool gateways = false;  // Some clients hold their locks for callers that outlive them.
   bool old_libraries = false;   // Most clients, not only a few, act as an older library does.
   bool slots = false;           // Semaphores, also within transactions.
   bool writers = false;         // Clients ask for an exclusive lock on the name that others hoard.

@@ -88,6 +88,11 @@ constexpr Trait kTraits[] = {
     {kFeature, "process_groups", "processes.views",
      [](RunOptions& o, Random&) { o.processes = true; }},
     {kFeature, "agents", "client.behind_agent", with_agents},
+    {kFeature, "gateways", "client.gateway_grants",
+     [](RunOptions& o, Random& random) {
+       o.traffic.gateways = true;
+       with_client_faults(o, random);
+     }},
     {kFeature, "old_libraries", "client.old_library_grants",
      [](RunOptions& o, Random& random) {
        // They differ from today's library when a lock is lost, and the margin counts.

@@ -26,7 +26,7 @@ std::string forbidden_prefix(const RunOptions& options) {
 }  // namespace
 
 void World::choose_user(Client& client) {
-  if (!options_.users) return;
+  if (!options_.users || client.is_gateway()) return;
   client.uid = random_.chance(1, 2) ? kFreeUser : kRestrictedUser;
   if (founded_with_rules_ && client.uid == kRestrictedUser) {
     client.forbidden = forbidden_prefix(options_);
@@ -34,7 +34,7 @@ void World::choose_user(Client& client) {
 }
 
 lockd::Peer World::peer_of(const Client& client) const {
-  if (options_.users && client.agent) {
+  if (options_.users && client.agent && !client.is_gateway()) {
     return lockd::peer_behind(agent_name(*client.agent), client.uid, 1);
   }
   return {client.uid, client.uid, 1};

@@ -270,6 +270,7 @@ void World::count(const Machine& machine) {
 void World::count(const Client& client) {
   coverage_.add(client.counters);
   coverage_.add("client.grants", client.grants);
+  if (client.is_gateway()) coverage_.add("client.gateway_grants", client.grants);
   if (client.is_old()) coverage_.add("client.old_library_grants", client.grants);
   if (client.uid != 0) coverage_.add("client.user_grants", client.grants);
   coverage_.add("client.losses", client.losses);

@@ -22,7 +22,8 @@ Examples:
   lockctl rules remove 2
 
 WHO is everyone, user:NAME, group:NAME, agent:NAME, or user:ID@AGENT for a user of a machine with
-lockd-agent. Users and groups can be numbers.
+lockd-agent. Users and groups can be numbers. caller:NAME is a client of the HTTP lock API. The rule
+"allow user:lockd-web administer 'caller:*'" lets lockd-web act for such clients.
 
 WHAT is lock (locks, barriers and groups), read (what ls, show, why and watch tell of them),
 administer (join and leave lockspaces, take over orphans of others), or everything.
@@ -75,6 +76,11 @@ std::string read_who(const std::string& text, base::AccessRule& rule) {
     rule.agent = name;
     return wrong_agent(name);
   }
+  if (kind == "caller") {
+    rule.who = Who::agent;
+    rule.agent = text;
+    return base::is_caller_name(name) ? "" : base::kCallerNameAdvice;
+  }
   if (kind == "group" && !name.empty()) {
     const auto id = find_group(name);
     rule.who = Who::group;
@@ -82,7 +88,8 @@ std::string read_who(const std::string& text, base::AccessRule& rule) {
     return id ? "" : "this machine knows no group \"" + name + "\"; give its number";
   }
   if (kind != "user" || name.empty()) {
-    return "it is everyone, user:NAME-OR-ID, group:NAME-OR-ID, agent:NAME or user:ID@AGENT";
+    return "it is everyone, user:NAME-OR-ID, group:NAME-OR-ID, caller:NAME, agent:NAME or "
+           "user:ID@AGENT";
   }
   const std::size_t at = name.find('@');
   const auto id = find_user(name);
@@ -128,7 +135,8 @@ void RulesVerb::add_to(CLI::App& app) {
   add_->add_option("EFFECT", effect_, "allow or deny")
       ->required()
       ->check(CLI::IsMember({"allow", "deny"}));
-  add_->add_option("WHO", who_, "everyone, user:NAME, group:NAME, agent:NAME or user:ID@AGENT")
+  add_->add_option("WHO", who_,
+                   "everyone, user:NAME, group:NAME, caller:NAME, agent:NAME or user:ID@AGENT")
       ->required()
       ->check(checked_who);
   add_->add_option("WHAT", what_, "lock, read, administer or everything")

@@ -1,0 +1,34 @@
+// The names and tokens of callers, for whom a gateway such as lockd-web takes locks (docs/http.md).
+#pragma once
+
+#include <algorithm>
+#include <cstddef>
+#include <string_view>
+
+#include "base/agents.h"
+
+namespace base {
+
+constexpr std::size_t kCallerNameBytesMax = 48;
+
+// Rules and sessions store a caller as an agent whose name has this prefix. No real agent has a
+// colon in its name, so older nodes and tools can keep such a rule, and apply it to nobody.
+constexpr std::string_view kCallerPrefix = "caller:";
+static_assert(kCallerPrefix.size() + kCallerNameBytesMax <= kAgentNameBytesMax);
+
+constexpr const char* kCallerNameAdvice =
+    "the name of a caller has 1 to 48 letters, digits, dots, hyphens or underscores";
+
+inline bool is_caller_name(std::string_view name) {
+  return name.size() <= kCallerNameBytesMax && is_agent_name(name);
+}
+
+constexpr const char* kCallerTokenAdvice =
+    "a token has 16 to 256 ASCII characters and no spaces; make one with: openssl rand -hex 16";
+
+inline bool is_caller_token(std::string_view token) {
+  return token.size() >= 16 && token.size() <= 256 &&
+         std::ranges::all_of(token, [](char c) { return c > ' ' && c <= '~'; });
+}
+
+}  // namespace base
