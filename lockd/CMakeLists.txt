@@ -105,6 +105,7 @@ ringlock_library(lockd_shell
     shell/config_overrides.cc
     shell/config_table.cc
     shell/cpu_quota.cc
+    shell/dev_gateway.cc
     shell/dev_node.cc
     shell/disk/disk_probe.cc
     shell/disk/record_file.cc

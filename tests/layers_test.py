@@ -27,6 +27,7 @@ FOLDERS = {
     "liblock/include": ["liblock"],
     "liblock/protocol": ["base"],
     "liblock/client": ["base", "liblock/protocol"],
+    "liblock/gateway": ["base", "liblock/protocol", "liblock/client"],
     "liblock/api": ["base", "base/os", "liblock", "liblock/protocol", "liblock/client"],
     "liblock/evs": ["base", "base/os", "liblock", "liblock/protocol", "liblock/api"],
     "liblock/fence": ["base", "base/os", "liblock", "liblock/protocol", "liblock/api"],
@@ -58,7 +59,8 @@ FOLDERS = {
     "tools/lockctl/run": ["base", "base/os", "liblock", "tools", "tools/lockctl", "tools/lockctl/ask"],
     "tools/lockctl/setup": ["base", "base/os", "liblock/api", "lockd/admin", "lockd/agent", "tools", "tools/lockctl"],
     "tools/lockctl/top": ["base", "liblock/protocol", "tools/lockctl", "tools/lockctl/ask"],
-    "tools/web": ["base", "base/os", "liblock/api", "liblock/protocol", "tools/lockctl", "tools/lockctl/ask"],
+    "tools/web": ["base", "base/os", "liblock/api", "liblock/protocol", "tools/lockctl", "tools/lockctl/ask", "tools/web/locks"],
+    "tools/web/locks": ["base", "base/os", "liblock/api", "liblock/gateway", "tools/lockctl", "tools/web"],
     "tools/relay": ["base", "base/os", "evs/net"],
     "examples": ["liblock"],
 }
@@ -73,6 +75,7 @@ DOORS = {
     "liblock/api": ["ask", "daemon_version", "link", "clocks", "copy_text", "defaults", "descriptor", "error", "guarded", "owner",
                     "polling", "quiet_thread", "arguments", "handle"],
     "liblock/evs": ["evs_machine"],
+    "liblock/gateway": ["gateway", "calls"],
     "liblock/fence": [],
     "liblock/ticket": [],
     "liblock/compat": ["corosync/corotypes"],
@@ -98,6 +101,7 @@ DOORS = {
     "tools/lockctl/admin": ["agents", "cluster_nodes", "invite", "join", "key_rotation", "node_entries", "recover", "report"],
     "tools/lockctl/corosync": ["configure", "reload"],
     "tools/lockctl/top": ["top"],
+    "tools/web/locks": ["lock_service"],
 }
 
 # What an example includes of the ring, as a program outside the tree would: what is installed for that.
@@ -126,7 +130,7 @@ FORBIDDEN_WORDS = {
 
 # What the simulator links is pure: whole folders, and parts of others.
 PURE_FOLDERS = ["base", "evs", "dlm", "barrier", "liblock/protocol", "liblock/client", "lockd/members", "lockd/record",
-                "lockd/state", "lockd/replica", "lockd/paths", "lockd/clients", "lockd"]
+                "lockd/state", "lockd/replica", "lockd/paths", "lockd/clients", "lockd", "liblock/gateway"]
 PURE_NOUNS = ["evs/net/aead", "evs/net/lives", "evs/net/opener", "evs/net/record", "evs/net/repeater",
               "evs/net/replay_window", "evs/net/sealer", "liblock/evs/evs_machine", "lockd/agent/link",
               "lockd/admin/operations", "lockd/admin/tunnels"]

@@ -23,6 +23,7 @@
 #include "lockd/shell/block_cache.h"
 #include "lockd/shell/client_server.h"
 #include "lockd/shell/config.h"
+#include "lockd/shell/dev_gateway.h"
 #include "lockd/shell/dev_node.h"
 #include "lockd/shell/disk/record_store.h"
 #include "lockd/shell/init.h"
@@ -46,6 +47,7 @@ struct Options {
   std::string log_format;
   std::string evs_trace;
   std::string recover;
+  std::string http;
   bool dev = false;
   bool auto_init = false;
   bool join = false;  // Also by its older name, --replace.
@@ -239,7 +241,7 @@ struct Signals {
 };
 
 int serve(const Config& config, const evs::net::Keyring& keys, lockd::RecordStore& record,
-          lockd::Log& log, lockd::EvsTrace* trace) {
+          lockd::Log& log, lockd::EvsTrace* trace, const std::string& dev_variables = {}) {
   uv_loop_t loop;
   if (uv_loop_init(&loop) != 0) return fail(EX_OSERR, "cannot create an event loop");
   int code = EX_OK;
@@ -256,7 +258,9 @@ int serve(const Config& config, const evs::net::Keyring& keys, lockd::RecordStor
                                  {"pid", getpid()}});
       Signals signals(loop, **service, config.is_dev);
       std::optional<lockd::SocketAnnouncement> announcement;
-      if (config.is_dev) announcement.emplace(loop, **service, config.socket);
+      if (config.is_dev)
+        announcement.emplace(loop, **service,
+                             "LOCKD_SOCKET=" + config.socket + "\n" + dev_variables);
       uv_run(&loop, UV_RUN_DEFAULT);
       if (announcement) announcement->close();
       signals.close();
@@ -301,7 +305,12 @@ int run_dev(const Options& options) {
   auto record = lockd::RecordStore::open(config.state_dir, config.cluster, config.self);
   if (!record) return fail(EX_CANTCREAT, record.error().text);
   lockd::Log log(STDERR_FILENO, config.log_level, log_format(options, config));
-  return serve(config, (*node)->keys(), *record, log, nullptr);
+  lockd::DevGateway gateway;
+  if (!options.http.empty()) {
+    const auto started = gateway.start(config, options.http);
+    if (!started) return fail(EX_UNAVAILABLE, started.error());
+  }
+  return serve(config, (*node)->keys(), *record, log, nullptr, gateway.variables());
 }
 
 // Returns false after it has logged why the node cannot start.
@@ -381,6 +390,7 @@ constexpr const char* kFooter = R"(Environment:
   LOCKD_ADVERTISE         Stands for --advertise.
   LOCKD_BIND              Stands for --bind.
   LOCKD_MOUNTED_SECRETS   With 1, lockd accepts secrets that others can read, as containers get them.
+  RINGLOCK_TOKEN          --http accepts this token instead of a random one.
   TMPDIR                  --dev creates its folder here, or else in /tmp or /dev/shm.
 
 Signals:
@@ -449,6 +459,12 @@ int main(int argc, char** argv) {
   auto* dev = app.add_flag("--dev", options.dev,
                            "Run a single throw-away node for development and tests, and print its "
                            "LOCKD_SOCKET. It needs no configuration, and never joins a cluster");
+  auto* http = app.add_option("--http", options.http,
+                              "Also serve the HTTP lock API (127.0.0.1:7081), and print "
+                              "RINGLOCK_URL and RINGLOCK_TOKEN")
+                   ->type_name("[ADDRESS:PORT]")
+                   ->expected(0, 1)
+                   ->needs(dev);
   add_override_flags(app, dev);
   for (auto* other : {config, checked, printed, trace, automatic}) dev->excludes(other);
   checked->excludes(config)->excludes(printed);
@@ -494,6 +510,7 @@ int main(int argc, char** argv) {
   if (options.dev && init->parsed()) {
     return fail(EX_USAGE, "--dev needs no init; run \"lockd --dev\" alone");
   }
+  if (http->count() > 0 && options.http.empty()) options.http = "127.0.0.1:7081";
   if (options.dev) return run_dev(options);
   if (init->parsed()) return initialize(options);
   if (checked->count() > 0) return check(options);

@@ -1,4 +1,4 @@
-// Prints the socket of `lockd --dev` once the node grants locks.
+// Prints the socket and the other variables of `lockd --dev` once the node grants locks.
 #pragma once
 
 #include <unistd.h>
@@ -15,8 +15,8 @@ namespace lockd {
 
 class SocketAnnouncement {
  public:
-  SocketAnnouncement(uv_loop_t& loop, const Service& service, std::string socket)
-      : service_(service), socket_(std::move(socket)) {
+  SocketAnnouncement(uv_loop_t& loop, const Service& service, std::string variables)
+      : service_(service), variables_(std::move(variables)) {
     uv_timer_init(&loop, &timer_);
     timer_.data = this;
     uv_timer_start(
@@ -32,16 +32,16 @@ class SocketAnnouncement {
   void poll() {
     if (!service_.grants_locks()) return;
     uv_timer_stop(&timer_);
-    std::printf("LOCKD_SOCKET=%s\n", socket_.c_str());
+    std::fputs(variables_.c_str(), stdout);
     std::fflush(stdout);
     if (isatty(STDOUT_FILENO) == 1) {
-      std::fputs("Export this variable for your programs. Ctrl-C ends the node and its locks.\n",
+      std::fputs("Export the above for your programs. Ctrl-C ends the node and its locks.\n",
                  stderr);
     }
   }
 
   const Service& service_;
-  std::string socket_;
+  std::string variables_;
   uv_timer_t timer_{};
 };
 

@@ -18,6 +18,14 @@ def on(nodes, command):
     return lambda lab: [lab[node].do(command.format(node=node)) for node in nodes]
 
 
+def take_lock_over_http(machine):
+    machine.do(pages.first_block(pages.section("docs/http.md", "## Set up a server"), "sh"))
+    machine.await_success("""python3 -c 'import json, urllib.request as r
+headers = {"Authorization": "Bearer " + open("/etc/lockd/callers").read().split()[1]}
+request = r.Request("http://127.0.0.1:7081/v1/locks", json.dumps({"name": "a"}).encode(), headers)
+assert b"granted" in r.urlopen(request).readline()'""")
+
+
 def test_the_readme_installs_a_node_that_survives_a_reboot_and_can_be_removed(lab):
     machine, = lab.boot(1, installed=False)
     build, rest = pages.first_block(pages.section("README.md", "## Install"), "sh").split("\n", 1)
@@ -33,6 +41,7 @@ def test_the_readme_installs_a_node_that_survives_a_reboot_and_can_be_removed(la
     machine.do("echo secret >ringlock-token\n" + pages.first_block(pages.section(OPERATING, "### Prometheus"), "sh"))
     machine.await_success("""python3 -c 'import urllib.request as r
 r.urlopen(r.Request("http://127.0.0.2:7080/metrics", headers={"Authorization": "Bearer secret"}))'""")
+    take_lock_over_http(machine)
     assert not machine.do("systemctl --failed --no-legend; find /dev -name 'watchdog*'")
 
     remove, purge = pages.first_block(pages.section(OPERATING, "## Remove the packages"), "sh").splitlines()

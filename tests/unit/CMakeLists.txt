@@ -62,6 +62,7 @@ ringlock_test(lockd_test MUTABLE
     lockd/daemon_test.cc
     lockd/test_cluster.cc
   LINKS lockd_core)
+ringlock_test(gateway_test SOURCES lockd/clients/gateway_test.cc lockd/test_cluster.cc LINKS lockd_core liblock_gateway)
 ringlock_test(lockd_steps_test MUTABLE
   SOURCES
     lockd/state/bounded_steps_test.cc

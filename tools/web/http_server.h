@@ -12,9 +12,8 @@
 #include <string_view>
 
 #include "base/result.h"
+#include "tools/web/http_daemon.h"
 #include "tools/web/open_connections.h"
-
-struct MHD_Daemon;
 
 namespace tools::web {
 
@@ -37,16 +36,6 @@ struct HttpResponse {
   std::string body;
 };
 
-struct HttpOptions {
-  std::string host = "127.0.0.1";  // A number, without brackets.
-  std::uint16_t port = 0;          // 0: any that is free.
-
-  // In PEM; the first two for TLS, the third one if clients are to have certificates too.
-  std::string certificate;
-  std::string key;
-  std::string client_authority;
-};
-
 // Whether the text has a certificate in PEM.
 bool has_certificate(const std::string& pem);
 
@@ -57,7 +46,7 @@ class HttpServer {
   // Serves at once. `handler` is called by several threads.
   static base::Result<HttpServer, std::string> start(const HttpOptions& options, Handler handler);
 
-  std::uint16_t port() const;
+  std::uint16_t port() const { return port_of(daemon_); }
 
   // What the threads of libmicrohttpd use.
   struct Shared {
@@ -66,12 +55,8 @@ class HttpServer {
   };
 
  private:
-  struct Stop {
-    void operator()(MHD_Daemon* daemon) const;
-  };
-
   std::unique_ptr<Shared> shared_;
-  std::unique_ptr<MHD_Daemon, Stop> daemon_;
+  HttpDaemon daemon_;
 };
 
 }  // namespace tools::web

@@ -1,5 +1,5 @@
-// lockd-web: metrics, health checks, a JSON API and a live page. A process of its own, so that no
-// web request comes near the daemon: it asks the daemon's socket as lockctl does.
+// lockd-web: metrics, health checks, a JSON API, a live page and the lock API. A process of its
+// own, so that no web request comes near the daemon: it asks the daemon's socket as lockctl does.
 #include <signal.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -15,6 +15,7 @@
 
 #include "base/os/secret_file.h"
 #include "tools/lockctl/failure.h"
+#include "tools/web/locks/lock_service.h"
 #include "tools/web/site.h"
 
 namespace {
@@ -29,6 +30,11 @@ struct Options {
   std::string key;
   std::string client_authority;
   std::vector<std::string> names;
+  std::string lock_listen = "127.0.0.1:7081";
+  std::string caller_authority;
+  web::LockOptions locks;
+
+  bool serves_locks() const { return !locks.callers_file.empty() || !caller_authority.empty(); }
 };
 
 int fail(int code, const std::string& text) {
@@ -61,6 +67,7 @@ std::string wrong_with(const Options& options, const web::HttpOptions& http) {
   const bool tls = !options.certificate.empty();
   if (tls != !options.key.empty()) return "--certificate and --key belong together";
   if (!options.client_authority.empty() && !tls) return "--client-ca needs --certificate and --key";
+  if (!options.caller_authority.empty() && !tls) return "--caller-ca needs --certificate and --key";
   const bool guarded = !options.token_file.empty() || !options.client_authority.empty();
   if (!web::is_loopback(http.host) && !guarded) {
     return "everybody who reaches " + http.host +
@@ -70,6 +77,44 @@ std::string wrong_with(const Options& options, const web::HttpOptions& http) {
   return "";
 }
 
+bool read_address(const std::string& text, web::HttpOptions& http) {
+  const std::size_t colon = text.rfind(':');
+  http.host = text.substr(0, colon);
+  if (http.host.starts_with('[') && http.host.ends_with(']'))
+    http.host = http.host.substr(1, http.host.size() - 2);
+  const long port = colon == std::string::npos ? -1 : std::atol(text.c_str() + colon + 1);
+  http.port = static_cast<std::uint16_t>(port);
+  return port >= 0 && port <= 65535;
+}
+
+std::string url_of(const web::HttpOptions& http, std::uint16_t port) {
+  const bool ipv6 = http.host.find(':') != std::string::npos;
+  return (http.certificate.empty() ? "http://" : "https://") +
+         (ipv6 ? "[" + http.host + "]" : http.host) + ":" + std::to_string(port);
+}
+
+void add_lock_options(CLI::App& app, Options& options) {
+  app.add_option("--callers", options.locks.callers_file,
+                 "Serve the lock API to the callers in this file, which has a name and a token on "
+                 "each line. SIGHUP reads it again")
+      ->type_name("FILE");
+  app.add_option("--caller-ca", options.caller_authority,
+                 "Serve the lock API to clients with a certificate of this authority (PEM). The "
+                 "common name is the caller's name")
+      ->type_name("FILE");
+  app.add_option("--lock-listen", options.lock_listen,
+                 "Where the lock API listens (127.0.0.1:7081)")
+      ->type_name("ADDRESS:PORT");
+  app.add_option("--max-holders", options.locks.holders_max,
+                 "How many requests may hold, wait or watch at once (50000)")
+      ->type_name("N")
+      ->check(CLI::Range(1, 1'000'000));
+  app.add_option("--caller-timeout", options.locks.caller_timeout_seconds,
+                 "How long a caller's machine may leave TCP packets unanswered (10)")
+      ->type_name("SECONDS")
+      ->check(CLI::Range(2, 3600));
+}
+
 int serve(const Options& options, const web::HttpOptions& http, const web::Access& access) {
   web::DaemonView view(lockctl::socket_in_use(options.socket));
   const web::Site site(view, access);
@@ -77,18 +122,31 @@ int serve(const Options& options, const web::HttpOptions& http, const web::Acces
   sigemptyset(&end);
   sigaddset(&end, SIGTERM);
   sigaddset(&end, SIGINT);
+  if (options.serves_locks()) sigaddset(&end, SIGHUP);
   pthread_sigmask(SIG_BLOCK, &end, nullptr);  // For all threads to come.
   signal(SIGPIPE, SIG_IGN);
   auto server = web::HttpServer::start(
       http, [&site](const web::HttpRequest& request) { return site.answer(request); });
   if (!server) return fail(lockctl::kUnavailable, server.error());
-  const bool ipv6 = http.host.find(':') != std::string::npos;
-  std::printf("%s://%s:%u/\n", http.certificate.empty() ? "http" : "https",
-              (ipv6 ? "[" + http.host + "]" : http.host).c_str(), unsigned{server->port()});
+  std::unique_ptr<web::LockService> locks;
+  if (options.serves_locks()) {
+    auto started = web::LockService::start(options.locks);
+    if (!started) return fail(started.error().exit_code, started.error().message);
+    locks = std::move(*started);
+  }
+  std::printf("%s/\n", url_of(http, server->port()).c_str());
+  if (locks) std::printf("RINGLOCK_URL=%s\n", url_of(options.locks.http, locks->port()).c_str());
   std::fflush(stdout);
   std::thread([&view] { view.listen(); }).detach();
+  if (locks) std::thread([&locks] { locks->run(); }).detach();
   int signal_number = 0;
-  sigwait(&end, &signal_number);
+  while (sigwait(&end, &signal_number) == 0 && signal_number == SIGHUP) {
+    const auto loaded = locks->load_callers();
+    std::fprintf(stderr, "lockd-web: %s\n",
+                 loaded ? "the callers were read again"
+                        : ("the old callers stay: " + loaded.error()).c_str());
+  }
+  // No lock is released here, because its caller may still rely on it [safety rule 76].
   std::quick_exit(0);  // The listener waits for the daemon, and has nothing to finish.
 }
 
@@ -105,7 +163,8 @@ int main(int argc, char** argv) {
       "  /api/v1/...       status, members, locks, lock, barriers, deadlocks, changes, events\n"
       "\n"
       "Without a token or client certificates, /api/ answers only users who may use lockd's "
-      "socket.");
+      "socket.\n\nThe lock API has a port of its own, and is off without --callers or "
+      "--caller-ca.\nIt describes itself at /v1/openapi.json.");
   Options options;
   app.set_version_flag("--version", std::string("lockd-web ") + RINGLOCK_VERSION);
   app.add_option("--listen", options.listen, "Where to listen (127.0.0.1:7080)")
@@ -125,6 +184,7 @@ int main(int argc, char** argv) {
       ->type_name("FILE");
   app.add_option("--name", options.names, "A name by which browsers may call this machine")
       ->type_name("NAME");
+  add_lock_options(app, options);
   try {
     app.parse(argc, argv);
   } catch (const CLI::ParseError& error) {
@@ -132,14 +192,12 @@ int main(int argc, char** argv) {
   }
 
   web::HttpOptions http;
-  const std::size_t colon = options.listen.rfind(':');
-  http.host = options.listen.substr(0, colon);
-  if (http.host.starts_with('[') && http.host.ends_with(']'))
-    http.host = http.host.substr(1, http.host.size() - 2);
-  const long port = colon == std::string::npos ? -1 : std::atol(options.listen.c_str() + colon + 1);
-  if (port < 0 || port > 65535)
+  if (!read_address(options.listen, http))
     return fail(lockctl::kUsage, "--listen is an address and a port, like 127.0.0.1:7080");
-  http.port = static_cast<std::uint16_t>(port);
+  if (!read_address(options.lock_listen, options.locks.http))
+    return fail(lockctl::kUsage, "--lock-listen is an address and a port, like 127.0.0.1:7081");
+  if (app.count("--lock-listen") > 0 && !options.serves_locks())
+    return fail(lockctl::kUsage, "the lock API has no callers; give --callers or --caller-ca");
   if (const std::string wrong = wrong_with(options, http); !wrong.empty())
     return fail(lockctl::kUsage, wrong);
 
@@ -148,7 +206,8 @@ int main(int argc, char** argv) {
   const auto certificate = text_in(options.certificate);
   const auto key = text_in(options.key);
   const auto authority = text_in(options.client_authority);
-  if (!token || !certificate || !key || !authority) return lockctl::kConfig;
+  const auto caller_authority = text_in(options.caller_authority);
+  if (!token || !certificate || !key || !authority || !caller_authority) return lockctl::kConfig;
   for (const std::string& path : {options.token_file, options.key}) warn_if_others_can_write(path);
   access.token = token->substr(0, token->find_first_of("\r\n"));
   if (!options.token_file.empty() && access.token.empty())
@@ -161,5 +220,11 @@ int main(int argc, char** argv) {
   http.certificate = *certificate;
   http.key = *key;
   http.client_authority = *authority;
+  options.locks.http.certificate = *certificate;
+  options.locks.http.key = *key;
+  options.locks.http.client_authority = *caller_authority;
+  options.locks.socket = lockctl::socket_in_use(options.socket);
+  options.locks.read_token = access.token;
+  options.locks.read_authority = *authority;
   return serve(options, http, access);
 }

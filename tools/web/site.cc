@@ -36,6 +36,7 @@ std::uint64_t number_in(const std::string& text, std::uint64_t otherwise) {
 
 std::string_view type_of(std::string_view name) {
   if (name.ends_with(".js")) return "text/javascript; charset=utf-8";
+  if (name.ends_with(".json")) return "application/json";
   if (name.ends_with(".css")) return "text/css; charset=utf-8";
   return "text/html; charset=utf-8";
 }

@@ -1,0 +1,37 @@
+#include "liblock/gateway/calls.h"
+
+namespace liblock::gateway {
+
+Refusal refusal_of(Failure failure, const std::string& advice) {
+  const auto refusal = [&](Error error, const char* otherwise) {
+    return Refusal{error, advice.empty() ? otherwise : advice};
+  };
+  switch (failure) {
+    case Failure::busy:
+      return refusal(Error::busy, "the lock is in use; wait for it, or try again later");
+    case Failure::timed_out:
+    case Failure::cancelled:
+      return refusal(Error::timeout, "the wait has timed out; wait longer, or try again later");
+    case Failure::not_quorate:
+      return refusal(Error::unavailable, "this node is not in a majority; try another server");
+    case Failure::lost:
+      return refusal(Error::unavailable, "this server has lost its lease; try again");
+    case Failure::limit:
+      return refusal(Error::limit, "this caller has too many locks; release some");
+    case Failure::not_permitted:
+    case Failure::disabled:
+      return refusal(Error::denied, "the daemon denies this request; see \"lockctl rules\"");
+    case Failure::different:
+      return refusal(Error::conflict,
+                     "the barrier exists with other settings; give all participants the same ones");
+    default:
+      return refusal(Error::invalid, "the daemon does not accept this request; check its fields");
+  }
+}
+
+Refusal refusal_of(CallError error) {
+  if (error == CallError::limit) return refusal_of(Failure::limit);
+  return refusal_of(error == CallError::disabled ? Failure::disabled : Failure::invalid);
+}
+
+}  // namespace liblock::gateway
