@@ -1,0 +1,34 @@
+package ringlock
+
+import "fmt"
+
+// An Error is a refusal or a failure. errors.Is compares the codes.
+type Error struct {
+	// Code is "lost", or an error code of the HTTP API such as "denied".
+	Code    string
+	Message string
+}
+
+// These are the errors that most programs handle.
+var (
+	ErrBusy        = &Error{"busy", "the lock is in use"}
+	ErrTimeout     = &Error{"timeout", "the wait has timed out"}
+	ErrUnavailable = &Error{"unavailable", "no server works"}
+	ErrLost        = &Error{"lost", "the lock was lost; another holder may have run at the same time"}
+)
+
+var errGone = &Error{Code: "gone"}
+
+func (e *Error) Error() string {
+	return "ringlock: " + e.Message
+}
+
+// Is reports whether the target is an *Error with the same code.
+func (e *Error) Is(target error) bool {
+	other, ok := target.(*Error)
+	return ok && other.Code == e.Code
+}
+
+func invalid(format string, values ...any) error {
+	return &Error{"invalid", fmt.Sprintf(format, values...)}
+}

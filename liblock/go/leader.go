@@ -1,0 +1,88 @@
+package ringlock
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"net/url"
+	"sync/atomic"
+	"time"
+)
+
+// A watch is opened again after this time, so that a frozen server is noticed.
+const watchPeriod = 5 * time.Second
+
+// A Leader is the winner of an election.
+type Leader struct {
+	Value string
+	Token uint64
+}
+
+// Campaign waits until this caller leads. Others can read the value, which has up to 64 bytes.
+// Unlock resigns.
+func (c *Client) Campaign(ctx context.Context, name, value string, options ...Option) (*Lock, error) {
+	return c.acquire(ctx, request{path: "/v1/leader/campaign", Name: name, Value: value}, options)
+}
+
+// Leader returns the leader, or nil if there is none.
+func (c *Client) Leader(ctx context.Context, name string) (*Leader, error) {
+	var r reply
+	err := c.withFailover(ctx, time.Time{}, func(server string, _ *atomic.Bool) (err error) {
+		r, err = c.call(ctx, requestTimeout, http.MethodGet, server+"/v1/leader"+c.query(name), nil)
+		return err
+	})
+	return r.leader(), err
+}
+
+// WatchLeader calls changed with the present leader and after each change, or with nil while there
+// is no leader. It returns when the context ends or no server works.
+func (c *Client) WatchLeader(ctx context.Context, name string, changed func(*Leader)) error {
+	var last reply
+	report := func(r reply) {
+		if r != last {
+			last = r
+			changed(r.leader())
+		}
+	}
+	for {
+		err := c.withFailover(ctx, time.Time{}, func(server string, _ *atomic.Bool) error {
+			return c.watch(ctx, server+"/v1/leader/watch"+c.query(name), report)
+		})
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// watch reads one stream. It succeeds if the server has reported anything.
+func (c *Client) watch(ctx context.Context, url string, report func(reply)) error {
+	ctx, cancel := context.WithTimeout(ctx, watchPeriod)
+	defer cancel()
+	body, err := c.open(ctx, http.MethodGet, url, nil)
+	if err != nil {
+		return err
+	}
+	defer body.Close()
+	err = errors.New("the response has no event")
+	for lines := bufio.NewScanner(body); lines.Scan(); {
+		var r reply
+		if json.Unmarshal(lines.Bytes(), &r) == nil && (r.Event == "leader" || r.Event == "no_leader") {
+			err = nil
+			report(r)
+		}
+	}
+	return err
+}
+
+func (c *Client) query(name string) string {
+	return "?" + url.Values{"name": {name}, "lockspace": {c.config.Lockspace}}.Encode()
+}
+
+func (r reply) leader() *Leader {
+	if r.Event != "leader" {
+		return nil
+	}
+	return &Leader{r.Value, r.Token}
+}

@@ -1,0 +1,12 @@
+import js from "@eslint/js";
+import typescript from "typescript-eslint";
+
+export default [
+  js.configs.recommended,
+  ...typescript.configs.strict,
+  {
+    languageOptions: {
+      globals: { AbortSignal: "readonly", console: "readonly", process: "readonly" },
+    },
+  },
+];
