@@ -1,0 +1,272 @@
+"""One suite for the Go, Java and Node.js clients and for curl."""
+
+import concurrent.futures
+import contextlib
+import signal
+import socket
+
+import pytest
+
+import harness as h
+from client_drivers import now_ns
+from http_faults import FAULTS, LEASE_MS, MARGIN_MS, TIMING, WebSite
+from lock_api import BOB, await_queue, tls_options
+
+pytestmark = pytest.mark.required_in_ci
+LIBRARIES = ("go", "java", "node")
+CLIENTS = (*LIBRARIES, "curl")
+
+
+@pytest.fixture(params=CLIENTS)
+def client(request, start_driver, web):
+    driver = start_driver(request.param)
+    driver.connect(web.url)
+    return driver
+
+
+@pytest.fixture
+def clients(start_driver):
+    """Tests that wait for leases run all clients at once. Each uses the lock with its own name."""
+    return [start_driver(language) for language in CLIENTS]
+
+
+def in_parallel(function, items):
+    with concurrent.futures.ThreadPoolExecutor(len(items)) as pool:
+        return list(pool.map(function, items))
+
+
+def test_locks_and_waits(client, web, node):
+    other = web.hold("a")
+    assert client.take("a", wait=0) == "error busy"
+    assert client.take("a", wait=50) == "error timeout"
+    assert client.ask("cancel", "a") == "true"
+    await_queue(node, "a", 0)
+    client.send("take", "exclusive", "a", "forever", "-")
+    await_queue(node, "a", 1)
+    web.release(other)
+    assert int(client.read()) > int(other.first["token"])
+    assert client.deadline() > now_ns()
+    assert web.take("a", mode="shared", wait_ms=0).refusal == (409, "busy")
+    assert client.ask("release") == "ok"
+    assert client.deadline() == 0
+
+    other = web.hold("a", mode="shared", wait_ms=0)
+    assert client.take("a", "shared", 0).isdigit()
+    slots = [web.hold("s", path="semaphores", slots=2) for _ in range(2)]
+    assert client.take("s", "semaphore", 0, 2) == "error busy"
+    web.release(slots[0])
+    assert client.take("s", "semaphore", 0, 2).isdigit()
+
+    assert [client.ask("once", "job", 600_000) for _ in range(2)] == ["true", "false"]
+    client.connect(web.url, lockspace="other")
+    assert client.take("job", wait=0).isdigit()
+
+
+def test_names_arrive_unchanged_or_are_refused(client, node):
+    for name in ("a/../b//", "100% %2F+&name=x?#", 'say "\\n" $(x)', "Zürich 東京 مرحبا 🔒", "x" * 255):
+        token = client.take(name, "leader", argument="wert ü")
+        assert [str(holder["token"]) for holder in node.answer(1, "show", name)["holders"]] == [token]
+        assert client.ask("leader", name) == f"{token} wert ü"
+        assert client.ask("release") == "ok"
+    for name in ("a\nb", "a\r\nOrigin: x", "x" * 256):
+        assert client.take(name) == "error invalid"
+
+
+def test_a_watch_reports_each_leader(client, web):
+    assert client.ask("leader", "e") == "none"
+    assert client.ask("watch", "e") == "none"
+    first = web.hold("e", path="leader/campaign", value="first")
+    assert client.read() == f"{first.first['token']} first"
+    web.release(first)
+    assert client.read() == "none"
+    last = web.hold("e", path="leader/campaign", value="last")
+    assert [client.read(), client.read()] == [f"{last.first['token']} last", "ok"]
+
+
+def test_credentials_and_lists_of_servers(client, node, web, start_web, tmp_path):
+    client.connect(web.url, token="wrong")
+    assert client.take("a") == "error unauthorized"
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        useless = f"http://127.0.0.1:{closed.getsockname()[1]}", start_web(node, socket=node.path("none")).url
+        client.connect(*useless)
+        assert client.take("a", wait=0) == "error unavailable"
+        client.connect(*useless, web.url)
+        assert client.take("a", wait=0).isdigit()
+    client.connect(start_web(node, *tls_options(tmp_path)).url, token="certificate", folder=tmp_path)
+    assert client.take("b").isdigit()
+    assert node.answer(1, "show", "b")["holders"][0]["command"].startswith("caller:carol")
+    assert client.ask("release") == "ok"
+
+
+@pytest.mark.parametrize("client", LIBRARIES, indirect=True)
+def test_a_lost_response_leaves_no_lock_and_skips_no_job(client, web, start_proxy):
+    proxy = start_proxy(web)
+    client.connect(proxy.url)
+    proxy.lose_next = b"granted"
+    assert client.take("a").isdigit() and proxy.lose_next is None
+    proxy.lose_next = b"was_held"
+    assert client.ask("release") == "ok" and proxy.lose_next is None
+    web.hold("a", wait_ms=0)
+    for lost in ("granted", "{}"):
+        proxy.lose_next = lost.encode()
+        assert client.ask("once", f"job {lost}", 600_000) == "true" and proxy.lose_next is None
+
+
+def test_waiters_and_watchers_leave_a_frozen_server(start_driver, node, web, start_web):
+    second = start_web(node)
+    held = second.hold("a")
+    waiters, watchers = ([start_driver(language) for language in LIBRARIES] for _ in range(2))
+    for waiter, watcher in zip(waiters, watchers):
+        waiter.connect(web.url, second.url)
+        waiter.send("take", "shared", "a", "forever", "-")
+        watcher.connect(web.url, second.url)
+        assert watcher.ask("watch", "e") == "none"
+    await_queue(node, "a", len(waiters))
+    web.process.send_signal(signal.SIGSTOP)
+    second.release(held)
+    held = second.hold("e", path="leader/campaign", value="last")
+    assert all(waiter.read().isdigit() for waiter in waiters)
+    assert all(watcher.read().endswith(" last") for watcher in watchers)
+
+
+def hold_all(clients, url):
+    """Returns the tokens, once each client has moved its first deadline."""
+    def hold(client):
+        client.connect(url)
+        token = int(client.take(client.name))
+        first = client.deadline()
+        h.wait_until(lambda: client.deadline() > first + 300_000_000, f"{client.name} renews")
+        return token
+    return in_parallel(hold, clients)
+
+
+def take_over(web, name):
+    """Waits for the lock, and returns the time of the grant and its token."""
+    while (response := web.take(name, headers=BOB)).raw.status == 503:
+        pass
+    grant = now_ns(), int(response.first["token"])
+    web.release(response, headers=BOB)
+    return grant
+
+
+def last_deadline(client):
+    deadlines = [0]
+    h.wait_until(lambda: deadlines.append(client.deadline()) or deadlines[-1] == 0, f"{client.name} loses its lock")
+    return max(deadlines)
+
+
+@pytest.mark.parametrize("fault", [*FAULTS, "stop web", "break connection", "break silently", "kill client"])
+def test_no_grant_comes_before_a_deadline_and_the_margin(fault, clients, start_cluster, start_web, start_proxy, stack):
+    site = start_cluster(kind=WebSite).serve(start_web, stack)
+    proxy = start_proxy(site.web)
+    tokens = hold_all(clients, proxy.url if fault.startswith("break") else site.web_hit_by(fault).url)
+    with concurrent.futures.ThreadPoolExecutor(len(clients)) as pool, contextlib.ExitStack() as lasting:
+        takeovers = [pool.submit(take_over, site.safe_web, client.name) for client in clients]
+        deadlines = [client.deadline() for client in clients]
+        if fault == "kill client":
+            while clients:
+                clients.pop().signal(signal.SIGKILL)
+        elif fault.startswith("break"):
+            proxy.break_connections(silently=fault == "break silently")
+        else:
+            lasting.enter_context(site.fault(fault))
+        if clients:
+            deadlines = map(max, deadlines, in_parallel(last_deadline, clients))
+        for token, deadline, takeover in zip(tokens, deadlines, takeovers):
+            granted, next_token = takeover.result()
+            assert granted >= deadline + MARGIN_MS * 1_000_000 and next_token > token
+    proxy.delivers.set()
+    for client in clients:
+        assert [client.ask("loss"), client.deadline(), client.ask("release")] == ["ok", 0, "error lost"], client.name
+        h.wait_until(lambda: client.take(client.name).isdigit(), f"{client.name} works again")
+
+
+def test_a_loss_is_signalled_without_any_message(clients, start_cluster, start_web):
+    web = start_web(start_cluster(1, TIMING))
+    hold_all(clients, web.url)
+    for client in clients:
+        client.send("loss")
+    web.process.send_signal(signal.SIGSTOP)
+    assert [client.read() for client in clients] == ["ok"] * len(clients)
+
+
+def test_a_pause_frees_no_lock(clients, start_cluster, start_web):
+    web = start_web(start_cluster(1, TIMING), "--caller-timeout", "2")
+    hold_all(clients, web.url)
+    for client in clients:
+        client.signal(signal.SIGSTOP)
+    for wait in [web.take(client.name, wait_ms=2 * LEASE_MS) for client in clients]:
+        assert wait.refusal == (409, "timeout")
+    for client in clients:
+        client.signal(signal.SIGCONT)
+        assert client.name == "curl" or client.deadline() == 0
+        assert web.take(client.name, wait_ms=100).refusal == (409, "timeout")
+        assert client.ask("release") == "ok", "the server confirms that there was no gap"
+
+
+def test_a_grant_after_a_long_wait_is_valid_and_stays_so(clients, start_cluster, start_web):
+    cluster = start_cluster(1, TIMING)
+    web = start_web(cluster)
+    held = web.hold("a")
+    for client in clients:
+        client.connect(web.url)
+        client.send("take", "shared", "a", "forever", "-")
+    await_queue(cluster, "a", len(clients))
+    assert web.take("a", wait_ms=LEASE_MS).refusal == (409, "timeout")
+    last = web.take("a")  # A client that asked again would now be behind this request.
+    web.release(held)
+    assert all(client.read().isdigit() for client in clients)
+    last.close()
+    assert web.take("a", wait_ms=LEASE_MS).refusal == (409, "timeout")
+    assert all(client.deadline() for client in clients)
+
+
+@pytest.mark.parametrize("client", LIBRARIES, indirect=True)
+def test_a_deadline_counts_from_before_the_request(client, node, web, start_proxy):
+    proxy = start_proxy(web)
+    client.connect(proxy.url)
+    proxy.delivers.clear()
+    client.send("take", "exclusive", "a", "forever", "-")
+    h.wait_until(lambda: node.answer(1, "show", "a")["holders"], "the grant is on its way")
+    held = web.hold("b")
+    promised = web.renew(held).first["valid_ms"] * 1_000_000 + now_ns()
+    node.pause(1)  # The server's own deadline now stands still.
+    paused = now_ns()
+    h.wait_until(lambda: now_ns() > paused + 400_000_000, "the grant has aged")
+    proxy.delivers.set()
+    assert client.read().isdigit()
+    assert client.deadline() <= promised + 1_000_000
+
+
+@pytest.fixture
+def all_installed(installed):
+    """npm needs the machine's own network, so this comes before a namespace."""
+    return [installed(language) for language in CLIENTS]
+
+
+def test_a_vanished_machine_loses_its_locks(all_installed, networks, start_cluster, start_web, start_driver):
+    h.call("ip", "address", "add", f"{networks.address(100)}/24", "dev", "net1")
+    networks.add_host(1)
+    web = start_web(start_cluster(1, TIMING), "--caller-timeout", "2", host=networks.address(100))
+    remote = [start_driver(language, networks.on_host(1)) for language in CLIENTS]
+    hold_all(remote, web.url)
+    networks.part(1, [1])
+    deadlines = in_parallel(last_deadline, remote)
+    for client, deadline in zip(remote, deadlines):
+        assert take_over(web, client.name)[0] >= deadline + MARGIN_MS * 1_000_000
+
+
+@pytest.mark.parametrize("language", ["java", "node"])
+def test_time_in_suspend_counts(language, start_driver, web, tmp_path):
+    """These clients read /proc/uptime, which jumps after a suspend. installed_test.py covers Go."""
+    h.require_root("to mount a file over /proc/uptime")
+    uptime = tmp_path / "uptime"
+    uptime.write_text("1000.00 0.00\n")
+    client = start_driver(language, ["unshare", "--mount", "sh", "-c", 'mount --bind "$0" /proc/uptime && exec "$@"', uptime])
+    client.connect(web.url)
+    assert client.take("a").isdigit() and client.deadline()
+    client.send("loss")
+    with uptime.open("r+") as file:
+        file.write("9")
+    assert [client.read(), client.deadline()] == ["ok", 0]

@@ -1,0 +1,48 @@
+"""A cluster with an agent and three web servers, and the faults that can hit the holder of a lock there."""
+
+import contextlib
+import signal
+
+import harness as h
+from agent_site import AgentSite
+
+LEASE_MS = 3000
+MARGIN_MS = 800
+TIMING = {"timing": {"lease_ms": LEASE_MS, "lease_margin_ms": MARGIN_MS}}
+FAULTS = [f"{what} {whom}" for whom in ("web", "outside web", "agent", "node") for what in ("kill", "freeze")]
+
+
+class WebSite(AgentSite):
+    def __init__(self):
+        h.Cluster.__init__(self, settings=TIMING)
+
+    def serve(self, start_web, stack):
+        self.answer(1, "rules", "add", "allow", "agent:db7", "administer", "caller:*")
+        self.agent_process = self.start_agent()
+        stack.callback(lambda: self.agent_process.end())
+        h.wait_until(self.where, "the agent is linked")
+        # On the cluster's own address, nobody else takes the port of a server that is down.
+        self.web, self.safe_web, self.outside_web = (start_web(self, socket=socket, host=self.endpoint(1)[0])
+                                                     for socket in (self.socket(1), self.socket(2), self.outside))
+        return self
+
+    def web_hit_by(self, fault):
+        return self.outside_web if "outside" in fault or "agent" in fault else self.web
+
+    @contextlib.contextmanager
+    def fault(self, fault):
+        what, *_, whom = fault.split()
+        process = {"web": self.web_hit_by(fault).process, "agent": self.agent_process, "node": self.daemons[1]}[whom]
+        if what == "freeze":
+            process.send_signal(signal.SIGSTOP)
+        else:
+            process.stop(signal.SIGKILL if what == "kill" else signal.SIGTERM)
+        yield
+        if what == "freeze":
+            process.send_signal(signal.SIGCONT)
+        elif whom == "web":
+            self.web_hit_by(fault).start()
+        elif whom == "agent":
+            self.agent_process = self.start_agent()
+        else:
+            self.start(1)
