@@ -99,7 +99,7 @@ struct Operational {
   AnswerTime answers;  // To this member.
   AnswerTime others;   // To others, as seen here.
 
-  // The floor (evs/floor.cc). `speaking`: it is here, and the token elsewhere; of a token this has
+  // The floor (evs/fast/sequencer.cc). `speaking`: it is here, and the token elsewhere; of a token this has
   // what numbering needs.
   Floor floor;
   std::optional<TokenMessage> speaking;
@@ -111,7 +111,7 @@ struct Operational {
   // How often this member has asked for the floor since its last packet.
   std::uint32_t asks_unanswered = 0;
 
-  // Who sent the last packets, and how many small ones in a row (evs/solo.cc).
+  // Who sent the last packets, and how many small ones in a row (evs/fast/token_retention.cc).
   std::size_t last_sender = 0;
   std::uint32_t in_a_row = 0;
   std::uint32_t in_turns = 0;  // Safe ones of any sender: each came when all before it were stable.
