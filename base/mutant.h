@@ -13,6 +13,12 @@ bool mutant_active(const char* name);
     static const bool active = ::base::mutant_active(name); \
     return active;                                          \
   }())
+#define IF_MUTABLE(...) __VA_ARGS__
 #else
 #define MUTANT(name) false
+#define IF_MUTABLE(...) static_cast<void>(0)
 #endif
+
+// Runs the statement while the mutant is active. Shipped programs do not compile it, so it can call
+// a longer planted bug that stands behind #ifdef RINGLOCK_MUTABLE.
+#define MUTATE(name, ...) IF_MUTABLE(if (MUTANT(name)) { __VA_ARGS__; })

@@ -27,8 +27,8 @@ void Member::enter_commit(Instant now, CommitMessage commit) {
   state.sent = std::move(commit);
   state_ = std::move(state);
   const auto& entered = std::get<Commit>(state_);
-  tell_members(TraceEvent::enter_commit, entered.sent.ring, entered.sent.members);
-  send_to(entered.sent.members[entered.sent.hop % members], entered.passed);
+  reporter_.members(TraceEvent::enter_commit, entered.sent.ring, entered.sent.members);
+  outbox_.send_to(entered.sent.members[entered.sent.hop % members], entered.passed);
 }
 
 // A Join that a future member sent before it entered Commit is of the past; a later one ends the

@@ -67,7 +67,7 @@ bool Config::is_majority(NodeMask among) const {
   }
   std::int64_t lead = 0;
   for (const auto& [node, count] : votes) {
-    lead += (among & mask_of(nodes, node)) != 0 ? count : -std::int64_t{count};
+    lead += (among & mask_of(node)) != 0 ? count : -std::int64_t{count};
   }
   return lead > 0;
 }

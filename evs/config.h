@@ -121,6 +121,14 @@ struct Config {
   bool uses_heartbeats() const { return heartbeats && !expects_heavy_loss; }
   Duration heartbeat_interval() const { return token_timeout / 6; }
 
+  // A node that is not configured has no bit.
+  NodeMask mask_of(base::NodeId node) const { return evs::mask_of(nodes, node); }
+  NodeMask mask_of(const std::vector<base::Processor>& processors) const {
+    NodeMask mask = 0;
+    for (const base::Processor& processor : processors) mask |= mask_of(processor.node);
+    return mask;
+  }
+
   // Whether these configured nodes have more than half of the votes.
   bool is_majority(NodeMask among) const;
 

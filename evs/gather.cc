@@ -17,13 +17,11 @@ void Member::enter_gather(Instant now, Reason reason, const Processor& by,
   TraceRecord record{TraceEvent::enter_gather, ring_->id};
   record.reason = reason;
   record.processor = by;
-  trace(record);
+  reporter_.trace(record);
   // Leaving is final: whatever the old ring's token was doing here is forgotten [rule 7].
   Gather state;
   state.consensus_at = now.boot + config_.consensus_timeout;
-  if (auto* failed = std::get_if<Recovery>(&state_); failed && failed->store_before) {
-    ring_->store = std::move(*failed->store_before);
-  }
+  MUTATE("gains_forgotten", bugs_.forget_gains());
   state.previous = std::exchange(agreed_, {});
   state.forwarded = std::exchange(forwarded_, 0);
   state_ = std::move(state);
@@ -34,7 +32,7 @@ void Member::enter_gather(Instant now, Reason reason, const Processor& by,
 }
 
 void Member::send_join(Instant now, Gather& state) {
-  send_to_configured(encode(
+  outbox_.send_to_configured(encode(
       JoinMessage{self_, ring_sequence_, false, state.forwarded, candidates_.sets(), heard(now)}));
   state.join_at = now.boot + config_.join_interval;
 }
@@ -57,27 +55,27 @@ void Member::start_round(const std::vector<Processor>& proposed) {
 
 // True if it changed what I think.
 bool Member::take_join(Instant now, const JoinMessage& join) {
-  if (join.leaving) probation_.excuse(join.sender);
+  if (join.leaving) health_.excuse(join.sender);
   if (candidates_.has_failed(join.sender)) {
     // Another one, whom it reached first, may have told me already that it is gone, but not why.
     TraceRecord record{TraceEvent::candidate_failed, ring_->id};
     record.reason = Reason::said_so;
     record.processor = join.sender;
-    if (join.leaving) trace(record);
+    if (join.leaving) reporter_.trace(record);
     return false;
   }
   const std::vector<Candidate> before = candidates_.sets();
-  if (accuses_healthier_node(now.boot, join)) {
-    fail_for_bad_links({join.sender});
+  if (health_.accuses_healthier_node(now.boot, join)) {
+    health_.fail_for_bad_links({join.sender});
     return true;
   }
-  if (outsider_accuses_member(join)) return false;
+  if (health_.outsider_accuses_member(join)) return false;
   ring_sequence_ = std::max(ring_sequence_, join.ring_sequence);
   const bool changed = join.leaving
                            ? candidates_.fail(join.sender)
                            : candidates_.merge(join.sender, join.candidates, join.forwarded);
   if (changed) screen_newcomers(now, join.sender, before);
-  if (changed) tell_candidates(before, Reason::told, &join);
+  if (changed) reporter_.candidates(ring_->id, before, Reason::told, &join);
   return changed;
 }
 
@@ -88,7 +86,7 @@ void Member::screen_newcomers(Instant now, const Processor& sender,
   if (ring_->contains(sender) || MUTANT("outsider_vouches")) return;
   for (const Processor& candidate : candidates_.alive()) {
     if (std::ranges::binary_search(before, Candidate{candidate, false})) continue;
-    if (on_probation(now.boot, candidate.node)) candidates_.fail(candidate);
+    if (health_.on_probation(now.boot, candidate.node)) candidates_.fail(candidate);
   }
 }
 
@@ -103,11 +101,11 @@ void Member::on_join(Instant now, const JoinMessage& join, Gather& state) {
 }
 
 void Member::on_consensus_timeout(Instant now, Gather& state) {
-  const std::vector<Processor> failed = redirect_blame(now.boot, candidates_.silent());
+  const std::vector<Processor> failed = health_.redirect_blame(now.boot, candidates_.silent());
   const std::vector<Candidate> before = candidates_.sets();
   for (const Processor& processor : failed) candidates_.fail(processor);
   candidates_.forget_consensus();
-  tell_candidates(before, Reason::silent);
+  reporter_.candidates(ring_->id, before, Reason::silent);
   state.consensus_at = now.boot + config_.consensus_timeout;
   send_join(now, state);
   after_join(now, state);
@@ -128,7 +126,7 @@ void Member::after_join(Instant now, Gather& state) {
     force_failure(now, state);
     return;
   }
-  if (agreed_ != alive) tell_members(TraceEvent::consensus, ring_->id, alive);
+  if (agreed_ != alive) reporter_.members(TraceEvent::consensus, ring_->id, alive);
   agreed_ = alive;
   if (alive.front() != self_) {
     state.consensus_at.reset();
@@ -152,7 +150,7 @@ bool Member::deserves_another_try(Duration now, const Gather& state) const {
   constexpr std::uint32_t kRetriesMax = 3;
   if (retries_ == kRetriesMax || MUTANT("lost_attempt_proves_dead_link")) return false;
   if (state.forwarded >= 2 && candidates_.any_forwarded_nothing()) return true;
-  const Core core = find_core(now);
+  const Core core = health_.find_core(now);
   return core.standing(candidates_.hindmost(state.forwarded)) == Core::Standing::trusted &&
          core.suspects(candidates_.alive()).empty();
 }
@@ -163,12 +161,12 @@ bool Member::deserves_another_try(Duration now, const Gather& state) const {
 void Member::force_failure(Instant now, Gather& state) {
   ++statistics_.failures_forced;
   const Processor hindmost = candidates_.hindmost(state.forwarded);
-  const bool blamed = !redirect_blame(now.boot, {hindmost}).empty();
+  const bool blamed = !health_.redirect_blame(now.boot, {hindmost}).empty();
   const std::vector<Candidate> before = candidates_.sets();
   for (const Processor& processor : candidates_.alive()) {
     if (blamed && (hindmost == self_ || processor == hindmost)) candidates_.fail(processor);
   }
-  tell_candidates(before, Reason::token_stops);
+  reporter_.candidates(ring_->id, before, Reason::token_stops);
   state.previous.clear();
   state.consensus_at = now.boot + config_.consensus_timeout;
   state.commit_lost_at.reset();

@@ -1,42 +1,100 @@
-// Decides which candidate fails when the ring is in trouble, and which nodes the ring ignores
-// (docs/protocol.md, "Sick nodes").
+#include "evs/health.h"
+
 #include <algorithm>
+#include <utility>
 
 #include "base/mutant.h"
-#include "evs/member.h"
+#include "evs/codec.h"
 
 namespace evs {
 
-bool Member::has_majority() const {
-  return config_.is_majority(mask_of(ring_->members));
+void Health::start_heartbeats(Instant now) {
+  if (!heartbeat_at_) heartbeat_at_ = now.boot;
+}
+
+void Health::on_heartbeat(Instant now, const HeartbeatMessage& heartbeat) {
+  const LinkMonitor::Arrival arrival = links_.take(now.boot, heartbeat);
+  ++statistics_.heartbeats_received;
+  if (arrival == LinkMonitor::Arrival::late) ++statistics_.heartbeats_late;
+  if (arrival == LinkMonitor::Arrival::other_timeouts) ++statistics_.heartbeats_other_interval;
+}
+
+std::optional<Processor> Health::on_heartbeat_timeout(Instant now,
+                                                      const StallBudget::Sample& sample) {
+  heartbeat_at_ = now.boot + config_.heartbeat_interval();
+  const bool stalled = stall_budget_.is_stalled(now.boot, sample);
+  send_heartbeat(now, stalled);
+  if (!config_.uses_heartbeats()) return std::nullopt;
+  probation_.review(now.boot, links_, ring_->members, members_to_reach(now.boot));
+
+  const NodeMask alive = config_.mask_of(candidates_.alive());
+  if ((std::exchange(alive_at_heartbeat_, alive) & ~alive) != 0) stall_budget_.forgive();
+  std::vector<Processor> suspects;
+  if (stalled || stall_budget_.was_slow())
+    suspects = find_core(now.boot).suspects_of_stall(candidates_.alive());
+  if (!stalled)
+    std::erase_if(suspects,
+                  [&](const Processor& one) { return !links_.is_lossy(now.boot, one.node); });
+  if (suspects.empty()) {
+    stall_budget_.refill();
+    return std::nullopt;
+  }
+  const auto relapsed = [&](const Processor& one) { return probation_.has_relapsed(one.node); };
+  const std::vector<Processor> sick =
+      stall_budget_.charge(suspects, std::ranges::all_of(suspects, relapsed));
+  if (sick.empty()) return std::nullopt;
+  fail_for_bad_links(sick);
+  return sick.front();
+}
+
+// Some links lose only large datagrams. While the ring stalls, or another node could join it,
+// heartbeats have the full size, so that such a link is seen to be down.
+void Health::send_heartbeat(Instant now, bool stalled) {
+  const NodeMask others = all_of(config_.nodes.size()) & ~config_.mask_of(self_.node);
+  const NodeMask to = config_.uses_heartbeats() ? others : links_.asking(now.boot);
+  if (to == 0) {
+    if (!config_.uses_heartbeats()) heartbeat_at_.reset();
+    return;
+  }
+  HeartbeatMessage heartbeat = links_.next_heartbeat(now.boot, self_);
+  const bool hears_outsider = (links_.heard(now.boot) & ~config_.mask_of(ring_->members)) != 0;
+  if ((stalled || hears_outsider) && !MUTANT("heartbeats_stay_small")) {
+    heartbeat.padding = config_.datagram_bytes_max - encode(heartbeat).size();
+  }
+  ++statistics_.heartbeats_sent;
+  outbox_.send_to_nodes(to, encode(heartbeat));
+}
+
+bool Health::has_majority() const {
+  return config_.is_majority(config_.mask_of(ring_->members));
 }
 
 // A ring without a majority looks for one among all nodes that have not failed in this round.
 // If the round cannot yield a core any more, it should at least keep the nodes of a later one
 // together.
-Core Member::find_core(Duration now) const {
+Core Health::find_core(Duration now) const {
   NodeMask failed = 0;
   for (const Candidate& candidate : candidates_.sets()) {
-    if (candidate.failed) failed |= mask_of(candidate.processor.node);
+    if (candidate.failed) failed |= config_.mask_of(candidate.processor.node);
   }
-  const NodeMask alive = mask_of(candidates_.alive());
-  const NodeMask ring = mask_of(ring_->members);
+  const NodeMask alive = config_.mask_of(candidates_.alive());
+  const NodeMask ring = config_.mask_of(ring_->members);
   const Core core(config_, links_, now, has_majority() ? alive : alive | ~failed, ring);
   if (core.exists() || MUTANT("spoilt_round_has_no_core")) return core;
   return {config_, links_, now, all_of(config_.nodes.size()), ring};
 }
 
-void Member::fail_for_bad_links(const std::vector<Processor>& sick) {
+void Health::fail_for_bad_links(const std::vector<Processor>& sick) {
   const std::vector<Candidate> before = candidates_.sets();
   for (const Processor& processor : sick) candidates_.fail(processor);
   statistics_.sick_nodes_removed += sick.size();
-  tell_candidates(before, Reason::bad_links);
+  reporter_.candidates(ring_->id, before, Reason::bad_links);
 }
 
 // A time-out points at the place where the ring stopped, which need not be the node that stopped
 // it. If it points only at trusted nodes, the suspects of the core fail in their place. Returns the
 // nodes that the caller must fail.
-std::vector<Processor> Member::redirect_blame(Duration now, std::vector<Processor> accused) {
+std::vector<Processor> Health::redirect_blame(Duration now, std::vector<Processor> accused) {
   const Core core = find_core(now);
   if (!core.exists() || MUTANT("core_is_blamed")) return accused;
   std::vector<Processor> untrusted = accused;
@@ -51,7 +109,7 @@ std::vector<Processor> Member::redirect_blame(Duration now, std::vector<Processo
 }
 
 // The other nodes that the Join declares failed, and that have not failed here.
-std::vector<Processor> Member::accused_by(const JoinMessage& join) const {
+std::vector<Processor> Health::accused_by(const JoinMessage& join) const {
   std::vector<Processor> accused;
   for (const auto& [processor, failed] : join.candidates) {
     const bool third = processor.node != join.sender.node && processor.node != self_.node;
@@ -61,13 +119,13 @@ std::vector<Processor> Member::accused_by(const JoinMessage& join) const {
 }
 
 // A node that wakes from a pause reads old Joins, and may conclude that a healthy node has failed.
-bool Member::outsider_accuses_member(const JoinMessage& join) const {
+bool Health::outsider_accuses_member(const JoinMessage& join) const {
   if (ring_->contains(join.sender) || !has_majority() || MUTANT("outsider_believed")) return false;
   return std::ranges::any_of(accused_by(join),
                              [&](const Processor& accused) { return ring_->contains(accused); });
 }
 
-bool Member::accuses_healthier_node(Duration now, const JoinMessage& join) const {
+bool Health::accuses_healthier_node(Duration now, const JoinMessage& join) const {
   std::vector<Processor> accused = accused_by(join);
   // A member that has heard a new life of a node knows better than the heartbeats of the old one.
   const auto has_restarted = [&](const Processor& one) {
@@ -86,9 +144,9 @@ bool Member::accuses_healthier_node(Duration now, const JoinMessage& join) const
 
 // A node on probation must reach every member. But a ring can stand although its members are no
 // core, as long as the token avoids their dead links. Such members cannot keep a core from forming.
-std::vector<Processor> Member::members_to_reach(Duration now) const {
+std::vector<Processor> Health::members_to_reach(Duration now) const {
   std::vector<Processor> members = ring_->members;
-  const NodeMask ring = mask_of(members);
+  const NodeMask ring = config_.mask_of(members);
   const NodeMask outsiders = links_.heard(now) & ~ring;
   if (outsiders == 0 || !probation_.has_records()) return members;
   if (Core(config_, links_, now, ring, ring).exists()) return members;
@@ -101,28 +159,33 @@ std::vector<Processor> Member::members_to_reach(Duration now) const {
 }
 
 // A ring without a majority has nothing to protect.
-bool Member::on_probation(Duration now, base::NodeId node) const {
+bool Health::on_probation(Duration now, base::NodeId node) const {
   if (!config_.uses_heartbeats() || MUTANT("no_probation")) return false;
   return (has_majority() || MUTANT("probation_without_majority")) && probation_.holds(now, node);
 }
 
 // The pauses of Readmission remain for rings that have no heartbeats, or no majority in reach.
-bool Member::ignores(Duration now, base::NodeId node) const {
+bool Health::ignores(Duration now, base::NodeId node) const {
   if (on_probation(now, node)) return true;
   if (config_.uses_heartbeats() && has_majority()) return false;
   return readmission_.barred(now, node, ring_->size()) &&
          (!find_core(now).exists() || MUTANT("fragments_bar_each_other"));
 }
 
-// Called at an install, before the new ring replaces the old one.
-void Member::start_probations(Duration now, const Ring& next) {
-  if (!config_.uses_heartbeats() || !config_.is_majority(mask_of(next.members))) return;
+void Health::on_install(Duration now, const Ring& next) {
+  readmission_.installed(now, next.id, candidates_.sets(), next.members);
+  if (!config_.uses_heartbeats() || !config_.is_majority(config_.mask_of(next.members))) return;
   for (const auto& [processor, failed] : candidates_.sets()) {
-    if (!failed || mask_of(processor.node) == 0 || processor.node == self_.node) continue;
+    if (!failed || config_.mask_of(processor.node) == 0 || processor.node == self_.node) continue;
     // A node that was away may name a life that ended long ago.
     if (next.index_of(processor.node) && !ring_->contains(processor)) continue;
-    probation_.dropped_out(now, processor, recorder_.why_failed(processor));
+    probation_.dropped_out(now, processor, reporter_.recorder().why_failed(processor));
   }
+}
+
+void Health::on_nodes_changed(const std::vector<base::NodeId>& before) {
+  alive_at_heartbeat_ = renumbered(alive_at_heartbeat_, before, config_.nodes);
+  links_.prune();
 }
 
 }  // namespace evs

@@ -12,15 +12,14 @@ namespace evs {
 void Member::install(Instant now, TokenMessage token) {
   Recovery state = std::move(std::get<Recovery>(state_));
   // (a) As far as the old regular configuration goes.
-  deliver_regular(*ring_,
-                  MUTANT("safe_above_stable_in_regular") ? ring_->store.highest() : state.stable);
-  announce_transitional(state);  // (b)
-  deliver_transitional(state);   // (c')
+  deliveries_.deliver_regular(
+      *ring_, MUTANT("safe_above_stable_in_regular") ? ring_->store.highest() : state.stable);
+  announce_transitional(now, state);  // (b)
+  deliver_transitional(state);        // (c')
   if (!MUTANT("message_goes_on_in_next_ring")) send_queue_.restart_message();
-  start_probations(now.boot, state.ring);
+  health_.on_install(now.boot, state.ring);
   ring_ = std::move(state.ring);
   ring_->delivered = state.install_sequence;
-  readmission_.installed(now.boot, ring_->id, candidates_.sets(), ring_->members);
   agreed_.clear();
   forwarded_ = 0;
   retries_ = 0;
@@ -44,12 +43,12 @@ void Member::deliver_transitional(const Recovery& state) {
     const bool ordinary = !gap && !MUTANT("before_gap_only_from_deliver");
     if (!ordinary && !in_deliver && !MUTANT("gap_ignored")) continue;
     if (gap) ++statistics_.delivered_beyond_gap;
-    deliver_packet(*ring_, s, *packet, true);
+    deliveries_.deliver_packet(*ring_, s, *packet, true);
     ring_->delivered = s;
   }
 }
 
-void Member::announce_transitional(const Recovery& state) {
+void Member::announce_transitional(Instant now, const Recovery& state) {
   ConfigurationChange change;
   change.configuration.kind = ConfigurationKind::transitional;
   for (std::size_t i : state.transitional) {
@@ -63,11 +62,11 @@ void Member::announce_transitional(const Recovery& state) {
   std::set_difference(ring_->members.begin(), ring_->members.end(), members.begin(), members.end(),
                       std::back_inserter(change.departed));
   change.last_token = evidence_.last_receipt;
-  tell_departed(change.departed);
-  tell_members(TraceEvent::install_transitional, change.configuration.id, members);
+  reporter_.departed(*ring_, status(now), change.departed);
+  reporter_.members(TraceEvent::install_transitional, change.configuration.id, members);
   regular_.members =
       members;  // Until the regular configuration is announced, for its list of the joined.
-  tell_event(std::move(change), {});
+  deliveries_.add(std::move(change), {});
 }
 
 void Member::announce_regular(Instant now) {
@@ -81,9 +80,9 @@ void Member::announce_regular(Instant now) {
   change.last_token = now;
   regular_ = change.configuration;
   evidence_ = TokenEvidence{ring_->id, now, {}, false};
-  tell_joined(change.joined);
-  tell_members(TraceEvent::install_regular, ring_->id, ring_->members);
-  tell_event(std::move(change), {});
+  reporter_.joined(*ring_, change.joined);
+  reporter_.members(TraceEvent::install_regular, ring_->id, ring_->members);
+  deliveries_.add(std::move(change), {});
 }
 
 }  // namespace evs

@@ -8,30 +8,14 @@
 
 namespace evs {
 
-namespace {
-
-// The earlier of two deadlines, either of which may be absent.
-void earliest(Deadline& least, const Deadline& other) {
-  if (other && (!least || *other < *least)) least = other;
-}
-
-}  // namespace
-
 Member::Member(const Config& config, base::Incarnation incarnation, base::Random random,
                Instant now, TraceSink* trace)
     : config_(config),
       self_{config.self, incarnation},
       random_(random),
-      trace_(trace),
       candidates_(self_),
-      readmission_(config_),
-      links_(config_),
-      probation_(config_),
-      stall_budget_(config_),
-      windows_(config_),
-      send_queue_(config.send_queue_bytes_max),
-      acquaintances_(config_.nodes),
-      now_(now) {
+      reporter_(config_, candidates_, acquaintances_, trace) {
+  reporter_.set_time(now);
   CHECK(config.validate().has_value());
   ring_sequence_ = config_.first_ring_sequence + kFirstRingSequence;
   ring_.emplace(RingId{ring_sequence_, self_.node, random_.u64()}, std::vector<Processor>{self_},
@@ -47,10 +31,10 @@ Member::Member(const Config& config, base::Incarnation incarnation, base::Random
 }
 
 void Member::handle_datagram(Instant now, base::NodeId from, base::Bytes datagram) {
-  now_ = now;
+  reporter_.set_time(now);
   ++statistics_.datagrams_received;
   std::optional<Message> message = decode(datagram);
-  if (!message || mask_of(from) == 0 || from == self_.node) {
+  if (!message || config_.mask_of(from) == 0 || from == self_.node) {
     ++statistics_.datagrams_malformed;
     return;
   }
@@ -68,29 +52,16 @@ void Member::dispatch(Instant now, base::NodeId from, Message message) {
   auto* recovery = std::get_if<Recovery>(&state_);
 
   if (auto* token = std::get_if<TokenMessage>(&message)) {
-    if (MUTANT("old_token_taken") && (gather || commit || recovery) && token->ring == ring_->id &&
-        token->acknowledged.size() == ring_->size()) {
-      ring_->merge_acknowledged(token->acknowledged);
-      deliver_regular(*ring_, ring_->stable());
-      return;
-    }
+    MUTATE("old_token_taken", if (bugs_.take_old_token(*token)) return );
     if (operational) on_token(now, from, std::move(*token), *operational);
     if (recovery) on_token(now, from, std::move(*token), *recovery);
   } else if (auto* receipt = std::get_if<TokenReceiptMessage>(&message)) {
-    if (operational) on_token_receipt(now, from, *receipt, operational->pass, *ring_);
-    if (recovery) on_token_receipt(now, from, *receipt, recovery->pass, recovery->ring);
-  } else if (auto* wake = std::get_if<WakeMessage>(&message)) {
-    if (operational) on_wake(now, *wake, *operational);
+    if (operational) operational->ordering.on_receipt(from, *receipt);
+    if (recovery) TokenHandler::on_receipt(from, *receipt, recovery->pass, recovery->ring);
   } else if (auto* packet = std::get_if<PacketMessage>(&message)) {
-    if (operational) on_packet(now, from, std::move(*packet), *operational);
+    if (operational) operational->ordering.on_packet(now, from, std::move(*packet));
     if (gather) on_packet(now, std::move(*packet), *gather);
     if (recovery) on_packet(now, std::move(*packet), *recovery);
-  } else if (auto* acknowledgement = std::get_if<AcknowledgementMessage>(&message)) {
-    if (operational) on_acknowledgement(now, from, *acknowledgement, *operational);
-  } else if (auto* floor = std::get_if<FloorMessage>(&message)) {
-    if (operational) on_floor(now, *floor, *operational);
-  } else if (auto* wanted = std::get_if<FloorWantedMessage>(&message)) {
-    if (operational) on_floor_wanted(now, from, *wanted, *operational);
   } else if (auto* join = std::get_if<JoinMessage>(&message)) {
     if (join->sender.node != from) {
       ++statistics_.datagrams_malformed;
@@ -115,39 +86,41 @@ void Member::dispatch(Instant now, base::NodeId from, Message message) {
       ++statistics_.datagrams_malformed;
       return;
     }
-    on_heartbeat(now, *heartbeat);
+    health_.on_heartbeat(now, *heartbeat);
+    // A node that does not use heartbeats still answers them. It may not know the cluster's format
+    // yet, and without its heartbeats the others would take it for sick.
+    if (heartbeat->asks && state() != NodeState::left) health_.start_heartbeats(now);
+  } else if (operational) {
+    operational->ordering.on_message(now, from, message);
   }
 }
 
 void Member::drain_loopback(Instant now) {
-  while (!loopback_.empty()) {
-    std::optional<Message> message = decode(loopback_.front());
-    loopback_.pop_front();
+  while (const std::optional<Buffer> datagram = outbox_.poll_loopback()) {
+    std::optional<Message> message = decode(*datagram);
     CHECK(message.has_value());
     dispatch(now, self_.node, std::move(*message));
   }
 }
 
 void Member::handle_timeout(Instant now) {
-  now_ = now;
-  const auto due = [&](const Deadline& deadline) { return deadline && *deadline <= now.boot; };
+  reporter_.set_time(now);
+  const auto due = [&](const Deadline& deadline) { return is_due(deadline, now); };
 
-  if (due(heartbeat_at_)) on_heartbeat_timeout(now);
-  if (due(stall_budget_.recheck_at())) stall_budget_.recheck(sample_ring(now));
+  if (due(health_.heartbeat_at())) {
+    if (const auto sick = health_.on_heartbeat_timeout(now, sample_ring(now)))
+      enter_gather(now, Reason::bad_links, *sick);
+  }
+  if (due(health_.recheck_at())) health_.recheck(sample_ring(now));
   if (auto* state = std::get_if<Operational>(&state_)) {
-    if (due(state->pass.lost_at)) {
+    if (due(state->ordering.pass().lost_at)) {
       ++statistics_.token_losses;
-      tell_token(TraceEvent::token_lost, now, *ring_, state->pass);
+      reporter_.missing_token(TraceEvent::token_lost, now, *ring_, state->ordering.pass());
       enter_gather(now, Reason::token_lost);
     } else {
-      if (due(state->pass.retransmit_at)) retransmit_token(now, *ring_, state->pass);
-      if (due(state->wake_at)) wake_holder(now, *state);
-      if (due(state->linger_until)) {
-        state->linger_until.reset();
-        speak(now, *state);
-      }
+      state->ordering.handle_timeout(now);
       if (due(state->presence_at)) send_presence(now, *state);
-      if (due(state->hold_until)) release(now, *state);
+      state->ordering.release_if_due(now);
     }
   } else if (auto* gather = std::get_if<Gather>(&state_)) {
     if (due(gather->consensus_at)) {
@@ -161,19 +134,22 @@ void Member::handle_timeout(Instant now) {
     if (due(commit->lost_at)) {
       enter_gather(now, Reason::commit_lost);
     } else if (due(commit->retransmit_at)) {
-      send_to(commit->sent.members[commit->sent.hop % commit->sent.members.size()], commit->passed);
+      outbox_.send_to(commit->sent.members[commit->sent.hop % commit->sent.members.size()],
+                      commit->passed);
       commit->retransmit_at = now.boot + config_.token_retransmit;
     }
   } else if (auto* recovery = std::get_if<Recovery>(&state_)) {
     if (due(recovery->pass.lost_at)) {
       ++statistics_.token_losses;
       ++statistics_.recoveries_failed;
-      tell_token(TraceEvent::token_lost, now, recovery->ring, recovery->pass);
+      reporter_.missing_token(TraceEvent::token_lost, now, recovery->ring, recovery->pass);
       enter_gather(now, Reason::token_lost_in_recovery);
     } else {
-      if (due(recovery->pass.retransmit_at)) retransmit_token(now, recovery->ring, recovery->pass);
+      if (due(recovery->pass.retransmit_at))
+        tokens_.retransmit(now, recovery->ring, recovery->pass);
       if (due(recovery->commit_retransmit_at)) {
-        send_to(recovery->ring.members[recovery->ring.successor()], recovery->commit_passed);
+        outbox_.send_to(recovery->ring.members[recovery->ring.successor()],
+                        recovery->commit_passed);
         recovery->commit_retransmit_at = now.boot + config_.token_retransmit;
       }
     }
@@ -190,23 +166,8 @@ base::Result<void, MulticastError> Member::queue(Service service, Buffer&& paylo
 
 void Member::send_queued(Instant now) {
   if (send_queue_.empty()) return;
-  now_ = now;
-  if (auto* state = std::get_if<Operational>(&state_)) {
-    if (state->held && may_go_solo(now, *state)) {
-      go_solo(now, *state);
-    } else if (state->held) {
-      release(now, *state);
-    } else if (state->speaking) {
-      speak(now, *state);
-    } else if (may_be_apart(*state)) {
-      if (!state->asked_for) wake_holder(now, *state);
-      await_token(now, *state);
-    } else if (interrupts_solo(*state) || may_be_held(*state)) {
-      if (!state->wake_sent) wake_holder(now, *state);
-    } else {
-      await_token(now, *state);
-    }
-  }
+  reporter_.set_time(now);
+  if (auto* state = std::get_if<Operational>(&state_)) state->ordering.on_queued(now);
   drain_loopback(now);
 }
 
@@ -217,36 +178,25 @@ void Member::set_datagram_bytes_max(std::size_t bytes) {
 
 // The farewell is not acknowledged: if it is lost the others find out by the lost token.
 void Member::leave(Instant now) {
-  now_ = now;
+  reporter_.set_time(now);
   if (std::holds_alternative<Left>(state_)) return;
   JoinMessage farewell;
   farewell.sender = self_;
   farewell.ring_sequence = ring_sequence_;
   farewell.leaving = true;
-  send_to_configured(encode(farewell));
+  outbox_.send_to_configured(encode(farewell));
   send_queue_.clear();
-  loopback_.clear();
+  outbox_.clear_loopback();
   state_.emplace<Left>();
-  heartbeat_at_.reset();
-  trace(TraceEvent::left, ring_->id);
-}
-
-std::optional<Transmit> Member::poll_transmit() {
-  if (transmits_.empty()) return std::nullopt;
-  Transmit next = std::move(transmits_.front());
-  transmits_.pop_front();
-  return next;
+  health_.stop_heartbeats();
+  reporter_.trace(TraceEvent::left, ring_->id);
 }
 
 Deadline Member::next_timeout() const {
-  Deadline least = heartbeat_at_;
-  if (heartbeat_at_) earliest(least, stall_budget_.recheck_at());
+  Deadline least = health_.heartbeat_at();
+  if (least) earliest(least, health_.recheck_at());
   if (const auto* state = std::get_if<Operational>(&state_)) {
-    earliest(least, state->pass.lost_at);
-    earliest(least, state->pass.retransmit_at);
-    earliest(least, state->hold_until);
-    earliest(least, state->wake_at);
-    earliest(least, state->linger_until);
+    earliest(least, state->ordering.next_timeout());
     earliest(least, state->presence_at);
   } else if (const auto* gather = std::get_if<Gather>(&state_)) {
     earliest(least, gather->join_at);
@@ -269,26 +219,6 @@ NodeState Member::state() const {
   return kStates[state_.index()];
 }
 
-void Member::send_to(const Processor& processor, Buffer datagram) {
-  if (processor == self_) {
-    loopback_.push_back(std::move(datagram));
-  } else {
-    transmits_.push_back({mask_of(processor.node), std::move(datagram)});
-  }
-}
-
-void Member::send_to_ring(const Ring& ring, Buffer datagram) {
-  NodeMask to = 0;
-  for (const Processor& member : ring.members) to |= mask_of(member.node);
-  to &= ~mask_of(self_.node);
-  if (to != 0) transmits_.push_back({to, std::move(datagram)});
-}
-
-void Member::send_to_configured(Buffer datagram) {
-  const NodeMask to = all_of(config_.nodes.size()) & ~mask_of(self_.node);
-  if (to != 0) transmits_.push_back({to, std::move(datagram)});
-}
-
 // Whom I heard so lately that the link from there works.
 std::vector<base::NodeId> Member::heard(Instant now) const {
   std::vector<base::NodeId> nodes;
@@ -299,19 +229,6 @@ std::vector<base::NodeId> Member::heard(Instant now) const {
     }
   }
   return nodes;
-}
-
-void Member::trace(TraceEvent event, const RingId& ring, Sequence sequence, std::uint32_t index) {
-  if (trace_ == nullptr && !FlightRecorder::keeps(event)) return;  // At each visit of the token.
-  TraceRecord record{event, ring};
-  record.sequence = sequence;
-  record.index = index;
-  trace(record);
-}
-
-void Member::trace(const TraceRecord& record) {
-  recorder_.record(now_.boot, record);
-  if (trace_ != nullptr) trace_->record(record);
 }
 
 void Member::check_invariants() const {
@@ -329,15 +246,36 @@ void Member::check_invariants() const {
   if (const auto* state = std::get_if<Operational>(&state_)) {
     CHECK(ring_->obligation == 0);
     CHECK(ring_->delivered <= ring_->store.received());
-    CHECK(state->held.has_value() == state->hold_until.has_value());
-    CHECK(state->held.has_value() || state->pass.lost_at.has_value());
-    CHECK(!state->held || (!state->speaking && !state->held->floor));
+    state->ordering.check_invariants();
   }
   if (const auto* state = std::get_if<Recovery>(&state_)) {
     check_ring(state->ring);
     CHECK(state->low >= ring_->store.discarded());
     CHECK(!state->recovered || ring_->obligation == state->deliver);
   }
+}
+
+void Member::use_heartbeats(Instant now, bool use) {
+  config_.heartbeats = use;
+  if (config_.uses_heartbeats() && state() != NodeState::left) health_.start_heartbeats(now);
+}
+
+StallBudget::Sample Member::sample_ring(Instant now) const {
+  const auto* state = std::get_if<Operational>(&state_);
+  const std::vector<Processor> alive = candidates_.alive();
+  StallBudget::Sample sample;
+  sample.forming = state == nullptr;
+  sample.ring = ring_->id;
+  sample.delivered = ring_->delivered;
+  sample.highest = ring_->store.highest();
+  sample.has_queued = !send_queue_.empty();
+  sample.packets_sent = statistics_.packets_sent;
+  if (state != nullptr && state->ordering.pass().retransmit_at) {
+    sample.token_unanswered = now.boot - state->ordering.pass().passed_at.boot;
+  }
+  sample.members = alive.size();
+  sample.round_trip = health_.links().longest_round_trip(config_.mask_of(alive));
+  return sample;
 }
 
 }  // namespace evs

@@ -20,15 +20,16 @@ base::Duration RotationTimes::shortest() const {
 
 NodeStatus Member::status(Instant now) const {
   NodeStatus status;
-  if (const auto* state = std::get_if<Operational>(&state_)) status.rotation = state->rotation;
+  if (const auto* state = std::get_if<Operational>(&state_))
+    status.rotation = state->ordering.rotation();
   status.highest = ring_->store.highest();
   status.received = ring_->store.received();
   status.stable = ring_->stable();
   status.delivered = ring_->delivered;
   status.stored = status.highest - ring_->store.discarded();
-  status.personal_window = windows_.personal();
-  status.rotation_window = windows_.rotation();
-  status.accelerated_window = windows_.accelerated();
+  status.personal_window = tokens_.windows().personal();
+  status.rotation_window = tokens_.windows().rotation();
+  status.accelerated_window = tokens_.windows().accelerated();
   status.waiting_messages = send_queue_.messages();
   status.waiting_bytes = send_queue_.bytes();
   for (std::size_t i = 0; i < config_.nodes.size(); ++i) {
@@ -39,12 +40,12 @@ NodeStatus Member::status(Instant now) const {
       peer.acknowledged = ring_->acknowledged[*index];
     }
     if (const auto heard = acquaintances_.last_heard(peer.node)) peer.heard = now.boot - *heard;
-    peer.barred = ignores(now.boot, peer.node);
+    peer.barred = health_.ignores(now.boot, peer.node);
     if (config_.uses_heartbeats() && peer.node != self_.node) {
-      peer.link = links_.status(now.boot, peer.node);
+      peer.link = health_.links().status(now.boot, peer.node);
       peer.barred = peer.barred && !peer.member;
-      if (peer.barred && on_probation(now.boot, peer.node))
-        peer.probation = probation_.status(now.boot, peer.node);
+      if (peer.barred && health_.on_probation(now.boot, peer.node))
+        peer.probation = health_.probation().status(now.boot, peer.node);
     }
     status.peers.push_back(peer);
   }

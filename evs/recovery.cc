@@ -19,12 +19,10 @@ void Member::enter_recovery(Instant now, CommitMessage commit) {
                  .commit_passed = {},
                  .commit_retransmit_at = {},
                  .transitional = {},
-                 .exchanged = {},
-                 .store_before = {}};
+                 .exchanged = {}};
 
   // Rule 9.
   MemberMask transitional = 0;
-  bool all_recovered = true;  // In an earlier attempt, each of them.
   state.low = ring_->store.received();
   for (std::size_t i = 0; i < commit.members.size(); ++i) {
     const CommitEntry& entry = commit.entries[i];
@@ -38,26 +36,13 @@ void Member::enter_recovery(Instant now, CommitMessage commit) {
     state.low = std::min(state.low, entry.received);
     state.stable = std::max(state.stable, entry.stable);
     state.deliver |= entry.obligation & all_of(ring_->size());
-    all_recovered = all_recovered && entry.obligation != 0;
   }
-  if (MUTANT("obligation_not_united")) state.deliver = ring_->obligation;
-  if (MUTANT("obligation_dropped")) state.deliver = 0;
-  if (MUTANT("obligation_reset_for_newcomer") && !all_recovered) state.deliver = 0;
-  if (MUTANT("stable_not_exchanged")) state.stable = ring_->stable();
   if ((state.deliver & ~transitional) != 0) ++statistics_.obligations_outside_transitional;
   state.deliver |= transitional;
-  if (MUTANT("obligation_only_shrinks") && ring_->obligation != 0) {
-    state.deliver &= ring_->obligation;
-  }
   // Nobody is known to have discarded what somebody lacks, whatever a Commit token says.
   state.low = std::max(state.low, ring_->store.discarded());
   state.next_exchange = state.low + 1;
-  if (MUTANT("no_exchange_if_all_recovered") && all_recovered) {
-    state.next_exchange = ring_->store.highest() + 1;
-  }
-  if (MUTANT("recovered_carried_over")) state.recovered = ring_->obligation != 0;
-  if (MUTANT("obligation_taken_early")) ring_->obligation = state.deliver;
-  if (MUTANT("gains_forgotten")) state.store_before = ring_->store;
+  IF_MUTABLE(bugs_.enter_recovery(state, commit, transitional));
 
   const std::size_t members = commit.members.size();
   state.pass.accepted_hop = state.ring.self_index == 0 ? members - 1 : 0;
@@ -66,8 +51,8 @@ void Member::enter_recovery(Instant now, CommitMessage commit) {
   ++forwarded_;
   state.commit_passed = encode(commit);
   if (members > 1) state.commit_retransmit_at = now.boot + config_.token_retransmit;
-  send_to(commit.members[commit.hop % members], state.commit_passed);
-  tell_members(TraceEvent::enter_recovery, commit.ring, commit.members);
+  outbox_.send_to(commit.members[commit.hop % members], state.commit_passed);
+  reporter_.members(TraceEvent::enter_recovery, commit.ring, commit.members);
   state_ = std::move(state);
 }
 
@@ -97,12 +82,12 @@ void Member::on_commit(Instant now, base::NodeId from, const CommitMessage& comm
 
 void Member::on_token(Instant now, base::NodeId from, TokenMessage token, Recovery& state) {
   // Where somebody has not installed the ring, the floor is on the token.
-  if (token.floor || !acceptable(state.ring, state.pass, from, token)) {
-    refuse_token(state.ring, state.pass, from, token);
+  if (token.floor || !tokens_.acceptable(state.ring, state.pass, from, token)) {
+    tokens_.refuse(state.ring, state.pass, from, token);
     return;
   }
   state.commit_retransmit_at.reset();
-  accept(now, state.ring, state.pass, token);
+  tokens_.accept(now, state.ring, state.pass, token);
   const Sequence sequence = token.sequence;
   visit(now, state, std::move(token));
   if (auto* still = std::get_if<Recovery>(&state_); still && !MUTANT("recovery_without_end")) {
@@ -113,47 +98,24 @@ void Member::on_token(Instant now, base::NodeId from, TokenMessage token, Recove
 
 void Member::visit(Instant now, Recovery& state, TokenMessage token) {
   const MemberMask everyone = all_of(state.ring.size());
-  MemberMask awaited = everyone;
-  if (MUTANT("install_on_transitional_bits")) {
-    awaited = 0;
-    for (std::size_t i : state.transitional) awaited |= bit(i);
-  }
   // Rule 6: install on sight, before anything is sent or acknowledged. The bits of the others mean
   // nothing without my own.
-  if ((token.recovered & awaited) == awaited && state.recovered) {
-    // All of them late would be as good as all in time.
-    if (!MUTANT("installs_one_visit_late") || state.ring.self_index == 0 || state.install_overdue) {
-      install(now, std::move(token));
-      return;
-    }
-    state.install_overdue = true;
-  }
+  bool installs = (token.recovered & everyone) == everyone && state.recovered;
+  IF_MUTABLE(installs = bugs_.installs(installs, state, token));
+  if (installs) return install(now, std::move(token));
 
-  Allowance left = allowance(state.ring, state.pass, token);
+  Allowance left = tokens_.allowance(state.ring, state.pass, token);
   const std::uint32_t allowed = left.packets;
-  answer_requests(state.ring, token, left);
+  tokens_.answer_requests(state.ring, token, left);
   exchange(state, token, left);
-  if (MUTANT("numbers_before_install") && state.recovered && left.may_number() &&
-      !send_queue_.empty()) {
-    PackedPayload packed = send_queue_.pack(config_.datagram_bytes_max / 2);
-    const auto self_index = static_cast<std::uint8_t>(state.ring.self_index);
-    send_to_ring(
-        state.ring,
-        number_packet(
-            state.ring, token,
-            PacketMessage{{}, 0, self_index, packed.safe, false, std::move(packed.payload)}));
-    for (std::uint32_t index = 0; index < packed.messages_ended; ++index) {
-      trace(TraceEvent::message_numbered, state.ring.id, token.sequence, index);
-    }
-    left.numbered();
-  }
+  MUTATE("numbers_before_install", bugs_.number_early(state, token, left));
   const std::uint32_t sent = allowed - left.packets;
   token.rotation_packets -= std::min(token.rotation_packets, state.pass.packets_sent);
   token.rotation_packets += sent;
   state.pass.packets_sent = sent;
 
   state.ring.acknowledged[state.ring.self_index] = state.ring.store.received();
-  static_cast<void>(request_missing(state.ring, token, token.sequence));
+  static_cast<void>(tokens_.request_missing(state.ring, token, token.sequence));
 
   // Rule 12.
   const MemberMask self = bit(state.ring.self_index);
@@ -166,7 +128,7 @@ void Member::visit(Instant now, Recovery& state, TokenMessage token) {
     if (!state.recovered) set_recovered(state, token);
     token.recovered |= self;
   }
-  pass_token(now, state.ring, state.pass, std::move(token));
+  tokens_.pass_on(now, state.ring, state.pass, std::move(token));
   ++forwarded_;
   state.ring.discard();
 }
@@ -177,7 +139,7 @@ void Member::set_recovered(Recovery& state, const TokenMessage& token) {
   state.recovered = true;
   state.install_sequence = token.sequence;
   ring_->obligation = state.deliver;
-  trace(TraceEvent::recovered, state.ring.id, token.sequence);
+  reporter_.trace(TraceEvent::recovered, state.ring.id, token.sequence);
 }
 
 // Rule 10: rebroadcast every held packet above low. One that came in this attempt already is on its
@@ -189,14 +151,15 @@ void Member::exchange(Recovery& state, TokenMessage& token, Allowance& left) {
     left.numbered();
     Buffer payload = encode_exchange(PacketMessage{ring_->id, sequence, packet.sender, packet.safe,
                                                    packet.exchange, packet.payload});
-    send_to_ring(state.ring,
-                 number_packet(state.ring, token,
-                               PacketMessage{{},
-                                             0,
-                                             static_cast<std::uint8_t>(state.ring.self_index),
-                                             false,
-                                             true,
-                                             std::move(payload)}));
+    outbox_.send_to_ring(
+        state.ring,
+        tokens_.number_packet(state.ring, token,
+                              PacketMessage{{},
+                                            0,
+                                            static_cast<std::uint8_t>(state.ring.self_index),
+                                            false,
+                                            true,
+                                            std::move(payload)}));
   }
   // What everybody has of the exchange is not needed again.
   state.ring.delivered = state.recovered
@@ -218,12 +181,7 @@ bool Member::exchange_done(Recovery& state) {
 }
 
 void Member::on_packet(Instant, PacketMessage packet, Recovery& state) {
-  if (MUTANT("old_data_during_recovery") && packet.ring == ring_->id &&
-      packet.sender < ring_->size()) {
-    ring_->store.insert(packet.sequence, Packet{packet.sender, packet.safe, packet.exchange,
-                                                std::move(packet.payload)});
-    return;
-  }
+  MUTATE("old_data_during_recovery", bugs_.store_old_packet(packet));
   // Rule 11: what of the old ring did not come through this attempt's exchange is dropped.
   if (packet.ring != state.ring.id || packet.sender >= state.ring.size()) return;
   const Packet stored{packet.sender, packet.safe, packet.exchange, packet.payload};
@@ -231,11 +189,7 @@ void Member::on_packet(Instant, PacketMessage packet, Recovery& state) {
     ++statistics_.packets_duplicate;
     return;
   }
-  if (MUTANT("acknowledges_before_install") && packet.asks &&
-      state.ring.store.received() >= packet.sequence) {
-    state.ring.acknowledged[state.ring.self_index] = packet.sequence;
-    send_to_ring(state.ring, encode(AcknowledgementMessage{state.ring.id, packet.sequence}));
-  }
+  MUTATE("acknowledges_before_install", bugs_.acknowledge_early(state, packet));
   if (!packet.exchange) return;
   std::optional<PacketMessage> old = decode_exchange(packet.payload);
   if (!old || (old->ring == ring_->id && old->sender >= ring_->size())) {

@@ -8,27 +8,22 @@
 namespace evs {
 
 void Member::set_nodes(Instant now, const std::vector<base::NodeId>& nodes) {
-  now_ = now;
+  reporter_.set_time(now);
   if (nodes == config_.nodes || std::holds_alternative<Left>(state_)) return;
-  for (Transmit& waiting : transmits_) {
-    waiting.to = renumbered(waiting.to, config_.nodes, nodes);
-  }
-  std::erase_if(transmits_, [](const Transmit& waiting) { return waiting.to == 0; });
-  recorder_.renumber(config_.nodes, nodes);
+  outbox_.renumber(nodes);
+  reporter_.renumber(nodes);
   acquaintances_.set_nodes(nodes);
-  alive_at_heartbeat_ = renumbered(alive_at_heartbeat_, config_.nodes, nodes);
-  config_.nodes = nodes;
-  links_.prune();
+  health_.on_nodes_changed(std::exchange(config_.nodes, nodes));
   CHECK(config_.validate().has_value());
 
   const std::vector<Candidate> before = candidates_.sets();
   bool somebody_goes = false;
   for (const Candidate& candidate : before) {
-    if (mask_of(candidate.processor.node) == 0)
+    if (config_.mask_of(candidate.processor.node) == 0)
       somebody_goes |= candidates_.fail(candidate.processor);
   }
   if (somebody_goes) {
-    tell_candidates(before, Reason::nodes_changed);
+    reporter_.candidates(ring_->id, before, Reason::nodes_changed);
     enter_gather(now, Reason::nodes_changed);
   } else if (auto* state = std::get_if<Operational>(&state_)) {
     state->presence_at = now.boot;  // Who is new need not wait to be called.
@@ -37,7 +32,7 @@ void Member::set_nodes(Instant now, const std::vector<base::NodeId>& nodes) {
 }
 
 void Member::form_anew(Instant now) {
-  now_ = now;
+  reporter_.set_time(now);
   if (!std::holds_alternative<Operational>(state_)) return;
   enter_gather(now, Reason::asked);
   drain_loopback(now);

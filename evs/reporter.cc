@@ -1,8 +1,6 @@
-// What a ring member tells people of itself, by way of the trace and the flight recorder. Nothing
-// here is the protocol's: without it every member would do the same.
-#include <algorithm>
+#include "evs/reporter.h"
 
-#include "evs/member.h"
+#include <algorithm>
 
 namespace evs {
 
@@ -22,22 +20,17 @@ bool is_lossy(const LinkStatus& link) {
 
 }  // namespace
 
-std::uint32_t Member::mask_of(const std::vector<Processor>& processors) const {
-  NodeMask mask = 0;
-  for (const Processor& processor : processors) mask |= mask_of(processor.node);
-  return mask;
-}
-
-void Member::tell_members(TraceEvent event, const RingId& ring,
-                          const std::vector<Processor>& members) {
+void Reporter::members(TraceEvent event, const RingId& ring,
+                       const std::vector<Processor>& members) {
   TraceRecord record{event, ring};
-  record.members = mask_of(members);
+  record.members = config_.mask_of(members);
   trace(record);
 }
 
 // That it does not come. Who hears of it by another's Join has waited nearly as long himself, and
 // may be the one who knows where it stayed.
-void Member::tell_token(TraceEvent event, Instant now, const Ring& ring, const TokenPass& pass) {
+void Reporter::missing_token(TraceEvent event, Instant now, const Ring& ring,
+                             const TokenPass& pass) {
   if (!pass.lost_at) return;
   TraceRecord record{event, ring.id};
   record.sequence = pass.accepted_hop;
@@ -50,15 +43,15 @@ void Member::tell_token(TraceEvent event, Instant now, const Ring& ring, const T
 }
 
 // What has become of the candidates since `before`. Those of a Join are told by its sender.
-void Member::tell_candidates(const std::vector<Candidate>& before, Reason reason,
-                             const JoinMessage* join) {
+void Reporter::candidates(const RingId& ring, const std::vector<Candidate>& before, Reason reason,
+                          const JoinMessage* join) {
   for (const Candidate& candidate : candidates_.sets()) {
     const auto known = std::lower_bound(
         before.begin(), before.end(), candidate.processor,
         [](const Candidate& one, const Processor& p) { return one.processor < p; });
     const bool is_new = known == before.end() || known->processor != candidate.processor;
     if (!is_new && known->failed == candidate.failed) continue;
-    TraceRecord record{TraceEvent::candidate_proposed, ring_->id};
+    TraceRecord record{TraceEvent::candidate_proposed, ring};
     record.processor = candidate.processor;
     const bool of_sender = join != nullptr && candidate.processor.node == join->sender.node;
     if (join != nullptr && !of_sender) record.teller = join->sender.node;
@@ -73,8 +66,8 @@ void Member::tell_candidates(const std::vector<Candidate>& before, Reason reason
   }
 }
 
-void Member::tell_acknowledgement(TraceEvent event, const Ring& ring, std::size_t index,
-                                  Duration stood) {
+void Reporter::acknowledgement(TraceEvent event, const Ring& ring, std::size_t index,
+                               Duration stood) {
   TraceRecord record{event, ring.id};
   record.processor = ring.members[index];
   if (event == TraceEvent::candidate_failed) record.reason = Reason::fails_to_receive;
@@ -85,14 +78,15 @@ void Member::tell_acknowledgement(TraceEvent event, const Ring& ring, std::size_
 
 // Lossy links are recorded for all old members and all failed candidates. A node can break a ring
 // and still be in the next one, and it can break a ring by a failed attempt to join it.
-void Member::tell_departed(const std::vector<Processor>& departed) {
-  for (const PeerStatus& peer : status(now_).peers) {
+void Reporter::departed(const Ring& ring, const NodeStatus& status,
+                        const std::vector<Processor>& departed) {
+  for (const PeerStatus& peer : status.peers) {
     std::optional<Processor> involved = peer.member;
     for (const auto& [processor, failed] : candidates_.sets()) {
       if (!involved && failed && processor.node == peer.node) involved = processor;
     }
     if (!involved || !peer.link || !is_lossy(*peer.link)) continue;
-    TraceRecord record{TraceEvent::link_lossy, ring_->id};
+    TraceRecord record{TraceEvent::link_lossy, ring.id};
     record.processor = *involved;
     record.sequence = peer.link->loss_in_percent;
     record.index = peer.link->loss_out_percent ? *peer.link->loss_out_percent : kUnknownLoss;
@@ -100,46 +94,60 @@ void Member::tell_departed(const std::vector<Processor>& departed) {
     trace(record);
   }
   for (const Processor& processor : departed) {
-    const auto at = std::lower_bound(ring_->members.begin(), ring_->members.end(), processor);
+    const auto at = std::lower_bound(ring.members.begin(), ring.members.end(), processor);
     const Sequence acknowledged =
-        ring_->acknowledged[static_cast<std::size_t>(at - ring_->members.begin())];
-    TraceRecord record{TraceEvent::member_departed, ring_->id};
+        ring.acknowledged[static_cast<std::size_t>(at - ring.members.begin())];
+    TraceRecord record{TraceEvent::member_departed, ring.id};
     record.processor = processor;
     record.sequence = acknowledged;
-    record.index = static_cast<std::uint32_t>(ring_->store.highest() -
-                                              std::min(ring_->store.highest(), acknowledged));
+    record.index = static_cast<std::uint32_t>(ring.store.highest() -
+                                              std::min(ring.store.highest(), acknowledged));
     const auto heard = acquaintances_.last_heard(processor.node);
     record.span = heard ? now_.boot - *heard : kNever;
     trace(record);
   }
 }
 
-void Member::tell_joined(const std::vector<Processor>& joined) {
+void Reporter::joined(const Ring& ring, const std::vector<Processor>& joined) {
+  packets_again_ = 0;
   for (const Processor& processor : joined) {
-    if (processor == self_) continue;
+    if (processor == ring.members[ring.self_index]) continue;
     const Acquaintances::Arrival arrival = acquaintances_.met(processor);
-    TraceRecord record{TraceEvent::member_joined, ring_->id};
+    TraceRecord record{TraceEvent::member_joined, ring.id};
     record.processor = processor;
     record.reason = arrival.reason;
     record.sequence = base::value(arrival.former.incarnation);
     trace(record);
   }
-  acquaintances_.settled(ring_->size());
+  acquaintances_.settled(ring.size());
 }
 
-void Member::tell_retransmissions(Instant now, std::uint64_t packets, Operational& state) {
+void Reporter::retransmissions(Instant now, const RingId& ring, std::uint64_t packets) {
   if (packets == 0) return;
-  if (state.packets_again == 0 || now.boot - state.again_since > kManyAgainWithin) {
-    state.packets_again = 0;
-    state.again_since = now.boot;
+  if (packets_again_ == 0 || now.boot - again_since_ > kManyAgainWithin) {
+    packets_again_ = 0;
+    again_since_ = now.boot;
   }
-  state.packets_again += packets;
-  if (state.packets_again < kManyAgain) return;
-  TraceRecord record{TraceEvent::retransmissions, ring_->id};
-  record.sequence = state.packets_again;
-  record.span = now.boot - state.again_since;
+  packets_again_ += packets;
+  if (packets_again_ < kManyAgain) return;
+  TraceRecord record{TraceEvent::retransmissions, ring};
+  record.sequence = packets_again_;
+  record.span = now.boot - again_since_;
   trace(record);
-  state.packets_again = 0;
+  packets_again_ = 0;
+}
+
+void Reporter::trace(TraceEvent event, const RingId& ring, Sequence sequence, std::uint32_t index) {
+  if (trace_ == nullptr && !FlightRecorder::keeps(event)) return;  // At each visit of the token.
+  TraceRecord record{event, ring};
+  record.sequence = sequence;
+  record.index = index;
+  trace(record);
+}
+
+void Reporter::trace(const TraceRecord& record) {
+  recorder_.record(now_.boot, record);
+  if (trace_ != nullptr) trace_->record(record);
 }
 
 }  // namespace evs

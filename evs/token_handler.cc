@@ -1,18 +1,19 @@
-// What Operational and Recovery do alike with the token of a ring [Totem95 section 4; rules 1-3].
+#include "evs/token_handler.h"
+
 #include <algorithm>
 #include <utility>
 
 #include "base/check.h"
 #include "base/mutant.h"
-#include "evs/member.h"
+#include "evs/codec.h"
 
 namespace evs {
 
 // Rule 2. A token is taken once, from the predecessor, and only if it can be true: nobody
 // acknowledges what was never numbered, and nobody but me speaks for me. Numbers may be ahead of a
 // token that is without the floor.
-bool Member::acceptable(const Ring& ring, const TokenPass& pass, base::NodeId from,
-                        const TokenMessage& token) const {
+bool TokenHandler::acceptable(const Ring& ring, const TokenPass& pass, base::NodeId from,
+                              const TokenMessage& token) const {
   if (token.ring != ring.id || token.acknowledged.size() != ring.size()) return false;
   if (from != ring.members[ring.predecessor()].node) return false;
   if (token.hop % ring.size() != ring.predecessor()) return false;
@@ -24,26 +25,26 @@ bool Member::acceptable(const Ring& ring, const TokenPass& pass, base::NodeId fr
          std::all_of(token.requests.begin(), token.requests.end(), possible);
 }
 
-void Member::accept(Instant now, Ring& ring, TokenPass& pass, const TokenMessage& token) {
+void TokenHandler::accept(Instant now, Ring& ring, TokenPass& pass, const TokenMessage& token) {
   ++statistics_.tokens_accepted;
   pass.accepted_hop = token.hop;
   pass.retransmit_at.reset();
   pass.lost_at = now.boot + config_.token_timeout;
   ring.merge_acknowledged(token.acknowledged);
-  trace(TraceEvent::token_accepted, ring.id, token.hop);
+  reporter_.trace(TraceEvent::token_accepted, ring.id, token.hop);
 }
 
 // The sender of a copy of the last token has not heard that it arrived.
-void Member::refuse_token(const Ring& ring, const TokenPass& pass, base::NodeId from,
+void TokenHandler::refuse(const Ring& ring, const TokenPass& pass, base::NodeId from,
                           const TokenMessage& token) {
   ++statistics_.tokens_refused;
   const Processor& predecessor = ring.members[ring.predecessor()];
-  if (token.ring != ring.id || token.hop != pass.accepted_hop || predecessor == self_) return;
+  if (token.ring != ring.id || token.hop != pass.accepted_hop || ring.size() == 1) return;
   if (from == predecessor.node)
-    send_to(predecessor, encode(TokenReceiptMessage{ring.id, token.hop}));
+    outbox_.send_to(predecessor, encode(TokenReceiptMessage{ring.id, token.hop}));
 }
 
-void Member::on_token_receipt(Instant, base::NodeId from, const TokenReceiptMessage& receipt,
+void TokenHandler::on_receipt(base::NodeId from, const TokenReceiptMessage& receipt,
                               TokenPass& pass, const Ring& ring) {
   if (receipt.ring != ring.id || receipt.hop != pass.passed_hop) return;
   if (from == ring.members[ring.successor()].node) pass.retransmit_at.reset();
@@ -51,12 +52,12 @@ void Member::on_token_receipt(Instant, base::NodeId from, const TokenReceiptMess
 
 // A number above those on the token that I passed on was given out by somebody who had that token,
 // or one that descends from it; unless it went without the floor.
-void Member::token_has_arrived(TokenPass& pass, Sequence numbered) const {
+void TokenHandler::on_packet(TokenPass& pass, Sequence numbered) {
   const bool shows = pass.passed_floor || MUTANT("packet_shows_token_without_floor");
   if (shows && numbered > pass.passed_sequence) pass.retransmit_at.reset();
 }
 
-void Member::answer_requests(const Ring& ring, TokenMessage& token, Allowance& left) {
+void TokenHandler::answer_requests(const Ring& ring, TokenMessage& token, Allowance& left) {
   std::erase_if(token.requests, [&](Sequence sequence) {
     // Whoever asked has said since, outside the token, that it has come.
     if (sequence <= ring.stable()) return true;
@@ -64,14 +65,14 @@ void Member::answer_requests(const Ring& ring, TokenMessage& token, Allowance& l
     if (packet == nullptr || left.packets == 0) return false;
     --left.packets;
     ++statistics_.packets_retransmitted;
-    send_to_ring(ring, encode(PacketMessage{ring.id, sequence, packet->sender, packet->safe,
-                                            packet->exchange, packet->payload}));
+    outbox_.send_to_ring(ring, encode(PacketMessage{ring.id, sequence, packet->sender, packet->safe,
+                                                    packet->exchange, packet->payload}));
     return true;
   });
 }
 
 // How many it added.
-std::size_t Member::request_missing(const Ring& ring, TokenMessage& token, Sequence up_to) {
+std::size_t TokenHandler::request_missing(const Ring& ring, TokenMessage& token, Sequence up_to) {
   const std::size_t before = token.requests.size();
   for (Sequence s = ring.store.received() + 1; s <= up_to && token.requests.size() < kRequestsMax;
        ++s) {
@@ -79,15 +80,15 @@ std::size_t Member::request_missing(const Ring& ring, TokenMessage& token, Seque
     if (std::find(token.requests.begin(), token.requests.end(), s) != token.requests.end())
       continue;
     token.requests.push_back(s);
-    trace(TraceEvent::packet_missing, ring.id, s);
+    reporter_.trace(TraceEvent::packet_missing, ring.id, s);
   }
   return token.requests.size() - before;
 }
 
 // Flow control [Totem95 section 4]. What bounds memory is asked of new numbers only: what is
 // missing must be sent again just when everybody waits for it.
-Allowance Member::allowance(const Ring& ring, const TokenPass& pass,
-                            const TokenMessage& token) const {
+Allowance TokenHandler::allowance(const Ring& ring, const TokenPass& pass,
+                                  const TokenMessage& token) const {
   const std::uint32_t others =
       token.rotation_packets - std::min(token.rotation_packets, pass.packets_sent);
   const std::uint32_t rotation = windows_.rotation() - std::min(windows_.rotation(), others);
@@ -103,7 +104,7 @@ Allowance Member::allowance(const Ring& ring, const TokenPass& pass,
 }
 
 // The datagram, to be sent to the ring.
-Buffer Member::number_packet(Ring& ring, TokenMessage& token, PacketMessage packet) {
+Buffer TokenHandler::number_packet(Ring& ring, TokenMessage& token, PacketMessage packet) {
   packet.ring = ring.id;
   packet.sequence = ++token.sequence;
   token.origin = static_cast<std::uint8_t>(ring.self_index);
@@ -118,7 +119,7 @@ Buffer Member::number_packet(Ring& ring, TokenMessage& token, PacketMessage pack
   return datagram;
 }
 
-void Member::pass_token(Instant now, const Ring& ring, TokenPass& pass, TokenMessage token) {
+void TokenHandler::pass_on(Instant now, const Ring& ring, TokenPass& pass, TokenMessage token) {
   token.hop = pass.accepted_hop + 1;
   token.acknowledged = ring.acknowledged;
   pass.passed_hop = token.hop;
@@ -131,48 +132,18 @@ void Member::pass_token(Instant now, const Ring& ring, TokenPass& pass, TokenMes
   if (ring.size() > 1) {
     pass.retransmit_at = now.boot + std::max(pass.patience, config_.token_retransmit);
   }
-  trace(TraceEvent::token_released, ring.id, token.hop);
+  reporter_.trace(TraceEvent::token_released, ring.id, token.hop);
   for (std::uint32_t copy = ring.size() > 1 ? windows_.token_copies() : 1; copy > 0; --copy) {
-    send_to(ring.members[ring.successor()], pass.passed);
+    outbox_.send_to(ring.members[ring.successor()], pass.passed);
   }
 }
 
-void Member::retransmit_token(Instant now, const Ring& ring, TokenPass& pass) {
+void TokenHandler::retransmit(Instant now, const Ring& ring, TokenPass& pass) {
   ++statistics_.token_retransmissions;
   ++pass.times_again;
   if (MUTANT("release_stamped_at_retransmission")) pass.passed_at = now;
-  send_to(ring.members[ring.successor()], pass.passed);
+  outbox_.send_to(ring.members[ring.successor()], pass.passed);
   pass.retransmit_at = now.boot + std::max(pass.patience, config_.token_retransmit);
-}
-
-// A member whose acknowledgement stands still while the ring moves on does not receive; the others
-// name it [Totem95 section 4, hole (a)].
-void Member::watch_progress(Instant now, const Ring& ring, std::vector<Progress>& progress_of,
-                            Sequence sequence) {
-  for (std::size_t i = 0; i < ring.size(); ++i) {
-    Progress& progress = progress_of[i];
-    const Sequence acknowledged = ring.acknowledged[i];
-    const Duration stood = now.boot - progress.since;
-    if (acknowledged >= sequence || acknowledged != progress.acknowledged) {
-      if (progress.told) {
-        tell_acknowledgement(TraceEvent::acknowledgement_moves, ring, i, stood);
-      }
-      progress = {acknowledged, now.boot, false};
-    } else if (i != ring.self_index && stood > config_.fail_to_receive_timeout) {
-      ++statistics_.failures_to_receive;
-      const Processor member = ring.members[i];
-      if (!redirect_blame(now.boot, {member}).empty()) {
-        tell_acknowledgement(TraceEvent::candidate_failed, ring, i, stood);
-        candidates_.fail(member);
-      }
-      enter_gather(now, Reason::fails_to_receive, member);
-      return;
-    } else if (!progress.told && stood > config_.fail_to_receive_timeout / 4) {
-      // Long before it is taken to have failed.
-      progress.told = true;
-      tell_acknowledgement(TraceEvent::acknowledgement_stands, ring, i, stood);
-    }
-  }
 }
 
 }  // namespace evs

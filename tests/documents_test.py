@@ -84,7 +84,7 @@ class Mutants:
 
     def wrong(self, rule, cell):
         for mutant in names(cell):
-            if f'MUTANT("{mutant}")' not in self.code:
+            if not any(f'{macro}("{mutant}"' in self.code for macro in ("MUTANT", "MUTATE")):
                 yield f"{rule}: {mutant} is planted nowhere in {self.where}"
             if f'"{mutant}"' not in self.listed:
                 yield f"{rule}: {mutant} is not listed in tests/sim/mutants.cc"

@@ -138,7 +138,7 @@ PURE_NOUNS = ["evs/net/aead", "evs/net/lives", "evs/net/opener", "evs/net/record
 SOURCE = re.compile(r"\.(h|cc|c|cpp|hpp)$")
 INCLUDE = re.compile(r'^\s*#\s*include\s*(["<])([^">]+)[">]', re.M)
 UNORDERED = re.compile(r"\bunordered_(?:multi)?(?:map|set)\s*<")
-MUTANT = re.compile(r'\bMUTANT\(\s*"([^"]*)"\s*\)')
+MUTANT = re.compile(r'\bMUTA(?:NT|TE)\(\s*"([^"]*)"\s*[,)]')
 MUTANT_NAME = re.compile(r"^[a-z][a-z0-9]*(_[a-z0-9]+)+$")
 
 
