@@ -30,19 +30,19 @@ ringlock_library(lockd_replica MUTABLE
   SOURCES
     replica/activation.cc
     replica/choice.cc
-    replica/choice_by_list.cc
+    replica/format1/choice_by_list.cc
     replica/choice_by_sets.cc
     replica/config.cc
-    replica/duties.cc
+    replica/expiry.cc
     replica/lease.cc
     replica/member_advice.cc
-    replica/members.cc
+    replica/ring_members.cc
     replica/own_commands.cc
     replica/replica.cc
     replica/ring_message.cc
     replica/round.cc
     replica/snapshot_transfer.cc
-    replica/stopping.cc
+    replica/orderly_stop.cc
     replica/table.cc
     replica/united.cc
   LINKS lockd_state evs)

@@ -1,6 +1,6 @@
 // An epoch is one attempt to make a primary component active: a number, and the ring in which it
 // was made, since two rings may try the same number [safety rule 15]. Who may refute an attempt is
-// decided in lockd/replica/activation.h.
+// decided in lockd/replica/round.h.
 #pragma once
 
 #include <compare>

@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "lockd/members/neighbours.h"
-#include "lockd/replica/activation.h"
+#include "lockd/replica/round.h"
 #include "lockd/replica/barrier_clocks.h"
 #include "lockd/replica/digest_watch.h"
 #include "lockd/replica/held_effects.h"

@@ -1,6 +1,6 @@
 // The test that a daemon runs before an orderly stop: can a majority without this node write its
 // records in time? If not, the next epoch would come too late for the leases of the other nodes.
-// This class owns the timing only; lockd/replica/stopping.cc sends the messages.
+// This class owns the timing only; lockd/replica/orderly_stop.cc sends the messages.
 #pragma once
 
 #include <optional>

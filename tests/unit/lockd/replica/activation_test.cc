@@ -2,7 +2,7 @@
 #include <algorithm>
 #include <chrono>
 
-#include "lockd/replica/activation.h"
+#include "lockd/replica/round.h"
 #include "tests/unit/lockd/lives.h"
 #include "tests/unit/lockd/replica/ideal_evs.h"
 

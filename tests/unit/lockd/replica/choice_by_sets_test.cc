@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "lockd/replica/activation.h"
+#include "lockd/replica/round.h"
 #include "tests/unit/lockd/lives.h"
 
 namespace lockd {
