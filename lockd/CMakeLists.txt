@@ -30,20 +30,26 @@ ringlock_library(lockd_replica MUTABLE
   SOURCES
     replica/activation.cc
     replica/choice.cc
-    replica/format1/choice_by_list.cc
     replica/choice_by_sets.cc
     replica/config.cc
     replica/expiry.cc
+    replica/format1/choice_by_list.cc
+    replica/format1/format1.cc
+    replica/impl.cc
     replica/lease.cc
     replica/member_advice.cc
-    replica/ring_members.cc
+    replica/orderly_stop.cc
     replica/own_commands.cc
     replica/replica.cc
+    replica/ring_channel.cc
+    replica/ring_members.cc
     replica/ring_message.cc
     replica/round.cc
     replica/snapshot_transfer.cc
-    replica/orderly_stop.cc
+    replica/status.cc
     replica/table.cc
+    replica/table_transfer.cc
+    replica/token_ceiling.cc
     replica/united.cc
   LINKS lockd_state evs)
 ringlock_library(lockd_core MUTABLE

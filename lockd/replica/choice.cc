@@ -4,6 +4,7 @@
 #include <map>
 
 #include "base/mutant.h"
+#include "lockd/replica/format1/format1.h"
 
 namespace lockd {
 namespace {
@@ -25,12 +26,6 @@ std::vector<Disk> as_if_in(const MemberSet& set, std::vector<Disk> disks) {
     if (const Member* member = set.find(disk.node)) disk.store = member->store;
   }
   return disks;
-}
-
-std::uint32_t votes_in_list(const ReplicaConfig& config, const std::vector<Processor>& written) {
-  std::uint32_t votes = 0;
-  for (const Processor& processor : written) votes += config.votes_of(processor.node);
-  return votes;
 }
 
 }  // namespace

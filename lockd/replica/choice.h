@@ -61,10 +61,6 @@ enum class NoChoice : std::uint8_t {
 base::Result<Choice, NoChoice> choose(const ReplicaConfig& config, const evs::Configuration& ring,
                                       const Exchanges& exchanges);
 
-base::Result<Choice, NoChoice> choose_by_list(const ReplicaConfig& config,
-                                              const evs::Configuration& ring,
-                                              const Exchanges& exchanges);
-
 // None if the first format goes on: not all who are listed are here, or can do more.
 std::optional<base::Result<Choice, NoChoice>> choose_by_sets(const ReplicaConfig& config,
                                                              const evs::Configuration& ring,

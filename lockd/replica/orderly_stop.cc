@@ -1,55 +1,51 @@
-// When this node may stop without costing the programs of other nodes their locks. Its departure
-// ends the epoch, and no lease grows until a majority has written the next one [safety rules 4,
-// 21].
-#include <algorithm>
+#include "lockd/replica/orderly_stop.h"
+
 #include <set>
 
-#include "lockd/replica/impl.h"
 
 namespace lockd {
 
-void Replica::Impl::prepare_stop(Instant now) {
-  if (stopping_) return;
-  stopping_ = Stopping{StopCheck(config_.disk_limit(), config_.lease), now, {}};
-  test_disks(now);
+void OrderlyStop::begin_ring() {
+  check_.restart();
+  late_disks_.clear();
 }
 
-bool Replica::Impl::may_stop(Instant now) const {
-  if (!stopping_) return false;
-  if (stop_reason_ || stopping_->check.passed() || !stop_may_cost_locks()) return true;
+bool OrderlyStop::may_stop(Instant now) const {
+  
+  if (ring_.stop_reason() || check_.passed() || !stop_may_cost_locks()) return true;
   // After a whole lease without an epoch, no lock is left to protect.
-  return !in_epoch() && base::elapsed_at_least(stopping_->last_in_epoch, now) >= config_.lease;
+  return !epoch_.in_epoch() && base::elapsed_at_least(last_in_epoch_, now) >= config_.lease;
 }
 
 // Waiting is of no use if no program has a session, or if the others are no majority anyway.
-bool Replica::Impl::stop_may_cost_locks() const {
-  if (!round_ || round_->no_choice()) return false;
-  if (follows() && table_->state.sessions().size() == table_->state.houses().size()) return false;
-  const Choice* choice = round_->choice();
+bool OrderlyStop::stop_may_cost_locks() const {
+  if (!activation_.round() || activation_.round()->no_choice()) return false;
+  if (epoch_.follows() && epoch_.table->state.sessions().size() == epoch_.table->state.houses().size()) return false;
+  const Choice* choice = activation_.choice();
   if (choice == nullptr) return true;
   std::set<Processor> others(choice->voters.begin(), choice->voters.end());
   others.erase(self_);
-  return round_->is_majority(others);
+  return activation_.round()->is_majority(others);
 }
 
-void Replica::Impl::test_disks(Instant now) {
-  if (!stopping_ || !in_epoch()) return;
-  stopping_->last_in_epoch = now;
-  if (stopping_->check.poll_failure(now.boot)) {
-    stopping_->late_disks = voters_without(active_->raised);
-    std::erase(stopping_->late_disks, self_.node);
-    after_written();
-  }
-  // A new RAISE would make the votes for a pending one worthless.
-  const bool pending = active_->raise_to > active_->token_ceiling;
-  if (stopping_->check.is_due(now.boot) && !pending && stop_may_cost_locks()) {
-    stopping_->check.raise_sent(now.boot);
-    send(Raise{active_->token_ceiling + 1});
-  }
+bool OrderlyStop::poll_failed_test(Instant now) {
+  last_in_epoch_ = now;
+  if (!check_.poll_failure(now.boot)) return false;
+  late_disks_ = activation_.voters_without(ceiling_.raised());
+  std::erase(late_disks_, self_.node);
+  return true;
 }
 
-std::vector<base::NodeId> Replica::Impl::disks_delaying_stop() const {
-  return stopping_ ? stopping_->late_disks : std::vector<base::NodeId>();
+// A new RAISE would make the votes for a pending one worthless.
+void OrderlyStop::start_test_if_due(Instant now) {
+  if (!check_.is_due(now.boot) || ceiling_.is_rising() || !stop_may_cost_locks()) return;
+  check_.raise_sent(now.boot);
+  ring_.send(Raise{ceiling_.value() + 1});
+}
+
+std::optional<Duration> OrderlyStop::next_timeout() const {
+  const std::optional<Duration> due = epoch_.in_epoch() ? check_.next_timeout() : last_in_epoch_.boot + config_.lease;
+  return due > ring_.now().boot ? due : std::nullopt;
 }
 
 }  // namespace lockd

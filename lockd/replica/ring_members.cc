@@ -1,62 +1,66 @@
-// Who belongs to the cluster: what this node tells of member sets, whom it lets into its ring, and
-// how a change is carried through [safety rules 27 to 46].
+#include "lockd/replica/ring_members.h"
+
 #include <algorithm>
 #include <iterator>
-#include <set>
 #include <utility>
 
 #include "base/mutant.h"
 #include "evs/config.h"
 #include "lockd/members/member_change.h"
-#include "lockd/replica/impl.h"
 #include "lockd/replica/mix.h"
 
 namespace lockd {
-namespace {
 
-// Of EXCHANGEs that only old versions read: it makes them keep still.
-constexpr std::uint64_t kNotForOldVersions = 0x5e75'5e75'5e75'5e75;
+void RingMembers::begin_ring() {
+  MUTATE("notices_end_at_install", on_activate());
+  confirmed_by_.clear();
+  done_ = confirmed_sent_ = change_sent_ = new_ring_asked_ = false;
+  record_removal();
+  if (!began_) began_ = ring_.now();
+  told_to_listen_ = listens_first();
+  find_ring_nodes();
+  if (config_.reads < kFormatOfSets) return ring_.send(activation_.exchange());
+  ExchangeWithSets with_sets{activation_.exchange()};
+  with_sets.exchange.sets = sets_claim();
+  ring_.send(std::move(with_sets));
+  ring_.send(knows_sets() ? exchange_that_stops_old_nodes(config_) : activation_.exchange());
+}
 
-}  // namespace
+void RingMembers::on_exchanges() {
+  for (const auto& [processor, told] : activation_.round()->exchanges()) {
+    neighbours_.learn_format(processor.node, told.sets ? told.sets->reads : kFormatOfLists);
+  }
+  find_ring_nodes();
+}
+
+void RingMembers::on_activate() {
+  // Until now a member that has missed a change may have needed a node that this one has removed.
+  for (const Processor& member : ring_.regular().members) neighbours_.meet(member.node);
+}
+
+void RingMembers::on_epoch_confirmed() {
+  last_joined_ = {epoch_.active->epoch.number,
+                  activation_.choice()->basis ? activation_.choice()->basis->set : nullptr};
+}
+
+void RingMembers::after_written() {
+  tell_confirmed();
+  find_ring_nodes();
+}
 
 // Whether the cluster uses member sets, or may: an attempt in doubt counts as in use.
-bool Replica::Impl::knows_sets() const {
+bool RingMembers::knows_sets() const {
   const auto names_set = [&](const Attempt& attempt) {
     return attempt.basis != nullptr && is_member_set(attempt.basis->set);
   };
   const std::optional<Record>& record = keeper_.durable();
-  return (active_ && round_->choice()->basis != nullptr) ||
-         (table_ && table_->state.membership() != nullptr) ||
+  return (epoch_.active && activation_.choice()->basis != nullptr) ||
+         (epoch_.table && epoch_.table->state.membership() != nullptr) ||
          (record && (is_member_set(record->set) ||
                      std::any_of(record->attempts.begin(), record->attempts.end(), names_set)));
 }
 
-Format Replica::Impl::format() const {
-  const BasisPtr& basis = round_->choice()->basis;
-  return basis == nullptr ? kFormatOfLists : basis->set->format;
-}
-
-// In the first format a disk without a vote is never written.
-bool Replica::Impl::may_write() const {
-  if (config_.reads < kFormatOfSets) return keeper_.voter();
-  return keeper_.durable() && keeper_.durable()->role != RecordRole::removed;
-}
-
-// A record that has promised nothing gives no vote in the first format, unless all are here:
-// whoever is missing may be in a cluster already [safety rule 27].
-RecordRole Replica::Impl::claimed_role() const {
-  const Record& record = *keeper_.durable();
-  if (record.role != RecordRole::voter) return RecordRole::amnesiac;
-  if (config_.reads < kFormatOfSets || record.last_active.number != 0) return record.role;
-  const bool all =
-      std::all_of(config_.nodes.begin(), config_.nodes.end(), [&](const ReplicaNode& node) {
-        return std::any_of(regular_.members.begin(), regular_.members.end(),
-                           [&](const Processor& member) { return member.node == node.id; });
-      });
-  return all || MUTANT("majority_founds") ? RecordRole::voter : RecordRole::amnesiac;
-}
-
-SetsClaim Replica::Impl::sets_claim() const {
+SetsClaim RingMembers::sets_claim() const {
   SetsClaim claim;
   claim.reads = config_.reads;
   const auto self = std::find_if(config_.nodes.begin(), config_.nodes.end(),
@@ -71,25 +75,21 @@ SetsClaim Replica::Impl::sets_claim() const {
     claim.role = yielded_ ? RecordRole::removed : record->role;
     claim.set = record->set;
     claim.overruled = record->overruled;
-    if (record->last_active.number == 0 && !table_) claim.wanted = config_.inherited;
+    if (record->last_active.number == 0 && !epoch_.table) claim.wanted = config_.inherited;
   }
-  claim.holds_off = holds_off() || listens_first();
-  if (table_) {
-    claim.labelled = table_->attempt;
-    if (const Membership* membership = table_->state.membership()) {
+  claim.holds_off = activation_.upgrade_backoff().is_waiting(ring_.now()) || listens_first();
+  if (epoch_.table) {
+    claim.labelled = epoch_.table->attempt;
+    if (const Membership* membership = epoch_.table->state.membership()) {
       claim.wanted = membership->wanted;
     }
   }
   return claim;
 }
 
-bool Replica::Impl::holds_off() const {
-  return held_off_ && base::elapsed_at_least(*held_off_, now_) < hold_off_;
-}
-
 // A file that names this node alone may be older than its cluster, and the disk new: then the other
 // members grant locks already [safety rule 27].
-bool Replica::Impl::listens_first() const {
+bool RingMembers::listens_first() const {
   const std::optional<Record>& record = keeper_.durable();
   if (config_.listen_first == Duration::zero() || config_.nodes.size() != 1 || !record ||
       MUTANT("founds_without_listening")) {
@@ -100,47 +100,35 @@ bool Replica::Impl::listens_first() const {
       record->lease_max == Duration::zero()) {
     return false;
   }
-  return !began_ || base::elapsed_at_least(*began_, now_) < config_.listen_first ||
+  return !began_ || base::elapsed_at_least(*began_, ring_.now()) < config_.listen_first ||
          neighbours_.know_cluster(own_cluster());
 }
 
-Exchange Replica::Impl::exchange_for_old() const {
-  if (!knows_sets()) return exchange();
-  Exchange m;
-  m.fingerprint = config_.fingerprint() ^ kNotForOldVersions;
-  m.lease = config_.lease;
-  return m;
-}
-
-void Replica::Impl::on(Instant, const Processor& origin, ExchangeWithSets&& m) {
-  if (round_ && config_.reads >= kFormatOfSets) round_->add(origin, std::move(m));
-}
-
 // Says that the record knows of the epoch that stands.
-void Replica::Impl::tell_confirmed() {
-  if (!active_ || active_->confirmed_sent || round_->choice()->basis == nullptr) return;
-  if (keeper_.durable()->last_active != active_->epoch) return;
-  active_->confirmed_sent = true;
-  send(Confirmed{});
+void RingMembers::tell_confirmed() {
+  if (!epoch_.active || confirmed_sent_ || activation_.choice()->basis == nullptr) return;
+  if (keeper_.durable()->last_active != epoch_.active->epoch) return;
+  confirmed_sent_ = true;
+  ring_.send(Confirmed{});
 }
 
-void Replica::Impl::on(Instant, const Processor& origin, Confirmed&&) {
-  if (!active_ || active_->done || round_->choice()->basis == nullptr) return;
-  active_->confirmed_by.insert(origin);
-  if (round_->is_majority(active_->confirmed_by) || MUTANT("done_at_activate")) end_change();
+void RingMembers::on( const Processor& origin, Confirmed&&) {
+  if (!epoch_.active || done_ || activation_.choice()->basis == nullptr) return;
+  confirmed_by_.insert(origin);
+  if (activation_.round()->is_majority(confirmed_by_) || MUTANT("done_at_activate")) end_change();
 }
 
 // Whoever was removed is not needed any more, and may go [safety rules 36, 37].
-void Replica::Impl::end_change() {
-  active_->done = true;
+void RingMembers::end_change() {
+  done_ = true;
   removed_ = is_removed();
   record_removal();
   find_ring_nodes();
 }
 
 // Again in the next ring, if it comes before the write: what was wanted in the last one is dropped.
-void Replica::Impl::record_removal() {
-  if (!removed_ || !may_write() || in_transition_) return;
+void RingMembers::record_removal() {
+  if (!removed_ || !activation_.may_write() || ring_.in_transition()) return;
   Record record = keeper_.latest();
   record.role = RecordRole::removed;
   keeper_.want(std::move(record));
@@ -148,7 +136,7 @@ void Replica::Impl::record_removal() {
 
 // Members of every set that this node knows to count, or that may: by its record, its table, and
 // while a change is not over also those who are here [safety rules 37, 44].
-void Replica::Impl::find_ring_nodes() {
+void RingMembers::find_ring_nodes() {
   std::set<base::NodeId> nodes{self_.node};
   if (!is_removed()) add_ring_nodes(nodes);
   ring_nodes_.assign(nodes.begin(), nodes.end());
@@ -162,7 +150,7 @@ void Replica::Impl::find_ring_nodes() {
   }
 }
 
-void Replica::Impl::add_ring_nodes(std::set<base::NodeId>& nodes) const {
+void RingMembers::add_ring_nodes(std::set<base::NodeId>& nodes) const {
   const auto add = [&](const MemberSetPtr& set) {
     if (set == nullptr) return;
     for (const Member& member : set->members) nodes.insert(member.id);
@@ -184,26 +172,26 @@ void Replica::Impl::add_ring_nodes(std::set<base::NodeId>& nodes) const {
       if (attempt.basis) add_if_decided(attempt.basis->set);
     }
   }
-  if (table_ && table_->state.membership() != nullptr) {
-    add(table_->state.membership()->in_force);
-    add_if_decided(table_->state.membership()->wanted);
+  if (epoch_.table && epoch_.table->state.membership() != nullptr) {
+    add(epoch_.table->state.membership()->in_force);
+    add_if_decided(epoch_.table->state.membership()->wanted);
   }
-  if (!active_) return;
-  if (const BasisPtr& basis = round_->choice()->basis) add(basis->set);
-  if (active_->done) return;
-  for (const Processor& member : regular_.members) nodes.insert(member.node);
+  if (!epoch_.active) return;
+  if (const BasisPtr& basis = activation_.choice()->basis) add(basis->set);
+  if (done_) return;
+  for (const Processor& member : ring_.regular().members) nodes.insert(member.node);
 }
 
 // For certain: the change is over, whether the record says so yet or not. A disk that never had a
 // vote is no member yet.
-bool Replica::Impl::is_removed() const {
+bool RingMembers::is_removed() const {
   if (removed_) return true;
   if (keeper_.durable() && keeper_.durable()->role == RecordRole::removed) return true;
   if (!keeper_.voter() && !MUTANT("new_disk_was_removed")) return false;
-  return active_ && active_->done && round_->choice()->basis->set->find(self_.node) == nullptr;
+  return done_ && activation_.choice()->basis->set->find(self_.node) == nullptr;
 }
 
-OwnCluster Replica::Impl::own_cluster() const {
+OwnCluster RingMembers::own_cluster() const {
   OwnCluster own;
   own.self = self_;
   MemberSetPtr set;
@@ -218,11 +206,11 @@ OwnCluster Replica::Impl::own_cluster() const {
   }
   if (knows_sets()) own.in_use = set ? std::max(set->format, kFormatOfSets) : kFormatOfSets;
   if (is_member_set(set)) own.founded = set->founded;
-  own.settled = active_ && active_->done;
+  own.settled = done_;
   return own;
 }
 
-Notice Replica::Impl::notice() const {
+Notice RingMembers::notice() const {
   const OwnCluster own = own_cluster();
   Notice notice;
   notice.sender = self_;
@@ -231,13 +219,13 @@ Notice Replica::Impl::notice() const {
   notice.founded = own.founded;
   notice.epoch = own.epoch;
   if (const MemberSetPtr set = member_set()) notice.version = set->version;
-  notice.done = active_ && active_->done;
+  notice.done = done_;
   notice.removed = is_removed();
   for (const base::NodeId node : ring_nodes_) notice.members.push_back({node, ""});
   return notice;
 }
 
-void Replica::Impl::handle_notice(Instant now, const Notice& notice) {
+void RingMembers::handle_notice(Instant now, const Notice& notice) {
   if (notice.sender.node == self_.node || config_.reads < kFormatOfSets) return;
   neighbours_.hear(now, notice);
   if (!is_removed() && must_yield_to(notice)) {
@@ -251,7 +239,7 @@ void Replica::Impl::handle_notice(Instant now, const Notice& notice) {
 // answer must never be yes for the original: that one has the sender as a member, or has more
 // members or a longer history. A cluster without a majority may be the one that ours was meant to
 // replace [safety rule 27].
-bool Replica::Impl::must_yield_to(const Notice& other) const {
+bool RingMembers::must_yield_to(const Notice& other) const {
   const MemberSetPtr set = member_set();
   if (set == nullptr || !is_of_another_cluster(own_cluster(), other)) return false;
   if (MUTANT("accidental_cluster_goes_on")) return false;
@@ -265,70 +253,70 @@ bool Replica::Impl::must_yield_to(const Notice& other) const {
 }
 
 // The lowest holder asks for all; if it fails the ring changes anyway.
-bool Replica::Impl::poll_new_ring() {
-  if (new_ring_asked_ || stop_reason_ || !operational_ || !wants_another_ring()) return false;
+bool RingMembers::poll_new_ring() {
+  if (new_ring_asked_ || ring_.stop_reason() || !ring_.is_operational() || !wants_another_ring()) return false;
   new_ring_asked_ = true;
   return true;
 }
 
-bool Replica::Impl::wants_another_ring() const {
+bool RingMembers::wants_another_ring() const {
   if (told_to_listen_ && !listens_first()) return true;
-  if (yielded_) return active_.has_value();
-  if (serving()) {
-    const Membership* membership = table_->state.membership();
-    if (membership == nullptr) return held_off_ && !holds_off();
-    return membership->wanted != nullptr && *active_->holders.begin() == self_;
+  if (yielded_) return epoch_.active.has_value();
+  if (epoch_.serving()) {
+    const Membership* membership = epoch_.table->state.membership();
+    if (membership == nullptr) return activation_.upgrade_backoff().is_over(ring_.now());
+    return membership->wanted != nullptr && *epoch_.active->holders.begin() == self_;
   }
   // The first format has to go on without the disk that does not write.
-  return holds_off() && !active_ && regular_.members.front() == self_ &&
-         round_->choice() != nullptr && round_->choice()->basis && round_->choice()->basis->by_all;
+  return activation_.upgrade_backoff().is_waiting(ring_.now()) && !epoch_.active && ring_.regular().members.front() == self_ &&
+         activation_.choice() != nullptr && activation_.choice()->basis && activation_.choice()->basis->by_all;
 }
 
 // What needs no person: a member that has joined gets its vote, and the format rises [safety rule
 // 45].
-void Replica::Impl::change_by_itself() {
-  const Membership* membership = table_->state.membership();
-  if (membership == nullptr || membership->wanted != nullptr || active_->change_sent ||
-      !active_->done || *active_->holders.begin() != self_ || !may_change_by_itself(*membership)) {
+void RingMembers::change_by_itself() {
+  const Membership* membership = epoch_.table->state.membership();
+  if (membership == nullptr || membership->wanted != nullptr || change_sent_ ||
+      !done_ || *epoch_.active->holders.begin() != self_ || !may_change_by_itself(*membership)) {
     return;
   }
   const std::vector<Disk> here = members().disks;
   std::vector<Disk> holders;
   for (const Disk& disk : here) {
     const auto is_it = [&](const Processor& holder) { return holder.node == disk.node; };
-    if (std::any_of(active_->holders.begin(), active_->holders.end(), is_it)) {
+    if (std::any_of(epoch_.active->holders.begin(), epoch_.active->holders.end(), is_it)) {
       holders.push_back(disk);
     }
   }
   std::optional<MemberSet> next = next_by_itself(*membership, holders, here);
   if (!next) return;
-  for (const auto& [processor, told] : round_->exchanges()) {
+  for (const auto& [processor, told] : activation_.round()->exchanges()) {
     if (told.sets) learn_name(*next, processor.node, told.sets->name);
   }
-  next->id = mix(mix(next->after, regular_.id.nonce), active_->steps);
-  active_->change_sent = true;
-  send_command(ChangeMembers{std::move(*next)});
+  next->id = mix(mix(next->after, ring_.regular().id.nonce), epoch_.active->steps);
+  change_sent_ = true;
+  ring_.send_command(ChangeMembers{std::move(*next)});
 }
 
-MemberSetPtr Replica::Impl::member_set() const {
-  if (active_ && active_->confirmed && round_->choice()->basis) return round_->choice()->basis->set;
-  if (table_ && table_->state.membership() != nullptr) {
-    return table_->state.membership()->in_force;
+MemberSetPtr RingMembers::member_set() const {
+  if (epoch_.active && epoch_.active->confirmed && activation_.choice()->basis) return activation_.choice()->basis->set;
+  if (epoch_.table && epoch_.table->state.membership() != nullptr) {
+    return epoch_.table->state.membership()->in_force;
   }
   const std::optional<Record>& record = keeper_.durable();
   return record && is_member_set(record->set) ? record->set : nullptr;
 }
 
-MembersStatus Replica::Impl::members() const {
+MembersStatus RingMembers::members() const {
   MembersStatus status;
   status.in_force = member_set();
-  if (table_ && table_->state.membership() != nullptr) {
-    status.wanted = table_->state.membership()->wanted;
+  if (epoch_.table && epoch_.table->state.membership() != nullptr) {
+    status.wanted = epoch_.table->state.membership()->wanted;
   }
-  status.in_epoch = active_ && active_->confirmed;
-  status.done = status.in_epoch && active_->done;
-  if (!round_) return status;
-  for (const auto& [processor, told] : round_->exchanges()) {
+  status.in_epoch = epoch_.active && epoch_.active->confirmed;
+  status.done = status.in_epoch && done_;
+  if (!activation_.round()) return status;
+  for (const auto& [processor, told] : activation_.round()->exchanges()) {
     if (told.sets) status.programs[processor.node] = told.sets->program;
     if (told.sets && told.sets->has_record && told.sets->role != RecordRole::removed) {
       status.disks.push_back({processor.node, told.sets->store});

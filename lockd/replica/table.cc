@@ -1,59 +1,84 @@
+// How the replica changes its table, and when it may report the results.
 #include "lockd/replica/impl.h"
 
 #include <algorithm>
 #include <variant>
 
-#include "base/check.h"
+
 #include "base/mutant.h"
 
 namespace lockd {
 
-bool Replica::Impl::follows() const {
-  return active_ && table_ && table_->lineage.label().epoch == active_->epoch;
+void Replica::Impl::on(Instant now, const Processor&, Activate&& activate) {
+  if (!activation_.accept(activate)) return;
+  const Choice& choice = *activation_.choice();
+  epoch_.active = EpochState::Active();
+  members_.on_activate();
+  epoch_.active->epoch = choice.attempt;
+  epoch_.active->voters = activate.voters;
+  epoch_.active->holders.insert(choice.holders.begin(), choice.holders.end());
+  epoch_.active->server = choice.holders.front();
+  ceiling_.on_activate(activate);
+  const Attempt& attempt = activation_.last_attempt();
+  statistics_.activations_in_transition += ring_.in_transition() ? 1 : 0;
+  if (observer_ != nullptr) {
+    observer_->activated(epoch_.active->epoch, ring_.regular().members, choice.holders, activate,
+                         ring_.configuration());
+  }
+
+  
+  if (!activate.donor) {
+    epoch_.table.emplace(EpochState::Table{State(config_.state_limits), epoch_.new_lineage(), 0, attempt});
+    epoch_.table->state.start_cold(ring_.regular().id, activate.token_base, activate.lease_max);
+    if (activate.set) epoch_.table->state.begin_membership(*activate.set, activate.reads);
+    transfer_.stop_loading();
+    ++statistics_.cold_starts;
+    discard_effects();
+    expiry_.on_cold_start(now, activate.cold_lease);
+    if (watcher_ != nullptr) watcher_->replaced(epoch_.table->state);
+    return;
+  }
+  const bool holder = std::binary_search(choice.holders.begin(), choice.holders.end(), self_);
+  if (holder || (MUTANT("ready_skipped") && epoch_.table)) {
+    epoch_.table->lineage = epoch_.new_lineage();
+    epoch_.table->position = 0;
+    epoch_.table->attempt = attempt;
+    transfer_.stop_loading();
+    Effects effects;
+    apply_activate(ring_.regular().id, activate, epoch_.table->state, effects);
+    note_applied(*delivering_, epoch_.table->state, effects);
+    if (watcher_ != nullptr) watcher_->departed(epoch_.table->state, effects);
+    take_effects(now, std::move(effects), 0);
+    if (epoch_.active->holders.size() == ring_.regular().members.size()) {
+      transfer_.stop_serving();  // Who wanted the rest is gone.
+    }
+    return;
+  }
+  transfer_.on_activate(*delivering_, *activate.donor);
 }
 
 // The table they came of is no longer this node's: what was not told is asked again [safety rule
 // 48].
 void Replica::Impl::discard_effects() {
-  server_.reset();
+  transfer_.stop_serving();
   if (!MUTANT("held_replies_after_load")) {
     statistics_.held_discarded += held_.discard();
   }
   own_.send_all_again();
-  waits_.clear();
 }
 
 void Replica::Impl::take_effects(Instant now, Effects&& effects, std::uint64_t command) {
   bool to_tell = false;
   for (Effect& effect : effects) {
-    if (const auto* orphan = std::get_if<BecameOrphan>(&effect)) {
-      ++statistics_.orphans_marked;
-      freeze(now, orphan->mark);
-    } else if (const auto* ended = std::get_if<SessionEnded>(&effect)) {
-      statistics_.orphans_expired += ended->reason == SessionEnded::Reason::expired ? 1 : 0;
-      // Who closes a session again hears that it has ended, also while its persistent locks are
-      // still there and wait for the end of the lease.
-      const Session* session = table_->state.find(ended->session);
-      if (session == nullptr || !session->orphaned()) waits_.remove(ended->session);
-    } else if (const auto* resumed = std::get_if<Resumed>(&effect)) {
-      if (resumed->outcome == Resumed::Outcome::resumed && waits_.remove(resumed->session)) {
-        ++statistics_.orphans_resumed;
-      }
-    } else if (const auto* opened = std::get_if<BarrierOpened>(&effect)) {
-      start_barrier_clock(now, opened->key);
-    } else if (const auto* over = std::get_if<BarrierEnded>(&effect)) {
-      barrier_clocks_.stop(over->key);
-    } else if (const auto* changed = std::get_if<HoldChanged>(&effect)) {
-      reset_hold_timer(now, changed->hold);
-    }
+    expiry_.on_effect(now, effect);
     const Processor at = std::visit([](const auto& e) { return e.at; }, effect);
     if (at != self_) {
       continue;
     }
     to_tell = true;
-    held_.add(std::move(effect), command, table_->state.next_token());
+    held_.add(std::move(effect), command, epoch_.table->state.next_token());
   }
-  if (in_transition_) {
+  if (ring_.in_transition()) {
     held_.delay();
   }
   if (command != 0) {
@@ -64,72 +89,46 @@ void Replica::Impl::take_effects(Instant now, Effects&& effects, std::uint64_t c
   }
 }
 
-// c_p of a mark: this node's last token of the mark's ring if it was in it; else its install of the
-// ring in which it first saw the mark [safety rules 4, 8]. A mark of the ring that stands counts
-// from now, which is no earlier than the last token.
-void Replica::Impl::freeze(Instant now, const Mark& mark) {
-  Instant from = now;
-  if (mark.ring != regular_.id) {
-    const std::optional<Instant> last_token = stamps_.last_token(mark.ring);
-    from = last_token                                ? *last_token
-           : MUTANT("stranger_waits_from_its_start") ? Instant{}
-                                                     : *stamps_.install(regular_.id);
-  } else if (MUTANT("leave_frees_at_once")) {
-    from = now + -orphan_wait();
-  }
-  waits_.add(mark, from);
-}
-
 void Replica::Impl::on(Instant now, const Processor& origin, Ordered&& m) {
-  if (!active_) {
+  if (!epoch_.active) {
     ++statistics_.before_activate_ignored;  // [safety rule 49]
     return;
   }
   if (std::holds_alternative<Purge>(m.command.body)) {
-    active_->purge_sent = false;
+    epoch_.active->purge_sent = false;
   }
-  if (follows()) {
+  if (epoch_.follows()) {
     ++statistics_.applied;
-    statistics_.applied_in_transition += in_transition_ ? 1 : 0;
+    statistics_.applied_in_transition += ring_.in_transition() ? 1 : 0;
     Effects effects;
-    table_->state.set_watched(watcher_ != nullptr);
-    table_->state.apply(origin, m.command, effects);
-    note_applied(*delivering_, table_->state, effects);
-    if (watcher_ != nullptr) watcher_->applied(m.command, table_->state, effects);
+    epoch_.table->state.set_watched(watcher_ != nullptr);
+    epoch_.table->state.apply(origin, m.command, effects);
+    note_applied(*delivering_, epoch_.table->state, effects);
+    if (watcher_ != nullptr) watcher_->applied(m.command, epoch_.table->state, effects);
     take_effects(now, std::move(effects), origin == self_ ? m.number : 0);
-    if (MUTANT("publish_done_in_transition") && origin == self_ &&
-        std::holds_alternative<Publish>(m.command.body)) {
-      own_.settle(m.number);
-    }
-  } else if (staging_) {
-    if (!log_in_staging()) {
-      // Following costs more than loading again: from a later place in the order [safety rule 54].
-      staging_.reset();
-      ++statistics_.snapshots_restarted;
-      if (active_->confirmed) {
-        send(Want{});
-      }
-    }
+    MUTATE("publish_done_in_transition", if (origin == self_ && std::holds_alternative<Publish>(m.command.body)) own_.settle(m.number));
+  } else {
+    transfer_.on_command(*delivering_);
   }
   step(false);
 }
 
 // One more place in the order at which all tables of the epoch are equal.
 void Replica::Impl::step(bool digest_due) {
-  ++active_->steps;
-  if (follows()) {
-    table_->position = active_->steps;
+  ++epoch_.active->steps;
+  if (epoch_.follows()) {
+    epoch_.table->position = epoch_.active->steps;
   }
-  if (!digest_due && active_->steps - active_->digest_step < config_.digest_interval) {
+  if (!digest_due && epoch_.active->steps - epoch_.active->digest_step < config_.digest_interval) {
     return;
   }
-  active_->digest_step = active_->steps;
-  if (in_transition_) {
+  epoch_.active->digest_step = epoch_.active->steps;
+  if (ring_.in_transition()) {
     return;
   }
-  digest_watch_.expect(active_->steps, active_->holders);
-  if (follows()) {
-    send(DigestVote{active_->steps, table_->state.digest()});
+  digest_watch_.expect(epoch_.active->steps, epoch_.active->holders);
+  if (epoch_.follows()) {
+    ring_.send(DigestVote{epoch_.active->steps, epoch_.table->state.digest()});
   }
 }
 
@@ -141,160 +140,93 @@ void Replica::Impl::on(Instant, const Processor& origin, DigestVote&& m) {
   statistics_.digest_comparisons += digests->size() > 1 ? 1 : 0;
   const std::vector<Processor> odd = odd_ones(*digests);
   if (std::binary_search(odd.begin(), odd.end(), self_)) {
-    stop("state digest differs: at step " + std::to_string(m.step) + " of epoch " +
-         to_string(active_->epoch));
+    ring_.stop("state digest differs: at step " + std::to_string(m.step) + " of epoch " +
+         to_string(epoch_.active->epoch));
   }
 }
 
 void Replica::Impl::note_applied(const evs::Delivery& delivery, const State& state,
                                  const Effects& effects) const {
   if (observer_ != nullptr) {
-    observer_->applied(active_->epoch, delivery, configuration_, state, effects);
-  }
-}
-
-// What is being delivered, in the log of the snapshot that loads. It may be what completes it.
-bool Replica::Impl::log_in_staging() {
-  const bool was_complete = staging_->complete();
-  if (!staging_->log(*delivering_, replayed())) {
-    return false;
-  }
-  tell_ready(was_complete);
-  return true;
-}
-
-Staging::Replayed Replica::Impl::replayed() const {
-  return [this](const evs::Delivery& delivery, const State& state, const Effects& effects) {
-    if (delivery.ring == regular_.id) {
-      note_applied(delivery, state, effects);
-    }
-  };
-}
-
-// ---- Snapshots
-
-void Replica::Impl::on(Instant, const Processor&, Want&& m) {
-  if (!active_ || active_->server != self_ || !follows()) {
-    return;
-  }
-  if (m.rest && server_ && server_->id() == m.rest->id) {
-    server_->resume(m.rest->offset);
-  } else {
-    active_->snapshot_wanted = true;
-  }
-}
-
-// One snapshot serves every newcomer that wants one when it is ordered.
-void Replica::Impl::start_snapshot() {
-  if (active_->snapshot_wanted && !active_->snapshot_sent && (!server_ || server_->idle())) {
-    active_->snapshot_sent = true;
-    send(Snapshot{++snapshots_});
+    observer_->applied(epoch_.active->epoch, delivery, ring_.configuration(), state, effects);
   }
 }
 
 void Replica::Impl::on(Instant, const Processor& origin, Snapshot&& m) {
-  if (!active_ || origin != active_->server) {
-    return;
-  }
-  const SnapshotId id{regular_.id, m.number};
-  if (follows()) {
-    snapshot_digests_[m.number] = table_->state.digest();
-    if (origin == self_) {
-      active_->snapshot_wanted = false;
-      active_->snapshot_sent = false;
-      server_.emplace(id, table_->state.digest(), config_.chunk_bytes);
-      if (!MUTANT("image_is_of_a_later_table")) server_->freeze(table_->state);
-      ++statistics_.snapshots_served;
-    }
-  } else if (!staging_ || staging_->reading()) {
-    statistics_.snapshots_restarted += staging_ ? 1 : 0;
-    Lineage lineage(active_->epoch, regular_);
-    if (in_transition_) {
-      lineage.pass(configuration_);
-    }
-    staging_.emplace(id, std::move(lineage), config_.state_limits, config_.staging_log_bytes_max);
-  }
+  if (!epoch_.active || origin != epoch_.active->server) return;
+  transfer_.on_snapshot(origin, m);
+  if (epoch_.follows() && origin == self_) transfer_.freeze(epoch_.table->state);
   step(true);
 }
 
-void Replica::Impl::on(Instant, const Processor& origin, Chunk&& m) {
-  if (!active_ || origin != active_->server) {
-    return;
-  }
-  if (origin == self_ && server_ && server_->id() == m.id) {
-    server_->delivered();
-  }
-  if (!staging_ || follows()) {
-    return;
-  }
-  const bool was_complete = staging_->complete();
-  staging_->add(m);
-  if (staging_->broken()) {
-    stop("state digest differs: the snapshot does not load to what its server has");
-    return;
-  }
-  tell_ready(was_complete);
-}
-
-// A bounded part of what the order brought while the image came. Not in a transition, which is
-// short.
-void Replica::Impl::replay_some() {
-  if (!in_transition_ && staging_ && staging_->replaying()) {
-    staging_->replay_some(config_.replay_step, replayed());
-    tell_ready(false);
-  }
-}
-
-// The staging is complete now; what comes from here on it replays at once [safety rule 60]. In a
-// ring that is not active yet that is told when it is.
-void Replica::Impl::tell_ready(bool was_complete) {
-  if (!was_complete && staging_->complete() && active_ && active_->confirmed && !in_transition_) {
-    send(Ready{staging_->id(), staging_->image_digest()});
-  }
-}
-
 void Replica::Impl::on(Instant now, const Processor& origin, Ready&& m) {
-  if (!active_ || active_->holders.count(origin) != 0) {
+  if (!epoch_.active || epoch_.active->holders.count(origin) != 0) {
     return;
   }
-  const auto known = snapshot_digests_.find(m.id.number);
-  if (follows() && m.id.ring == regular_.id && known != snapshot_digests_.end() &&
-      known->second != m.digest) {
-    stop("state digest differs: a snapshot was served that is not this table");
+  if (transfer_.contradicts(m)) {
+    ring_.stop("state digest differs: a snapshot was served that is not this table");
     return;
   }
-  active_->holders.insert(origin);
+  epoch_.active->holders.insert(origin);
   if (origin == self_) {
     adopt_staging(now);
   }
-  if (active_->holders.size() == regular_.members.size()) {
-    server_.reset();
+  if (epoch_.active->holders.size() == ring_.regular().members.size()) {
+    transfer_.stop_serving();
   }
   step(true);
 }
 
 void Replica::Impl::adopt_staging(Instant now) {
-  CHECK(staging_ && staging_->complete());
-  table_.emplace(
-      Table{staging_->take(), staging_->lineage(), active_->steps, delivered_.back().attempt});
-  staging_.reset();
+  epoch_.table.emplace(transfer_.take_table(activation_.last_attempt()));
   discard_effects();
-  for (const Mark& mark : table_->state.orphans()) {
-    freeze(now, mark);
-  }
-  barrier_clocks_.restart(now, table_->state.barriers().open_steps());
-  hold_timers_.clear();
-  for (const auto& [id, hold] : table_->state.minimum_holds().all()) reset_hold_timer(now, id);
-  // A cold table counts from the first ring in which this node received the flag [safety rule 52].
-  const std::optional<RingId> cold = table_->state.cold();
-  if (cold && (!cold_wait_ || cold_wait_->ring != *cold)) {
-    cold_wait_ = ColdWait{*cold, *stamps_.install(regular_.id), table_->state.longest_lease()};
-  }
-  if (watcher_ != nullptr) watcher_->replaced(table_->state);
+  expiry_.on_loaded(now);
+  if (watcher_ != nullptr) watcher_->replaced(epoch_.table->state);
   ++statistics_.snapshots_loaded;
-  if (serving()) {
+  if (epoch_.serving()) {
     ++table_version_;
   }
 }
+
+// Safety rules 3 and 47: the command was delivered in an active epoch, and at the last evidence,
+// with no event since, this node was Operational in its ring, not in an install step, held its
+// table, and its lease was live.
+std::optional<Effect> Replica::Impl::poll_effect() {
+  const bool leaks = MUTANT("told_in_transitional");
+  if (!may_tell_ && !leaks) {
+    return std::nullopt;
+  }
+  std::optional<HeldEffects::Told> told = held_.take(leaks ? std::uint64_t{1} << 63 : ceiling_.value());
+  if (!told) {
+    held_.delay();
+    return std::nullopt;
+  }
+  statistics_.held_told += told->late ? 1 : 0;
+  if (told->command != 0) {
+    own_.settle(told->command);
+  }
+  return std::move(told->effect);
+}
+
+Duration Replica::Impl::lease_left(Instant now, SessionId session, Generation generation) const {
+  const Session* found = epoch_.table ? epoch_.table->state.find(session) : nullptr;
+  const bool attached = found != nullptr && found->attached() && found->at == self_ &&
+                        found->generation == generation;
+  return attached ? lease_.left(now) : Duration::zero();
+}
+
+bool Replica::Impl::tokens_reserved() const {
+  if (MUTANT("table_told_above_ceiling")) return true;
+  return epoch_.follows() && epoch_.table->state.next_token() <= ceiling_.value() + 1;
+}
+
+#ifdef RINGLOCK_MUTABLE
+void Replica::Impl::plant_early_marks() {
+  if (!epoch_.follows()) return;
+  Effects effects;
+  epoch_.table->state.apply_departures(ring_.regular().id, epoch_.table->lineage.departures(), effects);
+  take_effects(ring_.now(), std::move(effects), 0);
+}
+#endif
 
 }  // namespace lockd

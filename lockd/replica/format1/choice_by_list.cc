@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "base/mutant.h"
-#include "lockd/replica/choice.h"
+#include "lockd/replica/format1/format1.h"
 
 namespace lockd {
 namespace {

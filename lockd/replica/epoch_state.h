@@ -1,0 +1,69 @@
+// The active epoch and the table. Only Replica::Impl changes them; the other parts of the replica read them.
+#pragma once
+
+#include <optional>
+#include <set>
+#include <vector>
+
+#include "lockd/replica/lineage.h"
+#include "lockd/replica/replica.h"
+#include "lockd/replica/ring_channel.h"
+
+namespace lockd {
+
+using base::Duration;
+using base::Processor;
+
+struct EpochState {
+  struct Table {
+    State state;
+    Lineage lineage;
+    std::uint64_t position = 0;  // Steps of its epoch that it stands for.
+    Attempt attempt{};           // That made its epoch.
+  };
+
+  // An epoch whose ACTIVATE was delivered in the ring that stands, or in its transitional
+  // configuration.
+  struct Active {
+    Epoch epoch;
+    std::vector<Processor> voters;
+    std::set<Processor> holders;
+    Processor server;  // Of snapshots: the lowest of the first holders.
+
+    // Seen Operational in this ring after the delivery: it was no delivery of an install step
+    // [safety rule 25].
+    bool confirmed = false;
+
+    std::uint64_t steps = 0;  // Commands, SNAPSHOTs and READYs ordered in it.
+    std::uint64_t digest_step = 0;
+    bool purge_sent = false;
+  };
+
+  // Whether the table is that of the active epoch.
+  bool follows() const { return active && table && table->lineage.label().epoch == active->epoch; }
+
+  bool in_epoch() const { return ring.is_operational() && active && active->confirmed; }
+  bool serving() const { return active && active->confirmed && !ring.in_transition() && follows() && !ring.stop_reason(); }
+
+  // The lineage of a table that is of the active epoch from here on.
+  Lineage new_lineage() const {
+    Lineage lineage(active->epoch, ring.regular());
+    if (ring.in_transition()) lineage.pass(ring.configuration());
+    return lineage;
+  }
+
+  const RingChannel& ring;
+  std::optional<Active> active{};
+  std::optional<Table> table{};
+};
+
+// What every part of the replica can reach. The parts inherit it privately.
+struct ReplicaContext {
+  const ReplicaConfig& config_;
+  const Processor self_;
+  RingChannel& ring_;
+  const EpochState& epoch_;
+  ReplicaStatistics& statistics_;
+};
+
+}  // namespace lockd

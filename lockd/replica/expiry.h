@@ -1,0 +1,60 @@
+// The waits that a holder of the table measures on its own clocks: for orphans, a cold start, barriers and
+// minimum holds. When one is over, it orders the command that ends it [safety rules 4, 8, 52].
+#pragma once
+
+#include <optional>
+
+#include "lockd/replica/barrier_clocks.h"
+#include "lockd/replica/epoch_state.h"
+#include "lockd/replica/lease.h"
+
+namespace lockd {
+
+class Expiry : private ReplicaContext {
+ public:
+  explicit Expiry(const ReplicaContext& context) : ReplicaContext(context) {}
+
+  void begin_ring();
+  void on_effect(Instant now, const Effect& effect);
+
+  // The table has been replaced.
+  void on_cold_start(Instant now, Duration lease);
+  void on_loaded(Instant now);
+
+  // These need a node that serves.
+  void order_due(Instant now);
+  std::optional<Duration> next_timeout() const;
+
+  // The longest time for which a promise of any node can last.
+  Duration promises_last() const;
+
+#ifdef RINGLOCK_MUTABLE
+  void plant_waits_from(Instant last_token);
+#endif
+
+ private:
+  struct ColdWait {
+    RingId ring;
+    Instant since;
+    Duration lease{0};
+  };
+
+  void restart(Instant now);
+  void freeze(Instant now, const Mark& mark);
+  void start_barrier_clock(Instant now, barrier::OutcomeKey key);
+  void reset_hold_timer(Instant now, SessionId id);
+  void expire_orphans(Instant now);
+  void time_out_barriers(Instant now);
+  void tick_holds(Instant now);
+  void end_cold(Instant now);
+  Duration orphan_wait() const;
+  Duration stagger() const;
+
+  OrphanWaits waits_;
+  BarrierClocks barrier_clocks_;
+  Timers<SessionId> hold_timers_;
+  std::optional<ColdWait> cold_wait_;
+  bool cold_end_sent_ = false;
+};
+
+}  // namespace lockd

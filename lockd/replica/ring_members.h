@@ -1,0 +1,77 @@
+// Who belongs to the cluster: what this node says about member sets, whom it lets into its ring, and how a
+// change of the members is completed [safety rules 27 to 46].
+#pragma once
+
+#include <optional>
+#include <set>
+#include <vector>
+
+#include "lockd/members/neighbours.h"
+#include "lockd/replica/activation.h"
+
+namespace lockd {
+
+class RingMembers : private ReplicaContext {
+ public:
+  RingMembers(const ReplicaContext& context, const Activation& activation, RecordKeeper& keeper) : ReplicaContext(context), activation_(activation), keeper_(keeper) {}
+
+  // The steps of a ring, in their order. The first one sends this node's EXCHANGE.
+  void begin_ring();
+  void on_exchanges();
+  void on_activate();
+  void on_epoch_confirmed();
+  void after_written();
+  void on(const Processor& origin, Confirmed&& m);
+  void change_by_itself();
+  bool poll_new_ring();
+
+  // Notices are exchanged with nodes outside the ring.
+  Notice notice() const;
+  void handle_notice(Instant now, const Notice& notice);
+
+  const std::vector<base::NodeId>& ring_nodes() const { return ring_nodes_; }
+  const Neighbours& neighbours() const { return neighbours_; }
+  OwnCluster own_cluster() const;
+  MemberSetPtr member_set() const;
+  MembersStatus members() const;
+  bool listens_first() const;
+
+ private:
+  bool knows_sets() const;
+  SetsClaim sets_claim() const;
+  void tell_confirmed();
+  void end_change();
+  void record_removal();
+  void find_ring_nodes();
+  void add_ring_nodes(std::set<base::NodeId>& nodes) const;
+  bool is_removed() const;
+  bool wants_another_ring() const;
+  bool must_yield_to(const Notice& other) const;
+
+  const Activation& activation_;
+  RecordKeeper& keeper_;
+
+  // The last epoch that was active here, and its set; the record may not say so yet.
+  struct LastJoined {
+    std::uint64_t epoch = 0;
+    MemberSetPtr set;
+  };
+  LastJoined last_joined_;
+
+  bool removed_ = false;  // A change without this node is over.
+  bool yielded_ = false;  // To another cluster. The node counts as removed.
+  Neighbours neighbours_;
+  std::vector<base::NodeId> ring_nodes_;  // Who may be in a ring with this node. Sorted.
+  bool new_ring_asked_ = false;           // In this ring.
+  std::optional<Instant> began_;          // Its first ring.
+  bool told_to_listen_ = false;           // In this ring.
+
+  // The members whose records say that the epoch was active, and whether they are a majority of its
+  // votes [safety rule 36].
+  std::set<Processor> confirmed_by_;
+  bool done_ = false;
+  bool confirmed_sent_ = false;
+  bool change_sent_ = false;
+};
+
+}  // namespace lockd

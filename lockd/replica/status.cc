@@ -1,0 +1,93 @@
+// What the replica shows of itself.
+#include "base/check.h"
+#include "base/mutant.h"
+#include "lockd/replica/impl.h"
+
+namespace lockd {
+
+std::string_view to_string(ReplicaPhase phase) {
+  switch (phase) {
+    case ReplicaPhase::inactive:
+      return "inactive";
+    case ReplicaPhase::exchanging:
+      return "exchanging";
+    case ReplicaPhase::activating:
+      return "activating";
+    case ReplicaPhase::loading:
+      return "loading";
+    case ReplicaPhase::active:
+      return "active";
+    case ReplicaPhase::stopped:
+      return "stopped";
+  }
+  return "?";
+}
+
+ReplicaStatus Replica::Impl::status(Instant now) const {
+  ReplicaStatus status;
+  status.configuration = ring_.configuration();
+  const MemberSetPtr set = members_.member_set();
+  status.votes_needed = set ? majority_of(*set) : config_.majority();
+  status.amnesiac = set && keeper_.durable()
+                        ? !has_disk(*set, {self_.node, keeper_.durable()->store})
+                        : !keeper_.voter();
+  status.removed = keeper_.durable() && keeper_.durable()->role == RecordRole::removed;
+  status.lease_live = lease_.left(now) > Duration::zero();
+  if (activation_.round()) {
+    const std::uint64_t own_list = config_.fingerprint();
+    for (const auto& [processor, told] : activation_.round()->exchanges()) {
+      const bool is_voter = told.record && told.record->role == RecordRole::voter;
+      // A founder claims its vote only when all are here.
+      const bool is_founder = activation_.round()->no_choice() == NoChoice::not_all_here && told.sets &&
+                              told.sets->has_record && told.sets->role == RecordRole::voter;
+      if (set && told.sets && told.sets->has_record) {
+        const Disk disk{processor.node, told.sets->store};
+        status.votes_present += votes_of(*set, {&disk, 1});
+      } else if (!set && (is_voter || is_founder)) {
+        status.votes_present += config_.votes_of(processor.node);
+      }
+      if (!told.sets) status.too_old.push_back(processor.node);
+      status.sets_known |= told.sets && is_member_set(told.sets->set);
+      status.lists_differ |= told.fingerprint != own_list;
+    }
+    status.record_full = activation_.round()->no_choice() == NoChoice::record_full;
+    status.different_configuration = activation_.round()->no_choice() == NoChoice::different_configuration;
+    status.no_quorum = activation_.round()->no_choice() == NoChoice::no_quorum && !ring_.in_transition();
+    status.not_founded = activation_.round()->no_choice() == NoChoice::not_all_here;
+    status.listens = status.not_founded && members_.listens_first();
+    if (status.not_founded) status.votes_needed = config_.all_votes();
+    status.two_clusters = activation_.round()->no_choice() == NoChoice::two_clusters;
+  }
+  if (epoch_.table) {
+    status.epoch = epoch_.table->lineage.label().epoch;
+    status.cold = epoch_.table->state.cold().has_value();
+    status.orphans = epoch_.table->state.counts().orphans;
+  }
+  status.phase = phase();
+  if (status.phase == ReplicaPhase::active || status.phase == ReplicaPhase::loading) {
+    status.epoch = epoch_.active->epoch;
+    status.holders = epoch_.active->holders.size();
+    status.observer = activation_.is_observer(now);
+  }
+  return status;
+}
+
+ReplicaPhase Replica::Impl::phase() const {
+  if (ring_.stop_reason()) return ReplicaPhase::stopped;
+  if (ring_.in_transition() || !activation_.round() || activation_.round()->no_choice()) return ReplicaPhase::inactive;
+  if (epoch_.active && epoch_.active->confirmed) {
+    return epoch_.follows() ? ReplicaPhase::active : ReplicaPhase::loading;
+  }
+  return activation_.choice() != nullptr ? ReplicaPhase::activating : ReplicaPhase::exchanging;
+}
+
+void Replica::Impl::check_invariants() const {
+  activation_.check_invariants();
+  transfer_.check_invariants();
+  // Named before the CHECK, which keeps its condition as a text.
+  const bool may_serve_early = MUTANT("ready_skipped");
+  CHECK(!epoch_.serving() || epoch_.active->holders.count(self_) == 1 || may_serve_early);
+  CHECK(!epoch_.table || epoch_.table->lineage.label().epoch.number > 0);
+}
+
+}  // namespace lockd

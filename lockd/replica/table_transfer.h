@@ -1,0 +1,55 @@
+// Brings the table to the members that lack it. One holder serves a snapshot, and each newcomer loads it
+// while it logs the commands that follow [safety rules 54 to 56, 60].
+#pragma once
+
+#include <map>
+#include <optional>
+#include <utility>
+
+#include "lockd/replica/epoch_state.h"
+#include "lockd/replica/snapshot_transfer.h"
+
+namespace lockd {
+
+class TableTransfer : private ReplicaContext {
+ public:
+  // `replayed` is called for each logged command when it is applied to the loaded table.
+  TableTransfer(const ReplicaContext& context, Staging::Replayed replayed) : ReplicaContext(context), replayed_(std::move(replayed)) {}
+
+  void on_configuration();
+  void on(const Processor& origin, Want&& m);
+  void on(const Processor& origin, Chunk&& m);
+  void on_snapshot(const Processor& origin, const Snapshot& m);
+
+  // Serving.
+  void start_snapshot();
+  std::optional<Chunk> poll_chunk(std::size_t room, State& state);
+  void freeze(State& state);
+  bool contradicts(const Ready& ready) const;
+  void stop_serving() { server_.reset(); }
+
+  // Loading, at a node that does not follow the epoch yet.
+  void on_activate(const evs::Delivery& delivery, const Label& donor);
+  void request();
+  void on_command(const evs::Delivery& delivery);
+  bool is_replaying() const { return staging_ && staging_->replaying(); }
+  void replay_some();
+  EpochState::Table take_table(const Attempt& attempt);
+  void stop_loading() { staging_.reset(); }
+
+  void check_invariants() const;
+
+ private:
+  bool log_in_staging(const evs::Delivery& delivery);
+  void tell_ready(bool was_complete);
+
+  Staging::Replayed replayed_;
+  std::optional<Staging> staging_;
+  std::optional<SnapshotServer> server_;
+  std::uint64_t snapshots_ = 0;
+  std::map<std::uint64_t, std::uint64_t> snapshot_digests_;  // Of this ring's SNAPSHOTs, by number.
+  bool snapshot_wanted_ = false;
+  bool snapshot_sent_ = false;
+};
+
+}  // namespace lockd
