@@ -1,5 +1,5 @@
 // A rule of who may do what, as people write it, the cluster keeps it and a daemon checks it
-// (docs/locks.md, "Who may do what"). Which rule decides is lockd/clients/access_rules.h.
+// (docs/locks.md, "Who may do what"). Which rule decides is lockd/clients/access/access_rules.h.
 #pragma once
 
 #include <cstddef>

@@ -95,7 +95,7 @@ inline constexpr Feature inherited_settings{8, 1, "inherited settings"};
 // The name of an agent no longer shortens the labels of its sessions.
 inline constexpr Feature whole_labels{8, 1, "whole labels behind agents"};
 
-// Programs written for corosync have a quorum of their own (lockd/clients/vote_quorum.h).
+// Programs written for corosync have a quorum of their own (lockd/clients/corosync/vote_quorum.h).
 inline constexpr Feature vote_quorum{9, 8, "the quorum of corosync's programs"};
 
 // The cluster keeps a lock for a time after its holder has gone (lockd/state/minimum_holds.h).

@@ -55,33 +55,33 @@ ringlock_library(lockd_replica MUTABLE
 ringlock_library(lockd_core MUTABLE
   SOURCES
     agent/link.cc
-    clients/access_rules.cc
-    clients/answers.cc
-    clients/barrier_outcomes.cc
-    clients/client_connection.cc
+    clients/access/access_rules.cc
+    clients/access/permissions.cc
+    clients/admin/member_requests.cc
+    clients/cache/lending.cc
+    clients/cache/placeholders.cc
+    clients/cache/rights.cc
     clients/clients.cc
-    clients/connections.cc
-    clients/corosync_clients.cc
-    clients/deadlock_patrol.cc
-    clients/group_flow.cc
-    clients/instance_clients.cc
-    clients/instances.cc
-    clients/lapse_detector.cc
-    clients/lending.cc
-    clients/member_requests.cc
-    clients/news.cc
-    clients/old_libraries.cc
-    clients/permissions.cc
-    clients/placeholders.cc
-    clients/queries.cc
-    clients/requests.cc
-    clients/rights.cc
-    clients/ring_queries.cc
-    clients/sessions.cc
-    clients/slots.cc
-    clients/vote_quorum.cc
-    clients/waits.cc
-    clients/watchers.cc
+    clients/connections/client_connection.cc
+    clients/connections/connections.cc
+    clients/corosync/corosync_clients.cc
+    clients/corosync/vote_quorum.cc
+    clients/groups/group_flow.cc
+    clients/groups/instance_clients.cc
+    clients/groups/instances.cc
+    clients/locks/barrier_outcomes.cc
+    clients/locks/deadlock_patrol.cc
+    clients/locks/news.cc
+    clients/locks/requests.cc
+    clients/locks/waits.cc
+    clients/queries/queries.cc
+    clients/queries/ring_queries.cc
+    clients/queries/watchers.cc
+    clients/sessions/answers.cc
+    clients/sessions/lapse_detector.cc
+    clients/sessions/old_libraries.cc
+    clients/sessions/sessions.cc
+    clients/sessions/slots.cc
     daemon.cc
     paths/sizes.cc
   LINKS lockd_replica)
@@ -123,9 +123,9 @@ ringlock_library(lockd_shell
     shell/init.cc
     shell/log/event_log.cc
     shell/log/evs_trace.cc
+    shell/log/log.cc
     shell/log/network_log.cc
     shell/log/probation_log.cc
-    shell/log/log.cc
     shell/ring/name_resolver.cc
     shell/ring/ring_addresses.cc
     shell/ring/ring_counters.cc

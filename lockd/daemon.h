@@ -42,12 +42,12 @@
 #include "base/ids.h"
 #include "base/time.h"
 #include "evs/event.h"
+#include "lockd/clients/admin/member_requests.h"
 #include "lockd/clients/clients.h"
-#include "lockd/clients/daemon_event.h"
-#include "lockd/clients/instances.h"
-#include "lockd/clients/member_requests.h"
-#include "lockd/clients/queries.h"
-#include "lockd/clients/watchers.h"
+#include "lockd/clients/connections/daemon_event.h"
+#include "lockd/clients/groups/instances.h"
+#include "lockd/clients/queries/queries.h"
+#include "lockd/clients/queries/watchers.h"
 #include "lockd/record/record.h"
 #include "lockd/replica/replica.h"
 #include "lockd/replica/ring_policy.h"
@@ -59,10 +59,10 @@ namespace lockd {
 enum class PayloadKind : std::uint8_t {
   replica = 1,  // lockd/replica/ring_message.h
   group = 2,    // evs/group_message.h
-  flow = 3,     // lockd/clients/group_flow.h
+  flow = 3,     // lockd/clients/groups/group_flow.h
   process = 4,  // evs/process_word.h; needs feature::process_groups
   admin = 5,    // lockd/admin/tunnels.h; needs feature::tunnels. The driver handles these itself.
-  votes = 6,    // lockd/clients/vote_quorum.h; needs feature::vote_quorum
+  votes = 6,    // lockd/clients/corosync/vote_quorum.h; needs feature::vote_quorum
 };
 
 struct DaemonConfig {

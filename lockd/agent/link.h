@@ -17,7 +17,7 @@
 #include "base/ids.h"
 #include "base/time.h"
 #include "liblock/protocol/codec.h"
-#include "lockd/clients/client_connection.h"
+#include "lockd/clients/connections/client_connection.h"
 
 namespace lockd {
 

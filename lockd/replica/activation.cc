@@ -25,8 +25,8 @@ Exchange Activation::exchange() const {
   m.fingerprint = config_.fingerprint();
   m.lease = config_.lease;
   if (const std::optional<Record>& record = keeper_.durable()) {
-    m.record = RecordClaim{role_in_list(config_, *record, ring_.regular()), record->last_active, record->attempts,
-                           record->token_ceiling, record->lease_max};
+    m.record = RecordClaim{role_in_list(config_, *record, ring_.regular()), record->last_active,
+                           record->attempts, record->token_ceiling, record->lease_max};
   }
   if (epoch_.table) {
     m.table = TableClaim{epoch_.table->lineage.label(),       epoch_.table->position,
@@ -41,11 +41,11 @@ Exchange Activation::exchange() const {
   return m;
 }
 
-void Activation::on( const Processor& origin, ExchangeWithSets&& m) {
+void Activation::on(const Processor& origin, ExchangeWithSets&& m) {
   if (round_ && config_.reads >= kFormatOfSets) round_->add(origin, std::move(m));
 }
 
-bool Activation::on( const Processor& origin, Exchange&& m) {
+bool Activation::on(const Processor& origin, Exchange&& m) {
   if (!round_ || !round_->add(origin, std::move(m)) || ring_.in_transition()) {
     return false;
   }
@@ -73,17 +73,17 @@ void Activation::compare_claims() {
     const std::vector<Processor> odd = odd_ones(digests);
     if (std::binary_search(odd.begin(), odd.end(), self_)) {
       ring_.stop("state digest differs: the table of epoch " + to_string(label.epoch) +
-           " is not that of others with the same history");
+                 " is not that of others with the same history");
       return;
     }
   }
 }
 
 void Activation::begin_persisting(Instant now) {
- if (round_->choice() == nullptr) return;
- const Choice& choice = *round_->choice();
- statistics_.attempts_refuted += choice.refuted;
- chosen_at_ = now;
+  if (round_->choice() == nullptr) return;
+  const Choice& choice = *round_->choice();
+  statistics_.attempts_refuted += choice.refuted;
+  chosen_at_ = now;
   if (!std::binary_search(choice.voters.begin(), choice.voters.end(), self_)) {
     return;
   }
@@ -96,8 +96,7 @@ void Activation::begin_persisting(Instant now) {
     record.attempts.push_back({choice.attempt, ring_.regular().members, choice.basis});
     std::sort(record.attempts.begin(), record.attempts.end(),
               [](const Attempt& a, const Attempt& b) { return a.epoch < b.epoch; });
-    record.token_ceiling =
-        std::max(record.token_ceiling, choice.token_base + token_range() - 1);
+    record.token_ceiling = std::max(record.token_ceiling, choice.token_base + token_range() - 1);
     record.lease_max = std::max(record.lease_max, choice.lease_max);
     keeper_.want(std::move(record));
   }
@@ -118,7 +117,7 @@ void Activation::after_written() {
   }
 }
 
-void Activation::on( const Processor& origin, Persisted&& m) {
+void Activation::on(const Processor& origin, Persisted&& m) {
   if (round_) {
     round_->add(origin, m);
     propose();
@@ -127,7 +126,8 @@ void Activation::on( const Processor& origin, Persisted&& m) {
 
 // The lowest member speaks for all: everybody else would say the same.
 void Activation::propose() {
-  if (ring_.in_transition() || epoch_.active || activate_sent_ || ring_.regular().members.front() != self_) {
+  if (ring_.in_transition() || epoch_.active || activate_sent_ ||
+      ring_.regular().members.front() != self_) {
     return;
   }
   const bool prompt = round_->choice() != nullptr && format() >= feature::prompt_epochs.format &&
@@ -139,13 +139,13 @@ void Activation::propose() {
 }
 
 bool Activation::accept(const Activate& activate) {
- if (!round_ || epoch_.active || !round_->valid(activate)) return false;
+  if (!round_ || epoch_.active || !round_->valid(activate)) return false;
   delivered_.push_back({{choice()->attempt, ring_.regular().members, choice()->basis}, false});
   if (delivered_.size() > kDeliveredMax) {
     forgotten_ = std::max(forgotten_, delivered_.front().attempt.epoch.number);
     delivered_.erase(delivered_.begin());
   }
- return true;
+  return true;
 }
 
 void Activation::confirm(std::uint64_t token_ceiling) {
@@ -153,7 +153,8 @@ void Activation::confirm(std::uint64_t token_ceiling) {
   delivered_.back().regular = true;
   delivered_.erase(delivered_.begin(), std::prev(delivered_.end()));
   if (may_write()) {
-    const bool counts = std::binary_search(epoch_.active->voters.begin(), epoch_.active->voters.end(), self_);
+    const bool counts =
+        std::binary_search(epoch_.active->voters.begin(), epoch_.active->voters.end(), self_);
     statistics_.observers += counts ? 0 : 1;
 
     // The attempts before it can not have been the last any more, so the list is emptied
@@ -178,14 +179,17 @@ void Activation::confirm(std::uint64_t token_ceiling) {
 }
 
 void Activation::handle_timeout(Instant now) {
-  if (!chosen_at_ || epoch_.active || base::elapsed_at_least(*chosen_at_, now) < config_.persist_timeout) return;
+  if (!chosen_at_ || epoch_.active ||
+      base::elapsed_at_least(*chosen_at_, now) < config_.persist_timeout)
+    return;
   patience_ = false;
   propose();
   if (!activate_sent_) upgrade_backoff_.on_timeout(now, *choice(), config_.hold_off);
 }
 
 std::optional<Duration> Activation::next_timeout() const {
-  if (!chosen_at_ || epoch_.active || !patience_ || ring_.regular().members.front() != self_) return std::nullopt;
+  if (!chosen_at_ || epoch_.active || !patience_ || ring_.regular().members.front() != self_)
+    return std::nullopt;
   return base::MinimumWait(*chosen_at_, config_.persist_timeout).due(ring_.now());
 }
 
@@ -232,7 +236,8 @@ bool Activation::is_observer(Instant now) const {
 void Activation::check_invariants() const {
   CHECK(!epoch_.active || round_);
   CHECK(!epoch_.active || round_->choice() != nullptr);
-  CHECK(!epoch_.active || !epoch_.active->confirmed || delivered_.back().attempt.epoch == epoch_.active->epoch);
+  CHECK(!epoch_.active || !epoch_.active->confirmed ||
+        delivered_.back().attempt.epoch == epoch_.active->epoch);
   CHECK(delivered_.size() <= kDeliveredMax);
 }
 

@@ -1,5 +1,6 @@
-// This node's part in making an epoch active: what it claims in its EXCHANGE, what it writes to its record,
-// and when it sends PERSISTED and ACTIVATE [safety rules 15 to 22]. lockd/replica/round.h counts the messages.
+// This node's part in making an epoch active: what it claims in its EXCHANGE, what it writes to its
+// record, and when it sends PERSISTED and ACTIVATE [safety rules 15 to 22]. lockd/replica/round.h
+// counts the messages.
 #pragma once
 
 #include <optional>
@@ -14,7 +15,8 @@ namespace lockd {
 
 class Activation : private ReplicaContext {
  public:
-  Activation(const ReplicaContext& context, RecordKeeper& keeper) : ReplicaContext(context), keeper_(keeper) {}
+  Activation(const ReplicaContext& context, RecordKeeper& keeper)
+      : ReplicaContext(context), keeper_(keeper) {}
 
   // The steps of a round, in their order.
   void begin_ring();

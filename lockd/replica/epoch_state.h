@@ -1,4 +1,5 @@
-// The active epoch and the table. Only Replica::Impl changes them; the other parts of the replica read them.
+// The active epoch and the table. Only Replica::Impl changes them; the other parts of the replica
+// read them.
 #pragma once
 
 #include <optional>
@@ -43,7 +44,9 @@ struct EpochState {
   bool follows() const { return active && table && table->lineage.label().epoch == active->epoch; }
 
   bool in_epoch() const { return ring.is_operational() && active && active->confirmed; }
-  bool serving() const { return active && active->confirmed && !ring.in_transition() && follows() && !ring.stop_reason(); }
+  bool serving() const {
+    return active && active->confirmed && !ring.in_transition() && follows() && !ring.stop_reason();
+  }
 
   // The lineage of a table that is of the active epoch from here on.
   Lineage new_lineage() const {

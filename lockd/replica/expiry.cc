@@ -16,26 +16,26 @@ void Expiry::begin_ring() {
 }
 
 void Expiry::on_effect(Instant now, const Effect& effect) {
-    if (const auto* orphan = std::get_if<BecameOrphan>(&effect)) {
-      ++statistics_.orphans_marked;
-      freeze(now, orphan->mark);
-    } else if (const auto* ended = std::get_if<SessionEnded>(&effect)) {
-      statistics_.orphans_expired += ended->reason == SessionEnded::Reason::expired ? 1 : 0;
-      // Who closes a session again hears that it has ended, also while its persistent locks are
-      // still there and wait for the end of the lease.
-      const Session* session = epoch_.table->state.find(ended->session);
-      if (session == nullptr || !session->orphaned()) waits_.remove(ended->session);
-    } else if (const auto* resumed = std::get_if<Resumed>(&effect)) {
-      if (resumed->outcome == Resumed::Outcome::resumed && waits_.remove(resumed->session)) {
-        ++statistics_.orphans_resumed;
-      }
-    } else if (const auto* opened = std::get_if<BarrierOpened>(&effect)) {
-      start_barrier_clock(now, opened->key);
-    } else if (const auto* over = std::get_if<BarrierEnded>(&effect)) {
-      barrier_clocks_.stop(over->key);
-    } else if (const auto* changed = std::get_if<HoldChanged>(&effect)) {
-      reset_hold_timer(now, changed->hold);
+  if (const auto* orphan = std::get_if<BecameOrphan>(&effect)) {
+    ++statistics_.orphans_marked;
+    freeze(now, orphan->mark);
+  } else if (const auto* ended = std::get_if<SessionEnded>(&effect)) {
+    statistics_.orphans_expired += ended->reason == SessionEnded::Reason::expired ? 1 : 0;
+    // Who closes a session again hears that it has ended, also while its persistent locks are
+    // still there and wait for the end of the lease.
+    const Session* session = epoch_.table->state.find(ended->session);
+    if (session == nullptr || !session->orphaned()) waits_.remove(ended->session);
+  } else if (const auto* resumed = std::get_if<Resumed>(&effect)) {
+    if (resumed->outcome == Resumed::Outcome::resumed && waits_.remove(resumed->session)) {
+      ++statistics_.orphans_resumed;
     }
+  } else if (const auto* opened = std::get_if<BarrierOpened>(&effect)) {
+    start_barrier_clock(now, opened->key);
+  } else if (const auto* over = std::get_if<BarrierEnded>(&effect)) {
+    barrier_clocks_.stop(over->key);
+  } else if (const auto* changed = std::get_if<HoldChanged>(&effect)) {
+    reset_hold_timer(now, changed->hold);
+  }
 }
 
 void Expiry::restart(Instant now) {
@@ -45,7 +45,8 @@ void Expiry::restart(Instant now) {
   }
   barrier_clocks_.restart(now, epoch_.table->state.barriers().open_steps());
   hold_timers_.clear();
-  for (const auto& [id, hold] : epoch_.table->state.minimum_holds().all()) reset_hold_timer(now, id);
+  for (const auto& [id, hold] : epoch_.table->state.minimum_holds().all())
+    reset_hold_timer(now, id);
 }
 
 void Expiry::on_cold_start(Instant now, Duration lease) {
@@ -58,7 +59,8 @@ void Expiry::on_loaded(Instant now) {
   // A cold table counts from the first ring in which this node received the flag [safety rule 52].
   const std::optional<RingId> cold = epoch_.table->state.cold();
   if (cold && (!cold_wait_ || cold_wait_->ring != *cold)) {
-    cold_wait_ = ColdWait{*cold, *ring_.stamps().install(ring_.regular().id), epoch_.table->state.longest_lease()};
+    cold_wait_ = ColdWait{*cold, *ring_.stamps().install(ring_.regular().id),
+                          epoch_.table->state.longest_lease()};
   }
 }
 
@@ -98,7 +100,8 @@ Duration Expiry::orphan_wait() const {
 
 // Every holder is a witness; they speak one after another, so that usually one does.
 Duration Expiry::stagger() const {
-  const auto rank = std::distance(epoch_.active->holders.begin(), epoch_.active->holders.find(self_));
+  const auto rank =
+      std::distance(epoch_.active->holders.begin(), epoch_.active->holders.find(self_));
   return config_.expire_stagger * rank;
 }
 
@@ -170,13 +173,15 @@ void Expiry::end_cold(Instant now) {
 
 std::optional<Duration> Expiry::next_timeout() const {
   std::optional<Duration> next;
-  if (waits_.taken() < config_.housekeeping_under_way) next = waits_.next_due(ring_.now(), orphan_wait());
+  if (waits_.taken() < config_.housekeeping_under_way)
+    next = waits_.next_due(ring_.now(), orphan_wait());
   for (const auto due : {barrier_clocks_.next_due(stagger()), hold_timers_.next_due(stagger())}) {
     if (due) evs::earliest(next, std::max(ring_.now().boot, *due));
   }
   const std::optional<RingId> cold = epoch_.table->state.cold();
   if (cold && cold_wait_ && cold_wait_->ring == *cold && !cold_end_sent_) {
-    const base::MinimumWait wait(cold_wait_->since, config_.wait_for(cold_wait_->lease) + stagger());
+    const base::MinimumWait wait(cold_wait_->since,
+                                 config_.wait_for(cold_wait_->lease) + stagger());
     evs::earliest(next, wait.due(ring_.now()));
   }
   return next;

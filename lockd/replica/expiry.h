@@ -1,5 +1,6 @@
-// The waits that a holder of the table measures on its own clocks: for orphans, a cold start, barriers and
-// minimum holds. When one is over, it orders the command that ends it [safety rules 4, 8, 52].
+// The waits that a holder of the table measures on its own clocks: for orphans, a cold start,
+// barriers and minimum holds. When one is over, it orders the command that ends it [safety rules 4,
+// 8, 52].
 #pragma once
 
 #include <optional>

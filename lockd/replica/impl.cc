@@ -10,10 +10,13 @@
 namespace lockd {
 
 Replica::Impl::Impl(const ReplicaConfig& config, Processor self, std::optional<Record> record)
-    : config_(config), self_(self), keeper_(std::move(record)),
-      transfer_(context_, [this](const evs::Delivery& delivery, const State& state, const Effects& effects) {
-        if (delivery.ring == ring_.regular().id) note_applied(delivery, state, effects);
-      }) {}
+    : config_(config),
+      self_(self),
+      keeper_(std::move(record)),
+      transfer_(context_,
+                [this](const evs::Delivery& delivery, const State& state, const Effects& effects) {
+                  if (delivery.ring == ring_.regular().id) note_applied(delivery, state, effects);
+                }) {}
 
 void Replica::Impl::handle_event(Instant now, evs::Event&& event) {
   if (ring_.stop_reason()) {
@@ -30,7 +33,8 @@ void Replica::Impl::handle_event(Instant now, evs::Event&& event) {
 
 void Replica::Impl::on_configuration(evs::ConfigurationChange&& change) {
   const bool is_transitional = change.configuration.kind == evs::ConfigurationKind::transitional;
-  if (is_transitional && (epoch_.serving() || !MUTANT("c_p_of_active_rings_only"))) ring_.on_token(change.last_token);
+  if (is_transitional && (epoch_.serving() || !MUTANT("c_p_of_active_rings_only")))
+    ring_.on_token(change.last_token);
   ring_.on_change(std::move(change));
   if (epoch_.table) epoch_.table->lineage.pass(ring_.configuration());
   transfer_.on_configuration();
@@ -69,7 +73,8 @@ void Replica::Impl::on_delivery(Instant now, const evs::Delivery& delivery) {
 }
 
 template <typename Message>
-void Replica::Impl::dispatch([[maybe_unused]] Instant now, const Processor& origin, Message&& message) {
+void Replica::Impl::dispatch([[maybe_unused]] Instant now, const Processor& origin,
+                             Message&& message) {
   if constexpr (std::is_same_v<Message, Exchange>) {
     if (!activation_.on(origin, std::forward<Message>(message))) return;
     members_.on_exchanges();
@@ -98,7 +103,7 @@ void Replica::Impl::handle_evidence(Instant now, const evs::TokenEvidence* evide
   ring_.on_evidence(evidence);
   if (ring_.is_operational()) {
     if (epoch_.serving() || !MUTANT("c_p_of_active_rings_only")) {
-      ring_.on_token( evidence->last_receipt);
+      ring_.on_token(evidence->last_receipt);
     }
     if (epoch_.active && !epoch_.active->confirmed) {
       confirm_epoch();
@@ -151,7 +156,8 @@ void Replica::Impl::after_written() {
   }
   activation_.after_written();
   members_.after_written();
-  const bool delayed = stopping_ && stopping_->check().delays_vote() && !MUTANT("stop_counts_own_disk");
+  const bool delayed =
+      stopping_ && stopping_->check().delays_vote() && !MUTANT("stop_counts_own_disk");
   if (!delayed) ceiling_.after_written();
 }
 
@@ -174,11 +180,13 @@ std::optional<base::Buffer> Replica::Impl::poll_multicast(std::size_t room) {
   if (!epoch_.active || !epoch_.active->confirmed) {
     return std::nullopt;
   }
-  if (std::optional<base::Buffer> message = own_.next(ring_.regular().id, activation_.format(), !epoch_.follows(), room)) {
+  if (std::optional<base::Buffer> message =
+          own_.next(ring_.regular().id, activation_.format(), !epoch_.follows(), room)) {
     statistics_.resent = own_.sent_again();
     return message;
   }
-  if (std::optional<Chunk> chunk = epoch_.table ? transfer_.poll_chunk(room, epoch_.table->state) : std::nullopt) {
+  if (std::optional<Chunk> chunk =
+          epoch_.table ? transfer_.poll_chunk(room, epoch_.table->state) : std::nullopt) {
     return encode(RingMessage{ring_.regular().id, std::move(*chunk)});
   }
   return std::nullopt;
@@ -207,7 +215,8 @@ void Replica::Impl::keep_house(Instant now) {
   if (*epoch_.active->holders.begin() == self_) {
     members_.change_by_itself();
     ceiling_.raise_if_near();
-    if (!epoch_.active->purge_sent && epoch_.table->state.purge_pending() && !MUTANT("purge_forgotten")) {
+    if (!epoch_.active->purge_sent && epoch_.table->state.purge_pending() &&
+        !MUTANT("purge_forgotten")) {
       epoch_.active->purge_sent = true;
       ring_.send_command(Purge{});
     }

@@ -1,5 +1,5 @@
-// The replica behind lockd/replica/replica.h. It owns the table, the lease and the active epoch, and passes
-// events on to the parts that own the rest.
+// The replica behind lockd/replica/replica.h. It owns the table, the lease and the active epoch,
+// and passes events on to the parts that own the rest.
 #pragma once
 
 #include <optional>
@@ -63,7 +63,8 @@ class Replica::Impl {
   void step(bool digest_due);
   void take_effects(Instant now, Effects&& effects, std::uint64_t command);
   void discard_effects();
-  void note_applied(const evs::Delivery& delivery, const State& state, const Effects& effects) const;
+  void note_applied(const evs::Delivery& delivery, const State& state,
+                    const Effects& effects) const;
 #ifdef RINGLOCK_MUTABLE
   void plant_early_marks();
 #endif

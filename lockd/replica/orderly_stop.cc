@@ -2,7 +2,6 @@
 
 #include <set>
 
-
 namespace lockd {
 
 void OrderlyStop::begin_ring() {
@@ -11,7 +10,6 @@ void OrderlyStop::begin_ring() {
 }
 
 bool OrderlyStop::may_stop(Instant now) const {
-  
   if (ring_.stop_reason() || check_.passed() || !stop_may_cost_locks()) return true;
   // After a whole lease without an epoch, no lock is left to protect.
   return !epoch_.in_epoch() && base::elapsed_at_least(last_in_epoch_, now) >= config_.lease;
@@ -20,7 +18,9 @@ bool OrderlyStop::may_stop(Instant now) const {
 // Waiting is of no use if no program has a session, or if the others are no majority anyway.
 bool OrderlyStop::stop_may_cost_locks() const {
   if (!activation_.round() || activation_.round()->no_choice()) return false;
-  if (epoch_.follows() && epoch_.table->state.sessions().size() == epoch_.table->state.houses().size()) return false;
+  if (epoch_.follows() &&
+      epoch_.table->state.sessions().size() == epoch_.table->state.houses().size())
+    return false;
   const Choice* choice = activation_.choice();
   if (choice == nullptr) return true;
   std::set<Processor> others(choice->voters.begin(), choice->voters.end());
@@ -44,7 +44,8 @@ void OrderlyStop::start_test_if_due(Instant now) {
 }
 
 std::optional<Duration> OrderlyStop::next_timeout() const {
-  const std::optional<Duration> due = epoch_.in_epoch() ? check_.next_timeout() : last_in_epoch_.boot + config_.lease;
+  const std::optional<Duration> due =
+      epoch_.in_epoch() ? check_.next_timeout() : last_in_epoch_.boot + config_.lease;
   return due > ring_.now().boot ? due : std::nullopt;
 }
 

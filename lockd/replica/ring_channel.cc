@@ -3,7 +3,6 @@
 #include <chrono>
 #include <utility>
 
-
 namespace lockd {
 
 void RingChannel::on_change(evs::ConfigurationChange&& change) {

@@ -1,5 +1,6 @@
-// The ring as the replica knows it: its configurations, the times of its tokens, and the control messages
-// that wait for it. A control message is dropped when its ring ends, or when the replica stops.
+// The ring as the replica knows it: its configurations, the times of its tokens, and the control
+// messages that wait for it. A control message is dropped when its ring ends, or when the replica
+// stops.
 #pragma once
 
 #include <deque>

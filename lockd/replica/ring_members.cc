@@ -112,7 +112,7 @@ void RingMembers::tell_confirmed() {
   ring_.send(Confirmed{});
 }
 
-void RingMembers::on( const Processor& origin, Confirmed&&) {
+void RingMembers::on(const Processor& origin, Confirmed&&) {
   if (!epoch_.active || done_ || activation_.choice()->basis == nullptr) return;
   confirmed_by_.insert(origin);
   if (activation_.round()->is_majority(confirmed_by_) || MUTANT("done_at_activate")) end_change();
@@ -254,7 +254,8 @@ bool RingMembers::must_yield_to(const Notice& other) const {
 
 // The lowest holder asks for all; if it fails the ring changes anyway.
 bool RingMembers::poll_new_ring() {
-  if (new_ring_asked_ || ring_.stop_reason() || !ring_.is_operational() || !wants_another_ring()) return false;
+  if (new_ring_asked_ || ring_.stop_reason() || !ring_.is_operational() || !wants_another_ring())
+    return false;
   new_ring_asked_ = true;
   return true;
 }
@@ -268,16 +269,17 @@ bool RingMembers::wants_another_ring() const {
     return membership->wanted != nullptr && *epoch_.active->holders.begin() == self_;
   }
   // The first format has to go on without the disk that does not write.
-  return activation_.upgrade_backoff().is_waiting(ring_.now()) && !epoch_.active && ring_.regular().members.front() == self_ &&
-         activation_.choice() != nullptr && activation_.choice()->basis && activation_.choice()->basis->by_all;
+  return activation_.upgrade_backoff().is_waiting(ring_.now()) && !epoch_.active &&
+         ring_.regular().members.front() == self_ && activation_.choice() != nullptr &&
+         activation_.choice()->basis && activation_.choice()->basis->by_all;
 }
 
 // What needs no person: a member that has joined gets its vote, and the format rises [safety rule
 // 45].
 void RingMembers::change_by_itself() {
   const Membership* membership = epoch_.table->state.membership();
-  if (membership == nullptr || membership->wanted != nullptr || change_sent_ ||
-      !done_ || *epoch_.active->holders.begin() != self_ || !may_change_by_itself(*membership)) {
+  if (membership == nullptr || membership->wanted != nullptr || change_sent_ || !done_ ||
+      *epoch_.active->holders.begin() != self_ || !may_change_by_itself(*membership)) {
     return;
   }
   const std::vector<Disk> here = members().disks;
@@ -299,7 +301,8 @@ void RingMembers::change_by_itself() {
 }
 
 MemberSetPtr RingMembers::member_set() const {
-  if (epoch_.active && epoch_.active->confirmed && activation_.choice()->basis) return activation_.choice()->basis->set;
+  if (epoch_.active && epoch_.active->confirmed && activation_.choice()->basis)
+    return activation_.choice()->basis->set;
   if (epoch_.table && epoch_.table->state.membership() != nullptr) {
     return epoch_.table->state.membership()->in_force;
   }

@@ -1,5 +1,5 @@
-// Who belongs to the cluster: what this node says about member sets, whom it lets into its ring, and how a
-// change of the members is completed [safety rules 27 to 46].
+// Who belongs to the cluster: what this node says about member sets, whom it lets into its ring,
+// and how a change of the members is completed [safety rules 27 to 46].
 #pragma once
 
 #include <optional>
@@ -13,7 +13,8 @@ namespace lockd {
 
 class RingMembers : private ReplicaContext {
  public:
-  RingMembers(const ReplicaContext& context, const Activation& activation, RecordKeeper& keeper) : ReplicaContext(context), activation_(activation), keeper_(keeper) {}
+  RingMembers(const ReplicaContext& context, const Activation& activation, RecordKeeper& keeper)
+      : ReplicaContext(context), activation_(activation), keeper_(keeper) {}
 
   // The steps of a ring, in their order. The first one sends this node's EXCHANGE.
   void begin_ring();

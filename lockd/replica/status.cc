@@ -38,8 +38,9 @@ ReplicaStatus Replica::Impl::status(Instant now) const {
     for (const auto& [processor, told] : activation_.round()->exchanges()) {
       const bool is_voter = told.record && told.record->role == RecordRole::voter;
       // A founder claims its vote only when all are here.
-      const bool is_founder = activation_.round()->no_choice() == NoChoice::not_all_here && told.sets &&
-                              told.sets->has_record && told.sets->role == RecordRole::voter;
+      const bool is_founder = activation_.round()->no_choice() == NoChoice::not_all_here &&
+                              told.sets && told.sets->has_record &&
+                              told.sets->role == RecordRole::voter;
       if (set && told.sets && told.sets->has_record) {
         const Disk disk{processor.node, told.sets->store};
         status.votes_present += votes_of(*set, {&disk, 1});
@@ -51,8 +52,10 @@ ReplicaStatus Replica::Impl::status(Instant now) const {
       status.lists_differ |= told.fingerprint != own_list;
     }
     status.record_full = activation_.round()->no_choice() == NoChoice::record_full;
-    status.different_configuration = activation_.round()->no_choice() == NoChoice::different_configuration;
-    status.no_quorum = activation_.round()->no_choice() == NoChoice::no_quorum && !ring_.in_transition();
+    status.different_configuration =
+        activation_.round()->no_choice() == NoChoice::different_configuration;
+    status.no_quorum =
+        activation_.round()->no_choice() == NoChoice::no_quorum && !ring_.in_transition();
     status.not_founded = activation_.round()->no_choice() == NoChoice::not_all_here;
     status.listens = status.not_founded && members_.listens_first();
     if (status.not_founded) status.votes_needed = config_.all_votes();
@@ -74,7 +77,8 @@ ReplicaStatus Replica::Impl::status(Instant now) const {
 
 ReplicaPhase Replica::Impl::phase() const {
   if (ring_.stop_reason()) return ReplicaPhase::stopped;
-  if (ring_.in_transition() || !activation_.round() || activation_.round()->no_choice()) return ReplicaPhase::inactive;
+  if (ring_.in_transition() || !activation_.round() || activation_.round()->no_choice())
+    return ReplicaPhase::inactive;
   if (epoch_.active && epoch_.active->confirmed) {
     return epoch_.follows() ? ReplicaPhase::active : ReplicaPhase::loading;
   }

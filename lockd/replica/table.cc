@@ -4,7 +4,6 @@
 #include <algorithm>
 #include <variant>
 
-
 #include "base/mutant.h"
 
 namespace lockd {
@@ -26,9 +25,9 @@ void Replica::Impl::on(Instant now, const Processor&, Activate&& activate) {
                          ring_.configuration());
   }
 
-  
   if (!activate.donor) {
-    epoch_.table.emplace(EpochState::Table{State(config_.state_limits), epoch_.new_lineage(), 0, attempt});
+    epoch_.table.emplace(
+        EpochState::Table{State(config_.state_limits), epoch_.new_lineage(), 0, attempt});
     epoch_.table->state.start_cold(ring_.regular().id, activate.token_base, activate.lease_max);
     if (activate.set) epoch_.table->state.begin_membership(*activate.set, activate.reads);
     transfer_.stop_loading();
@@ -106,7 +105,9 @@ void Replica::Impl::on(Instant now, const Processor& origin, Ordered&& m) {
     note_applied(*delivering_, epoch_.table->state, effects);
     if (watcher_ != nullptr) watcher_->applied(m.command, epoch_.table->state, effects);
     take_effects(now, std::move(effects), origin == self_ ? m.number : 0);
-    MUTATE("publish_done_in_transition", if (origin == self_ && std::holds_alternative<Publish>(m.command.body)) own_.settle(m.number));
+    MUTATE("publish_done_in_transition",
+           if (origin == self_ && std::holds_alternative<Publish>(m.command.body))
+               own_.settle(m.number));
   } else {
     transfer_.on_command(*delivering_);
   }
@@ -141,7 +142,7 @@ void Replica::Impl::on(Instant, const Processor& origin, DigestVote&& m) {
   const std::vector<Processor> odd = odd_ones(*digests);
   if (std::binary_search(odd.begin(), odd.end(), self_)) {
     ring_.stop("state digest differs: at step " + std::to_string(m.step) + " of epoch " +
-         to_string(epoch_.active->epoch));
+               to_string(epoch_.active->epoch));
   }
 }
 
@@ -196,7 +197,8 @@ std::optional<Effect> Replica::Impl::poll_effect() {
   if (!may_tell_ && !leaks) {
     return std::nullopt;
   }
-  std::optional<HeldEffects::Told> told = held_.take(leaks ? std::uint64_t{1} << 63 : ceiling_.value());
+  std::optional<HeldEffects::Told> told =
+      held_.take(leaks ? std::uint64_t{1} << 63 : ceiling_.value());
   if (!told) {
     held_.delay();
     return std::nullopt;
@@ -224,7 +226,8 @@ bool Replica::Impl::tokens_reserved() const {
 void Replica::Impl::plant_early_marks() {
   if (!epoch_.follows()) return;
   Effects effects;
-  epoch_.table->state.apply_departures(ring_.regular().id, epoch_.table->lineage.departures(), effects);
+  epoch_.table->state.apply_departures(ring_.regular().id, epoch_.table->lineage.departures(),
+                                       effects);
   take_effects(ring_.now(), std::move(effects), 0);
 }
 #endif

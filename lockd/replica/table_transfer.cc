@@ -1,6 +1,5 @@
 #include "lockd/replica/table_transfer.h"
 
-
 #include "base/check.h"
 #include "base/mutant.h"
 
@@ -14,7 +13,7 @@ void TableTransfer::on_configuration() {
   if (server_) server_->interrupt();
 }
 
-void TableTransfer::on( const Processor&, Want&& m) {
+void TableTransfer::on(const Processor&, Want&& m) {
   if (!epoch_.active || epoch_.active->server != self_ || !epoch_.follows()) {
     return;
   }
@@ -47,7 +46,6 @@ void TableTransfer::on_snapshot(const Processor& origin, const Snapshot& m) {
     statistics_.snapshots_restarted += staging_ ? 1 : 0;
     staging_.emplace(id, epoch_.new_lineage(), config_.state_limits, config_.staging_log_bytes_max);
   }
-  
 }
 
 // The snapshot that this node serves is the table as it is now.
@@ -57,21 +55,23 @@ void TableTransfer::freeze(State& state) {
 
 std::optional<Chunk> TableTransfer::poll_chunk(std::size_t room, State& state) {
   constexpr std::size_t kChunkOverhead = 128;
-  if (!server_ || epoch_.active->server != self_ || room < config_.chunk_bytes + kChunkOverhead) return std::nullopt;
+  if (!server_ || epoch_.active->server != self_ || room < config_.chunk_bytes + kChunkOverhead)
+    return std::nullopt;
   if (MUTANT("image_is_of_a_later_table")) server_->freeze(state);
   return server_->next(config_.chunks_under_way);
 }
 
 bool TableTransfer::contradicts(const Ready& ready) const {
   const auto known = snapshot_digests_.find(ready.id.number);
-  return epoch_.follows() && ready.id.ring == ring_.regular().id && known != snapshot_digests_.end() && known->second != ready.digest;
+  return epoch_.follows() && ready.id.ring == ring_.regular().id &&
+         known != snapshot_digests_.end() && known->second != ready.digest;
 }
 
 void TableTransfer::on_activate(const evs::Delivery& delivery, const Label& donor) {
   // A staging goes on if it is one of the chosen chain: then a holder was with it all the way
   // [safety rule 56].
-  const bool keep = staging_ && (staging_->lineage().label() == donor ||
-                                 MUTANT("staging_kept_across_chains"));
+  const bool keep =
+      staging_ && (staging_->lineage().label() == donor || MUTANT("staging_kept_across_chains"));
   if (keep && log_in_staging(delivery)) {
     staging_->lineage() = epoch_.new_lineage();
     ++statistics_.stagings_kept;
@@ -83,7 +83,7 @@ void TableTransfer::on_activate(const evs::Delivery& delivery, const Label& dono
 }
 
 void TableTransfer::request() {
-if (staging_ && staging_->complete()) {
+  if (staging_ && staging_->complete()) {
     ring_.send(Ready{staging_->id(), staging_->image_digest()});
   } else if (staging_ && staging_->reading()) {
     ring_.send(Want{Want::Rest{staging_->id(), staging_->offset()}});
@@ -110,7 +110,7 @@ bool TableTransfer::log_in_staging(const evs::Delivery& delivery) {
   return true;
 }
 
-void TableTransfer::on( const Processor& origin, Chunk&& m) {
+void TableTransfer::on(const Processor& origin, Chunk&& m) {
   if (!epoch_.active || origin != epoch_.active->server) {
     return;
   }
@@ -141,7 +141,8 @@ void TableTransfer::replay_some() {
 // The staging is complete now; what comes from here on it replays at once [safety rule 60]. In a
 // ring that is not active yet that is told when it is.
 void TableTransfer::tell_ready(bool was_complete) {
-  if (!was_complete && staging_->complete() && epoch_.active && epoch_.active->confirmed && !ring_.in_transition()) {
+  if (!was_complete && staging_->complete() && epoch_.active && epoch_.active->confirmed &&
+      !ring_.in_transition()) {
     ring_.send(Ready{staging_->id(), staging_->image_digest()});
   }
 }

@@ -1,5 +1,5 @@
-// Brings the table to the members that lack it. One holder serves a snapshot, and each newcomer loads it
-// while it logs the commands that follow [safety rules 54 to 56, 60].
+// Brings the table to the members that lack it. One holder serves a snapshot, and each newcomer
+// loads it while it logs the commands that follow [safety rules 54 to 56, 60].
 #pragma once
 
 #include <map>
@@ -14,7 +14,8 @@ namespace lockd {
 class TableTransfer : private ReplicaContext {
  public:
   // `replayed` is called for each logged command when it is applied to the loaded table.
-  TableTransfer(const ReplicaContext& context, Staging::Replayed replayed) : ReplicaContext(context), replayed_(std::move(replayed)) {}
+  TableTransfer(const ReplicaContext& context, Staging::Replayed replayed)
+      : ReplicaContext(context), replayed_(std::move(replayed)) {}
 
   void on_configuration();
   void on(const Processor& origin, Want&& m);

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-
 namespace lockd {
 
 void TokenCeiling::on_activate(const Activate& activate) {
@@ -22,8 +21,7 @@ void TokenCeiling::raise_if_near() {
 }
 
 bool TokenCeiling::on(const Raise& m) {
-  const bool higher =
-      epoch_.active && m.token_ceiling > std::max(raise_to_, token_ceiling_);
+  const bool higher = epoch_.active && m.token_ceiling > std::max(raise_to_, token_ceiling_);
   if (!higher) {
     return false;
   }
@@ -35,18 +33,19 @@ bool TokenCeiling::on(const Raise& m) {
     record.token_ceiling = std::max(record.token_ceiling, m.token_ceiling);
     keeper_.want(std::move(record));
   }
- return true;
+  return true;
 }
 
 void TokenCeiling::after_written() {
-  if (!epoch_.active || !is_rising() || raised_sent_ || keeper_.durable()->token_ceiling < raise_to_) return;
+  if (!epoch_.active || !is_rising() || raised_sent_ ||
+      keeper_.durable()->token_ceiling < raise_to_)
+    return;
   raised_sent_ = true;
   ring_.send(Raised{raise_to_});
 }
 
 bool TokenCeiling::on(const Processor& origin, const Raised& m) {
-  if (!epoch_.active || m.token_ceiling != raise_to_ ||
-      m.token_ceiling <= token_ceiling_) {
+  if (!epoch_.active || m.token_ceiling != raise_to_ || m.token_ceiling <= token_ceiling_) {
     return false;
   }
   const std::vector<Processor>& voters = activation_.choice()->voters;
@@ -55,10 +54,10 @@ bool TokenCeiling::on(const Processor& origin, const Raised& m) {
   }
   raised_.insert(origin);
   if (!activation_.round()->is_majority(raised_)) return false;
-    token_ceiling_ = m.token_ceiling;
-    raise_sent_ = false;
-    ++statistics_.ceilings_raised;
-    return true;
+  token_ceiling_ = m.token_ceiling;
+  raise_sent_ = false;
+  ++statistics_.ceilings_raised;
+  return true;
 }
 
 }  // namespace lockd

@@ -1,5 +1,5 @@
-// The highest fencing token that a majority has reserved on disk for the active epoch. RAISE and RAISED move
-// it before the table reaches it (docs/safety.md, "Tokens").
+// The highest fencing token that a majority has reserved on disk for the active epoch. RAISE and
+// RAISED move it before the table reaches it (docs/safety.md, "Tokens").
 #pragma once
 
 #include <cstdint>
@@ -11,7 +11,8 @@ namespace lockd {
 
 class TokenCeiling : private ReplicaContext {
  public:
-  TokenCeiling(const ReplicaContext& context, const Activation& activation, RecordKeeper& keeper) : ReplicaContext(context), activation_(activation), keeper_(keeper) {}
+  TokenCeiling(const ReplicaContext& context, const Activation& activation, RecordKeeper& keeper)
+      : ReplicaContext(context), activation_(activation), keeper_(keeper) {}
 
   void on_activate(const Activate& activate);
   void raise_if_near();

@@ -16,7 +16,7 @@
 #include "evs/net/address.h"
 #include "evs/net/close.h"
 #include "evs/net/psa_lock.h"
-#include "lockd/clients/fair_share.h"
+#include "lockd/clients/connections/fair_share.h"
 
 namespace lockd {
 

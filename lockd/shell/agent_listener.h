@@ -18,7 +18,7 @@
 #include "base/result.h"
 #include "liblock/protocol/messages.h"
 #include "lockd/agent/carrier.h"
-#include "lockd/clients/client_connection.h"
+#include "lockd/clients/connections/client_connection.h"
 #include "lockd/members/address_book.h"
 #include "lockd/shell/agents/certificate_renewals.h"
 #include "lockd/shell/agents/handshake_thread.h"

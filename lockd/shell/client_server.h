@@ -12,7 +12,7 @@
 
 #include "base/bytes.h"
 #include "base/result.h"
-#include "lockd/clients/client_connection.h"
+#include "lockd/clients/connections/client_connection.h"
 
 namespace lockd {
 

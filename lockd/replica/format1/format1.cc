@@ -16,7 +16,8 @@ std::uint32_t votes_in_list(const ReplicaConfig& config, const std::vector<Proce
 
 // A record that has promised nothing gives no vote in the first format, unless all are here:
 // whoever is missing may be in a cluster already [safety rule 27].
-RecordRole role_in_list(const ReplicaConfig& config, const Record& record, const evs::Configuration& ring) {
+RecordRole role_in_list(const ReplicaConfig& config, const Record& record,
+                        const evs::Configuration& ring) {
   if (record.role != RecordRole::voter) return RecordRole::amnesiac;
   if (config.reads < kFormatOfSets || record.last_active.number != 0) return record.role;
   const bool all =
@@ -35,7 +36,8 @@ Exchange exchange_that_stops_old_nodes(const ReplicaConfig& config) {
   return exchange;
 }
 
-void UpgradeBackoff::on_timeout(base::Instant now, const Choice& choice, base::Duration first_pause) {
+void UpgradeBackoff::on_timeout(base::Instant now, const Choice& choice,
+                                base::Duration first_pause) {
   const bool is_upgrade = choice.basis && choice.basis->by_all && choice.last_active.number != 0;
   if (!is_upgrade || is_waiting(now)) return;
   since_ = now;

@@ -1,8 +1,8 @@
-// Writes what happens in a daemon (lockd/clients/daemon_event.h) to its log: which event is worth
-// which line.
+// Writes what happens in a daemon (lockd/clients/connections/daemon_event.h) to its log: which
+// event is worth which line.
 #pragma once
 
-#include "lockd/clients/daemon_event.h"
+#include "lockd/clients/connections/daemon_event.h"
 #include "lockd/shell/log/log.h"
 
 namespace lockd {

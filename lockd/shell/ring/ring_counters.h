@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "evs/net/member.h"
-#include "lockd/clients/queries.h"
+#include "lockd/clients/queries/queries.h"
 
 namespace lockd {
 

@@ -1,5 +1,5 @@
 // Who may do what: how the rules judge, and at which requests of clients a daemon asks them.
-#include "lockd/clients/access_rules.h"
+#include "lockd/clients/access/access_rules.h"
 
 #include <doctest/doctest.h>
 

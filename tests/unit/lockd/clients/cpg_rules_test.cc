@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "base/cpg_name.h"
-#include "lockd/clients/access_rules.h"
+#include "lockd/clients/access/access_rules.h"
 #include "tests/unit/lockd/test_cluster.h"
 
 namespace lockd::test {

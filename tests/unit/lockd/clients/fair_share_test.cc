@@ -1,6 +1,6 @@
 // No user and no agent can use up the connections, EVS instances, process groups or memory of a
 // daemon, or its turns on the ring.
-#include "lockd/clients/fair_share.h"
+#include "lockd/clients/connections/fair_share.h"
 
 #include <doctest/doctest.h>
 

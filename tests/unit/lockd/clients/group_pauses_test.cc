@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "lockd/clients/group_flow.h"
+#include "lockd/clients/groups/group_flow.h"
 #include "tests/unit/lockd/test_cluster.h"
 
 namespace lockd::test {

@@ -3,7 +3,7 @@
 #include <set>
 
 #include "base/random.h"
-#include "lockd/clients/instances.h"
+#include "lockd/clients/groups/instances.h"
 #include "lockd/daemon.h"
 #include "tests/unit/lockd/test_cluster.h"
 

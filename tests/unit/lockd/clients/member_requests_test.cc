@@ -1,5 +1,5 @@
 // What people are answered who ask for a change of the members.
-#include "lockd/clients/member_requests.h"
+#include "lockd/clients/admin/member_requests.h"
 
 #include <doctest/doctest.h>
 

@@ -6,10 +6,10 @@
 
 #include "base/random.h"
 #include "evs/codec.h"
-#include "lockd/clients/deadlock_patrol.h"
-#include "lockd/clients/group_flow.h"
-#include "lockd/clients/lock_times.h"
-#include "lockd/clients/ring_queries.h"
+#include "lockd/clients/groups/group_flow.h"
+#include "lockd/clients/locks/deadlock_patrol.h"
+#include "lockd/clients/locks/lock_times.h"
+#include "lockd/clients/queries/ring_queries.h"
 
 namespace lockd {
 namespace {

@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "lockd/clients/old_libraries.h"
+#include "lockd/clients/sessions/old_libraries.h"
 #include "tests/unit/lockd/clients/rights_rig.h"
 
 namespace lockd::test {

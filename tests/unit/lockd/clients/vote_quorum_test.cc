@@ -1,4 +1,4 @@
-#include "lockd/clients/vote_quorum.h"
+#include "lockd/clients/corosync/vote_quorum.h"
 
 #include <doctest/doctest.h>
 

@@ -1,5 +1,5 @@
 // What watchers are told, by whole daemons and by the table of watchers itself.
-#include "lockd/clients/watchers.h"
+#include "lockd/clients/queries/watchers.h"
 
 #include <doctest/doctest.h>
 

@@ -1,0 +1,107 @@
+// Whom the rules of the cluster let do what (docs/locks.md, "Who may do what"). Pure: it has the
+// rules and judges by them; who asks before which act is the business of those who serve it.
+#pragma once
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/access_rule.h"
+#include "base/ids.h"
+#include "lockd/clients/connections/client_connection.h"
+
+namespace lockd {
+
+class AccessRules {
+ public:
+  explicit AccessRules(std::uint32_t uid) : uid_(uid) {}
+
+  // Root or the user of the daemon, who is `uid`, on this machine. No rule refuses them.
+  bool is_owner(const Peer& peer) const {
+    return peer.is_local() && (peer.uid == 0 || peer.uid == uid_);
+  }
+
+  // From here on these count. False: they are the same.
+  bool use(const std::vector<base::AccessRule>& rules);
+  bool empty() const { return rules_.empty(); }
+
+  enum class Verdict : std::uint8_t { unsaid, allowed, denied };
+  struct Judgement {
+    Verdict verdict = Verdict::unsaid;
+    std::size_t rule = 0;  // Which one says so, from 1; 0: none.
+  };
+
+  // The first rule that fits decides. An empty lockspace: what is in none. An empty name: the
+  // lockspace itself, so that only rules for all names fit.
+  Judgement judge(const Peer& peer, base::Access what, std::string_view lockspace,
+                  std::string_view name) const;
+
+  // Which rule denies it, for people; none: no rule does.
+  std::optional<std::string> refusal(const Peer& peer, base::Access what,
+                                     std::string_view lockspace, std::string_view name) const {
+    return empty() ? std::nullopt : words(judge(peer, what, lockspace, name));
+  }
+
+  // A rule fits a group if it fits the text of the key or, for a group of libcpg, the name that
+  // programs use. The key holds only a digest of a long name, so `title` supplies that name. It
+  // comes from a client and is ignored unless it matches the digest.
+  Judgement judge_group(const Peer& peer, base::Access what, const base::GroupKey& group,
+                        const std::string& title) const;
+
+  // Explains why the peer may not join the group or send to it. Returns nothing if it may.
+  std::optional<std::string> group_refusal(const Peer& peer, const base::GroupKey& group,
+                                           const std::string& title) const {
+    return words(judge_group(peer, base::Access::lock, group, title));
+  }
+
+  // Explains why the gateway may not act for the caller (Peer::caller). Returns nothing if it may.
+  std::optional<std::string> gateway_refusal(const Peer& gateway, const std::string& caller) const;
+
+ private:
+  template <typename Fits>
+  Judgement judge_with(const Peer& peer, base::Access what, Fits fits) const;
+  template <typename Fits>
+  Judgement first_fit(const Peer& peer, base::Access what, Fits fits) const;
+  std::optional<std::string> words(const Judgement& judgement) const;
+
+  std::uint32_t uid_;
+  std::vector<base::AccessRule> rules_;
+};
+
+// The name that people gave a group: its bytes without the zeros at the end.
+std::string name_of(const base::GroupKey& group);
+
+// Somebody who asks what there is. Borrows both.
+class Reader {
+ public:
+  Reader(const AccessRules& rules, const Peer& peer) : rules_(rules), peer_(peer) {}
+
+  std::optional<std::string> refusal(std::string_view lockspace, std::string_view name) const {
+    return rules_.refusal(peer_, base::Access::read, lockspace, name);
+  }
+  bool may_see(std::string_view lockspace, std::string_view name) const {
+    return rules_.empty() || rules_.judge(peer_, base::Access::read, lockspace, name).verdict !=
+                                 AccessRules::Verdict::denied;
+  }
+  bool may_see_group(const base::GroupKey& group, const std::string& title = {}) const {
+    return rules_.judge_group(peer_, base::Access::read, group, title).verdict !=
+           AccessRules::Verdict::denied;
+  }
+
+ private:
+  const AccessRules& rules_;
+  const Peer& peer_;
+};
+
+// Of a deadlock a part alone would mislead.
+template <typename Steps>
+bool may_see_all(const Reader& reader, const Steps& steps) {
+  return std::ranges::all_of(
+      steps, [&](const auto& step) { return reader.may_see(step.lockspace, step.resource); });
+}
+
+}  // namespace lockd

@@ -1,0 +1,281 @@
+#include "lockd/clients/admin/member_requests.h"
+
+#include <algorithm>
+#include <chrono>
+#include <map>
+#include <utility>
+#include <vector>
+
+#include "lockd/replica/member_advice.h"
+
+namespace lockd {
+
+namespace protocol = liblock::protocol;
+using protocol::ChangeOutcome;
+
+namespace {
+
+// Who was not heard for so long does not ask to be let in any more.
+constexpr base::Duration kKnocksFor = std::chrono::minutes(1);
+
+std::string user_of(std::uint32_t uid) {
+  return uid == 0 ? "root" : "user " + std::to_string(uid);
+}
+
+bool is_in(const std::vector<base::Processor>& members, base::NodeId node) {
+  return std::any_of(members.begin(), members.end(),
+                     [node](const base::Processor& one) { return one.node == node; });
+}
+
+template <typename Request>
+MemberWish wish_of(MemberWish::Kind kind, const Request& request) {
+  MemberWish wish;
+  wish.kind = kind;
+  wish.node = request.node;
+  wish.votes = static_cast<std::uint8_t>(std::min<std::uint32_t>(request.votes, 255));
+  wish.witness = request.witness;
+  wish.address = request.address;
+  wish.second_address = request.second_address;
+  if (request.from != 0) wish.from = request.from;
+  return wish;
+}
+
+}  // namespace
+
+// Only the node itself can tell whether an address is its own, and others would look for it in vain
+// at a wrong one. A node that is away may have moved.
+std::optional<protocol::ChangeAnswer> MemberRequests::wrong_addresses(
+    Instant now, const MemberWish& wish) const {
+  using Kind = MemberWish::Kind;
+  if (wish.kind != Kind::add && wish.kind != Kind::set_addresses) return std::nullopt;
+  protocol::ChangeAnswer answer;
+  const bool is_here = is_in(replica_.status(now).configuration.members, wish.node);
+  if (wish.kind == Kind::set_addresses && wish.node != self_.node && is_here) {
+    const std::string node = "node " + base::to_string(wish.node);
+    answer.text = node + " is here, and knows which addresses are its own: run this on " + node;
+    return answer;
+  }
+  const std::string* const wanted[] = {&wish.address, &wish.second_address};
+  for (std::size_t link = 0; link < 2 && config_.wrong_address; ++link) {
+    if (link > 0 && wanted[link]->empty()) break;
+    const auto wrong = config_.wrong_address(wish.node, *wanted[link], link);
+    if (wrong && wrong->empty()) continue;
+    answer.outcome = wrong ? ChangeOutcome::refused : ChangeOutcome::under_way;
+    answer.text = wrong ? *wrong : "looking up " + *wanted[link];
+    return answer;
+  }
+  return std::nullopt;
+}
+
+protocol::ChangeAnswer MemberRequests::answer(Instant now, const Peer& peer,
+                                              const protocol::ChangeMember& request) {
+  MemberWish wish = wish_of(static_cast<MemberWish::Kind>(request.change), request);
+  wish.sessions = request.votes;
+  wish.rules = request.rules;
+  return carry_out(now, peer, std::move(wish), request.query, request.only_try);
+}
+
+protocol::ChangeAnswer MemberRequests::answer(Instant now, const Peer& peer,
+                                              const protocol::NameMember& request) {
+  using Kind = MemberWish::Kind;
+  MemberWish wish = wish_of(request.add ? Kind::add : Kind::set_name, request);
+  wish.name = request.name;
+  return carry_out(now, peer, std::move(wish), request.query, request.only_try);
+}
+
+protocol::ChangeAnswer MemberRequests::answer(Instant now, const Peer& peer,
+                                              const protocol::ChangeBan& request) {
+  MemberWish wish;
+  wish.kind = request.banned ? MemberWish::Kind::ban : MemberWish::Kind::unban;
+  wish.name = request.agent.name;
+  if (request.from != 0) wish.from = request.from;
+  return carry_out(now, peer, std::move(wish), request.query, request.only_try);
+}
+
+protocol::AdminAnswer MemberRequests::answer(Instant now, const Peer& peer,
+                                             const protocol::AdminCall& call) const {
+  const auto refuse = [&](std::string why) {
+    return protocol::AdminAnswer{call.query, protocol::AdminOutcome::refused, std::move(why)};
+  };
+  if (!is_administrator(peer) || !config_.forward)
+    return refuse("only root and the user of lockd may do this, on a member");
+  const MemberSetPtr set = replica_.member_set();
+  if (set == nullptr || set->format < feature::tunnels.format)
+    return refuse("a node runs an older version; update all nodes first, and see lockctl members");
+  if (call.kind == protocol::AdminCallKind::exchange &&
+      !is_in(replica_.status(now).configuration.members, call.node)) {
+    return refuse("node " + base::to_string(call.node) +
+                  " is away; start it or remove it from the members, and run the command again");
+  }
+  return config_.forward(call, describe(peer));
+}
+
+std::string MemberRequests::describe(const Peer& peer) const {
+  return user_of(peer.uid) + " on node " + base::to_string(self_.node);
+}
+
+protocol::ChangeAnswer MemberRequests::carry_out(Instant now, const Peer& peer, MemberWish wish,
+                                                 std::uint32_t query, bool only_try) {
+  using Kind = MemberWish::Kind;
+  protocol::ChangeAnswer answer;
+  answer.query = query;
+  const auto say = [&](ChangeOutcome outcome, const std::string& text) {
+    answer.outcome = outcome;
+    answer.text = text.substr(0, protocol::kAdviceBytesMax);
+    return answer;
+  };
+  if (!is_administrator(peer)) {
+    return say(ChangeOutcome::refused, "only root and the user of lockd may change the members");
+  }
+  const MembersStatus members = replica_.members();
+  if (members.in_force) answer.version = members.in_force->version;
+  const State* table = replica_.table();
+  if (!members.in_epoch || table == nullptr || table->membership() == nullptr) {
+    const ReplicaStatus status = replica_.status(now);
+    if (status.removed && wish.kind == Kind::remove && wish.node == self_.node) {
+      return say(ChangeOutcome::done, "this node is no member");
+    }
+    if (std::string advice = advice_on_members(now, replica_, config_.listed); !advice.empty()) {
+      return say(ChangeOutcome::refused, advice);
+    }
+    if (status.no_quorum) {
+      return say(ChangeOutcome::refused,
+                 "no majority here (votes present: " + std::to_string(status.votes_present) + ", " +
+                     std::to_string(status.votes_needed) +
+                     " needed). Start more members first, or ask a node that has a majority");
+    }
+    return say(ChangeOutcome::under_way, "the ring forms");
+  }
+  const Membership& membership = *table->membership();
+  if (replica_.awaits_change()) {
+    return say(ChangeOutcome::under_way, "the change is on its way");
+  }
+
+  if (wish.kind == Kind::add) {
+    std::string why = what_keeps_out(now, replica_, wish.node);
+    if (!why.empty()) return say(ChangeOutcome::refused, why);
+  }
+  wish.by = describe(peer);
+  ChangePlan plan = plan_change(wish, membership, members.disks, members.done);
+  const bool is_new = plan.outcome == ChangePlan::Outcome::possible;
+  if (is_new) {
+    if (const auto wrong = wrong_addresses(now, wish)) return say(wrong->outcome, wrong->text);
+  }
+  if (is_new && (wish.kind == Kind::add || wish.kind == Kind::set_addresses)) {
+    const std::string clash = address_clash(wish, *membership.in_force);
+    if (!clash.empty()) return say(ChangeOutcome::refused, clash);
+  }
+  switch (plan.outcome) {
+    case ChangePlan::Outcome::refused:
+      return say(ChangeOutcome::refused, plan.text);
+    case ChangePlan::Outcome::fulfilled:
+      return say(ChangeOutcome::done,
+                 plan.text + ". " + outlook(*membership.in_force, members.disks));
+    case ChangePlan::Outcome::under_way:
+      return say(ChangeOutcome::under_way, plan.text);
+    case ChangePlan::Outcome::possible:
+      break;
+  }
+  if (only_try) return say(ChangeOutcome::possible, plan.text);
+  plan.set->id = draw_();
+  if (!replica_.submit(now, ChangeMembers{*plan.set})) {
+    return say(ChangeOutcome::under_way, "this node is busy");
+  }
+  return say(ChangeOutcome::under_way, plan.set->change);
+}
+
+protocol::Rules MemberRequests::answer(const protocol::RulesQuery& query) const {
+  protocol::Rules rules{query.query, 0, {}};
+  if (const MemberSetPtr set = replica_.member_set()) {
+    rules.version = set->version;
+    rules.rules = set->settings.rules;
+  }
+  return rules;
+}
+
+protocol::Bans MemberRequests::answer(const protocol::BansQuery& query) const {
+  const MemberSetPtr set = replica_.member_set();
+  return {query.query, set ? set->settings.bans : std::vector<base::AgentBan>()};
+}
+
+protocol::Names MemberRequests::answer(const protocol::NamesQuery& query) const {
+  protocol::Names names{query.query, 0, {}};
+  const MemberSetPtr set = replica_.member_set();
+  if (set == nullptr) return names;
+  names.version = set->version;
+  for (const Member& member : set->members) {
+    std::string name = name_of(*set, member.id);
+    if (!name.empty()) names.names.push_back({member.id, std::move(name)});
+  }
+  return names;
+}
+
+protocol::ClusterView MemberRequests::answer(Instant now,
+                                             const protocol::ClusterQuery& query) const {
+  const MembersStatus members = replica_.members();
+  const std::vector<base::Processor> ring = replica_.status(now).configuration.members;
+  protocol::ClusterView view;
+  view.query = query.query;
+  view.format = replica_.own_cluster().in_use;
+  std::string advice = advice_on_other_cluster(now, replica_);
+  if (advice.empty()) advice = advice_on_members(now, replica_, config_.listed);
+  view.waits = advice.substr(0, protocol::kAdviceBytesMax);
+  view.settled = members.wanted == nullptr && (members.done || !members.in_epoch);
+  std::map<base::NodeId, protocol::ClusterNode> nodes;
+  if (members.in_force) {
+    view.version = members.in_force->version;
+    view.change = (members.wanted ? members.wanted : members.in_force)->change;
+    for (const Member& member : members.in_force->members) {
+      protocol::ClusterNode& node = nodes[member.id];
+      node.member = true;
+      node.joining = member.joining;
+      node.has_disk = std::find(members.disks.begin(), members.disks.end(),
+                                Disk{member.id, member.store}) != members.disks.end();
+      const std::vector<std::string> addresses =
+          config_.addresses_of ? config_.addresses_of(member.id) : member.addresses;
+      if (!addresses.empty()) node.address = addresses.front();
+      if (addresses.size() > 1) node.second_address = addresses[1];
+      if (config_.broken_link) {
+        node.broken_link = static_cast<std::uint8_t>(config_.broken_link(member.id));
+      }
+    }
+  }
+  for (const auto& [id, heard] : replica_.neighbours().heard()) {
+    const base::Duration ago = now.boot - heard.at.boot;
+    if (nodes.count(id) == 0 && (ago > kKnocksFor || !members.in_force)) continue;
+    protocol::ClusterNode& node = nodes[id];
+    node.program = heard.notice.program;
+    node.heard = true;
+    node.heard_ago = ago;
+    for (const Notice::Contact& contact : heard.notice.members) {
+      if (contact.node == id && node.address.empty()) node.address = contact.address;
+    }
+  }
+  for (const auto& [id, program] : members.programs) {
+    if (nodes.count(id) != 0) nodes[id].program = program;
+  }
+  if (ring_.node != nullptr) {
+    for (const evs::PeerStatus& peer : ring_.node->status(now).peers) {
+      const auto found = nodes.find(peer.node);
+      if (found == nodes.end() || !peer.heard) continue;
+      const base::Duration ago = std::max(base::Duration::zero(), *peer.heard);
+      found->second.heard_ago = found->second.heard ? std::min(found->second.heard_ago, ago) : ago;
+      found->second.heard = true;
+    }
+  }
+  for (auto& [id, node] : nodes) {
+    node.node = id;
+    if (is_in(ring, id)) {
+      node.heard = true;
+      node.heard_ago = base::Duration::zero();
+    }
+    node.program.resize(std::min(node.program.size(), protocol::kProgramBytesMax));
+    for (std::string* address : {&node.address, &node.second_address}) {
+      address->resize(std::min(address->size(), protocol::kTextBytesMax));
+    }
+    if (view.nodes.size() < protocol::kClusterNodesMax) view.nodes.push_back(std::move(node));
+  }
+  return view;
+}
+
+}  // namespace lockd

@@ -1,0 +1,85 @@
+// What people ask of the cluster's members, and want changed. It answers, and orders the changes
+// that are possible; what becomes of them is found by asking again [safety rules 34 to 36].
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "base/time.h"
+#include "liblock/protocol/messages.h"
+#include "lockd/clients/connections/client_connection.h"
+#include "lockd/clients/queries/ring_queries.h"
+#include "lockd/members/member_change.h"
+#include "lockd/replica/replica.h"
+
+namespace lockd {
+
+struct MemberRequestsConfig {
+  std::uint32_t uid = 0;             // Of the daemon: may change members, as root may.
+  std::vector<base::NodeId> listed;  // The nodes of the file.
+
+  // What is wrong with an address that a node is to have on a link, counted from 0; empty: nothing.
+  // None while a host name is being looked up.
+  std::function<std::optional<std::string>(base::NodeId, const std::string&, std::size_t)>
+      wrong_address;
+
+  // The number of the broken link to a node, 0 if none is.
+  std::function<std::size_t(base::NodeId)> broken_link;
+
+  // Where a node is reached, as this one has it.
+  std::function<std::vector<std::string>(base::NodeId)> addresses_of;
+
+  // Takes a call that is permitted and can reach its node. The text says who has made it.
+  std::function<liblock::protocol::AdminAnswer(const liblock::protocol::AdminCall&,
+                                               const std::string&)>
+      forward;
+};
+
+class MemberRequests {
+ public:
+  // `replica` and `ring` outlive this. `draw` gives 64 random bits.
+  MemberRequests(MemberRequestsConfig config, base::Processor self, Replica& replica,
+                 const RingQueriesConfig& ring, std::function<std::uint64_t()> draw)
+      : config_(std::move(config)),
+        self_(self),
+        replica_(replica),
+        ring_(ring),
+        draw_(std::move(draw)) {}
+
+  liblock::protocol::ChangeAnswer answer(Instant now, const Peer& peer,
+                                         const liblock::protocol::ChangeMember& wish);
+  liblock::protocol::ChangeAnswer answer(Instant now, const Peer& peer,
+                                         const liblock::protocol::NameMember& wish);
+  liblock::protocol::ChangeAnswer answer(Instant now, const Peer& peer,
+                                         const liblock::protocol::ChangeBan& change);
+  liblock::protocol::AdminAnswer answer(Instant now, const Peer& peer,
+                                        const liblock::protocol::AdminCall& call) const;
+
+  liblock::protocol::Rules answer(const liblock::protocol::RulesQuery& query) const;
+  liblock::protocol::Names answer(const liblock::protocol::NamesQuery& query) const;
+  liblock::protocol::Bans answer(const liblock::protocol::BansQuery& query) const;
+
+  liblock::protocol::ClusterView answer(Instant now,
+                                        const liblock::protocol::ClusterQuery& query) const;
+
+ private:
+  bool is_administrator(const Peer& peer) const { return peer.uid == 0 || peer.uid == config_.uid; }
+  std::string describe(const Peer& peer) const;
+  liblock::protocol::ChangeAnswer carry_out(Instant now, const Peer& peer, MemberWish wish,
+                                            std::uint32_t query, bool only_try);
+  std::optional<liblock::protocol::ChangeAnswer> wrong_addresses(Instant now,
+                                                                 const MemberWish& wish) const;
+
+  MemberRequestsConfig config_;
+  base::Processor self_;
+  Replica& replica_;
+  const RingQueriesConfig& ring_;
+  std::function<std::uint64_t()> draw_;
+};
+
+}  // namespace lockd

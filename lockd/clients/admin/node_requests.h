@@ -1,0 +1,56 @@
+// What programs that manage a cluster ask of this node beside groups: that a daemon ends.
+// Here is who may; the order to end takes its way by lockd/clients/groups/instances.h.
+#pragma once
+
+#include <algorithm>
+#include <string>
+
+#include "lockd/clients/access/access_rules.h"
+#include "lockd/clients/connections/connections.h"
+#include "lockd/clients/groups/instances.h"
+#include "lockd/replica/replica.h"
+
+namespace lockd {
+
+class NodeRequests {
+ public:
+  // What is given by reference must outlive this.
+  NodeRequests(const AccessRules& access, base::Processor self, const Replica& replica,
+               Instances& instances, Connections& connections, SessionsStatistics& statistics)
+      : access_(access),
+        self_(self),
+        replica_(replica),
+        instances_(instances),
+        connections_(connections),
+        statistics_(statistics) {}
+
+  void on(Instant now, ConnectionId id, const liblock::protocol::StopNode& wish) {
+    const Peer& peer = connections_.find(id)->wire.peer();
+    answer(now, id, wish.query, access_.is_owner(peer) ? stop(peer, wish) : Outcome::not_permitted);
+  }
+
+ private:
+  using Outcome = liblock::protocol::NodeOutcome;
+
+  Outcome stop(const Peer& peer, const liblock::protocol::StopNode& wish) {
+    if (wish.node != self_.node && !knows_processes(replica_)) return Outcome::too_old;
+    std::string reason = owner_of(peer) + " on node " + base::to_string(self_.node);
+    if (!wish.reason.empty()) reason += ": " + wish.reason;
+    reason.resize(std::min(reason.size(), evs::kStopReasonBytesMax));
+    return instances_.order_stop(wish.node, reason) ? Outcome::done : Outcome::not_there;
+  }
+
+  void answer(Instant now, ConnectionId id, std::uint32_t query, Outcome outcome) {
+    if (outcome == Outcome::not_permitted) ++statistics_.requests_denied;
+    connections_.send(now, id, liblock::protocol::NodeAnswer{query, outcome});
+  }
+
+  const AccessRules& access_;
+  base::Processor self_;
+  const Replica& replica_;
+  Instances& instances_;
+  Connections& connections_;
+  SessionsStatistics& statistics_;
+};
+
+}  // namespace lockd

@@ -1,0 +1,243 @@
+#include "lockd/clients/connections/connections.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "base/check.h"
+#include "lockd/clients/connections/fair_share.h"
+
+namespace lockd {
+
+namespace protocol = liblock::protocol;
+
+namespace {
+
+// Events that wait to be read; more are counted.
+constexpr std::size_t kEventsMax = 256;
+
+// Connections beyond the limit, so that somebody can look after those who have reached it.
+constexpr std::size_t kRoomOfRoot = 32;
+
+constexpr const char* kLeaving = "this daemon is leaving; try another one, or later";
+
+}  // namespace
+
+void Connections::add(Instant now, ConnectionId id, const Peer& peer) {
+  ++statistics_.connections;
+  const std::optional<std::string> over_limit = limit_reached(peer);
+  const bool added = connections_.try_emplace(id, peer, config_.unwritten_bytes_max, now).second;
+  CHECK(added);
+  ++of_user_[peer.uid];
+  of_agents_ += peer.is_local() ? 0 : 1;
+  if (shut_down_) {
+    refuse(now, id, protocol::Refusal::no_clients, kLeaving);
+  } else if (over_limit) {
+    refuse(now, id, protocol::Refusal::limit, *over_limit);
+  }
+}
+
+// Explains why the peer may not have another connection. The new one is not counted yet.
+std::optional<std::string> Connections::limit_reached(const Peer& peer) const {
+  const auto found = of_user_.find(peer.uid);
+  const std::size_t own = found == of_user_.end() ? 0 : found->second;
+  const bool local = peer.is_local();
+  const std::size_t taken = local ? connections_.size() - of_agents_ : of_agents_;
+  const std::size_t limit = local ? config_.connections_max : config_.agent_connections_max;
+  const bool root = local && peer.uid == 0;
+  if (local && own >= config_.connections_per_user_max) {
+    return owner_of(peer) + " has " + std::to_string(config_.connections_per_user_max) +
+           " connections to this daemon, which is the limit; close some";
+  }
+  if (root ? taken < limit + kRoomOfRoot : is_within_share(limit, taken, own)) return std::nullopt;
+  const std::string advice = std::string("; close some, or raise the limit: ") +
+                             (local ? "connections in [limits]" : "clients in [agents]");
+  if (taken < limit) {
+    return owner_of(peer) + " has " + std::to_string(own) + " of the " + std::to_string(limit) +
+           " connections that this daemon allows, and the rest is kept for others" + advice;
+  }
+  return (local ? "this daemon has " : "the agents of this daemon have ") + std::to_string(limit) +
+         " connections, which is the limit" + advice;
+}
+
+Connection* Connections::find(ConnectionId id) {
+  const auto found = connections_.find(id);
+  return found == connections_.end() || found->second.closing ? nullptr : &found->second;
+}
+
+SessionSlot* Connections::slot_of(const Connection& connection) {
+  const auto* serving = std::get_if<stage::Serving>(&connection.stage);
+  return serving == nullptr ? nullptr : slots_.find(serving->session);
+}
+
+bool Connections::send(Instant now, ConnectionId id, const protocol::Response& response) {
+  Connection* connection = find(id);
+  if (connection == nullptr) return false;
+  if (!connection->wire.send(response)) {
+    ++statistics_.slow_readers;
+    drop(now, id, "it does not read what it is sent");
+    return false;
+  }
+  writable(id, *connection);
+  return true;
+}
+
+void Connections::refuse(Instant now, ConnectionId id, protocol::Refusal why, std::string advice) {
+  Connection* connection = find(id);
+  if (connection == nullptr) return;
+  ++statistics_.connections_refused;
+  report(ClientRefused{connection->wire.peer(), advice});
+  if (!send(now, id, protocol::Refused{why, std::move(advice)})) return;
+  part(now, *connection);
+  close(id);
+}
+
+void Connections::drop(Instant now, ConnectionId id, std::string_view why) {
+  Connection* connection = find(id);
+  if (connection == nullptr) return;
+  ClientDropped event{connection->wire.peer(), why, {}};
+  if (const SessionSlot* slot = slot_of(*connection)) event.session = slot->id;
+  report(std::move(event));
+  part(now, *connection);
+  close(id);
+}
+
+void Connections::close(ConnectionId id) {
+  Connection* connection = find(id);
+  if (connection == nullptr) return;
+  if (!connection->has_output) output_.push_back(id);
+  connection->has_output = true;
+  connection->closing = true;
+}
+
+void Connections::part(Instant now, Connection& connection) {
+  if (const auto* opening = std::get_if<stage::Opening>(&connection.stage)) {
+    if (PendingOpen* open = slots_.find_open(opening->number)) open->connection.reset();
+  }
+  if (SessionSlot* slot = slot_of(connection)) slots_.abandon(now, *slot);
+}
+
+void Connections::forget(ConnectionId id) {
+  const auto found = connections_.find(id);
+  if (found == connections_.end()) return;
+  count_down(found->second.wire.process());
+  remove(id);
+}
+
+void Connections::count_down(const Peer& peer) {
+  CHECK(peer.is_local() || of_agents_ > 0);
+  of_agents_ -= peer.is_local() ? 0 : 1;
+  const auto count = of_user_.find(peer.uid);
+  if (--count->second == 0) of_user_.erase(count);
+}
+
+void Connections::remove(ConnectionId id) {
+  connections_.erase(id);
+  instances_.close(id);
+  watchers_.end(id);
+}
+
+void Connections::drop_speechless(Instant now) {
+  std::vector<ConnectionId> speechless;
+  for (const auto& [id, connection] : connections_) {
+    const bool greeting = connection.is<stage::Greeting>() && !connection.closing;
+    if (greeting && now.boot - connection.since.boot >= config_.hello_timeout)
+      speechless.push_back(id);
+  }
+  for (const ConnectionId id : speechless) {
+    ++statistics_.hello_timeouts;
+    drop(now, id, "it did not say Hello in time");
+  }
+}
+
+void Connections::shut_down(Instant now) {
+  shut_down_ = true;
+  std::vector<ConnectionId> all;
+  for (const auto& [id, connection] : connections_) all.push_back(id);
+  for (const ConnectionId id : all) {
+    Connection* connection = find(id);
+    if (connection == nullptr) continue;
+    if (slot_of(*connection) != nullptr) {
+      send(now, id, protocol::Lost{protocol::LostReason::shutdown});
+    } else {
+      send(now, id, protocol::Refused{protocol::Refusal::no_clients, kLeaving});
+    }
+    if ((connection = find(id)) != nullptr) part(now, *connection);
+    close(id);
+  }
+}
+
+std::optional<ClientOutput> Connections::poll_output() {
+  while (!output_.empty()) {
+    const ConnectionId id = output_.front();
+    output_.pop_front();
+    const auto found = connections_.find(id);
+    if (found == connections_.end()) continue;
+    Connection& connection = found->second;
+    connection.has_output = false;
+    if (!connection.closing) return ClientOutput{id, connection.wire.unwritten(), false};
+    count_down(connection.wire.process());
+    parting_.emplace(std::move(connection.wire));
+    remove(id);
+    return ClientOutput{id, parting_->unwritten(), true};
+  }
+  return std::nullopt;
+}
+
+void Connections::wrote(ConnectionId id, std::size_t bytes) {
+  Connection* connection = find(id);
+  if (connection == nullptr) return;
+  const bool took_all = bytes == connection->wire.unwritten().size();
+  connection->wire.wrote(bytes);
+  if (took_all) writable(id, *connection);
+  if (connection->is<stage::CutOff>() && connection->wire.unwritten().empty()) close(id);
+}
+
+void Connections::writable(ConnectionId id) {
+  if (Connection* connection = find(id)) writable(id, *connection);
+}
+
+void Connections::writable(ConnectionId id, Connection& connection) {
+  if (connection.has_output || connection.wire.unwritten().empty()) return;
+  connection.has_output = true;
+  output_.push_back(id);
+}
+
+void Connections::shed_memory() {
+  for (auto& [id, connection] : connections_) connection.wire.shed_memory();
+}
+
+void Connections::report(DaemonEvent event) {
+  if (events_.size() < kEventsMax) {
+    events_.push_back(std::move(event));
+  } else if (auto* dropped = std::get_if<EventsDropped>(&events_.back())) {
+    ++dropped->count;
+  } else {
+    events_.push_back(EventsDropped{1});
+  }
+}
+
+std::optional<DaemonEvent> Connections::poll_event() {
+  if (events_.empty()) return std::nullopt;
+  DaemonEvent event = std::move(events_.front());
+  events_.pop_front();
+  return event;
+}
+
+void Connections::check_invariants() const {
+  for (const auto& [id, slot] : slots_.all()) {
+    if (!slot.connection) continue;
+    const auto* serving = std::get_if<stage::Serving>(&connections_.at(*slot.connection).stage);
+    CHECK(serving != nullptr && serving->session == id);
+  }
+  for (const auto& [id, connection] : connections_) {
+    const auto* opening = std::get_if<stage::Opening>(&connection.stage);
+    const PendingOpen* open = opening != nullptr ? slots_.find_open(opening->number) : nullptr;
+    CHECK(open == nullptr || !open->connection || *open->connection == id);
+  }
+  const auto of_agents = std::ranges::count_if(
+      connections_, [](const auto& one) { return !one.second.wire.process().is_local(); });
+  CHECK(static_cast<std::size_t>(of_agents) == of_agents_);
+}
+
+}  // namespace lockd

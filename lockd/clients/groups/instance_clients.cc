@@ -1,0 +1,237 @@
+#include "lockd/clients/groups/instance_clients.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/mutant.h"
+#include "lockd/state/shares.h"
+
+namespace lockd {
+
+namespace protocol = liblock::protocol;
+
+void InstanceClients::open(Instant now, ConnectionId id, bool is_privileged) {
+  Connection& connection = *connections_.find(id);
+  const Peer& peer = connection.wire.peer();
+  if (const auto opened = instances_.open(id, peer.uid, is_privileged); !opened) {
+    return connections_.refuse(
+        now, id, protocol::Refusal::limit,
+        opened.error() == OpenInstanceError::too_many
+            ? "this daemon has as many EVS instances as it may; close some"
+            : owner_of(peer) + " has as many EVS instances at this daemon as it may; close some");
+  }
+  connection.stage = stage::Instance{config_.new_trays ? config_.new_trays(id) : nullptr};
+  connection.wire.expect_groups(config_.reader_unwritten_bytes_max);
+  protocol::EvsWelcome welcome;
+  welcome.self = self_;
+  connections_.send(now, id, welcome);
+  connections_.send(now, id, instances_.configuration());
+}
+
+// False, and the connection refused, if it is no instance.
+bool InstanceClients::is_instance(Instant now, ConnectionId id) {
+  if (connections_.find(id)->is<stage::Instance>()) return true;
+  connections_.refuse(now, id, protocol::Refusal::malformed,
+                      "groups need an EVS instance, which its Hello asks for");
+  return false;
+}
+
+// Returns false and refuses the connection if a rule denies one of the groups.
+bool InstanceClients::may_use(Instant now, ConnectionId id,
+                              std::span<const base::GroupKey> groups) {
+  return access_.empty() || std::ranges::all_of(groups, [&](const base::GroupKey& group) {
+           return may_use(now, id, group, instances_.title_of(id, group));
+         });
+}
+
+bool InstanceClients::may_use(Instant now, ConnectionId id, const base::GroupKey& group,
+                              const std::string& title) {
+  const auto why = access_.group_refusal(connections_.find(id)->wire.peer(), group, title);
+  if (!why) return true;
+  ++statistics_.requests_denied;
+  connections_.refuse(now, id, protocol::Refusal::not_permitted, *why);
+  return false;
+}
+
+void InstanceClients::on(Instant now, ConnectionId id, const protocol::EvsJoin& join) {
+  if (!is_instance(now, id) || !may_use(now, id, join.groups)) return;
+  if (!instances_.join(id, join.groups)) {
+    return connections_.refuse(now, id, protocol::Refusal::limit,
+                               "an instance can be in " + std::to_string(protocol::kEvsGroupsMax) +
+                                   " groups; leave some, or use several instances");
+  }
+  tell(id, protocol::EvsDone{join.query});
+}
+
+void InstanceClients::on(Instant now, ConnectionId id, const protocol::EvsLeave& leave) {
+  if (!is_instance(now, id)) return;
+  instances_.leave(id, leave.groups);
+  tell(id, protocol::EvsDone{leave.query});
+}
+
+void InstanceClients::on(Instant now, ConnectionId id, const protocol::EvsMulticastView& message) {
+  if (!is_instance(now, id) || !may_use(now, id, message.groups)) return;
+  if (!instances_.multicast(id, message)) {
+    connections_.refuse(now, id, protocol::Refusal::malformed,
+                        "more was sent than the window allows");
+  }
+}
+
+void InstanceClients::on(Instant now, ConnectionId id, const protocol::EvsPosted& posted) {
+  if (!is_instance(now, id) || take_tray(now, id, posted.tray)) return;
+  ++statistics_.malformed;
+  connections_.refuse(now, id, protocol::Refusal::malformed,
+                      "this tray holds something else than whole messages to groups");
+}
+
+// False if there is no such tray, or it holds nonsense.
+bool InstanceClients::take_tray(Instant now, ConnectionId id, std::size_t number) {
+  const auto& trays = std::get<stage::Instance>(connections_.find(id)->stage).trays;
+  if (trays == nullptr || number >= trays->size()) return false;
+  const std::optional<base::Bytes> shared = (*trays)[number].take();
+  if (!shared) return false;
+  protocol::FrameCutter copy(protocol::Tray::kBytes);
+  copy.append(*shared);
+  (*trays)[number].give_back();
+  while (copy.buffered() > 0 && connections_.find(id) != nullptr) {
+    const auto frame = copy.next();
+    const auto message = frame && *frame ? protocol::decode_evs_multicast(**frame) : std::nullopt;
+    if (!message) return false;
+    on(now, id, *message);
+  }
+  return true;
+}
+
+void InstanceClients::answer(ConnectionId id, std::uint32_t query,
+                             const std::optional<protocol::EvsDenial>& denial) {
+  if (denial) {
+    tell(id, protocol::EvsDenied{query, *denial});
+  } else {
+    tell(id, protocol::EvsDone{query});
+  }
+}
+
+void InstanceClients::on(Instant now, ConnectionId id, const protocol::EvsEnter& wish) {
+  if (!is_instance(now, id) || !may_use(now, id, wish.group, wish.title)) return;
+  Connection& connection = *connections_.find(id);
+  std::get<stage::Instance>(connection.stage).has_entered = true;
+  connection.wire.expect_groups(config_.member_unwritten_bytes_max);
+  answer(id, wish.query,
+         knows_processes(replica_) ? instances_.enter(id, wish) : protocol::EvsDenial::too_old);
+}
+
+void InstanceClients::on(Instant now, ConnectionId id, const protocol::EvsExit& wish) {
+  if (!is_instance(now, id)) return;
+  answer(id, wish.query, instances_.exit(id, wish.group));
+}
+
+void InstanceClients::on(Instant now, ConnectionId id, const protocol::EvsFollow& wish) {
+  if (!is_instance(now, id)) return;
+  tell(id, protocol::EvsDone{wish.query});
+  instances_.follow(id);
+  while (const auto news = instances_.poll_news()) tell(*news);
+}
+
+bool InstanceClients::follow_quietly(Instant now, ConnectionId id) {
+  if (!is_instance(now, id)) return false;
+  instances_.follow(id, true);
+  while (const auto news = instances_.poll_news()) tell(*news);
+  return true;
+}
+
+void InstanceClients::on(Instant now, ConnectionId id, const protocol::EvsProcessesQuery& query) {
+  const Reader reader(access_, connections_.find(id)->wire.peer());
+  protocol::EvsProcesses answer{query.query, {}};
+  protocol::ProcessPlace after = query.after;
+  // An empty page would be the end.
+  while (answer.processes.empty()) {
+    const auto found = instances_.processes().find_behind({after.group, after.pid}, after.node,
+                                                          protocol::kProcessesMax);
+    if (found.empty()) break;
+    for (const auto& [process, node] : found) {
+      after = {process.place.group, node, process.place.pid};
+      if (!reader.may_see_group(after.group, process.title)) continue;
+      answer.processes.push_back({after, process.name, process.title});
+    }
+  }
+  connections_.send(now, id, answer);
+}
+
+void InstanceClients::on(Instant now, ConnectionId id, const protocol::EvsGroupsQuery& query) {
+  const Reader reader(access_, connections_.find(id)->wire.peer());
+  protocol::EvsGroups answer{query.query, instances_.joined_behind(query.after)};
+  // An empty page would be the end.
+  while (!answer.groups.empty()) {
+    const base::GroupKey last = answer.groups.back();
+    std::erase_if(answer.groups,
+                  [&](const base::GroupKey& group) { return !reader.may_see_group(group); });
+    if (!answer.groups.empty()) break;
+    answer.groups = instances_.joined_behind(last);
+  }
+  connections_.send(now, id, answer);
+}
+
+void InstanceClients::tell(const InstanceNews& news) {
+  std::visit(
+      [&](const auto& response) {
+        for (const ConnectionId id : news.to) tell(id, response);
+      },
+      news.response);
+}
+
+template <typename Response>
+void InstanceClients::tell(ConnectionId id, const Response& response) {
+  Connection* connection = connections_.find(id);
+  if (connection == nullptr || !connection->is<stage::Instance>()) return;
+  if (has_room(id, *connection) && connection->wire.send(response)) {
+    connections_.writable(id, *connection);
+  } else if (!MUTANT("groups_hole_for_slow_reader")) {
+    cut_off(id);
+  }
+}
+
+void InstanceClients::tell_credits() {
+  while (const auto news = instances_.poll_credit()) tell(*news);
+}
+
+// Every instance may have some bytes unread. Users share the memory for anything beyond that.
+bool InstanceClients::has_room(ConnectionId id, const Connection& connection) const {
+  if (connection.wire.unwritten_bytes() <= config_.instance_unwritten_bytes_max) return true;
+  const bool reads = !instances_.is_left_behind(id) && !MUTANT("groups_reader_cut_off");
+  if (!reads && !std::get<stage::Instance>(connection.stage).has_entered) return false;
+  const std::uint32_t uid = connection.wire.peer().uid;
+  std::size_t all = 0;
+  std::size_t own = 0;
+  instances_.for_each([&](ConnectionId one, std::uint32_t user) {
+    const std::size_t unread = reading(one).unread;
+    const std::size_t excess = unread - std::min(unread, config_.instance_unwritten_bytes_max);
+    all += excess;
+    own += user == uid ? excess : 0;
+  });
+  const bool root = uid == 0 || MUTANT("shares_of_unread_bytes_ignored");
+  return lets_take(config_.all_unwritten_bytes_max, all, 0, root, [own] { return own; });
+}
+
+// What it was sent so far stays whole, and ends with the reason: a stream with a hole would be
+// worse than one that ends. The connection is closed when the client has read it all.
+void InstanceClients::cut_off(ConnectionId id) {
+  Connection& connection = *connections_.find(id);
+  ++statistics_.slow_readers;
+  connections_.report(
+      ClientDropped{connection.wire.peer(), "an EVS instance does not read what it is sent", {}});
+  instances_.mute(id);
+  connection.stage = stage::CutOff{};
+  connection.wire.send_last(protocol::Refused{
+      protocol::Refusal::too_slow,
+      "this instance did not read while " + std::to_string(connection.wire.unwritten_bytes()) +
+          " bytes waited for it; open another one and dispatch more often"});
+  connections_.writable(id, connection);
+}
+
+GroupFlow::Reading InstanceClients::reading(ConnectionId id) const {
+  const auto found = connections_.all().find(id);
+  if (found == connections_.all().end()) return {};
+  return {found->second.wire.unwritten_bytes(), found->second.wire.written()};
+}
+
+}  // namespace lockd

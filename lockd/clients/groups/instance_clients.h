@@ -1,0 +1,76 @@
+// Clients with an EVS instance: connections without a session. What an instance is in and has sent
+// is lockd/clients/groups/instances.h; here is how each is told.
+#pragma once
+
+#include "lockd/clients/access/access_rules.h"
+#include "lockd/clients/connections/connections.h"
+#include "lockd/clients/groups/instances.h"
+#include "lockd/replica/replica.h"
+
+namespace lockd {
+
+class InstanceClients {
+ public:
+  InstanceClients(const SessionsConfig& config, base::Processor self, const AccessRules& access,
+                  const Replica& replica, Instances& instances, Connections& connections,
+                  SessionsStatistics& statistics)
+      : config_(config),
+        self_(self),
+        access_(access),
+        replica_(replica),
+        instances_(instances),
+        connections_(connections),
+        statistics_(statistics) {}
+
+  // The client has said Hello, and wants an instance.
+  void open(Instant now, ConnectionId id, bool is_privileged);
+
+  // See Instances::follow(). It returns false and refuses a connection that has no instance.
+  bool follow_quietly(Instant now, ConnectionId id);
+
+  void on(Instant now, ConnectionId id, const liblock::protocol::EvsJoin& join);
+  void on(Instant now, ConnectionId id, const liblock::protocol::EvsLeave& leave);
+  void on(Instant now, ConnectionId id, const liblock::protocol::EvsMulticastView& message);
+  void on(Instant now, ConnectionId id, const liblock::protocol::EvsMulticast& message) {
+    on(now, id,
+       liblock::protocol::EvsMulticastView{message.guarantee, message.groups, message.payload});
+  }
+  void on(Instant now, ConnectionId id, const liblock::protocol::EvsPosted& posted);
+
+  void on(Instant now, ConnectionId id, const liblock::protocol::EvsEnter& wish);
+  void on(Instant now, ConnectionId id, const liblock::protocol::EvsExit& wish);
+  void on(Instant now, ConnectionId id, const liblock::protocol::EvsFollow& wish);
+
+  // Of any client: a group that it may not read is not told.
+  void on(Instant now, ConnectionId id, const liblock::protocol::EvsGroupsQuery& query);
+  void on(Instant now, ConnectionId id, const liblock::protocol::EvsProcessesQuery& query);
+
+  // Tells what the ring delivered, and who may send again.
+  void tell(const InstanceNews& news);
+  void tell_credits();
+
+  // How far it has read.
+  GroupFlow::Reading reading(ConnectionId id) const;
+
+ private:
+  bool is_instance(Instant now, ConnectionId id);
+  bool may_use(Instant now, ConnectionId id, std::span<const base::GroupKey> groups);
+  bool may_use(Instant now, ConnectionId id, const base::GroupKey& group, const std::string& title);
+  bool take_tray(Instant now, ConnectionId id, std::size_t number);
+  void answer(ConnectionId id, std::uint32_t query,
+              const std::optional<liblock::protocol::EvsDenial>& denial);
+  template <typename Response>
+  void tell(ConnectionId id, const Response& response);
+  void cut_off(ConnectionId id);
+  bool has_room(ConnectionId id, const Connection& connection) const;
+
+  const SessionsConfig& config_;
+  base::Processor self_;
+  const AccessRules& access_;
+  const Replica& replica_;
+  Instances& instances_;
+  Connections& connections_;
+  SessionsStatistics& statistics_;
+};
+
+}  // namespace lockd

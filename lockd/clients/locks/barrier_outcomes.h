@@ -1,0 +1,71 @@
+// How the uses of barriers that sessions took part in have ended. Each outcome is told until the
+// client has confirmed it and that is ordered: docs/barriers.md, "How a session is told".
+#pragma once
+
+#include <optional>
+#include <set>
+
+#include "liblock/protocol/messages.h"
+#include "lockd/clients/connections/connections.h"
+#include "lockd/clients/sessions/answers.h"
+#include "lockd/clients/sessions/outbox.h"
+#include "lockd/replica/replica.h"
+
+namespace lockd {
+
+// An arrival, or the leave of a generation.
+struct BarrierAsked {
+  RequestId request{};
+  std::optional<barrier::Generation> left;
+};
+
+// None if the command is neither.
+std::optional<BarrierAsked> asked_of(const Command::Body& body, RequestId request);
+
+// It has arrived, or that was answered before.
+struct ArrivalAnswered {
+  BarrierAsked asked;
+  Status status{};
+};
+
+class BarrierOutcomes {
+ public:
+  BarrierOutcomes(const SessionsConfig& config, Replica& replica, Outbox& outbox,
+                  Connections& connections, Answers& answers)
+      : config_(config),
+        replica_(replica),
+        outbox_(outbox),
+        connections_(connections),
+        answers_(answers) {}
+
+  void on(Instant now, ConnectionId id, const liblock::protocol::BarrierConfirm& confirm);
+  void on(Instant now, ConnectionId id, const liblock::protocol::BarrierMore& more);
+
+  void on(Instant now, SessionSlot& slot, const BarrierEnded& ended);
+
+  // Answers an arrival, and says how it stands by now.
+  void answer(Instant now, SessionSlot& slot, const ArrivalAnswered& arrival);
+
+  // Tells what was not told, or not confirmed: on another attachment, or with another table.
+  void tell_all(Instant now, SessionSlot& slot);
+
+  // Receipts are collected for a while, and ordered in one command.
+  void order_receipts(Instant now);
+  bool has_full_command() const { return receipts_.size() >= kReceiptsMax; }
+  const std::optional<base::Duration>& receipts_due() const { return receipts_due_; }
+
+ private:
+  void tell(Instant now, SessionSlot& slot, barrier::OutcomeKey key, RequestId request);
+  void tell_part(Instant now, const SessionSlot& slot, barrier::OutcomeKey key, RequestId request,
+                 SessionId after);
+
+  const SessionsConfig& config_;
+  Replica& replica_;
+  Outbox& outbox_;
+  Connections& connections_;
+  Answers& answers_;
+  std::set<BarrierReceipt> receipts_;  // What clients have confirmed, and is not ordered.
+  std::optional<base::Duration> receipts_due_;
+};
+
+}  // namespace lockd

@@ -1,0 +1,44 @@
+#include "lockd/clients/locks/deadlock_patrol.h"
+
+#include <algorithm>
+#include <chrono>
+
+#include "base/mutant.h"
+
+namespace lockd {
+namespace {
+
+// A deadlock of many is no matter of milliseconds, and most waits end by themselves.
+constexpr base::Duration kFirst = std::chrono::milliseconds(20);
+
+// One look takes half a microsecond at most.
+constexpr base::Duration kRestForEachLook = std::chrono::microseconds(10);
+
+}  // namespace
+
+void DeadlockPatrol::add(Instant now, const dlm::Wait& wait) {
+  const bool known = std::find(waits_.begin(), waits_.end(), wait) != waits_.end();
+  if (known || waits_.size() >= kWaitsMax) return;
+  if (waits_.empty()) next_ = std::max(next_, now.boot + kFirst);
+  waits_.push_back(wait);
+}
+
+std::optional<base::Duration> DeadlockPatrol::due() const {
+  return waits_.empty() ? std::nullopt : std::optional(next_);
+}
+
+std::optional<dlm::Deadlock> DeadlockPatrol::search(Instant now, const dlm::Table& table) {
+  if (waits_.empty() || now.boot < next_) return std::nullopt;
+  const dlm::Wait wait = waits_.front();
+  waits_.pop_front();
+  std::size_t looks = kLooksMax;
+  dlm::Deadlock found;
+  const dlm::Searched searched = table.search(wait, looks, found);
+  next_ = now.boot + std::max(kFirst, static_cast<int>(kLooksMax - looks) * kRestForEachLook);
+  if (searched != dlm::Searched::deadlock) return std::nullopt;
+  // Until the order has heard of it the ring may open by itself, and another one be there.
+  if (!MUTANT("patrol_searches_once")) waits_.push_back(wait);
+  return found;
+}
+
+}  // namespace lockd

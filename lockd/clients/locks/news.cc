@@ -1,0 +1,42 @@
+#include "lockd/clients/locks/news.h"
+
+#include "base/mutant.h"
+
+namespace lockd {
+
+namespace protocol = liblock::protocol;
+
+void News::on(Instant now, SessionSlot& slot, const Blocked& blocked) {
+  answers_.tell(now, slot, protocol::Blocks{blocked.lock, blocked.token, blocked.mode});
+}
+
+void News::on(Instant now, SessionSlot& slot, const Deadlocked& deadlocked) {
+  answers_.tell(now, slot, queries_.describe(deadlocked.deadlock));
+}
+
+void News::on(Instant now, SessionSlot& slot, const LockspaceChanged& changed) {
+  const Lockspace* lockspace = replica_.table()->lockspaces().find(changed.lockspace);
+  if (lockspace != nullptr) answers_.tell(now, slot, state_of(changed.lockspace, *lockspace));
+}
+
+void News::tell_blocks(Instant now, SessionSlot& slot) {
+  const State& table = *replica_.table();
+  const dlm::Table& locks = table.locks();
+  // Mostly nobody waits, and the session may have many locks.
+  const std::size_t shown = locks.notified_of(slot.id) > 0 ? locks.count_of(slot.id) : 0;
+  for (const dlm::LockView& lock : table.locks_of(slot.id, shown)) {
+    if (!slot.connection) return;
+    if (!lock.granted || lock.notified == dlm::Mode::nl) continue;
+    if (MUTANT("sessions_blocks_lost_at_resume")) continue;
+    answers_.tell(now, slot, protocol::Blocks{lock.lock.acquired_by, lock.token, lock.notified});
+  }
+}
+
+void News::tell_lockspaces(Instant now, SessionSlot& slot) {
+  for (const auto& [name, lockspace] : replica_.table()->lockspaces().all()) {
+    if (MUTANT("sessions_lockspace_untold_at_resume")) continue;
+    if (lockspace.users.count(slot.id) != 0) answers_.tell(now, slot, state_of(name, lockspace));
+  }
+}
+
+}  // namespace lockd

@@ -1,0 +1,32 @@
+// What a session hears without having asked: who waits for its locks, which deadlock it was in, and
+// who uses its lockspaces.
+#pragma once
+
+#include <string>
+
+#include "lockd/clients/queries/queries.h"
+#include "lockd/clients/sessions/answers.h"
+#include "lockd/replica/replica.h"
+
+namespace lockd {
+
+class News {
+ public:
+  News(Replica& replica, Queries& queries, Answers& answers)
+      : replica_(replica), queries_(queries), answers_(answers) {}
+
+  void on(Instant now, SessionSlot& slot, const Blocked& blocked);
+  void on(Instant now, SessionSlot& slot, const Deadlocked& deadlocked);
+  void on(Instant now, SessionSlot& slot, const LockspaceChanged& changed);
+
+  // After a resume: all of it again, as it is by now.
+  void tell_blocks(Instant now, SessionSlot& slot);
+  void tell_lockspaces(Instant now, SessionSlot& slot);
+
+ private:
+  Replica& replica_;
+  Queries& queries_;
+  Answers& answers_;
+};
+
+}  // namespace lockd

@@ -1,0 +1,488 @@
+#include "lockd/clients/locks/requests.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "base/mutant.h"
+
+namespace lockd {
+
+namespace protocol = liblock::protocol;
+
+namespace {
+
+using Phase = SessionSlot::Phase;
+using Unanswered = std::map<RequestId, Command::Body>;
+
+// How many requests this is: each part of one for several has a number and a reply of its own.
+std::size_t parts_of(const Command::Body& body) {
+  const auto* all = std::get_if<AcquireAll>(&body);
+  return all ? all->parts.size() : 1;
+}
+
+// What this is the reply to.
+Unanswered::iterator find_unanswered(SessionSlot& slot, RequestId request) {
+  auto found = slot.unanswered.upper_bound(request);
+  if (found == slot.unanswered.begin()) return slot.unanswered.end();
+  --found;
+  const std::uint64_t behind = base::value(request) - base::value(found->first);
+  return behind < parts_of(found->second) ? found : slot.unanswered.end();
+}
+
+bool is_last_part(const Unanswered::value_type& unanswered, RequestId request) {
+  return base::value(request) - base::value(unanswered.first) == parts_of(unanswered.second) - 1;
+}
+
+// The lock that waits or is granted by it; none for what never waits.
+RequestId lock_meant(const Command::Body& body, RequestId request) {
+  if (const auto* convert = std::get_if<Convert>(&body)) return convert->lock;
+  const bool acquires =
+      std::holds_alternative<Acquire>(body) || std::holds_alternative<AcquireAll>(body);
+  return acquires ? request : RequestId{};
+}
+
+bool is_try(const Command::Body& body) {
+  return std::visit(
+      [](const auto& one) {
+        if constexpr (requires { one.patience; }) {
+          return (one.flags & base::lock_flag::no_queue) != 0;
+        }
+        return false;
+      },
+      body);
+}
+
+// Answers come in order: what its release overtakes was taken back before it was ordered.
+void forget_withdrawn(SessionSlot& slot, const Release& release) {
+  if ((release.flags & base::lock_flag::force) == 0) return;
+  const auto found = find_unanswered(slot, release.lock);
+  if (found == slot.unanswered.end()) return;
+  for (std::size_t i = 0; i < parts_of(found->second); ++i)
+    LockTimes::deny(slot.times, base::part_of(found->first, i));
+  slot.unanswered.erase(found);
+}
+
+}  // namespace
+
+// ---- What is asked ----
+
+// Null, and the connection refused, if there is no session.
+SessionSlot* Requests::hear(Instant now, ConnectionId id, const protocol::AskedHeader& header) {
+  Connection& connection = *connections_.find(id);
+  SessionSlot* slot = connections_.slot_of(connection);
+  if (slot == nullptr) {
+    connections_.refuse(now, id, protocol::Refusal::malformed, kNeedsSession);
+    return nullptr;
+  }
+  connection.stamp = header.stamp;
+  slot->hear(now, header.acknowledged);
+  slot->called = now;
+  old_libraries_.on_message(now, slot->id, header.stamp, header.acknowledged, false);
+  return slot;
+}
+
+void Requests::take(Instant now, SessionSlot& slot, RequestId request, Command::Body body) {
+  if (slot.phase == SessionSlot::Phase::closing) return;
+  if (slot.unanswered.size() >= protocol::kInFlightMax) {
+    return connections_.refuse(now, *slot.connection, protocol::Refusal::limit,
+                               "more than " + std::to_string(protocol::kInFlightMax) +
+                                   " requests without an answer; wait for answers");
+  }
+  const auto [kept, fresh] = slot.unanswered.emplace(request, std::move(body));
+  if (lock_meant(kept->second, request) != RequestId{})
+    LockTimes::ask(now, slot.times, request, parts_of(kept->second));
+  if (fresh && slot.phase == SessionSlot::Phase::attached) submit(now, slot, request, kept->second);
+}
+
+void Requests::submit(Instant now, const SessionSlot& slot, RequestId request,
+                      Command::Body& body) {
+  if (old_libraries_.delays(now, slot.id, request, std::holds_alternative<Release>(body))) return;
+  const Request header{slot.id, slot.generation, request, slot.acknowledged};
+  std::visit(
+      [&](auto& one) {
+        if constexpr (requires { one.request = header; }) one.request = header;
+      },
+      body);
+  outbox_.submit(now, body);
+}
+
+// Whether it can be answered at once that there is no quorum: it does not wait, and has not been
+// put into the order before.
+bool Requests::is_vain_try(const SessionSlot& slot, RequestId request, base::LockFlags flags) {
+  const bool known = slot.unanswered.count(request) != 0 || request <= *slot.repeats_up_to;
+  if (!(flags & base::lock_flag::no_queue) || replica_.table() != nullptr || known) return false;
+  ++statistics_.tries_not_quorate;
+  return true;
+}
+
+void Requests::deny(Instant now, SessionSlot& slot, RequestId request, const std::string& why) {
+  ++statistics_.requests_denied;
+  answers_.answer(now, slot, Reply{request, {}, {}, {}}, protocol::Answer::not_permitted, why);
+}
+
+void Requests::on(Instant now, ConnectionId id, const protocol::Acquire& acquire) {
+  SessionSlot* slot = hear(now, id, acquire);
+  if (slot == nullptr) return;
+  if (const auto why = permissions_.why_denied(id, *slot, acquire.request, acquire.lockspace,
+                                               acquire.resource)) {
+    return deny(now, *slot, acquire.request, *why);
+  }
+  if ((acquire.flags & base::lock_flag::any_user) != 0) {
+    return answers_.answer(now, *slot, acquire.request, protocol::Answer::invalid);
+  }
+  base::LockFlags permission = 0;
+  if ((acquire.flags & base::lock_flag::adopt_orphan) != 0) {
+    const auto why = permissions_.why_no_administrator(id, acquire.lockspace, acquire.resource);
+    if (why && permissions_.adopts_of_another(*slot, acquire))
+      return deny(now, *slot, acquire.request, *why);
+    if (!why) permission = base::lock_flag::any_user;
+  }
+  if (is_vain_try(*slot, acquire.request, acquire.flags)) {
+    return answers_.answer(now, *slot, acquire.request, protocol::Answer::not_quorate);
+  }
+  if (!answers_.may_tell(now) && !MUTANT("right_used_without_lease")) {
+    rights_.publish(now, acquire.lockspace, acquire.resource);
+  } else if (const auto outcome = rights_.acquire(now, *slot, acquire)) {
+    LockTimes::ask(now, slot->times, acquire.request, 1);
+    note_times(now, *slot, *outcome, acquire.request, nullptr);
+    return answers_.answer(now, *slot, *outcome, answer_to(outcome->status, false));
+  }
+  rights_.make_room(now, *slot, 1);
+  protocol::Acquire ordered = acquire;
+  ordered.flags |= permission;
+  take(now, *slot, ordered);
+}
+
+void Requests::on(Instant now, ConnectionId id, const protocol::Release& release) {
+  SessionSlot* slot = hear(now, id, release);
+  if (slot == nullptr) return;
+  if (!base::legal_release(release.flags)) {
+    return answers_.answer(now, *slot, release.request, protocol::Answer::invalid);
+  }
+  const base::LockFlags writes = base::lock_flag::value_block | base::lock_flag::invalidate_value;
+  if ((release.flags & writes) != 0 && !MUTANT("value_written_under_right")) {
+    rights_.publish(now, slot->id, release.lock);
+  }
+  if (const auto released = rights_.release(now, *slot, release)) {
+    const Status status = released->reply.status;
+    if (status == Status::released) times_.release(now, slot->times, release.lock);
+    answers_.answer(now, *slot, released->reply, answer_to(status, false));
+    if (released->lent) answers_.tell(now, *slot, *released->lent);
+    return;
+  }
+  old_libraries_.on(now, slot->id, release);
+  protocol::Release ordered = release;
+  ordered.flags |= rights_.wish(now, *slot, release.lock);
+  take(now, *slot, ordered);
+}
+
+void Requests::on(Instant now, ConnectionId id, const protocol::AcquireAll& all) {
+  SessionSlot* slot = hear(now, id, all);
+  if (slot == nullptr) return;
+  if (all.parts.empty()) {
+    return connections_.refuse(now, id, protocol::Refusal::malformed,
+                               "a request for no lock at all");
+  }
+  for (std::size_t denied = 0; denied < all.parts.size(); ++denied) {
+    const protocol::AcquirePart& part = all.parts[denied];
+    const auto why = permissions_.why_denied(id, *slot, base::part_of(all.request, denied),
+                                             part.lockspace, part.resource);
+    if (!why) continue;
+    for (std::size_t i = 0; i < all.parts.size() && connections_.find(id) != nullptr; ++i) {
+      deny(now, *slot, base::part_of(all.request, i), *why);
+    }
+    return;
+  }
+  if (is_vain_try(*slot, all.request, all.flags)) {
+    for (std::size_t i = 0; i < all.parts.size() && connections_.find(id) != nullptr; ++i) {
+      const Reply part{base::part_of(all.request, i), {}, {}, {}};
+      answers_.answer(now, *slot, part, protocol::Answer::not_quorate);
+    }
+    return;
+  }
+  for (const protocol::AcquirePart& part : all.parts) {
+    rights_.publish(now, part.lockspace, part.resource);
+  }
+  rights_.make_room(now, *slot, all.parts.size());
+  take(now, *slot, all);
+}
+
+void Requests::on(Instant now, ConnectionId id, const protocol::Convert& convert) {
+  SessionSlot* slot = hear(now, id, convert);
+  if (slot == nullptr) return;
+  if (is_vain_try(*slot, convert.request, convert.flags)) {
+    return answers_.answer(now, *slot, convert.request, protocol::Answer::not_quorate);
+  }
+  rights_.publish(now, slot->id, convert.lock);
+  take(now, *slot, convert);
+}
+
+void Requests::on(Instant now, ConnectionId id, const protocol::DropOrphans& drop) {
+  SessionSlot* slot = hear(now, id, drop);
+  if (slot == nullptr) return;
+  protocol::DropOrphans asked = drop;
+  if (asked.node == base::NodeId{0}) asked.node = self_.node;
+  take(now, *slot, asked);
+}
+
+void Requests::on(Instant now, ConnectionId id, const protocol::JoinLockspace& join) {
+  SessionSlot* slot = hear(now, id, join);
+  if (slot == nullptr) return;
+  if (join.kind != protocol::JoinKind::open) {
+    if (const auto why = permissions_.why_no_administrator(id, join.lockspace)) {
+      return deny(now, *slot, join.request, *why);
+    }
+  }
+  take(now, *slot, join);
+}
+
+// Whether the leave would free the locks of another program at once, as it does in a cluster
+// without feature::eviction.
+bool Requests::ends_holders(const SessionSlot& slot, const protocol::LeaveLockspace& leave) {
+  const State* table = replica_.last_table();
+  if (!leave.force || table == nullptr || table->has(feature::eviction)) return false;
+  const Lockspace* lockspace = table->lockspaces().find(leave.lockspace);
+  const LockspaceMember* member = lockspace != nullptr ? lockspace->member(self_.node) : nullptr;
+  if (member == nullptr || member->uses > 1 || MUTANT("old_format_leaves_by_force")) return false;
+  return std::ranges::any_of(lockspace->users, [&](SessionId user) {
+    const Session& session = *table->find(user);
+    if (user == slot.id || session.at.node != self_.node || session.ended()) return false;
+    const SessionSlot* other = slots_.find(user);
+    return table->locks().count_of(user) > 0 || (other != nullptr && !other->unanswered.empty());
+  });
+}
+
+void Requests::on(Instant now, ConnectionId id, const protocol::LeaveLockspace& leave) {
+  SessionSlot* slot = hear(now, id, leave);
+  if (slot == nullptr) return;
+  if (const auto why = permissions_.why_no_administrator(id, leave.lockspace)) {
+    return deny(now, *slot, leave.request, *why);
+  }
+  if (ends_holders(*slot, leave)) {
+    return answers_.answer(
+        now, *slot, Reply{leave.request, {}, {}, {}}, protocol::Answer::busy,
+        "other programs in this lockspace hold locks, and a forced leave could free them too early "
+        "until all nodes are updated; stop these programs first, or finish the update");
+  }
+  rights_.publish_lockspace(now, leave.lockspace);
+  take(now, *slot, leave);
+}
+
+// The session was resumed before the client could ask. PUBLISH adds no lock to it after that, so
+// the answer is final [safety rule 67].
+void Requests::on(Instant now, ConnectionId id, const protocol::ConfirmHold& confirm) {
+  const SessionSlot* slot = connections_.slot_of(*connections_.find(id));
+  if (slot == nullptr) {
+    return connections_.refuse(now, id, protocol::Refusal::malformed, kNeedsSession);
+  }
+  const State* table = replica_.last_table();
+  const auto lock = table != nullptr ? table->find_lock(slot->id, confirm.acquire) : std::nullopt;
+  const bool kept = (lock && lock->granted) || MUTANT("cached_lock_confirmed_unseen");
+  answers_.tell(now, *slot, protocol::HoldSettled{confirm.acquire, kept});
+}
+
+void Requests::submit_delayed(Instant now) {
+  for (const auto& [session, request] : old_libraries_.take_due(now)) {
+    SessionSlot& slot = *slots_.find(session);
+    const auto found = slot.unanswered.find(request);
+    if (found == slot.unanswered.end() || slot.phase != Phase::attached) continue;
+    submit(now, slot, request, found->second);
+  }
+}
+
+void Requests::submit_again(Instant now, SessionSlot& slot) {
+  for (auto& [request, body] : slot.unanswered) submit(now, slot, request, body);
+}
+
+// ---- What comes of it ----
+
+Requests::Next Requests::on(Instant now, SessionSlot& slot, const Reply& reply) {
+  const auto found = find_unanswered(slot, reply.request);
+  if (found == slot.unanswered.end()) return {};
+  // Not answers: the slot is about to be resumed, or another has the session.
+  const Status status = reply.status;
+  if (status == Status::not_attached || status == Status::stale_generation) return {};
+  if (status == Status::session_lost) {
+    slot.unanswered.erase(found);
+    return SessionGone{};
+  }
+  const RequestId request = reply.request;
+  const RequestId lock = lock_meant(found->second, request);
+  const auto* cancel = std::get_if<Cancel>(&found->second);
+  const bool cancels = cancel != nullptr;
+  if (cancels && status == Status::cancelled) {
+    const std::map<RequestId, RequestId> waiting = slot.waiting;
+    for (const auto& [waits, of] : waiting) {
+      if (of != cancel->lock) continue;
+      waits_.end(slot, waits);
+      LockTimes::deny(slot.times, waits);
+    }
+  }
+  const std::optional<BarrierAsked> barrier = asked_of(found->second, request);
+  const auto* release = std::get_if<Release>(&found->second);
+  if (release != nullptr) forget_withdrawn(slot, *release);
+  note_times(now, slot, reply, lock, release);
+  const std::string advice = advice_on(now, slot, found->second, status);
+  const bool tries = is_try(found->second);
+  if (is_last_part(*found, request)) slot.unanswered.erase(found);
+
+  // A request that was granted from the cache, and is sent again after a reconnect, is new to the
+  // table. The table may refuse it, although PUBLISH has given the session that very lock.
+  const bool refused = status == Status::too_many_locks || status == Status::not_permitted;
+  const bool published = refused && lock == request && !MUTANT("retry_of_cached_lock_refused") &&
+                         replica_.table()->find_lock(slot.id, lock).has_value();
+  if (published || (status == Status::already_answered && lock != RequestId{})) {
+    answer_from_table(now, slot, request, lock);
+    return {};
+  }
+  if (barrier && (status == Status::arrived || status == Status::already_answered)) {
+    return ArrivalAnswered{*barrier, status};
+  }
+  if (status == Status::queued) {
+    waits_.begin(now, slot, request, lock);
+    const bool retry = slot.repeats_up_to && request <= *slot.repeats_up_to;
+    if (retry && !MUTANT("retried_wait_not_searched"))
+      search_again(now, {{slot.id, lock}, request});
+    if (tries) return {};  // For a right that is on its way back, no longer.
+  }
+  answers_.answer(now, slot, reply, answer_to(status, cancels), advice);
+  return {};
+}
+
+void Requests::on(Instant now, const Rights::Outcome& outcome) {
+  const SessionSlot* slot = slots_.find(outcome.session);
+  if (slot != nullptr) answers_.tell(now, *slot, protocol::HoldSettled{outcome.lock, outcome.kept});
+}
+
+void Requests::note_times(Instant now, SessionSlot& slot, const Reply& reply, RequestId lock,
+                          const Release* release) {
+  if (reply.status == Status::granted && lock != RequestId{}) {
+    times_.grant(now, slot.times, reply.request, lock);
+  } else if (reply.status != Status::queued) {
+    LockTimes::deny(slot.times, reply.request);
+  }
+  if (release != nullptr && reply.status == Status::released)
+    times_.release(now, slot.times, release->lock);
+}
+
+void Requests::on(Instant now, SessionSlot& slot, const Settled& settled) {
+  const auto waits = slot.waiting.find(settled.reply.request);
+  const RequestId lock = waits == slot.waiting.end() ? RequestId{} : waits->second;
+  if (!waits_.end(slot, settled.reply.request)) return;
+  note_times(now, slot, settled.reply, lock, nullptr);
+  answers_.answer(now, slot, settled.reply, answer_to(settled.reply.status, false));
+}
+
+// The feature that this request needs and the cluster does not have yet, or null.
+const Feature* Requests::missing_feature(const Command::Body& asked) const {
+  const Feature* needed = base::feature_of(asked);
+  const State* table = replica_.table();
+  return needed != nullptr && table != nullptr && !table->has(*needed) ? needed : nullptr;
+}
+
+std::string Requests::advice_on(Instant now, const SessionSlot& slot, const Command::Body& asked,
+                                Status status) {
+  switch (status) {
+    case Status::too_many_locks: {
+      const State& table = *replica_.table();
+      const Session* session = table.find(slot.id);
+      if (session == nullptr) return {};
+      if (std::holds_alternative<KeepLock>(asked))
+        return "this user has too many locks or minimum holds; use fewer names, or shorter holds";
+      return std::holds_alternative<JoinLockspace>(asked)
+                 ? LimitAdvice::on_lockspaces(table)
+                 : limit_advice_.on_locks(now, table, *session);
+    }
+    case Status::too_many_requests:
+      return "too many requests are unacknowledged; wait for answers to earlier ones";
+    case Status::too_many_arrivals:
+      return limit_advice_.on_barriers(now, *replica_.table());
+    case Status::invalid:
+      if (const Feature* missing = missing_feature(asked)) {
+        return std::string(missing->name) + " need format " + std::to_string(missing->format) +
+               " of the cluster: update lockd on all nodes (lockctl members shows the format)";
+      }
+      if (std::holds_alternative<KeepLock>(asked))
+        return "a minimum hold needs an exclusive lock that is no slot of a semaphore";
+      return "the flags do not go together, or not with the mode; see the header of the call";
+    case Status::not_permitted:
+      if (const auto* acquire = std::get_if<Acquire>(&asked);
+          acquire != nullptr && (acquire->flags & base::lock_flag::adopt_orphan) != 0) {
+        return "the orphan lock belongs to another user, or the lockspace does not let this user "
+               "in; adopt the lock as its owner or as root";
+      }
+      return "the permissions of the lockspace do not let this user in; \"lockctl ls "
+             "--lockspaces\" shows who may";
+    default:
+      return {};
+  }
+}
+
+// A repeated acquire or conversion that counts as answered: how does it stand now?
+void Requests::answer_from_table(Instant now, SessionSlot& slot, RequestId request,
+                                 RequestId lock) {
+  const auto view = replica_.table()->find_lock(slot.id, lock);
+  const bool waits = view && view->waiting && view->request == request;
+  if (!view || (!waits && !view->granted)) {
+    LockTimes::deny(slot.times, request);
+    return answers_.answer(now, slot, request, protocol::Answer::stale);
+  }
+  ++statistics_.told_from_table;
+  Reply reply{request, {}, view->mode, view->token};
+  if (waits && !MUTANT("sessions_waiting_told_granted")) {
+    waits_.begin(now, slot, request, lock);
+    search_again(now, {{slot.id, lock}, request});
+    return answers_.answer(now, slot, reply, protocol::Answer::queued);
+  }
+  if (view->flags & base::lock_flag::value_block) {
+    const auto resource = replica_.table()->locks().find(view->on);
+    reply.value = resource->value ? *resource->value : dlm::ValueBlock{};
+    if (resource->value_invalid) reply.notes |= base::grant_note::value_invalid;
+  }
+  times_.grant(now, slot.times, request, lock);
+  answers_.answer(now, slot, reply, protocol::Answer::granted);
+}
+
+// That its search was not finished may have been told to another daemon, or to nobody.
+void Requests::search_again(Instant now, const dlm::Wait& wait) {
+  if (MUTANT("sessions_search_forgotten")) return;
+  if (replica_.table()->has(feature::shares)) waits_.search(now, wait);
+}
+
+void Requests::tell_waiting(Instant now, SessionSlot& slot) {
+  // The table may have queued these too. It then repeats its answer, but not that a search is due.
+  for (const auto& [request, body] : slot.unanswered) {
+    const RequestId lock = lock_meant(body, request);
+    if (lock != RequestId{}) search_again(now, {{slot.id, lock}, request});
+  }
+  const std::map<RequestId, RequestId> waiting = slot.waiting;
+  for (const auto& [request, lock] : waiting) {
+    const auto view = replica_.table()->find_lock(slot.id, lock);
+    if (view && view->waiting && view->request == request) {
+      search_again(now, {{slot.id, lock}, request});
+      continue;
+    }
+    waits_.end(slot, request);
+    answer_from_table(now, slot, request, lock);
+  }
+}
+
+void Requests::end_waits(Instant now) {
+  while (const auto due = waits_.poll_due(now)) {
+    const SessionSlot& slot = *slots_.find(due->session);
+    if (slot.phase != Phase::attached || MUTANT("sessions_patience_without_end")) continue;
+    outbox_.submit(now,
+                   TimeOut{slot.id, slot.generation, slot.waiting.at(due->request), due->request});
+  }
+  const auto found = waits_.poll_deadlock(now);
+  const SessionSlot* slot = found ? slots_.find(found->victim.session) : nullptr;
+  if (slot == nullptr || slot->phase != Phase::attached) return;
+  EndDeadlock end{slot->id, slot->generation, found->victim.acquired_by, found->request, {}};
+  for (const dlm::DeadlockStep& step : found->steps) {
+    if (end.ring.size() < kRingLinksMax) end.ring.push_back({step.waits, step.blocker});
+  }
+  outbox_.submit(now, end);
+}
+
+}  // namespace lockd

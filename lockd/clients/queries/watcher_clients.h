@@ -1,0 +1,106 @@
+// Clients that have asked to hear what happens. Who watches is lockd/clients/queries/watchers.h;
+// here is how each is told, as far as it reads.
+#pragma once
+
+#include "lockd/clients/access/access_rules.h"
+#include "lockd/clients/connections/connections.h"
+#include "lockd/clients/queries/queries.h"
+#include "lockd/clients/queries/watchers.h"
+#include "lockd/replica/replica.h"
+
+namespace lockd {
+
+class WatcherClients {
+ public:
+  WatcherClients(Replica& replica, const AccessRules& access, Queries& queries, Watchers& watchers,
+                 Connections& connections)
+      : replica_(replica),
+        access_(access),
+        queries_(queries),
+        watchers_(watchers),
+        connections_(connections) {}
+
+  void on(Instant now, ConnectionId id, const liblock::protocol::Watch& watch);
+
+  // Tells what happened to all whom it concerns, and who may read of it.
+  void tell();
+
+  // It has read something: does it hear that it had missed events?
+  void on_written(ConnectionId id);
+
+ private:
+  void tell(ConnectionId id, const liblock::protocol::Response& event);
+
+  Replica& replica_;
+  const AccessRules& access_;
+  Queries& queries_;
+  Watchers& watchers_;
+  Connections& connections_;
+};
+
+namespace protocol = liblock::protocol;
+
+inline void WatcherClients::on(Instant now, ConnectionId id, const protocol::Watch& watch) {
+  const Connection& connection = *connections_.find(id);
+  if (connection.is<stage::Greeting>() || connection.is<stage::Instance>()) {
+    return connections_.refuse(now, id, protocol::Refusal::malformed,
+                               "only a client for locks can watch, after its Hello");
+  }
+  if (watch.events == 0) return watchers_.end(id);
+  const State* table = replica_.last_table();
+  const auto begun = watchers_.begin(id, connection.wire.peer().uid, watch, table);
+  if (!begun) return connections_.refuse(now, id, protocol::Refusal::limit, begun.error());
+  tell(id, protocol::WatchGap{watch.query, true, 0});
+  if ((watch.events & protocol::bit_of(protocol::WatchedEvent::quorum)) == 0) return;
+  protocol::QuorumWatched quorum =
+      watchers_.quorum(now, queries_.answer(now, protocol::StatusQuery{}));
+  quorum.query = watch.query;
+  tell(id, quorum);
+}
+
+// Whether an event names nothing that is kept from its reader.
+struct MayHear {
+  const Reader& reader;
+
+  bool operator()(const protocol::LockWatched& lock) const {
+    return reader.may_see(lock.lockspace, lock.resource);
+  }
+  bool operator()(const protocol::DeadlockWatched& deadlock) const {
+    return may_see_all(reader, deadlock.steps);
+  }
+  bool operator()(const protocol::LockspaceWatched& lockspace) const {
+    return reader.may_see(lockspace.state.lockspace, {});
+  }
+  template <typename Other>
+  bool operator()(const Other&) const {
+    return true;
+  }
+};
+
+inline void WatcherClients::tell() {
+  while (const auto news = watchers_.poll()) {
+    for (const ConnectionId id : news->to) {
+      const Connection* connection = connections_.find(id);
+      if (connection == nullptr) continue;
+      const Reader reader(access_, connection->wire.peer());
+      if (!std::visit(MayHear{reader}, news->event)) continue;
+      const std::size_t unread = connection->wire.unwritten_bytes();
+      for (const auto& message : watchers_.take(id, unread, news->event)) tell(id, message);
+    }
+  }
+}
+
+inline void WatcherClients::on_written(ConnectionId id) {
+  const Connection* connection = connections_.find(id);
+  if (connection == nullptr) return;
+  if (const auto gap = watchers_.take_gap(id, connection->wire.unwritten_bytes())) tell(id, *gap);
+}
+
+// The limit of what waits for a watcher leaves room for answers: of events alone nobody is hung up
+// on.
+inline void WatcherClients::tell(ConnectionId id, const protocol::Response& event) {
+  Connection* connection = connections_.find(id);
+  if (connection != nullptr && connection->wire.send(event)) connections_.writable(id, *connection);
+}
+
+}  // namespace lockd

@@ -1,0 +1,61 @@
+// What a session is told, with how long its client may rely on its locks from then on. Nothing is
+// told of an outcome but while the lease of this node lives [safety rules 3, 47].
+#pragma once
+
+#include <string_view>
+
+#include "lockd/clients/connections/connections.h"
+#include "lockd/clients/sessions/old_libraries.h"
+#include "lockd/clients/sessions/session_slot.h"
+#include "lockd/replica/replica.h"
+
+namespace lockd {
+
+// The answer of the client protocol for a status of the table.
+liblock::protocol::Answer answer_to(Status status, bool to_cancel);
+
+class Answers {
+ public:
+  Answers(const SessionsConfig& config, Replica& replica, Connections& connections,
+          OldLibraries& old_libraries, SessionsStatistics& statistics)
+      : config_(config),
+        replica_(replica),
+        connections_(connections),
+        old_libraries_(old_libraries),
+        statistics_(statistics) {}
+
+  // True if something of a session can be told: an active primary, its table, and a lease worth
+  // telling.
+  bool may_tell(Instant now) const;
+
+  // What is left of the lease. From here on the slot has promised that.
+  liblock::protocol::LeaseNote note(Instant now, SessionSlot& slot);
+
+  void answer(Instant now, SessionSlot& slot, const Reply& outcome,
+              liblock::protocol::Answer answer, std::string_view advice = {});
+  void answer(Instant now, SessionSlot& slot, RequestId request,
+              liblock::protocol::Answer answer_) {
+    answer(now, slot, Reply{request, {}, {}, {}}, answer_);
+  }
+
+  void welcome(Instant now, SessionSlot& slot, liblock::protocol::Welcome welcome);
+
+  // What is no answer. Who is not connected hears it when he is.
+  void tell(Instant now, const SessionSlot& slot, const liblock::protocol::Response& news);
+
+  // Whether there is a quorum, and until when the locks are the session's.
+  void tell_state(Instant now, ConnectionId id);
+  void tell_states(Instant now);
+
+ private:
+  liblock::protocol::LeaseNote promise(Instant now, SessionSlot& slot);
+  bool has_ended(const SessionSlot& slot) const;
+
+  const SessionsConfig& config_;
+  Replica& replica_;
+  Connections& connections_;
+  OldLibraries& old_libraries_;
+  SessionsStatistics& statistics_;
+};
+
+}  // namespace lockd

@@ -1,0 +1,110 @@
+// What a daemon remembers of a session it serves, beside the replicated table: who is connected,
+// which requests are not answered, and until when its client was told to rely on its locks. A slot
+// lives in this process only; how it changes is lockd/clients/sessions/slots.h, why there is one
+// for each session is safety rule 7.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+
+#include "barrier/barrier.h"
+#include "base/ids.h"
+#include "base/time.h"
+#include "liblock/protocol/lent_places.h"
+#include "lockd/clients/connections/client_connection.h"
+#include "lockd/clients/locks/lock_times.h"
+#include "lockd/state/command.h"
+
+namespace lockd {
+
+using base::Instant;
+
+// The OPEN of a client that was not yet told of its session.
+struct PendingOpen {
+  // None if the client is gone: then the session is closed as soon as it is known.
+  std::optional<ConnectionId> connection;
+  Open command;
+};
+
+struct SessionSlot {
+  enum class Phase : std::uint8_t {
+    attached,  // The table shows it attached to this daemon with `generation`, as far as we were
+               // told.
+    resuming,  // A RESUME with `generation` is under way; nothing is promised meanwhile.
+    closing,   // A CLOSE is under way, and nothing is promised any more.
+  };
+
+  base::SessionId id{};
+  Generation generation{};
+  Phase phase = Phase::attached;
+  Secret secret;
+  Instance instance;
+  std::uint32_t uid = 0;
+
+  // None if this daemon hung up, or the connection broke: the client may still run, and come back.
+  std::optional<ConnectionId> connection;
+
+  // The client waits for its Welcome, after an OPEN or a RESUME of its own.
+  enum class Welcome : std::uint8_t { none, opened, resumed };
+  Welcome welcome_due = Welcome::none;
+
+  // Its client has said over this connection that it accepts cached locks.
+  bool takes_rights = false;
+
+  // And that it borrows: by these places, which it gets over this connection.
+  bool borrows = false;
+  std::shared_ptr<liblock::protocol::LentPlaces> places;
+
+  // How often a RESUME was tried with a generation that turned out too low.
+  unsigned overtaken = 0;
+
+  // The latest instant until which any daemon can have told the client that it may rely on its
+  // locks, plus the margin.
+  std::optional<Instant> promised;
+
+  // When the client was last heard of, and whether the last look found that too long ago.
+  Instant heard;
+  bool silent = false;
+
+  // When its program last made a call: the library talks to us without one, too.
+  Instant called;
+
+  base::RequestId acknowledged{};
+
+  // A request up to this number may be the repetition of one that is in the order already. Not
+  // known before the first request after a RESUME.
+  std::optional<base::RequestId> repeats_up_to;
+
+  // Requests without an answer, as commands.
+  std::map<base::RequestId, Command::Body> unanswered;
+
+  // Acquires and conversions that were answered `queued`: the lock each is for, named by its
+  // acquire.
+  std::map<base::RequestId, base::RequestId> waiting;
+
+  // When the patience of these ends that have one, on the boot clock.
+  std::map<base::RequestId, base::Duration> patience;
+
+  SessionTimes times;
+
+  // Outcomes of barriers that it was told over this connection, and has not confirmed. Of the table
+  // that is used now.
+  std::set<barrier::OutcomeKey> told;
+
+  void promise(Instant until);
+
+  // Whether the client can not rely on anything any more that it was ever told [safety rule 7].
+  bool has_run_out(Instant now) const;
+
+  // Until its RESUME is in the order, the client can go on at another daemon and take locks there.
+  // A CLOSE behind that RESUME would free them at once [safety rule 10].
+  bool may_be_served_elsewhere() const;
+
+  // The client lives, and has the answers to all requests up to this one.
+  void hear(Instant now, base::RequestId client_acknowledged);
+};
+
+}  // namespace lockd

@@ -1,0 +1,79 @@
+// The lives of sessions at this daemon: how they are opened, resumed, lost and closed. A session
+// that may be lost is never extended again [safety rule 7]; one whose client may still rely on its
+// locks is not closed [safety rule 10].
+#pragma once
+
+#include <cstddef>
+#include <functional>
+#include <string_view>
+
+#include "liblock/protocol/messages.h"
+#include "lockd/clients/connections/connections.h"
+#include "lockd/clients/sessions/answers.h"
+#include "lockd/clients/sessions/outbox.h"
+#include "lockd/clients/sessions/slots.h"
+#include "lockd/replica/replica.h"
+
+namespace lockd {
+
+class Sessions {
+ public:
+  Sessions(const SessionsConfig& config, base::Processor self, Replica& replica, Outbox& outbox,
+           Slots& slots, Connections& connections, Answers& answers, SessionsStatistics& statistics,
+           std::function<Secret()> draw_secret)
+      : config_(config),
+        self_(self),
+        replica_(replica),
+        outbox_(outbox),
+        slots_(slots),
+        connections_(connections),
+        answers_(answers),
+        statistics_(statistics),
+        draw_secret_(std::move(draw_secret)) {}
+
+  // Who asks for a new session, or for the one that it had.
+  void on(Instant now, ConnectionId id, const liblock::protocol::Hello& hello);
+
+  void on(Instant now, const Opened& opened);
+  void on(Instant now, const Superseded& superseded);
+  void on(Instant now, const SessionEnded& ended);
+
+  // Null, unless the client is here and has its session again: then it can hear what it missed.
+  SessionSlot* on(Instant now, const Resumed& resumed);
+
+  // Brings the slots in line with the table [safety rule 7].
+  void review(Instant now);
+
+  // The order knows the session no more.
+  void lose_ended(Instant now, SessionId id);
+
+  // Closes the sessions of clients that are gone or silent, and can not rely on anything any more.
+  void sweep(Instant now);
+
+  std::size_t per_user_max(std::uint32_t uid = 0) const;
+
+ private:
+  std::string text_of_session(const Peer& peer, const std::string& command) const;
+  void open(Instant now, ConnectionId id, const liblock::protocol::Hello& hello);
+  void resume(Instant now, ConnectionId id, const liblock::protocol::Hello& hello);
+  void adopt(Instant now, OpenNumber number, const Session& session);
+  void welcome(Instant now, SessionSlot& slot);
+  bool shown_attached(const SessionSlot& slot) const;
+  void review_slot(Instant now, SessionSlot& slot);
+  void detach_ghosts(Instant now);
+  void lose(Instant now, SessionId id, std::string_view why,
+            liblock::protocol::LostReason reason = liblock::protocol::LostReason::expired);
+  void end_silent(Instant now, SessionSlot& slot);
+
+  const SessionsConfig& config_;
+  base::Processor self_;
+  Replica& replica_;
+  Outbox& outbox_;
+  Slots& slots_;
+  Connections& connections_;
+  Answers& answers_;
+  SessionsStatistics& statistics_;
+  std::function<Secret()> draw_secret_;
+};
+
+}  // namespace lockd

@@ -1,0 +1,175 @@
+#include "lockd/clients/sessions/slots.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/check.h"
+#include "base/mutant.h"
+
+namespace lockd {
+
+namespace {
+
+using Phase = SessionSlot::Phase;
+
+}  // namespace
+
+void SessionSlot::hear(Instant now, base::RequestId client_acknowledged) {
+  heard = now;
+  silent = false;
+  acknowledged = std::max(acknowledged, client_acknowledged);
+  if (repeats_up_to) return;
+  repeats_up_to = RequestId{base::value(client_acknowledged) + liblock::protocol::kRequestWindow};
+}
+
+void SessionSlot::promise(Instant until) {
+  promised = promised
+                 ? Instant{std::max(promised->boot, until.boot), std::max(promised->raw, until.raw)}
+                 : until;
+}
+
+bool SessionSlot::has_run_out(Instant now) const {
+  return !promised || (now.boot >= promised->boot && now.raw >= promised->raw);
+}
+
+bool SessionSlot::may_be_served_elsewhere() const {
+  return phase == Phase::resuming && !MUTANT("close_follows_late_resume");
+}
+
+SessionSlot* Slots::find(SessionId id) {
+  const auto found = slots_.find(id);
+  return found == slots_.end() ? nullptr : &found->second;
+}
+
+SessionSlot* Slots::find_attached(SessionId id, Generation generation) {
+  SessionSlot* slot = find(id);
+  if (!slot || slot->phase != Phase::attached || slot->generation != generation) return nullptr;
+  // The table can be ahead of what is being told: the client has gone on elsewhere by now.
+  const Session* session = replica_.table() ? replica_.table()->find(id) : nullptr;
+  const bool moved = session != nullptr && session->generation != generation;
+  return moved && !MUTANT("who_has_moved_is_told") ? nullptr : slot;
+}
+
+SessionSlot& Slots::add(SessionId id, std::uint32_t uid) {
+  SessionSlot& slot = slots_[id];
+  slot.id = id;
+  slot.uid = uid;
+  ++of_user_[uid];
+  return slot;
+}
+
+void Slots::release(Instant now, SessionId id) {
+  const auto found = slots_.find(id);
+  CHECK(found != slots_.end());
+  count_down(found->second.uid);
+  rights_.publish(now, id);
+  outbox_.discard(id);
+  old_libraries_.forget(id);
+  waits_.end_all(found->second);
+  times_.release_all(now, found->second.times);
+  slots_.erase(found);
+}
+
+void Slots::count_down(std::uint32_t uid) {
+  const auto count = of_user_.find(uid);
+  CHECK(count != of_user_.end());
+  if (--count->second == 0) of_user_.erase(count);
+}
+
+std::size_t Slots::count_of(std::uint32_t uid) const {
+  const auto found = of_user_.find(uid);
+  return found == of_user_.end() ? 0 : found->second;
+}
+
+void Slots::forget_requests(SessionSlot& slot) {
+  slot.unanswered.clear();
+  slot.times.asked.clear();
+  slot.told.clear();
+  waits_.end_all(slot);
+}
+
+void Slots::order_resume(Instant now, SessionSlot& slot) {
+  Generation newest = slot.generation;
+  if (const State* table = replica_.table()) {
+    if (const Session* session = table->find(slot.id))
+      newest = std::max(newest, session->generation);
+  }
+  outbox_.discard(slot.id);
+  rights_.publish(now, slot.id);
+  slot.phase = Phase::resuming;
+  slot.generation = Generation{base::value(newest) + 1};
+  count_promises_elsewhere(now, slot);
+  outbox_.submit(now, Resume{slot.id, slot.generation, slot.secret, slot.instance});
+}
+
+void Slots::count_promises_elsewhere(Instant now, SessionSlot& slot) const {
+  if (!MUTANT("promise_elsewhere_forgotten")) slot.promise(now + replica_.promises_last());
+}
+
+void Slots::order_close(Instant now, SessionSlot& slot) {
+  slot.phase = Phase::closing;
+  slot.unanswered.clear();
+  slot.times.asked.clear();
+  waits_.end_all(slot);
+  rights_.publish(now, slot.id);
+  outbox_.submit(now, Close{slot.id, slot.generation});
+}
+
+void Slots::abandon(Instant now, SessionSlot& slot) {
+  slot.connection.reset();
+  slot.welcome_due = SessionSlot::Welcome::none;
+  if (slot.phase == Phase::closing) return;
+  ++statistics_.sessions_abandoned;
+  rights_.publish(now, slot.id);
+  slot.borrows = false;
+  slot.places.reset();
+  if (MUTANT("hangup_by_daemon_frees_at_once")) order_close(now, slot);
+}
+
+OpenNumber Slots::open(Instant now, PendingOpen open) {
+  last_open_ = OpenNumber{base::value(last_open_) + 1};
+  open.command.number = last_open_;
+  ++of_user_[open.command.uid];
+  outbox_.submit(now, opens_.emplace(last_open_, std::move(open)).first->second.command);
+  return last_open_;
+}
+
+PendingOpen* Slots::find_open(OpenNumber number) {
+  const auto found = opens_.find(number);
+  return found == opens_.end() ? nullptr : &found->second;
+}
+
+PendingOpen Slots::end_open(OpenNumber number) {
+  const auto found = opens_.find(number);
+  CHECK(found != opens_.end());
+  PendingOpen open = std::move(found->second);
+  opens_.erase(found);
+  count_down(open.command.uid);
+  return open;
+}
+
+OpenNumber Slots::open_again(Instant now, OpenNumber number) {
+  return open(now, end_open(number));
+}
+
+void Slots::for_each(const std::function<void(SessionSlot&)>& look) {
+  for (auto& [id, slot] : slots_) look(slot);
+}
+
+void Slots::check_invariants() const {
+  std::map<std::uint32_t, std::size_t> of_user;
+  std::size_t impatient = 0;
+  for (const auto& [id, slot] : slots_) {
+    CHECK(slot.id == id);
+    ++of_user[slot.uid];
+    CHECK(slot.unanswered.size() <= liblock::protocol::kInFlightMax);
+    CHECK(slot.times.asked.size() <=
+          slot.waiting.size() + slot.unanswered.size() * liblock::protocol::kPartsMax);
+    impatient += waits_.count(slot);
+  }
+  for (const auto& [number, open] : opens_) ++of_user[open.command.uid];
+  CHECK(of_user == of_user_);
+  CHECK(waits_.size() == impatient);
+}
+
+}  // namespace lockd
