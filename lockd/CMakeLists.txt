@@ -88,15 +88,12 @@ ringlock_library(lockd_core MUTABLE
 
 # The certificates and the TLS that both the daemon and lockctl use.
 ringlock_library(lockd_authority
-  SOURCES admin/derived_key.cc admin/operations.cc admin/psk_tls.cc agent/authority.cc LINKS base mbedtls)
+  SOURCES shell/tls/derived_key.cc admin/operations.cc shell/tls/psk_tls.cc shell/tls/authority.cc LINKS base mbedtls)
 
 # The daemon's adapters (files, sockets, clocks) and its program.
 ringlock_library(lockd_shell
   SOURCES
     admin/tunnels.cc
-    agent/carrier.cc
-    agent/session_tickets.cc
-    agent/tls.cc
     shell/admin/administration.cc
     shell/admin/members_file.cc
     shell/admin/node_secrets.cc
@@ -134,6 +131,9 @@ ringlock_library(lockd_shell
     shell/service.cc
     shell/service_manager.cc
     shell/start_check.cc
+    shell/tls/carrier.cc
+    shell/tls/session_tickets.cc
+    shell/tls/tls.cc
   LINKS lockd_core lockd_authority evs_net mbedtls Threads::Threads)
 target_compile_definitions(lockd_shell PRIVATE RINGLOCK_VERSION="${PROJECT_VERSION}")
 ringlock_program(lockd SOURCES shell/main.cc LINKS lockd_shell)
@@ -144,8 +144,8 @@ endif()
 
 # The program of machines outside the ring, which has the same socket.
 ringlock_library(lockd_agent_parts
-  SOURCES agent/program/agent.cc agent/program/config.cc agent/program/seeker.cc agent/program/state_file.cc
+  SOURCES shell/agent_program/agent.cc shell/agent_program/config.cc shell/agent_program/seeker.cc shell/agent_program/state_file.cc
   LINKS lockd_shell)
 target_compile_definitions(lockd_agent_parts PRIVATE RINGLOCK_VERSION="${PROJECT_VERSION}")
-ringlock_program(lockd-agent SOURCES agent/program/main.cc LINKS lockd_agent_parts)
+ringlock_program(lockd-agent SOURCES shell/agent_program/main.cc LINKS lockd_agent_parts)
 target_compile_definitions(lockd-agent PRIVATE RINGLOCK_VERSION="${PROJECT_VERSION}")

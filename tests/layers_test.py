@@ -41,23 +41,25 @@ FOLDERS = {
     "lockd/paths": ["base", "liblock/protocol"],
     "lockd/clients": ["base", "evs", "dlm", "barrier", "liblock/protocol", "lockd/members", "lockd/state", "lockd/replica"],
     "lockd": ["base", "evs", "lockd/record", "lockd/replica", "lockd/clients"],
-    "lockd/agent": ["base", "base/os", "evs/net", "liblock/api", "liblock/protocol", "lockd/clients"],
-    "lockd/admin": ["base", "evs/net", "liblock/protocol", "lockd/agent"],
-    "lockd/agent/program": ["base", "base/os", "evs/net", "liblock/api", "liblock/protocol", "lockd/agent", "lockd/clients",
-                            "lockd/shell"],
+    "lockd/agent": ["base", "liblock/protocol", "lockd/clients"],
+    "lockd/admin": ["base", "liblock/protocol"],
+    "lockd/shell/tls": ["base", "base/os", "evs/net", "liblock/api", "liblock/protocol", "lockd/agent"],
+    "lockd/shell/agent_program": ["base", "base/os", "evs/net", "liblock/api", "liblock/protocol", "lockd/agent", "lockd/clients",
+                                  "lockd/shell", "lockd/shell/tls"],
     "lockd/shell": ["base", "base/os", "evs", "evs/net", "liblock/api", "liblock/protocol", "lockd", "lockd/agent", "lockd/members",
-                    "lockd/record", "lockd/state", "lockd/replica", "lockd/paths", "lockd/clients", "lockd/admin"],
+                    "lockd/record", "lockd/state", "lockd/replica", "lockd/paths", "lockd/clients", "lockd/admin",
+                    "lockd/shell/tls"],
     "tools": ["base", "base/os", "liblock"],
     "tools/lockctl": ["base", "base/os", "liblock", "liblock/api", "tools", "tools/lockctl/ask", "tools/lockctl/hold", "tools/lockctl/run",
                       "tools/lockctl/setup", "tools/lockctl/top", "tools/lockctl/admin", "tools/lockctl/corosync"],
     "tools/lockctl/corosync": ["base", "liblock/protocol", "lockd/admin", "tools/lockctl", "tools/lockctl/admin",
                                "tools/lockctl/setup"],
-    "tools/lockctl/admin": ["base", "base/os", "liblock/api", "lockd/admin", "lockd/agent", "tools/lockctl", "tools/lockctl/ask",
+    "tools/lockctl/admin": ["base", "base/os", "liblock/api", "lockd/admin", "lockd/shell/tls", "tools/lockctl", "tools/lockctl/ask",
                             "tools/lockctl/setup"],
     "tools/lockctl/ask": ["base", "base/os", "liblock", "liblock/protocol", "liblock/api", "tools", "tools/lockctl", "tools/lockctl/hold"],
     "tools/lockctl/hold": ["base", "base/os", "liblock", "tools", "tools/lockctl", "tools/lockctl/run"],
     "tools/lockctl/run": ["base", "base/os", "liblock", "tools", "tools/lockctl", "tools/lockctl/ask"],
-    "tools/lockctl/setup": ["base", "base/os", "liblock/api", "lockd/admin", "lockd/agent", "tools", "tools/lockctl"],
+    "tools/lockctl/setup": ["base", "base/os", "liblock/api", "lockd/admin", "lockd/shell/tls", "tools", "tools/lockctl"],
     "tools/lockctl/top": ["base", "liblock/protocol", "tools/lockctl", "tools/lockctl/ask"],
     "tools/web": ["base", "base/os", "liblock/api", "liblock/protocol", "tools/lockctl", "tools/lockctl/ask", "tools/web/locks"],
     "tools/web/locks": ["base", "base/os", "liblock/api", "liblock/gateway", "tools/lockctl", "tools/web"],
@@ -89,8 +91,9 @@ DOORS = {
     "lockd/clients": ["clients", "connections/client_connection", "connections/daemon_event", "connections/fair_share",
                       "groups/instances", "admin/member_requests", "queries/queries", "queries/watchers"],
     "lockd": ["daemon"],
-    "lockd/agent": ["authority", "carrier", "link", "tls", "tls_defaults"],
-    "lockd/admin": ["derived_key", "files", "operations", "psk_tls", "tunnels"],
+    "lockd/agent": ["link"],
+    "lockd/shell/tls": ["authority", "carrier", "derived_key", "psk_tls", "tls", "tls_defaults"],
+    "lockd/admin": ["files", "operations", "tunnels"],
     "lockd/shell": ["background", "client_server", "config", "config_table", "log/log", "ring/name_resolver",
                     "service_manager"],
     "tools/lockctl/ask": ["query", "barrier_text", "blocking", "cached", "columns", "evs_text", "happenings", "leader",
@@ -131,10 +134,10 @@ FORBIDDEN_WORDS = {
 
 # What the simulator links is pure: whole folders, and parts of others.
 PURE_FOLDERS = ["base", "evs", "dlm", "barrier", "liblock/protocol", "liblock/client", "lockd/members", "lockd/record",
-                "lockd/state", "lockd/replica", "lockd/paths", "lockd/clients", "lockd", "liblock/gateway"]
+                "lockd/state", "lockd/replica", "lockd/paths", "lockd/clients", "lockd", "lockd/agent", "lockd/admin",
+                "liblock/gateway"]
 PURE_NOUNS = ["evs/net/aead", "evs/net/lives", "evs/net/opener", "evs/net/record", "evs/net/repeater",
-              "evs/net/replay_window", "evs/net/sealer", "liblock/evs/evs_machine", "lockd/agent/link",
-              "lockd/admin/operations", "lockd/admin/tunnels"]
+              "evs/net/replay_window", "evs/net/sealer", "liblock/evs/evs_machine"]
 
 SOURCE = re.compile(r"\.(h|cc|c|cpp|hpp)$")
 INCLUDE = re.compile(r'^\s*#\s*include\s*(["<])([^">]+)[">]', re.M)

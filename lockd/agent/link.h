@@ -1,7 +1,7 @@
 // The two ends of a link: the connection between a node and an agent, which serves the programs of
 // a machine outside the ring. A link carries the bytes of many clients, each in a channel of its
 // own, and knows nothing of what they mean. The grammar is docs/wire.md, "Links of agents"; sockets
-// and TLS are lockd/agent/carrier.h.
+// and TLS are lockd/shell/tls/carrier.h.
 #pragma once
 
 #include <chrono>

@@ -17,7 +17,6 @@
 #include "base/bytes.h"
 #include "base/result.h"
 #include "liblock/protocol/messages.h"
-#include "lockd/agent/carrier.h"
 #include "lockd/clients/connections/client_connection.h"
 #include "lockd/members/address_book.h"
 #include "lockd/shell/agents/certificate_renewals.h"
@@ -25,6 +24,7 @@
 #include "lockd/shell/client_server.h"
 #include "lockd/shell/config.h"
 #include "lockd/shell/log/log.h"
+#include "lockd/shell/tls/carrier.h"
 
 namespace lockd {
 

@@ -9,10 +9,10 @@
 
 #include "evs/net/keyring.h"
 #include "lockd/admin/operations.h"
-#include "lockd/admin/psk_tls.h"
 #include "lockd/admin/tunnels.h"
 #include "lockd/shell/background.h"
 #include "lockd/shell/config.h"
+#include "lockd/shell/tls/psk_tls.h"
 
 namespace lockd {
 

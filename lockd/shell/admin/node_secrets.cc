@@ -9,7 +9,7 @@
 #include "evs/net/key_file.h"
 #include "evs/net/psa_lock.h"
 #include "lockd/admin/files.h"
-#include "lockd/agent/authority.h"
+#include "lockd/shell/tls/authority.h"
 
 namespace lockd {
 

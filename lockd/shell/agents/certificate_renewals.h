@@ -8,9 +8,9 @@
 #include <map>
 #include <string>
 
-#include "lockd/agent/authority.h"
 #include "lockd/shell/background.h"
 #include "lockd/shell/log/log.h"
+#include "lockd/shell/tls/authority.h"
 
 namespace lockd {
 

@@ -15,7 +15,7 @@
 
 #include "base/time.h"
 #include "liblock/api/descriptor.h"
-#include "lockd/agent/tls.h"
+#include "lockd/shell/tls/tls.h"
 
 namespace lockd {
 

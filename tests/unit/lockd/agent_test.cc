@@ -6,8 +6,8 @@
 #include <set>
 #include <string>
 
-#include "lockd/agent/authority.h"
-#include "lockd/agent/pem_key.h"
+#include "lockd/shell/tls/authority.h"
+#include "lockd/shell/tls/pem_key.h"
 #include "tests/unit/has.h"
 
 namespace lockd {

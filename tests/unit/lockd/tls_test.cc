@@ -5,8 +5,8 @@
 #include <cstdint>
 #include <ctime>
 
-#include "lockd/agent/authority.h"
-#include "lockd/agent/tls.h"
+#include "lockd/shell/tls/authority.h"
+#include "lockd/shell/tls/tls.h"
 #include "tests/unit/has.h"
 
 namespace {

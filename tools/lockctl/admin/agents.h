@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "lockd/agent/authority.h"
+#include "lockd/shell/tls/authority.h"
 #include "tools/lockctl/admin/report.h"
 #include "tools/lockctl/ask/query.h"
 #include "tools/lockctl/setup/local_node.h"

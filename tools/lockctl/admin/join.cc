@@ -7,7 +7,7 @@
 #include "base/address.h"
 #include "base/os/durable_file.h"
 #include "lockd/admin/files.h"
-#include "lockd/agent/authority.h"
+#include "lockd/shell/tls/authority.h"
 #include "tools/lockctl/admin/cluster_nodes.h"
 #include "tools/lockctl/admin/invitations.h"
 #include "tools/lockctl/admin/join_connection.h"

@@ -7,7 +7,7 @@
 #include <string>
 
 #include "liblock/api/descriptor.h"
-#include "lockd/admin/psk_tls.h"
+#include "lockd/shell/tls/psk_tls.h"
 #include "tools/lockctl/admin/join_token.h"
 #include "tools/lockctl/ask/columns.h"
 #include "tools/lockctl/failure.h"

@@ -7,7 +7,7 @@
 #include <string>
 
 #include "lockd/admin/operations.h"
-#include "lockd/admin/psk_tls.h"
+#include "lockd/shell/tls/psk_tls.h"
 #include "tools/lockctl/ask/query.h"
 
 namespace tools::lockctl {

@@ -6,7 +6,7 @@
 
 #include "base/address.h"
 #include "liblock/protocol/messages.h"
-#include "lockd/admin/derived_key.h"
+#include "lockd/shell/tls/derived_key.h"
 #include "tools/lockctl/setup/setup.h"
 
 namespace tools::lockctl {

@@ -16,7 +16,7 @@
 #include <utility>
 
 #include "base/bytes.h"
-#include "lockd/agent/authority.h"
+#include "lockd/shell/tls/authority.h"
 #include "tools/lockctl/machine.h"
 #include "tools/lockctl/setup/cluster_file.h"
 #include "tools/lockctl/setup/local_node.h"

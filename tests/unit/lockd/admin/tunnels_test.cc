@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "lockd/admin/operations.h"
-#include "lockd/admin/psk_tls.h"
+#include "lockd/shell/tls/psk_tls.h"
 
 namespace lockd::tunnels_test {
 

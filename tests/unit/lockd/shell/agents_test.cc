@@ -17,11 +17,11 @@
 #include <vector>
 
 #include "evs/net/address.h"
-#include "lockd/agent/authority.h"
-#include "lockd/agent/program/agent.h"
-#include "lockd/agent/program/config.h"
-#include "lockd/agent/tls.h"
 #include "lockd/shell/agent_listener.h"
+#include "lockd/shell/agent_program/agent.h"
+#include "lockd/shell/agent_program/config.h"
+#include "lockd/shell/tls/authority.h"
+#include "lockd/shell/tls/tls.h"
 #include "tests/unit/evs_net/loop.h"
 #include "tests/unit/has.h"
 #include "tests/unit/lockd/lives.h"

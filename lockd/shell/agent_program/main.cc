@@ -1,5 +1,5 @@
 // The program lockd-agent: options, exit codes and signals. What an agent does is
-// lockd/agent/program/agent.h.
+// lockd/shell/agent_program/agent.h.
 #include <signal.h>
 #include <sysexits.h>
 #include <unistd.h>
@@ -11,12 +11,12 @@
 #include <memory>
 #include <string>
 
-#include "lockd/agent/program/agent.h"
-#include "lockd/agent/program/config.h"
-#include "lockd/agent/tls.h"
+#include "lockd/shell/agent_program/agent.h"
+#include "lockd/shell/agent_program/config.h"
 #include "lockd/shell/client_server.h"
 #include "lockd/shell/log/log.h"
 #include "lockd/shell/service_manager.h"
+#include "lockd/shell/tls/tls.h"
 
 namespace {
 

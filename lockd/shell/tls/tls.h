@@ -11,7 +11,7 @@
 
 #include "base/bytes.h"
 #include "base/result.h"
-#include "lockd/agent/authority.h"
+#include "lockd/shell/tls/authority.h"
 
 struct mbedtls_ssl_context;
 

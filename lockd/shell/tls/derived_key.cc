@@ -1,10 +1,10 @@
-#include "lockd/admin/derived_key.h"
+#include "lockd/shell/tls/derived_key.h"
 
 #include <mbedtls/md.h>
 
 #include "base/check.h"
 #include "base/key_set.h"
-#include "lockd/agent/tls_defaults.h"
+#include "lockd/shell/tls/tls_defaults.h"
 
 namespace lockd {
 

@@ -1,4 +1,4 @@
-#include "lockd/agent/carrier.h"
+#include "lockd/shell/tls/carrier.h"
 
 #include <netinet/in.h>
 #include <netinet/tcp.h>

@@ -14,11 +14,11 @@
 
 #include "base/result.h"
 #include "base/time.h"
-#include "lockd/agent/carrier.h"
-#include "lockd/agent/program/config.h"
-#include "lockd/agent/program/seeker.h"
+#include "lockd/shell/agent_program/config.h"
+#include "lockd/shell/agent_program/seeker.h"
 #include "lockd/shell/client_server.h"
 #include "lockd/shell/log/log.h"
+#include "lockd/shell/tls/carrier.h"
 
 namespace lockd {
 

@@ -14,9 +14,9 @@
 #include <vector>
 
 #include "base/time.h"
-#include "lockd/agent/carrier.h"
 #include "lockd/shell/log/log.h"
 #include "lockd/shell/ring/name_resolver.h"
+#include "lockd/shell/tls/carrier.h"
 
 namespace lockd {
 

@@ -1,4 +1,4 @@
-#include "lockd/agent/tls.h"
+#include "lockd/shell/tls/tls.h"
 
 #include <mbedtls/error.h>
 #include <mbedtls/pk.h>
@@ -13,9 +13,9 @@
 
 #include "base/check.h"
 #include "evs/net/psa_lock.h"
-#include "lockd/agent/pem_key.h"
-#include "lockd/agent/session_tickets.h"
-#include "lockd/agent/tls_defaults.h"
+#include "lockd/shell/tls/pem_key.h"
+#include "lockd/shell/tls/session_tickets.h"
+#include "lockd/shell/tls/tls_defaults.h"
 
 namespace lockd {
 

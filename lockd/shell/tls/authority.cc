@@ -1,4 +1,4 @@
-#include "lockd/agent/authority.h"
+#include "lockd/shell/tls/authority.h"
 
 #include <mbedtls/error.h>
 #include <mbedtls/oid.h>
@@ -18,7 +18,7 @@
 #include <vector>
 
 #include "base/agents.h"
-#include "lockd/agent/pem_key.h"
+#include "lockd/shell/tls/pem_key.h"
 
 namespace lockd {
 namespace {

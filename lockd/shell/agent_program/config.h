@@ -8,10 +8,10 @@
 #include <vector>
 
 #include "base/result.h"
-#include "lockd/agent/authority.h"
-#include "lockd/agent/program/state_file.h"
-#include "lockd/agent/tls.h"
+#include "lockd/shell/agent_program/state_file.h"
 #include "lockd/shell/log/log.h"
+#include "lockd/shell/tls/authority.h"
+#include "lockd/shell/tls/tls.h"
 
 namespace lockd {
 

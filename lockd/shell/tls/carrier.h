@@ -11,7 +11,7 @@
 #include "base/bytes.h"
 #include "liblock/api/descriptor.h"
 #include "lockd/agent/link.h"
-#include "lockd/agent/tls.h"
+#include "lockd/shell/tls/tls.h"
 
 namespace lockd {
 

@@ -1,4 +1,4 @@
-#include "lockd/agent/program/config.h"
+#include "lockd/shell/agent_program/config.h"
 
 #include <algorithm>
 #include <filesystem>

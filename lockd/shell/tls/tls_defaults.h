@@ -6,7 +6,7 @@
 
 #include <cstdint>
 
-#include "lockd/agent/pem_key.h"
+#include "lockd/shell/tls/pem_key.h"
 
 namespace lockd {
 

@@ -1,4 +1,4 @@
-#include "lockd/agent/program/seeker.h"
+#include "lockd/shell/agent_program/seeker.h"
 
 #include <sys/socket.h>
 

@@ -1,4 +1,4 @@
-#include "lockd/admin/psk_tls.h"
+#include "lockd/shell/tls/psk_tls.h"
 
 #include <array>
 #include <utility>
@@ -6,7 +6,7 @@
 #include "base/bytes.h"
 #include "base/check.h"
 #include "evs/net/psa_lock.h"
-#include "lockd/agent/tls_defaults.h"
+#include "lockd/shell/tls/tls_defaults.h"
 
 namespace lockd {
 

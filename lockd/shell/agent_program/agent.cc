@@ -1,4 +1,4 @@
-#include "lockd/agent/program/agent.h"
+#include "lockd/shell/agent_program/agent.h"
 
 #include <algorithm>
 #include <chrono>

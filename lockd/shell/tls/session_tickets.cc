@@ -1,4 +1,4 @@
-#include "lockd/agent/session_tickets.h"
+#include "lockd/shell/tls/session_tickets.h"
 
 #include <mbedtls/md.h>
 
@@ -7,7 +7,7 @@
 
 #include "base/check.h"
 #include "evs/net/aead.h"
-#include "lockd/agent/pem_key.h"
+#include "lockd/shell/tls/pem_key.h"
 
 namespace lockd {
 

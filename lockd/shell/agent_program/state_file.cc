@@ -1,4 +1,4 @@
-#include "lockd/agent/program/state_file.h"
+#include "lockd/shell/agent_program/state_file.h"
 
 #include <toml++/toml.h>
 
