@@ -24,22 +24,24 @@ ringlock_library(lockctl_parts
     lockctl/ask/status.cc
     lockctl/ask/watch_json.cc
     lockctl/barrier_verb.cc
+    lockctl/command_line.cc
+    lockctl/common/duration.cc
+    lockctl/common/failure.cc
+    lockctl/common/help.cc
+    lockctl/common/keeper_message.cc
+    lockctl/common/machine.cc
+    lockctl/common/name.cc
+    lockctl/common/shared_options.cc
+    lockctl/common/value.cc
+    lockctl/common/words.cc
     lockctl/complete_cursor.cc
     lockctl/corosync/reload_plan.cc
-    lockctl/duration.cc
     lockctl/evs_verbs.cc
-    lockctl/failure.cc
-    lockctl/help.cc
     lockctl/hold/ancestry.cc
     lockctl/hold/hold_verbs.cc
-    lockctl/hold/keeper_message.cc
     lockctl/hold/keeper_place.cc
-    lockctl/keys.cc
-    lockctl/machine.cc
     lockctl/members.cc
     lockctl/members_verb.cc
-    lockctl/name.cc
-    lockctl/options.cc
     lockctl/rules_verb.cc
     lockctl/run/cgroup.cc
     lockctl/run/child.cc
@@ -55,13 +57,11 @@ ringlock_library(lockctl_parts
     lockctl/setup/corosync_file.cc
     lockctl/setup/corosync_options.cc
     lockctl/setup/import.cc
+    lockctl/setup/keys.cc
     lockctl/setup/local_node.cc
     lockctl/setup/setup.cc
     lockctl/setup/setup_verb.cc
     lockctl/top/screen.cc
-    lockctl/shared_options.cc
-    lockctl/value.cc
-    lockctl/words.cc
   LINKS base liblock_static)
 target_compile_definitions(lockctl_parts PRIVATE RINGLOCK_VERSION="${PROJECT_VERSION}")
 

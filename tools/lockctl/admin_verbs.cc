@@ -2,8 +2,8 @@
 
 #include "base/address.h"
 #include "base/agents.h"
-#include "tools/lockctl/shared_options.h"
-#include "tools/lockctl/words.h"
+#include "tools/lockctl/common/shared_options.h"
+#include "tools/lockctl/common/words.h"
 
 namespace tools::lockctl {
 namespace {

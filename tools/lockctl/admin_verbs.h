@@ -5,7 +5,7 @@
 #include <optional>
 #include <string>
 
-#include "tools/lockctl/options.h"
+#include "tools/lockctl/common/options.h"
 
 namespace tools::lockctl {
 

@@ -6,8 +6,8 @@
 #include <utility>
 #include <vector>
 
-#include "tools/lockctl/machine.h"
-#include "tools/lockctl/name.h"
+#include "tools/lockctl/common/machine.h"
+#include "tools/lockctl/common/name.h"
 
 namespace tools::lockctl {
 namespace {

@@ -12,8 +12,8 @@
 
 #include "base/os/clocks.h"
 #include "tools/lockctl/ask/barrier_text.h"
-#include "tools/lockctl/failure.h"
-#include "tools/lockctl/name.h"
+#include "tools/lockctl/common/failure.h"
+#include "tools/lockctl/common/name.h"
 #include "tools/lockctl/run/patience.h"
 #include "tools/lockctl/run/signals.h"
 

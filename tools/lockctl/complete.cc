@@ -17,11 +17,11 @@
 #include "base/lock_flags.h"
 #include "tools/client.h"
 #include "tools/lockctl/ask/query.h"
+#include "tools/lockctl/common/failure.h"
+#include "tools/lockctl/common/name.h"
+#include "tools/lockctl/common/options.h"
 #include "tools/lockctl/complete_cursor.h"
-#include "tools/lockctl/failure.h"
-#include "tools/lockctl/keys.h"
-#include "tools/lockctl/name.h"
-#include "tools/lockctl/options.h"
+#include "tools/lockctl/setup/keys.h"
 
 namespace tools::lockctl {
 namespace {

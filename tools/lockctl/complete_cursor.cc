@@ -5,7 +5,7 @@
 #include <string_view>
 #include <utility>
 
-#include "tools/lockctl/words.h"
+#include "tools/lockctl/common/words.h"
 
 namespace tools::lockctl {
 namespace {

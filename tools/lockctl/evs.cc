@@ -9,7 +9,7 @@
 #include <utility>
 
 #include "tools/lockctl/ask/evs_text.h"
-#include "tools/lockctl/failure.h"
+#include "tools/lockctl/common/failure.h"
 
 namespace tools::lockctl {
 namespace {

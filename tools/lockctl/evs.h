@@ -7,8 +7,8 @@
 #include <string>
 
 #include "base/result.h"
-#include "tools/lockctl/failure.h"
-#include "tools/lockctl/options.h"
+#include "tools/lockctl/common/failure.h"
+#include "tools/lockctl/common/options.h"
 
 namespace tools::lockctl {
 

@@ -1,7 +1,7 @@
 #include "tools/lockctl/verbs.h"
 
-#include "tools/lockctl/name.h"
-#include "tools/lockctl/words.h"
+#include "tools/lockctl/common/name.h"
+#include "tools/lockctl/common/words.h"
 
 namespace tools::lockctl {
 namespace {

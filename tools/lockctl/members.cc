@@ -9,7 +9,7 @@
 
 #include "liblock/api/ask.h"
 #include "tools/lockctl/ask/query.h"
-#include "tools/lockctl/failure.h"
+#include "tools/lockctl/common/failure.h"
 
 namespace tools::lockctl {
 namespace {

@@ -1,5 +1,5 @@
 #include "base/ids.h"
-#include "tools/lockctl/shared_options.h"
+#include "tools/lockctl/common/shared_options.h"
 #include "tools/lockctl/verbs.h"
 
 namespace tools::lockctl {

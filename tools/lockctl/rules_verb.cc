@@ -5,8 +5,8 @@
 #include <string_view>
 #include <utility>
 
-#include "tools/lockctl/name.h"
-#include "tools/lockctl/shared_options.h"
+#include "tools/lockctl/common/name.h"
+#include "tools/lockctl/common/shared_options.h"
 #include "tools/lockctl/verbs.h"
 
 namespace tools::lockctl {

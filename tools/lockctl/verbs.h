@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
-#include "tools/lockctl/options.h"
-#include "tools/lockctl/shared_options.h"
+#include "tools/lockctl/common/options.h"
+#include "tools/lockctl/common/shared_options.h"
 
 namespace tools::lockctl {
 

@@ -14,7 +14,7 @@
 #include <thread>
 
 #include "base/os/secret_file.h"
-#include "tools/lockctl/failure.h"
+#include "tools/lockctl/common/failure.h"
 #include "tools/web/locks/lock_service.h"
 #include "tools/web/site.h"
 

@@ -10,7 +10,7 @@
 #include <utility>
 
 #include "tools/lockctl/ask/reports.h"
-#include "tools/lockctl/failure.h"
+#include "tools/lockctl/common/failure.h"
 #include "tools/web/local_user.h"
 
 namespace tools::web {

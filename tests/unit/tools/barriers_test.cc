@@ -5,7 +5,7 @@
 #include "tests/unit/tools/shown_locks.h"
 #include "tools/lockctl/ask/barrier_text.h"
 #include "tools/lockctl/ask/blocking.h"
-#include "tools/lockctl/value.h"
+#include "tools/lockctl/common/value.h"
 
 using namespace tools::lockctl;
 using nlohmann::json;

@@ -12,8 +12,8 @@
 
 #include "base/os/clocks.h"
 #include "tests/unit/tools/processes.h"
-#include "tools/lockctl/duration.h"
-#include "tools/lockctl/failure.h"
+#include "tools/lockctl/common/duration.h"
+#include "tools/lockctl/common/failure.h"
 #include "tools/lockctl/run/child.h"
 
 using namespace std::chrono_literals;

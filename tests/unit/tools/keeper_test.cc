@@ -4,8 +4,8 @@
 #include <cstdlib>
 
 #include "tests/unit/tools/processes.h"
-#include "tools/lockctl/failure.h"
-#include "tools/lockctl/hold/keeper_message.h"
+#include "tools/lockctl/common/failure.h"
+#include "tools/lockctl/common/keeper_message.h"
 #include "tools/lockctl/hold/keeper_place.h"
 
 using tools::TemporaryFolder;

@@ -7,7 +7,7 @@
 #include "tools/lockctl/ask/deadlocks.h"
 #include "tools/lockctl/ask/lists.h"
 #include "tools/lockctl/ask/rules.h"
-#include "tools/lockctl/value.h"
+#include "tools/lockctl/common/value.h"
 
 using namespace tools::lockctl;
 using nlohmann::json;

@@ -1,4 +1,4 @@
-#include "tools/lockctl/options.h"
+#include "tools/lockctl/common/options.h"
 
 #include <doctest/doctest.h>
 

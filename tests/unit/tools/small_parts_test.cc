@@ -8,10 +8,10 @@
 #include "tests/unit/tools/processes.h"
 #include "tools/lockctl/ask/narrow_paths.h"
 #include "tools/lockctl/ask/watch_json.h"
-#include "tools/lockctl/duration.h"
-#include "tools/lockctl/failure.h"
-#include "tools/lockctl/keys.h"
-#include "tools/lockctl/name.h"
+#include "tools/lockctl/common/duration.h"
+#include "tools/lockctl/common/failure.h"
+#include "tools/lockctl/common/name.h"
+#include "tools/lockctl/setup/keys.h"
 
 using namespace std::chrono_literals;
 using tools::lockctl::format_duration;

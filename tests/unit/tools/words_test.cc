@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "tests/unit/has.h"
+#include "tools/lockctl/common/options.h"
 #include "tools/lockctl/complete_cursor.h"
-#include "tools/lockctl/options.h"
 
 using namespace std::chrono_literals;
 using namespace tools::lockctl;

@@ -4,7 +4,7 @@
 
 #include "tools/lockctl/admin/cluster_nodes.h"
 #include "tools/lockctl/admin/tunnel.h"
-#include "tools/lockctl/name.h"
+#include "tools/lockctl/common/name.h"
 
 namespace tools::lockctl {
 

@@ -9,7 +9,7 @@
 #include "tools/lockctl/admin/invitations.h"
 #include "tools/lockctl/admin/join_server.h"
 #include "tools/lockctl/admin/tunnel.h"
-#include "tools/lockctl/duration.h"
+#include "tools/lockctl/common/duration.h"
 
 namespace tools::lockctl {
 

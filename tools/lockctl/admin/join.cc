@@ -11,7 +11,7 @@
 #include "tools/lockctl/admin/cluster_nodes.h"
 #include "tools/lockctl/admin/invitations.h"
 #include "tools/lockctl/admin/join_connection.h"
-#include "tools/lockctl/name.h"
+#include "tools/lockctl/common/name.h"
 #include "tools/lockctl/setup/agent.h"
 
 namespace tools::lockctl {

@@ -10,7 +10,7 @@
 #include "lockd/shell/tls/psk_tls.h"
 #include "tools/lockctl/admin/join_token.h"
 #include "tools/lockctl/ask/columns.h"
-#include "tools/lockctl/failure.h"
+#include "tools/lockctl/common/failure.h"
 
 namespace tools::lockctl {
 

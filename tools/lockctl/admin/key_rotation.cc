@@ -6,7 +6,7 @@
 
 #include "tools/lockctl/admin/cluster_nodes.h"
 #include "tools/lockctl/admin/tunnel.h"
-#include "tools/lockctl/machine.h"
+#include "tools/lockctl/common/machine.h"
 
 namespace tools::lockctl {
 

@@ -5,7 +5,7 @@
 #include "base/hash.h"
 #include "tools/lockctl/admin/cluster_nodes.h"
 #include "tools/lockctl/admin/join_token.h"
-#include "tools/lockctl/name.h"
+#include "tools/lockctl/common/name.h"
 #include "tools/lockctl/setup/local_node.h"
 
 namespace tools::lockctl {

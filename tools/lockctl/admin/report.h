@@ -6,7 +6,7 @@
 
 #include "base/result.h"
 #include "tools/lockctl/ask/columns.h"
-#include "tools/lockctl/failure.h"
+#include "tools/lockctl/common/failure.h"
 
 namespace tools::lockctl {
 

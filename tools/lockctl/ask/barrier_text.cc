@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "tools/lockctl/ask/columns.h"
-#include "tools/lockctl/name.h"
-#include "tools/lockctl/value.h"
+#include "tools/lockctl/common/name.h"
+#include "tools/lockctl/common/value.h"
 
 namespace tools::lockctl {
 namespace {

@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "base/lock_flags.h"
-#include "tools/lockctl/name.h"
+#include "tools/lockctl/common/name.h"
 
 namespace tools::lockctl {
 namespace {

@@ -4,7 +4,7 @@
 #include <cstdio>
 #include <utility>
 
-#include "tools/lockctl/name.h"
+#include "tools/lockctl/common/name.h"
 
 namespace tools::lockctl {
 namespace cell {

@@ -4,7 +4,7 @@
 #include <map>
 
 #include "tools/lockctl/ask/blocking.h"
-#include "tools/lockctl/name.h"
+#include "tools/lockctl/common/name.h"
 
 namespace tools::lockctl {
 namespace {

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "tools/lockctl/ask/columns.h"
-#include "tools/lockctl/name.h"
+#include "tools/lockctl/common/name.h"
 
 namespace tools::lockctl {
 namespace {

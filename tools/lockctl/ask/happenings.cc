@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "tools/lockctl/name.h"
+#include "tools/lockctl/common/name.h"
 
 namespace tools::lockctl {
 namespace {

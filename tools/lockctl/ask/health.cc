@@ -1,7 +1,7 @@
 #include "tools/lockctl/ask/health.h"
 
-#include "tools/lockctl/duration.h"
-#include "tools/lockctl/name.h"
+#include "tools/lockctl/common/duration.h"
+#include "tools/lockctl/common/name.h"
 
 namespace tools::lockctl {
 namespace {

@@ -4,7 +4,7 @@
 
 #include "base/agents.h"
 #include "tools/lockctl/ask/columns.h"
-#include "tools/lockctl/name.h"
+#include "tools/lockctl/common/name.h"
 
 namespace tools::lockctl {
 namespace {

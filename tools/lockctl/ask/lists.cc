@@ -7,7 +7,7 @@
 #include <optional>
 #include <tuple>
 
-#include "tools/lockctl/duration.h"
+#include "tools/lockctl/common/duration.h"
 
 namespace tools::lockctl {
 

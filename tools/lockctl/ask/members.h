@@ -7,7 +7,7 @@
 
 #include "base/result.h"
 #include "liblock/protocol/messages.h"
-#include "tools/lockctl/failure.h"
+#include "tools/lockctl/common/failure.h"
 
 namespace tools::lockctl {
 

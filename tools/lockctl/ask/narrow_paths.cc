@@ -8,7 +8,7 @@
 #include <tuple>
 #include <utility>
 
-#include "tools/lockctl/name.h"
+#include "tools/lockctl/common/name.h"
 
 namespace tools::lockctl {
 namespace {

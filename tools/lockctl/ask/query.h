@@ -19,8 +19,8 @@
 #include "tools/lockctl/ask/rules.h"
 #include "tools/lockctl/ask/showing.h"
 #include "tools/lockctl/ask/status.h"
-#include "tools/lockctl/failure.h"
-#include "tools/lockctl/options.h"
+#include "tools/lockctl/common/failure.h"
+#include "tools/lockctl/common/options.h"
 
 namespace tools::lockctl {
 

@@ -2,8 +2,8 @@
 
 #include "tools/lockctl/ask/columns.h"
 #include "tools/lockctl/ask/showing.h"
-#include "tools/lockctl/name.h"
-#include "tools/lockctl/value.h"
+#include "tools/lockctl/common/name.h"
+#include "tools/lockctl/common/value.h"
 
 namespace tools::lockctl {
 

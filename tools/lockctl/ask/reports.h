@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "base/time.h"
-#include "tools/lockctl/failure.h"
-#include "tools/lockctl/hold/keeper_message.h"
+#include "tools/lockctl/common/failure.h"
+#include "tools/lockctl/common/keeper_message.h"
 
 namespace tools::lockctl {
 

@@ -8,7 +8,7 @@
 
 #include "base/access_rule.h"
 #include "base/result.h"
-#include "tools/lockctl/options.h"
+#include "tools/lockctl/common/options.h"
 
 namespace tools::lockctl {
 

@@ -8,7 +8,7 @@
 
 #include "base/ids.h"
 #include "tools/lockctl/ask/columns.h"
-#include "tools/lockctl/name.h"
+#include "tools/lockctl/common/name.h"
 
 namespace tools::lockctl {
 namespace {

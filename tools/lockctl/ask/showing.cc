@@ -4,9 +4,9 @@
 #include <chrono>
 #include <sstream>
 
-#include "tools/lockctl/duration.h"
-#include "tools/lockctl/name.h"
-#include "tools/lockctl/value.h"
+#include "tools/lockctl/common/duration.h"
+#include "tools/lockctl/common/name.h"
+#include "tools/lockctl/common/value.h"
 
 namespace tools::lockctl {
 namespace {

@@ -6,8 +6,8 @@
 
 #include "tools/lockctl/ask/columns.h"
 #include "tools/lockctl/ask/health.h"
-#include "tools/lockctl/duration.h"
-#include "tools/lockctl/name.h"
+#include "tools/lockctl/common/duration.h"
+#include "tools/lockctl/common/name.h"
 
 namespace tools::lockctl {
 namespace {

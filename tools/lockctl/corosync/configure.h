@@ -4,7 +4,7 @@
 #pragma once
 
 #include "tools/lockctl/admin/report.h"
-#include "tools/lockctl/options.h"
+#include "tools/lockctl/common/options.h"
 
 namespace tools::lockctl {
 

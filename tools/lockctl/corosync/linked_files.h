@@ -5,7 +5,7 @@
 #include <string>
 
 #include "base/result.h"
-#include "tools/lockctl/failure.h"
+#include "tools/lockctl/common/failure.h"
 #include "tools/lockctl/setup/corosync_file.h"
 #include "tools/lockctl/setup/local_node.h"
 

@@ -13,11 +13,11 @@
 #include <utility>
 #include <vector>
 
-#include "tools/lockctl/failure.h"
+#include "tools/lockctl/common/failure.h"
+#include "tools/lockctl/common/name.h"
 #include "tools/lockctl/hold/caller.h"
 #include "tools/lockctl/hold/keeper.h"
 #include "tools/lockctl/hold/keeper_place.h"
-#include "tools/lockctl/name.h"
 
 namespace tools::lockctl {
 namespace {

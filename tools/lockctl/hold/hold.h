@@ -6,9 +6,9 @@
 #include <string>
 
 #include "base/result.h"
-#include "tools/lockctl/failure.h"
-#include "tools/lockctl/hold/keeper_message.h"
-#include "tools/lockctl/options.h"
+#include "tools/lockctl/common/failure.h"
+#include "tools/lockctl/common/keeper_message.h"
+#include "tools/lockctl/common/options.h"
 
 namespace tools::lockctl {
 

@@ -1,7 +1,7 @@
 #include "tools/lockctl/verbs.h"
 
-#include "tools/lockctl/shared_options.h"
-#include "tools/lockctl/value.h"
+#include "tools/lockctl/common/shared_options.h"
+#include "tools/lockctl/common/value.h"
 
 namespace tools::lockctl {
 namespace {

@@ -15,7 +15,7 @@
 #include <vector>
 
 #include "base/os/clocks.h"
-#include "tools/lockctl/failure.h"
+#include "tools/lockctl/common/failure.h"
 
 namespace tools::lockctl {
 namespace {

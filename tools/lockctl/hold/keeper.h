@@ -14,9 +14,9 @@
 #include <utility>
 
 #include "base/result.h"
-#include "tools/lockctl/failure.h"
+#include "tools/lockctl/common/failure.h"
+#include "tools/lockctl/common/keeper_message.h"
 #include "tools/lockctl/hold/ancestry.h"
-#include "tools/lockctl/hold/keeper_message.h"
 #include "tools/lockctl/hold/keeper_place.h"
 #include "tools/lockctl/hold/process_file.h"
 #include "tools/lockctl/run/acquire.h"

@@ -21,8 +21,8 @@
 #include <system_error>
 #include <utility>
 
-#include "tools/lockctl/failure.h"
-#include "tools/lockctl/name.h"
+#include "tools/lockctl/common/failure.h"
+#include "tools/lockctl/common/name.h"
 
 namespace tools::lockctl {
 namespace {

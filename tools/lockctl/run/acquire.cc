@@ -7,7 +7,7 @@
 #include <cstdio>
 #include <utility>
 
-#include "tools/lockctl/name.h"
+#include "tools/lockctl/common/name.h"
 #include "tools/lockctl/run/patience.h"
 
 namespace tools::lockctl {

@@ -7,7 +7,7 @@
 #include <cerrno>
 #include <csignal>
 
-#include "tools/lockctl/failure.h"
+#include "tools/lockctl/common/failure.h"
 
 namespace tools::lockctl {
 namespace {

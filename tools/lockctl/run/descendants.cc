@@ -16,7 +16,7 @@
 #include <optional>
 #include <string_view>
 
-#include "tools/lockctl/name.h"
+#include "tools/lockctl/common/name.h"
 
 namespace tools::lockctl {
 namespace {

@@ -14,7 +14,7 @@
 #include <utility>
 
 #include "base/os/clocks.h"
-#include "tools/lockctl/failure.h"
+#include "tools/lockctl/common/failure.h"
 #include "tools/lockctl/run/guard_process.h"
 
 namespace tools::lockctl {

@@ -17,7 +17,7 @@
 #include <csignal>
 
 #include "base/os/clocks.h"
-#include "tools/lockctl/failure.h"
+#include "tools/lockctl/common/failure.h"
 #include "tools/lockctl/run/descendants.h"
 
 namespace tools::lockctl {

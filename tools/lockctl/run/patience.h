@@ -8,7 +8,7 @@
 #include "base/result.h"
 #include "base/time.h"
 #include "tools/client.h"
-#include "tools/lockctl/failure.h"
+#include "tools/lockctl/common/failure.h"
 
 namespace tools::lockctl {
 

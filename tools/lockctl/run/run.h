@@ -5,8 +5,8 @@
 
 #include "base/result.h"
 #include "tools/lockctl/ask/reports.h"
-#include "tools/lockctl/failure.h"
-#include "tools/lockctl/options.h"
+#include "tools/lockctl/common/failure.h"
+#include "tools/lockctl/common/options.h"
 
 namespace tools::lockctl {
 

@@ -3,8 +3,8 @@
 #include <liblock/request.h>
 
 #include "tools/lockctl/ask/leader.h"
-#include "tools/lockctl/shared_options.h"
-#include "tools/lockctl/words.h"
+#include "tools/lockctl/common/shared_options.h"
+#include "tools/lockctl/common/words.h"
 
 namespace tools::lockctl {
 namespace {

@@ -11,8 +11,8 @@
 #include <utility>
 
 #include "base/os/clocks.h"
-#include "tools/lockctl/failure.h"
-#include "tools/lockctl/name.h"
+#include "tools/lockctl/common/failure.h"
+#include "tools/lockctl/common/name.h"
 
 namespace tools::lockctl {
 namespace {

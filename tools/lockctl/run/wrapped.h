@@ -13,8 +13,8 @@
 
 #include "base/result.h"
 #include "base/time.h"
-#include "tools/lockctl/failure.h"
-#include "tools/lockctl/options.h"
+#include "tools/lockctl/common/failure.h"
+#include "tools/lockctl/common/options.h"
 #include "tools/lockctl/run/acquire.h"
 #include "tools/lockctl/run/cgroup.h"
 #include "tools/lockctl/run/guard.h"

@@ -17,7 +17,7 @@
 
 #include "base/bytes.h"
 #include "lockd/shell/tls/authority.h"
-#include "tools/lockctl/machine.h"
+#include "tools/lockctl/common/machine.h"
 #include "tools/lockctl/setup/cluster_file.h"
 #include "tools/lockctl/setup/local_node.h"
 #include "tools/lockctl/setup/setup.h"

@@ -14,7 +14,7 @@
 #include "base/address.h"
 #include "base/hash.h"
 #include "base/ids.h"
-#include "tools/lockctl/name.h"
+#include "tools/lockctl/common/name.h"
 #include "tools/lockctl/setup/corosync_advice.h"
 #include "tools/lockctl/setup/corosync_file.h"
 

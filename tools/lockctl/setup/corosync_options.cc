@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <charconv>
 
-#include "tools/lockctl/name.h"
+#include "tools/lockctl/common/name.h"
 #include "tools/lockctl/setup/corosync_file.h"
 
 namespace tools::lockctl {

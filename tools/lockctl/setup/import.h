@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "base/result.h"
-#include "tools/lockctl/failure.h"
-#include "tools/lockctl/options.h"
+#include "tools/lockctl/common/failure.h"
+#include "tools/lockctl/common/options.h"
 #include "tools/lockctl/setup/corosync_file.h"
 
 namespace tools::lockctl {

@@ -21,10 +21,10 @@
 #include <utility>
 
 #include "lockd/admin/files.h"
-#include "tools/lockctl/failure.h"
-#include "tools/lockctl/keys.h"
-#include "tools/lockctl/machine.h"
+#include "tools/lockctl/common/failure.h"
+#include "tools/lockctl/common/machine.h"
 #include "tools/lockctl/setup/cluster_file.h"
+#include "tools/lockctl/setup/keys.h"
 #include "tools/lockctl/setup/local_node.h"
 
 namespace tools::lockctl {

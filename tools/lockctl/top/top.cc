@@ -12,7 +12,7 @@
 
 #include "tools/lockctl/ask/cached.h"
 #include "tools/lockctl/ask/query.h"
-#include "tools/lockctl/failure.h"
+#include "tools/lockctl/common/failure.h"
 #include "tools/lockctl/top/screen.h"
 
 namespace tools::lockctl {

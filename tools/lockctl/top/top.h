@@ -4,7 +4,7 @@
 #include <string>
 
 #include "base/result.h"
-#include "tools/lockctl/failure.h"
+#include "tools/lockctl/common/failure.h"
 
 namespace tools::lockctl {
 

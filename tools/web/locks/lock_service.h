@@ -11,7 +11,7 @@
 
 #include "base/result.h"
 #include "liblock/gateway/gateway.h"
-#include "tools/lockctl/failure.h"
+#include "tools/lockctl/common/failure.h"
 #include "tools/web/locks/callers.h"
 #include "tools/web/locks/daemon_sockets.h"
 #include "tools/web/locks/streaming_server.h"

@@ -10,7 +10,7 @@
 #include "base/agents.h"
 #include "base/check.h"
 #include "liblock/api/defaults.h"
-#include "tools/lockctl/name.h"
+#include "tools/lockctl/common/name.h"
 #include "tools/web/locks/responses.h"
 
 namespace tools::web {

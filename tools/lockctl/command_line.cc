@@ -1,4 +1,4 @@
-#include "tools/lockctl/options.h"
+#include "tools/lockctl/common/options.h"
 
 #include <CLI/CLI.hpp>
 #include <memory>
@@ -7,10 +7,10 @@
 
 #include "tools/lockctl/admin_verbs.h"
 #include "tools/lockctl/ask/watch_json.h"
-#include "tools/lockctl/help.h"
-#include "tools/lockctl/shared_options.h"
+#include "tools/lockctl/common/help.h"
+#include "tools/lockctl/common/shared_options.h"
+#include "tools/lockctl/common/words.h"
 #include "tools/lockctl/verbs.h"
-#include "tools/lockctl/words.h"
 
 namespace tools::lockctl {
 namespace {

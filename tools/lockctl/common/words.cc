@@ -1,4 +1,4 @@
-#include "tools/lockctl/words.h"
+#include "tools/lockctl/common/words.h"
 
 #include <algorithm>
 #include <cctype>
@@ -10,8 +10,8 @@
 
 #include "base/near_word.h"
 #include "base/result.h"
-#include "tools/lockctl/help.h"
-#include "tools/lockctl/name.h"
+#include "tools/lockctl/common/help.h"
+#include "tools/lockctl/common/name.h"
 
 namespace tools::lockctl {
 namespace {

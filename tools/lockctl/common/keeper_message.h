@@ -10,7 +10,7 @@
 #include "base/lock_flags.h"
 #include "base/result.h"
 #include "base/time.h"
-#include "tools/lockctl/failure.h"
+#include "tools/lockctl/common/failure.h"
 
 namespace tools::lockctl {
 

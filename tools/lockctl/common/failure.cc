@@ -1,4 +1,4 @@
-#include "tools/lockctl/failure.h"
+#include "tools/lockctl/common/failure.h"
 
 #include <sys/stat.h>
 #include <sys/un.h>
@@ -6,7 +6,7 @@
 #include <array>
 #include <cstdlib>
 
-#include "tools/lockctl/name.h"
+#include "tools/lockctl/common/name.h"
 
 namespace tools::lockctl {
 namespace {

@@ -10,7 +10,7 @@
 #include "base/key_set.h"
 #include "base/result.h"
 #include "tools/lockctl/ask/reports.h"
-#include "tools/lockctl/failure.h"
+#include "tools/lockctl/common/failure.h"
 
 namespace tools::lockctl {
 

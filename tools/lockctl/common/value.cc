@@ -1,10 +1,10 @@
-#include "tools/lockctl/value.h"
+#include "tools/lockctl/common/value.h"
 
 #include <charconv>
 #include <cstdio>
 
 #include "base/bytes.h"
-#include "tools/lockctl/name.h"
+#include "tools/lockctl/common/name.h"
 
 namespace tools::lockctl {
 

@@ -1,4 +1,4 @@
-#include "tools/lockctl/help.h"
+#include "tools/lockctl/common/help.h"
 
 #include <string_view>
 

@@ -1,10 +1,10 @@
-#include "tools/lockctl/duration.h"
+#include "tools/lockctl/common/duration.h"
 
 #include <array>
 #include <cstdint>
 #include <cstdio>
 
-#include "tools/lockctl/name.h"
+#include "tools/lockctl/common/name.h"
 
 namespace tools::lockctl {
 namespace {

@@ -1,4 +1,4 @@
-#include "tools/lockctl/keys.h"
+#include "tools/lockctl/setup/keys.h"
 
 #include <fcntl.h>
 #include <sys/random.h>
@@ -13,8 +13,8 @@
 #include <utility>
 
 #include "base/bytes.h"
-#include "tools/lockctl/failure.h"
-#include "tools/lockctl/machine.h"
+#include "tools/lockctl/common/failure.h"
+#include "tools/lockctl/common/machine.h"
 
 namespace tools::lockctl {
 namespace {

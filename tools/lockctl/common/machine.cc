@@ -1,4 +1,4 @@
-#include "tools/lockctl/machine.h"
+#include "tools/lockctl/common/machine.h"
 
 #include <fcntl.h>
 #include <grp.h>
@@ -16,7 +16,7 @@
 #include "base/check.h"
 #include "base/os/durable_file.h"
 #include "liblock/api/descriptor.h"
-#include "tools/lockctl/failure.h"
+#include "tools/lockctl/common/failure.h"
 
 namespace tools::lockctl {
 namespace {

@@ -14,8 +14,8 @@
 #include "base/lock_flags.h"
 #include "base/result.h"
 #include "base/time.h"
+#include "tools/lockctl/common/failure.h"
 #include "tools/lockctl/complete_cursor.h"
-#include "tools/lockctl/failure.h"
 #include "tools/lockctl/run/guard.h"
 
 namespace tools::lockctl {

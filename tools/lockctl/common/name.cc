@@ -1,4 +1,4 @@
-#include "tools/lockctl/name.h"
+#include "tools/lockctl/common/name.h"
 
 #include <algorithm>
 #include <array>

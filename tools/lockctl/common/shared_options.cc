@@ -1,8 +1,8 @@
-#include "tools/lockctl/shared_options.h"
+#include "tools/lockctl/common/shared_options.h"
 
 #include "base/ids.h"
-#include "tools/lockctl/duration.h"
-#include "tools/lockctl/name.h"
+#include "tools/lockctl/common/duration.h"
+#include "tools/lockctl/common/name.h"
 
 namespace tools::lockctl {
 

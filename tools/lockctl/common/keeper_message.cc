@@ -1,4 +1,4 @@
-#include "tools/lockctl/hold/keeper_message.h"
+#include "tools/lockctl/common/keeper_message.h"
 
 #include <algorithm>
 
