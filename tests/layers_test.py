@@ -8,6 +8,7 @@
   layers_test.py planted                          each rule must find the violation that is planted for it
 """
 
+import graphlib
 import os
 import re
 import subprocess
@@ -68,6 +69,7 @@ FOLDERS = {
     "tools/relay": ["base", "base/os", "evs/net"],
     "examples": ["liblock"],
 }
+graphlib.TopologicalSorter(FOLDERS).prepare()  # This fails if folders may include each other in a circle.
 FOLDERS["tests"] = list(FOLDERS)
 
 # The door of each room: the header that other folders include. Behind it come the few others that they may see too; a

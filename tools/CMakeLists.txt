@@ -23,6 +23,7 @@ ringlock_library(lockctl_parts
     lockctl/ask/showing.cc
     lockctl/ask/status.cc
     lockctl/ask/watch_json.cc
+    lockctl/ask/watching.cc
     lockctl/barrier_verb.cc
     lockctl/command_line.cc
     lockctl/common/duration.cc

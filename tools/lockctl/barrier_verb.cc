@@ -1,4 +1,4 @@
-#include "tools/lockctl/verbs.h"
+#include "tools/lockctl/barrier_verb.h"
 
 #include <charconv>
 

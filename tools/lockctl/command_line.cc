@@ -1,4 +1,4 @@
-#include "tools/lockctl/common/options.h"
+#include "tools/lockctl/command_line.h"
 
 #include <CLI/CLI.hpp>
 #include <memory>
@@ -7,10 +7,16 @@
 
 #include "tools/lockctl/admin_verbs.h"
 #include "tools/lockctl/ask/watch_json.h"
+#include "tools/lockctl/barrier_verb.h"
 #include "tools/lockctl/common/help.h"
 #include "tools/lockctl/common/shared_options.h"
 #include "tools/lockctl/common/words.h"
-#include "tools/lockctl/verbs.h"
+#include "tools/lockctl/evs_verbs.h"
+#include "tools/lockctl/hold/hold_verbs.h"
+#include "tools/lockctl/members_verb.h"
+#include "tools/lockctl/rules_verb.h"
+#include "tools/lockctl/run/run_verb.h"
+#include "tools/lockctl/setup/setup_verb.h"
 
 namespace tools::lockctl {
 namespace {

@@ -17,6 +17,7 @@
 #include "base/lock_flags.h"
 #include "tools/client.h"
 #include "tools/lockctl/ask/query.h"
+#include "tools/lockctl/command_line.h"
 #include "tools/lockctl/common/failure.h"
 #include "tools/lockctl/common/name.h"
 #include "tools/lockctl/common/options.h"

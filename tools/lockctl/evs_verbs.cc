@@ -1,4 +1,4 @@
-#include "tools/lockctl/verbs.h"
+#include "tools/lockctl/evs_verbs.h"
 
 #include "tools/lockctl/common/name.h"
 #include "tools/lockctl/common/words.h"

@@ -22,6 +22,7 @@
 #include "tools/lockctl/ask/query.h"
 #include "tools/lockctl/backup.h"
 #include "tools/lockctl/barrier.h"
+#include "tools/lockctl/command_line.h"
 #include "tools/lockctl/common/failure.h"
 #include "tools/lockctl/common/name.h"
 #include "tools/lockctl/common/options.h"

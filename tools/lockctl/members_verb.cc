@@ -1,6 +1,6 @@
+#include "tools/lockctl/members_verb.h"
 #include "base/ids.h"
 #include "tools/lockctl/common/shared_options.h"
-#include "tools/lockctl/verbs.h"
 
 namespace tools::lockctl {
 namespace {

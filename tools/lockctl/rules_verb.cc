@@ -7,7 +7,7 @@
 
 #include "tools/lockctl/common/name.h"
 #include "tools/lockctl/common/shared_options.h"
-#include "tools/lockctl/verbs.h"
+#include "tools/lockctl/rules_verb.h"
 
 namespace tools::lockctl {
 namespace {

@@ -1,4 +1,5 @@
 #include "tools/lockctl/common/options.h"
+#include "tools/lockctl/command_line.h"
 
 #include <doctest/doctest.h>
 

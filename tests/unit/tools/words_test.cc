@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "tests/unit/has.h"
+#include "tools/lockctl/command_line.h"
 #include "tools/lockctl/common/options.h"
 #include "tools/lockctl/complete_cursor.h"
 

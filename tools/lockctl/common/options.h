@@ -15,10 +15,12 @@
 #include "base/result.h"
 #include "base/time.h"
 #include "tools/lockctl/common/failure.h"
-#include "tools/lockctl/complete_cursor.h"
-#include "tools/lockctl/run/guard.h"
 
 namespace tools::lockctl {
+
+// What becomes of a command whose lock is lost: asked to end and killed after a grace; killed at
+// once; or stopped, to be looked at. A command that is stopped ends with lockctl at the latest.
+enum class OnLost { term, kill, freeze };
 
 struct RunOptions {
   std::string name;
@@ -309,16 +311,5 @@ struct Options {
   bool json = false;
   Verb verb;
 };
-
-// Nothing is left to be done: help or version was asked for, or the line is wrong.
-struct ParseEnd {
-  int exit_code;
-  std::string text;
-};
-
-base::Result<Options, ParseEnd> parse_options(int argc, const char* const* argv);
-
-// Of a line that is not finished, without "lockctl"; as read_cursor().
-Cursor cursor_at(std::span<const char* const> words);
 
 }  // namespace tools::lockctl

@@ -1,4 +1,4 @@
-#include "tools/lockctl/verbs.h"
+#include "tools/lockctl/hold/hold_verbs.h"
 
 #include "tools/lockctl/common/shared_options.h"
 #include "tools/lockctl/common/value.h"

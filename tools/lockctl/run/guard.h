@@ -14,6 +14,7 @@
 
 #include "base/result.h"
 #include "base/time.h"
+#include "tools/lockctl/common/options.h"
 #include "tools/lockctl/run/child.h"
 #include "tools/lockctl/run/signals.h"
 
@@ -53,10 +54,6 @@ struct GuardNews {
   std::uint32_t unnamed = 0;  // Those beyond.
   std::array<pid_t, kPidsMax> pids{};
 };
-
-// What becomes of a command whose lock is lost: asked to end and killed after a grace; killed at
-// once; or stopped, to be looked at. A command that is stopped ends with lockctl at the latest.
-enum class OnLost { term, kill, freeze };
 
 struct GuardTerms {
   base::Instant until{};    // When the lease runs out on this machine's clocks (base/os/clocks.h).

@@ -1,4 +1,4 @@
-#include "tools/lockctl/verbs.h"
+#include "tools/lockctl/run/run_verb.h"
 
 #include <liblock/request.h>
 

@@ -1,7 +1,7 @@
 #include <algorithm>
 
 #include "tools/lockctl/common/words.h"
-#include "tools/lockctl/verbs.h"
+#include "tools/lockctl/setup/setup_verb.h"
 
 namespace tools::lockctl {
 namespace {

@@ -1,0 +1,31 @@
+// The options of `lockctl evs` and its verbs.
+#pragma once
+
+#include <CLI/CLI.hpp>
+#include <optional>
+
+#include "tools/lockctl/common/options.h"
+#include "tools/lockctl/common/shared_options.h"
+
+namespace tools::lockctl {
+
+class EvsVerbs {
+ public:
+  void add_to(CLI::App& app);
+
+  // As parsed; none if it was another verb.
+  std::optional<Verb> options() const;
+
+ private:
+  CLI::App* join_ = nullptr;
+  CLI::App* send_ = nullptr;
+  CLI::App* members_ = nullptr;
+  CLI::App* told_groups_ = nullptr;
+  CLI::Option* joined_groups_ = nullptr;
+  CLI::Option* groups_ = nullptr;
+  CLI::Option* messages_ = nullptr;
+  EvsJoinOptions join_options_;
+  EvsSendOptions send_options_;
+};
+
+}  // namespace tools::lockctl

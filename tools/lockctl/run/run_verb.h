@@ -1,0 +1,67 @@
+// The options of the verbs that run a command under a lock.
+#pragma once
+
+#include <CLI/CLI.hpp>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "tools/lockctl/common/options.h"
+#include "tools/lockctl/common/shared_options.h"
+
+namespace tools::lockctl {
+
+// How a command runs under a lock, for `lockctl run` and `lockctl elect`.
+class CommandOptions {
+ public:
+  // What has to be there: the name, described so, and the command.
+  void add_names_to(CLI::App& verb, const std::string& name);
+
+  void add_to(CLI::App& verb);
+
+  // As parsed.
+  RunOptions options() const;
+
+ private:
+  CLI::Option* command_ = nullptr;
+  RunOptions options_;
+  std::string grace_;
+  std::string on_lost_;
+};
+
+// The options of `lockctl run`.
+class RunVerb {
+ public:
+  CLI::App* add_to(CLI::App& app);
+
+  // As parsed; throws what CLI11 understands.
+  RunOptions options() const;
+
+ private:
+  CommandOptions command_;
+  RequestOptions request_;
+  unsigned slots_ = 0;
+  std::string label_;
+  std::string hold_at_least_;
+  bool return_at_once_ = false;
+};
+
+// The options of `lockctl elect`, which runs a command as a leader, and of `lockctl leader`.
+class ElectionVerbs {
+ public:
+  std::vector<CLI::App*> add_to(CLI::App& app);
+
+  // As parsed; none if it was another verb.
+  std::optional<Verb> options() const;
+
+ private:
+  CLI::App* elect_ = nullptr;
+  CLI::App* leader_ = nullptr;
+  CommandOptions command_;
+  RequestOptions request_;
+  std::string value_;
+  LeaderOptions leader_options_;
+  std::string wait_;
+};
+
+}  // namespace tools::lockctl
