@@ -9,6 +9,7 @@ ringlock_library(lockd_state MUTABLE
     members/notice.cc
     record/epoch.cc
     record/record.cc
+    record/set_codec.cc
     record/set_record.cc
     state/barrier_uses.cc
     state/barriers.cc
@@ -111,6 +112,8 @@ ringlock_library(lockd_shell
     shell/dev_gateway.cc
     shell/dev_node.cc
     shell/disk/disk_probe.cc
+    shell/disk/format1_proof.cc
+    shell/disk/marked_file.cc
     shell/disk/record_file.cc
     shell/disk/record_store.cc
     shell/disk/record_writer.cc
@@ -120,9 +123,11 @@ ringlock_library(lockd_shell
     shell/init.cc
     shell/log/event_log.cc
     shell/log/evs_trace.cc
+    shell/log/link_log.cc
     shell/log/log.cc
-    shell/log/network_log.cc
+    shell/log/path_log.cc
     shell/log/probation_log.cc
+    shell/log/refusal_log.cc
     shell/ring/name_resolver.cc
     shell/ring/ring_addresses.cc
     shell/ring/ring_counters.cc

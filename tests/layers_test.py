@@ -87,7 +87,7 @@ DOORS = {
     "liblock/compat": ["corosync/corotypes"],
     "liblock/corosync": [],
     "lockd/members": ["formats", "member_set", "membership", "member_change", "neighbours", "notice", "address_book", "store"],
-    "lockd/record": ["record", "record_keeper", "epoch", "set_record"],
+    "lockd/record": ["record", "record_keeper", "epoch", "set_codec", "set_record"],
     "lockd/state": ["state", "command", "barrier_uses", "image_loader", "image_writer", "limit_advice", "lockspace_table", "shares",
                     "table_watcher"],
     "lockd/replica": ["replica", "config", "clock_watch", "member_advice", "ring_policy"],

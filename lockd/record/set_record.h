@@ -15,43 +15,6 @@
 
 namespace lockd {
 
-// Bytes of what names member sets: attempts with their basis, as records and exchanges of the
-// second format carry them. Each set is written once, in front; the rest refers to it.
-class SetWriter {
- public:
-  // The set's place among those that finish() writes; 0 for none.
-  void set(const MemberSetPtr& set);
-  void basis(const BasisPtr& basis);
-  void attempt(const Attempt& attempt);
-
-  // Everything else that stands between them.
-  base::ByteWriter& out() { return out_; }
-
-  std::size_t sets() const { return sets_.size(); }
-
-  // Appends the sets, and then what was written.
-  void finish(base::ByteWriter& to) const;
-
- private:
-  std::vector<MemberSetPtr> sets_;
-  base::Buffer buffer_;
-  base::ByteWriter out_{buffer_};
-};
-
-class SetReader {
- public:
-  // Reads the sets, of which there are `most` at the most.
-  SetReader(base::ByteReader& in, std::size_t most);
-
-  MemberSetPtr set();
-  BasisPtr basis();
-  Attempt attempt();
-
- private:
-  base::ByteReader& in_;
-  std::vector<MemberSetPtr> sets_;
-};
-
 constexpr std::size_t kSetRecordSlotBytes = 65536;
 constexpr std::size_t kSetRecordFileBytes = 2 * kSetRecordSlotBytes;
 

@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "evs/config.h"
-#include "lockd/record/set_record.h"
+#include "lockd/record/set_codec.h"
 
 namespace lockd {
 namespace {

@@ -30,8 +30,8 @@
 #include "lockd/shell/log/advice_log.h"
 #include "lockd/shell/log/evs_trace.h"
 #include "lockd/shell/log/log.h"
-#include "lockd/shell/log/network_log.h"
 #include "lockd/shell/log/probation_log.h"
+#include "lockd/shell/log/refusal_log.h"
 #include "lockd/shell/ring/ring_steward.h"
 
 namespace lockd {

@@ -15,6 +15,8 @@
 #include <vector>
 
 #include "liblock/api/descriptor.h"
+#include "lockd/shell/disk/format1_proof.h"
+#include "lockd/shell/disk/marked_file.h"
 #include "lockd/shell/log/log.h"
 
 namespace lockd {
@@ -22,56 +24,6 @@ namespace lockd {
 namespace {
 
 using liblock::Descriptor;
-
-// The birth time is 0 if the file system does not report one, or a sandbox forbids statx().
-FileMark mark_of(int fd) {
-  struct stat basic {};
-  FileMark mark{fstat(fd, &basic) == 0 ? basic.st_ino : 0, 0};
-  struct statx status {};
-  if (statx(fd, "", AT_EMPTY_PATH, STATX_BTIME, &status) == 0 &&
-      (status.stx_mask & STATX_BTIME) != 0) {
-    mark.born = static_cast<std::uint64_t>(status.stx_btime.tv_sec) * 1'000'000'000 +
-                status.stx_btime.tv_nsec;
-  }
-  return mark;
-}
-
-// An update of the kernel can make birth times appear on all nodes at once, so only what is known
-// on both sides is compared [safety rule 41].
-bool is_same_file(const FileMark& recorded, const FileMark& found) {
-  const auto agree = [](std::uint64_t a, std::uint64_t b) { return a == 0 || b == 0 || a == b; };
-  return agree(recorded.inode, found.inode) && agree(recorded.born, found.born);
-}
-
-struct FileContent {
-  base::Buffer bytes;
-  FileMark mark;
-};
-
-// Fails with errno. A file that is missing, or is a folder, has no bytes. Any other failure says
-// nothing about what the file holds, so the caller must not take it for a damaged record.
-base::Result<FileContent, int> read_content(const std::string& path) {
-  const Descriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK));
-  if (!file && errno == ENOENT) return FileContent{};
-  if (!file) return base::error(int{errno});
-  base::Buffer bytes(kSetRecordFileBytes);
-  std::size_t size = 0;
-  while (size < bytes.size()) {
-    const ssize_t got =
-        pread(file.get(), bytes.data() + size, bytes.size() - size, static_cast<off_t>(size));
-    if (got < 0 && errno == EINTR) continue;
-    if (got < 0 && errno != EISDIR) return base::error(int{errno});
-    if (got <= 0) break;
-    size += static_cast<std::size_t>(got);
-  }
-  bytes.resize(size);
-  return FileContent{std::move(bytes), mark_of(file.get())};
-}
-
-std::string read_failure(const std::string& path, int error) {
-  return "record " + path + " cannot be read: " + reason(error) +
-         "; check the disk and the permissions, and try again";
-}
 
 struct Found {
   std::optional<Record> record;
@@ -99,42 +51,6 @@ int write_slot(int fd, const Record& record) {
     left = left.subspan(static_cast<std::size_t>(written));
   }
   return fdatasync(fd) == 0 ? 0 : errno;
-}
-
-int sync_folder(const std::string& path) {
-  const Descriptor folder(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-  return folder && fsync(folder.get()) == 0 ? 0 : errno;
-}
-
-// What `record.id` contains if it is this file, and no copy of it.
-base::Buffer proof_of(const StoreId& store, const FileMark& file) {
-  constexpr std::uint32_t kMagic = 0x494b4c52;  // "RLKI"
-  base::Buffer proof;
-  base::ByteWriter out(proof);
-  out.u32(kMagic);
-  out.u64(file.inode);
-  out.u64(file.born);
-  for (const std::uint8_t byte : store) out.u8(byte);
-  return proof;
-}
-
-// An inode alone proves nothing: a restored file often gets the number of the deleted one.
-base::Result<bool, std::string> proves(const std::string& path, const StoreId& store) {
-  const auto content = read_content(path);
-  if (content) return content->mark.born != 0 && content->bytes == proof_of(store, content->mark);
-  // The daemon makes neither a link nor a file that it may not read.
-  if (content.error() == ELOOP || content.error() == EACCES) return false;
-  return base::error(read_failure(path, content.error()));
-}
-
-// True if it is durable.
-bool write_proof(const std::string& folder, const std::string& path, const StoreId& store) {
-  unlink(path.c_str());
-  const Descriptor file(::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
-  if (!file) return false;
-  const base::Buffer proof = proof_of(store, mark_of(file.get()));
-  return pwrite(file.get(), proof.data(), proof.size(), 0) == std::ssize(proof) &&
-         fdatasync(file.get()) == 0 && sync_folder(folder) == 0;
 }
 
 // A generation marker is an empty file whose name has the store id and the generation of the last

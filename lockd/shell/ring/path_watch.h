@@ -13,7 +13,7 @@
 #include "evs/net/node_addresses.h"
 #include "lockd/paths/sizes.h"
 #include "lockd/shell/log/log.h"
-#include "lockd/shell/log/network_log.h"
+#include "lockd/shell/log/path_log.h"
 
 namespace lockd {
 

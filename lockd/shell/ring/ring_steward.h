@@ -14,8 +14,8 @@
 #include "evs/net/member.h"
 #include "lockd/daemon.h"
 #include "lockd/members/address_book.h"
+#include "lockd/shell/log/link_log.h"
 #include "lockd/shell/log/log.h"
-#include "lockd/shell/log/network_log.h"
 #include "lockd/shell/ring/path_watch.h"
 #include "lockd/shell/ring/ring_addresses.h"
 

@@ -13,8 +13,9 @@
 
 #include "lockd/shell/log/evs_trace.h"
 #include "lockd/shell/log/log.h"
-#include "lockd/shell/log/network_log.h"
+#include "lockd/shell/log/path_log.h"
 #include "lockd/shell/log/probation_log.h"
+#include "lockd/shell/log/refusal_log.h"
 #include "tests/unit/lockd/lives.h"
 
 namespace lockd {

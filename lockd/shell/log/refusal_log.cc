@@ -1,0 +1,52 @@
+#include "lockd/shell/log/refusal_log.h"
+
+#include <string>
+
+namespace lockd {
+
+namespace {
+
+using evs::net::Refusal;
+
+// Null: nothing that people can mend.
+const char* advice(Refusal why) {
+  switch (why) {
+    case Refusal::wrong_cipher:
+      return "give [cluster] the same cipher on all nodes, and restart lockd there";
+    case Refusal::wrong_key_id:
+    case Refusal::forged:
+      return "if this is a node of the cluster: copy the key file of the others to it, compare the "
+             "uuid in [cluster], and restart lockd there";
+    case Refusal::wrong_version:
+      return "if this is a node of the cluster: install the same version of lockd there";
+    case Refusal::unproved:
+      return "this node's answers do not reach it. If its address has changed, correct its host "
+             "name or run lockctl members set-addresses. Otherwise check the firewall, and that "
+             "node_id in its lockd.toml is not that of another machine";
+    default:
+      return nullptr;
+  }
+}
+
+}  // namespace
+
+bool RefusalLog::is_unproved_long(base::Duration now, const std::string& from) {
+  std::erase_if(unproved_, [&](const auto& one) { return now >= one.second.last + kUnprovedLong; });
+  if (unproved_.size() >= kToldMax && !unproved_.contains(from)) return false;
+  Span& span = unproved_.try_emplace(from, Span{now, now}).first->second;
+  span.last = now;
+  return now >= span.first + kUnprovedLong;
+}
+
+void RefusalLog::tell(base::Instant now, Refusal why, const std::string& from) {
+  const char* const what_to_do = advice(why);
+  if (what_to_do == nullptr) return;
+  if (why == Refusal::unproved && !is_unproved_long(now.boot, from)) return;
+  std::erase_if(told_, [&](const auto& one) { return now.boot >= one.second + kPause; });
+  if (told_.size() >= kToldMax || !told_.try_emplace({why, from}, now.boot).second) return;
+  log_.warning(why == Refusal::unproved ? "another machine is not let into the ring"
+                                        : "datagrams from another machine can not be opened",
+               {{"from", from}, {"cause", evs::net::to_string(why)}, {"advice", what_to_do}});
+}
+
+}  // namespace lockd
