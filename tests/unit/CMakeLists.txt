@@ -5,7 +5,13 @@ ringlock_test(barrier_test MUTABLE
   SOURCES
     barrier/image_test.cc barrier/late_test.cc barrier/members_test.cc barrier/release_test.cc barrier/table_test.cc
   LINKS barrier)
-ringlock_test(base_test SOURCES base/address_test.cc base/parts_test.cc LINKS base)
+ringlock_test(base_test SOURCES base/address_test.cc base/bytes_test.cc
+    base/crc32c_test.cc
+    base/random_test.cc
+    base/near_word_test.cc
+    base/histogram_test.cc
+    base/key_set_test.cc
+    base/last_words_test.cc LINKS base)
 ringlock_test(dlm_test MUTABLE
   SOURCES
     dlm/deadlock_test.cc dlm/freeze_test.cc dlm/modes_test.cc dlm/rights_test.cc
@@ -13,13 +19,19 @@ ringlock_test(dlm_test MUTABLE
   LINKS dlm)
 ringlock_test(evs_test MUTABLE
   SOURCES
-    evs/codec_test.cc evs/membership_parts_test.cc evs/packets_test.cc evs/ring_acknowledgement_test.cc
+    evs/codec_test.cc evs/candidates_test.cc
+    evs/readmission_test.cc
+    evs/acquaintances_test.cc evs/packets_test.cc evs/ring_acknowledgement_test.cc
     evs/ring_faults_test.cc evs/ring_floor_test.cc evs/ring_flow_test.cc evs/ring_member_test.cc evs/ring_membership_test.cc evs/ring_recovery_test.cc
     evs/link_monitor_test.cc evs/sick_nodes_test.cc evs/stall_budget_test.cc evs/status_test.cc evs/test_ring.cc
   LINKS evs)
 ringlock_test(evs_net_test
   SOURCES
-    evs_net/parts_test.cc evs_net/handshake_test.cc evs_net/member_links_test.cc evs_net/member_test.cc evs_net/peer_test.cc evs_net/records_test.cc
+    evs_net/address_test.cc
+    evs_net/udp_socket_test.cc
+    evs_net/alarm_test.cc
+    evs_net/aead_test.cc
+    evs_net/key_file_test.cc evs_net/handshake_test.cc evs_net/member_links_test.cc evs_net/member_test.cc evs_net/peer_test.cc evs_net/records_test.cc
   LINKS evs_net)
 # The pure parts of examples/journal_recovery: records, places, replay, and the checker.
 set(journal_recovery ${PROJECT_SOURCE_DIR}/examples/journal_recovery)
@@ -29,7 +41,11 @@ ringlock_test(examples_test
     ${journal_recovery}/check.cc ${journal_recovery}/journal.cc)
 ringlock_test(tools_test
   SOURCES
-    tools/ancestry_test.cc tools/answers_test.cc tools/barriers_test.cc tools/cached_test.cc tools/small_parts_test.cc tools/guard_test.cc
+    tools/ancestry_test.cc tools/answers_test.cc tools/barriers_test.cc tools/cached_test.cc tools/duration_test.cc
+    tools/name_test.cc
+    tools/narrow_paths_test.cc
+    tools/watch_json_test.cc
+    tools/keys_test.cc tools/guard_test.cc
     tools/doctor_test.cc tools/health_test.cc tools/keeper_test.cc tools/lists_test.cc tools/web_test.cc
     tools/joining_test.cc tools/options_test.cc tools/relay_test.cc tools/words_test.cc
   LINKS lockctl_parts relay_parts web_parts base)
@@ -40,7 +56,10 @@ ringlock_test(lockd_test MUTABLE
     lockd/clients/cpg_rules_test.cc
     lockd/clients/fair_share_test.cc
     lockd/clients/group_pauses_test.cc
-    lockd/clients/parts_test.cc
+    lockd/clients/deadlock_patrol_test.cc
+    lockd/clients/group_flow_test.cc
+    lockd/clients/lock_times_test.cc
+    lockd/clients/ring_queries_test.cc
     lockd/clients/instances_test.cc
     lockd/clients/process_groups_test.cc
     lockd/clients/promise_test.cc
@@ -73,7 +92,9 @@ ringlock_test(lockd_members_test MUTABLE
   SOURCES
     lockd/clients/member_requests_test.cc
     lockd/members/bans_test.cc
-    lockd/members/parts_test.cc
+    lockd/members/address_book_test.cc
+    lockd/members/neighbours_test.cc
+    lockd/members/member_change_test.cc
     lockd/paths/sizes_test.cc
     lockd/replica/choice_by_sets_test.cc
     lockd/replica/ideal_evs.cc
@@ -105,7 +126,12 @@ ringlock_test(lockd_shell_test
     lockd/shell/disk/record_test.cc
     lockd/shell/disk/ring_log_file_test.cc
     lockd/shell/dlm_tree_test.cc
-    lockd/shell/start_test.cc
+    lockd/shell/init_test.cc
+    lockd/shell/start_check_test.cc
+    lockd/shell/name_resolver_test.cc
+    lockd/shell/block_cache_test.cc
+    lockd/shell/idle_memory_test.cc
+    lockd/shell/busy_polling_test.cc
     lockd/shell/log/log_test.cc
     lockd/tls_test.cc
   LINKS lockd_agent_parts)

@@ -17,14 +17,21 @@ endforeach()
 
 ringlock_test(liblock_machine_test MUTABLE
   SOURCES
-    barriers_test.cc codec_test.cc machine_parts_test.cc evs_machine_test.cc
+    barriers_test.cc codec_test.cc machine_conversions_test.cc
+    machine_lockspaces_test.cc
+    machine_malformed_test.cc evs_machine_test.cc
     machine_test.cc promise_test.cc requests_test.cc
   LINKS liblock_core)
 
 # Of the library itself.
 ringlock_test(liblock_test
   SOURCES
-    api_barriers_test.cc api_parts_test.cc api_requests_test.cc api_test.cc api_thread_test.cc
+    api_barriers_test.cc due_test.cc
+    deadlock_log_test.cc
+    owner_test.cc
+    api_cancellation_test.cc
+    api_lockspaces_test.cc
+    api_watch_test.cc api_requests_test.cc api_test.cc api_thread_test.cc
     cpp_test.cc fake_barriers.cc fake_daemon.cc fake_disk.cc fence_test.cc
     # Hidden in the library.
     ${PROJECT_SOURCE_DIR}/liblock/api/deadlock_log.cc ${PROJECT_SOURCE_DIR}/liblock/api/due.cc
