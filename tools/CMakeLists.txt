@@ -131,7 +131,7 @@ ringlock_library(web_locks
     web/locks/responses.cc
     web/locks/streaming_server.cc
   LINKS web_parts liblock_gateway)
-ringlock_program(lockd-web SOURCES web/main.cc LINKS web_locks)
+ringlock_program(lockd-web SOURCES web/program/main.cc LINKS web_locks)
 target_compile_definitions(lockd-web PRIVATE RINGLOCK_VERSION="${PROJECT_VERSION}")
 ringlock_install(lockctl lockd lockd-agent lockd-web)
 
