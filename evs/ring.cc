@@ -25,13 +25,7 @@ Ring::Ring(const RingId& ring_id, std::vector<Processor> ring_members, const Pro
 }
 
 Sequence Ring::stable() const {
-  if (MUTANT("safe_without_predecessor") && size() > 1) {
-    Sequence least = acknowledged[self_index];
-    for (std::size_t i = 0; i < size(); ++i) {
-      if (i != predecessor()) least = std::min(least, acknowledged[i]);
-    }
-    return least;
-  }
+  MUTATE("safe_without_predecessor", return plant_stable_without_predecessor());
   if (MUTANT("safe_when_received_here")) return acknowledged[self_index];
   return *std::min_element(acknowledged.begin(), acknowledged.end());
 }
@@ -61,5 +55,15 @@ std::optional<std::size_t> Ring::index_of(base::NodeId node) const {
   }
   return std::nullopt;
 }
+
+#ifdef RINGLOCK_MUTABLE
+Sequence Ring::plant_stable_without_predecessor() const {
+  Sequence least = acknowledged[self_index];
+  for (std::size_t i = 0; i < size(); ++i) {
+    if (i != predecessor()) least = std::min(least, acknowledged[i]);
+  }
+  return least;
+}
+#endif
 
 }  // namespace evs

@@ -49,6 +49,9 @@ struct Ring {
   std::size_t predecessor() const { return (self_index + size() - 1) % size(); }
   bool contains(const Processor& processor) const;
   std::optional<std::size_t> index_of(base::NodeId node) const;
+#ifdef RINGLOCK_MUTABLE
+  Sequence plant_stable_without_predecessor() const;
+#endif
 };
 
 constexpr MemberMask bit(std::size_t index) {

@@ -140,14 +140,7 @@ void Requests::resolve(RequestId id) {
 void Requests::on_disconnected() {
   in_flight_ = 0;
   for (auto& [id, entry] : entries_) unsend(id, entry);
-  if (MUTANT("client_resends_with_new_request_id")) {
-    for (RequestId id : ids()) {
-      if (!seen(id) || find<ConvertCommand>(id) != nullptr) continue;
-      const Command again = *find(id);
-      resolve(id);
-      add(again);
-    }
-  }
+  MUTATE("client_resends_with_new_request_id", plant_new_ids());
 }
 
 void Requests::on_new_session() {
@@ -190,5 +183,16 @@ std::vector<RequestId> Requests::ids() const {
   for (const auto& [id, entry] : entries_) all.push_back(id);
   return all;
 }
+
+#ifdef RINGLOCK_MUTABLE
+void Requests::plant_new_ids() {
+  for (RequestId id : ids()) {
+    if (!seen(id) || find<ConvertCommand>(id) != nullptr) continue;
+    const Command again = *find(id);
+    resolve(id);
+    add(again);
+  }
+}
+#endif
 
 }  // namespace liblock

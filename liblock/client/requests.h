@@ -95,6 +95,9 @@ class Requests {
   std::size_t barrier_operations() const { return barrier_operations_; }  // and what is no arrival.
 
  private:
+#ifdef RINGLOCK_MUTABLE
+  void plant_new_ids();
+#endif
   struct Entry {
     Command command;
     std::uint64_t ids = 1;

@@ -208,15 +208,7 @@ void State::on(const Step& step, const Cancel& cancel) {
 
 void State::on(const Step& step, const TimeOut& time_out) {
   const Session* session = living(time_out.session, time_out.generation);
-  if (MUTANT("state_time_out_told_only") && session && session->attached()) {
-    const std::optional<dlm::LockView> lock = find_lock(time_out.session, time_out.lock);
-    const Reply reply{time_out.waiting, Status::timed_out, {}, {}};
-    if (lock && lock->waiting && !lock->granted) {
-      step.effects.push_back(
-          Settled{session->at, session->id, session->generation, time_out.lock, reply});
-    }
-    return;
-  }
+  MUTATE("state_time_out_told_only", return plant_time_out(step, time_out, session));
   if (!session || !session->attached() || session->at != step.origin) return;
   locks_.cancel({time_out.session, time_out.lock}, dlm::Status::timed_out, changes_,
                 time_out.waiting);
@@ -344,5 +336,17 @@ base::Result<dlm::LockName, Status> State::find_orphan(base::NodeId node,
   if (found.lock) return *found.lock;
   return base::error(found.other_mode ? Status::busy : Status::not_found);
 }
+
+#ifdef RINGLOCK_MUTABLE
+void State::plant_time_out(const Step& step, const TimeOut& time_out, const Session* session) {
+  if (!session || !session->attached()) return;
+  const std::optional<dlm::LockView> lock = find_lock(time_out.session, time_out.lock);
+  const Reply reply{time_out.waiting, Status::timed_out, {}, {}};
+  if (lock && lock->waiting && !lock->granted) {
+    step.effects.push_back(
+        Settled{session->at, session->id, session->generation, time_out.lock, reply});
+  }
+}
+#endif
 
 }  // namespace lockd

@@ -274,6 +274,9 @@ class State {
   void on(const Step& step, const Release& release);
   void on(const Step& step, const Cancel& cancel);
   void on(const Step& step, const TimeOut& time_out);
+#ifdef RINGLOCK_MUTABLE
+  void plant_time_out(const Step& step, const TimeOut& time_out, const Session* session);
+#endif
   void on(const Step& step, const EndDeadlock& end);
 
   // Minimum holds: hold_commands.cc.
