@@ -54,7 +54,7 @@ FOLDERS = {
     "tools/lockctl": ["base", "base/os", "liblock", "liblock/api", "tools", "tools/lockctl/ask", "tools/lockctl/hold", "tools/lockctl/run",
                       "tools/lockctl/setup", "tools/lockctl/top", "tools/lockctl/admin", "tools/lockctl/corosync", "tools/lockctl/common"],
     "tools/lockctl/common": ["base", "base/os", "liblock", "liblock/api", "tools"],
-    "tools/lockctl/corosync": ["base", "liblock/protocol", "lockd/admin", "tools/lockctl/common", "tools/lockctl/admin",
+    "tools/lockctl/corosync": ["base", "liblock/protocol", "lockd/admin", "lockd/shell/tls", "tools/lockctl/common", "tools/lockctl/admin",
                                "tools/lockctl/setup"],
     "tools/lockctl/admin": ["base", "base/os", "liblock/api", "lockd/admin", "lockd/shell/tls", "tools/lockctl/common", "tools/lockctl/ask",
                             "tools/lockctl/setup"],

@@ -23,6 +23,7 @@ ringlock_test(evs_test MUTABLE
     evs/readmission_test.cc
     evs/acquaintances_test.cc evs/packets_test.cc evs/ring_acknowledgement_test.cc
     evs/ring_faults_test.cc evs/ring_floor_test.cc evs/ring_flow_test.cc evs/ring_member_test.cc evs/ring_membership_test.cc evs/ring_recovery_test.cc
+    evs/direct_acknowledgements_test.cc evs/ordering_test.cc evs/sequencer_test.cc evs/token_hold_test.cc evs/token_retention_test.cc
     evs/link_monitor_test.cc evs/sick_nodes_test.cc evs/stall_budget_test.cc evs/status_test.cc evs/test_ring.cc
   LINKS evs)
 ringlock_test(evs_net_test
