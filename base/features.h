@@ -16,7 +16,7 @@ using Format = std::uint16_t;
 // The feature level of one daemon towards its clients, which it states in its Welcome.
 using ProtocolVersion = std::uint16_t;
 
-inline constexpr Format kNewestFormat = 10;
+inline constexpr Format kNewestFormat = 11;
 inline constexpr ProtocolVersion kNewestProtocolVersion = 10;
 
 struct Feature {
@@ -100,6 +100,9 @@ inline constexpr Feature vote_quorum{9, 8, "the quorum of corosync's programs"};
 
 // The cluster keeps a lock for a time after its holder has gone (lockd/state/minimum_holds.h).
 inline constexpr Feature minimum_holds{10, 9, "minimum holds"};
+
+// The sender of a packet collects its acknowledgements (evs/fast/direct_acknowledgements.h).
+inline constexpr Feature collected_acknowledgements{11, 1, "collected acknowledgements"};
 
 }  // namespace feature
 

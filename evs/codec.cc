@@ -239,6 +239,11 @@ AcknowledgementMessage read_acknowledgement(ByteReader& in) {
   return m;
 }
 
+void write(ByteWriter& out, const StableMessage& m) {
+ out.ring(m.ring);
+ out.u64(m.stable);
+}
+
 void write(ByteWriter& out, const FloorMessage& m) {
   out.ring(m.ring);
   write(out, m.floor);
@@ -328,6 +333,9 @@ Type type_of(const AcknowledgementMessage&) {
 Type type_of(const FloorMessage&) {
   return Type::floor;
 }
+Type type_of(const StableMessage&) {
+ return Type::stable;
+}
 Type type_of(const FloorWantedMessage&) {
   return Type::floor_wanted;
 }
@@ -368,7 +376,9 @@ Message read_body(Type type, ByteReader& in) {
       return read_token_without_floor(in);
     case Type::floor:
       return read_floor_message(in);
-    case Type::floor_wanted:
+    case Type::stable:
+ return StableMessage{in.ring(), in.u64()};
+case Type::floor_wanted:
       return FloorWantedMessage{in.ring()};
     case Type::heartbeat:
       return read_heartbeat(in);

@@ -33,6 +33,7 @@ enum class MessageKind : std::uint8_t {
   floor = 10,
   floor_wanted = 11,
   heartbeat = 12,
+  stable = 13,
 };
 MessageKind kind_of(base::Bytes message);
 

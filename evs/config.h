@@ -101,6 +101,10 @@ struct Config {
   // (docs/protocol.md, "The floor"). All members must be able to read the messages for it.
   bool floor_moves = false;
 
+  // In a ring of at least this size, a member that asks collects the acknowledgements and announces
+  // the result. All members must be able to read that message. With 0, all acknowledge to all.
+  std::size_t collect_from_members = 0;
+
   // Packets of a visit that may leave after the token instead of before it, so that the successor
   // works meanwhile; what a quiet ring sends always leaves before. All members should have the
   // same. 0: none does, which is the original protocol.

@@ -169,8 +169,15 @@ struct HeartbeatMessage {
   std::size_t padding = 0;          // This many zero bytes follow.
 };
 
+// The member that has collected the acknowledgements says that all have received everything up to
+// this number [rule 3].
+struct StableMessage {
+  RingId ring;
+  Sequence stable = 0;
+};
+
 using Message = std::variant<TokenMessage, TokenReceiptMessage, WakeMessage, PacketMessage,
                              JoinMessage, CommitMessage, PresenceMessage, AcknowledgementMessage,
-                             FloorMessage, FloorWantedMessage, HeartbeatMessage>;
+                             FloorMessage, FloorWantedMessage, HeartbeatMessage, StableMessage>;
 
 }  // namespace evs

@@ -79,6 +79,9 @@ class Node {
   // See Config::floor_moves. Members may be told at different times.
   void let_floor_move(bool may);
 
+  // See Config::collect_from_members. Members may be told at different times.
+  void collect_acknowledgements_from(std::size_t members);
+
   // See Config::heartbeats and Config::votes. Members may be told at different times.
   void use_heartbeats(Instant now, bool use);
   void set_votes(const Votes& votes);

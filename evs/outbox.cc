@@ -23,6 +23,14 @@ void Outbox::send_to_ring(const Ring& ring, Buffer datagram) {
   send_to_nodes(config_.mask_of(ring.members), std::move(datagram));
 }
 
+void Outbox::send_to_members(const Ring& ring, MemberMask members, Buffer datagram) {
+  NodeMask nodes = 0;
+  for (std::size_t i = 0; i < ring.size(); ++i) {
+    if ((members & bit(i)) != 0) nodes |= config_.mask_of(ring.members[i].node);
+  }
+  send_to_nodes(nodes, std::move(datagram));
+}
+
 void Outbox::send_to_configured(Buffer datagram) {
   send_to_nodes(all_of(config_.nodes.size()), std::move(datagram));
 }

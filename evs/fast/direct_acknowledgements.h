@@ -48,11 +48,21 @@ class DirectAcknowledgements {
     others_.asked(now, sequence, ring_.stable());
   }
 
-  // Raises this member's entry if an answer is due, and returns it. Each request is answered once.
-  std::optional<Sequence> answer();
+  struct Answer {
+ Sequence received = 0;
+ MemberMask to = 0;
+};
+
+// Raises this member's entry if an answer is due, and returns it. Each request is answered once.
+  std::optional<Answer> answer();
 
   void on_acknowledgement(Duration now, std::size_t member, Sequence received);
   void on_token();
+
+  // In a large ring only the member that has asked gets the answers. This returns what it has to
+  // announce to the others. on_announcement() returns false if the number cannot be true.
+  std::optional<Sequence> poll_announcement();
+  bool on_announcement(Duration now, Sequence stable);
 
   // The last packet with which this member has asked.
   Sequence asking() const { return asking_; }
@@ -62,10 +72,15 @@ class DirectAcknowledgements {
   Duration others_time() const { return others_.usual; }
 
  private:
+  bool collects() const { return config_.collect_from_members != 0 && ring_.size() >= config_.collect_from_members; }
+
+
   const Config& config_;
   Ring& ring_;
   Sequence asked_ = 0;
   Sequence asking_ = 0;
+  MemberMask askers_ = 0;  // These wait for an answer.
+  std::optional<Sequence> announce_at_;  // An announcement is due when this is stable.
   AnswerTime own_;
   AnswerTime others_;
 };

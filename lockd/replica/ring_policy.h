@@ -12,6 +12,7 @@ namespace lockd {
 struct RingPolicy {
   evs::Votes votes;
   bool heartbeats = false;
+ std::size_t collect_from_members = 0;
 };
 
 // The nodes of the configuration file count only while this node knows no member set.
@@ -25,6 +26,8 @@ inline RingPolicy ring_policy(const MemberSetPtr& set, const std::vector<Replica
     policy.votes[member.id] = member.joining ? 0 : member.votes;
   }
   policy.heartbeats = set->format >= feature::heartbeats.format;
+  // In a smaller ring, the saved datagrams are not worth the additional step.
+  if (set->format >= feature::collected_acknowledgements.format) policy.collect_from_members = 5;
   return policy;
 }
 

@@ -1,11 +1,12 @@
 // lock_load: clients of a lock service for tests/bench/locks_vs_peers.
 //
-//   lock_load CLIENTS known|hasty|fresh|one|threads|shared SECONDS PAUSE_US PAUSE_US ADDRESS...
+//   lock_load CLIENTS known|hasty|fresh|one|threads|shared|idle SECONDS PAUSE_US PAUSE_US ADDRESS...
 //
 // With `threads` each client is a thread with blocking calls, and with `shared` eight threads have
 // one connection. The pause, between its least and its most: before a client tries again whom
 // nobody tells of his turn, and with `one` before it asks again. What the line of the answer says
-// is in cycles.h.
+// is in cycles.h. With `idle` a client pauses after each cycle, and the output is the time of each
+// acquisition in milliseconds.
 #include <cstdio>
 
 #include "tests/bench/load/program.h"
@@ -19,15 +20,15 @@ constexpr std::size_t kClientsMost = 200;
 Names names_of(const std::string& word) {
   for (const char* known : {"known", "hasty", "threads", "shared"})
     if (word == known) return Names::known;
-  if (word == "fresh") return Names::fresh;
+  if (word == "fresh" || word == "idle") return Names::fresh;
   if (word == "one") return Names::one;
-  throw load::Usage(word + ": not known, hasty, fresh, one, threads or shared");
+  throw load::Usage(word + ": not known, hasty, fresh, one, threads, shared or idle");
 }
 
 void run(const std::vector<std::string>& words) {
   if (words.size() < 6)
     throw load::Usage(
-        "CLIENTS known|hasty|fresh|one|threads|shared SECONDS PAUSE_US PAUSE_US ADDRESS...");
+        "CLIENTS known|hasty|fresh|one|threads|shared|idle SECONDS PAUSE_US PAUSE_US ADDRESS...");
   Cycles cycles;
   cycles.clients = load::count_of(words[0], 1, kClientsMost);
   cycles.names = names_of(words[1]);
@@ -44,13 +45,18 @@ void run(const std::vector<std::string>& words) {
     *limit = load::time_of(word, std::chrono::microseconds(1), std::chrono::seconds(1));
   if (client.retry.least > client.retry.most)
     throw load::Usage("the least pause is longer than the longest");
-  if (client.contended) cycles.pause = client.retry;
+  if (client.contended || words[1] == "idle") cycles.pause = client.retry;
   load::Loop loop;
   const auto make = [&](std::size_t number) {
     client.number = number;
     return open_locks(loop, client);
   };
-  std::puts(line_of(measure(loop, cycles, make)).c_str());
+  Found found = measure(loop, cycles, make);
+  if (words[1] == "idle") {
+    for (const base::Duration time : found.acquire) std::printf("%f\n", std::chrono::duration<double, std::milli>(time).count());
+  } else {
+    std::puts(line_of(std::move(found)).c_str());
+  }
 }
 
 }  // namespace

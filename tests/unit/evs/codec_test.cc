@@ -85,6 +85,7 @@ std::vector<Message> one_of_each() {
           token_without_floor(),
           FloorMessage{kRing, Floor{9, 2, 31, 5}},
           FloorWantedMessage{kRing},
+ StableMessage{kRing, 77},
           HeartbeatMessage{processor(5, 50),
                            3,
                            50'000,
