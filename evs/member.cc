@@ -20,7 +20,7 @@ Member::Member(const Config& config, base::Incarnation incarnation, base::Random
   ring_sequence_ = config_.first_ring_sequence + kFirstRingSequence;
   ring_.emplace(RingId{ring_sequence_, self_.node, random_.u64()}, std::vector<Processor>{self_},
                 self_, config_);
-  use_heartbeats(now, config_.heartbeats);
+  if (config_.uses_heartbeats()) health_.start_heartbeats(now);
   announce_regular(now);
   TokenMessage token;
   token.ring = ring_->id;
