@@ -42,6 +42,18 @@ def medians(rounds):
     return {key: statistics.median(figures[key] for figures in rounds) for key in rounds[0]}
 
 
+def spread(rounds):
+    """The difference between the fastest and the slowest round, in percent of the median."""
+    rates = [figures["cycles_per_second"] for figures in rounds]
+    return 100 * (max(rates) - min(rates)) / statistics.median(rates)
+
+
+def machine():
+    with open("/proc/cpuinfo", encoding="utf-8") as file:
+        model = next((line.partition(":")[2].strip() for line in file if line.startswith("model name")), os.uname().machine)
+    return f"{model}, {len(os.sched_getaffinity(0))} cores, Linux {os.uname().release}"
+
+
 def best(settings, key, how):
     """The name of the setting whose `key` is the best: the highest, or for "<=" the lowest. None if there is none."""
     choose = min if how == "<=" else max

@@ -77,6 +77,7 @@ class Cycler {
 
   void on_released() {
     --notes_.under_way;
+    ++notes_.found.all_cycles;
     if (notes_.counting) notes_.found.cycle.push_back(load::now() - start_);
     if (cycles_.pause.most == base::Duration(0)) return go_round();
     std::uniform_int_distribution<std::int64_t> pause(cycles_.pause.least.count(),
@@ -188,6 +189,7 @@ std::string line_of(Found found) {
       .add("load_percent", load::percent(found.processor_time, found.took))
       .add("kernel_us", of_one(found.machine.kernel))
       .add("user_us", of_one(found.machine.user))
+      .add("all_cycles", static_cast<double>(found.all_cycles))
       .line();
 }
 

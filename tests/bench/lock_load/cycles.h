@@ -80,6 +80,7 @@ struct Found {
   std::vector<base::Duration> acquire;  // From the request to the grant.
   std::vector<base::Duration> cycle;    // From the request to the word that the lock is given back.
   std::size_t handovers = 0;            // Grants to another client than the one before.
+  std::size_t all_cycles = 0;  // These include the cycles before and after the measured time.
   base::Duration took{0};
   base::Duration processor_time{0};  // Of this program.
   MachineTime machine;

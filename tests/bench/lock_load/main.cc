@@ -1,6 +1,7 @@
 // lock_load: clients of a lock service for tests/bench/locks_vs_peers.
 //
-//   lock_load CLIENTS known|hasty|fresh|one|threads|shared|idle SECONDS PAUSE_US PAUSE_US ADDRESS...
+//   lock_load CLIENTS known|hasty|fresh|one|threads|shared|idle SECONDS PAUSE_US PAUSE_US
+//   ADDRESS...
 //
 // With `threads` each client is a thread with blocking calls, and with `shared` eight threads have
 // one connection. The pause, between its least and its most: before a client tries again whom
@@ -53,7 +54,8 @@ void run(const std::vector<std::string>& words) {
   };
   Found found = measure(loop, cycles, make);
   if (words[1] == "idle") {
-    for (const base::Duration time : found.acquire) std::printf("%f\n", std::chrono::duration<double, std::milli>(time).count());
+    for (const base::Duration time : found.acquire)
+      std::printf("%f\n", std::chrono::duration<double, std::milli>(time).count());
   } else {
     std::puts(line_of(std::move(found)).c_str());
   }
