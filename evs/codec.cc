@@ -240,8 +240,8 @@ AcknowledgementMessage read_acknowledgement(ByteReader& in) {
 }
 
 void write(ByteWriter& out, const StableMessage& m) {
- out.ring(m.ring);
- out.u64(m.stable);
+  out.ring(m.ring);
+  out.u64(m.stable);
 }
 
 void write(ByteWriter& out, const FloorMessage& m) {
@@ -334,7 +334,7 @@ Type type_of(const FloorMessage&) {
   return Type::floor;
 }
 Type type_of(const StableMessage&) {
- return Type::stable;
+  return Type::stable;
 }
 Type type_of(const FloorWantedMessage&) {
   return Type::floor_wanted;
@@ -377,8 +377,8 @@ Message read_body(Type type, ByteReader& in) {
     case Type::floor:
       return read_floor_message(in);
     case Type::stable:
- return StableMessage{in.ring(), in.u64()};
-case Type::floor_wanted:
+      return StableMessage{in.ring(), in.u64()};
+    case Type::floor_wanted:
       return FloorWantedMessage{in.ring()};
     case Type::heartbeat:
       return read_heartbeat(in);

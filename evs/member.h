@@ -32,8 +32,10 @@ class Member {
 
   void set_datagram_bytes_max(std::size_t bytes);
   void let_floor_move(bool may) { config_.floor_moves = may; }
-  void collect_acknowledgements_from(std::size_t members) { config_.collect_from_members = members; }
-void set_votes(const Votes& votes) { config_.votes = votes; }
+  void collect_acknowledgements_from(std::size_t members) {
+    config_.collect_from_members = members;
+  }
+  void set_votes(const Votes& votes) { config_.votes = votes; }
   void use_heartbeats(Instant now, bool use);
 
   // regroup.cc

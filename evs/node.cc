@@ -50,7 +50,7 @@ void Node::let_floor_move(bool may) {
   impl_->let_floor_move(may);
 }
 void Node::collect_acknowledgements_from(std::size_t members) {
- impl_->collect_acknowledgements_from(members);
+  impl_->collect_acknowledgements_from(members);
 }
 void Node::use_heartbeats(Instant now, bool use) {
   impl_->use_heartbeats(now, use);

@@ -19,7 +19,7 @@ class Outbox {
   // These leave out this member.
   void send_to_ring(const Ring& ring, Buffer datagram);
   void send_to_members(const Ring& ring, MemberMask members, Buffer datagram);
-void send_to_configured(Buffer datagram);
+  void send_to_configured(Buffer datagram);
   void send_to_nodes(NodeMask nodes, Buffer datagram);
 
   std::optional<Transmit> poll_transmit();

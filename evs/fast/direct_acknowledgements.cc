@@ -11,14 +11,14 @@ bool DirectAcknowledgements::ask(const TokenMessage& token) {
   const bool asks = token.rotation_packets <= config_.acknowledge_packets_max &&
                     ring_.store.received() == token.sequence;
   if (asks) asking_ = token.sequence + 1;
- if (asks && collects() && !announce_at_) announce_at_ = asking_;
+  if (asks && collects() && !announce_at_) announce_at_ = asking_;
   return asks;
 }
 
 void DirectAcknowledgements::on_asked(std::size_t sender, Sequence sequence) {
   ring_.merge_acknowledged(sender, sequence);
   asked_ = std::max(asked_, sequence);
- askers_ |= bit(sender);
+  askers_ |= bit(sender);
 }
 
 // As at a visit, a member acknowledges only what it has received without a gap [rule 3].
@@ -28,8 +28,8 @@ std::optional<DirectAcknowledgements::Answer> DirectAcknowledgements::answer() {
   if (MUTANT("acknowledges_asked_with_gaps")) received = std::max(received, asked_);
   if (asked_ <= own || received < asked_) return std::nullopt;
   own = received;
- const MemberMask askers = std::exchange(askers_, 0);
- return Answer{received, collects() ? askers : all_of(ring_.size())};
+  const MemberMask askers = std::exchange(askers_, 0);
+  return Answer{received, collects() ? askers : all_of(ring_.size())};
 }
 
 void DirectAcknowledgements::on_acknowledgement(Duration now, std::size_t member,

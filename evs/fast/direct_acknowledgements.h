@@ -49,11 +49,11 @@ class DirectAcknowledgements {
   }
 
   struct Answer {
- Sequence received = 0;
- MemberMask to = 0;
-};
+    Sequence received = 0;
+    MemberMask to = 0;
+  };
 
-// Raises this member's entry if an answer is due, and returns it. Each request is answered once.
+  // Raises this member's entry if an answer is due, and returns it. Each request is answered once.
   std::optional<Answer> answer();
 
   void on_acknowledgement(Duration now, std::size_t member, Sequence received);
@@ -72,14 +72,15 @@ class DirectAcknowledgements {
   Duration others_time() const { return others_.usual; }
 
  private:
-  bool collects() const { return config_.collect_from_members != 0 && ring_.size() >= config_.collect_from_members; }
-
+  bool collects() const {
+    return config_.collect_from_members != 0 && ring_.size() >= config_.collect_from_members;
+  }
 
   const Config& config_;
   Ring& ring_;
   Sequence asked_ = 0;
   Sequence asking_ = 0;
-  MemberMask askers_ = 0;  // These wait for an answer.
+  MemberMask askers_ = 0;                // These wait for an answer.
   std::optional<Sequence> announce_at_;  // An announcement is due when this is stable.
   AnswerTime own_;
   AnswerTime others_;

@@ -24,7 +24,7 @@ void FastOrdering::visit(Instant now, TokenMessage token) {
   const std::size_t origin = token.origin;
   sequencer_.on_token(token, pass_.accepted_hop);
   acknowledgements_.on_token();
- announce_stable();
+  announce_stable();
   hold_.take(now.boot, std::move(token), origin);
   if (may_retain(now)) return retain(now);
   if (sequencer_.is_wanted() || !send_queue_.empty() || !hold_.may_rest(acknowledgements_.asking()))
@@ -102,7 +102,8 @@ void FastOrdering::store(Instant now, base::NodeId from, PacketMessage packet) {
     acknowledgements_.on_asked(packet.sender, packet.sequence);
   if (const auto answer = acknowledgements_.answer()) {
     ++statistics_.acknowledgements_sent;
-    outbox_.send_to_members(ring_, answer->to, encode(AcknowledgementMessage{ring_.id, answer->received}));
+    outbox_.send_to_members(ring_, answer->to,
+                            encode(AcknowledgementMessage{ring_.id, answer->received}));
   }
   sequencer_.on_packet(packet.sender);
   if (packet.asks) acknowledgements_.time_others(now.boot, packet.sequence);
@@ -117,8 +118,8 @@ void FastOrdering::on_message(Instant now, base::NodeId from, const Message& mes
   if (const auto* acknowledgement = std::get_if<AcknowledgementMessage>(&message)) {
     on_acknowledgement(now, from, *acknowledgement);
   } else if (const auto* stable = std::get_if<StableMessage>(&message)) {
- on_stable(now, from, *stable);
-} else if (const auto* wake = std::get_if<WakeMessage>(&message)) {
+    on_stable(now, from, *stable);
+  } else if (const auto* wake = std::get_if<WakeMessage>(&message)) {
     if (wake->ring != ring_.id) return;
     hold_.on_wake();
     if (hold_.is_here()) release_held(now);
@@ -151,12 +152,14 @@ void FastOrdering::on_acknowledgement(Instant now, base::NodeId from,
 
 void FastOrdering::on_stable(Instant now, base::NodeId from, const StableMessage& message) {
   if (message.ring != ring_.id || !ring_.index_of(from)) return;
-  if (acknowledgements_.on_announcement(now.boot, message.stable)) return after_acknowledgement(now);
+  if (acknowledgements_.on_announcement(now.boot, message.stable))
+    return after_acknowledgement(now);
   ++statistics_.datagrams_malformed;
 }
 
 void FastOrdering::announce_stable() {
-  if (const auto stable = acknowledgements_.poll_announcement()) outbox_.send_to_ring(ring_, encode(StableMessage{ring_.id, *stable}));
+  if (const auto stable = acknowledgements_.poll_announcement())
+    outbox_.send_to_ring(ring_, encode(StableMessage{ring_.id, *stable}));
 }
 
 void FastOrdering::after_acknowledgement(Instant now) {

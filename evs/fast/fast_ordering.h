@@ -39,9 +39,9 @@ class FastOrdering final : public Ordering {
 
   void on_acknowledgement(Instant now, base::NodeId from, const AcknowledgementMessage& message);
   void on_stable(Instant now, base::NodeId from, const StableMessage& message);
- void after_acknowledgement(Instant now);
- void announce_stable();
-std::optional<Sequence> highest_numbered();
+  void after_acknowledgement(Instant now);
+  void announce_stable();
+  std::optional<Sequence> highest_numbered();
   std::uint32_t number_and_send(Instant now, TokenMessage& token, Allowance left);
 
   void release_held(Instant now);

@@ -161,7 +161,9 @@ class Member {
   void let_floor_move(bool may) { node_.let_floor_move(may); }
 
   // See Node::collect_acknowledgements_from().
-  void collect_acknowledgements_from(std::size_t members) { node_.collect_acknowledgements_from(members); }
+  void collect_acknowledgements_from(std::size_t members) {
+    node_.collect_acknowledgements_from(members);
+  }
 
   // See Node::use_heartbeats() and Node::set_votes().
   void use_heartbeats(bool use);

@@ -12,7 +12,7 @@ namespace lockd {
 struct RingPolicy {
   evs::Votes votes;
   bool heartbeats = false;
- std::size_t collect_from_members = 0;
+  std::size_t collect_from_members = 0;
 };
 
 // The nodes of the configuration file count only while this node knows no member set.

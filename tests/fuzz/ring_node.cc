@@ -31,7 +31,7 @@ class World {
       config.rotation_window = 8;
       config.outstanding_max = 32;
       config.floor_moves = true;
- config.collect_from_members = 3;
+      config.collect_from_members = 3;
       config.heartbeats = true;
       members_[i] =
           std::make_unique<evs::Node>(config, base::Incarnation{i + 10}, base::Random(i + 1), now_);

@@ -118,7 +118,7 @@ std::vector<evs::Message> ring_messages() {
       alone,
       evs::FloorMessage{kRing, {2, 1, 0, 3}},
       evs::FloorWantedMessage{kRing},
- evs::StableMessage{kRing, 2},
+      evs::StableMessage{kRing, 2},
       evs::HeartbeatMessage{kThree,
                             3,
                             50'000,

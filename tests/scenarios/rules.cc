@@ -11,8 +11,8 @@ namespace scenarios {
 namespace {
 
 // In the order of evs::Message.
-constexpr std::string_view kKinds[] = {"token", "receipt",      "wake",     "packet",
-                                       "join",  "commit",       "presence", "acknowledgement",
+constexpr std::string_view kKinds[] = {"token", "receipt",      "wake",      "packet",
+                                       "join",  "commit",       "presence",  "acknowledgement",
                                        "floor", "floor-wanted", "heartbeat", "stable"};
 constexpr std::size_t kAny = std::size(kKinds);
 static_assert(kAny == std::variant_size_v<evs::Message>);

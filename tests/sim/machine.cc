@@ -47,7 +47,8 @@ evs::Config ring_config(std::size_t index, const RunOptions& options) {
   // Some members are told later than others; here one is not told at all.
   config.floor_moves = options.floor_moves && (options.seed + index) % 8 != 0;
   config.heartbeats = options.ring_heartbeats();
-  if (options.seed / 16 % 2 == 1 && (options.seed + index) % 16 != 0 && !options.plan) config.collect_from_members = 3;
+  if (options.seed / 16 % 2 == 1 && (options.seed + index) % 16 != 0 && !options.plan)
+    config.collect_from_members = 3;
   if (options.plan) {
     config.floor_moves = true;
     config.window_growth = 8;  // As in lockd/shell/config.cc.
@@ -369,7 +370,7 @@ bool Machine::follow_members(Instant now) {
     life_->policy_of = std::move(set);
     const lockd::RingPolicy policy = life_->daemon->ring_policy();
     life_->node.set_votes(policy.votes);
- if (options_.plan) life_->node.collect_acknowledgements_from(policy.collect_from_members);
+    if (options_.plan) life_->node.collect_acknowledgements_from(policy.collect_from_members);
     life_->node.use_heartbeats(now,
                                policy.heartbeats && (!options_.plan || options_.plan->heartbeats));
   }

@@ -83,7 +83,7 @@ void RingSteward::apply_policy() {
   const RingPolicy policy = daemon_.ring_policy();
   member_.set_votes(policy.votes);
   member_.use_heartbeats(policy.heartbeats);
- member_.collect_acknowledgements_from(policy.collect_from_members);
+  member_.collect_acknowledgements_from(policy.collect_from_members);
 }
 
 // An older program would take no token of a ring in which the floor moves. So all members have to

@@ -85,7 +85,7 @@ std::vector<Message> one_of_each() {
           token_without_floor(),
           FloorMessage{kRing, Floor{9, 2, 31, 5}},
           FloorWantedMessage{kRing},
- StableMessage{kRing, 77},
+          StableMessage{kRing, 77},
           HeartbeatMessage{processor(5, 50),
                            3,
                            50'000,
@@ -235,7 +235,7 @@ TEST_CASE("a flipped bit is refused or is another message, never the same one") 
 }
 
 TEST_CASE("unknown types are refused") {
-  for (int type : {0, 12, 13, 255}) {
+  for (int type : {0, 12, 14, 255}) {
     Buffer bytes = encode(WakeMessage{kRing});
     bytes[1] = static_cast<std::byte>(type);
     CHECK_FALSE(decode(bytes).has_value());
