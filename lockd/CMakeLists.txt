@@ -143,9 +143,6 @@ ringlock_library(lockd_shell
 target_compile_definitions(lockd_shell PRIVATE RINGLOCK_VERSION="${PROJECT_VERSION}")
 ringlock_program(lockd SOURCES shell/main.cc LINKS lockd_shell)
 target_compile_definitions(lockd PRIVATE RINGLOCK_VERSION="${PROJECT_VERSION}")
-if(NOT RINGLOCK_SANITIZE)  # They have to see each block that is freed.
-  target_compile_definitions(lockd PRIVATE RINGLOCK_BLOCK_CACHE)
-endif()
 
 # The program of machines outside the ring, which has the same socket.
 ringlock_library(lockd_agent_parts

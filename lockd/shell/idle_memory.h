@@ -30,15 +30,13 @@ class IdleMemory {
     return true;
   }
 
-  // Returns the free pages of the heap. The first call also drops the pages of program and
-  // libraries: most were needed for the start alone, and the others come back from the page cache.
-  void give_back();
+  // Returns the free pages of the heap.
+  static void give_back();
 
  private:
   base::Duration look_at_{};
   base::Duration used_{};  // At the last look.
   base::Duration worth_at_{};
-  bool start_dropped_ = false;
 };
 
 }  // namespace lockd

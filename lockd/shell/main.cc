@@ -10,7 +10,6 @@
 #include <cstdio>
 #include <cstdlib>
 #include <memory>
-#include <new>
 #include <optional>
 #include <string>
 #include <utility>
@@ -20,7 +19,6 @@
 #include "lockd/shell/admin/members_file.h"
 #include "lockd/shell/admin/node_secrets.h"
 #include "lockd/shell/admin/recovery.h"
-#include "lockd/shell/block_cache.h"
 #include "lockd/shell/client_server.h"
 #include "lockd/shell/config.h"
 #include "lockd/shell/dev_gateway.h"
@@ -406,26 +404,7 @@ Exit codes:
 
 }  // namespace
 
-#ifdef RINGLOCK_BLOCK_CACHE
-
-void* operator new(std::size_t bytes) {
-  void* const block = lockd::block_cache.allocate(bytes);
-  if (block == nullptr) throw std::bad_alloc();
-  return block;
-}
-
-[[gnu::noinline]] void operator delete(void* block) noexcept {
-  std::free(block);
-}
-
-[[gnu::noinline]] void operator delete(void* block, std::size_t bytes) noexcept {
-  lockd::block_cache.free(block, bytes);
-}
-
-#endif
-
 int main(int argc, char** argv) {
-  lockd::block_cache.keep_up_to(std::size_t{4} * 1024 * 1024);
   CLI::App app{
       "The lock daemon of Ringlock: one per machine. It joins the others in a ring and serves "
       "local clients."};

@@ -436,7 +436,7 @@ void Service::shed_memory(Instant now) {
   daemon_->shed_memory();
   member_->shed_memory();
   clients_->shed_memory();
-  memory_.give_back();
+  IdleMemory::give_back();
 }
 
 void Service::flush() {

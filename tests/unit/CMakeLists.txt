@@ -130,7 +130,6 @@ ringlock_test(lockd_shell_test
     lockd/shell/init_test.cc
     lockd/shell/start_check_test.cc
     lockd/shell/name_resolver_test.cc
-    lockd/shell/block_cache_test.cc
     lockd/shell/idle_memory_test.cc
     lockd/shell/busy_polling_test.cc
     lockd/shell/log/log_test.cc
