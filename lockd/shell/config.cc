@@ -383,7 +383,7 @@ class ConfigReader {
     read_bind(table);
     config_.datagram_bytes = table.number("datagram_bytes", 512, 60'000, kDatagramBytes);
     config_.offload = table.flag("offload", true);
-    config_.busy_polling = table.flag("busy_polling", true);
+    config_.busy_polling = table.flag("busy_polling", false);
     config_.second_link = table.flag("second_link", false);
     pending_.push_back(std::move(table));
   }

@@ -81,7 +81,7 @@ struct Config {
   // Of a datagram before it is sealed; and whether the kernel is to take several at once.
   std::size_t datagram_bytes = 0;
   bool offload = true;
-  bool busy_polling = true;
+  bool busy_polling = false;
 
   // Whether the second address of each [[node]] entry is used without `members set-addresses`.
   bool second_link = false;

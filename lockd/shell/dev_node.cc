@@ -34,7 +34,6 @@ key_file = "none"
 socket_mode = "0600"
 cluster = { name = "dev", uuid = "00000000-0000-0000-0000-000000000001" }
 node = [{ id = 1, name = "dev", addresses = ["127.0.0.1:1"] }]
-network = { busy_polling = false }
 log = { level = "warning" }
 )";
 

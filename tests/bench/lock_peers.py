@@ -45,8 +45,8 @@ class OrderedRinglock(DirectRinglock):
     settings = {"locks": {"keep_rights": False}}
 
 
-class SleepingRinglock(DirectRinglock):
-    settings = {**OrderedRinglock.settings, "network": {"busy_polling": False}}
+class PollingRinglock(DirectRinglock):
+    settings = {**OrderedRinglock.settings, "network": {"busy_polling": True}}
 
 
 class FarRinglock(RinglockNodes):
@@ -239,8 +239,8 @@ SYSTEMS = {system.name: system for system in (
            "forgotten when all fail"),
     System("ringlock-ordered", "lock_load", OrderedRinglock, 3, True, False, NO_PAUSE, 0, None,
            "the same without rights: each lock is in the table of all nodes before it is granted"),
-    System("ringlock-sleeping", "lock_load", SleepingRinglock, 3, True, False, NO_PAUSE, 0, None,
-           "the same without busy polling"),
+    System("ringlock-polling", "lock_load", PollingRinglock, 3, True, False, NO_PAUSE, 0, None,
+           "the same with busy polling"),
     System("ringlock-alone", "lock_load", OrderedRinglock, 1, True, False, NO_PAUSE, 0, None,
            "one node without rights, which shows what the other two cost: when it fails there are no locks"),
     System("etcd-tmpfs", "lock_load_etcd", DirectEtcd, 3, True, True, NO_PAUSE, 0, "etcd",

@@ -7,5 +7,5 @@ from sick_faults import limited
 
 
 def test_a_daemon_under_a_cpu_quota_does_not_poll():
-    with limited(os.getpid(), quota_ms=400, period_ms=100), Cluster(1) as cluster:
+    with limited(os.getpid(), quota_ms=400, period_ms=100), Cluster(1, {"network": {"busy_polling": True}}) as cluster:
         assert "busy polling is off because of a CPU quota" in cluster.log(1)

@@ -308,9 +308,9 @@ TEST_CASE("the size of datagrams, and offload, are the node's to choose") {
 }
 
 TEST_CASE("a daemon polls unless its file says no") {
-  CHECK(parse_config(kHead + kClusterTable + kNodes, "f").value().busy_polling);
-  const std::string network = "[network]\nbusy_polling = false\n";
-  CHECK_FALSE(parse_config(kHead + kClusterTable + network + kNodes, "f").value().busy_polling);
+  CHECK_FALSE(parse_config(kHead + kClusterTable + kNodes, "f").value().busy_polling);
+  const std::string network = "[network]\nbusy_polling = true\n";
+  CHECK(parse_config(kHead + kClusterTable + network + kNodes, "f").value().busy_polling);
 }
 
 TEST_CASE("a multicast group is one, with a port, or none") {
