@@ -76,7 +76,7 @@ void CallerSession::on(Instant now, const Refused& refused) {
   if (refused.refusal == protocol::Refusal::malformed)
     return refuse_pending(
         now, {Error::unavailable,
-              "lockd does not understand this server; update lockd to version 0.8.0 or later"});
+              "lockd does not understand this server; update lockd to version 0.9.0 or later"});
   refuse_pending(now,
                  {refused.refusal == protocol::Refusal::limit ? Error::limit : Error::unavailable,
                   refused.advice});
