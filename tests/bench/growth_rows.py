@@ -80,4 +80,5 @@ def idle(bench, systems, rounds):
     print(f"\n{'idle, a lock each second:':26} {'locks':>5} {'acquire p50':>12} {'p99 (ms)':>9}")
     for system, of in zip(systems, zip(*runs)):
         times = sorted(float(word) for words in of for word in words)
-        print(f"  {system.name:24} {len(times):5} {statistics.median(times):12.2f} {times[math.ceil(0.99 * len(times)) - 1]:9.2f}")
+        print(f"  {system.name:24} {len(times):5} {statistics.median(times):12.2f} "
+              f"{times[math.ceil(0.99 * len(times)) - 1]:9.2f}")

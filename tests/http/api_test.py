@@ -24,7 +24,8 @@ def resolved(part):
     if "$ref" in part:
         _, _, kind, name = part["$ref"].split("/")
         return resolved(DESCRIPTION["components"][kind][name])
-    return {key: resolved(value) for key, value in part.items()} | ({"additionalProperties": False} if "properties" in part else {})
+    closed = {"additionalProperties": False} if "properties" in part else {}
+    return {key: resolved(value) for key, value in part.items()} | closed
 
 
 OPERATIONS = {(method.upper(), path): operation for path, methods in resolved(DESCRIPTION["paths"]).items()

@@ -17,7 +17,8 @@ MAVEN_REPOSITORY = Path("/usr/share/maven-repo")
 
 
 def copy_sources(language, folder):
-    return shutil.copytree(SOURCES / language, folder / "package", ignore=shutil.ignore_patterns("node_modules", "dist", "target"))
+    return shutil.copytree(SOURCES / language, folder / "package",
+                           ignore=shutil.ignore_patterns("node_modules", "dist", "target"))
 
 
 def go(folder, *words, **variables):

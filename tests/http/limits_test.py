@@ -32,7 +32,8 @@ def raw_request(body):
 
 def test_bad_requests_get_a_reason(small_web):
     web = small_web
-    for body in (b"", b"{", b"[]", b"name=a", b'{"name":"\xff"}', b'{"name":"\\ud800"}', b'{"name":"a\\u0000b"}', b'{"name":"a"}\0x',
+    for body in (b"", b"{", b"[]", b"name=a", b'{"name":"\xff"}', b'{"name":"\\ud800"}',
+                 b'{"name":"a\\u0000b"}', b'{"name":"a"}\0x',
                  b'{"name":' + b"[" * 2000 + b"]" * 2000 + b',"a":1,"b":2}', b'{"name":"a","wait_ms":1e999}'):
         assert web.send("POST", "/v1/locks", body).refusal == (400, "invalid"), body
     for query in ("", "name=a%00b", "name=a%0Ab", "name=%ff"):

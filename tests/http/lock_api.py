@@ -102,7 +102,8 @@ def certify(folder, file, name, signer=None, is_authority=False):
     extensions = ["-addext", f"basicConstraints=critical,CA:{str(is_authority).upper()}",
                   "-addext", "keyUsage=keyCertSign" if is_authority else "subjectAltName=IP:127.0.0.1"]
     signing = ["-CA", f"{signer}.pem", "-CAkey", f"{signer}.key"] if signer else []
-    openssl(folder, "req", "-x509", *NEW_KEY, "-subj", f"/CN={name}", "-keyout", f"{file}.key", "-out", f"{file}.pem", *extensions,
+    openssl(folder, "req", "-x509", *NEW_KEY, "-subj", f"/CN={name}",
+            "-keyout", f"{file}.key", "-out", f"{file}.pem", *extensions,
             *signing)
 
 
@@ -111,5 +112,6 @@ def tls_options(folder):
     certify(folder, "ca", "callers", is_authority=True)
     certify(folder, "server", "server", "ca")
     certify(folder, "client", "carol", "ca")
-    openssl(folder, "pkcs12", "-export", "-in", "client.pem", "-inkey", "client.key", "-out", "client.p12", "-passout", "pass:secret")
+    openssl(folder, "pkcs12", "-export", "-in", "client.pem", "-inkey", "client.key", "-out", "client.p12",
+            "-passout", "pass:secret")
     return "--certificate", f"{folder}/server.pem", "--key", f"{folder}/server.key", "--caller-ca", f"{folder}/ca.pem"

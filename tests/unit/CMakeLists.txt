@@ -104,6 +104,7 @@ ringlock_test(lockd_members_test MUTABLE
   LINKS lockd_core)
 ringlock_test(lockd_replica_test MUTABLE
   SOURCES
+    lockd/replica/ring_policy_test.cc
     lockd/replica/activation_test.cc
     lockd/replica/watches_test.cc
     lockd/replica/messages_test.cc
