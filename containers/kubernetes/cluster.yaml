@@ -72,7 +72,7 @@ spec:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
-          # A restart does not bring a quorum back, so these two probes only ask whether the daemon answers.
+          # A restart does not restore quorum, so these two probes only ask whether the daemon answers.
           startupProbe:
             exec: {command: [lockctl, status]}
             periodSeconds: 1

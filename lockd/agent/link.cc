@@ -158,7 +158,7 @@ void Link::say(const Message& message) {
   for (std::size_t i = begin; i < content; ++i) {
     out_[i] = static_cast<std::byte>(size >> (8 * (i - begin)));
   }
-  if (unsent().size() > kUnsentMax) end("the other end does not read");
+  if (unsent().size() > kUnsentMax) end("the peer is not reading its data");
 }
 
 Link::Link(Side side, const LinkHello& hello, base::Duration now)
@@ -211,7 +211,7 @@ void Link::receive(base::Bytes bytes) {
 std::optional<LinkEvent> Link::poll_event() {
   while (!over_) {
     const auto content = cutter_.next();
-    if (!content) return refuse_bytes("the length of a message is none");
+    if (!content) return refuse_bytes("invalid message length");
     if (!content->has_value()) return std::nullopt;
     if (auto event = take(**content)) return event;
   }
@@ -226,7 +226,7 @@ std::optional<LinkEvent> Link::poll_event() {
 
 std::optional<LinkEvent> Link::refuse_bytes(const char* why) {
   malformed_ = true;
-  end(std::string("these are no bytes of a link: ") + why);
+  end(std::string("protocol error on the link: ") + why);
   return poll_event();
 }
 
@@ -240,9 +240,9 @@ std::optional<LinkEvent> Link::on(const Message& end) {
 
 template <>
 std::optional<LinkEvent> Link::on(const LinkHello& hello) {
-  if (hello.version == 0) return refuse_bytes("there is no version 0");
+  if (hello.version == 0) return refuse_bytes("version 0 is not valid");
   if ((side_ == Side::agent) != (hello.node != base::NodeId{}))
-    return refuse_bytes("a link has a node at one end, and an agent at the other");
+    return refuse_bytes("a link must connect a node to an agent");
   greeted_ = true;
   other_version_ = hello.version;
   if (side_ == Side::agent) {
@@ -255,8 +255,8 @@ std::optional<LinkEvent> Link::on(const LinkHello& hello) {
 template <>
 std::optional<LinkEvent> Link::on(const OpenChannel& open) {
   if (base::value(open.channel) != base::value(last_channel_) + 1)
-    return refuse_bytes("channels are counted from 1");
-  if (channels_.size() >= kChannelsMax) return refuse_bytes("it has too many channels");
+    return refuse_bytes("channels must be numbered consecutively from 1");
+  if (channels_.size() >= kChannelsMax) return refuse_bytes("too many channels");
   last_channel_ = open.channel;
   channels_.try_emplace(open.channel);
   return ChannelOpened{open.channel, open.by};
@@ -266,7 +266,7 @@ template <>
 std::optional<LinkEvent> Link::on(const ChannelData& data) {
   Channel& channel = channels_.at(data.channel);
   if (data.bytes.empty() || data.bytes.size() > channel.allowed)
-    return refuse_bytes("a channel carries more than it has room for");
+    return refuse_bytes("channel data is empty or exceeds the flow-control window");
   channel.allowed -= data.bytes.size();
   return ChannelBytes{data.channel, data.bytes};
 }
@@ -275,7 +275,7 @@ template <>
 std::optional<LinkEvent> Link::on(const ChannelRoom& room) {
   Channel& channel = channels_.at(room.channel);
   if (room.bytes == 0 || room.bytes > kWindow - channel.room)
-    return refuse_bytes("a channel has room for more than was sent");
+    return refuse_bytes("invalid flow-control window update");
   channel.room += room.bytes;
   if (!std::exchange(channel.waits, false)) return std::nullopt;
   return ChannelWritable{room.channel};
@@ -289,7 +289,7 @@ std::optional<LinkEvent> Link::on(const SignOfLife& sign) {
 
 template <>
 std::optional<LinkEvent> Link::on(const NotLetIn& refusal) {
-  end("the node does not let this agent in: " + refusal.why);
+  end("the node refused this agent: " + refusal.why);
   return std::nullopt;
 }
 
@@ -317,7 +317,7 @@ std::optional<LinkEvent> Link::read(base::Bytes content) {
   // Both ends can have done with a channel at once: what was under way then is for nobody.
   if constexpr (requires { message.channel; } && !std::is_same_v<Message, OpenChannel>) {
     if (message.channel == ChannelId{} || message.channel > last_channel_)
-      return refuse_bytes("a channel was not opened");
+      return refuse_bytes("a message refers to a channel that was never opened");
     if (!channels_.contains(message.channel)) return std::nullopt;
   }
   return on(message);
@@ -326,7 +326,7 @@ std::optional<LinkEvent> Link::read(base::Bytes content) {
 std::optional<LinkEvent> Link::take(base::Bytes content) {
   const auto type = std::to_integer<std::uint8_t>(content.front());
   if (greeted_ == (type == type_of<LinkHello>())) {
-    if (type != NotLetIn::kType) return refuse_bytes("LinkHello comes first, and once");
+    if (type != NotLetIn::kType) return refuse_bytes("LinkHello must be sent first, and only once");
   }
   const bool of_agent = side_ == Side::node;
   const base::Bytes fields = content.subspan(1);
@@ -363,7 +363,7 @@ std::optional<LinkEvent> Link::take(base::Bytes content) {
     default:
       break;
   }
-  return refuse_bytes("the other end does not say this");
+  return refuse_bytes("unexpected message type");
 }
 
 // ---- Channels ----
@@ -442,7 +442,7 @@ void Link::handle_timeout(base::Duration now) {
   quiet_looks_ = std::exchange(heard_, false) ? 0 : quiet_looks_ + 1;
   const bool urgent = side_ == Side::agent && greeted_;
   silent_ = quiet_looks_ >= (urgent ? kQuietLooksOfNode : kLooksInLease);
-  if (silent_) return end("the other end is silent");
+  if (silent_) return end("the peer is not responding");
   if (introduced_) say(SignOfLife{side_ == Side::node && serves_});
 }
 

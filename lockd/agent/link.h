@@ -1,7 +1,7 @@
-// The two ends of a link: the connection between a node and an agent, which serves the programs of
-// a machine outside the ring. A link carries the bytes of many clients, each in a channel of its
-// own, and knows nothing of what they mean. The grammar is docs/wire.md, "Links of agents"; sockets
-// and TLS are lockd/shell/tls/carrier.h.
+// The protocol of a link, which is the connection between a node and an agent. An agent serves the
+// programs of a machine outside the cluster. A link multiplexes the byte streams of many clients,
+// one per channel, without interpreting them. The format is in docs/wire.md, "Links of agents".
+// Sockets and TLS are in lockd/shell/tls/carrier.h.
 #pragma once
 
 #include <chrono>
@@ -21,10 +21,10 @@
 
 namespace lockd {
 
-// A client of an agent, within one link: 1, 2, 3, ... in the order in which the agent opens them.
+// Identifies a client within one link. The agent numbers channels consecutively from 1.
 enum class ChannelId : std::uint64_t {};
 
-// What the agent's kernel says of a process that connected. Nobody else can check it.
+// A client's credentials as reported by the agent's kernel. The node cannot verify them.
 struct Claim {
   std::uint32_t uid = 0;
   std::uint32_t gid = 0;
@@ -48,9 +48,9 @@ constexpr std::uint16_t kLinkVersion = 3;
 // The first message of each end.
 struct LinkHello {
   std::uint16_t version = 1;
-  std::string program;           // Its version, for people.
+  std::string program;           // The program's version, for display.
   base::NodeId node{};           // 0 for an agent.
-  base::Duration lease{};        // Of the node: how long its clients may rely on their locks.
+  base::Duration lease{};        // How long the node's clients may rely on their locks.
   bool serves = false;           // The node grants locks.
   std::uint32_t generation = 0;  // How often the node's cluster has been recovered.
 
@@ -66,11 +66,11 @@ struct LinkHello {
     io("lease", v.lease);
     io("serves", v.serves);
     if (v.version >= kLinkVersionOfGenerations) io("generation", v.generation);
-    io.skip();  // Later versions may say more.
+    io.skip();  // Later versions may append fields.
   }
 };
 
-// What came over a link.
+// The events that a link produces.
 struct ChannelOpened {
   ChannelId channel{};
   Claim by;
@@ -78,10 +78,10 @@ struct ChannelOpened {
 
 struct ChannelBytes {
   ChannelId channel{};
-  base::Bytes bytes;  // Borrowed until the next call. Link::make_room() when they have gone on.
+  base::Bytes bytes;  // Valid until the next call. Call Link::make_room() once they are consumed.
 };
 
-// It takes bytes again after write() took less than it was given.
+// The channel accepts data again after a partial write().
 struct ChannelWritable {
   ChannelId channel{};
 };
@@ -98,7 +98,7 @@ struct MemberAddresses {
   std::vector<std::string> addresses;
 };
 
-// The agent's own certificate with a later end.
+// The agent's own certificate with a later expiry date.
 struct RenewedCertificate {
   std::string pem;
 };
@@ -110,62 +110,64 @@ class Link {
  public:
   enum class Side : std::uint8_t { agent, node };
 
-  // Bytes of a channel that one end sends before the other one has made room again: so a client
-  // that does not read holds up no other.
+  // The flow-control window of a channel. It keeps a client that does not read from blocking
+  // others.
   static constexpr std::size_t kWindow = std::size_t{64} * 1024;
 
-  // A link whose other end leaves more than this unread is over.
+  // The link is closed if the peer leaves more than this many bytes unread.
   static constexpr std::size_t kUnsentMax = std::size_t{32} * 1024 * 1024;
 
-  // Clients of one agent at the same time.
+  // The maximum number of concurrent clients of one agent.
   static constexpr std::size_t kChannelsMax = 65'536;
 
-  // Ends look at each other this often in a lease, and say that they are there. An agent that heard
-  // nothing between so many looks needs another node, while its clients still hold their locks. A
-  // node waits for as long as a lease, and so does an agent that is not let in yet.
+  // Each end checks its peer and sends a heartbeat this many times per lease. After
+  // kQuietLooksOfNode checks without input an agent switches nodes, while its clients still hold
+  // their locks. A node waits for a whole lease, and so does an agent that has not been admitted
+  // yet.
   static constexpr int kLooksInLease = 16;
   static constexpr int kQuietLooksOfNode = 5;
 
-  // An agent greets at once; a node when it lets the agent in.
+  // An agent sends its hello immediately. A node sends it when it admits the agent.
   Link(Side side, const LinkHello& hello, base::Duration now);
 
-  // Bytes from the other end; drain poll_event() before more are given.
+  // Accepts bytes from the peer. Drain poll_event() before the next call.
   void receive(base::Bytes bytes);
   std::optional<LinkEvent> poll_event();
 
-  // For an agent, once it has heard the node's LinkHello.
+  // Opens a channel. Only an agent calls this, after it has received the node's LinkHello.
   ChannelId open(const Claim& by);
 
-  // How much of it the channel takes; ChannelWritable follows if that is less.
+  // Returns the number of bytes accepted. ChannelWritable follows a partial write.
   std::size_t write(ChannelId channel, base::Bytes bytes);
 
-  // So many bytes that came over the channel have gone on to where they belong.
+  // Reports that this many received bytes have been consumed, which reopens the window.
   void make_room(ChannelId channel, std::size_t bytes);
 
-  // This end has no more use for the channel. An agent says how its client went.
+  // Closes this end of the channel. An agent also reports how its client disconnected.
   void hang_up(ChannelId channel, HangUp how);
 
-  // Of a node: whether it grants locks at the moment. Of an agent: whether its node does.
+  // Whether the node of this link is currently granting locks.
   void set_serves(bool serves) { serves_ = serves; }
   bool serves() const { return serves_; }
 
-  // What is to be sent; borrowed until the next call.
+  // Returns the pending output, which is valid until the next call.
   base::Bytes unsent() const { return base::Bytes(out_).subspan(sent_); }
   void sent(std::size_t bytes);
 
   void handle_timeout(base::Duration now);
   base::Duration next_timeout() const { return look_at_; }
 
-  // A node's answer to the LinkHello of an agent. The second says why not, and ends the link.
+  // A node answers an agent's LinkHello with one of these. A refusal gives the reason and closes
+  // the link.
   void let_in();
   void refuse(const std::string& why);
 
-  // For a node that has let the agent in. An agent that is too old for them is sent nothing.
+  // A node calls these after admitting the agent. Nothing is sent to an agent that is too old.
   bool is_up_to_date() const { return other_version_ >= kLinkVersionOfRenewals; }
   void tell(const MemberAddresses& members);
   void tell(const RenewedCertificate& certificate);
 
-  // The link is over: poll_event() has the end of each channel, as far as it was not told.
+  // Closes the link. poll_event() then reports the end of each remaining channel.
   void end(std::string why);
   const std::optional<std::string>& over() const { return over_; }
   bool malformed() const { return malformed_; }
@@ -175,10 +177,10 @@ class Link {
 
  private:
   struct Channel {
-    std::size_t room = kWindow;     // That the other end has for us.
-    std::size_t allowed = kWindow;  // That the other end may still send.
-    std::size_t gone_on = 0;        // Of what it has sent; not yet allowed again.
-    bool waits = false;             // For room.
+    std::size_t room = kWindow;     // Bytes that we may still send.
+    std::size_t allowed = kWindow;  // Bytes that the peer may still send.
+    std::size_t gone_on = 0;        // Bytes consumed but not yet added to `allowed`.
+    bool waits = false;             // A writer is waiting for the window to open.
   };
 
   template <typename Message>
@@ -196,7 +198,7 @@ class Link {
   LinkHello own_;
   bool serves_;
   bool introduced_ = false;  // The other end has our LinkHello.
-  bool greeted_ = false;     // We have its.
+  bool greeted_ = false;     // We have the peer's LinkHello.
   std::uint16_t other_version_ = 0;
   base::Duration period_;
   base::Duration look_at_;
@@ -206,7 +208,7 @@ class Link {
   std::map<ChannelId, Channel> channels_;
   ChannelId last_channel_{};
   base::Buffer out_;
-  std::size_t sent_ = 0;  // Of `out_`.
+  std::size_t sent_ = 0;  // An offset into `out_`.
   std::optional<std::string> over_;
   bool malformed_ = false;
   bool silent_ = false;

@@ -38,8 +38,8 @@ base::Result<NodeCredentials, std::string> credentials_of(const Config& config) 
   const auto pem = read_private_file(path);
   if (!pem) {
     return base::error(pem.error() +
-                       "; \"lockctl setup agent\" makes it, and it has to be the same "
-                       "on all nodes ([agents] authority)");
+                       "; \"lockctl setup agent\" creates this file, which must be the same on all "
+                       "nodes ([agents] authority)");
   }
   const auto authority = Authority::read(*pem);
   if (!authority) return base::error(path + ": " + authority.error());
@@ -96,7 +96,7 @@ base::Result<void, std::string> AgentListener::restart(const Config& config) {
       [](uv_timer_t* timer) { static_cast<AgentListener*>(timer->data)->check_certificates(); },
       kHourMs, kHourMs);
   check_certificates();
-  log_.info("agents are let in", {{"address", config.agents_listen}});
+  log_.info("listening for agents", {{"address", config.agents_listen}});
   return {};
 }
 
@@ -134,7 +134,7 @@ void AgentListener::stop() {
   stop_listening();
   for (auto& [carrier, guest] : guests_) {
     Link& link = guest->carrier->link();
-    link.end("this node stops");
+    link.end("this node is shutting down");
     while (const auto event = link.poll_event()) on_event(*guest->carrier, *event);
   }
   unflushed_.clear();
@@ -158,16 +158,16 @@ void AgentListener::take(HandshakeThread::Report report) {
   }
   if (report.failures == 0) return;
   refused_ += report.failures;
-  log_.repeated(LogLevel::warning, "agent not let in",
+  log_.repeated(LogLevel::warning, "agent connection refused",
                 {{"address", report.address}, {"cause", report.cause}});
 }
 
 std::string AgentListener::why_refused(const Subject& agent) const {
-  if (refused_names_.contains(agent.name)) return "[agents] refuse has " + agent.name;
-  if (refused_names_.contains(agent.serial)) return "[agents] refuse has " + agent.serial;
+  if (refused_names_.contains(agent.name)) return "[agents] refuse lists " + agent.name;
+  if (refused_names_.contains(agent.serial)) return "[agents] refuse lists " + agent.serial;
   for (const base::AgentBan& ban : bans_) {
     if (ban.name == agent.name || strcasecmp(ban.name.c_str(), agent.serial.c_str()) == 0)
-      return "it is banned; to admit it, run on a member: lockctl agents unban " + ban.name;
+      return "the agent is banned; to admit it, run on a member: lockctl agents unban " + ban.name;
   }
   return "";
 }
@@ -180,10 +180,11 @@ std::string AgentListener::limit_reached(const Subject& agent) const {
   if (is_within_share(links_max_, taken, own)) return "";
   if (taken < links_max_) {
     return "agent " + agent.name + " has " + std::to_string(own) +
-           " links to this node, and the rest is kept for others; give each machine its own name";
+           " links to this node, and the remaining links are reserved for other agents; give each "
+           "machine its own name";
   }
   return "this node has " + std::to_string(links_max_) +
-         " agents, which is its limit; let some use other nodes";
+         " agents, which is its limit; connect some agents to other nodes";
 }
 
 void AgentListener::on(Guest& guest, const LinkHello& hello) {
@@ -197,7 +198,7 @@ void AgentListener::on(Guest& guest, const LinkHello& hello) {
   guest.carrier->link().set_serves(hello_.serves);
   guest.carrier->link().let_in();
   guest.carrier->link().tell(members_);
-  log_.info("agent came",
+  log_.info("agent connected",
             {{"agent", agent.name}, {"address", guest.address}, {"version", hello.program}});
   check_certificate(guest);
 }
@@ -297,13 +298,13 @@ void AgentListener::warn_of_end(const Subject& subject) {
   const std::int64_t days = std::max<std::int64_t>(0, (subject.expires - now) / kDay);
   if (agent) {
     log_.warning(
-        "the certificate of an agent ends soon",
+        "the certificate of an agent expires soon",
         {{"agent", subject.name},
          {"days", days},
          {"advice", "run \"lockctl setup agent " + subject.name + "\" on a member again"}});
   } else {
     log_.warning(
-        "the authority of the agents ends soon",
+        "the certificate authority for agents expires soon",
         {{"days", days},
          {"advice", "run \"lockctl agents enable --new-authority\", and invite all agents again"}});
   }
@@ -355,11 +356,11 @@ void AgentListener::on_over(Carrier& carrier, const std::string& why) {
   if (guest->let_in) {
     --agents_;
     if (--links_of_name_[carrier.peer().name] == 0) links_of_name_.erase(carrier.peer().name);
-    log_.warning("agent has gone",
+    log_.warning("agent disconnected",
                  {{"agent", carrier.peer().name}, {"address", guest->address}, {"cause", why}});
   } else {
     ++refused_;
-    log_.repeated(LogLevel::warning, "agent not let in",
+    log_.repeated(LogLevel::warning, "agent connection refused",
                   {{"address", guest->address}, {"cause", why}});
   }
 }

@@ -1,5 +1,5 @@
-// Where the agents of machines outside the ring reach this node. It says who is let in, and makes
-// each client behind an agent a connection of this daemon, like those of local clients
+// Accepts links from the agents of machines outside the cluster. It decides which agents are
+// admitted, and presents each of their clients to the daemon as a connection, like a local client
 // (lockd/shell/client_server.h).
 #pragma once
 
@@ -30,19 +30,20 @@ namespace lockd {
 
 class AgentListener : private Carrier::Listener {
  public:
-  // Agents at the same time. One more is told so.
+  // The maximum number of concurrent agents. Further agents are refused with an explanation.
   static constexpr std::size_t kAgentsMax = 1024;
 
-  // Warnings of a certificate that ends begin so early, and come once a day.
+  // Daily warnings begin this many seconds before a certificate expires.
   static constexpr std::int64_t kEndsSoon = std::int64_t{30} * 24 * 60 * 60;
 
-  // Reads the authority, signs a certificate for this node, and listens. `clients` hears of each
-  // client as it does of local ones. The others outlive it. The error says what to do.
+  // Reads the authority, signs a certificate for this node, and listens. `clients` gets the same
+  // callbacks as for local clients. The referenced objects must outlive the listener. The error
+  // says what to do.
   static base::Result<std::unique_ptr<AgentListener>, std::string> open(
       uv_loop_t& loop, const Config& config, ClientServer::Listener& clients, Log& log,
       std::size_t links_max = kAgentsMax);
 
-  // Ends all links, and listens again at the same port with the authority of this configuration.
+  // Closes all links, and listens again on the same port with this configuration's authority.
   base::Result<void, std::string> restart(const Config& config);
 
   // The certificate of the authority. It is empty while no new links are accepted.
@@ -56,10 +57,10 @@ class AgentListener : private Carrier::Listener {
   AgentListener(const AgentListener&) = delete;
   AgentListener& operator=(const AgentListener&) = delete;
 
-  // Whose connection this is; a ClientServer counts its own from 1.
+  // Whether the connection belongs to an agent's client. ClientServer numbers its own from 1.
   static bool owns(ConnectionId connection) { return base::value(connection) >= kFirstConnection; }
 
-  // As those of ClientServer. flush() sends what was written.
+  // These behave like the methods of ClientServer. flush() sends what was written.
   std::size_t write(ConnectionId connection, base::Bytes bytes);
   void close(ConnectionId connection);
   void flush();
@@ -67,18 +68,18 @@ class AgentListener : private Carrier::Listener {
   // Agents prefer a node that grants locks.
   void set_serves(bool serves);
 
-  // Applies the bans, and tells the agents where the members are. Those are assumed to use the same
-  // port as this node.
+  // Applies the bans, and sends the members' addresses to the agents. All members are assumed to
+  // use the same port as this node.
   void set_members(const MemberSet& members, const AddressBook& book);
 
-  // Who is in this list from now on: names and serial numbers of certificates.
+  // Replaces the list of refused agent names and certificate serial numbers.
   void refuse(const std::set<std::string>& refused);
 
   // Accepts no new links.
   void stop_listening();
 
-  // Lets nobody in any more, and ends all links: the agents go to other nodes, where their clients
-  // go on with what they hold.
+  // Stops accepting agents and closes all links. The agents move to other nodes, and their clients
+  // keep their locks.
   void stop();
 
   std::size_t agents() const { return agents_; }
@@ -135,11 +136,11 @@ class AgentListener : private Carrier::Listener {
   uv_timer_t* hourly_ = nullptr;
   std::map<const Carrier*, std::unique_ptr<Guest>> guests_;
   std::set<Carrier*> unflushed_;
-  std::size_t agents_ = 0;                            // The guests that were let in.
+  std::size_t agents_ = 0;                            // The number of admitted guests.
   std::map<std::string, std::size_t> links_of_name_;  // The same, by the agent's name.
   std::map<ConnectionId, Client> clients_;
   std::uint64_t last_connection_ = kFirstConnection;
-  std::map<std::string, std::int64_t> warned_;  // When, by the name in the certificate.
+  std::map<std::string, std::int64_t> warned_;  // Time of the last warning, by certificate name.
   std::uint64_t refused_ = 0;
   std::uint64_t malformed_ = 0;
   std::uint64_t resumed_ = 0;

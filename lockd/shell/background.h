@@ -11,7 +11,7 @@ class Background {
  public:
   explicit Background(uv_loop_t& loop) : loop_(loop) {}
 
-  // A job that is running goes on, but its `done` is not called.
+  // A running job continues, but its `done` is not called.
   ~Background() {
     if (job_ != nullptr) job_->owner = nullptr;
   }

@@ -1,6 +1,6 @@
-// Decides when the daemon looks for its next input for a moment, and does not go to sleep. A lock
-// wakes four processes one after the other, and to wake one takes longer than its work. The caller
-// has the clock and the sockets.
+// Decides when the daemon briefly polls for input instead of sleeping. A lock request wakes four
+// processes in turn, and waking a process takes longer than the work it then does. The caller
+// provides the clock and the sockets.
 #pragma once
 
 #include <algorithm>
@@ -13,29 +13,29 @@ namespace lockd {
 
 class BusyPolling {
  public:
-  // The daemon polls for so long at most.
+  // The maximum duration of one poll.
   static constexpr base::Duration kWindow = std::chrono::microseconds(200);
 
-  // It begins after so many turns in a row that were quick: with time to wake up, twice the window.
+  // Polling starts after this many consecutive quick turns. A quick turn may take twice the window,
+  // to allow for waking up.
   static constexpr int kQuickTurns = 8;
 
-  // If so many clients speak in one turn, their requests share packets better while it sleeps.
+  // With this many active clients in one turn, sleeping batches their requests better.
   static constexpr int kCrowd = 3;
   static constexpr base::Duration kPauseForCrowd = std::chrono::milliseconds(100);
 
-  // A daemon that sleeps gets the processor from a busy program at once. One that polls has to wait
-  // for its turn. Such waits may add up to kWaitsAtOnce, and then to one part in kShare of the
-  // time.
+  // A sleeping daemon preempts a busy program immediately, but a polling one has to wait for its
+  // time slice. Such waits may add up to kWaitsAtOnce, and then to one part in kShare of the time.
   static constexpr base::Duration kLongWait = std::chrono::milliseconds(1);
   static constexpr base::Duration kWaitsAtOnce = std::chrono::milliseconds(8);
   static constexpr int kShare = 50;
   static constexpr base::Duration kPauseMax = std::chrono::seconds(10);
 
-  // A client has said something in this turn of the loop.
+  // Counts a client that sent data in this turn of the loop.
   void count_client() { ++clients_; }
 
   // Ends a turn. Returns when `has_input()` is true, or when the daemon should sleep. `yield()`
-  // lets other programs run, and `clock()` tells the time.
+  // lets other programs run, and `clock()` returns the time.
   template <typename Clock, typename HasInput, typename Yield>
   void poll(const Clock& clock, const HasInput& has_input, const Yield& yield) {
     base::Duration now = clock();
@@ -51,15 +51,15 @@ class BusyPolling {
     }
   }
 
-  // Lets other programs run in the middle of a turn, if the daemon polls at present. One that
-  // sleeps between its turns does not keep a processor from anybody.
+  // Lets other programs run in the middle of a turn if the daemon is polling. A daemon that sleeps
+  // between turns does not need to yield.
   template <typename Clock, typename Yield>
   void give_way(const Clock& clock, const Yield& yield) {
     if (polls_) yield_at(clock(), clock, yield);
   }
 
  private:
-  // Answers the time afterwards.
+  // Returns the time after yielding.
   template <typename Clock, typename Yield>
   base::Duration yield_at(base::Duration before, const Clock& clock, const Yield& yield) {
     yield();

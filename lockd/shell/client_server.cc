@@ -55,7 +55,7 @@ std::string system_error(const std::string& what, const std::string& path) {
 
 std::string cannot_listen(const std::string& path) {
   return system_error("cannot listen on socket", path) +
-         "; its folder must exist, and be writable for this user";
+         "; its directory must exist and be writable for this user";
 }
 
 // Nothing, if the path is free or holds a socket on which nobody answers.
@@ -64,7 +64,7 @@ base::Result<void, std::string> check_replaceable(const std::string& path,
   struct stat status {};
   if (lstat(path.c_str(), &status) != 0) {
     if (errno == ENOENT) return {};
-    return base::error(system_error("cannot look at socket", path));
+    return base::error(system_error("cannot examine socket", path));
   }
   if (!S_ISSOCK(status.st_mode)) {
     return base::error("'" + path +
@@ -76,7 +76,7 @@ base::Result<void, std::string> check_replaceable(const std::string& path,
   const int error = errno;
   ::close(probe);
   if (answer != 0 && error == ECONNREFUSED) return {};
-  return base::error("another daemon answers on socket '" + path +
+  return base::error("another daemon is listening on socket '" + path +
                      "'; stop it or choose another path");
 }
 
@@ -194,8 +194,7 @@ base::Result<void, std::string> ClientServer::inherit() {
   if (!known || listens == 0 || path != options_.path) {
     return base::error(
         "the socket that lockd was started with is not the one in its configuration, '" +
-        options_.path +
-        "'; write this path into ListenStream= of the socket unit, or remove the unit");
+        options_.path + "'; set ListenStream= in the socket unit to this path, or remove the unit");
   }
   fcntl(fd, F_SETFL, fcntl(fd, F_GETFL) | O_NONBLOCK);
   fcntl(fd, F_SETFD, FD_CLOEXEC);

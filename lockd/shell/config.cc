@@ -49,12 +49,12 @@ std::optional<ClusterId> parse_uuid(std::string_view text) {
 
 base::Result<std::string, std::string> read_text(const std::string& path) {
   std::ifstream file(path, std::ios::binary);
-  if (!file) return base::error(path + ": cannot be opened; may this user read it?");
+  if (!file) return base::error(path + ": cannot be opened; check that this user can read it");
   std::string text(kConfigBytesMax + 1, '\0');
   file.read(text.data(), static_cast<std::streamsize>(text.size()));
   if (file.bad()) return base::error(path + ": cannot be read");
   text.resize(static_cast<std::size_t>(file.gcount()));
-  if (text.size() > kConfigBytesMax) return base::error(path + ": is longer than 1 MiB");
+  if (text.size() > kConfigBytesMax) return base::error(path + ": is larger than 1 MiB");
   return text;
 }
 
@@ -90,7 +90,7 @@ class ConfigReader {
     }
     config_.key_file = path(top, "key_file", "the path of the cluster's key", {});
     config_.state_dir =
-        path(top, "state_dir", "the path of the folder of the record", "/var/lib/lockd");
+        path(top, "state_dir", "the path of the directory for the voting record", "/var/lib/lockd");
     config_.socket = path(top, "socket", "the path of the socket", "/run/lockd/lockd.sock");
     top.check_socket(config_.socket);
     config_.socket_mode = read_socket_mode(top);
@@ -152,16 +152,15 @@ class ConfigReader {
                  c == '.' || c == '_' || c == '-';
         });
     if (!plain || config_.cluster_name.size() > 64) {
-      table.wrong("name", "has to be up to 64 letters, digits, '.', '_' and '-'");
+      table.wrong("name", "must be up to 64 letters, digits, '.', '_' and '-'");
     }
     const std::string what =
-        "the cluster's id, the same on every node, as `cat /proc/sys/kernel/random/uuid` prints "
-        "one";
+        "the cluster's UUID, which is the same on every node (`cat /proc/sys/kernel/random/uuid` "
+        "generates one)";
     const std::string uuid = table.text("uuid", what);
     const auto id = parse_uuid(uuid);
     if (id) config_.cluster = *id;
-    if (!id && !uuid.empty())
-      table.wrong("uuid", "is \"" + shown(uuid) + "\"; it has to be " + what);
+    if (!id && !uuid.empty()) table.wrong("uuid", "is \"" + shown(uuid) + "\"; it must be " + what);
     config_.generation = static_cast<std::uint32_t>(table.number("generation", 0, 4294967295, 0));
     using evs::net::Cipher;
     config_.cipher =
@@ -187,13 +186,13 @@ class ConfigReader {
     const auto group = evs::net::Address::parse(text);
     config_.multicast = base::parse_address(text);
     if (!group || !group->is_multicast() || !config_.multicast) {
-      table.wrong("multicast", "is \"" + shown(text) + "\"; it has to be " + what);
+      table.wrong("multicast", "is \"" + shown(text) + "\"; it must be " + what);
     }
   }
 
   void read_nodes(const toml::array* nodes, TableReader& top) {
     if (nodes == nullptr) {
-      top.wrong("node", "is missing; there has to be a [[node]] entry for every node");
+      top.wrong("node", "is missing; there must be a [[node]] entry for every node");
       return;
     }
     std::map<base::NodeId, std::size_t> lines;
@@ -207,8 +206,8 @@ class ConfigReader {
       const auto [other, fresh] = lines.try_emplace(node.id, line);
       if (has_id && !fresh) {
         table.wrong("id", "is " + base::to_string(node.id) +
-                              ", which is taken by the node of line " +
-                              std::to_string(other->second) + "; every node has an id of its own");
+                              ", which is already used by the node on line " +
+                              std::to_string(other->second) + "; node ids must be unique");
       }
       node.addresses = addresses(table);
       node.votes = static_cast<std::uint32_t>(table.number("votes", 0, 255, 1));
@@ -276,13 +275,13 @@ class ConfigReader {
     const std::string name = table.text_if_there("name", what);
     if (name.empty()) return name;
     if (!base::is_node_name(name)) {
-      table.wrong("name", "is \"" + shown(name) + "\"; it has to be " + what);
+      table.wrong("name", "is \"" + shown(name) + "\"; it must be " + what);
       return "";
     }
     for (const auto& [other, line] : names) {
       if (!base::is_same_node_name(name, other)) continue;
-      table.wrong("name", "is \"" + name + "\", which is taken by the node of line " +
-                              std::to_string(line) + "; every node has a name of its own");
+      table.wrong("name", "is \"" + name + "\", which is already used by the node on line " +
+                              std::to_string(line) + "; node names must be unique");
     }
     names.emplace_back(name, table.place("name").line);
     return name;
@@ -302,13 +301,13 @@ class ConfigReader {
         all.push_back(*address);
       } else {
         complaints_.add(entry.source().begin,
-                        "[node] addresses has " +
-                            (text ? "\"" + shown(*text) + "\"" : "something else") +
-                            " in it; it has to be " + what);
+                        "[node] addresses contains " +
+                            (text ? "\"" + shown(*text) + "\"" : "a value that is not a string") +
+                            "; it must be " + what);
       }
     }
     if (list->empty() || list->size() > kAddressesMax) {
-      table.wrong("addresses", "has to have 1 to 8 entries");
+      table.wrong("addresses", "must have 1 to 8 entries");
     }
     return all;
   }
@@ -356,8 +355,8 @@ class ConfigReader {
                                   config_.token_timeout / 2 + config_.lease_margin;
     if (config_.lease < needed) {
       warn(table, "lease_ms",
-           "is short for this token_timeout_ms: when a node fails, programs on the others may lose "
-           "their locks too; " +
+           "is too short for this token_timeout_ms: when a node fails, programs on other nodes may "
+           "lose their locks too; " +
                std::to_string(std::chrono::ceil<milliseconds>(needed).count()) +
                " or more is enough");
     }
@@ -370,7 +369,7 @@ class ConfigReader {
     if (text != "auto") {
       config_.bind = text;
       if (!evs::net::Address::parse(text)) {
-        table.wrong("bind", "is \"" + shown(text) + "\"; it has to be " + what);
+        table.wrong("bind", "is \"" + shown(text) + "\"; it must be " + what);
       }
     }
     if (!overrides_.bind) return;
@@ -411,10 +410,11 @@ class ConfigReader {
     if (listen != "none" && listen != "auto") config_.agents_listen = listen;
     config_.refuses_agents = listen == "none";
     if (!config_.agents_listen.empty() && !evs::net::Address::parse(listen))
-      table.wrong("listen", "is \"" + shown(listen) + "\"; it has to be " + what);
-    config_.agents_authority = path(
-        table, "authority", "the path of the authority's file, which \"lockctl setup agent\" makes",
-        "/etc/lockd/agents.pem");
+      table.wrong("listen", "is \"" + shown(listen) + "\"; it must be " + what);
+    config_.agents_authority =
+        path(table, "authority",
+             "the path of the certificate authority file, which \"lockctl setup agent\" creates",
+             "/etc/lockd/agents.pem");
     config_.agents_refused =
         names(table, "refuse", "a list of names or serial numbers, such as [\"db7\"]", 64);
     config_.agent_clients_max = table.number("clients", 1, 65'536, 32'768);
@@ -429,7 +429,7 @@ class ConfigReader {
     for (std::size_t i = 0; list != nullptr && i < list->size(); ++i) {
       const auto name = list->get(i)->value_exact<std::string>();
       if (!name || name->empty() || name->size() > bytes_max) {
-        table.wrong(key, "has something else in it; it has to be " + what);
+        table.wrong(key, "contains an invalid entry; it must be " + what);
         break;
       }
       all.insert(*name);
@@ -438,7 +438,7 @@ class ConfigReader {
   }
 
   void read_compat(TableReader table) {
-    const std::string what = "\"none\", or the path of a folder that only this lockd writes in";
+    const std::string what = "\"none\", or the path of a directory that only this lockd writes to";
     const std::string text = table.text("dlm_tree", what, "none");
     if (text != "none") config_.dlm_tree = full_path(text);
     pending_.push_back(std::move(table));
@@ -464,7 +464,7 @@ class ConfigReader {
     std::uint32_t votes = 0;
     for (const NodeConfig& node : config_.nodes) votes += node.votes;
     if (votes == 0) {
-      top.wrong("node", "entries have no votes; at least one node has to have one");
+      top.wrong("node", "entries have no votes; at least one node must have a vote");
       return;
     }
     std::size_t voters = 0;
@@ -477,22 +477,20 @@ class ConfigReader {
       }
     }
     if (voters == 2 && config_.nodes.size() == 2 && votes == 2) {
-      warn_of_votes(
-          top,
-          "entries are two: two nodes alone cannot both survive a split, so when either fails "
-          "the other stops granting locks (2 of 2 votes are needed); add a third node, or a "
-          "witness");
+      warn_of_votes(top,
+                    "entries list only two nodes: if either fails or the network splits, no locks "
+                    "are granted (2 of 2 votes are needed); add a third node, or a witness");
     }
     const bool serves = std::any_of(config_.nodes.begin(), config_.nodes.end(),
                                     [](const NodeConfig& node) { return !node.witness; });
     if (!serves) {
-      top.wrong("node", "entries are all witnesses; at least one node has to serve programs");
+      top.wrong("node", "entries are all witnesses; at least one node must serve programs");
     }
     config_.refuses_agents |= config_.own().witness;
     if (config_.own().witness && !config_.agents_listen.empty()) {
       top.wrong("agents",
-                "has a \"listen\", but this node is a witness, which serves no programs; "
-                "let agents use the other nodes");
+                "sets \"listen\", but this node is a witness, which serves no programs; connect "
+                "agents to the other nodes");
     }
     const auto ring = config_.ring().validate();
     if (!ring) top.wrong("node", "or [timing]: " + ring.error());
@@ -586,7 +584,8 @@ base::Result<Config, std::string> parse_config(std::string_view text, const std:
     const bool cut = why.find("end-of-file") != std::string::npos;
     return base::error(Complaints(source).at(
         error.source().begin,
-        "is not TOML: " + why + (cut ? "; the file ends too early: write it again" : "")));
+        "is not valid TOML: " + why +
+            (cut ? "; the file appears to be truncated: write it again" : "")));
   }
 }
 
@@ -604,9 +603,9 @@ base::Result<std::string, std::string> read_private_file(const std::string& path
 base::Result<Config, std::string> load_config(const std::string& path) {
   std::error_code code;
   if (!std::filesystem::exists(path, code)) {
-    return base::error(path +
-                       ": is missing; run \"lockctl setup\" to make one, or name another with "
-                       "--config");
+    return base::error(
+        path +
+        ": is missing; run \"lockctl setup\" to create it, or specify another file with --config");
   }
   if (!std::filesystem::is_regular_file(path, code)) {
     return base::error(path + ": is not a file");

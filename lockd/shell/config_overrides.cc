@@ -23,7 +23,7 @@ std::string override_text(const char* variable) {
 
 std::string override_error(const char* flag, const char* variable, const std::string& form) {
   return std::string(flag) + " or " + variable + " is \"" + shown(override_text(variable)) +
-         "\"; it has to be " + form;
+         "\"; it must be " + form;
 }
 
 std::optional<base::NodeId> parse_node_id(const std::string& text) {

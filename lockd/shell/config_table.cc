@@ -33,7 +33,7 @@ const char* name_of(toml::node_type type) {
     case toml::node_type::integer:
       return "a whole number";
     case toml::node_type::floating_point:
-      return "a number with a fraction";
+      return "a floating-point number";
     case toml::node_type::boolean:
       return "true or false";
     default:
@@ -98,12 +98,12 @@ std::uint64_t TableReader::number(std::string_view key, std::uint64_t low, std::
   const std::string range = "from " + std::to_string(low) + " to " + std::to_string(high);
   std::uint64_t value = otherwise.value_or(low);
   if (node == nullptr) {
-    if (!otherwise) wrong(key, "is missing; it has to be a whole number " + range);
+    if (!otherwise) wrong(key, "is missing; it must be a whole number " + range);
   } else if (const auto* integer = node->as_integer(); integer == nullptr) {
-    wrong(key, "has to be a whole number " + range + ", not " + name_of(node->type()));
+    wrong(key, "must be a whole number " + range + ", not " + name_of(node->type()));
   } else if (integer->get() < 0 || static_cast<std::uint64_t>(integer->get()) < low ||
              static_cast<std::uint64_t>(integer->get()) > high) {
-    wrong(key, "is " + std::to_string(integer->get()) + "; it has to be " + range);
+    wrong(key, "is " + std::to_string(integer->get()) + "; it must be " + range);
   } else {
     value = static_cast<std::uint64_t>(integer->get());
   }
@@ -122,7 +122,7 @@ bool TableReader::flag(std::string_view key, bool otherwise) {
   bool value = otherwise;
   if (node != nullptr && node->is_boolean()) value = node->as_boolean()->get();
   if (node != nullptr && !node->is_boolean()) {
-    wrong(key, std::string("has to be true or false, not ") + name_of(node->type()));
+    wrong(key, std::string("must be true or false, not ") + name_of(node->type()));
   }
   note(key, value ? "true" : "false", node);
   return value;
@@ -133,13 +133,13 @@ std::string TableReader::text(std::string_view key, const std::string& what,
   const toml::node* node = take(key);
   std::string value = otherwise.value_or("");
   if (node == nullptr) {
-    if (!otherwise) wrong(key, "is missing; it has to be " + what);
+    if (!otherwise) wrong(key, "is missing; it must be " + what);
   } else if (!node->is_string()) {
-    wrong(key, "has to be " + what + ", a string, not " + name_of(node->type()));
+    wrong(key, "must be " + what + " (a string), not " + name_of(node->type()));
   } else if (node->as_string()->get().empty()) {
-    wrong(key, "is empty; it has to be " + what);
+    wrong(key, "is empty; it must be " + what);
   } else if (node->as_string()->get().find('\0') != std::string::npos) {
-    wrong(key, "has a zero byte in it; it has to be " + what);
+    wrong(key, "contains a NUL byte; it must be " + what);
   } else {
     value = node->as_string()->get();
   }
@@ -161,11 +161,11 @@ const toml::array* TableReader::array(std::string_view key, const std::string& w
     return nullptr;
   }
   if (node == nullptr) {
-    wrong(key, "is missing; it has to be " + what);
+    wrong(key, "is missing; it must be " + what);
     return nullptr;
   }
   if (!node->is_array()) {
-    wrong(key, "has to be " + what + ", not " + name_of(node->type()));
+    wrong(key, "must be " + what + ", not " + name_of(node->type()));
     return nullptr;
   }
   note(key, print(*node), node);
@@ -175,8 +175,8 @@ const toml::array* TableReader::array(std::string_view key, const std::string& w
 const toml::table* TableReader::table(std::string_view key) {
   const toml::node* node = take(key);
   if (node != nullptr && !node->is_table()) {
-    wrong(key, std::string("has to be a table, [") + std::string(key) + "], not " +
-                   name_of(node->type()));
+    wrong(key,
+          std::string("must be a table, [") + std::string(key) + "], not " + name_of(node->type()));
   }
   return node == nullptr ? nullptr : node->as_table();
 }
@@ -185,7 +185,7 @@ const toml::array* TableReader::tables(std::string_view key) {
   const toml::node* node = take(key);
   const bool right = node != nullptr && node->is_array_of_tables();
   if (node != nullptr && !right) {
-    wrong(key, "has to be entries that begin with [[" + std::string(key) + "]] each");
+    wrong(key, "must be a list of entries that each begin with [[" + std::string(key) + "]]");
   }
   return right ? node->as_array() : nullptr;
 }
@@ -249,21 +249,21 @@ void TableReader::note(std::string_view key, std::string value, const toml::node
 std::string TableReader::advice(std::string_view key,
                                 const std::map<std::string, std::string>& keys_elsewhere) const {
   if (std::find(kSplitBrainKeys.begin(), kSplitBrainKeys.end(), key) != kSplitBrainKeys.end()) {
-    return "refused: locks are granted where more than half of all votes are together, and "
-           "nothing may change that, or both halves of a split would grant the same lock; for "
-           "two nodes add a third with witness = true";
+    return "refused: granting locks always requires more than half of all votes, because otherwise "
+           "both sides of a network partition could grant the same lock; if you have two nodes, "
+           "add a third with witness = true";
   }
   const auto elsewhere = keys_elsewhere.find(std::string(key));
   if (elsewhere != keys_elsewhere.end()) {
     return "unknown key here; it belongs " + (elsewhere->second.empty()
                                                   ? "before the first table"
-                                                  : "into " + bracketed(elsewhere->second));
+                                                  : "in " + bracketed(elsewhere->second));
   }
   const std::string nearest = base::near_word(key, known_);
   if (!nearest.empty()) return "unknown key; did you mean \"" + nearest + "\"?";
   std::string all;
   for (const std::string& candidate : known_) all += (all.empty() ? "" : ", ") + candidate;
-  return "unknown key; there are " + all;
+  return "unknown key; the valid keys are " + all;
 }
 
 unsigned read_socket_mode(TableReader& table) {
@@ -273,7 +273,7 @@ unsigned read_socket_mode(TableReader& table) {
   const char* end = text.data() + text.size();
   const auto [stop, error] = std::from_chars(text.data(), end, mode, 8);
   if (error != std::errc{} || stop != end || mode > 0777) {
-    table.wrong("socket_mode", "is \"" + shown(text) + "\"; it has to be " + what);
+    table.wrong("socket_mode", "is \"" + shown(text) + "\"; it must be " + what);
   }
   return mode;
 }

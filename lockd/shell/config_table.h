@@ -77,7 +77,7 @@ class TableReader {
     for (const auto& [name, value] : names) {
       if (name == given) return value;
     }
-    wrong(key, "is \"" + shown(given) + "\"; it has to be " + what);
+    wrong(key, "is \"" + shown(given) + "\"; it must be " + what);
     return otherwise;
   }
 

@@ -6,7 +6,7 @@
 namespace lockd {
 
 // Reads versions 1 and 2 of cgroups, in the process's own group and in all groups above it. Tests
-// pass a folder that stands for the root of the file system.
+// pass a directory that stands for the root of the file system.
 bool has_cpu_quota(const std::filesystem::path& root = "/");
 
 }  // namespace lockd

@@ -1,5 +1,5 @@
 // Runs lockd-web beside the node of `lockd --dev --http`, with one caller named "dev". The process
-// ends with the node, even if the node is killed.
+// exits with the node, even if the node is killed.
 #pragma once
 
 #include <sys/types.h>

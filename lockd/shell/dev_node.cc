@@ -49,8 +49,8 @@ base::Result<std::string, std::string> make_dev_folder() {
     if (fits && mkdtemp(folder.data()) != nullptr) return folder;
     causes += (causes.empty() ? "" : "; ") + parent + ": " + reason(fits ? errno : ENAMETOOLONG);
   }
-  return base::error("no temporary folder can be created (" + causes +
-                     "); set TMPDIR to a writable folder with a short path");
+  return base::error("cannot create a temporary directory (" + causes +
+                     "); set TMPDIR to a writable directory with a short path");
 }
 
 // The kernel picks a free port from its ephemeral range, which servers do not use. The address is a
@@ -68,7 +68,7 @@ base::Result<base::Address, std::string> free_loopback_address() {
   const liblock::Descriptor probe(socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0));
   if (!probe || bind(probe.get(), generic_address, size) != 0 ||
       getsockname(probe.get(), generic_address, &size) != 0) {
-    return base::error("no UDP port can be opened on the loopback interface: " + reason(errno) +
+    return base::error("cannot open a UDP port on the loopback interface: " + reason(errno) +
                        "; run \"ip link set lo up\"");
   }
   std::array<char, INET_ADDRSTRLEN> host{};
@@ -115,7 +115,7 @@ base::Result<void, std::string> DevNode::configure() {
   key.id = keys_.in_use = evs::net::KeyId{1};
   if (!fill_randomly(key.master.bytes()) ||
       !fill_randomly(std::as_writable_bytes(std::span(config_.cluster)))) {
-    return base::error("the kernel gives no random bytes: " + reason(errno));
+    return base::error("cannot get random bytes from the kernel: " + reason(errno));
   }
   return {};
 }

@@ -1,4 +1,4 @@
-// The throw-away node of `lockd --dev`. It owns a temporary folder, a random key and a
+// The throw-away node of `lockd --dev`. It owns a temporary directory, a random key and a
 // configuration that shares nothing with any other node.
 #pragma once
 
@@ -14,10 +14,10 @@ namespace lockd {
 
 class DevNode {
  public:
-  // Creates the folder with the record of a new cluster. The error says what to do.
+  // Creates the directory with the record of a new cluster. The error says what to do.
   static base::Result<std::unique_ptr<DevNode>, std::string> create();
 
-  // Removes the folder.
+  // Removes the directory.
   ~DevNode();
   DevNode(const DevNode&) = delete;
   DevNode& operator=(const DevNode&) = delete;

@@ -1,5 +1,5 @@
-// Gives memory back to the operating system when the daemon has come to rest after work. It decides
-// when, and deals with the process; its caller frees what tables and buffers do not need.
+// Returns memory to the operating system when the daemon becomes idle. This class chooses the
+// moment and trims the heap. The caller frees the spare capacity of tables and buffers.
 #pragma once
 
 #include <chrono>
@@ -10,14 +10,14 @@ namespace lockd {
 
 class IdleMemory {
  public:
-  // The daemon rests if it has used less than kRestingUse of the processor in a period.
+  // The daemon is idle if it has used less than kRestingUse of processor time in a period.
   static constexpr base::Duration kPeriod = std::chrono::seconds(2);
   static constexpr base::Duration kRestingUse = kPeriod / 20;
 
-  // Less work than this since the last time has left nothing that is worth it.
+  // Less work than this since the last release leaves too little memory to be worth releasing.
   static constexpr base::Duration kWorkMin = std::chrono::milliseconds(30);
 
-  // Whether it is time to give memory back. `used` tells the processor time of the daemon so far.
+  // Whether it is time to release memory. `used` returns the daemon's total processor time.
   template <typename Used>
   bool is_due(base::Duration now, const Used& used) {
     if (now < look_at_) return false;
@@ -35,7 +35,7 @@ class IdleMemory {
 
  private:
   base::Duration look_at_{};
-  base::Duration used_{};  // At the last look.
+  base::Duration used_{};  // Processor time at the last check.
   base::Duration worth_at_{};
 };
 

@@ -108,22 +108,22 @@ base::Result<std::string, std::string> initialize(const std::string& state_dir,
   for (const std::string& one : {path, path + "2"}) {
     if (lstat(one.c_str(), &status) != 0) continue;
     std::string text =
-        "record " + one + " exists already and was not touched; this node is initialized";
+        "voting record " + one + " already exists and was not changed; this node is initialized";
     if (role == RecordRole::amnesiac) {
-      text += ". If it is to give up what it has promised, stop lockd and remove " + path +
-              " and " + path + "2 first";
+      text += ". To discard its voting state, stop lockd and remove " + path + " and " + path +
+              "2 first";
     }
     return base::error(std::move(text));
   }
   std::error_code code;
   const bool fresh = std::filesystem::create_directories(state_dir, code);
   if (code) {
-    return base::error("state folder " + state_dir + " cannot be created: " + code.message());
+    return base::error("state directory " + state_dir + " cannot be created: " + code.message());
   }
   if (fresh) sync_folders_above(state_dir);
   if (fresh && chmod(state_dir.c_str(), 0700) != 0) {
-    return base::error("state folder " + state_dir +
-                       " cannot be closed to others: " + reason(errno));
+    return base::error("state directory " + state_dir +
+                       " cannot be made private: " + reason(errno));
   }
 
   const auto store = draw_store();
@@ -140,11 +140,11 @@ base::Result<std::string, std::string> initialize(const std::string& state_dir,
   int error = note_founding(state_dir, role == RecordRole::voter && legacy.may_be_running);
   if (error == 0) error = create_record(state_dir, content);
   if (error == EEXIST) {
-    return base::error("record " + path + " was just created by somebody else");
+    return base::error("voting record " + path + " was just created by another process");
   }
   if (error != 0) {
-    return base::error("record " + path + " cannot be created: " + reason(error) +
-                       "; make the state folder writable for the user of the daemon");
+    return base::error("voting record " + path + " cannot be created: " + reason(error) +
+                       "; make the state directory writable for the user that runs lockd");
   }
   return "created " + path + " for node " + base::to_string(self);
 }
@@ -170,7 +170,7 @@ base::Result<bool, std::string> initialize_if_empty(const Config& config) {
   }
   if (config.nodes.size() < kListedMin) {
     return base::error(
-        "record " + path +
+        "voting record " + path +
         " is missing, and --auto-init needs a list of three or more nodes, because a lost volume "
         "looks like a first start. For a new cluster, run \"lockd init\" once with this volume. "
         "If the cluster exists, run \"lockd init --join\"");

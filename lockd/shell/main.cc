@@ -109,17 +109,17 @@ int print(const Options& options) {
 std::string what_follows(const Config& config, bool join) {
   if (join) {
     const std::string self = base::to_string(config.self);
-    return "it has no vote yet. Start lockd, then run on a member: lockctl members add " + self +
-           " " + to_string(config.own().addresses.front()) +
-           ", or, if it was a member before, replace " + self;
+    return "this node has no vote yet. Start lockd, then run on a member: lockctl members add " +
+           self + " " + to_string(config.own().addresses.front()) +
+           ", or, if it was a member before: lockctl members replace " + self;
   }
   std::vector<base::NodeId> others;
   for (const lockd::NodeConfig& node : config.nodes) {
     if (node.id != config.self) others.push_back(node.id);
   }
-  if (others.empty()) return "it founds a cluster of this node alone";
-  return "it founds a cluster with " + lockd::nodes_in_words(others) +
-         " as soon as all of them are there";
+  if (others.empty()) return "this node will form a single-node cluster";
+  return "this node will form a cluster with " + lockd::nodes_in_words(others) +
+         " as soon as all of them are running";
 }
 
 int recover(const Options& options) {
@@ -147,7 +147,7 @@ int initialize(const Options& options) {
     return EX_OK;
   }
   if (!options.above && !options.new_cluster && lockd::is_initialized(*config, options.join)) {
-    std::printf("%s exists already and was not touched; this node is initialized\n",
+    std::printf("%s already exists and was not changed; this node is initialized\n",
                 lockd::record_path(config->state_dir).c_str());
     return EX_OK;
   }
@@ -246,7 +246,7 @@ int serve(const Config& config, const evs::net::Keyring& keys, lockd::RecordStor
   {
     auto service = lockd::Service::start(loop, config, keys, record, log, trace);
     if (!service) {
-      log.error("not started", {{"cause", service.error()}});
+      log.error("could not start", {{"cause", service.error()}});
       code = EX_UNAVAILABLE;
     } else {
       log.info("lockd started", {{"version", RINGLOCK_VERSION},
@@ -270,7 +270,7 @@ int serve(const Config& config, const evs::net::Keyring& keys, lockd::RecordStor
   }
   uv_run(&loop, UV_RUN_DEFAULT);
   uv_loop_close(&loop);
-  if (code == EX_OK) log.info("lockd ended");
+  if (code == EX_OK) log.info("lockd stopped");
   return code;
 }
 
@@ -315,12 +315,12 @@ int run_dev(const Options& options) {
 bool auto_init(const Config& config, const lockd::Log& log) {
   const auto created = lockd::initialize_if_empty(config);
   if (!created) {
-    log.error("not started", {{"cause", created.error()}});
+    log.error("could not start", {{"cause", created.error()}});
   } else if (*created) {
-    log.info("the state folder was empty, so a new record was created",
+    log.info("the state directory was empty, so a new voting record was created",
              {{"advice",
-               "a new cluster starts when all listed nodes are there and empty. If the cluster "
-               "exists, this node has no vote until you run: lockctl members replace " +
+               "a new cluster forms when all listed nodes have started with empty state. If the "
+               "cluster exists, this node has no vote until you run: lockctl members replace " +
                    base::to_string(config.self)}});
   }
   return created.has_value();
@@ -336,13 +336,13 @@ int run(const Options& options) {
 
   auto keys = lockd::load_keys(*config);
   if (!keys) {
-    log.error("not started", {{"cause", keys.error()}});
+    log.error("could not start", {{"cause", keys.error()}});
     return EX_CONFIG;
   }
   if (options.auto_init && !auto_init(*config, log)) return EX_CONFIG;
   auto record = lockd::RecordStore::open(config->state_dir, config->cluster, config->self);
   if (!record) {
-    log.error("not started", {{"cause", record.error().text}});
+    log.error("could not start", {{"cause", record.error().text}});
     // systemd tries again after every exit code but EX_CONFIG.
     using Trouble = lockd::RecordFile::Trouble;
     if (record.error().trouble == Trouble::unwritten) return EX_CANTCREAT;
@@ -351,16 +351,16 @@ int run(const Options& options) {
   lockd::finish_storing_keys(*config);
   if (!record->record().has_sets()) tell_of_votes(*config);
   if (const std::string advice = lockd::advice_on_state_folder(config->state_dir); !advice.empty())
-    log.warning("the state folder is not safe", {{"advice", advice}});
+    log.warning("the state directory has unsafe permissions", {{"advice", advice}});
   if (const std::string advice = lockd::advice_on_clock(lockd::clock_status()); !advice.empty())
     log.warning("the clock is not synchronised", {{"advice", advice}});
   if (record->loss() != lockd::RecordStore::Loss::none)
-    log.warning("no valid record: this node has no vote", {{"advice", record->advice()}});
+    log.warning("no valid voting record: this node has no vote", {{"advice", record->advice()}});
   std::optional<lockd::EvsTrace> trace;
   if (!options.evs_trace.empty()) {
     auto opened = lockd::EvsTrace::open(options.evs_trace);
     if (!opened) {
-      log.error("not started", {{"cause", opened.error()}});
+      log.error("could not start", {{"cause", opened.error()}});
       return EX_CANTCREAT;
     }
     trace.emplace(std::move(*opened));
@@ -384,57 +384,57 @@ void add_override_flags(CLI::App& app, CLI::Option* dev) {
 }
 
 constexpr const char* kFooter = R"(Environment:
-  LOCKD_NODE_ID           Stands for --node-id. A flag goes before its variable.
-  LOCKD_ADVERTISE         Stands for --advertise.
-  LOCKD_BIND              Stands for --bind.
-  LOCKD_MOUNTED_SECRETS   With 1, lockd accepts secrets that others can read, as containers get them.
+  LOCKD_NODE_ID           Equivalent to --node-id. A flag overrides its variable.
+  LOCKD_ADVERTISE         Equivalent to --advertise.
+  LOCKD_BIND              Equivalent to --bind.
+  LOCKD_MOUNTED_SECRETS   With 1, lockd accepts secrets that others can read, as in containers.
   RINGLOCK_TOKEN          --http accepts this token instead of a random one.
-  TMPDIR                  --dev creates its folder here, or else in /tmp or /dev/shm.
+  TMPDIR                  --dev creates its directory here, or else in /tmp or /dev/shm.
 
 Signals:
-  SIGTERM, SIGINT   End lockd when the other nodes can go on without it. A second one ends it at once.
-  SIGHUP            Read the keys, the addresses, datagram_bytes and refused agents again.
+  SIGTERM, SIGINT   Exit once the other nodes can continue without it. Repeat to exit immediately.
+  SIGHUP            Reload the keys, the addresses, datagram_bytes and the list of refused agents.
 
 Exit codes:
-   69 not started: something that lockd needs is in use
-   70 ended by a failure
+   69 could not start: a required resource is in use
+   70 stopped because of a failure
    73 a file cannot be written
-   78 the configuration, the keys or the record are wrong
-   64 usage, 71 operating system)";
+   78 the configuration, the keys or the voting record are invalid
+   64 usage error, 71 operating system error)";
 
 }  // namespace
 
 int main(int argc, char** argv) {
   CLI::App app{
-      "The lock daemon of Ringlock: one per machine. It joins the others in a ring and serves "
-      "local clients."};
+      "The Ringlock daemon. One instance runs on each node, forms a ring with the other nodes, and "
+      "serves local clients."};
   Options options;
   app.set_version_flag("--version", std::string("lockd ") + RINGLOCK_VERSION);
   auto* config =
       app.add_option("--config", options.config,
-                     std::string("Run with this configuration, instead of ") + kDefaultConfig)
+                     std::string("Use this configuration file instead of ") + kDefaultConfig)
           ->type_name("FILE");
   auto* checked =
       app.add_option("--check-config", options.check,
-                     "Say whether a daemon would start with this configuration, and end")
+                     "Check whether lockd would start with this configuration, and exit")
           ->type_name("FILE")
           ->expected(0, 1)
           ->default_str(kDefaultConfig);
   auto* printed = app.add_option("--print-config", options.print,
-                                 "Print every key with its value and source, and end")
+                                 "Print every key with its value and source, and exit")
                       ->type_name("FILE")
                       ->expected(0, 1)
                       ->default_str(kDefaultConfig);
-  app.add_option("--log-format", options.log_format, "Form of the log's lines: text or json")
+  app.add_option("--log-format", options.log_format, "Log format: text or json")
       ->check(CLI::IsMember({"text", "json"}));
-  auto* trace =
-      app.add_option("--evs-trace", options.evs_trace,
-                     "Record what is given to the ring and what it delivers; costs time, and grows")
-          ->type_name("FILE");
+  auto* trace = app.add_option("--evs-trace", options.evs_trace,
+                               "Trace the messages submitted to and delivered by the ring. This "
+                               "slows lockd down, and the file keeps growing")
+                    ->type_name("FILE");
   auto* automatic = app.add_flag(
       "--auto-init", options.auto_init,
-      "Create the record if the state folder is empty. This needs a list of three or more nodes, "
-      "which found a cluster only when all of them are there and empty");
+      "Create the voting record if the state directory is empty. The configuration must list three "
+      "or more nodes, which form a cluster only when all of them have started with empty state");
   auto* dev = app.add_flag("--dev", options.dev,
                            "Run a single throw-away node for development and tests, and print its "
                            "LOCKD_SOCKET. It needs no configuration, and never joins a cluster");
@@ -448,32 +448,35 @@ int main(int argc, char** argv) {
   for (auto* other : {config, checked, printed, trace, automatic}) dev->excludes(other);
   checked->excludes(config)->excludes(printed);
   printed->excludes(config);
-  auto* init = app.add_subcommand("init", "Make the state folder of a new node, and end");
+  auto* init = app.add_subcommand("init", "Create the state directory of a new node, and exit");
   init->add_option("--config", options.config,
-                   std::string("The node's configuration, instead of ") + kDefaultConfig)
+                   std::string("Use this configuration file instead of ") + kDefaultConfig)
       ->type_name("FILE");
   add_override_flags(*init, nullptr);
-  auto* join =
-      init->add_flag("--join,--replace", options.join,
-                     "The cluster is there already: the node is new to it, or was a member "
-                     "and has lost its disk. It has no vote before a member gives it one");
+  auto* join = init->add_flag(
+      "--join,--replace", options.join,
+      "Join an existing cluster, as a new node or as a member that has lost its disk. The node has "
+      "no vote until it is added or replaced with \"lockctl members\"");
   auto* moved = init->add_flag("--moved", options.moved,
-                               "The state folder was moved on purpose, and the old one is gone for "
-                               "good: its record counts again");
-  auto* fresh = init->add_flag("--fresh", options.fresh,
-                               "Nobody can hold a lock of an earlier cluster: the new one grants "
-                               "locks at once, and counts tokens from 1");
-  init->add_option("--above", options.above,
-                   "Tokens of the new cluster are above this one, which somebody has seen")
+                               "Accept the voting record in a state directory that was moved on "
+                               "purpose. The original must be permanently gone");
+  auto* fresh =
+      init->add_flag("--fresh", options.fresh,
+                     "Declare that no program can still hold a lock from an earlier cluster. The "
+                     "new cluster grants locks immediately, and its fencing tokens start at 1");
+  init->add_option(
+          "--above", options.above,
+          "Start the new cluster's fencing tokens above this one, which an earlier cluster issued")
       ->type_name("TOKEN");
-  init->add_flag("--new-cluster", options.new_cluster,
-                 "An earlier cluster with this uuid is gone for good: the new one keeps granting "
-                 "locks even if it hears that one. --fresh and --above imply this")
+  init->add_flag(
+          "--new-cluster", options.new_cluster,
+          "Declare that any earlier cluster with this uuid is permanently gone. The new cluster "
+          "keeps granting locks even if it hears from the old one. --fresh and --above imply this")
       ->excludes(join)
       ->excludes(moved);
   init->add_option("--recover", options.recover,
-                   "Replace the record of the cluster with this old configuration, and inherit its "
-                   "settings. \"lockctl recover\" uses this")
+                   "Replace the voting record of the cluster that this old configuration "
+                   "describes, and inherit that cluster's settings. \"lockctl recover\" uses this")
       ->type_name("FILE")
       ->excludes(join)
       ->excludes(moved)

@@ -228,7 +228,7 @@ base::Result<void, std::string> Service::open(const Config& config, evs::net::Ke
   if (!config.dlm_tree.empty()) {
     tree_.emplace(config.dlm_tree, config.self);
     if (const auto begun = tree_->begin(config.cluster_name); !begun) {
-      return base::error("cannot write in [compat] dlm_tree: " + begun.error());
+      return base::error("cannot write to [compat] dlm_tree: " + begun.error());
     }
   }
 
@@ -252,7 +252,8 @@ base::Result<void, std::string> Service::admit_agents(const Config& config) {
 
 base::Result<void, std::string> Service::admit_agents_as_stored() {
   if (ended_ || stage_ == Stage::leaving)
-    return base::error(std::string("it is stopping; run the command again when it is back"));
+    return base::error(
+        std::string("the node is stopping; run the command again after it has restarted"));
   Config config = config_;
   use_stored_authority(config);
   auto admitted = admit_agents(config);
@@ -369,7 +370,7 @@ void Service::follow_members() {
   MemberSetPtr members = daemon_->replica().member_set();
   if (members == members_ || !is_member_set(members)) return;
   if (members_ == nullptr || members_->id != members->id) {
-    log_.info("these members and rules are in force",
+    log_.info("members and rules in effect",
               {{"version", members->version}, {"change", members->change}});
   }
   members_ = std::move(members);
@@ -389,7 +390,7 @@ void Service::poll_for_input() {
 void Service::obey() {
   if (stage_ != Stage::serving || obeyed_ || !daemon_->stop_order()) return;
   obeyed_ = true;
-  log_.warning("told to end", {{"by", *daemon_->stop_order()}});
+  log_.warning("shutdown requested", {{"by", *daemon_->stop_order()}});
   ::kill(::getpid(), SIGTERM);
 }
 
@@ -399,10 +400,10 @@ void Service::watch_clocks(Instant now) {
   if (clock_watch_.agree() == agreed) return;
   daemon_->set_clocks_agree(!agreed);
   if (agreed) {
-    log_.error("the clocks of this machine run apart by a fifth: locks are not renewed",
-               {{"advice", "look after CLOCK_BOOTTIME and CLOCK_MONOTONIC_RAW"}});
+    log_.error("this machine's clocks differ in rate by a fifth: locks are not renewed",
+               {{"advice", "check CLOCK_BOOTTIME and CLOCK_MONOTONIC_RAW"}});
   } else {
-    log_.info("the clocks of this machine run alike again: locks are renewed");
+    log_.info("this machine's clocks agree again: locks are renewed");
   }
 }
 
@@ -463,8 +464,8 @@ void Service::write_events() {
   while (const auto event = daemon_->poll_event()) write(log_, *event);
   const std::uint64_t turned_away = clients_->turned_away();
   if (std::exchange(turned_away_told_, turned_away) != turned_away) {
-    log_.repeated(LogLevel::warning, "client turned away",
-                  {{"cause", "no file descriptor is left; raise the limit of open files"},
+    log_.repeated(LogLevel::warning, "cannot accept a client connection",
+                  {{"cause", "out of file descriptors; raise the limit on open files"},
                    {"count", turned_away}});
   }
   const std::uint64_t without_memory = clients_->served_without_memory();
@@ -472,8 +473,8 @@ void Service::write_events() {
     log_.repeated(LogLevel::warning, "client served without shared memory, which is slower",
                   {{"cause", "the kernel refused to pass a file descriptor"},
                    {"advice",
-                    "end the program that keeps unread connections to lockd open, "
-                    "or raise the limit of open files"},
+                    "stop the program that keeps connections to lockd open without reading them, "
+                    "or raise the limit on open files"},
                    {"count", without_memory}});
   }
 }
@@ -498,8 +499,7 @@ void Service::write_trace() {
   if (trace_ == nullptr) return;
   trace_->flush();
   if (const std::string failure = trace_->failure(); !failure.empty()) {
-    log_.error("the trace of the ring can not be written; lockd goes on without it",
-               {{"cause", failure}});
+    log_.error("cannot write the ring trace; lockd continues without it", {{"cause", failure}});
   }
 }
 
@@ -508,7 +508,7 @@ void Service::write_tree() {
   const State* table = daemon_->replica().table();
   if (!tree_ || table == nullptr) return;
   if (const auto written = tree_->publish(table->lockspaces()); !written) {
-    log_.repeated(LogLevel::error, "the dlm_tree does not show the lockspaces as they are",
+    log_.repeated(LogLevel::error, "cannot update the lockspaces in dlm_tree",
                   {{"cause", written.error()}});
   }
 }
@@ -520,10 +520,10 @@ bool Service::grants_locks() const {
 std::string Service::status() const {
   if (const auto slow = daemon_->replica().disks_delaying_stop();
       is_waiting_to_stop() && !slow.empty()) {
-    return "the stop waits for the slow disk of " + nodes_in_words(slow);
+    return "shutdown is waiting for the slow disk of " + nodes_in_words(slow);
   }
   const ReplicaStatus status = daemon_->replica().status(base::read_clocks());
-  const std::string votes = std::to_string(status.votes_present) + " votes here, " +
+  const std::string votes = std::to_string(status.votes_present) + " votes present, " +
                             std::to_string(status.votes_needed) + " needed";
   if (status.phase == ReplicaPhase::active) return "locks are granted; " + votes;
   return "no locks are granted; " + votes + "; see: lockctl members";
@@ -556,7 +556,7 @@ void Service::reread() {
 bool Service::reread_configuration() {
   const auto config = load_config(config_.source);
   if (!config) {
-    log_.error("configuration not reread", {{"cause", config.error()}});
+    log_.error("configuration not reloaded", {{"cause", config.error()}});
     return false;
   }
   steward_->learn(addresses_in(*config));
@@ -565,18 +565,18 @@ bool Service::reread_configuration() {
   for (const std::string& key : changed_keys(config_, *config)) {
     keys += (keys.empty() ? "" : ", ") + key;
   }
-  log_.info("addresses reread", {{"file", config_.source}});
+  log_.info("addresses reloaded", {{"file", config_.source}});
   if (config->datagram_bytes != config_.datagram_bytes) {
     config_.datagram_bytes = config->datagram_bytes;
     steward_->use_datagram_bytes(config->datagram_bytes);
-    log_.info("datagrams have another size", {{"datagram_bytes", config->datagram_bytes}});
+    log_.info("datagram size changed", {{"datagram_bytes", config->datagram_bytes}});
   }
   if (agents_ != nullptr && members_) agents_->set_members(*members_, addresses_->book());
   if (members_) members_file_->write(*members_, addresses_->book());
   config_.agents_refused = config->agents_refused;
   if (agents_ != nullptr) agents_->refuse(config->agents_refused);
   if (!keys.empty())
-    log_.warning("what else has changed takes effect at the next start", {{"keys", keys}});
+    log_.warning("some changed settings take effect only after a restart", {{"keys", keys}});
   return true;
 }
 
@@ -604,14 +604,14 @@ base::Result<void, std::string> Service::use_keys(evs::net::Keyring keys) {
 bool Service::reread_keys() {
   const auto keys = load_keys(config_);
   if (!keys) {
-    log_.error("keys not reread", {{"cause", keys.error()}});
+    log_.error("keys not reloaded", {{"cause", keys.error()}});
     return false;
   }
   if (const auto used = use_keys(*keys); !used) {
-    log_.error("keys not reread", {{"cause", used.error()}});
+    log_.error("keys not reloaded", {{"cause", used.error()}});
     return false;
   }
-  log_.info("keys reread", {{"keys", keys->keys.size()}, {"in_use", base::value(keys->in_use)}});
+  log_.info("keys reloaded", {{"keys", keys->keys.size()}, {"in_use", base::value(keys->in_use)}});
   return true;
 }
 

@@ -1,5 +1,5 @@
-// What systemd hears of the daemon, and what it lets others know: see sd_notify(3). Silent where
-// nobody asked for it.
+// Reports the daemon's state to systemd; see sd_notify(3). It does nothing unless the service
+// manager has requested notifications.
 #pragma once
 
 #include <string>
@@ -19,10 +19,10 @@ class ServiceManager {
 
   bool listens() const { return !socket_.empty(); }
 
-  // How often it wants to hear alive(); 0: it does not watch.
+  // How often alive() must be called, or 0 if the watchdog is off.
   base::Duration watchdog_period() const { return patience_ / 2; }
 
-  // Each takes a line for people, which "systemctl status" shows.
+  // Each takes a human-readable line, which "systemctl status" shows.
   void ready(std::string_view status) const;
   void alive(std::string_view status) const;
   void reloading() const;
@@ -46,7 +46,7 @@ class ServiceManager {
 // sd_listen_fds(3).
 int inherited_socket();
 
-// Whether this descriptor is the journal's: then each line says its priority, and no time.
+// Whether this descriptor leads to the journal, where lines carry a priority and no timestamp.
 bool is_journal(int fd);
 
 }  // namespace lockd

@@ -35,8 +35,10 @@ class SocketAnnouncement {
     std::fputs(variables_.c_str(), stdout);
     std::fflush(stdout);
     if (isatty(STDOUT_FILENO) == 1) {
-      std::fputs("Export the above for your programs. Ctrl-C ends the node and its locks.\n",
-                 stderr);
+      std::fputs(
+          "Export these variables for your programs. Ctrl-C stops the node and discards its "
+          "locks.\n",
+          stderr);
     }
   }
 

@@ -51,7 +51,7 @@ std::string advice_on_room(const std::string& state_dir) {
   if (statvfs(state_dir.c_str(), &disk) != 0 ||
       std::uint64_t{disk.f_bavail} * disk.f_frsize >= kNeeded)
     return "";
-  return "state folder " + state_dir + ": no space is left on its disk; make room";
+  return "state directory " + state_dir + ": no space is left on its disk; free some space";
 }
 
 }  // namespace
@@ -63,12 +63,11 @@ std::string advice_on_state_folder(const std::string& state_dir) {
     if (stat(path.c_str(), &status) != 0) continue;
     if (status.st_uid != geteuid() && status.st_uid != 0) {
       return path + " belongs to user " + std::to_string(status.st_uid) +
-             ", who can change what this node has promised; run \"chown " + user + " " + path +
-             "\"";
+             ", who could alter this node's voting record; run \"chown " + user + " " + path + "\"";
     }
     if ((status.st_mode & 022) != 0) {
       return path +
-             " can be written by other users, who can change what this node has promised; run "
+             " can be written by other users, who could alter this node's voting record; run "
              "\"chmod go-w " +
              path + "\"";
     }
@@ -83,8 +82,8 @@ int clock_status() {
 
 std::string advice_on_clock(int status) {
   if ((status & STA_UNSYNC) == 0) return "";
-  return "install chrony, or another program that keeps the clock right: times in the log may be "
-         "wrong, and leases do not bear a clock that runs too fast or too slow";
+  return "install chrony or another time synchronisation service: log timestamps may be wrong, and "
+         "leases are not safe with a clock that runs too fast or too slow";
 }
 
 StartCheck check_start(const Config& config) {

@@ -1,4 +1,4 @@
-// Whether a daemon would start with a configuration: `lockd --check-config`.
+// Implements `lockd --check-config`, which checks whether the daemon would start.
 #pragma once
 
 #include <string>
@@ -10,20 +10,21 @@ namespace lockd {
 
 struct StartCheck {
   std::vector<std::string> errors;    // Each makes the start fail, and says what to do.
-  std::vector<std::string> warnings;  // It starts, but not as people want it.
+  std::vector<std::string> warnings;  // Problems that do not prevent the start.
 };
 
-// Looks at all that the start needs, and changes nothing. While a daemon runs with this
-// configuration its addresses and its socket are taken for good.
+// Checks everything that start-up needs, and changes nothing. If a daemon is running with this
+// configuration, its addresses and socket are assumed to be usable.
 StartCheck check_start(const Config& config);
 
-// Who else could change the record in it, and what to do; empty: nobody, but root.
+// Returns advice if another user, apart from root, could modify the voting record. Otherwise the
+// result is empty.
 std::string advice_on_state_folder(const std::string& state_dir);
 
-// What the kernel says of this machine's clock, as adjtimex(2) has it.
+// Returns the kernel's clock status, as reported by adjtimex(2).
 int clock_status();
 
-// What to do if nobody keeps the clock right; empty: it is kept right.
+// Returns advice if the clock is not synchronised, and otherwise an empty string.
 std::string advice_on_clock(int status);
 
 }  // namespace lockd

@@ -22,7 +22,8 @@ struct Administration::Job {
 
   base::Result<void, std::string> store(const std::string& message) {
     auto decoded = decode_admin_operation(message);
-    if (!decoded) return base::error(std::string("it does not know this operation; update it"));
+    if (!decoded)
+      return base::error(std::string("the node does not support this operation; upgrade it"));
     operation = std::move(*decoded);
     if (operation.kind == Kind::describe) return {};
     if (operation.kind == Kind::admit_agents) return store_authority(config, operation);
@@ -86,10 +87,11 @@ base::Result<void, std::string> Administration::apply(Job& job) {
                                             : node_.use_keys(std::move(job.keys));
   if (!applied) return applied;
   const std::string key = "key " + std::to_string(job.operation.key);
-  const std::string action = kind == Kind::add_key      ? key + " was added"
-                             : kind == Kind::use_key    ? key + " is now in use"
-                             : kind == Kind::remove_key ? key + " was removed"
-                                                        : "the authority of agents was installed";
+  const std::string action = kind == Kind::add_key   ? key + " was added"
+                             : kind == Kind::use_key ? key + " is now in use"
+                             : kind == Kind::remove_key
+                                 ? key + " was removed"
+                                 : "the certificate authority for agents was installed";
   log_.info("administrative action", {{"action", action}, {"by", job.input.by}});
   return {};
 }

@@ -34,7 +34,7 @@ class Administration {
     virtual void on_admin_reply() = 0;
   };
 
-  // All three outlive it.
+  // All three arguments must outlive this object.
   Administration(uv_loop_t& loop, Node& node, Log& log)
       : node_(node), log_(log), tunnels_(node.config().self), background_(loop) {}
 

@@ -59,9 +59,10 @@ void MembersFile::begin_next() {
   };
   background_.run(overwrite, [this, code] {
     if (*code != 0 && *code != ENOENT) {
-      log_.repeated(LogLevel::warning, "the copy of the member list is out of date",
-                    {{"cause", path_ + ": " + reason(*code)},
-                     {"advice", "let the user of lockd write this file, or delete it"}});
+      log_.repeated(
+          LogLevel::warning, "the copy of the member list is out of date",
+          {{"cause", path_ + ": " + reason(*code)},
+           {"advice", "make this file writable for the user that runs lockd, or delete it"}});
     }
     begin_next();
   });

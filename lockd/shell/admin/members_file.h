@@ -13,12 +13,12 @@
 
 namespace lockd {
 
-// By that file if it lists any, and otherwise by the configuration.
+// Counts the members in that file or, if it lists none, in the configuration.
 std::size_t count_members(const Config& config);
 
 class MembersFile {
  public:
-  // The loop and the log outlive it.
+  // The loop and the log must outlive this object.
   MembersFile(uv_loop_t& loop, const Config& config, Log& log);
 
   // This does not wait for the disk, and does nothing if the file does not exist.

@@ -81,7 +81,7 @@ base::Result<Keyring, std::string> store_key_change(const Config& config, Keyrin
     std::erase_if(keys.keys, [id](const ClusterKey& key) { return key.id == id; });
   }
   if (!keys.valid())
-    return base::error("a reload has changed " + name + " meanwhile; run the command again");
+    return base::error("a reload has changed " + name + " in the meantime; run the command again");
   if (const auto stored = store_keys(config, keys); !stored) return base::error(stored.error());
   return keys;
 }

@@ -1,5 +1,5 @@
-// Stores the keys and the authority of agents that lockctl sends to this node. All functions wait
-// for the disk, and their errors say what to do.
+// Stores the keys and the agents' certificate authority that lockctl sends to this node. All
+// functions block on the disk, and their errors include advice.
 #pragma once
 
 #include <string>
@@ -27,11 +27,11 @@ base::Result<evs::net::Keyring, std::string> store_key_change(const Config& conf
 base::Result<void, std::string> store_authority(const Config& config,
                                                 const AdminOperation& operation);
 
-// A stored authority overrides the configured one. A stored address counts only if the
+// A stored authority overrides the configured one. A stored address applies only if the
 // configuration has no `listen`.
 void use_stored_authority(Config& config);
 
-// For an address that cannot be used, because it would keep the daemon from starting.
+// Removes an unusable stored address, which would keep the daemon from starting.
 void forget_stored_address(const Config& config);
 
 }  // namespace lockd

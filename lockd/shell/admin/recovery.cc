@@ -23,8 +23,9 @@ base::Result<Record, std::string> read_inheritance(const Config& config) {
   if (!content) return base::error(content.error());
   auto found = decode_set_record(base::bytes_of(*content));
   if (found) return std::move(found->record);
-  return base::error(inheritance_path(config) +
-                     " is damaged; delete it, and check \"lockctl rules\" when the cluster runs");
+  return base::error(
+      inheritance_path(config) +
+      " is damaged; delete it, and check \"lockctl rules\" once the cluster is running");
 }
 
 // A record has no set if an earlier recovery has made it, and that cluster was never founded.
@@ -34,10 +35,9 @@ base::Result<Record, std::string> record_to_inherit(const Config& old) {
   if (!store && store.error().trouble != RecordFile::Trouble::missing)
     return base::error(store.error().text);
   if (auto earlier = read_inheritance(old)) return earlier;
-  return base::error(
-      "the record in " + old.state_dir +
-      " has no members, so this node cannot be a survivor; name only the others, and "
-      "add this node afterwards");
+  return base::error("the voting record in " + old.state_dir +
+                     " lists no members, so this node cannot be a survivor; specify only the other "
+                     "nodes, and add this node afterwards");
 }
 
 }  // namespace
@@ -48,7 +48,7 @@ base::Result<std::string, std::string> recover_record(const Config& old, const C
     return base::error(
         std::string("the new configuration needs a new uuid and the same state_dir"));
   if (RecordStore::examine(config.state_dir, config.cluster, config.self))
-    return std::string("the record already belongs to the new cluster");
+    return std::string("the voting record already belongs to the new cluster");
   auto record = record_to_inherit(old);
   if (!record) return base::error(record.error());
   record->cluster = config.cluster;

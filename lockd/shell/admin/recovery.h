@@ -1,4 +1,4 @@
-// `lockd init --recover`: turns the state folder of a survivor into that of a founder of a new
+// `lockd init --recover`: turns the state directory of a survivor into that of a founder of a new
 // cluster, which inherits the settings, the token ceiling and the lease [safety rule 73].
 #pragma once
 

@@ -114,10 +114,10 @@ void Agent::adopt(NodeFound found) {
   state.generation = link_->node.generation;
   remember(state);
   use_nodes();
-  log_.info("linked to a node", {{"node", base::value(link_->node.node)},
-                                 {"address", link_->address},
-                                 {"grants_locks", link_->carrier->link().serves()},
-                                 {"clients", clients_.size()}});
+  log_.info("connected to a node", {{"node", base::value(link_->node.node)},
+                                    {"address", link_->address},
+                                    {"grants_locks", link_->carrier->link().serves()},
+                                    {"clients", clients_.size()}});
   for (auto& [id, client] : clients_) open_channel(id, client);
   link_->carrier->flush();
   if (link_->members) on(*link_->members);
@@ -127,7 +127,7 @@ void Agent::adopt(NodeFound found) {
 // For another one. Its clients come back to that.
 void Agent::let_go_of_link() {
   Link& link = link_->carrier->link();
-  link.end("another node is better");
+  link.end("switching to another node");
   while (const auto event = link.poll_event()) on_event(*link_->carrier, *event);
   link_.reset();
 }
@@ -212,7 +212,7 @@ void Agent::on_connect(ConnectionId id, const Peer& peer) {
   client.since = now_on_boot_clock();
   if (clients_.size() > kClientsMax) {
     return refuse(id, "this machine's agent has " + std::to_string(kClientsMax) +
-                          " clients, which is its limit; close some");
+                          " clients, which is its limit; close some connections");
   }
   if (link_) open_channel(id, client);
 }
@@ -315,7 +315,7 @@ void Agent::look() {
     if (!client.closed && now - client.since > patience) tired.push_back(id);
   }
   for (const ConnectionId id : tired) {
-    refuse(id, "this machine's agent reaches no node of the cluster" +
+    refuse(id, "this machine's agent cannot reach any node of the cluster" +
                    (seeker_.trouble().empty() ? "" : " (" + seeker_.trouble() + ")") +
                    "; see the log of lockd-agent");
   }
@@ -325,15 +325,15 @@ void Agent::watch_certificate(std::int64_t now) {
   if (now - warned_at_ < kBetweenWarnings) return;
   warned_at_ = now;
   if (const std::string advice = advice_on_end(identity_->subject(), now); !advice.empty())
-    log_.warning("the certificate of this agent", {{"advice", advice}});
+    log_.warning("the certificate of this agent needs to be renewed", {{"advice", advice}});
 }
 
 std::string Agent::status() const {
   if (!link_) {
-    return "no link to a node" + (seeker_.trouble().empty() ? "" : "; " + seeker_.trouble());
+    return "not connected to a node" + (seeker_.trouble().empty() ? "" : "; " + seeker_.trouble());
   }
-  return "linked to node " + base::to_string(link_->node.node) + " at " + link_->address +
-         (link_->carrier->link().serves() ? "; " : ", which grants no locks; ") +
+  return "connected to node " + base::to_string(link_->node.node) + " at " + link_->address +
+         (link_->carrier->link().serves() ? "; " : ", which is not granting locks; ") +
          std::to_string(clients_.size()) + " clients";
 }
 

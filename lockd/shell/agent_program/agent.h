@@ -1,7 +1,6 @@
-// An agent in its process: offers the socket of a daemon to the programs of its machine, and
-// carries their bytes to a node of the cluster. It knows nothing of locks. When its link is lost it
-// hangs up on its clients: each comes back at once, waits here for the next link, and resumes its
-// session.
+// The agent offers a lockd socket to local programs and forwards their traffic to a node of the
+// cluster. It knows nothing about locks. When its link is lost it disconnects its clients. Each
+// client reconnects immediately, waits for the next link, and resumes its session.
 #pragma once
 
 #include <uv.h>
@@ -24,17 +23,18 @@ namespace lockd {
 
 class Agent : private ClientServer::Listener, private Carrier::Listener {
  public:
-  // Clients at the same time. One more is told so.
+  // The maximum number of concurrent clients. Further clients are refused with an explanation.
   static constexpr std::size_t kClientsMax = Link::kChannelsMax;
 
-  // What a client may say before there is a link.
+  // How much a client may send before a link exists.
   static constexpr std::size_t kHeldBytesMax = std::size_t{64} * 1024;
 
-  // A client that has waited for a link so long, and longer than its lease, is told that there is
-  // none: before it gives up by itself.
+  // A client that has waited this long for a link, and longer than its lease, is refused with an
+  // explanation before its own time-out expires.
   static constexpr base::Duration kPatience = std::chrono::seconds(3);
 
-  // Listens, and looks for a node. The loop and the log outlive it. The error says what to do.
+  // Listens, and looks for a node. The loop and the log must outlive this object. The error says
+  // what to do.
   static base::Result<std::unique_ptr<Agent>, std::string> start(uv_loop_t& loop,
                                                                  const AgentConfig& config,
                                                                  Log& log);
@@ -44,10 +44,10 @@ class Agent : private ClientServer::Listener, private Carrier::Listener {
   Agent(const Agent&) = delete;
   Agent& operator=(const Agent&) = delete;
 
-  // Goes over to these nodes and this certificate, with a new link. The socket stays.
+  // Switches to these nodes and this certificate, using a new link. The socket is unchanged.
   void use(const AgentConfig& config);
 
-  // How it stands, in a line for people.
+  // Returns a human-readable status line.
   std::string status() const;
 
  private:
@@ -55,10 +55,10 @@ class Agent : private ClientServer::Listener, private Carrier::Listener {
     Claim claim;
     base::Duration since{};            // When it connected.
     std::optional<ChannelId> channel;  // None before there is a link.
-    base::Buffer to_node;              // What the channel did not take yet; then it is not read.
-    base::Buffer to_client;            // What its socket did not take yet.
-    bool closed = false;               // The node has hung up: so do we, when all is written.
-    std::optional<HangUp> gone;        // It has hung up: the node hears it when all is sent.
+    base::Buffer to_node;              // Pending input. Reading pauses until it is sent.
+    base::Buffer to_client;            // Output that the socket has not accepted yet.
+    bool closed = false;               // The node hung up. Close once the output is written.
+    std::optional<HangUp> gone;        // The client hung up. Report it once the input is sent.
   };
   using Clients = std::map<ConnectionId, Client>;
 
@@ -105,10 +105,10 @@ class Agent : private ClientServer::Listener, private Carrier::Listener {
   uv_timer_t* timer_;
   std::optional<NodeFound> link_;
   Clients clients_;
-  std::map<ChannelId, ConnectionId> channels_;  // Of the link.
+  std::map<ChannelId, ConnectionId> channels_;  // The channels of the current link.
   base::Duration lease_ = std::chrono::seconds(2);
   std::optional<base::Duration> idle_since_;  // The link's node grants no locks.
-  bool renews_ = false;                       // Another link is wanted, whatever this one is like.
+  bool renews_ = false;                       // Replace the link even if it is healthy.
   std::int64_t warned_at_ = 0;
 };
 

@@ -42,7 +42,7 @@ class AgentConfigReader {
     config_.socket_mode = read_socket_mode(top);
     read_state_dir(top);
     config_.identity.certificate = top.text("certificate", "this machine's certificate, in PEM");
-    config_.identity.key = top.text("key", "the key of the certificate, in PEM");
+    config_.identity.key = top.text("key", "the certificate's private key, in PEM");
     config_.identity.authority = top.text("authority", "the authority's certificate, in PEM");
     const toml::table* log = top.table("log");
     TableReader of_log(log, "log", log == nullptr ? root_.source().begin : log->source().begin,
@@ -64,7 +64,7 @@ class AgentConfigReader {
   void read_state_dir(TableReader& top) {
     const bool is_system = config_.source == kDefaultAgentConfig;
     const std::string folder =
-        top.text("state_dir", "the path of a folder in which the agent can write",
+        top.text("state_dir", "the path of a directory that the agent can write to",
                  is_system ? "/var/lib/lockd-agent" : ".");
     const auto beside = std::filesystem::absolute(config_.source).parent_path();
     config_.state_file =
@@ -83,23 +83,23 @@ class AgentConfigReader {
         config_.nodes.push_back(*text);
       } else {
         complaints_.add(entry.source().begin,
-                        "nodes has " + (text ? "\"" + shown(*text) + "\"" : "something else") +
-                            " in it; it has to be " + what);
+                        "nodes contains " +
+                            (text ? "\"" + shown(*text) + "\"" : "a value that is not a string") +
+                            "; it must be " + what);
       }
     }
-    if (list->empty() || list->size() > kNodesMax)
-      top.wrong("nodes", "has to have 1 to 64 entries");
+    if (list->empty() || list->size() > kNodesMax) top.wrong("nodes", "must have 1 to 64 entries");
   }
 
   void check_identity(TableReader& top) {
     const auto identity = TlsIdentity::create(config_.identity, Role::agent);
     if (!identity)
-      return top.wrong("certificate", "is of no use: " + identity.error() + "; " + kAgain);
+      return top.wrong("certificate", "cannot be used: " + identity.error() + "; " + kAgain);
     const Subject& subject = (*identity)->subject();
     if (subject.role != Role::agent)
-      top.wrong("certificate", "is that of a node, not of an agent; " + kAgain);
+      top.wrong("certificate", "belongs to a node, not to an agent; " + kAgain);
     if (subject.name != config_.name) {
-      top.wrong("name", "is \"" + shown(config_.name) + "\", but the certificate is that of \"" +
+      top.wrong("name", "is \"" + shown(config_.name) + "\", but the certificate was issued to \"" +
                             subject.name + "\"; " + kAgain);
     }
   }
@@ -117,15 +117,15 @@ base::Result<AgentConfig, std::string> load_agent_config(const std::string& path
   if (!std::filesystem::exists(path, code)) {
     return base::error(path +
                        ": is missing; run \"lockctl setup agent NAME\" on a member of the cluster, "
-                       "and copy the file that it writes to this place");
+                       "and copy the file that it writes to this path");
   }
   const auto text = read_private_file(path);
   if (!text) return base::error(text.error());
   try {
     return AgentConfigReader(toml::parse(*text, path), path).read();
   } catch (const toml::parse_error& error) {
-    return base::error(
-        Complaints(path).at(error.source().begin, "is not TOML: " + shown(error.description())));
+    return base::error(Complaints(path).at(error.source().begin,
+                                           "is not valid TOML: " + shown(error.description())));
   }
 }
 
@@ -137,8 +137,9 @@ base::Result<std::shared_ptr<const TlsIdentity>, std::string> renewed_identity(
   const Subject& subject = (*renewed)->subject();
   if (subject.role != Role::agent || subject.name != current.name ||
       subject.serial != current.serial)
-    return base::error(std::string("it is another certificate"));
-  if (subject.expires <= current.expires) return base::error(std::string("it does not end later"));
+    return base::error(std::string("it is not a renewal of the current certificate"));
+  if (subject.expires <= current.expires)
+    return base::error(std::string("it does not expire later than the current certificate"));
   if (subject.begins > now)
     return base::error(
         std::string("it is not valid yet; compare the clocks of the agent and the node"));
@@ -162,7 +163,7 @@ std::string advice_on_end(const Subject& subject, std::int64_t now) {
   // Until the renewal is overdue, the agent needs no help.
   if (left > std::min(kEndsSoon, (subject.expires - subject.begins) / 4)) return "";
   const std::string days = std::to_string(std::max<std::int64_t>(left, 0) / kDay);
-  const std::string when = left <= 0 ? "has ended" : "ends in " + days + " days";
+  const std::string when = left <= 0 ? "has expired" : "expires in " + days + " days";
   return "the certificate " + when + "; run \"lockctl setup agent " + subject.name +
          "\" on a member of the cluster again, and copy the file here";
 }

@@ -1,5 +1,5 @@
-// The configuration of an agent, which "lockctl setup agent" writes: one file with all that the
-// machine needs, its key included.
+// The configuration of an agent. "lockctl setup agent" writes it as a single file that contains
+// everything the machine needs, including its private key.
 #pragma once
 
 #include <cstdint>
@@ -20,7 +20,7 @@ constexpr const char* kDefaultAgentConfig = "/etc/lockd/agent.toml";
 struct AgentConfig {
   std::string source;  // The file.
   std::string name;
-  std::vector<std::string> nodes;  // Where they let agents in: numbers or names, with a TCP port.
+  std::vector<std::string> nodes;  // IP addresses or host names, with a TCP port.
   std::string socket;
   unsigned socket_mode = 0660;
   Identity identity;
@@ -29,12 +29,12 @@ struct AgentConfig {
   LogFormat log_format = LogFormat::text;
 };
 
-// All errors at once, one a line, each with file:line:column, the key and what it should be. Nobody
-// but its owner may use the file.
+// Reports all errors together, one per line, each with file:line:column, the key and the expected
+// value. The file must be accessible only to its owner.
 base::Result<AgentConfig, std::string> load_agent_config(const std::string& path);
 
-// The identity with a renewed certificate. That fails unless the certificate is the same one with a
-// later end, and is valid `now`.
+// Returns the identity with a renewed certificate. Fails unless the certificate is the same one
+// with a later expiry date, and is valid at `now`.
 base::Result<std::shared_ptr<const TlsIdentity>, std::string> renewed_identity(
     Identity identity, const Subject& current, const std::string& certificate, std::int64_t now);
 
@@ -45,8 +45,8 @@ struct AgentStart {
 };
 AgentStart start_of(const AgentConfig& config);
 
-// What to do about a certificate that has ended, or ends soon; empty: nothing. Times are seconds
-// since 1970.
+// Returns advice if the certificate has expired or expires soon, and otherwise an empty string.
+// Times are seconds since 1970.
 std::string advice_on_end(const Subject& subject, std::int64_t now);
 
 }  // namespace lockd

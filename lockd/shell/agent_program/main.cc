@@ -1,4 +1,4 @@
-// The program lockd-agent: options, exit codes and signals. What an agent does is
+// The options, exit codes and signals of lockd-agent. The agent itself is in
 // lockd/shell/agent_program/agent.h.
 #include <signal.h>
 #include <sysexits.h>
@@ -89,9 +89,9 @@ class Process {
     const auto config = lockd::load_agent_config(path_);
     if (config) {
       agent_->use(*config);
-      log_.info("configuration reread", {{"file", path_}});
+      log_.info("configuration reloaded", {{"file", path_}});
     } else {
-      log_.error("configuration not reread", {{"cause", config.error()}});
+      log_.error("configuration not reloaded", {{"cause", config.error()}});
     }
     manager_.ready(agent_->status());
   }
@@ -129,34 +129,34 @@ int run(const std::string& path, const std::string& log_format) {
     const Process process(loop, log, std::move(*agent), path);
     uv_run(&loop, UV_RUN_DEFAULT);
   } else {
-    log.error("not started", {{"cause", agent.error()}});
+    log.error("could not start", {{"cause", agent.error()}});
     code = EX_UNAVAILABLE;
     uv_run(&loop, UV_RUN_DEFAULT);
   }
   uv_loop_close(&loop);
-  if (code == EX_OK) log.info("lockd-agent ended");
+  if (code == EX_OK) log.info("lockd-agent stopped");
   return code;
 }
 
 constexpr const char* kFooter = R"(Environment:
-  LOCKD_MOUNTED_SECRETS   With 1, the agent accepts a configuration that others can read, as containers get it.
+  LOCKD_MOUNTED_SECRETS   With 1, the agent accepts a configuration that others can read, as in containers.
 
 Signals:
-  SIGTERM, SIGINT   End. Programs go on with their locks if an agent is back before the lease ends.
-  SIGHUP            Read the nodes and the certificate again, and use them with a new link.
+  SIGTERM, SIGINT   Exit. Programs keep their locks if the agent restarts before the lease expires.
+  SIGHUP            Reload the node list and the certificate, and reconnect.
 
 Exit codes:
-   69 not started: something that it needs is in use
-   78 the configuration is wrong
-   64 usage, 71 operating system)";
+   69 could not start: a required resource is in use
+   78 the configuration is invalid
+   64 usage error, 71 operating system error)";
 
 }  // namespace
 
 int main(int argc, char** argv) {
   CLI::App app{
-      "The agent of Ringlock, for a machine that is no node: its programs use the locks of the "
-      "cluster as if a lockd ran here. \"lockctl setup agent NAME\" on a member of the cluster "
-      "writes the configuration."};
+      "The Ringlock agent for machines outside the cluster. It lets local programs use the "
+      "cluster's locks as if lockd were running on this machine. To create its configuration, run "
+      "\"lockctl setup agent NAME\" on a member of the cluster."};
   std::string config = kDefaultConfig;
   std::string checked;
   std::string log_format;
@@ -164,18 +164,18 @@ int main(int argc, char** argv) {
   app.set_version_flag("--version", std::string("lockd-agent ") + RINGLOCK_VERSION);
   auto* run_option =
       app.add_option("--config", config,
-                     std::string("Run with this configuration, instead of ") + kDefaultConfig)
+                     std::string("Use this configuration file instead of ") + kDefaultConfig)
           ->type_name("FILE");
   auto* check_option =
       app.add_option("--check-config", checked,
-                     "Say whether an agent would start with this configuration, and end")
+                     "Check whether the agent would start with this configuration, and exit")
           ->type_name("FILE")
           ->expected(0, 1)
           ->default_str(kDefaultConfig);
   app.add_flag("--running", running,
                "With --check-config: the agent is running, so its socket may be in use")
       ->needs(check_option);
-  app.add_option("--log-format", log_format, "Form of the log's lines: text or json")
+  app.add_option("--log-format", log_format, "Log format: text or json")
       ->check(CLI::IsMember({"text", "json"}));
   check_option->excludes(run_option);
   app.footer(kFooter);

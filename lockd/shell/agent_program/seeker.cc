@@ -190,7 +190,8 @@ std::vector<NodeSeeker::Attempt>::iterator NodeSeeker::attempt_of(const Carrier&
 
 void NodeSeeker::note(const std::string& address, const std::string& why) {
   trouble_ = address + ": " + why;
-  log_.repeated(LogLevel::warning, "no link to a node", {{"address", address}, {"cause", why}});
+  log_.repeated(LogLevel::warning, "cannot connect to a node",
+                {{"address", address}, {"cause", why}});
 }
 
 }  // namespace lockd

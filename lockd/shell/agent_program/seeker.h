@@ -1,5 +1,5 @@
-// Finds a node for an agent: tries one after the other, waits long for none, and takes the first
-// that lets the agent in and grants locks. One that grants none is better than nothing.
+// Finds a node for an agent. It tries the nodes in quick succession, and picks the first that
+// admits the agent and grants locks. A node that is not granting locks serves as a fallback.
 #pragma once
 
 #include <uv.h>
@@ -20,7 +20,7 @@
 
 namespace lockd {
 
-// A link to a node that has let the agent in.
+// A link to a node that has admitted the agent.
 struct NodeFound {
   std::unique_ptr<Carrier> carrier;
   std::string address;
@@ -33,14 +33,15 @@ struct NodeFound {
 
 class NodeSeeker : private Carrier::Listener {
  public:
-  // A node that has not answered by then gets a rival.
+  // If a node has not answered within this time, the next one is tried in parallel.
   static constexpr base::Duration kHeadStart = std::chrono::milliseconds(250);
 
-  // Between two rounds through all nodes: the first pause, doubled each time up to the last.
+  // The pause between rounds through all nodes. It doubles each time, up to the maximum.
   static constexpr base::Duration kPauseMin = std::chrono::milliseconds(100);
   static constexpr base::Duration kPauseMax = std::chrono::seconds(1);
 
-  // `found` is called from the loop, once for each seek(). The loop and the log outlive it.
+  // `found` is called from the loop, once for each seek(). The loop and the log must outlive this
+  // object.
   NodeSeeker(uv_loop_t& loop, Log& log, std::function<void(NodeFound)> found);
 
   // The loop must run once more before it is closed.
@@ -48,30 +49,30 @@ class NodeSeeker : private Carrier::Listener {
   NodeSeeker(const NodeSeeker&) = delete;
   NodeSeeker& operator=(const NodeSeeker&) = delete;
 
-  // From the next seek() on, with a full handshake.
+  // Takes effect at the next seek(), which does a full handshake.
   void use(std::shared_ptr<const TlsIdentity> identity);
 
-  // Agents begin at different ones of the `preferred` nodes, by their names. The others come last.
+  // The agent's name determines which `preferred` node is tried first. The others come last.
   void set_nodes(std::vector<std::string> preferred, std::vector<std::string> others);
 
   // Nodes of a lower generation belong to a cluster that has been replaced [safety rule 73].
   void require_generation(std::uint32_t generation) { generation_ = generation; }
 
-  // Begins with the node that was found last, or with the one behind it. With `serving_only` one
-  // that grants no locks is no use.
+  // Starts with the node that was found last, or with the one after it. With `serving_only`, nodes
+  // that are not granting locks are skipped.
   void seek(bool same_first, bool serving_only);
   bool seeks() const { return seeks_; }
 
-  // Gives up.
+  // Cancels the search.
   void rest();
 
-  // Why there was none, as far as is known.
+  // The reason why no node was found, if known.
   const std::string& trouble() const { return trouble_; }
 
  private:
   struct Target {
-    std::string address;  // As the configuration has it.
-    std::string number;   // A host name can have several.
+    std::string address;  // As written in the configuration.
+    std::string number;   // The IP address. A host name can have several.
   };
   struct Attempt {
     Target target;
@@ -102,9 +103,9 @@ class NodeSeeker : private Carrier::Listener {
   std::shared_ptr<const TlsIdentity> identity_;
   TlsResumption resumption_;
   std::vector<Attempt> attempts_;
-  std::string last_;             // The number of the node that was found last.
+  std::string last_;             // The IP address of the node that was found last.
   bool same_first_ = true;       // A round begins with that node, or with the one after it.
-  std::set<std::string> tried_;  // The numbers that this round has tried.
+  std::set<std::string> tried_;  // The IP addresses tried in this round.
   base::Duration pause_ = kPauseMin;
   std::uint32_t generation_ = 0;
   bool seeks_ = false;

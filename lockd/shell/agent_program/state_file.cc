@@ -65,7 +65,7 @@ void AgentStateWriter::begin_next() {
       log_.repeated(LogLevel::warning,
                     "the agent will forget the members and its renewed certificate when it stops",
                     {{"cause", path + ": " + reason(*failure)},
-                     {"advice", "set state_dir to a folder in which the agent can write"}});
+                     {"advice", "set state_dir to a directory that the agent can write to"}});
     }
     begin_next();
   });

@@ -13,7 +13,7 @@
 namespace lockd {
 
 struct AgentState {
-  // Of the certificate in the configuration. An agent with another one starts afresh.
+  // The serial number of the configured certificate. If it changes, the state is discarded.
   std::string serial;
 
   std::vector<std::string> members;  // The addresses at which they admit agents.
@@ -30,7 +30,7 @@ AgentState load_agent_state(const std::string& path, const std::string& serial);
 // Replaces the file atomically, and does not make the loop wait for the disk.
 class AgentStateWriter {
  public:
-  // Both outlive it.
+  // Both references must outlive this object.
   AgentStateWriter(uv_loop_t& loop, Log& log) : log_(log), background_(loop) {}
 
   void write(const std::string& path, const AgentState& state);

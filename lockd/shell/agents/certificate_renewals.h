@@ -19,13 +19,13 @@ class CertificateRenewals {
   // Further requests are dropped. The listener repeats them every hour.
   static constexpr std::size_t kWaitingMax = 1024;
 
-  // It gets the serial number, and the renewed certificate in PEM.
+  // Receives the serial number and the renewed certificate in PEM.
   using Renewed = std::function<void(const std::string&, const std::string&)>;
 
-  // The loop and the log outlive it.
+  // The loop and the log must outlive this object.
   CertificateRenewals(uv_loop_t& loop, Authority authority, Log& log, Renewed renewed);
 
-  // `certificate` is the one that an agent has shown in its handshake.
+  // `certificate` is the one that the agent presented in its handshake.
   void request(const std::string& serial, const std::string& certificate);
 
  private:

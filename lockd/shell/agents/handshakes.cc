@@ -56,11 +56,11 @@ bool Handshakes::turn(int stop) {
   for (Pending& one : pending_) {
     const pollfd& polled = *socket++;
     if (now >= one.deadline) {
-      fail(one, "the TLS handshake took too long");
+      fail(one, "the TLS handshake timed out");
     } else if (polled.revents != 0 && polled.events == POLLIN) {
       receive(one);
     } else if (polled.revents != 0 && one.stage == Stage::queued) {
-      fail(one, "the other end gave up while it waited for its TLS handshake");
+      fail(one, "the peer disconnected while waiting for its TLS handshake");
     }
   }
   advance_one_full(now);
@@ -86,7 +86,7 @@ void Handshakes::accept_some(base::Duration now) {
                                        SOCK_NONBLOCK | SOCK_CLOEXEC));
     if (!socket) {
       if (errno != EMFILE && errno != ENFILE) return;
-      outcomes_.failed("", "no file descriptor is left; raise the limit of open files");
+      outcomes_.failed("", "out of file descriptors; raise the limit on open files");
       accept_from_ = now + kInterval;
       return;
     }
@@ -94,8 +94,8 @@ void Handshakes::accept_some(base::Duration now) {
     setsockopt(socket.get(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
     if (pending_.size() == kPendingMax) {
       fail(pending_.front(),
-           "too many connections wait for a TLS handshake; "
-           "let only the machines of agents reach this port");
+           "too many connections are waiting for a TLS handshake; allow only agent machines to "
+           "reach this port");
       pending_.pop_front();
     }
     pending_.push_back(
@@ -108,7 +108,7 @@ void Handshakes::receive(Pending& pending) {
   const ssize_t size = read(pending.connection.socket.get(), bytes.data(), bytes.size());
   if (size < 0 && (errno == EAGAIN || errno == EINTR)) return;
   if (size < 0) return fail(pending, reason(errno));
-  if (size == 0) return fail(pending, "the other end has closed the connection");
+  if (size == 0) return fail(pending, "the peer closed the connection");
   std::unique_ptr<Tls>& tls = pending.connection.tls;
   if (!tls) tls = std::make_unique<Tls>(identity_);
   tls->receive(base::Bytes(bytes).first(static_cast<std::size_t>(size)));

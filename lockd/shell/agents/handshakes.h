@@ -32,8 +32,8 @@ class Handshakes {
   static constexpr std::size_t kPendingMax = 512;
   static constexpr base::Duration kTimeout = std::chrono::seconds(10);
 
-  // Anybody can begin a full handshake. So only a burst of them may be unfinished or fail, and then
-  // one in each interval. Those that succeed do not count.
+  // Unauthenticated peers can start full handshakes, so unfinished and failed ones are limited to a
+  // burst, and then to one per interval. Successful handshakes do not count.
   static constexpr int kBurst = 64;
   static constexpr base::Duration kInterval = std::chrono::milliseconds(50);
 
@@ -42,7 +42,7 @@ class Handshakes {
     std::function<void(const std::string& address, const std::string& cause)> failed;
   };
 
-  // `listening` is a socket that listens and does not block.
+  // `listening` is a non-blocking listening socket.
   Handshakes(liblock::Descriptor listening, std::shared_ptr<const TlsIdentity> identity,
              Outcomes outcomes);
 

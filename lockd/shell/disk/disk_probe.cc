@@ -65,10 +65,12 @@ void DiskProbe::end() {
   busy_ = false;
   sync_time_ = base::read_clocks().boot - begun_;
   if (!std::exchange(failing_, error_ != 0) && failing_) {
-    log_.repeated(LogLevel::warning, "the speed of the disk cannot be measured",
-                  {{"file", path_},
-                   {"cause", std::generic_category().message(error_)},
-                   {"advice", "make room on the disk, and let the user of lockd write the file"}});
+    log_.repeated(
+        LogLevel::warning, "the speed of the disk cannot be measured",
+        {{"file", path_},
+         {"cause", std::generic_category().message(error_)},
+         {"advice",
+          "free some disk space, and make the file writable for the user that runs lockd"}});
   }
   ended_();
 }

@@ -1,5 +1,5 @@
-// Measures how long the disk of the state folder takes for a synced write. The record is written
-// too rarely for that: mostly when the ring changes, and then a slow disk already does harm.
+// Measures the latency of synced writes in the state directory. The voting record is written too
+// rarely for that: mostly when the ring changes, by which time a slow disk already does harm.
 #pragma once
 
 #include <uv.h>
@@ -18,8 +18,8 @@ class DiskProbe {
  public:
   static constexpr base::Duration kInterval = std::chrono::seconds(5);
 
-  // Creates the file `disk-probe` in the folder. `loop` and `log` must outlive the probe. The loop
-  // calls `ended` after each write.
+  // Creates the file `disk-probe` in the directory. `loop` and `log` must outlive the probe. The
+  // loop calls `ended` after each write.
   DiskProbe(uv_loop_t& loop, const std::string& state_dir, Log& log, std::function<void()> ended);
   ~DiskProbe();  // The probe must not be busy.
   DiskProbe(const DiskProbe&) = delete;

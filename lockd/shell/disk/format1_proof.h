@@ -11,7 +11,7 @@ namespace lockd {
 // An inode alone proves nothing: a restored file often gets the number of the deleted one.
 base::Result<bool, std::string> proves(const std::string& path, const StoreId& store);
 
-// True if it is durable.
+// Returns true if the proof was written durably.
 bool write_proof(const std::string& folder, const std::string& path, const StoreId& store);
 
 }  // namespace lockd

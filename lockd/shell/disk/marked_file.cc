@@ -51,7 +51,7 @@ base::Result<FileContent, int> read_content(const std::string& path) {
 }
 
 std::string read_failure(const std::string& path, int error) {
-  return "record " + path + " cannot be read: " + reason(error) +
+  return "voting record " + path + " cannot be read: " + reason(error) +
          "; check the disk and the permissions, and try again";
 }
 

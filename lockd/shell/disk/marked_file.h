@@ -1,4 +1,4 @@
-// Reads a file together with the marks that tell it from a copy.
+// Reads a file together with the metadata that distinguishes it from a copy.
 #pragma once
 
 #include <string>
@@ -21,7 +21,7 @@ FileMark mark_of(int fd);
 // on both sides is compared [safety rule 41].
 bool is_same_file(const FileMark& recorded, const FileMark& found);
 
-// Fails with errno. A file that is missing, or is a folder, has no bytes. Any other failure says
+// Fails with errno. A file that is missing, or is a directory, has no bytes. Any other failure says
 // nothing about what the file holds, so the caller must not take it for a damaged record.
 base::Result<FileContent, int> read_content(const std::string& path);
 

@@ -56,17 +56,17 @@ base::Result<RecordFile, RecordFile::Error> RecordFile::open(const std::string& 
   if (fd < 0) {
     const int code = errno;
     if (code == ENOENT) {
-      return base::error(
-          Error{Trouble::missing,
-                "record " + path +
-                    " is missing; run \"lockd init --join --config FILE\", which makes a record "
-                    "without a vote. Only if there is no cluster yet, see \"Install\" in "
-                    "operating.md instead"});
+      return base::error(Error{
+          Trouble::missing,
+          "voting record " + path +
+              " is missing; run \"lockd init --join --config FILE\" to create a record without a "
+              "vote. If the cluster does not exist yet, see \"Install\" in operating.md instead"});
     }
-    return base::error(Error{Trouble::unusable,
-                             "record " + path + " cannot be opened for writing: " + reason(code) +
-                                 "; make the state folder and the record in it "
-                                 "writable for the user of the daemon"});
+    return base::error(
+        Error{Trouble::unusable, "voting record " + path +
+                                     " cannot be opened for writing: " + reason(code) +
+                                     "; make the state directory and the record in it writable for "
+                                     "the user that runs lockd"});
   }
   return adopt(fd, path, cluster, self);
 }
@@ -76,34 +76,34 @@ base::Result<RecordFile, RecordFile::Error> RecordFile::adopt(int fd, const std:
                                                               base::NodeId self) {
   RecordFile file(fd, path);
   const auto unusable = [&path](const std::string& what) {
-    return base::error(Error{Trouble::unusable, "record " + path + " " + what});
+    return base::error(Error{Trouble::unusable, "voting record " + path + " " + what});
   };
   struct stat status {};
   if (fstat(fd, &status) != 0) return unusable("cannot be examined: " + reason(errno));
   if (S_ISDIR(status.st_mode) || S_ISFIFO(status.st_mode) || S_ISSOCK(status.st_mode)) {
-    return unusable("is not a regular file; name another state_dir");
+    return unusable("is not a regular file; choose another state_dir");
   }
   if (flock(fd, LOCK_EX | LOCK_NB) != 0) {
     if (errno != EWOULDBLOCK) return unusable("cannot be locked: " + reason(errno));
     return base::error(
-        Error{Trouble::in_use, "record " + path +
-                                   " is in use by another lockd; stop that one, or name "
-                                   "another state_dir"});
+        Error{Trouble::in_use,
+              "voting record " + path +
+                  " is in use by another lockd; stop that process, or choose another state_dir"});
   }
   std::array<std::byte, kRecordFileBytes> content{};
   const ssize_t got = read_from_start(fd, content);
   if (got < 0) return unusable("cannot be read: " + reason(errno) + "; check the disk");
   file.record_ = choose_record(base::Bytes(content).first(static_cast<std::size_t>(got)));
   if (file.record_ && file.record_->cluster != cluster) {
-    return base::error(
-        Error{Trouble::foreign, "record " + path +
-                                    " is of another cluster; name another state_dir, "
-                                    "or correct the uuid in [cluster]"});
+    return base::error(Error{Trouble::foreign, "voting record " + path +
+                                                   " belongs to another cluster; choose another "
+                                                   "state_dir, or correct the uuid in [cluster]"});
   }
   if (file.record_ && file.record_->node != self) {
-    return base::error(Error{Trouble::foreign, "record " + path + " is of node " +
-                                                   base::to_string(file.record_->node) +
-                                                   "; name another state_dir, or correct node_id"});
+    return base::error(
+        Error{Trouble::foreign, "voting record " + path + " belongs to node " +
+                                    base::to_string(file.record_->node) +
+                                    "; choose another state_dir, or correct node_id"});
   }
   return file;
 }
@@ -125,10 +125,10 @@ RecordFile::~RecordFile() {
 }
 
 std::string RecordFile::amnesia_advice() const {
-  return "record " + path_ +
-         " is damaged in both slots: this node has forgotten what it promised, and takes part "
-         "without a vote. "
-         "Check the disk; do not replace the file by that of another node or by an older one";
+  return "voting record " + path_ +
+         " is damaged in both slots: this node has lost its voting state, and takes part without a "
+         "vote. Check the disk; do not replace the file with an older copy or with another node's "
+         "record";
 }
 
 base::Result<void, std::string> RecordFile::write(const Record& record) {
@@ -144,8 +144,8 @@ base::Result<void, std::string> RecordFile::retire(const std::string& text) {
 
 base::Result<void, std::string> RecordFile::write(base::Bytes bytes, std::size_t at) {
   if (write_bytes(fd_, bytes, at) && fdatasync(fd_) == 0) return {};
-  return base::error("record " + path_ + " cannot be written: " + reason(errno) +
-                     "; make room on its disk, or check it");
+  return base::error("voting record " + path_ + " cannot be written: " + reason(errno) +
+                     "; free some disk space, or check the disk");
 }
 
 }  // namespace lockd

@@ -73,7 +73,7 @@ base::Result<std::vector<std::string>, std::string> list_markers(const std::stri
     std::string name = entry->path().filename();
     if (name.starts_with(kMarkerPrefix)) names.push_back(std::move(name));
   }
-  if (error) return base::error(read_failure("folder " + state_dir, error.value()));
+  if (error) return base::error(read_failure("directory " + state_dir, error.value()));
   return names;
 }
 
@@ -95,7 +95,7 @@ base::Result<bool, std::string> is_outdated(const std::string& state_dir, const 
 base::Result<StoreId, std::string> draw_store() {
   StoreId store{};
   if (getrandom(store.data(), store.size(), 0) != static_cast<ssize_t>(store.size())) {
-    return base::error("no random bytes: " + reason(errno));
+    return base::error("cannot get random bytes from the kernel: " + reason(errno));
   }
   return store;
 }
@@ -123,10 +123,9 @@ base::Result<RecordStore, RecordFile::Error> RecordStore::examine(const std::str
   if (std::optional<Record>& found = second->record) {
     if (found->cluster != cluster || found->node != self) {
       return base::error(RecordFile::Error{
-          Trouble::foreign,
-          "record " + store.second_path() +
-              " is of another node or cluster; name another state_dir, or correct "
-              "node_id and the uuid in [cluster]"});
+          Trouble::foreign, "voting record " + store.second_path() +
+                                " belongs to another node or cluster; choose another state_dir, or "
+                                "correct node_id and the uuid in [cluster]"});
     }
     store.is_second_ = !best || found->generation > best->generation;
     if (store.is_second_ && !second->is_original) store.loss_ = Loss::copied;
@@ -201,26 +200,23 @@ base::Result<void, std::string> RecordStore::renew_first() {
 
 std::string RecordStore::advice() const {
   const std::string then =
-      " This node has no vote until somebody runs on a member: lockctl members replace " +
+      " This node has no vote until you run on a member: lockctl members replace " +
       base::to_string(record_.node);
   if (loss_ == Loss::damaged) {
-    return "the record in " + state_dir_ +
-           " is damaged in both slots, and with it what this node has promised. Check the disk." +
-           then;
+    return "the voting record in " + state_dir_ +
+           " is damaged in both slots, so this node's voting state is lost. Check the disk." + then;
   }
   if (loss_ == Loss::outdated) {
-    return "the record in " + state_dir_ +
+    return "the voting record in " + state_dir_ +
            " was copied or restored from a backup, or the disk has lost a write: this node has "
            "written a newer record there." +
            then;
   }
   if (loss_ == Loss::copied) {
-    return "the record in " + state_dir_ +
-           " was copied or restored from a backup, and may not know what was promised since." +
-           then +
-           ". If the file was moved on purpose, and the old one is gone for good: stop lockd, and "
-           "run "
-           "\"lockd init --moved --config FILE\"";
+    return "the voting record in " + state_dir_ +
+           " was copied or restored from a backup, so it may be out of date." + then +
+           ". If the file was moved on purpose and the original is permanently gone, stop lockd "
+           "and run \"lockd init --moved --config FILE\"";
   }
   return "";
 }
@@ -266,9 +262,9 @@ base::Result<void, std::string> RecordStore::leave_first() {
   is_proven_ = false;
   const bool gone = unlink(proof_path().c_str()) == 0 || errno == ENOENT;
   if (const int error = gone ? sync_folder(state_dir_) : errno; error != 0) {
-    return base::error(proof_path() + " cannot be removed: " + reason(error) +
-                       "; make the state folder writable for the user of the daemon, or check "
-                       "its disk");
+    return base::error(
+        proof_path() + " cannot be removed: " + reason(error) +
+        "; make the state directory writable for the user that runs lockd, or check its disk");
   }
   return first_.retire("the record of this node is in record2\n");
 }
@@ -279,8 +275,8 @@ base::Result<void, std::string> RecordStore::write_second(const Record& record) 
   int error = file ? write_slot(file.get(), record) : errno;
   if (error == 0 && uses_first_) error = sync_folder(state_dir_);  // It may be new.
   if (error == 0) return {};
-  return base::error("record " + second_path() + " cannot be written: " + reason(error) +
-                     "; make room on its disk, or check it");
+  return base::error("voting record " + second_path() + " cannot be written: " + reason(error) +
+                     "; free some disk space, or check the disk");
 }
 
 // Into a new file of the same name: whoever puts an older copy there later puts it into the wrong
@@ -294,9 +290,9 @@ base::Result<void, std::string> RecordStore::renew_second() {
   if (error == 0 && rename(temporary.c_str(), second_path().c_str()) != 0) error = errno;
   if (error == 0) error = sync_folder(state_dir_);
   if (error == 0) return {};
-  return base::error("record " + second_path() + " cannot be written: " + reason(error) +
-                     "; make the state folder writable for the user of the daemon, and room on its "
-                     "disk");
+  return base::error(
+      "voting record " + second_path() + " cannot be written: " + reason(error) +
+      "; make the state directory writable for the user that runs lockd, and free some disk space");
 }
 
 base::Result<std::string, std::string> RecordStore::accept_copy(const std::string& state_dir,
@@ -315,20 +311,21 @@ base::Result<std::string, std::string> RecordStore::accept_copy(const std::strin
       second->record && second->is_original && second->record->role == RecordRole::voter;
   const Found& found = copy->record && !votes ? *copy : *second;
   if (!found.record || found.record->cluster != cluster || found.record->node != self) {
-    return base::error("in " + state_dir + " is no record that was moved; nothing was changed");
+    return base::error("the directory " + state_dir +
+                       " contains no moved voting record; nothing was changed");
   }
   const auto outdated = is_outdated(state_dir, *found.record);
   if (!outdated) return base::error(outdated.error());
   if (*outdated) {
-    return base::error("the record in " + state_dir +
+    return base::error("the voting record in " + state_dir +
                        " is older than one that this node has written there, so it must not vote; "
                        "nothing was changed. Start lockd, and run on a member: lockctl members "
                        "replace " +
                        base::to_string(self));
   }
   if (found.is_original) {
-    return base::error("the record in " + state_dir +
-                       " was not moved, and counts; nothing was changed");
+    return base::error("the voting record in " + state_dir +
+                       " was not moved and is already valid; nothing was changed");
   }
   store.record_ = *found.record;
   const auto stay_above = [&record = store.record_](const std::optional<Record>& begun) {
@@ -340,8 +337,8 @@ base::Result<std::string, std::string> RecordStore::accept_copy(const std::strin
   stay_above(second->record);
   if (const auto written = store.renew_second(); !written) return base::error(written.error());
   unlink(store.copy_path().c_str());
-  return "the record in " + state_dir + " counts for node " + base::to_string(self) +
-         " from now on. Never use the one that it was copied from again";
+  return "the voting record in " + state_dir + " is now valid for node " + base::to_string(self) +
+         ". Never use the original that it was copied from again";
 }
 
 }  // namespace lockd

@@ -1,7 +1,7 @@
-// The record on disk, in whichever of its two files it is: `record` while the cluster uses the
-// first format, `record2` from the second one on. It owns which of them counts, and finds out when
-// a file is lost, outdated or a copy: then the node gets a new, empty record, and with it no vote.
-// All calls block on the disk: the daemon makes them from a worker thread.
+// Stores the voting record: in the file `record` in cluster format 1, and in `record2` from format
+// 2 on. It decides which file is authoritative, and detects a lost, outdated or copied file. In
+// that case the node gets a new, empty record and has no vote. All calls block on the disk, so the
+// daemon makes them from a worker thread.
 #pragma once
 
 #include <cstdint>
@@ -16,26 +16,26 @@
 
 namespace lockd {
 
-// Names a disk as no other one.
+// Generates a random id that uniquely identifies a store.
 base::Result<StoreId, std::string> draw_store();
 
-// This file exists if `lockd init` made a voter, and nobody said that the cluster is meant to be a
-// new one [safety rule 27].
+// This file exists if `lockd init` created a voter and the operator did not confirm that the
+// cluster is meant to be new [safety rule 27].
 std::string unconfirmed_path(const std::string& state_dir);
 
 class RecordStore {
  public:
-  // Why the record that was found does not count.
+  // Why the record that was found is not valid.
   enum class Loss : std::uint8_t {
     none,
     damaged,   // No slot of either file is valid.
-    copied,    // It was written into another file: somebody has copied or restored it.
-    outdated,  // A newer one was written in this folder: a backup was restored over it.
+    copied,    // It was written to a different file, and then copied or restored.
+    outdated,  // A newer one was written in this directory: a backup was restored over it.
   };
 
-  // The record in this folder, locked until the RecordStore goes. A copy gets a new store id.
-  // `record2` lies in a new file afterwards, so that copies which were made before are known as
-  // such.
+  // Opens the record in this directory, and locks it for the lifetime of the RecordStore. A copy
+  // gets a new store id. `record2` is rewritten as a new file, so that earlier copies can be
+  // detected.
   static base::Result<RecordStore, RecordFile::Error> open(const std::string& state_dir,
                                                            const ClusterId& cluster,
                                                            base::NodeId self);
@@ -45,8 +45,8 @@ class RecordStore {
                                                               const ClusterId& cluster,
                                                               base::NodeId self);
 
-  // A copy counts from now on, because the original is gone for good: a person says so. The answer
-  // is for people. [safety rule 41]
+  // Accepts a copy as valid, because the operator has declared the original permanently gone.
+  // Returns a message for the user. [safety rule 41]
   static base::Result<std::string, std::string> accept_copy(const std::string& state_dir,
                                                             const ClusterId& cluster,
                                                             base::NodeId self);
@@ -54,7 +54,7 @@ class RecordStore {
   const Record& record() const { return record_; }
   Loss loss() const { return loss_; }
   bool is_founding_unconfirmed() const;
-  std::string advice() const;  // What a loss means, and what to do; empty without one.
+  std::string advice() const;  // Explains the loss and what to do. Empty if there is no loss.
 
   // Durable on success. After a failure a record of the same generation has to be written next.
   base::Result<void, std::string> write(const Record& record);
@@ -76,8 +76,8 @@ class RecordStore {
 
   std::string state_dir_;
   RecordFile first_;
-  bool uses_first_ = false;  // The first file may be valid, or its proof may be there.
-  bool is_proven_ = false;   // `record.id` shows that the first file is no copy.
+  bool uses_first_ = false;  // The first file may be valid, or its proof may exist.
+  bool is_proven_ = false;   // `record.id` shows that the first file is not a copy.
   bool is_second_ = false;   // The record was found in the second file.
   std::string marker_;       // The path of the generation marker; empty before the first one.
   Record record_;

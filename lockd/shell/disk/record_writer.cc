@@ -58,10 +58,10 @@ void RecordWriter::end() {
   if (!result_) {
     ++failures_;
     failing_ = true;
-    log_.repeated(LogLevel::error, "record not written; it is tried again until it is",
+    log_.repeated(LogLevel::error, "cannot write the voting record; retrying",
                   {{"cause", result_.error()}});
   } else if (std::exchange(failing_, false)) {
-    log_.info("record written again");
+    log_.info("voting record written after retrying");
   }
   if (result_ || given_up_) {
     busy_ = false;

@@ -1,6 +1,6 @@
-// Makes records durable, one after the other, by a worker of the loop. A write that fails is tried
-// again until it succeeds: so a disk that is full for a while is to the replica one that is slow,
-// and costs this node its vote only as long.
+// Writes voting records durably, one at a time, in a worker thread. A failed write is retried until
+// it succeeds. A temporarily full disk therefore looks like a slow disk to the replica, and the
+// node loses its vote only while the disk is full.
 #pragma once
 
 #include <uv.h>
@@ -19,21 +19,21 @@ namespace lockd {
 
 class RecordWriter {
  public:
-  // Called from the loop when a write has ended; without success only after give_up().
+  // Called from the loop when a write completes. `durable` can be false only after give_up().
   using Ended = std::function<void(std::uint64_t id, bool durable)>;
 
-  // All of them outlive it, and the loop runs once more before it is closed.
+  // The arguments must outlive this object, and the loop must run once more before it is closed.
   RecordWriter(uv_loop_t& loop, RecordStore& store, Log& log, Ended ended);
-  ~RecordWriter();  // Not while it is busy.
+  ~RecordWriter();  // The writer must not be busy.
   RecordWriter(const RecordWriter&) = delete;
   RecordWriter& operator=(const RecordWriter&) = delete;
 
   bool busy() const { return busy_; }
 
-  // Not while it is busy.
+  // The writer must not be busy.
   void write(RecordWrite write);
 
-  // Nothing is tried again from now on. What a worker has begun still ends.
+  // Stops retrying. A write in progress still completes.
   void give_up();
 
   std::uint64_t failures() const { return failures_; }

@@ -106,13 +106,13 @@ void RingLogFile::say(const char* failure) noexcept {
   }
   // Told before it is written: the process may not come to tell it afterwards.
   if (fd >= 0) {
-    log_.error("lockd ends by a failed CHECK; what happened to the ring is left in a file",
+    log_.error("lockd is aborting because of a failed CHECK; saving the ring log to a file",
                {{"failure", failure}, {"file", file}});
   }
   if (fd >= 0 && write_all(fd, failure)) return;
   const int code = errno;
   log_.error(
-      "what happened to the ring can not be written",
+      "cannot write the ring log",
       {{"failure", failure}, {"file", file}, {"cause", std::generic_category().message(code)}});
 }
 

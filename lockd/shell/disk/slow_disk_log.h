@@ -25,12 +25,12 @@ class SlowDiskLog {
   void attend(base::Instant now, base::Duration sync_time) {
     watch_own_disk(sync_time);
     if (changes(delaying_epoch_, replica_.disks_delaying_epoch(now))) {
-      log_.repeated(LogLevel::warning, "no locks are granted or renewed until a slow disk answers",
+      log_.repeated(LogLevel::warning, "no locks are granted or renewed until a slow disk responds",
                     {{"disk_of", nodes_in_words(delaying_epoch_)},
-                     {"advice", "check the disk of the state folder there"}});
+                     {"advice", "check the disk that holds the state directory on that node"}});
     }
     if (changes(delaying_stop_, replica_.disks_delaying_stop())) {
-      log_.repeated(LogLevel::warning, "the stop waits for a slow disk",
+      log_.repeated(LogLevel::warning, "shutdown is waiting for a slow disk",
                     {{"disk_of", nodes_in_words(delaying_stop_)},
                      {"cause", "programs on other nodes would lose their locks"},
                      {"advice", "repair that disk, or send SIGTERM again to stop anyway"}});
@@ -56,8 +56,9 @@ class SlowDiskLog {
         LogLevel::warning, "the disk is slow",
         {{"state_dir", state_dir_},
          {"limit_ms", std::chrono::duration_cast<std::chrono::milliseconds>(limit_).count()},
-         {"cause", "a sync takes longer than the limit, so the loss of a node can cost locks"},
-         {"advice", "take other load off this disk, or move the state folder to a faster one"}});
+         {"cause",
+          "a sync takes longer than the limit, so programs may lose their locks if a node fails"},
+         {"advice", "take other load off this disk, or move the state directory to a faster one"}});
   }
 
   const Replica& replica_;

@@ -1,6 +1,5 @@
-// Puts into the log what keeps this node from granting locks, and the members of the cluster from
-// being as they should, once it has been so for a while; and at the start, that votes and names in
-// the file have no say.
+// Logs persistent problems that keep this node from granting locks or that affect the cluster's
+// membership. At start-up it also warns if votes and names in the configuration file are ignored.
 #pragma once
 
 #include <chrono>
@@ -23,11 +22,11 @@ class AdviceLog {
   static constexpr base::Duration kPause = std::chrono::milliseconds(500);
   static constexpr base::Duration kAlarmInterval = std::chrono::minutes(1);
 
-  // Both outlive it. `listed` are the nodes of this node's file.
+  // Both references must outlive this object. `listed` are the nodes of this node's file.
   AdviceLog(const Replica& replica, std::vector<ReplicaNode> listed, Log& log)
       : replica_(replica), listed_(std::move(listed)), log_(log) {}
 
-  // Now and then, at least once a second.
+  // Call this at least once a second.
   void attend(base::Instant now);
 
  private:
@@ -68,7 +67,8 @@ inline void AdviceLog::attend(base::Instant now) {
   log_.warning(advice_);
 }
 
-// Exclusion is broken, so this is an error: it is logged at once, and again while it lasts.
+// Mutual exclusion is violated, so this is logged as an error: immediately, and repeatedly while it
+// lasts.
 inline bool AdviceLog::watch_other_cluster(base::Instant now) {
   const std::string before = std::exchange(other_cluster_, advice_on_other_cluster(now, replica_));
   if (other_cluster_.empty()) return false;
@@ -90,7 +90,7 @@ inline void AdviceLog::watch_quorum(base::Instant now) {
   if (!no_quorum_since_) no_quorum_since_ = now.boot;
   if (alarmed_ || now.boot < *no_quorum_since_ + kPatience) return;
   alarmed_ = true;
-  log_.warning("no quorum: nothing is granted",
+  log_.warning("no quorum: no locks are granted",
                {{"votes", std::to_string(status.votes_present) + "/" +
                               std::to_string(status.votes_needed)}});
 }

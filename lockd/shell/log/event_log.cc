@@ -31,14 +31,14 @@ void write_one(Log& log, const ClientRefused& event) {
 
 void write_one(Log& log, const ClientDropped& event) {
   if (!event.peer.is_local()) {
-    return log.repeated(LogLevel::warning, "hung up on a client of an agent",
+    return log.repeated(LogLevel::warning, "disconnected a client of an agent",
                         {{"cause", event.why},
                          {"agent", event.peer.agent},
                          {"uid", event.peer.claimed_uid},
                          {"pid", event.peer.pid},
                          {"session", event.session ? base::value(*event.session) : 0}});
   }
-  log.repeated(LogLevel::warning, "hung up on a client",
+  log.repeated(LogLevel::warning, "disconnected a client",
                {{"cause", event.why},
                 {"uid", event.peer.uid},
                 {"pid", event.peer.pid},
@@ -97,10 +97,10 @@ void write_one(Log& log, const PhaseChanged& event) {
       break;
     case ReplicaPhase::inactive:
       // Every start begins so; what lasts is an alarm (lockd/shell/log/advice_log.h).
-      log.info("not active: nothing is granted", {{"votes", votes}});
+      log.info("not active: no locks are granted", {{"votes", votes}});
       break;
     case ReplicaPhase::loading:
-      log.info("loading the table from another member", {{"epoch", epoch}});
+      log.info("loading the lock table from another member", {{"epoch", epoch}});
       break;
     case ReplicaPhase::exchanging:
     case ReplicaPhase::activating:
@@ -110,7 +110,7 @@ void write_one(Log& log, const PhaseChanged& event) {
       break;
   }
   if (to.record_full)
-    log.error("the record is full: this node can not take part in activations any more");
+    log.error("the voting record is full: this node can no longer take part in activations");
 }
 
 void write_one(Log& log, const QuorumRuleChanged& event) {
@@ -123,11 +123,11 @@ void write_one(Log& log, const DaemonStopping& event) {
 }
 
 void write_one(Log& log, const DaemonFailed& event) {
-  log.error("stopping at once", {{"cause", event.reason}});
+  log.error("stopping immediately", {{"cause", event.reason}});
 }
 
 void write_one(Log& log, const EventsDropped& event) {
-  log.warning("more events", {{"count", event.count}});
+  log.warning("some events were not logged", {{"count", event.count}});
 }
 
 }  // namespace

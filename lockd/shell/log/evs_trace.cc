@@ -109,28 +109,29 @@ bool write_at(int fd, std::string_view text, std::size_t offset) {
 base::Result<EvsTrace, std::string> EvsTrace::open(const std::string& path) {
   const auto fail = [&path](int fd, const std::string& what) {
     if (fd >= 0) close(fd);
-    return base::error("the trace " + path + " can not be written: " + what);
+    return base::error("the trace " + path + " cannot be written: " + what);
   };
   const int fd = ::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK, 0640);
-  if (fd < 0) return fail(fd, reason(errno) + "; name a file in a folder that lockd may write to");
+  if (fd < 0)
+    return fail(fd, reason(errno) + "; specify a file in a directory that lockd can write to");
   struct stat about {};
   if (fstat(fd, &about) != 0) return fail(fd, reason(errno));
-  if (!S_ISREG(about.st_mode)) return fail(fd, "it is not a file; name one");
+  if (!S_ISREG(about.st_mode)) return fail(fd, "it is not a regular file; specify another path");
   if (flock(fd, LOCK_EX | LOCK_NB) != 0)
-    return fail(fd, "another process is writing it; name another file");
+    return fail(fd, "another process is writing to it; specify another file");
   const auto size = static_cast<std::size_t>(about.st_size);
   if (size == 0) return EvsTrace(fd, 0);
 
   std::array<char, kBegin.size()> first{};
   if (pread(fd, first.data(), first.size(), 0) != static_cast<ssize_t>(first.size()) ||
       std::string_view(first.data(), first.size()) != kBegin) {
-    return fail(fd, "it is there, and is no trace; name a new file");
+    return fail(fd, "the file exists and is not a trace; specify a new file");
   }
   EvsTrace trace(fd, size);
   // A life that was ended in the middle of a line: the mark says that the line is none.
   char last = 0;
   if (pread(fd, &last, 1, about.st_size - 1) != 1)
-    return base::error("the trace " + path + " can not be read: " + reason(errno));
+    return base::error("the trace " + path + " cannot be read: " + reason(errno));
   if (last != '\n') trace.unwritten_ = " ~\n";
   return trace;
 }
@@ -192,9 +193,10 @@ void EvsTrace::give_up(int code) {
   unwritten_ = std::string();
   failure_ = reason(code);
   // Back to the last whole line. The mark takes no more room than there is.
-  if (ftruncate(fd_, static_cast<off_t>(size_)) != 0) failure_ += "; half a line is left in it";
+  if (ftruncate(fd_, static_cast<off_t>(size_)) != 0)
+    failure_ += "; the file ends with a partial line";
   if (begin_ < size_ && !write_at(fd_, kHoled, begin_ + kBegin.size()))
-    failure_ += "; the file can not even be marked as incomplete, do not judge by it";
+    failure_ += "; the file could not be marked as incomplete, so do not rely on it";
 }
 
 std::string EvsTrace::failure() {

@@ -10,18 +10,18 @@ void LinkLog::attend() {
     const std::size_t before = std::exchange(broken_[node], broken);
     if (broken == before) continue;
     if (before != 0) {
-      log_.info("a link works again", {{"node", base::value(node)}, {"link", before}});
+      log_.info("a link has recovered", {{"node", base::value(node)}, {"link", before}});
     }
     if (broken != 0) {
-      log_.warning("a link is broken, and the other one goes on",
+      log_.warning("a link has failed; traffic continues on the other link",
                    {{"node", base::value(node)},
                     {"link", broken},
-                    {"advice", "look after that network, between this node and the other"}});
+                    {"advice", "check that network between the two nodes"}});
     }
   }
   if (member_.link_trouble() == trouble_) return;
   trouble_ = member_.link_trouble();
-  if (!trouble_.empty()) log_.warning("one of two links can not work", {{"cause", trouble_}});
+  if (!trouble_.empty()) log_.warning("one of the two links cannot be used", {{"cause", trouble_}});
 }
 
 }  // namespace lockd

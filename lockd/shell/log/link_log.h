@@ -12,16 +12,16 @@ namespace lockd {
 
 class LinkLog {
  public:
-  // Both outlive it.
+  // Both references must outlive this object.
   LinkLog(const evs::net::Member& member, const Log& log) : member_(member), log_(log) {}
 
-  // To be called about once a second.
+  // Call this about once a second.
   void attend();
 
  private:
   const evs::net::Member& member_;
   const Log& log_;
-  std::map<base::NodeId, std::size_t> broken_;  // As told last; 0: none.
+  std::map<base::NodeId, std::size_t> broken_;  // The failed link last logged, or 0.
   std::string trouble_;
 };
 

@@ -178,7 +178,7 @@ void Log::repeated(LogLevel level, std::string_view message, LogFields fields) {
   const RepeatLimit::Verdict verdict = limit_.ask(message, now);
   if (!verdict.write) return;
   if (verdict.suppressed > 0) {
-    write(level, "more of the next message were not written",
+    write(level, "repeats of the next message were suppressed",
           {{"message", message}, {"suppressed", verdict.suppressed}});
   }
   write(level, message, fields);

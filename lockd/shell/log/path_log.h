@@ -19,13 +19,13 @@ class PathLog {
 
   explicit PathLog(const Log& log) : log_(log) {}
 
-  // To be called about once a second, with all paths.
+  // Call this about once a second, with all paths.
   void attend(base::Duration now, const std::vector<PathState>& paths);
 
  private:
   struct Told {
     bool narrow = false;
-    std::optional<base::Duration> at;  // When it was said to be.
+    std::optional<base::Duration> at;  // When the loss was logged.
   };
 
   const Log& log_;

@@ -12,17 +12,18 @@ using evs::net::Refusal;
 const char* advice(Refusal why) {
   switch (why) {
     case Refusal::wrong_cipher:
-      return "give [cluster] the same cipher on all nodes, and restart lockd there";
+      return "set the same cipher in [cluster] on all nodes, and restart lockd where you changed "
+             "it";
     case Refusal::wrong_key_id:
     case Refusal::forged:
-      return "if this is a node of the cluster: copy the key file of the others to it, compare the "
-             "uuid in [cluster], and restart lockd there";
+      return "if the sender is a node of this cluster, copy the key file of the other nodes to it, "
+             "compare the uuid in [cluster], and restart lockd there";
     case Refusal::wrong_version:
-      return "if this is a node of the cluster: install the same version of lockd there";
+      return "if the sender is a node of this cluster, install the same version of lockd there";
     case Refusal::unproved:
-      return "this node's answers do not reach it. If its address has changed, correct its host "
-             "name or run lockctl members set-addresses. Otherwise check the firewall, and that "
-             "node_id in its lockd.toml is not that of another machine";
+      return "this node's replies do not reach that machine. If its address has changed, correct "
+             "its host name or run lockctl members set-addresses. Otherwise check the firewall, "
+             "and check that no other machine uses the node_id in its lockd.toml";
     default:
       return nullptr;
   }
@@ -44,8 +45,8 @@ void RefusalLog::tell(base::Instant now, Refusal why, const std::string& from) {
   if (why == Refusal::unproved && !is_unproved_long(now.boot, from)) return;
   std::erase_if(told_, [&](const auto& one) { return now.boot >= one.second + kPause; });
   if (told_.size() >= kToldMax || !told_.try_emplace({why, from}, now.boot).second) return;
-  log_.warning(why == Refusal::unproved ? "another machine is not let into the ring"
-                                        : "datagrams from another machine can not be opened",
+  log_.warning(why == Refusal::unproved ? "another machine cannot be admitted to the ring"
+                                        : "datagrams from another machine cannot be decrypted",
                {{"from", from}, {"cause", evs::net::to_string(why)}, {"advice", what_to_do}});
 }
 

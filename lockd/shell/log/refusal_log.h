@@ -17,10 +17,10 @@ namespace lockd {
 class RefusalLog {
  public:
   static constexpr base::Duration kPause = std::chrono::minutes(10);
-  static constexpr std::size_t kToldMax = 32;  // In that time.
+  static constexpr std::size_t kToldMax = 32;  // The maximum number of messages in that time.
 
-  // Who has just started is let in sooner. Who never is has the id of another machine, or can not
-  // hear us.
+  // A node that has just started is admitted within this time. A node that is never admitted uses
+  // another machine's id, or does not receive our datagrams.
   static constexpr base::Duration kUnprovedLong = std::chrono::seconds(10);
 
   explicit RefusalLog(const Log& log) : log_(log) {}
@@ -37,7 +37,7 @@ class RefusalLog {
 
   const Log& log_;
   std::map<std::string, Span> unproved_;                                      // By address.
-  std::map<std::pair<evs::net::Refusal, std::string>, base::Duration> told_;  // When.
+  std::map<std::pair<evs::net::Refusal, std::string>, base::Duration> told_;  // When last logged.
 };
 
 }  // namespace lockd

@@ -45,8 +45,8 @@ std::vector<std::string> numbers_in(const addrinfo* answers, std::uint16_t port)
 }
 
 std::string no_answer(const base::Address& address, const std::string& cause) {
-  return "the name " + address.host + " has no address (" + cause +
-         "); add it to the name service or to /etc/hosts, or write the number";
+  return "the name " + address.host + " cannot be resolved (" + cause +
+         "); add it to DNS or /etc/hosts, or use an IP address";
 }
 
 }  // namespace
@@ -74,11 +74,11 @@ NameResolver::Found NameResolver::find(const std::string& address) {
   const auto parsed = base::parse_address(address);
   if (!parsed) {
     return {"", "address \"" + address +
-                    "\": expected a number or a host name with a port, like 192.0.2.1:5500, "
-                    "[2001:db8::1]:5500 or node2.example:5500"};
+                    "\": expected an IP address or a host name with a port, such as "
+                    "192.0.2.1:5500, [2001:db8::1]:5500 or node2.example:5500"};
   }
   if (!parsed->is_name()) return {address, "", {address}};
-  if (names_.size() >= kNamesMax) return {"", "there are too many host names; write the number"};
+  if (names_.size() >= kNamesMax) return {"", "there are too many host names; use an IP address"};
   Name& name = names_[address];
   name.address = *parsed;
   ask(name);
@@ -146,7 +146,7 @@ void NameResolver::take(Name& name, int status, const addrinfo* answers) {
   if (status != 0 || numbers.empty()) {
     std::string wrong = no_answer(name.address, status != 0 ? uv_strerror(status) : "no answer");
     if (name.found.wrong.empty()) {
-      log_.warning("a host name can not be looked up",
+      log_.warning("cannot resolve a host name",
                    {{"address", text}, {"cause", wrong}, {"used", name.found.number}});
     }
     name.found.wrong = std::move(wrong);
@@ -158,7 +158,7 @@ void NameResolver::take(Name& name, int status, const addrinfo* answers) {
   if (std::find(numbers.begin(), numbers.end(), name.found.number) != numbers.end()) return;
   name.found.number = numbers.front();
   ++changes_;
-  log_.info("host name looked up", {{"address", text}, {"number", name.found.number}});
+  log_.info("host name resolved", {{"address", text}, {"number", name.found.number}});
 }
 
 }  // namespace lockd

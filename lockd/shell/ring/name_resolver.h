@@ -1,5 +1,5 @@
-// The numbers behind host names, looked up by workers of the loop, so that neither the start of the
-// daemon nor the ring waits for a name service.
+// Resolves host names in worker threads, so that neither the daemon's start-up nor the ring waits
+// for a name service. In identifiers, a "number" is a numeric IP address with its port.
 #pragma once
 
 #include <uv.h>
@@ -19,43 +19,45 @@ namespace lockd {
 
 class NameResolver {
  public:
-  // A name without an answer is looked up again so often, and forgotten when nobody has asked for
-  // it during so many retries.
+  // An unresolved name is retried at this interval. It is dropped if it is not requested during the
+  // given number of retries.
   static constexpr base::Duration kRetryInterval = std::chrono::seconds(5);
   static constexpr int kRetriesMax = 12;
 
-  // More names are not looked up.
+  // Names beyond this limit are not resolved.
   static constexpr std::size_t kNamesMax = 256;
 
   // Further addresses of one name are ignored.
   static constexpr std::size_t kNumbersMax = 64;
 
-  // Both outlive it. The loop runs once more before it is closed, which may wait for an answer.
+  // Both references must outlive this object. The loop runs once more before it is closed, which
+  // may wait for an answer.
   NameResolver(uv_loop_t& loop, const Log& log) : loop_(loop), log_(log) {}
   ~NameResolver();
   NameResolver(const NameResolver&) = delete;
   NameResolver& operator=(const NameResolver&) = delete;
 
   struct Found {
-    std::string number;  // "192.0.2.2:5500"; the last that was found. Empty: none so far.
-    std::string wrong;   // Why there is none, with a remedy; empty while it is looked up.
-    std::vector<std::string> numbers{};  // All of the last answer, sorted.
+    std::string number;  // The latest result, such as "192.0.2.2:5500", or empty.
+    std::string wrong;   // The error, with advice. Empty while the lookup is pending.
+    std::vector<std::string> numbers{};  // All addresses of the last answer, sorted.
   };
 
-  // The number of an address, which may be one. A name is looked up when it is asked for first.
+  // Returns the IP address for `address`, which may already be numeric. The first request for a
+  // name starts its lookup.
   Found find(const std::string& address);
 
   // Waits for the answer.
   static base::Result<std::string, std::string> look_up(const base::Address& address);
 
-  // Looks up again: all names, or one.
+  // Resolves all names again, or a single name.
   void refresh();
   void refresh(const std::string& address);
 
-  // To be called now and then.
+  // Call this periodically.
   void attend(base::Instant now);
 
-  // Grows when an answer is another one than before.
+  // Increases whenever the result of a lookup changes.
   std::uint64_t changes() const { return changes_; }
 
  private:
@@ -63,8 +65,8 @@ class NameResolver {
   struct Name {
     base::Address address;
     Found found;
-    Query* query = nullptr;  // Under way; the loop's.
-    int retries = 0;         // Since it was asked for last.
+    Query* query = nullptr;  // The lookup in progress. The loop owns it.
+    int retries = 0;         // Retries since the name was last requested.
   };
 
   void ask(Name& name);

@@ -1,5 +1,5 @@
-// Asks the neighbours which datagrams reach them, and answers them: lockd/paths/sizes.h on the
-// sockets of the ring member. It decides nothing.
+// Probes which datagram sizes reach the neighbours, and answers their probes. It connects
+// lockd/paths/sizes.h to the ring member's sockets, and contains no policy.
 #pragma once
 
 #include <algorithm>
@@ -19,10 +19,10 @@ namespace lockd {
 
 class PathWatch {
  public:
-  // Both outlive it.
+  // Both references must outlive this object.
   PathWatch(evs::net::Member& member, const Log& log);
 
-  // Where the ring member reaches its nodes from now on.
+  // Sets the addresses at which the ring member reaches the other nodes.
   void follow(base::Instant now, const std::vector<evs::net::NodeAddresses>& nodes);
 
   void set_datagram_bytes(std::size_t bytes) { sizes_.set_datagram_bytes(bytes); }
@@ -30,11 +30,11 @@ class PathWatch {
   // False if this notice is about something else.
   bool hear(base::Instant now, base::NodeId from, base::Bytes text);
 
-  // At next_timeout() at the latest.
+  // Call this no later than next_timeout().
   void attend(base::Instant now);
   base::Duration next_timeout() const { return sizes_.next_due(); }
 
-  // To be called about once a second.
+  // Call this about once a second.
   void write_log(base::Instant now) { log_.attend(now.boot, sizes_.states(now.boot)); }
 
   std::vector<PathState> states(base::Instant now) const { return sizes_.states(now.boot); }

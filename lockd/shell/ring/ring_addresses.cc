@@ -26,14 +26,14 @@ std::string hidden(const std::string& text, const std::string& number) {
   if (!address || !address->is_name() || address->host == "localhost" || !is_loopback(number)) {
     return "";
   }
-  return "the name " + address->host + " is " + number +
-         " on this machine, where other nodes can not reach it; correct /etc/hosts, or write the "
-         "number";
+  return "the name " + address->host + " resolves to " + number +
+         " on this machine, which other nodes cannot reach; correct /etc/hosts, or use an IP "
+         "address";
 }
 
 base::Result<std::string, std::string> own_number(const std::string& text) {
   const auto address = base::parse_address(text);
-  if (!address) return base::error("address \"" + text + "\" is none");
+  if (!address) return base::error("address \"" + text + "\" is not valid");
   auto number = NameResolver::look_up(*address);
   if (!number) return number;
   if (const std::string why = hidden(text, *number); !why.empty()) return base::error(why);
@@ -57,7 +57,8 @@ base::Result<std::vector<NodeAddresses>, std::string> RingAddresses::first(
     texts.front() = bind_;
   } else if (texts != of_file && !std::ranges::any_of(texts, is_of_this_machine)) {
     log_.warning(
-        "this machine has none of the addresses that the cluster knows; that of the file is used",
+        "this machine has none of the addresses that the cluster has stored for it; using the "
+        "address in the configuration file",
         {{"advice", "run on a member: lockctl members set-addresses " + base::to_string(self_) +
                         " " + of_file.front()}});
     texts = of_file;
@@ -109,8 +110,8 @@ std::vector<NodeAddresses> RingAddresses::found(const std::vector<base::NodeId>&
 std::string RingAddresses::wrong_number(base::NodeId node, const std::string& address,
                                         const std::string& number, const MemberSet& members) {
   if (isolated_) {
-    return "this node runs with --dev, so it stays alone; use \"lockctl setup\" to create a "
-           "cluster";
+    return "this node runs with --dev, so no other node can join it; use \"lockctl setup\" to "
+           "create a cluster";
   }
   if (node == self_) {
     if (std::string why = hidden(address, number); !why.empty()) return why;
@@ -120,7 +121,8 @@ std::string RingAddresses::wrong_number(base::NodeId node, const std::string& ad
     for (const std::string& text : texts) {
       if (other == node || names_.find(text).number != number) continue;
       return "node " + base::to_string(other) + " has the address " + number +
-             "; name another one, or change that of node " + base::to_string(other) + " first";
+             "; choose another address, or change the address of node " + base::to_string(other) +
+             " first";
     }
   }
   return "";
@@ -162,7 +164,7 @@ void RingAddresses::leave_out_other_kinds(std::vector<NodeAddresses>& nodes) {
       if (own[link].empty() || address.empty() || is_ipv6(address) == is_ipv6(own[link])) continue;
       if (left_out_.insert(address).second) {
         log_.warning(
-            "a node has an address of another kind than this one, and is not reached there",
+            "a node's address is unreachable because its address family differs from this node's",
             {{"node", base::value(node.id)}, {"address", address}, {"own", own[link]}});
       }
       address.clear();

@@ -1,5 +1,5 @@
-// The numbers at which the ring member listens and reaches the others: what the address book says,
-// with host names looked up.
+// The IP addresses at which the ring member listens and reaches other nodes. They come from the
+// address book, with host names resolved.
 #pragma once
 
 #include <cstddef>
@@ -17,7 +17,7 @@ namespace lockd {
 
 class RingAddresses {
  public:
-  // `loop` and `log` as of NameResolver.
+  // `loop` and `log` have the same requirements as for NameResolver.
   RingAddresses(uv_loop_t& loop, const Log& log, base::NodeId self, AddressBook book)
       : log_(log), book_(std::move(book)), names_(loop, log), self_(self) {}
 
@@ -25,24 +25,24 @@ class RingAddresses {
   const AddressBook& book() const { return book_; }
   NameResolver& names() { return names_; }
 
-  // From now on the node listens at this number on its first link, whatever the book says, so its
-  // own name need not resolve. An empty number changes nothing.
+  // Makes the node listen at this IP address on its first link, regardless of the address book, so
+  // its own name need not resolve. An empty string changes nothing.
   void bind_to(std::string number) { bind_ = std::move(number); }
 
   // From now on wrong_number() refuses every address, so no change of members can use one.
   void isolate() { isolated_ = true; }
 
-  // For the start: this node's own names are waited for, and those of others are not. The error
-  // says what is wrong with this node's first address. If this machine has none of those that the
-  // cluster knows it has moved, and that of the file is used.
+  // Returns the addresses for start-up, waiting only for this node's own names to resolve. The
+  // error describes a problem with this node's first address. If the machine has none of the
+  // addresses that the cluster stored for it, it has moved, and the configured address is used.
   base::Result<std::vector<evs::net::NodeAddresses>, std::string> first(
       const std::vector<base::NodeId>& nodes);
 
-  // Of those nodes whose address anybody has named. One whose name has no number so far is the one
-  // that it had before, or empty; empty is also one of another kind than this node's own.
+  // Returns the addresses of the nodes that have any. An unresolved name yields the previous
+  // address, or an empty one. An address of a different family from this node's is also empty.
   std::vector<evs::net::NodeAddresses> of(const std::vector<base::NodeId>& nodes);
 
-  // What is wrong with the number of an address that a node is to have; empty: nothing is known.
+  // Checks the IP address proposed for a node. Returns the problem, or an empty string.
   std::string wrong_number(base::NodeId node, const std::string& address, const std::string& number,
                            const MemberSet& members);
 

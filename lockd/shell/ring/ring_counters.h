@@ -1,4 +1,4 @@
-// What a ring member has counted, under the names that "lockctl status" and the metrics show.
+// The ring member's counters, under the names that "lockctl status" and the metrics show.
 #pragma once
 
 #include <vector>

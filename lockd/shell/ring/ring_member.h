@@ -1,4 +1,4 @@
-// How a configuration becomes that of this node's member of the ring.
+// Creates this node's ring member from the daemon's configuration.
 #pragma once
 
 #include <uv.h>
@@ -16,8 +16,9 @@
 
 namespace lockd {
 
-// Binds this node's addresses. Where the members of `set` are counts before the file, also while
-// this node is outside the ring; it may be null. `addresses` and `listener` outlive the member.
+// Binds this node's addresses. The addresses in `set`, which may be null, take precedence over the
+// file, even while this node is outside the ring. `addresses` and `listener` must outlive the
+// member.
 base::Result<std::unique_ptr<evs::net::Member>, std::string> create_ring_member(
     uv_loop_t& loop, const Config& config, evs::net::Keyring keys, const MemberSetPtr& set,
     RingAddresses& addresses, evs::net::Member::Listener& listener);

@@ -76,7 +76,7 @@ void RingSteward::follow(base::Instant now) {
   unplaced_ = false;
   place(addresses_.of(nodes_));
   paths_.follow(now, placed_);
-  if (others) log_.info("these nodes may be in the ring", {{"nodes", list_nodes(nodes_)}});
+  if (others) log_.info("nodes allowed in the ring", {{"nodes", list_nodes(nodes_)}});
 }
 
 void RingSteward::apply_policy() {
@@ -122,7 +122,7 @@ void RingSteward::place(std::vector<evs::net::NodeAddresses> nodes) {
     }
   }
   if (!refused.empty() && refused != refused_) {
-    log_.error("the ring keeps an address that should change",
+    log_.error("cannot apply an address change; the ring keeps the old address",
                {{"cause", refused}, {"advice", "see lockctl members set-addresses --help"}});
   }
   refused_ = std::move(refused);

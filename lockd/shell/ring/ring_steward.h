@@ -1,6 +1,6 @@
-// Sees to it that the ring has the members that the replica wants: tells the ring member who may be
-// in it, lets it form anew for a change, and exchanges notices with daemons outside. It decides
-// nothing.
+// Keeps the ring's membership in line with the replica. It passes the allowed nodes to the ring
+// member, re-forms the ring for a change, and exchanges notices with daemons outside the ring. It
+// contains no policy.
 #pragma once
 
 #include <algorithm>
@@ -26,16 +26,16 @@ class RingSteward {
   // The names of the nodes outside the ring are looked up again just as often.
   static constexpr base::Duration kNoticeInterval = std::chrono::seconds(1);
 
-  // All outlive it. `version` is the program's.
+  // The referenced objects must outlive this one. `version` is the program's version.
   RingSteward(evs::net::Member& member, Daemon& daemon, RingAddresses& addresses,
               std::string version, Log& log);
 
-  // After each input of the daemon.
+  // Call this after each input to the daemon.
   void attend(base::Instant now);
 
   void hear(base::Instant now, base::NodeId from, base::Bytes text);
 
-  // When attend() is wanted at the latest.
+  // The deadline for the next call of attend().
   base::Duration next_timeout() const {
     return std::min(told_at_ + kNoticeInterval, paths_.next_timeout());
   }
@@ -43,7 +43,7 @@ class RingSteward {
   // Which of the neighbours do not get large datagrams.
   const PathWatch& paths() const { return paths_; }
 
-  // The file has been read again.
+  // Applies the addresses of a reloaded configuration file.
   void learn(AddressBook::Addresses of_file);
   void use_datagram_bytes(std::size_t bytes);
 
@@ -63,12 +63,12 @@ class RingSteward {
   LinkLog links_;
   PathWatch paths_;
   std::vector<base::NodeId> nodes_;              // As the ring member knows them.
-  std::vector<evs::net::NodeAddresses> placed_;  // And where.
-  std::uint64_t set_ = 0;                        // Whose addresses are known.
-  std::uint64_t names_ = 0;                      // The changes of names that are taken in.
+  std::vector<evs::net::NodeAddresses> placed_;  // Their addresses.
+  std::uint64_t set_ = 0;                        // The member set whose addresses are known.
+  std::uint64_t names_ = 0;                      // The name changes applied so far.
   bool unplaced_ = true;                         // Something has changed.
   std::string refused_;                          // Why an address is not used.
-  std::uint64_t table_ = 0;                      // Version of the one whose ring was looked at.
+  std::uint64_t table_ = 0;                      // The table version that was last checked.
   base::Duration told_at_{0};
 };
 

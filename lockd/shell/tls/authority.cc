@@ -89,7 +89,7 @@ bool is_plain(std::string_view name) {
 }
 
 constexpr const char* kPlainNames =
-    "has to be 1 to 64 letters of a to z or A to Z, digits, '.', '-' and '_'";
+    "must consist of 1 to 64 ASCII letters, digits, '.', '-' and '_'";
 
 const char* unit_of(Role role) {
   return role == Role::node ? "node" : "agent";
@@ -207,12 +207,12 @@ const unsigned char* bytes_of(const std::string& text) {
 // The first of a text in PEM, or the one in DER. The error says what is wrong.
 base::Result<void, std::string> read_certificate(const std::string& text, Certificate& into) {
   if (const int failed = start_mbedtls(); failed != 0)
-    return problem("mbedTLS does not start", failed);
+    return problem("cannot initialise mbedTLS", failed);
   const bool pem = text.find(kBeginCertificate) != std::string::npos;
   const int failed = pem ? mbedtls_x509_crt_parse(into.get(), bytes_of(text), text.size() + 1)
                          : mbedtls_x509_crt_parse_der(into.get(), bytes_of(text), text.size());
-  if (failed > 0) return problem("one of the certificates can not be read");
-  if (failed != 0) return problem("there is no certificate that can be read", failed);
+  if (failed > 0) return problem("one of the certificates cannot be read");
+  if (failed != 0) return problem("no readable certificate was found", failed);
   return {};
 }
 
@@ -226,10 +226,10 @@ struct Signer {
 base::Result<void, std::string> read_signer(const std::string& pem, Signer& into) {
   if (auto read = read_certificate(pem, into.certificate); !read) return read;
   const int failed = parse_key(*into.key.get(), pem);
-  if (failed != 0) return problem("there is no key that can be read", failed);
+  if (failed != 0) return problem("no readable key was found", failed);
   const auto parts = parts_of(into.certificate->subject);
   if (!is_authority(*into.certificate.get()) || !parts || parts->unit != kAuthorityUnit)
-    return problem("the certificate is not that of a cluster's authority");
+    return problem("the certificate does not belong to a cluster's certificate authority");
   if (!is_pair(*into.certificate.get(), *into.key.get()))
     return problem("the key does not belong to the certificate");
   into.name = parts->name;
@@ -257,7 +257,7 @@ base::Result<std::string, std::string> new_certificate(Signer& signer, Role role
                    from, until},
                   *key.get(), signer.key, certificate);
   }
-  if (failed != 0) return problem("no certificate could be made", failed);
+  if (failed != 0) return problem("cannot create a certificate", failed);
   return certificate.text();
 }
 
@@ -281,7 +281,7 @@ base::Result<KeyPair, std::string> generate_key_pair() {
   if (failed == 0) failed = generate_key(*key.get());
   if (failed == 0) failed = mbedtls_pk_write_key_pem(key.get(), secret.data(), secret.size());
   if (failed == 0) failed = mbedtls_pk_write_pubkey_pem(key.get(), open.data(), open.size());
-  if (failed != 0) return problem("no key could be generated", failed);
+  if (failed != 0) return problem("cannot generate a key", failed);
   return KeyPair{secret.text(), open.text()};
 }
 
@@ -292,7 +292,7 @@ base::Result<Subject, std::string> subject_of(const std::string& certificate) {
   const auto parts = parts_of(read->subject);
   const bool node = parts && parts->unit == unit_of(Role::node);
   if (!node && (!parts || parts->unit != unit_of(Role::agent)))
-    return problem("the certificate is neither that of a node nor that of an agent");
+    return problem("the certificate belongs to neither a node nor an agent");
   std::string serial;
   for (const char byte : view(read->serial)) {
     constexpr std::string_view kDigits = "0123456789ABCDEF";
@@ -318,7 +318,7 @@ base::Result<Authority, std::string> Authority::create(const std::string& cluste
     failed =
         sign({name, name, now - days(1), now + kAuthorityLife, true}, *key.get(), key, certificate);
   }
-  if (failed != 0) return problem("no certificate could be made", failed);
+  if (failed != 0) return problem("cannot create a certificate", failed);
   Authority made;
   made.pem_ = key_text.text() + certificate.text();
   return made;
@@ -351,7 +351,7 @@ base::Result<std::string, std::string> Authority::certify(Role role, const std::
   const sys_seconds today{seconds(now)};
   const sys_seconds end = time_of(signer.certificate->valid_to);
   if (today >= end)
-    return problem("the certificate of the authority itself has expired; make a new authority");
+    return problem("the certificate of the authority itself has expired; create a new authority");
   const sys_seconds until = std::min(end, today + std::chrono::days(days));
   return new_certificate(signer, role, name, public_key, today - std::chrono::days(1), until);
 }
@@ -374,7 +374,7 @@ base::Result<std::string, std::string> Authority::renew(const std::string& certi
   if (const auto done = read_certificate(certificate, old); !done) return base::error(done.error());
   const auto parts = parts_of(old->subject);
   if (!parts || parts->unit != unit_of(Role::agent))
-    return problem("the certificate is not that of an agent");
+    return problem("the certificate does not belong to an agent");
   const sys_seconds today{seconds(now)};
   if (today > time_of(old->valid_to)) return problem("the certificate has already expired");
   const seconds validity = time_of(old->valid_to) - time_of(old->valid_from);
@@ -388,7 +388,7 @@ base::Result<std::string, std::string> Authority::renew(const std::string& certi
                     view(old->serial)};
   PemBuffer renewed;
   if (const int failed = sign(terms, old->pk, signer.key, renewed); failed != 0)
-    return problem("no certificate could be made", failed);
+    return problem("cannot create a certificate", failed);
   return renewed.text();
 }
 

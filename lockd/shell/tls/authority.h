@@ -1,6 +1,5 @@
-// Who signs the certificates of a cluster's links to machines outside the ring, and what they say.
-// A link has a node at one end and an agent at the other; each shows a certificate of the same
-// authority.
+// The certificate authority for links to machines outside the cluster. A link connects a node and
+// an agent, and both present a certificate signed by the same authority.
 #pragma once
 
 #include <cstdint>
@@ -12,17 +11,17 @@ namespace lockd {
 
 enum class Role : std::uint8_t { node, agent };
 
-// What one end of a link has, as PEM.
+// The credentials of one end of a link, in PEM.
 struct Identity {
   std::string certificate;
   std::string key;
-  std::string authority;  // The certificate by which it judges the other end.
+  std::string authority;  // The certificate against which the peer is verified.
 };
 
-// What a certificate says of its owner.
+// The subject of a certificate.
 struct Subject {
   Role role = Role::agent;
-  std::string name;          // Of an agent as it was given; of a node its number.
+  std::string name;          // The agent's name or the node's id.
   std::string serial;        // In hexadecimal digits, as openssl prints it.
   std::int64_t expires = 0;  // Seconds since 1970.
   std::int64_t begins = 0;
@@ -31,7 +30,7 @@ struct Subject {
   bool is_due_for_renewal(std::int64_t now) const { return expires - now < (expires - begins) / 3; }
 };
 
-// Of a certificate in DER or PEM. The error says what is wrong with it.
+// Parses a certificate in DER or PEM. The error says what is wrong with it.
 base::Result<Subject, std::string> subject_of(const std::string& certificate);
 
 // Both keys are PEM.
@@ -43,10 +42,10 @@ base::Result<KeyPair, std::string> generate_key_pair();
 
 class Authority {
  public:
-  // A new one, with a key that nobody else has.
+  // Creates an authority with a newly generated key.
   static base::Result<Authority, std::string> create(const std::string& cluster);
 
-  // From the file that pem() was written to: key and certificate.
+  // Parses the output of pem(), which contains the key and the certificate.
   static base::Result<Authority, std::string> read(const std::string& pem);
 
   const std::string& pem() const { return pem_; }
@@ -54,8 +53,8 @@ class Authority {
   // The public part of pem().
   std::string certificate() const;
 
-  // Signs a new key. Valid from a day before `now`, in seconds since 1970, for so many days, but
-  // never longer than the authority's own certificate.
+  // Generates and signs a key. The certificate is valid from a day before `now` (seconds since
+  // 1970) for the given number of days, but never longer than the authority's own certificate.
   base::Result<Identity, std::string> issue(Role role, const std::string& name, std::int64_t now,
                                             unsigned days) const;
 

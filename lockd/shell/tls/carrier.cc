@@ -91,7 +91,7 @@ void Carrier::read_some() {
   const ssize_t size = ::read(socket_.get(), bytes.data(), bytes.size());
   if (size < 0 && (errno == EAGAIN || errno == EINTR)) return;
   if (size < 0) return link_.end(text_of_errno(errno));
-  if (size == 0) return link_.end("the other end has closed the connection");
+  if (size == 0) return link_.end("the peer closed the connection");
   tls_->receive(base::Bytes(bytes).first(static_cast<std::size_t>(size)));
   decrypt();
 }

@@ -1,6 +1,6 @@
-// Carries a link over a TCP connection, inside TLS: reads what comes, hands on what it means, sends
-// what the link has to say, and notices when it is over. Who may come in, and what becomes of the
-// clients, is decided by the one who owns it.
+// Carries a link over TLS on a TCP connection. It reads input, dispatches the link's events, sends
+// its output, and detects disconnection. The owner decides which peers are admitted and what
+// happens to the clients.
 #pragma once
 
 #include <uv.h>
@@ -23,7 +23,7 @@ class Carrier {
     virtual ~Listener() = default;
     virtual void on_event(Carrier& carrier, const LinkEvent& event) = 0;
 
-    // The last call: the carrier may be deleted in it. Before it comes the end of each channel.
+    // The last callback, made after every channel has ended. It may delete the carrier.
     virtual void on_over(Carrier& carrier, const std::string& why) = 0;
   };
 
@@ -37,14 +37,14 @@ class Carrier {
   Carrier(const Carrier&) = delete;
   Carrier& operator=(const Carrier&) = delete;
 
-  // To be followed by flush() when something was said, or the link was ended.
+  // Call flush() after writing to the link or ending it.
   Link& link() { return link_; }
   void flush();
 
-  // Somebody else hears of it from now on.
+  // Sends all further callbacks to this listener.
   void hand_over(Listener& listener) { listener_ = &listener; }
 
-  // Once the link has a LinkHello of the other end.
+  // Available once the link has received the peer's LinkHello.
   const Subject& peer() const { return *tls_->peer(); }
   const Tls& tls() const { return *tls_; }
 

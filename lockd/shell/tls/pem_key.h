@@ -17,7 +17,7 @@
 
 namespace lockd {
 
-// Call this before anything else of mbedTLS. Further calls do nothing.
+// Call this before any other mbedTLS function. Further calls do nothing.
 inline int start_mbedtls() {
 #if MBEDTLS_VERSION_MAJOR >= 3
   return psa_crypto_init();
@@ -26,7 +26,7 @@ inline int start_mbedtls() {
 #endif
 }
 
-// From the operating system.
+// Gets random bytes from the operating system.
 inline int draw_bytes(void*, unsigned char* out, std::size_t size) {
   constexpr std::size_t kAtOnce = 256;
   for (std::size_t at = 0; at < size; at += kAtOnce) {
@@ -36,7 +36,7 @@ inline int draw_bytes(void*, unsigned char* out, std::size_t size) {
   return 0;
 }
 
-// With the zero behind it that mbedTLS wants.
+// The result includes the terminating NUL that mbedTLS requires.
 inline const unsigned char* as_pem(const std::string& text) {
   return reinterpret_cast<const unsigned char*>(text.c_str());
 }
@@ -85,7 +85,7 @@ inline bool is_pair(const mbedtls_x509_crt& certificate, const mbedtls_pk_contex
 #endif
 }
 
-// Whether it may sign others.
+// Whether the certificate may sign other certificates.
 inline bool is_authority(const mbedtls_x509_crt& certificate) {
 #if MBEDTLS_VERSION_MAJOR >= 3
   return certificate.MBEDTLS_PRIVATE(ca_istrue) != 0;

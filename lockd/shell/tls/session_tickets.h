@@ -1,5 +1,5 @@
-// Seals and opens the session tickets (RFC 5077) with which agents resume TLS sessions. All nodes
-// derive the same key, so a ticket works at every node, and also after a restart.
+// Encrypts and decrypts the session tickets (RFC 5077) with which agents resume TLS sessions. All
+// nodes derive the same key, so a ticket works at every node, and also after a restart.
 #pragma once
 
 #include <cstdint>

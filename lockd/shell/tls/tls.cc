@@ -111,11 +111,11 @@ TlsIdentity::~TlsIdentity() = default;
 
 base::Result<std::shared_ptr<const TlsIdentity>, std::string> TlsIdentity::create(
     const Identity& identity, Role end, std::string_view ticket_secret) {
-  if (start_mbedtls() != 0) return base::error(std::string("mbedTLS does not start"));
+  if (start_mbedtls() != 0) return base::error(std::string("cannot initialise mbedTLS"));
   std::shared_ptr<TlsIdentity> made(new TlsIdentity(end));
   Parts& parts = *made->parts_;
   const auto wrong = [](const char* part, int code) {
-    return base::error(std::string(part) + " can not be read: " + text_of_code(code));
+    return base::error(std::string(part) + " cannot be read: " + text_of_code(code));
   };
   if (const int code = mbedtls_x509_crt_parse(&parts.certificate, as_pem(identity.certificate),
                                               identity.certificate.size() + 1);
@@ -190,8 +190,8 @@ struct Tls::Session {
     if (!subject) {
       why = subject.error();
     } else if (subject->role == own) {
-      why = own == Role::node ? "it shows the certificate of a node, not of an agent"
-                              : "it shows the certificate of an agent, not of a node";
+      why = own == Role::node ? "the peer presented the certificate of a node, not of an agent"
+                              : "the peer presented the certificate of an agent, not of a node";
     }
     if (why.empty()) accepted = std::move(*subject);
     return why.empty();
@@ -297,7 +297,7 @@ void Tls::accept_resumed() {
   if (!session_->accept(*certificate)) {
     failure_ = session_->why;
   } else if (session_->accepted->expires < std::time(nullptr)) {
-    failure_ = "its certificate is not accepted: The certificate validity has expired";
+    failure_ = "the peer's certificate was rejected: The certificate validity has expired";
   }
 }
 
@@ -313,7 +313,7 @@ bool Tls::handshake() {
   if (failure_) return false;
   // Some versions of mbedTLS, such as 3.6.0, can complete a handshake without calling judge().
   if (!session_->accepted) {
-    failure_ = "mbedTLS skipped the check of the other end's role; install a newer mbedTLS";
+    failure_ = "mbedTLS skipped the check of the peer's role; install a newer mbedTLS";
     return false;
   }
   peer_ = session_->accepted;
@@ -363,13 +363,13 @@ void Tls::fail(int code) {
   } else if (code == MBEDTLS_ERR_X509_CERT_VERIFY_FAILED && flags != 0) {
     std::array<char, 256> text{};
     mbedtls_x509_crt_verify_info(text.data(), text.size(), "", flags);
-    failure_ = "its certificate is not accepted: " + std::string(text.data());
+    failure_ = "the peer's certificate was rejected: " + std::string(text.data());
     while (!failure_->empty() && failure_->back() == '\n') failure_->pop_back();
     std::ranges::replace(*failure_, '\n', ' ');
   } else if (code == MBEDTLS_ERR_SSL_FATAL_ALERT_MESSAGE) {
-    failure_ = "the other end does not accept this end's certificate";
+    failure_ = "the peer rejected this machine's certificate";
   } else if (code == MBEDTLS_ERR_SSL_PEER_CLOSE_NOTIFY || code == 0) {
-    failure_ = "the other end has ended the connection";
+    failure_ = "the peer closed the TLS session";
   } else {
     failure_ = text_of_code(code);
   }

@@ -1,6 +1,6 @@
-// TLS for links between nodes and agents, over buffers in memory: what the socket gives goes in,
-// and what it is to send comes out. Both ends show a certificate of the same authority, and of the
-// other role. The only file that knows mbedTLS's TLS is tls.cc.
+// TLS for links between nodes and agents. It works on buffers in memory, and the caller does the
+// socket I/O. The two ends present certificates from the same authority with opposite roles. The
+// mbedTLS details are confined to tls.cc.
 #pragma once
 
 #include <cstddef>
@@ -17,12 +17,12 @@ struct mbedtls_ssl_context;
 
 namespace lockd {
 
-// What this process shows on all its links, and by what it judges the others.
+// The certificate that this process presents on all links, and the authority that it trusts.
 class TlsIdentity {
  public:
-  // `end` is the one that this process is; whether the certificate is that of such an end, the
-  // others judge. The error says which part of the identity is wrong. A node with a
-  // `ticket_secret` lets agents resume the sessions of all nodes that have the same one.
+  // `end` is the role of this process. Its peers check that the certificate matches that role. The
+  // error says which part of the identity is wrong. A node with a `ticket_secret` lets agents
+  // resume the sessions of all nodes that have the same secret.
   static base::Result<std::shared_ptr<const TlsIdentity>, std::string> create(
       const Identity& identity, Role end, std::string_view ticket_secret = {});
 
@@ -30,7 +30,7 @@ class TlsIdentity {
   TlsIdentity(const TlsIdentity&) = delete;
   TlsIdentity& operator=(const TlsIdentity&) = delete;
 
-  // Its own.
+  // The subject of this process's own certificate.
   const Subject& subject() const { return subject_; }
   Role end() const { return end_; }
 
@@ -47,10 +47,10 @@ class TlsIdentity {
 // What an agent keeps of a connection, so that the next one needs no public-key operation.
 struct TlsResumption {
   base::Buffer session;  // As mbedTLS has saved it. If this is empty, there is nothing to resume.
-  std::string certificate;  // The one that the node has shown.
+  std::string certificate;  // The certificate that the node presented.
 };
 
-// One connection. An agent begins it, a node answers.
+// One connection. The agent is the TLS client, and the node is the server.
 class Tls {
  public:
   explicit Tls(std::shared_ptr<const TlsIdentity> identity, const TlsResumption& resumption = {});
@@ -58,41 +58,40 @@ class Tls {
   Tls(const Tls&) = delete;
   Tls& operator=(const Tls&) = delete;
 
-  // Bytes from the socket; drain read() before more are given.
+  // Accepts bytes from the socket. Drain read() before the next call.
   void receive(base::Bytes bytes);
 
-  // For a node, before anything else. It processes only the agent's first message, which is cheap.
-  // Returns true once that is done; is_resumed() then says whether the rest is cheap too.
+  // A node calls this first. It processes only the agent's first message, which is cheap. Returns
+  // true once that is done; is_resumed() then says whether the rest is cheap too.
   bool read_hello();
 
-  // Advances the handshake, as read() does too. Returns true once both ends have proved who they
-  // are.
+  // Advances the handshake, as read() also does. Returns true once both ends are authenticated.
   bool handshake();
 
   bool is_resumed() const;
   Role end() const { return identity_->end(); }
 
-  // For an agent, once the other end is known. It may be called only once.
+  // An agent may call this once, after the peer is authenticated.
   TlsResumption resumption() const;
 
-  // What the other end has said, borrowed until the next call; empty if that is all for now, at the
-  // end, and after a failure.
+  // Returns decrypted data, which is valid until the next call. The result is empty if no data is
+  // available, at the end of the stream, and after a failure.
   base::Bytes read();
 
-  // Once the other end is known.
+  // The peer must be authenticated.
   void write(base::Bytes bytes);
 
-  // What the socket is to send; borrowed until the next call.
+  // Returns the pending output for the socket, which is valid until the next call.
   base::Bytes unsent() const;
   void sent(std::size_t bytes);
 
-  // Who is at the other end; none before that is proved.
+  // The peer's identity, once it is authenticated.
   const std::optional<Subject>& peer() const { return peer_; }
 
   // The certificate of the other end in DER, once that end is known.
   const std::string& peer_certificate() const;
 
-  // Why nothing more is said here.
+  // The reason why the connection has ended, if it has.
   const std::optional<std::string>& failure() const { return failure_; }
 
  private:
