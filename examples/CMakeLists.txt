@@ -1,4 +1,4 @@
-# The examples against an installed Ringlock: each that finds what it needs, or one of them by its name.
+# Builds the examples against an installed Ringlock: all whose dependencies are found, or a single named target.
 #   export PKG_CONFIG_PATH=/usr/local/lib/pkgconfig
 #   cmake -S examples -B build-examples -DCMAKE_PREFIX_PATH=/usr/local
 #   cmake --build build-examples --target long_job

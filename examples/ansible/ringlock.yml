@@ -1,5 +1,5 @@
-# Makes the hosts of the group ringlock_nodes a cluster, and those of ringlock_agents its agents. The packages must be
-# installed. Each host needs the variable ansible_host, with the address at which the other hosts reach it.
+# Sets up the hosts in the group ringlock_nodes as a cluster, and those in ringlock_agents as its agents. The packages must
+# already be installed. Set ansible_host for each host to the address at which the other hosts can reach it.
 - name: Set up Ringlock
   hosts: ringlock_nodes:ringlock_agents
   gather_facts: false

@@ -31,7 +31,8 @@ struct Chat : evs::net::EmbeddedMember::Listener {
         continue;
       }
       const bool sent = member->multicast(evs::Service::safe, base::bytes_of(line)).has_value();
-      sent ? ++under_way : std::puts("(too fast, or too long: not sent)");
+      sent ? ++under_way
+           : std::puts("(not sent: the line is too long, or you are sending too fast)");
       line.clear();
     }
     if (size > 0) return;

@@ -68,7 +68,7 @@ class Store {
     const auto parsed = std::from_chars(token_word.data(), end, token);
     if ((!write && verb != "read") || !is_name(name) || parsed.ec != std::errc() ||
         parsed.ptr != end) {
-      return "error: write NAME TOKEN TEXT, or read NAME TOKEN";
+      return "error: expected write NAME TOKEN TEXT or read NAME TOKEN";
     }
 
     // All that the request does to the file is done between here and the end of `inside`.

@@ -27,7 +27,7 @@ class History {
     std::uint64_t& highest = tokens_[write.region];
     if (write.token < highest) {
       complain(write.region + ": a write with token " + std::to_string(write.token) +
-               " was let in after one with " + std::to_string(highest));
+               " was accepted after one with " + std::to_string(highest));
     }
     highest = std::max(highest, write.token);
     if (write.region.starts_with("block/")) {
@@ -50,12 +50,12 @@ class History {
     }
     for (const auto& [number, journal] : journals_) {
       if (journal.header.state == State::free || journal.header.state == State::recovered) continue;
-      complain(journal_region(number) + ": was left by its owner of life " +
-               std::to_string(journal.header.life) + ", and not recovered");
+      complain(journal_region(number) + ": was abandoned in incarnation " +
+               std::to_string(journal.header.life) + " and not recovered");
     }
     for (std::size_t at = kSectorBytes; at < image_.size(); at += kSectorBytes) {
       if (image.compare(at, kSectorBytes, image_, at, kSectorBytes) == 0) continue;
-      complain("the sector at byte " + std::to_string(at) + " is not as it was last written");
+      complain("the sector at byte " + std::to_string(at) + " differs from the last write");
     }
   }
 
@@ -100,43 +100,43 @@ class History {
   void add_header(const Write& write) {
     const auto header = parse_header(write.text);
     if (!header || journal_region(header->journal) != write.region) {
-      return complain(write.region + ": is no header: " + write.text);
+      return complain(write.region + ": invalid header: " + write.text);
     }
     Journal& journal = journals_[header->journal];
     const Header before = std::exchange(journal.header, *header);
-    const std::string who = write.region + ", life " + std::to_string(header->life) + ": ";
-    if (header->token != write.token) complain(who + "has the token of somebody else");
+    const std::string who = write.region + ", incarnation " + std::to_string(header->life) + ": ";
+    if (header->token != write.token) complain(who + "has another writer's token");
     const bool rests = before.state == State::free || before.state == State::recovered;
     if (header->life != before.life + (header->state == State::used ? 1 : 0)) {
-      complain(who + "comes after life " + std::to_string(before.life));
+      complain(who + "follows incarnation " + std::to_string(before.life));
     }
     switch (header->state) {
       case State::used:
-        if (!rests) complain(who + "begins before the life before it was recovered");
+        if (!rests) complain(who + "begins before the previous incarnation was recovered");
         journal.sequence = 0;
         journal.shut_out = false;
         break;
       case State::free:
         if (before.state != State::used || before.token != header->token) {
-          complain(who + "is left by who does not own it");
+          complain(who + "is unmounted by a process that does not own it");
         }
-        if (journal.open) complain(who + "is left in the middle of a transaction");
-        if (journal.shut_out) complain(who + "is left by who was shut out");
+        if (journal.open) complain(who + "is unmounted in the middle of a transaction");
+        if (journal.shut_out) complain(who + "is unmounted by a process that was fenced off");
         break;
       case State::recovering:
         if (rests) complain(who + "is recovered a second time");
         if (before.state == State::recovering) ++verdict_.interrupted;
-        if (header->generation < generation_) complain(who + "an older generation recovers it");
+        if (header->generation < generation_) complain(who + "is recovered by an older generation");
         generation_ = std::max(generation_, header->generation);
         break;
       case State::recovered: {
         if (before.state != State::recovering || before.token != header->token) {
-          complain(who + "is recovered by who did not begin with it");
+          complain(who + "is marked recovered by a process that did not start the recovery");
         }
         const unsigned replayed = journal.open && journal.open_committed ? 1 : 0;
         const unsigned dropped = journal.open && !journal.open_committed ? 1 : 0;
         if (header->replayed != replayed || header->dropped != dropped) {
-          complain(who + "what was replayed or dropped is not what was open");
+          complain(who + "the replayed and dropped counts do not match the open transaction");
         }
         journal.open.reset();
         ++verdict_.recoveries;
@@ -152,7 +152,7 @@ class History {
     if (!journal) return;
     const std::string who = "transaction " + text_of(intent->name) + ": ";
     if (journal->open) complain(who + "begins in the middle of another one");
-    if (intent->name.sequence != journal->sequence + 1) complain(who + "is out of its turn");
+    if (intent->name.sequence != journal->sequence + 1) complain(who + "is out of sequence");
     journal->sequence = intent->name.sequence;
     std::int64_t moved = 0;
     for (const Block& block : {intent->from, intent->to}) {
@@ -160,10 +160,10 @@ class History {
       const Block& now = blocks_[block.number];
       moved += block.balance - now.balance;
       if (block.version != now.version + 1 || block.by != intent->name) {
-        complain(who + "has not seen " + block_region(block.number) + " as it is");
+        complain(who + "is based on a stale copy of " + block_region(block.number));
       }
     }
-    if (moved != 0) complain(who + "makes or loses money");
+    if (moved != 0) complain(who + "creates or loses money");
     journal->open = *intent;
     journal->open_committed = false;
   }
@@ -175,11 +175,11 @@ class History {
     const std::string who = "transaction " + text_of(mark->name) + ": ";
     if (!journal->open || journal->open->name != mark->name ||
         journal->open_committed != mark->done) {
-      return complain(who + (mark->done ? "is done" : "is committed") + " out of its turn");
+      return complain(who + (mark->done ? "is done" : "is committed") + " out of sequence");
     }
     if (mark->done) {
       if (!committed_[mark->name].blocks_missing.empty()) {
-        complain(who + "is called done, and its blocks are not written");
+        complain(who + "is marked done before its blocks are written");
       }
       journal->open.reset();
       return;
@@ -204,24 +204,24 @@ class History {
         return &journal->second;
       }
     }
-    complain(write.region + ": is written by " + text_of(name) + ", who does not own it");
+    complain(write.region + ": is written by " + text_of(name) + ", which does not own it");
     return nullptr;
   }
 
   void add_block(const Write& write) {
     const auto block = parse_block(write.text);
     if (!block || block_region(block->number) != write.region) {
-      return complain(write.region + ": is no block: " + write.text);
+      return complain(write.region + ": invalid block: " + write.text);
     }
     const auto transaction = committed_.find(block->by);
     const std::string who = write.region + ": transaction " + text_of(block->by) + ' ';
     if (transaction == committed_.end()) return complain(who + "was not committed");
     const Intent& intent = transaction->second.intent;
     if (*block != intent.from && *block != intent.to)
-      complain(who + "had announced something else");
+      complain(who + "wrote data that differs from its intent");
     Block& now = blocks_[block->number];
     if (*block != now && block->version != now.version + 1) {
-      complain(who + "puts version " + std::to_string(block->version) + " in the place of " +
+      complain(who + "writes version " + std::to_string(block->version) + " over version " +
                std::to_string(now.version));
     }
     now = *block;
@@ -258,7 +258,7 @@ void check_image(const Superblock& superblock, const std::string& image, Verdict
       }
     }
     if (header->state == State::free && !replay_of(*header, sectors).committed.empty()) {
-      verdict.complaints.push_back(journal_region(i) + ": was left with a transaction to be done");
+      verdict.complaints.push_back(journal_region(i) + ": was left with an unfinished transaction");
     }
   }
   std::int64_t sum = 0;
@@ -270,13 +270,12 @@ void check_image(const Superblock& superblock, const std::string& image, Verdict
     }
     sum += block->balance;
     if (block->version != 0 && headers[block->by.journal].life < block->by.life) {
-      verdict.complaints.push_back(block_region(i) + ": " + text_of(block->by) +
-                                   " was never there");
+      verdict.complaints.push_back(block_region(i) + ": " + text_of(block->by) + " never existed");
     }
   }
   const std::int64_t wanted = superblock.balance * superblock.blocks;
   if (sum != wanted) {
-    verdict.complaints.push_back("the blocks have " + std::to_string(sum) + " together, and not " +
+    verdict.complaints.push_back("the balances add up to " + std::to_string(sum) + " instead of " +
                                  std::to_string(wanted));
   }
 }
@@ -287,7 +286,7 @@ Verdict check(const std::string& image, const std::vector<Traced>& trace) {
   Verdict verdict;
   const auto superblock = parse_superblock(sector_at(image + '\0', 0));
   if (!superblock || image.size() != disk_bytes(*superblock)) {
-    verdict.complaints.push_back("the superblock is damaged, or the disk has another length");
+    verdict.complaints.push_back("the superblock is damaged, or the disk has the wrong size");
     return verdict;
   }
   check_image(*superblock, image, verdict);

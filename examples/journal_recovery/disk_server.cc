@@ -58,7 +58,7 @@ class Server {
     Write place;
     words >> verb >> place.region >> place.sector >> place.token;
     const auto offset = offset_of(superblock_, place.region, place.sector);
-    if (!words || verb != "read" || !offset) return "error: superblock, read or write";
+    if (!words || verb != "read" || !offset) return "error: expected superblock, read or write";
     const auto inside = enter(place);
     if (!inside) return "stale";
     return "ok " + sector(*offset);

@@ -32,7 +32,7 @@ constexpr int kShutOut = 3;
 int check_disk(const std::string& path) {
   std::ifstream disk(path, std::ios::binary);
   std::ifstream lines(path + ".trace");
-  if (!disk || !lines) throw std::runtime_error(path + ": can not be read");
+  if (!disk || !lines) throw std::runtime_error(path + ": cannot be read");
   const std::string image{std::istreambuf_iterator<char>(disk), {}};
   std::vector<Traced> trace;
   for (std::string line; std::getline(lines, line);) {
@@ -86,7 +86,7 @@ int main(int argc, char** argv) try {
       stderr);
   return kUsage;
 } catch (const Lost& lost) {
-  tell(std::string("LOST: ") + lost.what() + "; nothing more is written");
+  tell(std::string("LOST: ") + lost.what() + "; no further writes will be made");
   return kShutOut;
 } catch (const Refused& refused) {
   tell(std::string("REFUSED by the disk: ") + refused.what());
@@ -95,7 +95,7 @@ int main(int argc, char** argv) try {
   // A lock that was lost while the library waited for something.
   const auto* system = dynamic_cast<const std::system_error*>(&error);
   if (system != nullptr && system->code() == ringlock::errc::lost) {
-    tell(std::string("LOST: ") + error.what() + "; nothing more is written");
+    tell(std::string("LOST: ") + error.what() + "; no further writes will be made");
     return kShutOut;
   }
   std::fprintf(stderr, "journal_recovery: %s\n", error.what());

@@ -95,7 +95,7 @@ class Node {
     volume_.write("mount", *lock, region, 0, text_of(volume_.header));
     volume_.owned = std::move(*lock);
     sequence_ = 0;
-    tell(region + " is mounted, in its life " + std::to_string(volume_.header.life) +
+    tell(region + " is mounted as incarnation " + std::to_string(volume_.header.life) +
          ", with token " + std::to_string(volume_.header.token));
   }
 
@@ -105,7 +105,7 @@ class Node {
     volume_.write("leave", volume_.owned, journal_region(volume_.journal), 0,
                   text_of(volume_.header));
     volume_.owned.release(clean_note(volume_.generation));
-    tell(journal_region(volume_.journal) + " is left in good order, after " +
+    tell(journal_region(volume_.journal) + " was unmounted cleanly after " +
          std::to_string(sequence_) + " transactions");
   }
 

@@ -119,7 +119,7 @@ void Watch::on_outcome(lock_client*, const lock_outcome* outcome, void* arg) {
   watch.orphaned_.insert(journal.number);
   if ((outcome->notes & LOCK_NOTE_VALUE_INVALID) == 0) return;
   watch.of_the_dead_.insert(journal.number);
-  tell(journal_region(journal.number) + ": its owner is gone, and was not done");
+  tell(journal_region(journal.number) + ": its owner is gone and did not unmount it");
 }
 
 void Watch::forget(unsigned journal) {
@@ -160,7 +160,8 @@ void Recovery::on_outcome(lock_client*, std::uint64_t arrival, int error,
     round.living.insert(static_cast<unsigned>(std::stoul(own)));
     nodes += " " + std::to_string(member.node);
   }
-  tell("all have stopped, on nodes" + nodes + ": recovery " + std::to_string(round.generation));
+  tell("transactions are paused on nodes" + nodes + ": recovery " +
+       std::to_string(round.generation));
   self.round_ = round;
 }
 
@@ -170,7 +171,7 @@ void Recovery::run() {
   take_turn();
   leave();
   volume_.generation = std::exchange(round_, std::nullopt)->generation;
-  tell("recovery " + std::to_string(volume_.generation) + " is over");
+  tell("recovery " + std::to_string(volume_.generation) + " is complete");
   watch_.start(volume_.owned.is_held() ? volume_.journal : 0);
 }
 
@@ -208,7 +209,7 @@ std::optional<Recovery::Dead> Recovery::take(unsigned journal) {
   if (!is_clean(lock->notes(), lock->value())) lock->convert(ringlock::mode::ex, with_value());
   volume_.require_session();
   if (is_clean(lock->notes(), lock->value())) {
-    if (suspects_.count(journal) != 0) tell(region + ": has been recovered already");
+    if (suspects_.count(journal) != 0) tell(region + ": already recovered");
     return std::nullopt;
   }
   // With this its owner is shut out of it, whatever he still believes.
@@ -222,7 +223,7 @@ std::optional<Recovery::Dead> Recovery::take(unsigned journal) {
   header->state = State::recovering;
   header->token = lock->token();
   header->generation = round_->generation;
-  tell(region + ": is recovered here, with token " + std::to_string(lock->token()));
+  tell(region + ": recovering on this node with token " + std::to_string(lock->token()));
   volume_.write("recovering", *lock, region, 0, text_of(*header));
   return Dead{std::move(*lock), *header};
 }

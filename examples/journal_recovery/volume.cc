@@ -19,9 +19,9 @@ StopPoint::StopPoint(const std::string& text) : name_(text.substr(0, text.find('
 
 void StopPoint::pass(const std::string& name) {
   if (name != name_ || times_ == 0 || --times_ != 0) return;
-  tell("stands still: the next thing would be " + name);
+  tell("paused before write point " + name);
   std::raise(SIGSTOP);
-  tell("goes on, as if nothing had happened");
+  tell("resumed, unaware of the pause");
 }
 
 ringlock::value_block clean_note(std::uint64_t generation) {
@@ -69,8 +69,8 @@ void Membership::on_change(lock_client*, const lock_lockspace_info* info, void* 
   }
   for (size_t i = 0; i < info->failed_len; ++i) {
     const lock_lockspace_member& failed = info->failed[i];
-    news += "; node " + std::to_string(failed.node) + " failed, its locks and " +
-            journal_region(failed.slot) + " are its own until its lease is over";
+    news += "; node " + std::to_string(failed.node) + " failed; it keeps its locks and " +
+            journal_region(failed.slot) + " until its lease expires";
   }
   if (self.told_ == news) return;
   self.told_ = news;
@@ -100,7 +100,7 @@ Volume::Volume(const std::string& disk_socket, const StopPoint& stop)
 }
 
 void Volume::require_session() const {
-  if (!keepers_.back().is_held()) throw Lost("the session with the cluster is over");
+  if (!keepers_.back().is_held()) throw Lost("the session with the cluster was lost");
 }
 
 void Volume::write(const std::string& point, const ringlock::held& under, const std::string& region,
@@ -108,7 +108,7 @@ void Volume::write(const std::string& point, const ringlock::held& under, const 
   // This protects as long as we go from here to the disk without delay. Nobody can promise that:
   // so the disk looks at the token.
   require_session();
-  if (!under.is_held()) throw Lost("the lock of " + region + " is lost");
+  if (!under.is_held()) throw Lost("the lock on " + region + " is lost");
   stop_point.pass(point);
   disk.write(region, sector, under.token(), text);
 }

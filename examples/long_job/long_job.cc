@@ -1,4 +1,4 @@
-// Holds a lock while it computes, and makes no call of the library meanwhile: long_job [SECONDS]
+// Holds a lock during a computation, without calling the library: long_job [SECONDS]
 #include <liblock/lock.hpp>
 
 #include <chrono>

@@ -25,7 +25,8 @@ int main(void) {
   check(lock_convert(client, &outcome.grant, &up, -1, &outcome), "EX");
   char value[LOCK_VALUE_SIZE + 1] = {0};
   for (int i = 0; i < LOCK_VALUE_SIZE; ++i) value[i] = (char)outcome.value[i];
-  if (outcome.notes & LOCK_NOTE_VALUE_INVALID) fprintf(stderr, "count_up: begun anew\n");
+  if (outcome.notes & LOCK_NOTE_VALUE_INVALID)
+    fprintf(stderr, "count_up: the value is invalid; restarting from 0\n");
   const long count = outcome.notes & LOCK_NOTE_VALUE_INVALID ? 0 : strtol(value, NULL, 10);
 
   /* Downwards it writes. */

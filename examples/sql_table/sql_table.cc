@@ -117,7 +117,7 @@ Request parse(const std::string& line) {
   const auto parsed = std::from_chars(token.data(), end, request.token);
   if ((!request.set && verb != "get") || parsed.ec != std::errc() || parsed.ptr != end ||
       request.token <= 0) {
-    throw std::invalid_argument("set KEY TOKEN VALUE, or get KEY TOKEN");
+    throw std::invalid_argument("expected set KEY TOKEN VALUE or get KEY TOKEN");
   }
   return request;
 }
