@@ -4,8 +4,8 @@ set(oldest_Clang 14)
 if(PROJECT_IS_TOP_LEVEL AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS "${oldest_${CMAKE_CXX_COMPILER_ID}}")
   message(FATAL_ERROR " Ringlock needs GCC ${oldest_GNU} or later, or clang ${oldest_Clang} or later,"
     " but ${CMAKE_CXX_COMPILER} has version ${CMAKE_CXX_COMPILER_VERSION}.\n"
-    " Install a newer compiler, and remove the folder ${PROJECT_BINARY_DIR}.\n"
-    " Then name the compiler in the environment, for example: CC=gcc-14 CXX=g++-14 tools/build")
+    " Install a newer compiler, and remove the directory ${PROJECT_BINARY_DIR}.\n"
+    " Then select the compiler in the environment, for example: CC=gcc-14 CXX=g++-14 tools/build")
 endif()
 
 # Sanitizers come by preset.

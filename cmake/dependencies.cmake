@@ -32,7 +32,7 @@ find_package(Threads REQUIRED)
 ringlock_find_headers(tl-expected EXPECTED_INCLUDE_DIR tl/expected.hpp)
 
 # The rest is for the ring. A program that fetches Ringlock for ringlock::lock does without.
-option(RINGLOCK_EVS "In a program that fetches Ringlock: also ringlock::evs, for libuv and mbedTLS" OFF)
+option(RINGLOCK_EVS "Also build ringlock::evs when Ringlock is a subproject (needs libuv and mbedTLS)" OFF)
 if(PROJECT_IS_TOP_LEVEL)
   set(RINGLOCK_EVS ON)
 elseif(NOT RINGLOCK_EVS)

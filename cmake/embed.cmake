@@ -1,5 +1,5 @@
-# cmake -DOUT=FILE -DFOLDER=FOLDER -DNAMES=name,name -P embed.cmake: a source with the function of tools/web/site.h, and
-# these files in it.
+# cmake -DOUT=FILE -DFOLDER=FOLDER -DNAMES=name,name -P embed.cmake generates a source file that embeds the named files and
+# defines the look-up function declared in tools/web/site.h.
 string(REPLACE "," ";" names "${NAMES}")
 set(arrays "")
 set(cases "")

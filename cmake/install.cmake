@@ -1,8 +1,8 @@
-# What `cmake --install` puts down. The target `installed` builds all of it and nothing else; without that the
-# installation says so before it has put down anything.
+# The rules for `cmake --install`. The target `installed` builds exactly the files to be installed. If any of them is missing,
+# the installation fails before it copies anything.
 add_custom_target(installed)
 if(NOT PROJECT_IS_TOP_LEVEL)
-  # Who fetches Ringlock builds what it links, and installs nothing of it.
+  # A project that fetches Ringlock builds only the targets that it links, and installs none of them.
   set_property(DIRECTORY PROPERTY EXCLUDE_FROM_ALL TRUE)
 endif()
 install(CODE "

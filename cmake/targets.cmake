@@ -1,4 +1,4 @@
-# The mutable variants of these libraries, as far as there are any.
+# Replaces each library with its mutable variant, if it has one.
 function(ringlock_mutable_links result)
   set(links)
   foreach(link ${ARGN})

@@ -1,4 +1,4 @@
-# What lockctl and lockd-web share, and what can be tested without a daemon. One file a line, sorted.
+# Code that lockctl and lockd-web share, or that can be tested without a daemon. List one file per line, sorted.
 ringlock_library(lockctl_parts
   SOURCES
     lockctl/admin/invitations.cc

@@ -85,7 +85,7 @@ class Crew:
 
     def failure(self):
         with open(self.complaints, encoding="utf-8") as file:
-            return Failure("a program of the load has ended: " + (file.read().strip() or "without a word"))
+            return Failure("a load generator exited: " + (file.read().strip() or "no output"))
 
     def wait_for_members(self, count):
         """When the first member has heard of a configuration with so many: by the monotonic clock."""

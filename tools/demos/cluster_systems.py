@@ -1,4 +1,4 @@
-"""The cluster systems that Pacemaker can stand on: what each needs on a node, and how its daemon is started."""
+"""The cluster stacks that Pacemaker can run on, with the node configuration and start command of each."""
 
 import json
 import os
@@ -45,7 +45,7 @@ class Corosync(ClusterSystem):
         self.key = os.urandom(256)
 
     def why_not(self) -> str:
-        return "" if shutil.which("corosync") else "there is no corosync in PATH: tools/install-deps --against pacemaker"
+        return "" if shutil.which("corosync") else "corosync is not in PATH; run tools/install-deps --against pacemaker"
 
     def start(self, node: HarmlessNode, nodes: list[HarmlessNode]) -> None:
         node.write("/run/authkey", self.key)
@@ -117,7 +117,7 @@ class Ringlock(ClusterSystem):
         node.do("mount", "--bind", "/run/ld.so.cache", "/etc/ld.so.cache")
         found = node.do("ldconfig", "-p").split("libcpg.so.4", 1)[-1].splitlines()[0]
         if "/run/ringlock/" not in found:
-            raise Failure(f"{node.name}: programs would find another libcpg.so.4:{found}")
+            raise Failure(f"{node.name}: programs would load a different libcpg.so.4:{found}")
 
     def is_complete(self, node: HarmlessNode, count: int) -> bool:
         asked = subprocess.run(node.within(self.lockctl, "--json", "status"), capture_output=True, text=True, check=False)

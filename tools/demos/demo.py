@@ -130,7 +130,7 @@ class Demonstration:
                 if client.process.poll() not in (None, 0):
                     raise Failure(f"{client.name()} failed")
             if time.monotonic() > self.deadline:
-                raise Failure(f"{what} did not happen in time")
+                raise Failure(f"timed out waiting for {what}")
             if time.monotonic() - self.shown > SHOW_SECONDS:
                 self.show()
             time.sleep(POLL_SECONDS)
@@ -141,7 +141,7 @@ class Demonstration:
         done = shared_number(self.folder)
         bar = "#" * (30 * done // self.expected)
         held = "free" if not holders else f"held on node {holders[0]}" if holders[0] else "held back"
-        queued = ", ".join(map(str, waiters)) or "nobody"
+        queued = ", ".join(map(str, waiters)) or "none"
         self.story.tell(f"[{bar:30}] {done:4} of {self.expected}; the lock is {held}, waiting on nodes: {queued}")
 
     def run(self):
@@ -149,33 +149,33 @@ class Demonstration:
         tell(f"starting {NODES} daemons")
         self.cluster("up", str(NODES), os.path.join(self.folder))
         members = ask(self.folder, 1, "members")["members"]
-        tell("they form a ring: " + ", ".join(f"node {m['node']} at {m['address']}" for m in members))
+        tell("the daemons formed a ring: " + ", ".join(f"node {m['node']} at {m['address']}" for m in members))
 
         with open(os.path.join(self.folder, "shared"), "w", encoding="ascii") as file:
             file.write(f"{0:020} {0:020}\n")
         self.clients = [Client(self.folder, number, 1 + number // CLIENTS_OF_NODE)
                         for number in range(NODES * CLIENTS_OF_NODE)]
-        tell(f"{len(self.clients)} programs, {CLIENTS_OF_NODE} on each node, add 1 to a shared file {LOOPS} times "
-             f"each: expected {self.expected}")
+        tell(f"{len(self.clients)} programs, {CLIENTS_OF_NODE} on each node, increment a counter in a shared file {LOOPS} times "
+             f"each; the expected total is {self.expected}")
 
         holder = next(client for client in self.clients if client.lingers)
-        self.wait_until(holder.holding.is_set, f"{holder.name()} holding the lock")
+        self.wait_until(holder.holding.is_set, f"{holder.name()} to acquire the lock")
         self.wait_until(lambda: queue(self.folder, VICTIM)[1], "a queue")
         holders, waiters = queue(self.folder, VICTIM)
-        tell(f"{holder.name()} keeps the lock; {len(waiters)} programs wait for it, on nodes "
+        tell(f"{holder.name()} holds the lock; {len(waiters)} programs are waiting for it on nodes "
              + ", ".join(map(str, waiters)))
 
         self.cluster("kill", self.folder, str(VICTIM))
-        tell(f"killed the daemon of node {VICTIM} (SIGKILL): its programs live, and nobody can tell them anything")
+        tell(f"killed the daemon of node {VICTIM} (SIGKILL); its programs are still running and cannot be notified")
         before = shared_number(self.folder)
         killed = time.monotonic()
-        self.wait_until(lambda: shared_number(self.folder) > before, "the survivors going on")
-        tell(f"the survivors go on, {time.monotonic() - killed:.1f} s after the kill: "
-             "the lease of the lost holder had to run out first")
+        self.wait_until(lambda: shared_number(self.folder) > before, "the surviving nodes to resume")
+        tell(f"the surviving nodes resumed {time.monotonic() - killed:.1f} s after the kill, "
+             "once the previous holder's lease had expired")
 
         self.cluster("start", self.folder, str(VICTIM))
-        tell(f"started the daemon of node {VICTIM} again; its programs reconnect and finish their share")
-        self.wait_until(lambda: all(client.process.poll() == 0 for client in self.clients), "the end")
+        tell(f"restarted the daemon of node {VICTIM}; its programs reconnect and finish their share")
+        self.wait_until(lambda: all(client.process.poll() == 0 for client in self.clients), "the programs to finish")
         self.show()
         return self.judge()
 
@@ -197,7 +197,7 @@ class Demonstration:
         increments = shared_number(self.folder)
         written = sum(turn.written for turn in turns)
         right = (increments == self.expected == written and takeovers >= 1 and overlaps == 0 and regressions == 0)
-        self.story.tell(f"{len(turns)} turns recorded, {written} of them wrote")
+        self.story.tell(f"{len(turns)} grants were recorded, and {written} of them led to a write")
         print(f"RESULT increments={increments} expected={self.expected} takeovers={takeovers} overlaps={overlaps} "
               f"token_regressions={regressions}", flush=True)
         return right

@@ -57,11 +57,11 @@ class SharedNumber {
 
   Value read() const {
     std::array<char, kLineBytes + 1> line{};
-    require(pread(fd_, line.data(), kLineBytes, 0) == kLineBytes, "the shared file was cut");
+    require(pread(fd_, line.data(), kLineBytes, 0) == kLineBytes, "the shared file is truncated");
     unsigned long long number = 0;
     unsigned long long token = 0;
     require(std::sscanf(line.data(), "%llu %llu", &number, &token) == 2,
-            "the shared file was garbled");
+            "the shared file is corrupt");
     return {number, token};
   }
 
@@ -70,8 +70,7 @@ class SharedNumber {
     std::snprintf(line.data(), line.size(), "%020llu %020llu\n",
                   static_cast<unsigned long long>(value.number),
                   static_cast<unsigned long long>(value.token));
-    require(pwrite(fd_, line.data(), kLineBytes, 0) == kLineBytes,
-            "the shared file can not be written");
+    require(pwrite(fd_, line.data(), kLineBytes, 0) == kLineBytes, "cannot write the shared file");
   }
 
  private:

@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
 """Shows GFS2 on Ringlock. `tools/demo gfs2` builds the packages and starts this program.
 
-Three virtual machines with Debian's kernel and dlm_controld write to one file system. One of them loses its power in the middle
-of a write, while it holds the lock. The others fence it, replay its journal and go on. Then fsck.gfs2 checks the file system.
+Three virtual machines with Debian's kernel and dlm_controld write to one file system. One of them loses power in the middle
+of a write, while it holds the lock. The others fence it, replay its journal and continue. Then fsck.gfs2 checks the file system.
 
 The demo needs root and Debian on amd64. It uses KVM where that works, and otherwise emulates the machines. The first run
-installs their system into build-guests/, which takes a few minutes and 4 GB."""
+installs the guest system into build-guests/, which takes a few minutes and 4 GB."""
 
 import argparse
 import os
@@ -55,11 +55,11 @@ def show(lab: GuestLab) -> bool:
         if writer.stdout is None or writer.stdout.readline() != "stopped\n":
             raise GuestError(f"{victim.name} did not begin to write")
         victim.cut_power()
-    cut = tell(f"{victim.name} has lost its power in the middle of a write, and still has the lock")
+    cut = tell(f"{victim.name} has lost power in the middle of a write, while holding the lock")
     wait_until(lambda: lab.fenced, "a node is fenced")
     tell("node{} has fenced node{}".format(*lab.fenced[0]))
     confirmed += on_all(survivors, "append-numbers 1")
-    recovered = tell("the other two write again")
+    recovered = tell("the other two nodes have resumed writing")
     replays = "".join(on_all(survivors, "dmesg | grep -o 'jid=.*Replayed.*' || true")).splitlines()
     tell(f"the kernel reports: {'; '.join(replays) or 'no journal was replayed'}")
     confirmed += on_all(survivors, f"append-numbers {WRITES}")
@@ -69,7 +69,7 @@ def show(lab: GuestLab) -> bool:
 
     on_all(survivors, "umount /mnt/shared")
     fsck, report = survivors[0].run("fsck.gfs2 -n /dev/vdb")
-    tell("fsck.gfs2 has found nothing" if fsck == 0 else f"fsck.gfs2 reports:\n{report}")
+    tell("fsck.gfs2 has found no errors" if fsck == 0 else f"fsck.gfs2 reports:\n{report}")
     fenced = sorted({number for _, number in lab.fenced})
     print(f"RESULT fenced={','.join(map(str, fenced))} journals_replayed={len(replays)} out_of_sequence={wrong} lost={lost} "
           f"fsck={fsck} recovery_seconds={recovered - cut:.1f}")
@@ -79,15 +79,15 @@ def show(lab: GuestLab) -> bool:
 def main() -> int:
     parser = argparse.ArgumentParser(prog="tools/demo gfs2", description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("packages", type=Path, help="a folder from tools/package; without it, tools/demo builds one")
+    parser.add_argument("packages", type=Path, help="a package directory from tools/package (default: build one)")
     options = parser.parse_args()
     if os.geteuid() != 0:
-        sys.exit("demo: the networks of the machines need root; run: sudo tools/demo gfs2")
+        sys.exit("demo: creating the virtual networks needs root; run: sudo tools/demo gfs2")
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     try:
-        print("Preparing the system of the machines.", flush=True)
+        print("Preparing the virtual machine image.", flush=True)
         has_kvm = (image() / "accelerator").read_text() == "kvm"
-        print("They use KVM." if has_kvm else "KVM does not work here, so they are emulated.")
+        print("The machines use KVM." if has_kvm else "KVM is not available, so the machines are emulated.")
         with GuestLab({"current": options.packages}) as lab:
             try:
                 return 0 if show(lab) else 1

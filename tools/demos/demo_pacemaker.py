@@ -1,20 +1,19 @@
 #!/usr/bin/env python3
-"""Shows how long a service is away when Pacemaker loses a node, on Ringlock and on corosync; tools/demo pacemaker builds and
-starts it.
+"""Measures how long a service is unavailable when Pacemaker loses a node, on Ringlock and on corosync. tools/demo pacemaker
+builds Ringlock and starts this program.
 
   tools/demo pacemaker [--only ringlock|corosync] [--token MS] [--logs FOLDER]
 
 Three nodes run on this machine, each with Debian's unmodified pacemakerd. A service runs on one of them. That node is cut off
-from the network, and Pacemaker starts the service on another one. First all of this is done on Ringlock, then on corosync, or
-on one of them with --only. The exit code is 0 only if the service moved on Ringlock, or on the one that was asked for.
+from the network, and Pacemaker starts the service on another node. The demo runs on Ringlock and then on corosync, unless
+--only selects one of them. The exit code is 0 only if the service moved on Ringlock, or on the selected system.
 
-Both have their default time-outs, which differ tenfold; --token gives both the same token time-out.
-Pacemaker is configured the same on both. It often sleeps for a second
-before it decides. No node is fenced: the node that is cut off stops the service when it learns that it is alone. --logs keeps
-the logs of all nodes.
+Each system uses its default time-outs, which differ tenfold; --token gives both the same token time-out. Pacemaker has the
+same configuration on both, and often sleeps for a second before it makes a decision. Fencing is disabled: the isolated node
+stops the service when it detects that it has lost quorum. --logs keeps the logs of all nodes.
 
-It needs root, because pacemakerd does. pacemakerd can restart a machine. The nodes are namespaces in which it cannot, and a
-guard starts it only where that is so (tools/demos/harmless_node.py).
+The demo needs root because pacemakerd does. Since pacemakerd can reboot a machine, the nodes are namespaces in which
+rebooting is impossible, and a guard verifies this before starting it (tools/demos/harmless_node.py).
 """
 
 import argparse
@@ -83,7 +82,7 @@ class Step(typing.NamedTuple):
 
 STEPS = (
     Step(False, re.compile(r"pacemaker-controld.* Node (\S+) state is now lost"), "{node} learns that {0} is gone"),
-    Step(True, re.compile(r"pacemaker-controld.* Quorum lost"), "{node} learns that it is alone"),
+    Step(True, re.compile(r"pacemaker-controld.* Quorum lost"), "{node} detects that it has lost quorum"),
     Step(False, re.compile(r"pacemaker-schedulerd.* Start +service +\( (\S+) \)"), "Pacemaker decides to start it on {0}"),
     Step(True, re.compile(r"pacemaker-schedulerd.* Stop +service "), "Pacemaker on {node} decides to stop it"),
 )
@@ -143,7 +142,7 @@ class Cluster:
             for node in self.nodes:
                 node.check_alive()
             if time.monotonic() > deadline:
-                raise Failure(f"{what} did not happen within {PATIENCE_SECONDS} s")
+                raise Failure(f"timed out after {PATIENCE_SECONDS} s waiting for {what}")
             time.sleep(pause)
 
     def start(self) -> None:
@@ -151,13 +150,13 @@ class Cluster:
         begin = time.monotonic()
         for node in self.nodes:
             self.system.start(node, self.nodes)
-        self.wait_until(lambda: all(self.system.is_complete(node, len(NODES)) for node in self.nodes), "a cluster of all nodes")
-        tell(time.monotonic() - begin, f"three nodes are a cluster of {self.system.title}; Pacemaker starts on them")
+        self.wait_until(lambda: all(self.system.is_complete(node, len(NODES)) for node in self.nodes), "the cluster to form")
+        tell(time.monotonic() - begin, f"three nodes have formed a {self.system.title} cluster; starting Pacemaker")
         for node in self.nodes:
             node.write("/run/cib.xml", CONFIGURATION)
             node.do("sh", "-ec", PREPARE)
             node.start_dangerous("/run/pacemakerd.out", "pacemakerd", PCMK_logfile=LOG, PCMK_logfacility="none")
-        self.wait_until(lambda: self.places(self.nodes), "the start of the service", POLL_SECONDS)
+        self.wait_until(lambda: self.places(self.nodes), "the service to start", POLL_SECONDS)
         self.nodes[0].do("crm_resource", "--wait", f"--timeout={PATIENCE_SECONDS}")
         tell(time.monotonic() - begin, f"the service runs on {self.places(self.nodes)[0].name}")
 
@@ -192,13 +191,13 @@ class Cluster:
             if "moved" not in seen and elsewhere:
                 see("moved", f"the service runs on {elsewhere[0].name}" + (f", and still on {lost.name}" if still else ""))
             if "stopped" not in seen and not still:
-                see("stopped", f"the service runs no more on {lost.name}")
+                see("stopped", f"the service has stopped on {lost.name}")
             return "moved" in seen and "stopped" in seen
 
         print(f"\n{lost.name} is cut off from the network.", flush=True)
         begin = time.monotonic()
         self.interfaces.cut(lost.number)
-        self.wait_until(look, "the move of the service", POLL_SECONDS)
+        self.wait_until(look, "the service to move", POLL_SECONDS)
         return Outcome(seen.get("noticed", seen["moved"]), seen["moved"], max(seen["stopped"] - seen["moved"], 0))
 
     def last_words(self) -> str:
@@ -236,14 +235,14 @@ def show(system: ClusterSystem, logs: str | None) -> Outcome | None:
 def why_not(systems: list[ClusterSystem]) -> str:
     """What is missing here, in words; nothing if nothing is."""
     if os.geteuid() != 0:
-        return "it needs root, because pacemakerd does: sudo tools/demo pacemaker"
+        return "this demo needs root because pacemakerd does; run: sudo tools/demo pacemaker"
     if shutil.which("pacemakerd") is None:
-        return "there is no pacemakerd in PATH: tools/install-deps --against pacemaker"
+        return "pacemakerd is not in PATH; run tools/install-deps --against pacemaker"
     for system in systems:
         if missing := system.why_not():
             return missing
     if not enter() or not can_be_several():
-        return "root may not make namespaces here, or there are no programs ip, unshare and nsenter"
+        return "cannot create namespaces: either root is not permitted to, or ip, unshare or nsenter is missing"
     return ""
 
 
@@ -275,7 +274,7 @@ def main() -> int:
     except KeyboardInterrupt:
         print("demo: interrupted", file=sys.stderr)
         return 130
-    print("\nAfter the cut:")
+    print("\nAfter the node was cut off:")
     print("\n".join(table(outcomes)))
     print("RESULT " + " ".join(f"{name}_seconds={outcome.moved:.2f}" if outcome else f"{name}_seconds=-"
                                for name, outcome in outcomes.items()))

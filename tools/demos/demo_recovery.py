@@ -67,23 +67,23 @@ class Demonstration:
 
     def wait_for_recovery(self, processes, since):
         for process, mark in zip(processes, since):
-            process.wait_for("is over", mark)
-            mark += next(i for i, line in enumerate(process.said[mark:]) if "is over" in line)
+            process.wait_for("is complete", mark)
+            mark += next(i for i, line in enumerate(process.said[mark:]) if "is complete" in line)
             process.wait_for("is done", mark)
 
     def run(self):
         story = self.story
-        story.chapter("Three nodes share a disk. Each has a journal on it, and its lock.")
+        story.chapter("Three nodes share a disk. Each has a journal on the disk and holds that journal's lock.")
         for node in NODES:
             self.crew.mount(node, *(("--stop-at", f"second:{LATER}") if node == 2 else ()))
         self.killed()
         self.paused()
         self.cut_off()
         self.second_failure()
-        story.chapter("All leave, and the disk is judged: by what stands there, and by each write that ever was.")
+        story.chapter("All programs exit, and the checker verifies the disk's contents and the trace of all writes.")
         bad = self.crew.end()
         if bad:
-            raise Failure(f"did not leave in good order: {bad}")
+            raise Failure(f"these programs did not exit cleanly: {bad}")
         code, lines = self.crew.check()
         print("\n".join(lines), flush=True)
         found = result(lines)
@@ -91,60 +91,60 @@ class Demonstration:
                 and found["replayed"] >= 2 and found["dropped"] >= 1)
 
     def killed(self):
-        self.story.chapter("A program dies in the middle of a transaction: committed, and one of its two blocks written.")
+        self.story.chapter("A program dies during a transaction, after committing it and writing one of its two blocks.")
         victim = self.crew.nodes[2]
         others = self.others(2)
         since = [other.mark() for other in others]
         victim.wait_to_stand_still()
-        self.story.tell("kill -9 to the program on node 2: the journal has what the disk has not")
+        self.story.tell("killed the program on node 2 (SIGKILL); its journal has a change that has not reached the block")
         victim.kill()
         self.wait_for_recovery(others, since)
 
     def paused(self):
-        self.story.chapter("It comes back, and is paused before it commits: nobody can know that it is not dead.")
+        self.story.chapter("The program restarts and is paused before a commit. To the others, it appears to be dead.")
         victim = self.stop_in(f"commit:{LATER}")
         others = self.others(2)
         since = [other.mark() for other in others]
         victim.wait_to_stand_still()
-        self.story.tell("it has looked at the clock, its write is on the way, and the others wait for its lease to be over")
+        self.story.tell("it has checked its deadline and is about to write; the others wait for its lease to expire")
         self.wait_for_recovery(others, since)
-        self.story.tell("now it wakes, and its write arrives")
+        self.story.tell("the program resumes, and its write reaches the disk")
         victim.send(signal.SIGCONT)
         victim.wait_for("REFUSED")
         victim.wait()
 
     def cut_off(self):
-        self.story.chapter("It comes back, and its node is cut off from the others. Its program lives, and knows nothing.")
+        self.story.chapter("The program restarts, and its node is cut off from the others. The program keeps running.")
         victim = self.stop_in(f"second:{LATER}")
         others = self.others(2)
         since = [other.mark() for other in others]
         victim.wait_to_stand_still()
         self.nodes.partition((1, 3), (2,))
-        self.story.tell("cut: node 2 hears nobody, and can still reach the disk")
+        self.story.tell("node 2 cannot reach the other nodes, but it can still reach the disk")
         victim.send(signal.SIGCONT)
         victim.wait_for("LOST", or_text="REFUSED")
         victim.wait()
         self.wait_for_recovery(others, since)
         self.nodes.heal()
-        self.story.tell("the network is whole again")
+        self.story.tell("the partition has healed")
         poll(lambda: self.nodes.serves(2), "node 2 is back")
 
     def second_failure(self):
-        self.story.chapter("Two die: the second one while it recovers the journal of the first.")
+        self.story.chapter("Two programs die, the second while it is recovering the journal of the first.")
         for node in (1, 3):
             self.crew.nodes[node].end()
             self.stop_in("replay:2", node)
         victim = self.stop_in(f"block:{LATER}")
         victim.wait_to_stand_still()
-        self.story.tell("kill -9 to the program on node 2")
+        self.story.tell("killed the program on node 2 (SIGKILL)")
         victim.kill()
         others = self.others(2)
-        poll(lambda: any(other.stands_still() for other in others), "somebody recovers")
+        poll(lambda: any(other.stands_still() for other in others), "a node starts the recovery")
         first, last = sorted(others, key=lambda other: not other.stands_still())
-        self.story.tell(f"kill -9 to the program on {first.name}, which has written one of two blocks again")
+        self.story.tell(f"killed the program on {first.name} (SIGKILL) after it replayed one of two blocks")
         first.kill()
         last.wait_to_stand_still()
-        self.story.tell(f"{last.name} does all of it once more; written twice is as good as once")
+        self.story.tell(f"{last.name} repeats the recovery, which is safe because replaying a block is idempotent")
         since = last.mark()
         last.send(signal.SIGCONT)
         last.wait_for(f"journal/{first.name.split()[1]}: replayed 0", since)

@@ -1,13 +1,13 @@
 #!/usr/bin/env python3
 """Nodes in which programs that can restart a machine, such as pacemakerd, cannot restart the real one.
 
-Each node is a machine of its own for its programs: it has its own network, processes, name, /run and logs. As a program, this
-file is the guard that starts the dangerous one:
+To its programs, each node looks like a separate machine with its own network, processes, host name, /run and logs. When run
+as a program, this file is the guard that starts the dangerous program:
 
   harmless_node.py PROGRAM [ARGUMENT...]
 
-It refuses unless all of this holds for itself: its PID namespace is not the machine's, /proc/sysrq-trigger is an ordinary
-empty file, and CAP_SYS_BOOT is in none of its capability sets.
+The guard refuses to start it unless the guard's PID namespace is not the host's, /proc/sysrq-trigger is an ordinary empty
+file, and CAP_SYS_BOOT is in none of its capability sets.
 """
 
 import os
@@ -65,7 +65,7 @@ class HarmlessNode:
         assert self.first.stdout is not None
         if self.first.stdout.readline() != b"up\n":
             self.end()
-            raise Failure(f"{self.name} does not start; the reason is above")
+            raise Failure(f"{self.name} failed to start; see the messages above")
 
     def within(self, *command: str) -> list[str]:
         """What somebody outside starts, so that the command runs in this node."""
@@ -100,7 +100,7 @@ class HarmlessNode:
     def check_alive(self) -> None:
         for daemon in self.daemons:
             if daemon.poll() is not None:
-                raise Failure(f"{self.name}: a daemon ended with {daemon.returncode}")
+                raise Failure(f"{self.name}: a daemon exited with status {daemon.returncode}")
 
     def end(self) -> None:
         """All of its processes end, and all that they had mounted is gone."""
@@ -146,7 +146,7 @@ def wrong_capabilities() -> str:
 
 def dangers() -> list[str]:
     if not has_own_proc():
-        return ["/proc is that of another PID namespace"]  # What it says is about others.
+        return ["/proc belongs to another PID namespace"]  # What it says is about others.
     namespace = "this is the machine's own PID namespace" if os.readlink("/proc/self/ns/pid") == MACHINE else ""
     return [*filter(None, (namespace, wrong_trigger(), wrong_capabilities()))]
 
@@ -157,7 +157,7 @@ def main(command: list[str]) -> int:
         return 64
     found = dangers()
     if found:
-        print(f"{command[0]} is not started, because it could restart the machine: {'; '.join(found)}", file=sys.stderr)
+        print(f"{command[0]} was not started because it could restart the machine: {'; '.join(found)}", file=sys.stderr)
         return REFUSED
     os.execvp(command[0], command)
 

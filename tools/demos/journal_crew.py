@@ -18,7 +18,7 @@ def poll(condition, what):
     end = time.monotonic() + DEADLINE
     while not condition():
         if time.monotonic() > end:
-            raise Failure(f"deadline: {what}")
+            raise Failure(f"timed out waiting until {what}")
         time.sleep(0.02)
 
 
@@ -60,18 +60,18 @@ class Process:
         with self.heard:
             self.heard.wait_for(lambda: there() or self.said[-1:] == [""], DEADLINE)
             if not there():
-                raise Failure(f"{self.name} did not say '{text}':\n" + "\n".join(self.said[-20:]))
+                raise Failure(f"{self.name} did not print '{text}':\n" + "\n".join(self.said[-20:]))
             return there()
 
     def stands_still(self, point=""):
         """Whether it has come to the point at which it was told to stop, and has stopped."""
-        if not self.find(f"stands still: the next thing would be {point}"):
+        if not self.find(f"paused before write point {point}"):
             return False
         with open(f"/proc/{self.process.pid}/stat", encoding="ascii", errors="replace") as file:
             return file.read().rsplit(")", 1)[1].split()[0] == "T"
 
     def wait_to_stand_still(self, point=""):
-        self.wait_for(f"stands still: the next thing would be {point}")
+        self.wait_for(f"paused before write point {point}")
         poll(lambda: self.stands_still(point), f"{self.name} stops")
 
     def send(self, how):

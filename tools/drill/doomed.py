@@ -1,12 +1,12 @@
 #!/usr/bin/env python3
-"""Clients of a drill that die in the middle of a request: one holds a lock, for which the next one of its kind waits. Drills
-start them by DoomedClients. Each runs this file:
+"""Chaos test clients that die in the middle of a request. Each holds a lock that the next one is waiting for. DoomedClients
+starts them by running this file:
 
   doomed.py NAME FOLDER SEED BUILD ADDRESS
 
-It says "ready" when it has the lock. A line on its standard input names the moment at which it is to kill itself, one of
-MOMENTS, and its last output is the instant just before its death. Where the input ends without that, it gives the lock back
-and ends.
+The client prints "ready" once it holds the lock. A line on standard input selects the moment at which it kills itself, one of
+MOMENTS, and its last output is the time just before its death. If the input ends without such a line, the client releases the
+lock and exits.
 """
 
 import fcntl
@@ -178,7 +178,7 @@ class DoomedClients:
             said, _ = process.communicate()
         last_alive = next((int(word) for word in said.split() if word.isdigit()), last_alive)
         if last_alive is None:
-            raise Failure(f"client {name} ended with {process.returncode}")
+            raise Failure(f"client {name} exited with status {process.returncode}")
         self.start()
         with open(os.path.join(self.history, f"{name}.jsonl"), "rb") as file:
             lines = [json.loads(line) for line in file if line.endswith(b"\n")]
@@ -187,7 +187,7 @@ class DoomedClients:
     def check_alive(self) -> None:
         for name, process in self.processes.items():
             if process.poll() is not None:
-                raise Failure(f"client {name} ended with {process.returncode}")
+                raise Failure(f"client {name} exited with status {process.returncode}")
 
     def end(self) -> None:
         """They give back what they have."""

@@ -41,7 +41,7 @@ class Resources:
             for name, how in names.items()]
 
     def await_start(self):
-        wait_until(lambda: all(os.path.exists(path) for path in self.paths.values()), "the start of the resources")
+        wait_until(lambda: all(os.path.exists(path) for path in self.paths.values()), "the resources to start")
 
     def end(self):
         for process in self.processes:
@@ -91,7 +91,7 @@ class Clients:
 
     def await_start(self):
         wait_until(lambda: all(os.path.exists(os.path.join(self.history, f"{name}.jsonl")) for name in self.processes),
-                   "the start of the workers")
+                   "the workers to start")
 
     def await_cached_grant(self, node, seconds):
         """Returns just after a cached grant to the caching worker of this node, if there is one within `seconds`."""
@@ -137,7 +137,7 @@ class Clients:
     def check_alive(self):
         for name, process in self.processes.items():
             if process.poll() not in (None, 0, -signal.SIGKILL):
-                raise Failure(f"client {name} ended with {process.returncode}")
+                raise Failure(f"client {name} exited with status {process.returncode}")
 
 
 class Drill:
@@ -254,4 +254,4 @@ class Drill:
         time.sleep((COMPARED_QUIET_LEASES if self.compared else QUIET_LEASES) * self.lease)
 
     def await_service(self):
-        wait_until(lambda: all(self.nodes.serves(node) for node in self.nodes.ids), "the last service of all nodes")
+        wait_until(lambda: all(self.nodes.serves(node) for node in self.nodes.ids), "all nodes to return to service")

@@ -1,4 +1,4 @@
-"""A TCP forwarder whose connections can be reset. It stands between an agent and a node."""
+"""A TCP forwarder whose connections can be reset. It sits between an agent and a node."""
 
 import contextlib
 import socket

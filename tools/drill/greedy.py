@@ -1,13 +1,13 @@
 #!/usr/bin/env python3
-"""The greedy user of a drill (GreedyUser): somebody else than the one whose programs are judged. His own take all that they are
-given at some of the nodes, and are killed with it. Each runs this file:
+"""The greedy user of a chaos test (GreedyUser), who is not the user whose programs are checked. The greedy programs exhaust
+their quotas on some nodes and are then killed. Each runs this file:
 
   greedy.py NAME FOLDER BUILD ADDRESS LOCKS CHAIN LOCKSPACES
 
-It opens sessions, watches and other connections until they are refused, and takes LOCKS locks in LOCKSPACES lockspaces, or as
-many as it is given. The owner of each waits for the next one; each CHAIN of them ends, and as many chains end with the lock
-that all greedy programs want. Then it says what it has, in JSON, and goes on asking for more. All is asked for by liblock, and
-kept until the process is killed.
+The program opens sessions, watches and other connections until they are refused, and acquires up to LOCKS locks in LOCKSPACES
+lockspaces. The owner of each lock waits for the next lock, forming wait chains of length CHAIN, some of which end at a lock
+that all greedy programs request. The program then prints what it holds as JSON and keeps requesting more. It makes all
+requests through liblock and releases nothing until it is killed.
 """
 
 import collections
@@ -187,7 +187,7 @@ class GreedyUser:
             assert process.stdout is not None
             line = process.stdout.readline()
             if not line:
-                raise Failure(f"the greedy program {name} ended with {process.wait()}")
+                raise Failure(f"the greedy program {name} exited with status {process.wait()}")
             self.told[name] = collections.Counter(json.loads(line))
         if len(self.told) < len(self.processes):
             return None

@@ -1,5 +1,5 @@
-"""What must leave no trace in a drill of Ringlock: faults that are harmless, so that nobody else loses a lock, and clients that
-have ended."""
+"""Chaos test checks that harmless faults cost no other client a lock, and that clients leave no state behind when they
+exit."""
 
 import collections
 import os
@@ -42,20 +42,20 @@ class Harmless:
             taken = self.drill.greedy.taken() if self.drill.greedy else collections.Counter[str]()
             rounds += taken is not None
             if taken is None and time.monotonic() > deadline:
-                raise Failure(f"the greedy user has not got what he may have within {FILL_SECONDS} s")
+                raise Failure(f"the greedy user did not reach the quota within {FILL_SECONDS} s")
         self.drill.faults.heal()
         for moment in MOMENTS:
             # One can be late by chance, not all.
             if self.at_once[moment] == 0:
-                raise Failure(f"the locks of clients that were killed ({moment}) were free only when their leases were over")
+                raise Failure(f"the locks of killed clients ({moment}) were not released until their leases expired")
         return taken or collections.Counter()
 
     def kill(self, moment: str) -> None:
         """While somebody waits for what it has."""
         doomed = self.drill.doomed
-        wait_until(lambda: doomed.ready() and self.is_waited_for(), "a grant to a client that is to die, before another one")
+        wait_until(lambda: doomed.ready() and self.is_waited_for(), "a doomed client to hold a contended lock")
         death = self.drill.faults.kill_asking(time.monotonic(), moment)
-        wait_until(doomed.ready, "a grant of its lock to the next one")
+        wait_until(doomed.ready, "the lock to pass to the next client")
         self.at_once[moment] += history.now() < death.lease_end
 
     def is_waited_for(self) -> bool:
@@ -70,7 +70,7 @@ class Harmless:
         ended = subprocess.run([*lockctl, "run", "--wait", f"{NEW_LOCK_SECONDS}s", "--lockspace", name, name, "--", "true"],
                                capture_output=True, text=True, check=False)
         if ended.returncode != 0:
-            raise Failure(f"node {node} did not grant a new lock beside the greedy user: {ended.stderr}")
+            raise Failure(f"node {node} did not grant a new lock while the greedy user was active: {ended.stderr}")
 
 
 class Leftovers:
@@ -86,9 +86,9 @@ class Leftovers:
 
     def await_none(self) -> None:
         try:
-            wait_until(lambda: not self.found(), "the end of all that clients had")
+            wait_until(lambda: not self.found(), "all client state to be released")
         except Failure as failure:
-            raise Failure(f"clients have ended {START_SECONDS} s ago and more, and left: {', '.join(self.found())}") from failure
+            raise Failure(f"state remains {START_SECONDS} s after the clients exited: {', '.join(self.found())}") from failure
 
     def found(self) -> list[str]:
         found = []

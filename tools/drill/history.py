@@ -139,7 +139,7 @@ class File:
         elif event == "begin" and "client" in row:
             self.kind, self.form = "client", CLIENT
         else:
-            raise self.wrong(1, "the first line is neither the begin of a client or a resource, nor of faults")
+            raise self.wrong(1, "the first line does not begin a client, resource or fault history")
         if self.kind != "faults":
             self.writer = row[self.kind]
             if not _text(self.writer):
@@ -149,9 +149,9 @@ class File:
     def _check(self, line, row, needed):
         for key, fits in needed:
             if key not in row:
-                raise self.wrong(line, f"there is no `{key}`")
+                raise self.wrong(line, f"`{key}` is missing")
             if not fits(row[key]):
-                raise self.wrong(line, f"`{key}` can not be {row[key]!r}")
+                raise self.wrong(line, f"`{key}` cannot be {row[key]!r}")
 
     def _rows(self):
         """Each line as an object. A last line that was cut is none."""
@@ -165,9 +165,9 @@ class File:
                 except (ValueError, RecursionError):
                     if not raw.endswith(b"\n"):
                         return
-                    raise self.wrong(number, f"is no JSON: {raw[:80]!r}") from None
+                    raise self.wrong(number, f"is not valid JSON: {raw[:80]!r}") from None
                 if type(row) is not dict:
-                    raise self.wrong(number, "is no JSON object")
+                    raise self.wrong(number, "is not a JSON object")
                 yield number, row
 
     def lines(self):
@@ -188,7 +188,7 @@ class File:
                 if row.get(kind) != writer:
                     raise self.wrong(number, f"is not a line of {kind} {writer}")
                 if (event == "begin") != (number == 1):
-                    raise self.wrong(number, "`begin` is the first line, and only that")
+                    raise self.wrong(number, "`begin` must appear on the first line and nowhere else")
                 ended = event == "end"
                 if event == "invoke" and kind == "client":
                     event = row.get("call")
@@ -219,5 +219,5 @@ def files(folder):
         if file.kind is not None:
             found.append(file)
     if not any(file.kind == "client" for file in found):
-        raise Malformed(f"{folder}: no file *.jsonl has a client, so there is nothing to judge")
+        raise Malformed(f"{folder}: no *.jsonl file contains a client history, so there is nothing to check")
     return found

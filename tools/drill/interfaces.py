@@ -1,5 +1,5 @@
-"""The network of a drill, of which nothing outside is touched. Each node has a network namespace, with one interface on
-a bridge where the fault relay is. An interface can go away, and come back."""
+"""The isolated network of a chaos test. Each node has a network namespace with one interface, attached to the same bridge as
+the fault relay. An interface can be removed and restored."""
 
 import itertools
 import os

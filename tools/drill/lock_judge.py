@@ -143,7 +143,7 @@ class Judge:
     def judge(self):
         told = [file for file in self.files if file.kind == "faults"]
         if len(told) > 1:
-            raise Malformed(f"{told[1].path}: {told[0].name} has faults already")
+            raise Malformed(f"{told[1].path}: {told[0].name} already contains the faults")
         self.faults = Faults(told[0] if told else None, self.settle)
         self.last = max(self.last, self.faults.last)
         self.counts["lines"] += self.faults.lines
@@ -170,7 +170,7 @@ class Judge:
 
     def client(self, file):
         if file.writer in self.clients:
-            raise file.wrong(1, f"there is a client {file.writer} in {self.clients[file.writer].file.name} already")
+            raise file.wrong(1, f"client {file.writer} already appears in {self.clients[file.writer].file.name}")
         name = file.writer
         client = Client(name, file, *self.faults.killed.get(name, (math.inf, math.inf)))
         self.clients[name] = client
@@ -181,7 +181,7 @@ class Judge:
         for number, row in file.lines():
             at, event = row["at"], row["event"]
             if at > client.dead:
-                self.found("NPG", None, [(name, None)], f"{name} says something at {self.ms(at)}, and was dead at "
+                self.found("NPG", None, [(name, None)], f"{name} logged an event at {self.ms(at)}, but was dead at "
                            f"{self.ms(client.dead)}", f"{file.name}:{number}")
             elif event == "invoke":
                 self.invoke(client, number, row, under_way, asked)
@@ -207,7 +207,7 @@ class Judge:
     def invoke(self, client, number, row, under_way, asked):
         op, call = row["op"], row["call"]
         if op in asked:
-            raise client.file.wrong(number, f"there was an operation {op} before")
+            raise client.file.wrong(number, f"duplicate operation {op}")
         asked.add(op)
         self.counts["operations"] += 1
         grant = None
@@ -233,7 +233,7 @@ class Judge:
         op, at, result = row["op"], row["at"], row["result"]
         question = under_way.pop(op, None)
         if question is None:
-            text = "a second time" if op in asked else "before it was asked for"
+            text = "a second time" if op in asked else "before it was requested"
             self.found("NPG", None, [(client.name, None)], f"operation {op} of {client.name} returns {text}, at "
                        f"{self.ms(at)}", f"{client.file.name}:{number}")
             return None
@@ -250,21 +250,21 @@ class Judge:
                     what.release_ok = True
             return None
         if result not in history.RESULTS:
-            raise client.file.wrong(number, f"`result` can not be {result!r}")
+            raise client.file.wrong(number, f"`result` cannot be {result!r}")
         if result == "timeout":
             self.timeouts.append((lock, since))
         self.counts["deadlocks"] += result == "deadlock"
         if result == "lost":
-            self.loss(client, number, at, lock, None, f"is answered that its acquire {op} is lost")
+            self.loss(client, number, at, lock, None, f"got the result 'lost' for acquire {op}")
         if result != "ok":
             return None
         token, until = row.get("token"), row.get("until")
         if type(token) is not int or token <= 0 or type(until) is not int or until < 0:
-            raise client.file.wrong(number, "what is granted has a `token` above 0 and an `until`")
+            raise client.file.wrong(number, "a grant must have a `token` above 0 and an `until`")
         grant = Grant(client, lock, MODES.index(what), token, since, line, at, number, until)
         self.longest = max(self.longest, until - at)
         if until <= at and not self.faults.was_paused(client.name, since, at):
-            self.found("BELIEF", lock, [grant.who], f"{grant} is told at {self.ms(at)}, and over at {self.ms(until)}",
+            self.found("BELIEF", lock, [grant.who], f"{grant} arrived at {self.ms(at)} but expired at {self.ms(until)}",
                        grant.where())
         client.grants[token, lock] = grant
         return grant
@@ -274,17 +274,17 @@ class Judge:
         where = f"{client.file.name}:{number}"
         grant = client.grants.get((token, lock))
         if grant is None:
-            self.found("NPG", lock, [(client.name, token)], f"{client.name} tells at {self.ms(at)} of token {token}, "
-                       "which it was not granted before", where)
+            self.found("NPG", lock, [(client.name, token)], f"{client.name} reported token {token} at {self.ms(at)}, "
+                       "which it had not been granted", where)
         elif row["event"] == "lost":
             grant.stop(at, "lost")
             if not grant.lost:
                 grant.lost = True
-                self.loss(client, number, at, lock, token, f"is told that {grant} is lost")
+                self.loss(client, number, at, lock, token, f"was notified that {grant} was lost")
         elif row["until"] == 0:
             if grant.release_asked is None and not grant.lost:
                 grant.lost = True
-                self.loss(client, number, at, lock, token, f"asks, and {grant} is not held any more")
+                self.loss(client, number, at, lock, token, f"found that {grant} was no longer held")
             grant.stop(at, "lost")
         elif row["until"] > at:
             self.extension(grant, at, row["until"], where)
@@ -299,9 +299,9 @@ class Judge:
         # Its own client does not rely on it from the deadline that it was told to this new one.
         again = f"at {self.ms(at)} it is valid until {self.ms(until)}"
         if grant.release_ok:
-            self.found("NLR", grant.lock, [grant.who], f"{grant} was released, and {again}", grant.where(), where)
+            self.found("NLR", grant.lock, [grant.who], f"{grant} was released, but {again}", grant.where(), where)
         elif grant.lost:
-            self.found("BELIEF", grant.lock, [grant.who], f"{grant} was lost, and {again}", grant.where(), where)
+            self.found("BELIEF", grant.lock, [grant.who], f"{grant} was lost, but {again}", grant.where(), where)
         elif at > grant.until:
             self.late.append((grant, grant.until, at, again, where))
         else:
@@ -315,8 +315,8 @@ class Judge:
         for grant, over, at, again, where in self.late:
             pause = self.faults.stood_still(grant.client.name, grant.told, at, least)
             if pause is not None:
-                self.found("BELIEF", grant.lock, [grant.who], f"{grant} was told to be over at {self.ms(over)}, its "
-                           f"client stood still from {self.ms(pause[0])} on, longer than a lease, and {again}",
+                self.found("BELIEF", grant.lock, [grant.who], f"{grant} was due to expire at {self.ms(over)} and its "
+                           f"client was paused from {self.ms(pause[0])} for longer than a lease, but {again}",
                            grant.where(), where)
 
     def loss(self, client, number, at, lock, token, text):
@@ -339,8 +339,8 @@ class Judge:
         for question in under_way.values():
             if not isinstance(question, Use):
                 call, since, line, lock, _ = question
-                self.found("NLW", lock, [(client.name, None)], f"{call} of {client.name}, asked for at "
-                           f"{self.ms(since)}, has no return", f"{client.file.name}:{line}")
+                self.found("NLW", lock, [(client.name, None)], f"{call} of {client.name}, requested at "
+                           f"{self.ms(since)}, never returned", f"{client.file.name}:{line}")
 
     # ---- Resources: ME-T, USE, late writes ----
 
@@ -350,7 +350,7 @@ class Judge:
             if file.kind == "resource":
                 other = lives[file.writer].setdefault(file.first["order"], file)
                 if other is not file:
-                    raise file.wrong(1, f"{other.name} has a life of the same order")
+                    raise file.wrong(1, f"{other.name} has an incarnation with the same order")
         for resource in lives.values():
             guarded = collections.defaultdict(Guarded)
             suspicious = []
@@ -358,7 +358,7 @@ class Judge:
             for order in sorted(resource):
                 file = resource[order]
                 if file.first["at"] < last:
-                    raise file.wrong(1, "begins before the life of a lower order has ended")
+                    raise file.wrong(1, "begins before the incarnation with a lower order has ended")
                 last = self.life(file, guarded, suspicious if last >= 0 else None)
             self.refusals(suspicious)
 
@@ -410,18 +410,18 @@ class Judge:
         at, event = row["at"], row["event"]
         trouble = None
         if use is None:
-            trouble = "was never asked for"
+            trouble = "was never requested"
         elif use.decided:
-            trouble = f"was decided before ({use.where()})"
+            trouble = f"was already decided ({use.where()})"
         elif (use.resource, use.call, use.lock, use.token) != (resource, row["call"], row["lock"], row["token"]):
-            trouble = f"was asked for as {use.call} of {use.resource} under token {use.token} of lock {use.lock}"
+            trouble = f"was requested as {use.call} of {use.resource} under token {use.token} of lock {use.lock}"
         elif at < use.asked:
-            trouble = f"was asked for at {self.ms(use.asked)} only"
+            trouble = f"was not requested until {self.ms(use.asked)}"
         elif use.result in ("ok", "refused"):
             if (use.result == "ok") != (event == "applied"):
                 trouble = f"was answered {use.result}"
             elif at > use.answered:
-                trouble = f"was answered before, at {self.ms(use.answered)}"
+                trouble = f"had already been answered at {self.ms(use.answered)}"
         if trouble is not None:
             told = () if use is None else (use.where(),)
             self.found("USE", row["lock"], [(row["client"], row["token"])], f"{self.decided(resource, row)}, which "
@@ -431,13 +431,13 @@ class Judge:
         return use
 
     def decided(self, resource, row):
-        return (f"{resource} has {row['event']} at {self.ms(row['at'])} {row['call']} {row['op']} of {row['client']} "
+        return (f"{resource} {row['event']} {row['call']} {row['op']} of {row['client']} at {self.ms(row['at'])} "
                 f"under token {row['token']}")
 
     def wrongly_refused(self, resource, row, where):
         self.counts["wrongly_refused"] += 1
-        self.found("ME-T", row["lock"], [(row["client"], row["token"])], f"{self.decided(resource, row)}, and no token "
-                   "before forbids it", where)
+        self.found("ME-T", row["lock"], [(row["client"], row["token"])], f"{self.decided(resource, row)}, although no "
+                   "earlier token forbids it", where)
 
     def refusals(self, suspicious):
         """A resource may have died between applying something and writing it down. Is there such a thing?"""
@@ -468,7 +468,7 @@ class Judge:
         for use in self.uses.values():
             if use.result in ("ok", "refused") and not use.decided:
                 self.found("USE", use.lock, [(use.client.name, use.token)], f"{use} was answered {use.result} at "
-                           f"{self.ms(use.answered)}, and {use.resource} says nothing of it", use.where())
+                           f"{self.ms(use.answered)}, but {use.resource} has no record of it", use.where())
 
     # ---- Tokens: TM ----
 
@@ -477,8 +477,8 @@ class Judge:
         for grant in sorted(self.grants, key=lambda grant: grant.told):
             other = first.setdefault(grant.token, grant)
             if other is not grant:
-                self.found("TM", grant.lock, [other.who, grant.who], f"{other} of lock {other.lock}, told at "
-                           f"{self.ms(other.told)}, and {grant}, told at {self.ms(grant.told)}, are one", other.where(),
+                self.found("TM", grant.lock, [other.who, grant.who], f"{other} of lock {other.lock}, granted at "
+                           f"{self.ms(other.told)}, and {grant}, granted at {self.ms(grant.told)}, are equal", other.where(),
                            grant.where())
         by_lock = {}
         for grant in self.grants:
@@ -499,8 +499,8 @@ class Judge:
             before = max((highest[mode] for mode in CONFLICTS[grant.mode] if highest[mode] is not None),
                          key=lambda other: other.token, default=None)
             if before is not None and before.token > grant.token:
-                self.found("TM", grant.lock, [before.who, grant.who], f"{before} was told at {self.ms(before.told)}, "
-                           f"before {grant} was asked for at {self.ms(grant.asked)}", before.where(), grant.where())
+                self.found("TM", grant.lock, [before.who, grant.who], f"{before} was granted at {self.ms(before.told)}, "
+                           f"before {grant} was requested at {self.ms(grant.asked)}", before.where(), grant.where())
 
     # ---- Each lock: ME, LIN, PROMISE ----
 
@@ -530,7 +530,7 @@ class Judge:
             both = min(piece[1], theirs[1]) - piece[0]
             self.found("ME", lock, [other.who, grant.who], f"{other} from {self.ms(theirs[0])} to {self.ms(theirs[1])} "
                        f"({theirs[2]}), and {grant} from {self.ms(piece[0])} to {self.ms(piece[1])} ({piece[2]}): both "
-                       f"believe for {both / 1e6:.6f} ms", other.where(), grant.where())
+                       f"relied on the lock for {both / 1e6:.6f} ms", other.where(), grant.where())
             shown += 1
         self.found_of["ME"] += len(others) - shown
 
@@ -551,9 +551,9 @@ class Judge:
                 others_say = ended is not None and (ended.overlaps(grant) or ended.asked > grant.told)  # ME, TM.
                 if cause is not None and not others_say:
                     before, waited = cause
-                    behind = "" if waited is grant else f", for which {waited} waited, of a smaller token too,"
-                    self.found("LIN", lock, [before.who, grant.who], f"{grant} is told at {self.ms(grant.told)}; the "
-                               f"belief of {before}{behind} ends at {self.ms(low)} only", before.where(), grant.where())
+                    behind = "" if waited is grant else f", which blocked {waited} (also a smaller token),"
+                    self.found("LIN", lock, [before.who, grant.who], f"{grant} was granted at {self.ms(grant.told)}, but "
+                               f"{before}{behind} was relied on until {self.ms(low)}", before.where(), grant.where())
                 low, cause = grant.told, None
             begun[grant.mode] = max(begun[grant.mode], (low, cause), key=lambda begin: begin[0])
             if grant.pieces and max(low, grant.end) > ends[grant.mode][0]:
@@ -567,7 +567,7 @@ class Judge:
                               default=(-1, None))
             # A grant that came before the end of the belief is reported by ME, TM or LIN.
             if grant.told < end and not (holder.pieces and grant.told < holder.end):
-                self.found("PROMISE", lock, [holder.who, grant.who], f"{grant} is told at {self.ms(grant.told)}, "
+                self.found("PROMISE", lock, [holder.who, grant.who], f"{grant} was granted at {self.ms(grant.told)}, "
                            f"{(end - grant.told) / 1e6:.3f} ms too early: {holder} was promised the lock until "
                            f"{self.ms(holder.promised)}, and the margin is {self.margin / 1e6:g} ms", holder.where(),
                            grant.where())
@@ -627,18 +627,18 @@ def judge(folder, settle=SETTLE_SECONDS, margin=0.0):
 
 
 def main(arguments):
-    parser = argparse.ArgumentParser(prog="lock_judge.py", description="Judges a history of locks.")
+    parser = argparse.ArgumentParser(prog="lock_judge.py", description="Checks a lock history for violations.")
     parser.add_argument("folder")
     parser.add_argument("--settle", type=float, default=SETTLE_SECONDS, metavar="SECONDS",
-                        help="after a fault locks may still be lost by it (%(default)s)")
+                        help="how long after a fault a lost lock is attributed to it (default: %(default)s)")
     parser.add_argument("--margin", type=float, default=0.0, metavar="SECONDS",
-                        help="after its deadline a lock must be kept from others (%(default)s)")
-    parser.add_argument("--json", metavar="FILE", help="the verdict, with the beliefs of each lock")
+                        help="how long after its deadline a lock must be withheld from others (default: %(default)s)")
+    parser.add_argument("--json", metavar="FILE", help="write the verdict and the holding intervals of each lock to FILE")
     options = parser.parse_args(arguments)
     if not 0 <= options.settle < math.inf:
-        parser.error("--settle can not be negative")
+        parser.error("--settle cannot be negative")
     if not 0 <= options.margin < math.inf:
-        parser.error("--margin can not be negative")
+        parser.error("--margin cannot be negative")
     try:
         verdict = judge(options.folder, options.settle, options.margin)
         if options.json:

@@ -145,18 +145,18 @@ class Faults:
                 self._note(fault, at)
             else:
                 if row["id"] in ids:
-                    raise file.wrong(number, f"there was a fault {row['id']!r} before")
+                    raise file.wrong(number, f"duplicate fault {row['id']!r}")
                 ids.add(row["id"])
                 begin = row.get("from", at)
                 if type(begin) is not int or not 0 <= begin <= at:
-                    raise file.wrong(number, f"`from` can not be {begin!r}")
+                    raise file.wrong(number, f"`from` cannot be {begin!r}")
                 kind, client = row["kind"], row.get("client")
                 self.kinds[kind] += 1
                 if kind in ("kill_client", "pause_client") and type(client) is not str:
-                    raise file.wrong(number, "there is no `client`")
+                    raise file.wrong(number, "`client` is missing")
                 if kind == "kill_client":
                     if client in self.killed:
-                        raise file.wrong(number, f"{client} was killed before")
+                        raise file.wrong(number, f"{client} was already killed")
                     self.killed[client] = (begin, at)
                 open_faults[row["id"]] = (kind, begin, at, client, row.get("harmless") is True)
         for fault in open_faults.values():

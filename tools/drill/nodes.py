@@ -28,7 +28,7 @@ def wait_until(condition, what, seconds=START_SECONDS):
     deadline = time.monotonic() + seconds
     while not condition():
         if time.monotonic() > deadline:
-            raise Failure(f"{what} did not happen within {seconds} s")
+            raise Failure(f"timed out after {seconds} s waiting for {what}")
         time.sleep(POLL_SECONDS)
 
 
@@ -44,7 +44,7 @@ def ports_to_try():
     with open("/proc/sys/net/ipv4/ip_local_port_range", encoding="ascii") as file:
         end = int(file.read().split()[0])
     if end <= FIRST_PORT + PORTS_OF_PROCESS:
-        raise Failure(f"the kernel hands out ports from {end} on; the drill needs those from {FIRST_PORT} on for itself")
+        raise Failure(f"the kernel's ephemeral ports start at {end}, but the chaos test needs ports from {FIRST_PORT} upwards")
     for number in itertools.count(os.getpid() * PORTS_OF_PROCESS):
         yield FIRST_PORT + number % (end - FIRST_PORT)
 
@@ -93,7 +93,7 @@ class Relay:
                 continue
             source, to, address = re.fullmatch(r"link (\d+) (\d+) at=(\S+) to=\S+\n", line).groups()
             self.links[int(source), int(to)] = address
-        raise RelayFailure(f"the relay ended with {self.process.wait()}")
+        raise RelayFailure(f"the relay exited with status {self.process.wait()}")
 
     def ask(self, command):
         """The lines of the answer."""
@@ -109,7 +109,7 @@ class Relay:
                     if line == "ok\n":
                         return answer
                     answer.append(line.rstrip("\n"))
-        raise RelayFailure(f"{command}: the relay hung up")
+        raise RelayFailure(f"{command}: the relay closed the connection")
 
     def counts(self):
         """{(from, to): {name: number}}."""
@@ -135,7 +135,7 @@ class Nodes:
     """
 
     tcp = False  # Whether the nodes talk over connections, or by datagrams.
-    first_service = "the first service of all nodes"
+    first_service = "all nodes to become ready"
     preferred = False  # Whether the daemons get the processor before their clients.
     members = None  # What changes the members of the cluster, where that is possible.
     outside = None  # A machine that is no node, where the system has such.
@@ -263,4 +263,4 @@ class Nodes:
             if process.poll() not in (None, 0 if node in self.stopping else -signal.SIGKILL):
                 with open(os.path.join(self.folder, f"{node}.log"), encoding="utf-8", errors="replace") as log:
                     last = "".join(log.readlines()[-LINES_TOLD:])
-                raise Failure(f"the daemon of node {node} ended with {process.returncode}. The end of its log:\n{last}")
+                raise Failure(f"the daemon of node {node} exited with status {process.returncode}. The end of its log:\n{last}")

@@ -1,46 +1,47 @@
 #!/usr/bin/env python3
-"""Shows cluster locks while the network splits: five daemons and real programs on this machine, faults that hurt, and
-the score. tools/demo partition builds and starts it.
+"""Shows how cluster locks behave during network partitions. It runs five daemons and real programs on this machine, injects
+faults and reports the results. tools/demo partition builds Ringlock and starts this program.
 
   tools/demo partition [--seconds N] [--seed S] [--profile default|fast] [--script FILE] [--report FOLDER]
                        [--against etcd|redlock|redlock-fsync] [--story | --no-story] [--sick-seconds N]
 
-It begins with two stories. In one, the leading node gets sick: first it keeps freezing, and then it loses 90 % of its packets.
-The report says whether the other nodes kept their locks and went on granting new ones. Each of the two faults lasts
---sick-seconds (10), and 0 leaves this story out. It always uses the default time-outs. In the other story the network splits,
-the program that holds a lock on the small side stops, and only then does the large side get the lock.
+The run begins with two scenarios. In one, the leading node becomes unhealthy: first it freezes repeatedly, and then it loses
+90 % of its packets. The report shows whether the other nodes kept their locks and continued to grant new ones. Each of the
+two faults lasts --sick-seconds (default: 10; 0 skips the scenario), and the default time-outs always apply. In the other
+scenario the network splits, the program that holds a lock on the minority side stops, and only then does the majority side
+get the lock.
 
-Then faults go on for --seconds. They are drawn, or come from a script. With --seed or --script they come without the stories,
-unless --story is given too.
+Faults are then injected for --seconds, either at random or from a script. --seed and --script skip the two scenarios unless
+--story is also given.
 
-A script has a line for each fault, SECONDS KIND [ARGUMENT...]; tools/drill/partition.script is one, with those that hurt:
+A script has one line per fault, SECONDS KIND [ARGUMENT...]. See tools/drill/partition.script for a full example.
 
-  2 partition 1,2 3,4,5      those named together hear each other only
-  2 partition holder         the same, with somebody who holds a lock among the two
+  2 partition 1,2 3,4,5      nodes can reach only the nodes in their own group
+  2 partition holder         the same, with a lock holder on the two-node side
   6 heal
-  7 pause_daemon 4 1.5       for so many seconds
-  7 stop_daemon 2 1          an orderly stop; it is started again after a second
-  7 restart_agent 1          the agent ends, and is started again after a second
+  7 pause_daemon 4 1.5       the daemon of node 4 is paused for 1.5 seconds
+  7 stop_daemon 2 1          the daemon of node 2 shuts down cleanly and is restarted after a second
+  7 restart_agent 1          the agent exits and is restarted after a second
   7 reset_link               the connection between the agent and its node is reset
-  8 remove_member 3 2        out of the cluster; then it is let in again
+  8 remove_member 3 2        node 3 is removed from the cluster and later added again
   8 set_votes 2 3 5          node 2 has 3 votes for 5 seconds
   8 fill_disk 2 5            the disk of node 2 is full for 5 seconds
   8 take_interface 2 1       the network interface of node 2 is gone for a second
-  9 kill_asking unread       a program dies while each side has not read what the other one said; or waiting, or answer
-  9 greedy_user 5            another user takes all that he is given, for 5 seconds
+  9 kill_asking unread       a program dies with unread data in both directions (other moments: waiting, answer)
+  9 greedy_user 5            another user exhausts the per-user quotas for 5 seconds
 
-In a terminal a key does so at any time: p partition, c one-way cut, d pause a daemon, k kill a daemon, s pause a
-program, x kill a program, a kill one that asks for something, r restart all, m remove a member for a while, v give votes,
-f fill a disk, i take an interface, g let a greedy user in, h heal, q end. The report is FOLDER/report.html and
-FOLDER/report.json.
+In a terminal, you can inject a fault at any time by pressing a key: p partition, c one-way cut, d pause a daemon, k kill a
+daemon, s pause a program, x kill a program, a kill a program during a request, r restart all, m remove a member temporarily,
+v change votes, f fill a disk, i remove an interface, g start a greedy user, h heal, q quit. The report is written to
+FOLDER/report.html and FOLDER/report.json.
 
-Interfaces go away where this program can have a network namespace, and there is another user where root runs it.
+Removing an interface requires permission to create network namespaces, and the greedy user requires root.
 
---against does the same to Ringlock and then to Debian's etcd, or to Redlock on five of Debian's redis-server, each for
---seconds, with the same faults, the same programs and the same judge. The report shows both. RESULT and report.json are of
-the other system, and the exit code is 0 if it granted locks, whatever became of them. Leases last 2 s, as with --profile
-default, and all locks of the other system are exclusive. Redlock has no tokens, and so no resource compares them;
-redlock is on servers that save what Debian's do, redlock-fsync on some that have each write on the disk.
+--against runs Ringlock and then either Debian's etcd or Redlock on five instances of Debian's redis-server. Each runs for
+--seconds with the same faults, programs and checker, and the report shows both. RESULT and report.json describe the other
+system, and the exit code is 0 if it granted any locks, regardless of violations. Leases last 2 s, as with --profile default,
+and all locks of the other system are exclusive. Redlock has no fencing tokens, so no resource checks them. redlock uses
+Debian's default persistence settings, whereas redlock-fsync syncs every write to disk.
 """
 
 import argparse
@@ -217,7 +218,7 @@ def read_script(path):
             if not words:
                 continue
             if len(words) < 2 or words[1] not in (*KINDS, *CHANGES, "heal"):
-                raise SystemExit(f"{path}:{number}: want SECONDS KIND, with KIND one of: heal {' '.join((*KINDS, *CHANGES))}")
+                raise SystemExit(f"{path}:{number}: expected SECONDS KIND, with KIND one of: heal {' '.join((*KINDS, *CHANGES))}")
             steps.append((float(words[0]), words[1], words[2:]))
     return sorted(steps, key=lambda step: step[0])
 
@@ -263,7 +264,7 @@ def parse():
     parser.add_argument("--sick-seconds", type=float, default=10)
     options = parser.parse_args()
     if not 0 <= options.sick_seconds < float("inf"):
-        parser.error("--sick-seconds needs a number of seconds, or 0 to leave out the story of the sick node")
+        parser.error("--sick-seconds needs a number of seconds, or 0 to skip the unhealthy node scenario")
     system = SYSTEMS[options.against or "ringlock"]
     if options.profile and options.profile not in system.leases:
         parser.error(f"{system.title} has no profile {options.profile}: its leases last {system.leases['default']:.0f} s")
@@ -275,7 +276,7 @@ def parse():
 def announcement(options):
     if not options.story:
         return ""
-    sick = ", one of them gets sick" if options.sick_seconds > 0 else ""
+    sick = ", one of them becomes unhealthy" if options.sick_seconds > 0 else ""
     return f"{sick}, and the network splits while a program holds a lock"
 
 
@@ -283,7 +284,7 @@ def main():
     options = parse()
     system = SYSTEMS[options.against or "ringlock"]
     if system.program is not None and shutil.which(system.program) is None:
-        raise SystemExit(f"There is no {system.program} in PATH. As root: tools/install-deps --against {system.name}")
+        raise SystemExit(f"{system.program} is not in PATH. Run as root: tools/install-deps --against {system.name}")
     if not options.against:
         enter()
     script = read_script(options.script) if options.script else None
@@ -312,14 +313,15 @@ def tell(performance):
     counters = performance.verdict.counters
     print(f"\n{performance.system.title}: {counters['granted']} locks granted, {counters['lost']} lost, "
           f"{counters['taken_over']} taken over, {counters['violations']} violations.")
-    for title, story in (("The network splits", performance.data["story"]), ("One node is sick", performance.data["sick_story"])):
+    for title, story in (("The network splits", performance.data["story"]),
+                         ("One node is unhealthy", performance.data["sick_story"])):
         if not story:
             continue
         print(f"\n{title}:")
         for step in story["steps"]:
             print(textwrap.fill(f"{step['at']:6.2f} s  {step['text']}", LINE, subsequent_indent=" " * 10))
         if story["wrong"]:
-            print(f"This is not how it should go. {story['wrong']}")
+            print(f"Unexpected result. {story['wrong']}")
 
 
 def conclude(system, verdict, folder):
@@ -330,14 +332,14 @@ def conclude(system, verdict, folder):
     print(f"\nThe report: {folder}/report.html")
     tokens = has_tokens(system)
     if system.name == "ringlock":
-        print(f"{counters['late_writes']} writes came late to the resource that compares no tokens: their programs had "
-              "been\nstopped after they had looked at their deadlines. The one that compares tokens refused what was "
-              "out of date.")
+        print(f"{counters['late_writes']} writes arrived late at the resource that ignores tokens, because their programs "
+              "were\npaused after checking their deadlines. The resource that checks tokens rejected the "
+              "stale writes.")
     else:
-        print(f"{counters['late_writes']} writes came late to the resource that compares no tokens: after their "
-              "writers' time, or\nafter a later owner. " +
-              (f"The one that compares tokens refused {counters['refused']} uses." if tokens else
-               "There are no tokens that another resource could compare."))
+        print(f"{counters['late_writes']} writes arrived late at the resource that ignores tokens: after the "
+              "writer's deadline, or\nafter an access by a later holder. " +
+              (f"The resource that checks tokens rejected {counters['refused']} accesses." if tokens else
+               "This system has no fencing tokens for a resource to check."))
     shown = {name: counters[name] if tokens or name not in OF_TOKENS else "-" for name in ZEROS}
     print(f"RESULT checks={counters['operations']} " + " ".join(f"{name}={count}" for name, count in shown.items()) +
           f" late_writes={counters['late_writes']}")

@@ -1,4 +1,4 @@
-"""One system under faults, for the report of tools/demo partition; and another one, under the same faults."""
+"""Runs one system under faults for the report of tools/demo partition, and optionally a second under the same faults."""
 
 import os
 import shutil
@@ -54,7 +54,7 @@ class Performance:
             least = STORY_LEASES * leases[profile] if self.options.against else 0
             drill.run(lambda: self.go(drill, play, before), least if self.options.story else None)
             self.verdict = drill.judge()
-            faults = f"drawn from seed {seed}" if self.script is None else "of a script"
+            faults = f"drawn from seed {seed}" if self.script is None else "from a script"
             about = f"leases of {leases[profile]:g} s, faults {faults}"
             self.data = report.system(report.Run(self.system.title, about, has_tokens(self.system), drill.nodes.ids,
                                                  self.verdict, report.read_faults(drill.history)), self.began)

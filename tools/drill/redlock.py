@@ -105,7 +105,7 @@ class RedisNodes(Nodes):
 
     saving = ()
     tcp = True
-    first_service = "the first answers of all servers"
+    first_service = "all servers to respond"
 
     def __init__(self, build, folder, count, _profile, seed):
         super().__init__(build, folder, count, seed)
@@ -179,7 +179,7 @@ class Redis:
     def answer(self):
         line = self.stream.readline()
         if not line.endswith(b"\r\n"):
-            raise ConnectionError("the server hung up")
+            raise ConnectionError("the server closed the connection")
         kind, rest = line[:1], line[1:-2]
         if kind == b"+":
             return rest

@@ -1,5 +1,5 @@
-"""The report on a drill that people read and send to others: one HTML file. What was measured goes into it as JSON, and
-tools/page/ has the code that draws it."""
+"""Writes the report of a chaos test as a self-contained HTML file. The measurements are embedded as JSON, and the code in
+tools/page/ draws them."""
 
 import base64
 import collections
@@ -23,28 +23,28 @@ OVERLAPS_MAX = 1_000
 Data = dict[str, typing.Any]
 Verdict = typing.Any  # Of lock_judge.py.
 
-ENDS = {"release": "given back", "deadline": "its deadline passed", "lost": "told that it was lost",
-        "end": "its program ended", "death": "its program was killed"}
+ENDS = {"release": "released", "deadline": "its deadline passed", "lost": "reported as lost",
+        "end": "its program exited", "death": "its program was killed"}
 
 # Of each kind of fault (faults.py): a short name, and a sentence.
 WORDS = {
-    "kill_daemon": ("daemon {node} killed", "The daemon of node {node} is killed, and started again."),
-    "stop_daemon": ("daemon {node} stopped", "The daemon of node {node} stops in good order, and is started again."),
-    "restart_agent": ("agent restarted", "The agent ends, and is started again."),
+    "kill_daemon": ("daemon {node} killed", "The daemon of node {node} is killed and restarted."),
+    "stop_daemon": ("daemon {node} stopped", "The daemon of node {node} shuts down cleanly and is restarted."),
+    "restart_agent": ("agent restarted", "The agent exits and is restarted."),
     "reset_link": ("link reset", "The connection between the agent and its node is reset."),
-    "pause_daemon": ("daemon {node} paused", "The daemon of node {node} gets no processor. Its programs run on."),
+    "pause_daemon": ("daemon {node} paused", "The daemon of node {node} is paused while its programs keep running."),
     "kill_client": ("program {program} killed", "Program {program} is killed, and another one takes its place."),
-    "pause_client": ("program {program} paused", "Program {program} gets no processor, and may sleep past its deadline."),
-    "partition": ("split {sides}", "Nodes hear only those of their own side: {sides}."),
-    "cut": ("{source} → {to} cut", "What node {source} sends does not reach node {to}. The other way is open."),
+    "pause_client": ("program {program} paused", "Program {program} is paused and may sleep past its deadline."),
+    "partition": ("split {sides}", "Nodes can reach only the nodes on their own side: {sides}."),
+    "cut": ("{source} → {to} cut", "Packets from node {source} do not reach node {to}. The other direction works."),
     "loss": ("{percent} % loss", "{percent} % of all datagrams are lost."),
-    "flap": ("node {node} away", "Node {node} hears nobody for a moment."),
-    "restart_all": ("all daemons killed", "All daemons are killed at once, and started again."),
-    "remove_member": ("node {node} removed", "Node {node} is taken out of the cluster, and let in again later."),
+    "flap": ("node {node} cut off", "Node {node} is briefly cut off from all other nodes."),
+    "restart_all": ("all daemons killed", "All daemons are killed simultaneously and restarted."),
+    "remove_member": ("node {node} removed", "Node {node} is removed from the cluster and later added again."),
     "set_votes": ("node {node}: {votes} votes", "Node {node} has {votes} votes instead of 1."),
-    "fill_disk": ("disk {node} full", "The daemon of node {node} can write to no file."),
+    "fill_disk": ("disk {node} full", "The daemon of node {node} cannot write to any file."),
     "take_interface": ("interface {node} down", "The network interface of node {node} is gone."),
-    "greedy_user": ("greedy user", "Another user takes as many locks and connections as he is given."),
+    "greedy_user": ("greedy user", "Another user takes as many locks and connections as the quotas allow."),
 }
 # What node a fault takes from the cluster, and how.
 STATES = {"kill_daemon": "down", "stop_daemon": "down", "pause_daemon": "paused", "remove_member": "down",
@@ -56,7 +56,7 @@ def described(fault: Data) -> tuple[str, str]:
     kind = fault["kind"]
     name, about = WORDS.get(kind, (kind.replace("_", " "), ""))
     if "moment" in fault:
-        name, about = "killed while asking", "Program {program} kills itself in the middle of a request."
+        name, about = "killed during a request", "Program {program} kills itself in the middle of a request."
     facts = {**fault, "program": str(fault.get("client", "")).rpartition(".")[0],
              "sides": " | ".join(" ".join(map(str, side)) for side in fault.get("groups", []))}
     return name.format_map(facts), about.format_map(facts)
@@ -227,10 +227,10 @@ def page(data: Data) -> str:
 <meta http-equiv="Content-Security-Policy" content="default-src 'none'; img-src data:; script-src {allowed(code)}; \
 style-src {allowed(looks)}">
 <link rel="icon" href="data:,">
-<title>Ringlock while the network splits</title>
+<title>Ringlock during a network partition</title>
 <style>{looks}</style>
 <body>
-<noscript>This report is drawn by JavaScript. report.json has the same numbers.</noscript>
+<noscript>This report needs JavaScript. report.json has the same numbers.</noscript>
 <script type="application/json" id="data">{text}</script>
 <script type="module">{code}</script>
 </body>

@@ -1,4 +1,4 @@
-"""Ringlock's locks for the programs of a drill, through liblock's C interface."""
+"""Ringlock's locks for the programs of a chaos test, through liblock's C interface."""
 
 import ctypes
 import os

@@ -1,5 +1,5 @@
-"""Ringlock's daemons as the nodes of a drill, and what only they have there: members that change, and a machine outside of
-the cluster."""
+"""Runs Ringlock daemons as the nodes of a chaos test, with the features that are tested only on Ringlock: membership changes
+and a machine outside the cluster."""
 
 import json
 import os

@@ -1,5 +1,6 @@
-"""The second story of a report: the leading node of five gets sick in two ways, and programs on the other four keep asking
-for locks. It is played on a cluster of its own with the default time-outs, and told from what the probes measured."""
+"""The second scenario of a report: the leading node of five becomes unhealthy in two ways, while programs on the other four
+keep requesting locks. It runs on a separate cluster with the default time-outs, and the text is generated from the probes'
+measurements."""
 
 import contextlib
 import os
@@ -45,11 +46,11 @@ class Illness(typing.NamedTuple):
     state: str  # Of the node in the picture.
 
 
-WELL = Illness(stay_well, "All nodes are well", "On each node one program holds a lock, and another keeps asking for new locks.",
+WELL = Illness(stay_well, "All nodes are healthy", "On each node one program holds a lock and another keeps taking new locks.",
                "up")
 ILLNESSES = (
     Illness(freeze, "Node {sick} keeps freezing",
-            f"For {{seconds:.0f}} s, node {{sick}} stops for {STOPPED_SECONDS:g} s and runs for {RUNNING_SECONDS:g} s, in turns.",
+            f"For {{seconds:.0f}} s, node {{sick}} stops for {STOPPED_SECONDS:g} s after every {RUNNING_SECONDS:g} s of running.",
             "paused"),
     Illness(lose_packets, "Node {sick} loses packets",
             f"For {{seconds:.0f}} s, node {{sick}} loses {LOSS_PERCENT} % of its packets in both directions.", "up"),
@@ -83,7 +84,7 @@ def leader_of(nodes: Nodes) -> int:
     """The leader of etcd, or the representative of a ring. Redlock has neither, so its first node is taken."""
     if not hasattr(nodes, "led_by"):
         return int(nodes.ids[0])
-    wait_until(lambda: nodes.led_by(nodes.ids[0]) is not None, "the choice of a leader")
+    wait_until(lambda: nodes.led_by(nodes.ids[0]) is not None, "a leader to be elected")
     return int(nodes.led_by(nodes.ids[0]) or nodes.ids[0])
 
 
@@ -146,14 +147,14 @@ def outcome(scene: Scene) -> str:
     granted = (f"{who} granted locks for {100 * scene.service.share:.0f} % of the time, and the longest gap was "
                f"{scene.service.longest_gap:.2f} s.")
     lost = f"A held lock was lost on node{'s' * (len(scene.lost) > 1)} {listed(scene.lost)}." if scene.lost else \
-        "They lost no lock."
+        "They lost no locks."
     if scene.sick is None or scene.back is None:
         return f"{granted} {lost}"
-    return f"{granted} {lost} All nodes served again {scene.back:.1f} s after the fault ended."
+    return f"{granted} {lost} All nodes were back in service {scene.back:.1f} s after the fault ended."
 
 
 def wrong(scene: Scene) -> typing.Iterator[str]:
     if scene.lost:
         yield "A program on a healthy node lost its lock."
     if scene.back is None:
-        yield f"Not all nodes served again within {RETURN_SECONDS} s."
+        yield f"Not all nodes were back in service within {RETURN_SECONDS} s."

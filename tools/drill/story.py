@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
-"""The story that a report begins with: five nodes, a program that holds a lock, and a network that splits into two and
-three. It is played before the other programs of a drill come, and told from what was recorded. Its programs run this file:
+"""The first scenario of a report: a program holds a lock while five nodes split into groups of two and three. It runs before
+the other programs of the chaos test start, and the text is generated from the recorded history. Its programs run this file:
 
   story.py NAME FOLDER SYSTEM BUILD ADDRESS LOCK RESOURCE=SOCKET...
 
-Each takes one lock, works under it, and stops by itself when it may not rely on it any more. It says "asking" and "holding".
-The end of its standard input asks it to give the lock back and to end.
+Each program acquires one lock, works while holding it, and stops when it cannot rely on the lock any longer. It prints
+"asking" and "holding". When its standard input is closed, it releases the lock and exits.
 """
 
 import os
@@ -200,13 +200,13 @@ class Teller:
 
     def split_up(self, first: Moment) -> Told:
         return self.step(self.split, "The network splits",
-                         f"Nodes {listed(SMALL)} no longer hear nodes {listed(LARGE)}, and the holder is on the small side.",
+                         f"Nodes {listed(SMALL)} cannot reach nodes {listed(LARGE)}, and the holder is on the minority side.",
                          True, self.lock([first] if first.end > self.split else [], True))
 
     def outcome(self, first: Moment, then: Moment | None) -> Told:
         stopped = f"The program on node {SMALL[0]} stopped by itself {self.after(self.split, first.end)} after the split"
         if then is None:
-            return self.step(first.end, "The lock stays free", f"{stopped}, and nobody got the lock after it.", True,
+            return self.step(first.end, "The lock stays free", f"{stopped}, and no other program got the lock.", True,
                              self.lock([], True))
         if then.start < first.end:
             return self.step(then.start, "Two holders at once",
@@ -224,11 +224,11 @@ class Teller:
         if first.end <= self.split:
             return "The first program lost the lock before the network split."
         if then is None:
-            return "The large side should have got the lock, and did not."
+            return "The majority side should have acquired the lock, but did not."
         if then.start < first.end:
             return "Two programs relied on the same lock at once."
         if self.tokens and then.token <= first.token:
-            return "The second fencing token should be higher than the first one, and is not."
+            return "The second fencing token should be higher than the first one, but it is not."
         return ""
 
 

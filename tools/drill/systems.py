@@ -21,7 +21,7 @@ SYSTEMS = {system.name: system for system in (
            {"store": "checks", "plain": "trusts"}, "etcd"),
     System("redlock", "Redlock on Redis", RedisNodes, redlock.Locks, {"default": redlock.TTL_MS / 1000},
            False, {"plain": "trusts"}, "redis-server"),
-    System("redlock-fsync", "Redlock on Redis that saves each write", SavingRedisNodes, redlock.Locks,
+    System("redlock-fsync", "Redlock on Redis with fsync on every write", SavingRedisNodes, redlock.Locks,
            {"default": redlock.TTL_MS / 1000}, False, {"plain": "trusts"}, "redis-server"),
 )}
 

@@ -1,4 +1,4 @@
-"""The users of a drill. Where root runs it, their programs are not root's."""
+"""The user accounts of a chaos test. When root runs the test, the client programs run as unprivileged users."""
 
 import os
 

@@ -44,7 +44,8 @@ Load::Load(const std::string& where, std::size_t members) : expected_(members) {
 void Load::await_members(std::size_t count) {
   const base::Duration end = now() + kPatience;
   for (bus_->dispatch(); members_ != count; bus_->dispatch()) {
-    if (now() > end) throw std::runtime_error("there are not as many members as there should be");
+    if (now() > end)
+      throw std::runtime_error("timed out waiting for the expected number of members");
     wait(end);
   }
 }
@@ -109,7 +110,8 @@ Result Load::run(const Run& run) {
   result_.seconds = std::chrono::duration<double>(now() - begin).count();
   counting_ = false;
   for (const base::Duration late = now() + kPatience; !under_way_.empty(); bus_->dispatch()) {
-    if (now() > late) throw std::runtime_error("messages did not come back");
+    if (now() > late)
+      throw std::runtime_error("timed out waiting for sent messages to be delivered");
     wait(late);
   }
   return std::move(result_);
@@ -128,7 +130,7 @@ void Load::fence() {
     bus_->dispatch();
   }
   for (bus_->dispatch(); fences_ < expected_; bus_->dispatch()) {
-    if (now() > end) throw std::runtime_error("a member did not come to the end");
+    if (now() > end) throw std::runtime_error("timed out waiting for a member to finish");
     wait(end);
   }
   fences_ -= expected_;

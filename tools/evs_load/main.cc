@@ -76,7 +76,7 @@ int main(int argc, char** argv) {
     std::cout << "ready" << std::endl;
     for (std::string line; std::getline(std::cin, line);) {
       if (!carry_out(load, line)) {
-        std::cerr << "evs_load: not understood: " << line << "\n";
+        std::cerr << "evs_load: invalid command: " << line << "\n";
         return 64;
       }
       if (line.starts_with("run")) load.read_until_readable(STDIN_FILENO);

@@ -113,7 +113,7 @@ class Guest:
             output, _ = process.communicate(text, timeout=DEADLINE_SECONDS)
         except subprocess.TimeoutExpired:
             process.kill()
-            raise GuestError(f"{self.name}# {command}\ndid not end within {DEADLINE_SECONDS} s") from None
+            raise GuestError(f"{self.name}# {command}\ndid not finish within {DEADLINE_SECONDS} s") from None
         return process.returncode, output
 
     def do(self, command: str, text: str = "") -> str:

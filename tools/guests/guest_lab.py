@@ -1,4 +1,4 @@
-"""Guests with two cluster networks, a shared disk and a power switch. The networks are in a namespace without a way out."""
+"""Guests with two cluster networks, a shared disk and a power switch. The networks are in an isolated namespace."""
 
 import concurrent.futures
 import contextlib

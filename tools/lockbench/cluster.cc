@@ -40,7 +40,7 @@ bool run_script(std::vector<std::string> arguments) {
 Cluster::Cluster(std::size_t nodes) : nodes_(nodes) {
   std::string folder = std::filesystem::temp_directory_path() / "lockbench.XXXXXX";
   if (mkdtemp(folder.data()) == nullptr)
-    throw std::runtime_error("can not make a folder " + folder);
+    throw std::runtime_error("cannot create directory " + folder);
   folder_ = folder;
   if (!run_script({"up", std::to_string(nodes), folder_})) {
     std::filesystem::remove_all(folder_);

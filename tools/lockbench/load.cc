@@ -32,7 +32,7 @@ Client connect(const std::string& socket) {
 
 // Sorts; the value that `part` of 1000 of them do not exceed.
 Latencies latencies_of(std::vector<base::Duration>& all) {
-  if (all.empty()) throw std::runtime_error("not one cycle was completed");
+  if (all.empty()) throw std::runtime_error("no cycle was completed");
   std::sort(all.begin(), all.end());
   const auto at = [&](std::size_t part) { return all[(all.size() - 1) * part / 1000]; };
   return {at(500), at(990), at(999), all.back()};

@@ -36,19 +36,24 @@ struct Options {
 std::variant<Options, int> parse_options(int argc, const char* const* argv);
 
 inline std::variant<Options, int> parse_options(int argc, const char* const* argv) {
-  CLI::App app{"Measures acquire+release cycles on clusters of lockd, and what a daemon costs."};
+  CLI::App app{
+      "Measures acquire+release cycles on lockd clusters, and the daemon's resource usage."};
   Options options;
   double seconds = std::chrono::duration<double>(options.time).count();
-  auto* nodes = app.add_option("--nodes", options.nodes, "Sizes of the clusters to start (1,3,5)")
-                    ->delimiter(',')
-                    ->check(CLI::Range(1, 32));
-  auto* sockets = app.add_option("--socket", options.sockets, "Use daemons that run; repeatable")
-                      ->excludes(nodes);
-  app.add_option("--clients", options.clients, "Numbers of clients (1,16,64)")
+  auto* nodes =
+      app.add_option("--nodes", options.nodes, "Sizes of the clusters to start (default: 1,3,5)")
+          ->delimiter(',')
+          ->check(CLI::Range(1, 32));
+  auto* sockets =
+      app.add_option("--socket", options.sockets, "Use a running daemon; may be repeated")
+          ->excludes(nodes);
+  app.add_option("--clients", options.clients, "Numbers of clients (default: 1,16,64)")
       ->delimiter(',')
       ->check(CLI::Range(1, 200));
-  app.add_option("--seconds", seconds, "Time for each figure (2)")->check(CLI::Range(0.1, 600.0));
-  app.add_option("--hold", options.hold, "Instead: hold so many locks and tell the daemons' memory")
+  app.add_option("--seconds", seconds, "Duration of each measurement (default: 2)")
+      ->check(CLI::Range(0.1, 600.0));
+  app.add_option("--hold", options.hold,
+                 "Hold this many locks and report the daemons' memory usage instead")
       ->check(CLI::Range(1, 10'000'000))
       ->excludes(sockets);
   app.add_flag("--json", options.json, "Print JSON");

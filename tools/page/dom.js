@@ -1,6 +1,6 @@
-// Elements from plain data. Strings become text, never markup, so that names which users chose do no harm.
+// Builds elements from plain data. Strings become text, never markup, so user-supplied names are safe to display.
 
-// element("p", { class: "lead" }, "text", otherElement). What is null or false is left out.
+// element("p", { class: "lead" }, "text", otherElement). Null and false values are omitted.
 export function element(name, attributes = {}, ...children) {
   return filled(document.createElement(name), attributes, children);
 }

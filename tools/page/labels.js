@@ -1,10 +1,10 @@
-// Places names on rows so that no two are ever over each other.
+// Arranges labels in rows so that they never overlap.
 //
-// placeLabels(marks, { rows, width }) gives { placed, rest }.
-//   marks: [{ x, to, width, ... }]  in pixels: where the mark begins and ends, and how wide its name is; the first ones first
-//   placed: [{ mark, row, x }]      x: where the name begins
-//   rest: [{ marks, x }]            those that found no room, as counts that have a row of their own
-// joined(overlaps, scale) gives marks for two holders at once (timeline.js), one for those that are close together.
+// placeLabels(marks, { rows, width }) returns { placed, rest }.
+//   marks: [{ x, to, width, ... }]  in pixels: the mark's start and end, and the width of its label; earlier marks have priority
+//   placed: [{ mark, row, x }]      x: where the label starts
+//   rest: [{ marks, x }]            marks that did not fit, shown as counts in a separate row
+// joined(overlaps, scale) returns marks for conflicting holders (timeline.js), merging those that are close together.
 
 import { duration } from "./dom.js";
 

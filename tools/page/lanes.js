@@ -1,11 +1,11 @@
-// The lanes of a timeline, painted on a canvas: a lane for each node, with the locks of its programs as bars, the sides of a
-// split network, and nodes that were down. It knows nothing of the page around it.
+// Paints the lanes of a timeline on a canvas. Each node has a lane that shows its programs' locks as bars, its side of any
+// partition, and its downtime. The module is independent of the surrounding page.
 //
 // const lanes = new Lanes(data)                       as in timeline.js
 // lanes.height, lanes.lanes[i].top, .height, .node    in pixels
 // lanes.paint(context, { x(seconds), width }, { colours, follow, selected })
-// lanes.barAt(x, y, scale, reach)                     the bar that is there, or at most `reach` pixels away
-// coloursOf(element, context)                         those of the style sheet, for `paint`
+// lanes.barAt(x, y, scale, reach)                     the bar at that point, or at most `reach` pixels away
+// coloursOf(element, context)                         the style sheet's colours, for `paint`
 // lanes.next(bar, step, wanted), lanes.beside(bar, step, wanted)   the neighbour in its lane, and in another one
 
 const ROW = 13;

@@ -1,5 +1,6 @@
-// The live page of lockd-web: whether locks are granted, the members, what happens, and who holds and waits for what. It asks
-// /api/v1/ once a second while somebody looks at it. The server searches, sorts and pages.
+// The live page of lockd-web. It shows whether locks are being granted, the members, recent events, and the holders and
+// waiters of each lock. It polls /api/v1/ once a second while it is visible. The server does the searching, sorting and
+// paging.
 
 import { element } from "./dom.js";
 import { linkRows, probationNotes, shownLinks, shownProbation } from "./health.js";
@@ -11,8 +12,7 @@ const PERIOD = 1000;
 const HAPPENINGS_SHOWN = 30;
 const CHANGES_SHOWN = 5;
 
-// An element whose content is made anew when the data behind it has changed, and only then: so nobody loses what he has
-// marked or unfolded.
+// An element that is redrawn only when its data changes, so that selected text and expanded rows are preserved.
 class Part {
   constructor(name, attributes, fill) {
     this.element = element(name, attributes);
@@ -27,27 +27,27 @@ class Part {
   }
 }
 
-// ---- How it stands ----
+// ---- Status ----
 
 const state = new Part("header", { class: "state", "aria-live": "polite" }, ({ status, why }) => [
   element("p", { class: "brand" }, "Ringlock"),
-  element("h1", {}, why ? "No locks are granted here" : "Locks are granted"),
+  element("h1", {}, why ? "This node is not granting locks" : "Locks are being granted"),
   element("p", { class: why ? "alarm" : "lead" }, why || votesInWords(status)),
-  element("p", { class: "note" }, `Node ${status.node} of the cluster ${status.cluster.split(" ")[0]}, lockd ${status.daemon}`),
+  element("p", { class: "note" }, `Node ${status.node} of cluster ${status.cluster.split(" ")[0]}, lockd ${status.daemon}`),
 ]);
 
 function votesInWords({ votes, quorum, votes_configured: configured }) {
   const spare = votes - quorum;
-  return `${votes} of ${configured} votes are here, and ${quorum} are needed. ${spare > 0
-    ? `${spare === 1 ? "One more vote" : `${spare} more votes`} can fail.` : "No vote can fail now."}`;
+  return `${votes} of ${configured} votes are present, and the quorum is ${quorum}. ${spare > 0
+    ? `The cluster can afford to lose ${spare === 1 ? "one vote" : `${spare} votes`}.` : "There are no votes to spare."}`;
 }
 
 const numbers = new Part("dl", { class: "score" }, (facts) => facts.map(([name, value]) =>
   element("div", {}, element("dt", {}, name), element("dd", {}, count(value)))));
 
 function numbersOf(status) {
-  return [["locks, held or waited for", status.locks], ["of them waiting", status.waiting], ["programs", status.sessions],
-    ["names", status.resources]];
+  return [["locks held or requested", status.locks], ["waiting requests", status.waiting], ["programs", status.sessions],
+    ["lock names", status.resources]];
 }
 
 // ---- Members ----
@@ -64,12 +64,12 @@ function networkOf({ members, status }) {
 
 const memberList = new Part("ul", { class: "members" }, (members) => members.map((member) =>
   element("li", {},
-    element("b", {}, `Node ${member.node}`), member.self && element("small", {}, "this one"),
+    element("b", {}, `Node ${member.node}`), member.self && element("small", {}, "this node"),
     element("span", { class: member.state === "absent" ? "bad" : null }, member.state === "absent" ? absence(member) : member.state),
     element("small", {}, `${member.votes === 1 ? "1 vote" : `${member.votes} votes`}, ${member.address}`))));
 
 function absence({ last_seen: minutes }) {
-  return minutes === null ? "absent, never seen" : `absent since ${ago(minutes * 60)}`;
+  return minutes === null ? "absent, never seen" : `absent for ${ago(minutes * 60)}`;
 }
 
 // Seconds would change the list with each answer.
@@ -83,25 +83,25 @@ const probation = new Part("div", { class: "probation" }, probationNotes);
 
 const advice = new Part("p", { class: "note" }, (text) => text);
 
-// ---- What happens ----
+// ---- Events ----
 
 const happenings = [];
 const happeningList = new Part("ol", { class: "happenings" }, (all) => (all.length === 0
-  ? element("li", {}, element("span", {}, "Nothing since this page was opened."))
+  ? element("li", {}, element("span", {}, "No events since this page was opened."))
   : all.map(({ time, trouble, text }) => element("li", { class: trouble ? "trouble" : null },
     element("time", {}, new Date(time * 1000).toLocaleTimeString()), element("span", {}, trouble && element("b", {}, "! "), text)))));
 
 const changeList = new Part("ol", { class: "happenings" }, (changes) => changes.map((change) => element("li", {},
   element("time", {}, change.when),
   element("span", {}, `The ring has ${nodesInWords(change.nodes)}: ${change.trigger}.`,
-    change.members.map(({ node, change: how, why }) => element("small", {}, ` Node ${node} ${how === "came" ? "came" : "left"}: ${why}.`))))));
+    change.members.map(({ node, change: how, why }) => element("small", {}, ` Node ${node} ${how === "came" ? "joined" : "left"}: ${why}.`))))));
 
 function shownChanges(changes) {
   return changes.slice(0, CHANGES_SHOWN).map((change) =>
     ({ when: new Date(Date.now() - change.seconds_ago * 1000).toLocaleTimeString(), nodes: change.nodes, trigger: change.trigger, members: change.members }));
 }
 
-// ---- All of it ----
+// ---- The page ----
 
 const silence = element("p", { class: "alarm", role: "alert", hidden: true });
 const locks = new LockTable();
@@ -110,7 +110,7 @@ document.body.append(element("main", {},
   silence, state.element, numbers.element,
   element("div", { class: "cards" },
     section("Members", picture.element, memberList.element, probation.element, linkTable.element, advice.element),
-    section("What happens", happeningList.element, element("h3", {}, "Last changes of the ring"), changeList.element)),
+    section("Events", happeningList.element, element("h3", {}, "Recent ring changes"), changeList.element)),
   section("Locks", locks.element)));
 
 let last = 0;
@@ -127,7 +127,7 @@ async function refresh() {
   advice.show(members.waits ?? "");
   changeList.show(shownChanges(changes.changes));
   const news = await ask("events", { after: last });
-  if (news.last < last) happenings.length = 0; // The server has started anew.
+  if (news.last < last) happenings.length = 0; // The server has restarted.
   last = news.last;
   happenings.unshift(...news.events.reverse());
   happenings.length = Math.min(happenings.length, HAPPENINGS_SHOWN);
@@ -140,7 +140,7 @@ async function goOn() {
     if (!document.hidden) await refresh();
     silence.hidden = true;
   } catch (error) {
-    silence.textContent = `This page is out of date: ${error.message}. It tries again.`;
+    silence.textContent = `This page is out of date: ${error.message}. Retrying…`;
     silence.hidden = false;
   }
   setTimeout(goOn, PERIOD);

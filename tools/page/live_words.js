@@ -1,15 +1,15 @@
-// What the live page asks, and the words in which it says numbers and times.
+// API requests of the live page, and formatting of numbers and times.
 
-// The answer of /api/v1/WHAT; an Error with a sentence if there is none.
+// Returns the response of /api/v1/WHAT, or throws an Error whose message can be shown to the user.
 export async function ask(what, wanted = {}) {
   let answer;
   try {
     answer = await fetch(`/api/v1/${what}?${new URLSearchParams(wanted)}`);
   } catch {
-    throw new Error("lockd-web does not answer");
+    throw new Error("lockd-web is not responding");
   }
   const json = await answer.json().catch(() => ({}));
-  if (!answer.ok) throw new Error(json.message ?? json.error ?? `lockd-web answers ${answer.status}`);
+  if (!answer.ok) throw new Error(json.message ?? json.error ?? `lockd-web returned HTTP status ${answer.status}`);
   return json;
 }
 

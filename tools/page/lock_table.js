@@ -1,5 +1,5 @@
-// The locks of the live page, a page of them at a time: who holds each and since when, and who waits. A lock can be unfolded:
-// then it says why each one waits.
+// The paged lock table of the live page, with the holders and waiters of each lock. Expanding a row shows why each request is
+// waiting.
 //
 // const table = new LockTable(); table.element; await table.refresh();
 
@@ -16,9 +16,9 @@ export class LockTable {
     this.rows = new Map(); // By lockspace and name.
     this.search = element("input", { type: "search", placeholder: "Search for a lock or a program", "aria-label": "Search",
       oninput: () => this.searchSoon() });
-    this.sort = element("select", { "aria-label": "Order", onchange: () => this.turn(0) },
+    this.sort = element("select", { "aria-label": "Sort order", onchange: () => this.turn(0) },
       element("option", { value: "name" }, "by name"), element("option", { value: "held" }, "held longest first"),
-      element("option", { value: "waiting" }, "most waiting first"));
+      element("option", { value: "waiting" }, "most waiters first"));
     this.summary = element("p", { class: "note", "aria-live": "polite" });
     this.list = element("ul", { class: "lock-table" });
     this.before = element("button", { type: "button", onclick: () => this.turn(this.offset - ON_A_PAGE) }, "Previous");
@@ -78,11 +78,11 @@ export class LockTable {
 }
 
 function summaryOf({ shown, total, found, offset, stale }) {
-  const old = stale ? " This node has no quorum: this is what it knew last." : "";
-  if (total === 0) return `No program uses a lock.${old}`;
-  if (found === 0) return `None of ${count(total)} locks is like that.${old}`;
+  const old = stale ? " This node has no quorum, so the list may be out of date." : "";
+  if (total === 0) return `No locks are in use.${old}`;
+  if (found === 0) return `No locks match the search (${count(total)} in total).${old}`;
   const range = shown < found ? `${count(offset + 1)} to ${count(offset + shown)} of ` : "";
-  return `${range}${count(found)} ${found === 1 ? "lock" : "locks"}${found < total ? `, of ${count(total)} in all` : ""}.${old}`;
+  return `${range}${count(found)} ${found === 1 ? "lock" : "locks"}${found < total ? ` (${count(total)} in total)` : ""}.${old}`;
 }
 
 class LockRow {

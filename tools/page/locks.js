@@ -1,9 +1,10 @@
-// A list of locks: who holds each, since when, with which fencing token, and who waits.
+// A list of locks with their holders, grant times, fencing tokens and waiters.
 //
-// lockList(locks) gives a <ul>. To update it, put a new one in its place.
+// lockList(locks) returns a <ul>. To update the list, replace the element.
 //   locks: [{ name, conflict, holders: [{ node, program, since, token }], waiters: [{ node, program }] }]
-//   since: seconds on the clock of the page; or `held`, in words. token: a string, since JavaScript rounds large numbers, or null if there is none.
-//   conflict: two holders that exclude each other. All but `name` and `holders` is optional.
+//   since: seconds on the page's clock. Alternatively, `held` gives the duration as text.
+//   token: a string, because JavaScript rounds large numbers, or null if there is no token.
+//   conflict: true if two holders have incompatible modes. Only `name` and `holders` are required.
 
 import { element, inSeconds } from "./dom.js";
 
@@ -30,7 +31,7 @@ const WAITERS_MAX = 3;
 
 function waiting(waiters) {
   const more = waiters.length > WAITERS_MAX ? ` and ${waiters.length - WAITERS_MAX} more` : "";
-  return `${waiters.slice(0, WAITERS_MAX).map(place).join(", ")}${more} ${waiters.length === 1 ? "waits" : "wait"}`;
+  return `${waiters.slice(0, WAITERS_MAX).map(place).join(", ")}${more} ${waiters.length === 1 ? "is waiting" : "are waiting"}`;
 }
 
 function place({ node, program }) {

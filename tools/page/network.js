@@ -1,13 +1,13 @@
-// A picture of the nodes of a cluster: those that hear each other stand on one ring.
+// A diagram of a cluster. Nodes that can reach each other are drawn on the same ring.
 //
-// networkPicture({ nodes, sides, locks }) gives an <svg>. To update it, put a new one in its place.
+// networkPicture({ nodes, sides, locks }) returns an <svg>. To update the diagram, replace the element.
 //   nodes: [{ id, name, state, votes }]     id: number or string; the others are optional.
 //                                           state: "up" (default), "paused" or "down"; votes: shown unless it is 1
-//   sides: [{ nodes: [id, ...], quorate, name }]   those that hear each other; quorate: a majority, which can grant locks;
-//                                           name: a few words.
-//                                           Nodes that no side names stand alone. Without `sides` all are together.
+//   sides: [{ nodes: [id, ...], quorate, name }]   connected nodes; quorate: a majority, which can grant locks;
+//                                           name: a short label.
+//                                           Unlisted nodes are drawn alone. Without `sides`, all nodes are connected.
 //   locks: [{ name, holders: [{ node }], waiters: [{ node }] }]   as in locks.js
-// More than one holder of a lock that is not shared is a conflict, and red; such a lock has `conflict: true`.
+// A lock with incompatible holders has `conflict: true` and is drawn in red.
 
 import { drawn, shortened } from "./dom.js";
 
@@ -110,6 +110,6 @@ function gap(x, height) {
 function inWords(rings, locks) {
   const together = rings.map((ring) => `nodes ${ring.nodes.join(", ")}`).join("; cut off from ");
   const held = locks.map(({ name, holders }) =>
-    `${name} is held by ${holders.map(({ node }) => `node ${node}`).join(" and ") || "nobody"}`);
+    `${name} is held by ${holders.map(({ node }) => `node ${node}`).join(" and ") || "no program"}`);
   return [together, ...held].join(". ");
 }

@@ -1,11 +1,11 @@
-// The section of a run that is shown. Several timelines can share one, and then move together.
+// The visible time range of a run. Timelines that share a TimeWindow scroll and zoom together.
 //
 // const view = new TimeWindow(from, to);   in seconds, of the whole run
-// view.from, view.to                       what is shown
+// view.from, view.to                       the visible range
 // view.show(from, to), view.zoom(factor, at), view.move(seconds)
-// view.grow(to)                            the run has become longer; who saw its end still does
-// view.onChange(callback)                  called at once too
-// timeControls(view, [{ name, from, to }]) gives buttons, one for each named section, and a bar that moves the section.
+// view.grow(to)                            extends the run; a view that showed the end follows it
+// view.onChange(callback)                  also calls the callback immediately
+// timeControls(view, [{ name, from, to }]) returns buttons, one for each named section, and a bar that moves the section.
 
 import { drawn, element } from "./dom.js";
 

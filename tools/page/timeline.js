@@ -1,16 +1,16 @@
-// What happened to a cluster over time: faults with their names, and a lane for each node with the locks of its programs.
+// The timeline of a cluster: labelled faults, and one lane per node with the locks that its programs held.
 //
-// timeline(data, view, options) gives { element, update(data), follow(lock) }. `view` is a TimeWindow (time_window.js), which
-// timelines can share. `follow` makes all other locks pale. All times are seconds.
+// timeline(data, view, options) returns { element, update(data), follow(lock) }. `view` is a TimeWindow (time_window.js), which
+// timelines can share. `follow` dims all other locks. All times are seconds.
 //   nodes: [{ id, name }]
 //   bars: [{ node, lock, program, from, to, shared, token, end }]   sorted by `from`. token: a string or null; end: why it ended
 //   faults: [{ name, about, from, to }]
 //   splits: [{ from, to, sides: [[id, ...], ...] }]    the largest side first
 //   states: [{ node, state, from, to }]                "down", "paused" or "cut"
 //   overlaps: [{ lock, programs, from, to }]           two holders that exclude each other
-// options.label: what a screen reader calls it.
+// options.label: the name for screen readers.
 //
-// It is read with a pointer, by touch and by keyboard: arrows go from bar to bar, Enter looks closer, 0 shows all.
+// It supports pointer, touch and keyboard input: the arrow keys move between bars, Enter zooms in, and 0 shows the whole run.
 
 import { duration, element, inSeconds } from "./dom.js";
 import { joined, placeLabels } from "./labels.js";
@@ -40,7 +40,7 @@ class Timeline {
     this.ticks = element("div", { class: "ticks", "aria-hidden": "true" });
     this.details = element("div", { class: "details", role: "status", hidden: true });
     this.plot = element("div", { class: "plot", tabindex: 0, role: "application", "aria-label":
-      `${label}. Arrow keys go from bar to bar, Enter looks closer, 0 shows the whole run.` }, this.canvas, this.names);
+      `${label}. Arrow keys move between bars, Enter zooms in, and 0 shows the whole run.` }, this.canvas, this.names);
     this.laneNames = element("div", { class: "lane-names" });
     this.element = element("div", { class: "timeline" }, this.laneNames, this.plot, this.ticks, this.details);
 

@@ -135,7 +135,7 @@ double in_milliseconds(Duration duration) {
 constexpr double kDelayMax = 60'000;
 constexpr const char* kKeys =
     "loss, duplicate and reorder in percent; delay_ms, jitter_ms, reorder_ms up to 60000; "
-    "rate_kbit, 0 for none";
+    "rate_kbit, 0 for no limit";
 
 // False if there is no such key, or the value does not fit it.
 bool change(LinkSettings& settings, const std::string& key, const std::string& text) {
@@ -185,7 +185,7 @@ Answer Links::execute(std::string_view command) {
   Words words;
   std::istringstream in{std::string(command)};
   for (std::string word; in >> word;) words.push_back(word);
-  if (words.empty()) return base::error(std::string("an empty command; try: counts"));
+  if (words.empty()) return base::error(std::string("empty command; try: counts"));
   const std::string& what = words[0];
   if (what == "set") return set(words);
   if (what == "cut") return cut(words, true);
@@ -207,9 +207,10 @@ Answer Links::execute(std::string_view command) {
     seed(*value);
     return done();
   }
-  return base::error("unknown command '" + what +
-                     "'; there are: set FROM TO KEY=VALUE..., cut FROM TO, mend FROM TO, partition "
-                     "NODES..., heal, reset, seed N, counts, settings, links");
+  return base::error(
+      "unknown command '" + what +
+      "'; the commands are: set FROM TO KEY=VALUE..., cut FROM TO, mend FROM TO, partition "
+      "NODES..., heal, reset, seed N, counts, settings, links");
 }
 
 base::Result<std::set<Node>, std::string> Links::nodes_of(const std::string& word) const {
@@ -219,17 +220,17 @@ base::Result<std::set<Node>, std::string> Links::nodes_of(const std::string& wor
   for (std::string text; std::getline(in, text, ',');) {
     const auto id = whole_number(text);
     if (!id || *id > UINT32_MAX || !nodes_.contains(static_cast<Node>(*id))) {
-      return base::error("'" + text + "' is no node here; name nodes as 1,2,3 or *");
+      return base::error("'" + text + "' is not a known node; specify nodes as 1,2,3 or *");
     }
     named.insert(static_cast<Node>(*id));
   }
-  if (named.empty()) return base::error(std::string("name nodes as 1,2,3 or *"));
+  if (named.empty()) return base::error(std::string("specify nodes as 1,2,3 or *"));
   return named;
 }
 
 Answer Links::set(const Words& words) {
   if (words.size() < 4) {
-    return base::error(std::string("set FROM TO KEY=VALUE...; the keys: ") + kKeys);
+    return base::error(std::string("usage: set FROM TO KEY=VALUE...; the keys are: ") + kKeys);
   }
   const auto from = nodes_of(words[1]);
   if (!from) return base::error(from.error());
@@ -244,7 +245,7 @@ Answer Links::set(const Words& words) {
         const std::size_t equals = words[i].find('=');
         if (equals == std::string::npos ||
             !change(settings, words[i].substr(0, equals), words[i].substr(equals + 1))) {
-          return base::error("'" + words[i] + "' is no setting; the keys: " + kKeys);
+          return base::error("'" + words[i] + "' is not a valid setting; the keys are: " + kKeys);
         }
       }
       if (really) link.set(settings);
@@ -254,7 +255,8 @@ Answer Links::set(const Words& words) {
 }
 
 Answer Links::cut(const Words& words, bool cut) {
-  if (words.size() != 3) return base::error(words[0] + " FROM TO; one direction");
+  if (words.size() != 3)
+    return base::error("usage: " + words[0] + " FROM TO (affects one direction)");
   const auto from = nodes_of(words[1]);
   if (!from) return base::error(from.error());
   const auto to = nodes_of(words[2]);
@@ -276,7 +278,7 @@ void Links::cut_each(const std::set<Node>& from, const std::set<Node>& to, bool 
 // who are not.
 Answer Links::partition(const Words& words) {
   if (words.size() < 2) {
-    return base::error(std::string("partition NODES...; such as: partition 1,2 3"));
+    return base::error(std::string("usage: partition NODES..., for example: partition 1,2 3"));
   }
   std::map<Node, std::size_t> sides;
   for (std::size_t side = 1; side < words.size(); ++side) {

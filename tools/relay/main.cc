@@ -20,24 +20,28 @@ int fail(const std::string& why) {
 }  // namespace
 
 int main(int argc, char** argv) {
-  CLI::App app{"Stands between the nodes of a cluster: loss, delay, duplicates, cuts."};
+  CLI::App app{
+      "Relays traffic between cluster nodes and injects loss, delay, duplicates and cuts."};
   app.require_subcommand(1);
 
   tools::relay::ServerOptions options;
   std::vector<std::string> nodes;
-  auto* run = app.add_subcommand("run", "Relay until a signal; prints its links, then 'ready'");
-  run->add_option("--node", nodes, "ID=HOST:PORT, where a node listens; one for each")->required();
+  auto* run = app.add_subcommand(
+      "run", "Print the links and 'ready', then relay until stopped by a signal");
+  run->add_option("--node", nodes, "A node's listen address, as ID=HOST:PORT; repeat for each node")
+      ->required();
   run->add_option("--control", options.control, "Path of the control socket")->required();
-  run->add_option("--listen", options.listen, "The relay's own address (127.0.0.1)");
-  run->add_option("--base-port", options.base_port, "First of its ports, one a link; else any");
+  run->add_option("--listen", options.listen, "The relay's own address (default: 127.0.0.1)");
+  run->add_option("--base-port", options.base_port,
+                  "First port to use, one per link (default: any free ports)");
   run->add_flag("--tcp", options.tcp, "Carry TCP connections instead of datagrams");
-  run->add_option("--seed", options.seed, "Of all chance (1)");
+  run->add_option("--seed", options.seed, "Seed for all random decisions (default: 1)");
 
   std::string path;
   std::vector<std::string> words;
   auto* ctl = app.add_subcommand("ctl", "Send one command to a relay");
   ctl->add_option("CONTROL", path, "Path of its control socket")->required();
-  ctl->add_option("COMMAND", words, "Such as: set * * loss=30")->required();
+  ctl->add_option("COMMAND", words, "The command, for example: set * * loss=30")->required();
   try {
     app.parse(argc, argv);
   } catch (const CLI::ParseError& error) {

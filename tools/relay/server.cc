@@ -88,7 +88,8 @@ base::Result<std::unique_ptr<Server>, std::string> Server::create(const ServerOp
   for (const auto& [node, address] : options.nodes) nodes.push_back(node);
   std::unique_ptr<Server> server(new Server(options, nodes));
   auto alarm = evs::net::Alarm::create(server->loop_);
-  if (!alarm) return base::error("no timer: " + std::string(std::strerror(alarm.error())));
+  if (!alarm)
+    return base::error("cannot create a timer: " + std::string(std::strerror(alarm.error())));
   server->alarm_ = std::move(*alarm);
   server->alarm_->on_due([self = server.get()] { self->pump(); });
   std::string wrong = server->bind_links();
@@ -104,22 +105,23 @@ std::string Server::bind_links() {
   std::string wrong;
   const auto next = [&]() -> std::optional<evs::net::Address> {
     if (next_port > 65535) {
-      wrong = "--base-port: too high for so many links";
+      wrong = "--base-port: too high for this number of links";
       return std::nullopt;
     }
     const auto at = evs::net::Address::of(options_.listen, static_cast<std::uint16_t>(next_port));
-    if (!at) wrong = "--listen: '" + options_.listen + "' is no numeric address";
+    if (!at) wrong = "--listen: '" + options_.listen + "' is not a numeric address";
     if (next_port != 0) ++next_port;
     return at;
   };
   for (auto& [direction, link] : state_.all()) {
     const std::string& to = options_.nodes.at(direction.second);
     const auto destination = evs::net::Address::parse(to);
-    if (!destination) return "--node: '" + to + "' is no address; it is HOST:PORT, numeric";
+    if (!destination)
+      return "--node: '" + to + "' is not a valid address; use HOST:PORT with a numeric host";
     const auto at = next();
     if (!at) return wrong;
     if (at->is_ipv6() != destination->is_ipv6()) {
-      return "--listen and --node: one is IPv4 and the other IPv6; use one kind";
+      return "--listen and --node: one is IPv4 and the other IPv6; use the same address family";
     }
     wrong = streams_ ? streams_->listen(direction, *at, *destination)
                      : bind_datagrams(direction, *at, *destination);
@@ -145,7 +147,7 @@ std::string Server::bind_datagrams(const Direction& direction, const evs::net::A
   uv_udp_init(&loop_, &port->socket);
   port->socket.data = port.get();
   if (const int error = uv_udp_bind(&port->socket, port->at.get(), 0); error != 0) {
-    return "cannot listen at " + port->at.to_string() + ": " + uv_strerror(error);
+    return "cannot listen on " + port->at.to_string() + ": " + uv_strerror(error);
   }
   int length = sizeof port->at;
   uv_udp_getsockname(&port->socket, reinterpret_cast<sockaddr*>(&port->at), &length);
@@ -170,7 +172,7 @@ std::string Server::bind_datagrams(const Direction& direction, const evs::net::A
 std::string Server::bind_control() {
   if (const int fd = connect_to(options_.control); fd >= 0) {
     ::close(fd);
-    return "--control: another relay is at " + options_.control;
+    return "--control: another relay is listening on " + options_.control;
   }
   if (errno == ECONNREFUSED) unlink(options_.control.c_str());
   int error = uv_pipe_bind(&control_, options_.control.c_str());
@@ -321,7 +323,7 @@ base::Result<std::string, std::string> ask(const std::string& path, const std::s
     if (well) answer.append(bytes, static_cast<std::size_t>(got));
   }
   ::close(fd);
-  if (!well) return base::error("the relay at " + path + " hung up");
+  if (!well) return base::error("the relay at " + path + " closed the connection");
   if (answer.starts_with("error ")) return base::error(answer.substr(6, answer.size() - 7));
   return answer;
 }

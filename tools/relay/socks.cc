@@ -23,7 +23,7 @@ base::Result<std::optional<std::size_t>, std::string> socks_hello(base::Bytes sa
   if (said.size() < 2 || said.size() < 2 + number(said[1])) return std::optional<std::size_t>();
   const base::Bytes methods = said.subspan(2, number(said[1]));
   if (std::ranges::find(methods, kNoAuthentication) == methods.end()) {
-    return base::error(std::string("wants to authenticate"));
+    return base::error(std::string("the client requires authentication"));
   }
   return std::optional(2 + methods.size());
 }
@@ -45,7 +45,7 @@ base::Result<std::optional<SocksRequest>, std::string> socks_request(base::Bytes
       host = 16;
       break;
     default:
-      return base::error(std::string("an unknown kind of host"));
+      return base::error(std::string("unknown address type"));
   }
   const std::size_t size = kHost + host + 2;
   if (said.size() < size) return std::optional<SocksRequest>();

@@ -79,7 +79,8 @@ std::string Streams::listen(const Direction& direction, const evs::net::Address&
                             const evs::net::Address& to) {
   for (const auto& [other, address] : destinations_) {
     if (other.first == direction.first && address.port() == to.port()) {
-      return "--node: with --tcp each node needs a port of its own, since proxies go by it";
+      return "--node: with --tcp each node needs its own port, because the proxies identify nodes "
+             "by port";
     }
   }
   destinations_[direction] = to;
@@ -111,7 +112,7 @@ std::string Streams::open(std::unique_ptr<Listener> listener) {
                         if (status == 0) listening.owner->accept(listening);
                       });
   }
-  if (error != 0) return "cannot listen at " + last.at.to_string() + ": " + uv_strerror(error);
+  if (error != 0) return "cannot listen on " + last.at.to_string() + ": " + uv_strerror(error);
   int length = sizeof last.at;
   uv_tcp_getsockname(&last.socket, reinterpret_cast<sockaddr*>(&last.at), &length);
   return {};

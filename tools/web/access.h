@@ -1,4 +1,4 @@
-// Who may read what the web process tells.
+// Access control for the read-only endpoints of lockd-web.
 #pragma once
 
 #include <string>
@@ -10,18 +10,18 @@
 namespace tools::web {
 
 struct Access {
-  std::string token;               // Empty: none is asked for.
-  bool certificates = false;       // Clients need one.
-  std::vector<std::string> names;  // By which browsers may call us, beside numbers and "localhost".
+  std::string token;               // If empty, no token is required.
+  bool certificates = false;       // Whether a client certificate is required.
+  std::vector<std::string> names;  // Accepted host names, besides IP addresses and "localhost".
 };
 
 enum class Verdict { welcome, needs_token, needs_certificate, wrong_host };
 
-// A page of somebody else could have its own name point at us, and then read us in the browser of
-// one who may: so where nothing is asked for, only names of ours count.
+// If no credentials are required, only known host names are accepted. Otherwise another site could
+// read this server through an authorised user's browser by DNS rebinding.
 Verdict judge(const Access& access, const HttpRequest& request);
 
-// Whether only programs on this machine reach it.
+// Whether the address can be reached only from this machine.
 bool is_loopback(std::string_view host);
 
 }  // namespace tools::web

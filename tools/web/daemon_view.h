@@ -1,5 +1,5 @@
-// What the page, the JSON API and the metrics say, as text: asked of one daemon, over its socket.
-// Several threads may ask at once; the daemon hears few questions, however many there are.
+// Queries one daemon over its socket and renders the data for the page, the JSON API and the
+// metrics. It is thread-safe, and the daemon receives few queries regardless of the request rate.
 #pragma once
 
 #include <cstddef>
@@ -14,7 +14,7 @@
 
 namespace tools::web {
 
-// Which locks, and how many of them.
+// Selects one page of the lock list.
 struct LocksWanted {
   lockctl::LockChoice choice;
   std::size_t offset = 0;
@@ -29,7 +29,7 @@ class DaemonView {
  public:
   explicit DaemonView(std::string socket) : socket_(std::move(socket)) {}
 
-  // Writes down what happens, until the process ends. For a thread of its own.
+  // Records events until the process exits. Call it on a dedicated thread.
   [[noreturn]] void listen() { lockctl::Query::follow(socket_, happenings_); }
 
   JsonAnswer status();
@@ -43,10 +43,10 @@ class DaemonView {
   JsonAnswer lock(const std::string& lockspace, const std::string& name);
   std::string events(std::uint64_t after) const;
 
-  // All that the live page shows at once.
+  // The data for the live page, in one response.
   JsonAnswer overview();
 
-  // Why no locks are granted here; empty: they are.
+  // Why this node is not granting locks, or an empty string if it is ready.
   std::string why_not_ready();
 
   std::string metrics();

@@ -44,7 +44,7 @@ base::Result<HttpDaemon, std::string> start_daemon(const HttpOptions& options, u
                                                    MHD_AccessHandlerCallback handler, void* context,
                                                    std::vector<MHD_OptionItem> settings) {
   auto address = address_of(options);
-  if (!address) return base::error(options.host + " is no IP address");
+  if (!address) return base::error(options.host + " is not an IP address");
   if (address->ipv6) flags |= MHD_USE_IPv6;
   const auto add_pem = [&](MHD_OPTION option, const std::string& pem) {
     if (!pem.empty()) settings.push_back({option, 0, const_cast<char*>(pem.c_str())});
@@ -64,7 +64,7 @@ base::Result<HttpDaemon, std::string> start_daemon(const HttpOptions& options, u
                                      MHD_OPTION_ARRAY, settings.data(), MHD_OPTION_END));
   if (daemon) return daemon;
   const std::string why = errno != 0 ? std::strerror(errno) : "see the lines above";
-  return base::error("can not listen on " + options.host + " port " + std::to_string(options.port) +
+  return base::error("cannot listen on " + options.host + " port " + std::to_string(options.port) +
                      ": " + why);
 }
 

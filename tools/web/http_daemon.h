@@ -14,10 +14,10 @@
 namespace tools::web {
 
 struct HttpOptions {
-  std::string host = "127.0.0.1";  // A number, without brackets.
-  std::uint16_t port = 0;          // 0: any that is free.
+  std::string host = "127.0.0.1";  // An IP address, without brackets.
+  std::uint16_t port = 0;          // 0 selects any free port.
 
-  // In PEM; the first two for TLS, the third one if clients are to have certificates too.
+  // PEM data. The first two enable TLS, and the third enables client certificates.
   std::string certificate;
   std::string key;
   std::string client_authority;
@@ -42,7 +42,7 @@ std::string argument(MHD_Connection* connection, const char* name);
 
 std::optional<std::string> bearer_token(MHD_Connection* connection);
 
-// Whether the other side has shown a client certificate that the listener's authority has signed.
+// Whether the peer presented a client certificate signed by the listener's CA.
 bool is_certified(MHD_Connection* connection);
 
 }  // namespace tools::web

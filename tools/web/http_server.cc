@@ -54,7 +54,7 @@ MHD_Result send(MHD_Connection* connection, const HttpResponse& answer) {
   const MHD_Result queued =
       answer.status == MHD_HTTP_UNAUTHORIZED
           ? MHD_queue_basic_auth_fail_response(
-                connection, "Ringlock: any user, the token as password", response)
+                connection, "Ringlock: enter any user name and the token as the password", response)
           : MHD_queue_response(connection, static_cast<unsigned>(answer.status), response);
   MHD_destroy_response(response);
   return queued;

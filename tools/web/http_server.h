@@ -1,5 +1,5 @@
-// A small web server on libmicrohttpd: GET and HEAD, a few threads, limits on everything. Who may
-// ask, and what is answered, others decide.
+// A small web server built on libmicrohttpd. It serves GET and HEAD on a few threads with bounded
+// resources. The handler is responsible for access control and content.
 #pragma once
 
 #include <sys/types.h>
@@ -18,15 +18,15 @@
 namespace tools::web {
 
 struct HttpRequest {
-  std::string path;           // As text, without the question behind it.
-  std::string host;           // As the browser names us.
-  std::string authorization;  // A token ("Bearer"), or the password that a browser asked for.
-  bool certified = false;     // The client has a certificate of our authority.
+  std::string path;           // Decoded, without the query string.
+  std::string host;           // The Host header.
+  std::string authorization;  // A bearer token, or the password of basic authentication.
+  bool certified = false;     // The client has a certificate signed by our CA.
 
-  // What stands behind "?name="; empty if nothing does.
+  // Returns the value of a query parameter, or an empty string if it is absent.
   std::function<std::string(const char* name)> argument;
 
-  // The user of this machine who has sent it, if that can be found out.
+  // The local user who sent the request, if that can be determined.
   std::function<std::optional<uid_t>()> local_user{};
 };
 
@@ -36,19 +36,19 @@ struct HttpResponse {
   std::string body;
 };
 
-// Whether the text has a certificate in PEM.
+// Whether the text contains a PEM certificate.
 bool has_certificate(const std::string& pem);
 
 class HttpServer {
  public:
   using Handler = std::function<HttpResponse(const HttpRequest&)>;
 
-  // Serves at once. `handler` is called by several threads.
+  // Starts serving immediately. `handler` is called from several threads.
   static base::Result<HttpServer, std::string> start(const HttpOptions& options, Handler handler);
 
   std::uint16_t port() const { return port_of(daemon_); }
 
-  // What the threads of libmicrohttpd use.
+  // State shared with libmicrohttpd's threads.
   struct Shared {
     Handler handler;
     OpenConnections connections;

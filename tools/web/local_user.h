@@ -1,4 +1,4 @@
-// Which user of this machine has opened a TCP connection, and what that user may do.
+// Identifies the local user behind a TCP connection, and checks that user's permissions.
 #pragma once
 
 #include <sys/types.h>
@@ -12,7 +12,7 @@ namespace tools::web {
 // another machine, in another network namespace, or closed.
 std::optional<uid_t> user_at_other_end(int socket);
 
-// Whether the modes of the socket and of its folders let this user connect to it.
+// Whether the permissions of the socket and its parent directories allow this user to connect.
 bool may_connect(uid_t user, const std::string& socket);
 
 }  // namespace tools::web

@@ -23,22 +23,22 @@ struct Row {
 };
 
 constexpr Row kCounters[] = {
-    {"grants_told", "grants_total", "Locks that clients of this node were granted."},
+    {"grants_told", "grants_total", "Locks granted to clients of this node."},
     {"sessions_opened", "sessions_opened_total", "Sessions that clients of this node have opened."},
-    {"sessions_resumed", "sessions_resumed_total",
-     "Sessions that went on over another connection."},
+    {"sessions_resumed", "sessions_resumed_total", "Sessions resumed on a new connection."},
     {"sessions_lost", "sessions_lost_total",
-     "Sessions of this node that ended with their locks before their clients did."},
-    {"sessions_refused", "sessions_refused_total", "Sessions refused for a limit."},
+     "Sessions on this node that were lost, with their locks, before the client closed them."},
+    {"sessions_refused", "sessions_refused_total", "Sessions refused because a limit was reached."},
     {"requests_denied", "requests_denied_total", "Requests that the access rules have denied."},
-    {"connections_refused", "connections_refused_total", "Connections refused for a limit."},
+    {"connections_refused", "connections_refused_total",
+     "Connections refused because a limit was reached."},
     {"ring_installs", "ring_changes_total", "Rings that this node has formed with others."},
     {"ring_token_losses", "ring_token_losses_total",
-     "Times that the token was gone, and a new ring was formed."},
-    {"ring_token_retransmissions", "ring_token_retransmissions_total", "Tokens sent again."},
-    {"ring_packets_sent", "ring_packets_sent_total", "Packets of the ring sent by this node."},
+     "Token losses that caused a new ring to form."},
+    {"ring_token_retransmissions", "ring_token_retransmissions_total", "Token retransmissions."},
+    {"ring_packets_sent", "ring_packets_sent_total", "Ring packets sent by this node."},
     {"ring_packets_retransmitted", "ring_packets_retransmitted_total",
-     "Packets of the ring sent again by this node."},
+     "Ring packets retransmitted by this node."},
     {"ring_heartbeats_sent", "heartbeats_sent_total", "Heartbeats that this node has sent."},
     {"ring_heartbeats_received", "heartbeats_received_total",
      "Heartbeats that this node has received."},
@@ -49,13 +49,14 @@ constexpr Row kCounters[] = {
     {"ring_sick_nodes_removed", "sick_nodes_removed_total",
      "Times that this node removed another from the ring because of its bad links."},
     {"datagrams_received", "datagrams_received_total", "Datagrams received."},
-    {"datagrams_dropped", "datagrams_dropped_total", "Datagrams dropped for want of room."},
-    {"datagrams_not_sent", "datagrams_not_sent_total", "Datagrams that the network refused."},
+    {"datagrams_dropped", "datagrams_dropped_total", "Datagrams dropped for lack of buffer space."},
+    {"datagrams_not_sent", "datagrams_not_sent_total", "Datagrams that could not be sent."},
     {"record_writes_failed", "record_write_failures_total",
-     "Failed writes of the record. The node has no vote until one succeeds."},
-    {"cold_starts", "cold_starts_total", "Times that all locks were lost with all daemons."},
+     "Failed writes of the voting record. The node cannot vote until a write succeeds."},
+    {"cold_starts", "cold_starts_total",
+     "Cold starts, in which all locks were lost because all daemons had stopped."},
     {"watch_events_lost", "watch_events_lost_total",
-     "Events dropped for watchers who read slowly."},
+     "Events dropped because a watcher read too slowly."},
 };
 
 constexpr std::string_view kRefused = "datagrams_refused_";
@@ -66,21 +67,20 @@ std::uint64_t counter(const protocol::Status& status, std::string_view name) {
 }
 
 void add_cluster(Exposition& out, const protocol::Status& status) {
-  out.gauge("ready", "Whether locks are granted on this node.",
+  out.gauge("ready", "Whether this node is granting locks.",
             status.primary && status.state == "active" ? 1 : 0);
-  out.gauge("quorum", "Whether this node is with a majority of the votes.", status.primary ? 1 : 0);
-  out.gauge("voter", "Whether this node has a vote, and can keep its promises.",
+  out.gauge("quorum", "Whether this node has a quorum.", status.primary ? 1 : 0);
+  out.gauge("voter", "Whether this node has a vote and can persist its voting record.",
             status.voter ? 1 : 0);
-  out.gauge("votes", "Votes of the nodes that this node is together with.", status.votes);
-  out.gauge("votes_needed", "Votes that are needed to grant locks.", status.quorum);
-  out.gauge("votes_configured", "Votes of all members.", status.votes_configured);
-  out.gauge("table_holders", "Nodes that hold the table of locks.", status.holders);
+  out.gauge("votes", "Votes present in this node's partition.", status.votes);
+  out.gauge("votes_needed", "Votes needed to grant locks.", status.quorum);
+  out.gauge("votes_configured", "Total votes of all members.", status.votes_configured);
+  out.gauge("table_holders", "Nodes that hold a copy of the lock table.", status.holders);
 }
 
 void add_second_links(Exposition& out, const protocol::ClusterView& cluster) {
-  out.metric(
-      "network_link_broken", MetricType::gauge,
-      "Whether this one of the member's two networks carries nothing while the other one works.");
+  out.metric("network_link_broken", MetricType::gauge,
+             "Whether this network to the member is down while the other network works.");
   for (const protocol::ClusterNode& node : cluster.nodes) {
     if (!node.member || node.second_address.empty()) continue;
     for (const int link : {1, 2}) {
@@ -92,22 +92,22 @@ void add_second_links(Exposition& out, const protocol::ClusterView& cluster) {
 
 void add_agents(Exposition& out, const protocol::Status& status) {
   if (std::ranges::count(status.counters, "agents", &protocol::Counter::name) == 0) return;
-  out.gauge("agents", "Agents that are linked to this node.",
+  out.gauge("agents", "Agents connected to this node.",
             static_cast<double>(counter(status, "agents")));
-  out.gauge("agent_clients", "Programs that are connected through those agents.",
+  out.gauge("agent_clients", "Programs connected to this node through agents.",
             static_cast<double>(counter(status, "agent_clients")));
-  out.counter("agents_refused_total", "Connections to the port for agents that were not admitted.",
+  out.counter("agents_refused_total", "Connections refused on the agent port.",
               counter(status, "agents_refused"));
   const std::uint64_t expires = counter(status, "agent_certificate_expires");
   if (expires == 0) return;  // An older daemon does not report it.
   out.gauge("agent_certificate_expiry_timestamp_seconds",
-            "When the first certificate of a linked agent, or that of their authority, expires.",
+            "Earliest expiry time among the certificates of connected agents and their CA.",
             static_cast<double>(expires));
 }
 
 void add_members(Exposition& out, const lockctl::MemberList& list) {
   if (list.members.empty()) return;
-  out.metric("member_up", MetricType::gauge, "Whether this node hears the member.");
+  out.metric("member_up", MetricType::gauge, "Whether the member is reachable from this node.");
   for (const protocol::Member& member : list.members) {
     const bool up = member.state != protocol::MemberState::absent;
     out.sample(up ? 1.0 : 0.0, {{"member", std::to_string(value(member.node))}});
@@ -119,20 +119,20 @@ void add_members(Exposition& out, const lockctl::MemberList& list) {
     out.sample(1.0, {{"member", std::to_string(value(node.node))}, {"version", node.program}});
   }
   add_second_links(out, *list.cluster);
-  out.gauge("cluster_format", "The features that all members support.", list.cluster->format);
+  out.gauge("cluster_format", "The cluster format: the feature level that all members support.",
+            list.cluster->format);
 }
 
 void add_locks(Exposition& out, const protocol::Status& status) {
-  out.gauge("locks", "Locks that are held or waited for in the cluster.",
-            static_cast<double>(status.locks));
-  out.gauge("locks_waiting", "Requests that wait for a lock in the cluster.",
+  out.gauge("locks", "Locks held or requested in the cluster.", static_cast<double>(status.locks));
+  out.gauge("locks_waiting", "Lock requests waiting in the cluster.",
             static_cast<double>(status.waiting));
-  out.gauge("lock_names", "Names that are held or waited for in the cluster.",
+  out.gauge("lock_names", "Lock names with a holder or waiter in the cluster.",
             static_cast<double>(status.resources));
   out.gauge("sessions", "Programs that use locks in the cluster.",
             static_cast<double>(status.sessions));
   out.gauge("sessions_orphaned",
-            "Sessions whose program or daemon is gone. They end by themselves.",
+            "Sessions whose program or daemon is gone. They expire automatically.",
             static_cast<double>(status.orphaned));
   out.gauge("connections", "Programs that are connected to this node.",
             static_cast<double>(counter(status, "connections_open")));
@@ -142,13 +142,15 @@ void add_ring(Exposition& out, const lockctl::FullStatus& full) {
   const protocol::RingStatus& ring = full.ring;
   const auto members = std::ranges::count_if(
       ring.peers, [](const protocol::RingPeer& peer) { return peer.incarnation != 0; });
-  out.gauge("ring_members", "Nodes in the ring of this node.", static_cast<double>(members));
-  out.gauge("ring_rotation_seconds", "How long the token takes to go round, on average.",
+  out.gauge("ring_members", "Nodes in this node's ring.", static_cast<double>(members));
+  out.gauge("ring_rotation_seconds", "Average token rotation time.",
             seconds(ring.rotation_average));
-  out.gauge("ring_queue_messages", "Messages of this node that wait for the token.",
+  out.gauge("ring_queue_messages", "Messages queued on this node, waiting for the token.",
             static_cast<double>(ring.waiting_messages));
-  out.gauge("ring_queue_bytes", "Their size.", static_cast<double>(ring.waiting_bytes));
-  out.gauge("ring_queue_bytes_max", "The most that may wait.",
+  out.gauge("ring_queue_bytes", "Total size of the messages waiting for the token.",
+            static_cast<double>(ring.waiting_bytes));
+  out.gauge("ring_queue_bytes_max",
+            "Limit on the total size of the messages waiting for the token.",
             static_cast<double>(ring.waiting_bytes_max));
 }
 
@@ -156,7 +158,7 @@ void add_disk(Exposition& out, const protocol::Status& status) {
   const auto found =
       std::ranges::find(status.counters, "disk_sync_microseconds", &protocol::Counter::name);
   if (found == status.counters.end()) return;  // An older daemon does not measure it.
-  out.gauge("disk_sync_seconds", "How long the latest synced write to the state folder took.",
+  out.gauge("disk_sync_seconds", "Duration of the latest synced write to the state directory.",
             seconds(std::chrono::microseconds(found->value)));
 }
 
@@ -169,7 +171,7 @@ void add_links(Exposition& out, const std::vector<protocol::PeerLink>& links) {
     out.sample(static_cast<std::uint64_t>(link.grade), {{"member", base::to_string(link.node)}});
   }
   out.metric("link_loss_ratio", MetricType::gauge,
-             "The share of recent heartbeats that were lost from (in) or to (out) the member.");
+             "The fraction of recent heartbeats that were lost from (in) or to (out) the member.");
   for (const protocol::PeerLink& link : links) {
     const std::string member = base::to_string(link.node);
     out.sample(link.loss_in_percent / kPercent, {{"member", member}, {"direction", "in"}});
@@ -185,8 +187,9 @@ void add_links(Exposition& out, const std::vector<protocol::PeerLink>& links) {
 
 void add_probation(Exposition& out, const protocol::Health& health) {
   if (health.links.empty()) return;
-  out.metric("member_on_probation", MetricType::gauge,
-             "Whether this node keeps the member out of its ring until the member is well again.");
+  out.metric(
+      "member_on_probation", MetricType::gauge,
+      "Whether this node keeps the member out of its ring until the member is healthy again.");
   for (const protocol::PeerLink& link : health.links) {
     const bool waits =
         std::ranges::count(health.probation, link.node, &protocol::PeerProbation::node) != 0;
@@ -199,7 +202,7 @@ void add_probation(Exposition& out, const protocol::Health& health) {
                {{"member", base::to_string(one.node)}, {"reason", one.reason}});
   }
   out.metric("probation_remaining_seconds", MetricType::gauge,
-             "The least time that the member must still wait before it can rejoin.");
+             "Minimum time remaining before the member can rejoin.");
   for (const protocol::PeerProbation& one : health.probation) {
     out.sample(seconds(one.remaining), {{"member", base::to_string(one.node)}});
   }
@@ -217,19 +220,21 @@ void add_refusals(Exposition& out, const protocol::Status& status) {
     if (!std::string_view(name).starts_with(kRefused)) continue;
     out.sample(value, {{"reason", name.substr(kRefused.size())}});
   }
-  out.metric("clients_dropped_total", MetricType::counter, "Clients hung up on, by reason.");
+  out.metric("clients_dropped_total", MetricType::counter,
+             "Clients disconnected by the daemon, by reason.");
   out.sample(counter(status, "clients_malformed"), {{"reason", "malformed"}});
   out.sample(counter(status, "clients_slow"), {{"reason", "slow"}});
 }
 
 void add_meters(Exposition& out, const protocol::Meters& meters) {
-  out.gauge("lease_left_seconds",
-            "How long the locks of this node would last if it heard nobody from now on.",
-            seconds(meters.lease_left));
+  out.gauge(
+      "lease_left_seconds",
+      "How long this node's locks would remain valid if it lost contact with the cluster now.",
+      seconds(meters.lease_left));
   constexpr Row kTimes[] = {
       {"lock_wait", "lock_wait_seconds", "How long clients of this node waited for locks."},
       {"lock_hold", "lock_hold_seconds", "How long clients of this node held locks."},
-      {"record_write", "record_write_seconds", "How long writing the record to the disk took."},
+      {"record_write", "record_write_seconds", "Time taken to write the voting record to disk."},
   };
   for (const Row& row : kTimes) {
     const auto times = std::ranges::find(meters.meters, row.counter, &protocol::Meter::name);
@@ -241,7 +246,7 @@ void add_meters(Exposition& out, const protocol::Meters& meters) {
 
 std::string metrics_of(const Reading& reading) {
   Exposition out;
-  out.gauge("up", "Whether the daemon answers.", reading.status ? 1 : 0);
+  out.gauge("up", "Whether the daemon is responding.", reading.status ? 1 : 0);
   if (!reading.status) return out.text();
   const protocol::Status& status = reading.status->status;
   out.metric("info", MetricType::gauge, "This node, its cluster and its version.");
@@ -251,7 +256,7 @@ std::string metrics_of(const Reading& reading) {
   add_cluster(out, status);
   add_members(out, reading.members);
   add_locks(out, status);
-  out.gauge("lease_seconds", "How long a lock lasts after the last word of its node.",
+  out.gauge("lease_seconds", "How long a lock remains valid after the last contact with its node.",
             seconds(status.lease));
   add_ring(out, *reading.status);
   add_links(out, reading.status->health.links);

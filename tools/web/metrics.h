@@ -1,5 +1,5 @@
-// What monitoring learns of a daemon and its cluster. Labels are nodes, states, versions and
-// reasons alone, so that their number is bounded: no names of locks, programs or users.
+// The metrics of a daemon and its cluster. To keep cardinality bounded, labels contain only nodes,
+// states, versions and reasons, and never the names of locks, programs or users.
 #pragma once
 
 #include <cstdint>
@@ -16,14 +16,14 @@
 namespace tools::web {
 
 struct Reading {
-  std::optional<lockctl::FullStatus> status;  // None: the daemon does not answer.
+  std::optional<lockctl::FullStatus> status;  // Empty if the daemon does not respond.
   lockctl::MemberList members;
-  std::optional<liblock::protocol::Meters> meters;  // None: an older daemon.
+  std::optional<liblock::protocol::Meters> meters;  // Empty if the daemon is too old.
 };
 
 std::string metrics_of(const Reading& reading);
 
-// Metrics as Prometheus reads them: text exposition format 0.0.4.
+// Writes metrics in the Prometheus text exposition format 0.0.4.
 
 enum class MetricType { gauge, counter };
 
@@ -31,7 +31,7 @@ class Exposition {
  public:
   using Labels = std::initializer_list<std::pair<std::string_view, std::string>>;
 
-  // Begins a metric. Its samples follow before the next one begins.
+  // Starts a metric. Add all of its samples before starting the next metric.
   void metric(std::string_view name, MetricType type, std::string_view help);
   void sample(double value, Labels labels = {});
   void sample(std::uint64_t value, Labels labels = {});

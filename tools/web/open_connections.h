@@ -1,5 +1,5 @@
-// Keeps room for new connections: beyond a limit, the one that has been idle longest is ended.
-// Several threads may use it at once.
+// Makes room for new connections by closing the longest-idle connection when a limit is exceeded.
+// The class is thread-safe.
 #pragma once
 
 #include <sys/socket.h>

@@ -55,7 +55,7 @@ HttpResponse locks(DaemonView& view, const HttpRequest& request) {
 
 HttpResponse lock(DaemonView& view, const HttpRequest& request) {
   const std::string name = request.argument("name");
-  if (name.empty()) return {400, kText, "which lock? /api/v1/lock?name=NAME\n"};
+  if (name.empty()) return {400, kText, "the lock name is missing; use /api/v1/lock?name=NAME\n"};
   const std::string lockspace = request.argument("lockspace");
   return json(view.lock(lockspace.empty() ? "default" : lockspace, name));
 }
@@ -104,9 +104,9 @@ HttpResponse Site::answer(const HttpRequest& request) const {
     case Verdict::needs_token:
       return {401, kText, "the token is missing or wrong\n"};
     case Verdict::needs_certificate:
-      return {403, kText, "a client certificate is needed\n"};
+      return {403, kText, "a client certificate is required\n"};
     case Verdict::wrong_host:
-      return {403, kText, "this name is not known here; start lockd-web with --name NAME\n"};
+      return {403, kText, "unknown host name; start lockd-web with --name NAME\n"};
     case Verdict::welcome:
       break;
   }
@@ -148,7 +148,7 @@ HttpResponse Site::serve(const HttpRequest& request) const {
     name = "";
   }
   const std::string_view file = file_named(name);
-  if (file.empty()) return {kNotFound, kText, "there is nothing here; the page is at /\n"};
+  if (file.empty()) return {kNotFound, kText, "not found; the live page is at /\n"};
   return {200, type_of(name), std::string(file)};
 }
 

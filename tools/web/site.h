@@ -1,4 +1,4 @@
-// What stands where: the page, the JSON API, the metrics and the health checks.
+// Routes requests to the page, the JSON API, the metrics and the health checks.
 #pragma once
 
 #include <string_view>
@@ -11,10 +11,10 @@ namespace tools::web {
 
 class Site {
  public:
-  // The view outlives it.
+  // The view must outlive this object.
   Site(DaemonView& view, Access access) : view_(view), access_(std::move(access)) {}
 
-  // For several threads at once.
+  // Thread-safe.
   HttpResponse answer(const HttpRequest& request) const;
 
  private:
@@ -25,7 +25,7 @@ class Site {
   Access access_;
 };
 
-// Empty if there is none of this name.
+// Returns an embedded file of the page, or an empty string if no file has this name.
 std::string_view file_named(std::string_view name);
 
 }  // namespace tools::web

@@ -1,5 +1,6 @@
-// lockd-web: metrics, health checks, a JSON API, a live page and the lock API. A process of its
-// own, so that no web request comes near the daemon: it asks the daemon's socket as lockctl does.
+// lockd-web serves metrics, health checks, a JSON API, a live page and the lock API. It runs as a
+// separate process to isolate the daemon from web requests, and uses the daemon's socket as lockctl
+// does.
 #include <signal.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -48,7 +49,7 @@ std::optional<std::string> text_in(const std::string& path) {
   std::ifstream file(path, std::ios::binary);
   std::string text(std::istreambuf_iterator<char>(file), {});
   if (file && !text.empty()) return text;
-  fail(lockctl::kConfig, path + " can not be read, or is empty");
+  fail(lockctl::kConfig, path + " cannot be read or is empty");
   return std::nullopt;
 }
 
@@ -65,13 +66,13 @@ void warn_if_others_can_write(const std::string& path) {
 // Everything is there, and not more is open than people want.
 std::string wrong_with(const Options& options, const web::HttpOptions& http) {
   const bool tls = !options.certificate.empty();
-  if (tls != !options.key.empty()) return "--certificate and --key belong together";
+  if (tls != !options.key.empty()) return "--certificate and --key must be used together";
   if (!options.client_authority.empty() && !tls) return "--client-ca needs --certificate and --key";
   if (!options.caller_authority.empty() && !tls) return "--caller-ca needs --certificate and --key";
   const bool guarded = !options.token_file.empty() || !options.client_authority.empty();
   if (!web::is_loopback(http.host) && !guarded) {
-    return "everybody who reaches " + http.host +
-           " could read the names of all locks and programs; give --token-file or --client-ca, or "
+    return "anyone who can reach " + http.host +
+           " could read the names of all locks and programs; use --token-file or --client-ca, or "
            "listen on 127.0.0.1";
   }
   return "";
@@ -95,22 +96,22 @@ std::string url_of(const web::HttpOptions& http, std::uint16_t port) {
 
 void add_lock_options(CLI::App& app, Options& options) {
   app.add_option("--callers", options.locks.callers_file,
-                 "Serve the lock API to the callers in this file, which has a name and a token on "
-                 "each line. SIGHUP reads it again")
+                 "Serve the lock API to the callers listed in this file, one name and token "
+                 "per line. SIGHUP reloads the file")
       ->type_name("FILE");
   app.add_option("--caller-ca", options.caller_authority,
-                 "Serve the lock API to clients with a certificate of this authority (PEM). The "
+                 "Serve the lock API to clients with a certificate signed by this CA (PEM). The "
                  "common name is the caller's name")
       ->type_name("FILE");
   app.add_option("--lock-listen", options.lock_listen,
-                 "Where the lock API listens (127.0.0.1:7081)")
+                 "Listen address of the lock API (default: 127.0.0.1:7081)")
       ->type_name("ADDRESS:PORT");
   app.add_option("--max-holders", options.locks.holders_max,
-                 "How many requests may hold, wait or watch at once (50000)")
+                 "Maximum number of concurrent requests that hold, wait or watch (default: 50000)")
       ->type_name("N")
       ->check(CLI::Range(1, 1'000'000));
   app.add_option("--caller-timeout", options.locks.caller_timeout_seconds,
-                 "How long a caller's machine may leave TCP packets unanswered (10)")
+                 "How long a caller's machine may leave TCP packets unacknowledged (default: 10)")
       ->type_name("SECONDS")
       ->check(CLI::Range(2, 3600));
 }
@@ -143,8 +144,9 @@ int serve(const Options& options, const web::HttpOptions& http, const web::Acces
   while (sigwait(&end, &signal_number) == 0 && signal_number == SIGHUP) {
     const auto loaded = locks->load_callers();
     std::fprintf(stderr, "lockd-web: %s\n",
-                 loaded ? "the callers were read again"
-                        : ("the old callers stay: " + loaded.error()).c_str());
+                 loaded
+                     ? "reloaded the callers"
+                     : ("reload failed, keeping the previous callers: " + loaded.error()).c_str());
   }
   // No lock is released here, because its caller may still rely on it [safety rule 76].
   std::quick_exit(0);  // The listener waits for the daemon, and has nothing to finish.
@@ -153,36 +155,37 @@ int serve(const Options& options, const web::HttpOptions& http, const web::Acces
 }  // namespace
 
 int main(int argc, char** argv) {
-  CLI::App app{"Metrics, health checks, a JSON API and a live page of this machine's lockd."};
+  CLI::App app{"Serves metrics, health checks, a JSON API and a live page for the local lockd."};
   app.footer(
       "Pages:\n"
-      "  /                 who holds what, the members, what happens\n"
+      "  /                 the live page: locks, members and events\n"
       "  /metrics          for Prometheus\n"
-      "  /health/live      200 if the daemon answers\n"
-      "  /health/ready     200 if locks are granted here\n"
+      "  /health/live      200 if the daemon is responding\n"
+      "  /health/ready     200 if this node is granting locks\n"
       "  /api/v1/...       status, members, locks, lock, barriers, deadlocks, changes, events\n"
       "\n"
-      "Without a token or client certificates, /api/ answers only users who may use lockd's "
-      "socket.\n\nThe lock API has a port of its own, and is off without --callers or "
-      "--caller-ca.\nIt describes itself at /v1/openapi.json.");
+      "Without a token or client certificates, /api/ serves only users who may use lockd's "
+      "socket.\n\nThe lock API has its own port and is disabled without --callers or "
+      "--caller-ca.\nIts OpenAPI description is at /v1/openapi.json.");
   Options options;
   app.set_version_flag("--version", std::string("lockd-web ") + RINGLOCK_VERSION);
-  app.add_option("--listen", options.listen, "Where to listen (127.0.0.1:7080)")
+  app.add_option("--listen", options.listen, "Listen address (default: 127.0.0.1:7080)")
       ->type_name("ADDRESS:PORT");
   app.add_option("--socket", options.socket,
                  "lockd's socket; else LOCKD_SOCKET, else /run/lockd/lockd.sock")
       ->type_name("PATH");
-  app.add_option("--token-file", options.token_file,
-                 "Who asks needs the token in this file: \"Authorization: Bearer TOKEN\", or as "
-                 "password in a browser")
+  app.add_option(
+         "--token-file", options.token_file,
+         "Require the token in this file, sent as \"Authorization: Bearer TOKEN\" or as the "
+         "password in a browser")
       ->type_name("FILE");
-  app.add_option("--certificate", options.certificate, "Use TLS, with this certificate (PEM)")
+  app.add_option("--certificate", options.certificate, "Enable TLS with this certificate (PEM)")
       ->type_name("FILE");
-  app.add_option("--key", options.key, "The certificate's key (PEM)")->type_name("FILE");
+  app.add_option("--key", options.key, "The certificate's private key (PEM)")->type_name("FILE");
   app.add_option("--client-ca", options.client_authority,
-                 "Who asks needs a certificate of this authority (PEM)")
+                 "Require a client certificate signed by this CA (PEM)")
       ->type_name("FILE");
-  app.add_option("--name", options.names, "A name by which browsers may call this machine")
+  app.add_option("--name", options.names, "A host name that browsers may use to reach this machine")
       ->type_name("NAME");
   add_lock_options(app, options);
   try {
@@ -193,11 +196,12 @@ int main(int argc, char** argv) {
 
   web::HttpOptions http;
   if (!read_address(options.listen, http))
-    return fail(lockctl::kUsage, "--listen is an address and a port, like 127.0.0.1:7080");
+    return fail(lockctl::kUsage, "--listen must be an address and a port, such as 127.0.0.1:7080");
   if (!read_address(options.lock_listen, options.locks.http))
-    return fail(lockctl::kUsage, "--lock-listen is an address and a port, like 127.0.0.1:7081");
+    return fail(lockctl::kUsage,
+                "--lock-listen must be an address and a port, such as 127.0.0.1:7081");
   if (app.count("--lock-listen") > 0 && !options.serves_locks())
-    return fail(lockctl::kUsage, "the lock API has no callers; give --callers or --caller-ca");
+    return fail(lockctl::kUsage, "the lock API has no callers; use --callers or --caller-ca");
   if (const std::string wrong = wrong_with(options, http); !wrong.empty())
     return fail(lockctl::kUsage, wrong);
 
@@ -215,7 +219,7 @@ int main(int argc, char** argv) {
   if (access.certificates && !web::has_certificate(*authority)) {
     return fail(lockctl::kConfig,
                 options.client_authority +
-                    " has no certificate; --client-ca needs that of the authority, in PEM");
+                    " contains no certificate; --client-ca needs the CA certificate in PEM format");
   }
   http.certificate = *certificate;
   http.key = *key;
