@@ -13,8 +13,8 @@ constexpr const char* kInviteFooter = R"(Examples, on a member:
   lockctl invite --agent db7      For a machine outside the cluster that needs locks
   lockctl invite --replace 3      For a member that has lost its disk or its key
 
-It prints a "lockctl join" command for the other machine. The token in it can be used once. While a
-token is outstanding, a background process accepts TCP connections at this node's address and port.
+This prints a "lockctl join" command for the other machine, with a single-use token. While a token is
+outstanding, a background process accepts TCP connections at this node's address and port.
 
 Exit codes: 75 refused; 69 no daemon or no majority; 64 usage, 77 permission, 78 configuration.)";
 
@@ -22,33 +22,35 @@ constexpr const char* kJoinFooter =
     R"("lockctl invite" prints the token. This command fetches the configuration from that member, and
 starts lockd or the agent if systemd runs here. It is safe to run twice.
 
-Exit codes: 77 the token is expired, used or unknown; 69 the member cannot be reached; 75 refused, or
-not done in time; 78 this machine is another node or agent; 73 a file cannot be written; 64 usage.)";
+Exit codes: 77 the token is expired, used or unknown; 69 the member cannot be reached; 75 refused or
+timed out; 78 this machine is another node or agent; 73 a file cannot be written; 64 usage.)";
 
-constexpr const char* kAgentsFooter = R"(Without a verb it lists the bans. Examples, on a member:
+constexpr const char* kAgentsFooter =
+    R"(Without a subcommand, this lists the bans. Examples, on a member:
   lockctl invite --agent db7      Add an agent
   lockctl agents ban db7          Make all nodes refuse it
 
-Exit codes: 75 refused, or not done in time; 69 no daemon; 64 usage, 77 permission, 78 configuration.)";
+Exit codes: 75 refused or timed out; 69 no daemon; 64 usage, 77 permission, 78 configuration.)";
 
 constexpr const char* kRecoverFooter =
-    R"(Example, on node 1 and on node 2, after the nodes 3, 4 and 5 are lost:
+    R"(Example, on node 1 and on node 2, after nodes 3, 4 and 5 are lost:
   lockctl recover 1 2
 
 THIS IS DANGEROUS. If the lost nodes ever run together again, two clusters grant the same locks. Make
 sure that they are off, and wipe them.
 
-Name the same survivors on each of them. They found a new cluster in which each has one vote. All
-locks are lost. Rules, bans, names and limits stay, and fencing tokens go on rising.
+Run the command on every survivor, with the same list. The survivors form a new cluster in which each
+has one vote. All locks are lost. Rules, bans, names and limits are kept, and fencing tokens continue
+to increase.
 
 Exit codes: 75 refused; 69 no daemon; 73 a file cannot be written; 64 usage, 77 permission,
 78 configuration.)";
 
 constexpr const char* kSetNodesFooter =
-    R"(Example, on each node, after all machines have got new addresses:
+    R"(Example, on each node, after the addresses of all machines have changed:
   lockctl set-nodes 1=198.51.100.1 2=198.51.100.2 3=198.51.100.3
 
-The entries say which nodes found a cluster, and where this node looks for the others. They do not
+The entries list the founders of a cluster, and where this node looks for the others. They do not
 change the members of an existing cluster; "lockctl members" does that. The new file has no comments,
 and the old one is kept as lockd.toml.old.
 
@@ -56,19 +58,21 @@ Exit codes: 73 the file cannot be written; 64 usage, 77 permission, 78 configura
 
 constexpr const char* kCorosyncFooter =
     R"(Examples, on a machine that "ringlock-corosync enable" has switched:
-  lockctl corosync configure      This runs by itself before each start of lockd
-  lockctl corosync reload         This is what "corosync-cfgtool -R" runs
+  lockctl corosync configure      Runs automatically before each start of lockd
+  lockctl corosync reload         Is run by "corosync-cfgtool -R"
 
-Exit codes: 75 refused, or not done in time; 69 no daemon; 73 a file cannot be written; 64 usage,
+Exit codes: 75 refused or timed out; 69 no daemon; 73 a file cannot be written; 64 usage,
 77 permission, 78 configuration.)";
 
 std::string checked_agent_name(const std::string& text) {
-  return base::is_agent_name(text) ? "" : "a name has 1 to 64 letters, digits, '.', '-' and '_'";
+  return base::is_agent_name(text)
+             ? ""
+             : "a name must consist of 1 to 64 letters, digits, '.', '-' and '_'";
 }
 
 void add_folder_option(CLI::App& verb, std::string& folder) {
-  verb.add_option("--folder", folder, "The folder of the configuration, if it is not /etc/lockd")
-      ->type_name("FOLDER");
+  verb.add_option("--folder", folder, "The configuration directory (default: /etc/lockd)")
+      ->type_name("DIR");
 }
 
 }  // namespace
@@ -83,52 +87,61 @@ void AdminVerbs::add_to(CLI::App& app) {
 }
 
 void AdminVerbs::add_invite(CLI::App& app) {
-  invite_ = app.add_subcommand("invite", "Print a token with which a machine joins the cluster");
+  invite_ = app.add_subcommand("invite", "Print a token that lets a machine join the cluster");
   invite_->footer(kInviteFooter);
   InviteOptions& options = invite_options_;
   auto* agent = invite_->add_option("--agent", options.agent, "Invite an agent with this name");
   agent->type_name("AGENT")->check(checked_agent_name);
   auto* replace = invite_->add_option("--replace", options.replace,
-                                      "Give this member a new record and the current key");
+                                      "Give this member a new voting record and the current key");
   replace->type_name("NODE")->excludes(agent)->check(checked_node);
-  auto* revoke = invite_->add_flag("--revoke", options.revoke, "Cancel all tokens of this node");
+  auto* revoke =
+      invite_->add_flag("--revoke", options.revoke, "Revoke all tokens that this node has issued");
   revoke->excludes(agent)->excludes(replace);
   for (CLI::Option* of_node :
-       {invite_->add_option("--id", options.id, "The id of the new node (the next one)")
+       {invite_
+            ->add_option("--id", options.id, "The id of the new node (default: the next free id)")
             ->type_name("N")
             ->check(CLI::Range(1U, 4294967295U)),
-        invite_->add_option("--votes", options.votes, "Its votes (1)")
+        invite_
+            ->add_option("--votes", options.votes,
+                         "The number of votes of the new node (default: 1)")
             ->type_name("N")
             ->check(CLI::Range(0U, 255U)),
-        invite_->add_flag("--witness", options.witness, "It votes, and serves no programs")}) {
+        invite_->add_flag("--witness", options.witness,
+                          "Invite a witness, which votes but serves no programs")}) {
     of_node->excludes(agent)->excludes(replace)->excludes(revoke);
   }
-  invite_->add_option("--days", options.days, "How long the agent's certificate is valid (730)")
+  invite_
+      ->add_option("--days", options.days,
+                   "How many days the agent's certificate is valid (default: 730)")
       ->type_name("N")
       ->check(CLI::Range(1U, 7300U))
       ->needs(agent);
   add_words(*invite_, "--node",
-            "Where the agent reaches a node, such as 192.0.2.1:5600, if not at the member's own "
-            "address; give it once for each node")
+            "The address at which the agent reaches a node, such as 192.0.2.1:5600; repeat for "
+            "each node (default: the members' own addresses)")
       ->type_name("ADDRESS")
       ->needs(agent);
-  invite_->add_option("--valid-for", valid_for_, "How long the token is valid, up to 24h (15m)")
+  invite_
+      ->add_option("--valid-for", valid_for_,
+                   "How long the token is valid, up to 24h (default: 15m)")
       ->type_name("TIME")
       ->check(checked_duration);
   add_folder_option(*invite_, options.folder);
 }
 
 void AdminVerbs::add_join(CLI::App& app) {
-  join_ = app.add_subcommand("join", "Make this machine a node or an agent, with a token");
+  join_ = app.add_subcommand("join", "Use a token to make this machine a node or an agent");
   join_->footer(kJoinFooter);
   join_->add_option("TOKEN", join_options_.token, "The token, or - to read it from standard input")
       ->required();
   add_words(*join_, "--address",
-            "The address of a new node, if not the one from which it reaches the member; give it "
-            "twice for two networks")
+            "The address of a new node; give it twice for two networks (default: the address from "
+            "which it reaches the member)")
       ->type_name("ADDRESS");
   join_->add_flag("--force", join_options_.force,
-                  "Stop and replace the node or the agent that this machine is");
+                  "Stop and replace the existing node or agent on this machine");
   join_->add_flag("--no-start", join_options_.no_start, "Do not start lockd or the agent");
   add_folder_option(*join_, join_options_.folder);
 }
@@ -136,7 +149,8 @@ void AdminVerbs::add_join(CLI::App& app) {
 CLI::App* AdminVerbs::add_ban_change(const std::string& name, const std::string& help) {
   CLI::App* verb = agents_->add_subcommand(name, help);
   verb->footer(kAgentsFooter);
-  verb->add_option("AGENT", ban_options_.agent, "Its name, or the serial number of a certificate")
+  verb->add_option("AGENT", ban_options_.agent,
+                   "The agent's name, or the serial number of a certificate")
       ->required()
       ->check(checked_agent_name);
   add_change_terms(*verb, ban_options_.dry_run, ban_options_.from, wait_);
@@ -152,16 +166,18 @@ void AdminVerbs::add_agents(CLI::App& app) {
   enable_ = agents_->add_subcommand(
       "enable", "Make all members admit agents, as the first \"invite --agent\" does");
   enable_->footer(kAgentsFooter);
-  enable_->add_option("--port", enable_options_.port, "The TCP port for agents (5600)")
+  enable_->add_option("--port", enable_options_.port, "The TCP port for agents (default: 5600)")
       ->type_name("N")
       ->check(CLI::Range(1U, 65535U));
-  enable_->add_flag("--new-authority", enable_options_.new_authority,
-                    "Replace the authority. All agents are refused until they are invited again");
+  enable_->add_flag(
+      "--new-authority", enable_options_.new_authority,
+      "Replace the certificate authority. All agents are refused until they are invited again");
   add_folder_option(*enable_, enable_options_.folder);
 }
 
 void AdminVerbs::add_recover(CLI::App& app) {
-  recover_ = app.add_subcommand("recover", "Go on after the majority has been lost for good");
+  recover_ =
+      app.add_subcommand("recover", "Recover from the permanent loss of a majority of the nodes");
   recover_->footer(kRecoverFooter);
   add_words(*recover_, "ID", "The ids or names of all survivors, including this node")->required();
   recover_->add_option("--above", recover_options_.above, "Start above this fencing token")
@@ -171,7 +187,8 @@ void AdminVerbs::add_recover(CLI::App& app) {
 }
 
 void AdminVerbs::add_set_nodes(CLI::App& app) {
-  set_nodes_ = app.add_subcommand("set-nodes", "Replace the list of nodes in this node's file");
+  set_nodes_ =
+      app.add_subcommand("set-nodes", "Replace the list of nodes in this node's lockd.toml");
   set_nodes_->footer(kSetNodesFooter);
   add_words(*set_nodes_, "NODE", "All nodes, including this one, each as ID=ADDRESS")->required();
   add_folder_option(*set_nodes_, set_nodes_options_.folder);
@@ -180,11 +197,10 @@ void AdminVerbs::add_set_nodes(CLI::App& app) {
 void AdminVerbs::add_corosync(CLI::App& app) {
   CLI::App* corosync = app.add_subcommand("corosync", "Apply corosync.conf and authkey");
   corosync->footer(kCorosyncFooter)->require_subcommand(1);
-  configure_ =
-      corosync->add_subcommand("configure", "Write the files of lockd from those of corosync");
+  configure_ = corosync->add_subcommand("configure", "Generate lockd's files from corosync's");
   configure_
       ->add_option("--id", configure_options_.node,
-                   "The nodeid of this machine (found by its name or address)")
+                   "The nodeid of this machine (default: found by its name or address)")
       ->type_name("N")
       ->check(CLI::Range(1U, 4294967295U));
   add_folder_option(*configure_, configure_options_.folder);
@@ -198,7 +214,7 @@ SetNodesOptions AdminVerbs::set_nodes_options() const {
   for (const std::string& word : set_nodes_->get_option("NODE")->results()) {
     const std::size_t sign = word.find('=');
     const std::uint32_t id = sign == std::string::npos ? 0 : node_id_of(word.substr(0, sign));
-    if (id == 0) throw CLI::ValidationError("NODE", "a node looks like 1=192.0.2.1");
+    if (id == 0) throw CLI::ValidationError("NODE", "expected ID=ADDRESS, such as 1=192.0.2.1");
     options.nodes.emplace_back(id, word.substr(sign + 1));
   }
   return options;
@@ -209,10 +225,10 @@ InviteOptions AdminVerbs::invite_options() const {
   options.nodes = invite_->get_option("--node")->results();
   options.valid_for = duration_of(valid_for_).value_or(options.valid_for);
   if (options.valid_for < std::chrono::seconds(1) || options.valid_for > std::chrono::hours(24))
-    throw CLI::ValidationError("--valid-for", "a token is valid for 1s to 24h");
+    throw CLI::ValidationError("--valid-for", "must be between 1s and 24h");
   for (const std::string& address : options.nodes) {
     if (!base::parse_address(address))
-      throw CLI::ValidationError("--node", "an address looks like 192.0.2.1:5600");
+      throw CLI::ValidationError("--node", "expected an address such as 192.0.2.1:5600");
   }
   return options;
 }

@@ -36,13 +36,13 @@ base::Result<Settings, Failure> read_export(const RestoreOptions& options,
   if (!wanted) {
     return base::error(Failure{kConfig, printable(options.file) +
                                             " cannot be restored: " + wanted.error() +
-                                            "; use a file that \"lockctl export\" has written"});
+                                            "; use a file written by \"lockctl export\""});
   }
   if (uuid_of_cluster(wanted->cluster) != uuid_of_cluster(current.cluster) &&
       !options.other_cluster) {
     return base::error(Failure{
         kConfig, printable(options.file) + " is from the cluster " + printable(wanted->cluster) +
-                     ", and this is " + printable(current.cluster) +
+                     ", but this is " + printable(current.cluster) +
                      "; add --other-cluster if you mean to copy its settings here"});
   }
   return std::move(*wanted);
@@ -116,7 +116,7 @@ base::Result<MembersChanged, Failure> restore(Query& query, const RestoreOptions
     result->changed |= done->changed;
   }
   result->text = (result->changed ? "the rules, the names and the limit were restored"
-                                  : "the cluster has these settings already") +
+                                  : "the cluster already has these settings") +
                  skipped;
   return result;
 }

@@ -183,8 +183,8 @@ class Wait {
     if (end_.error != 0) report.failure = failure_of_end(report.outcome);
     if (signal_ != 0) {
       const char* what = end_.error == LOCK_ERROR_CANCELLED
-                             ? "this job has withdrawn, and is not counted any more"
-                             : "it was over before this job could withdraw";
+                             ? "this job has withdrawn and no longer counts"
+                             : "the wait ended before this job could withdraw";
       report.failure = Failure{kSignal + signal_, named(what)};
     }
     return report;
@@ -196,11 +196,12 @@ class Wait {
         return {outcome && outcome->ending == "timed_out" ? kBusy : kLost,
                 named(outcome ? reason_of(*outcome) : "broken")};
       case LOCK_ERROR_CANCELLED:
-        return {kBusy, named("not all came in time; this job has withdrawn, and is not counted any "
-                             "more (\"lockctl ls --barriers\" tells how many are missing)")};
+        return {kBusy,
+                named("not all participants arrived in time; this job has withdrawn and no longer "
+                      "counts (\"lockctl ls --barriers\" shows how many are missing)")};
       case LOCK_ERROR_LOST:
-        return {kLost, named("this job's session has ended, for its daemon was gone or cut off for "
-                             "too long; the others are told that it died")};
+        return {kLost, named("this job's session expired because its daemon was down or cut off "
+                             "for too long; the other participants are notified that it died")};
       default:
         return failure(end_.error);
     }
@@ -209,15 +210,16 @@ class Wait {
   Failure failure(int error) const {
     switch (error) {
       case LOCK_ERROR_DIFFERENT:
-        return {kUsage,
-                named("it is there, created otherwise: all have to agree on parties, unit "
-                      "and what a death does (\"lockctl ls --barriers\" tells what it is)")};
+        return {kUsage, named("the barrier already exists with different settings; all jobs must "
+                              "use the same --parties, --nodes and --on-death (\"lockctl ls "
+                              "--barriers\" shows the settings)")};
       case LOCK_ERROR_NOT_JOINED:
-        return {kUsage, named("no program of this node has joined the lockspace, whose nodes "
-                              "--parties all counts (\"lockctl ls --lockspaces\" tells who has)")};
+        return {kUsage,
+                named("--parties all counts the nodes in the lockspace, but no program on this "
+                      "node has joined it (\"lockctl ls --lockspaces\" shows which nodes have)")};
       case LOCK_ERROR_BUSY:
-        return {kBusy, named("as many as it is for are there, and wait for those inside: try again "
-                             "when they have left")};
+        return {kBusy, named("the barrier is full, and its participants are waiting for the "
+                             "previous generation to leave; try again when it has left")};
       case LOCK_ERROR_LIMIT: {
         // What the daemon said goes with the next question.
         Failure said = failure_of(error, client_.get(), socket_);
@@ -238,8 +240,8 @@ class Wait {
     const bool ready = lock_state(client_.get()) == LOCK_STATE_READY;
     const int error = ready ? LOCK_ERROR_DAEMON_GONE : unavailable_error(client_.get());
     Failure why = failure_of(error, client_.get(), socket_);
-    why.message += "; whether the others at " + printable(options_.name) +
-                   " are released with this job is not known here";
+    why.message += "; it is unknown whether the other participants of " + printable(options_.name) +
+                   " were released with this job counted";
     if (signal != 0) why.exit_code = kSignal + signal;
     return {{}, std::move(why), signal};
   }
@@ -294,12 +296,12 @@ base::Result<void, Failure> end_barrier(const BarrierOptions& options, const std
   const std::string name = printable(options.name);
   if (error == LOCK_ERROR_NOT_FOUND) {
     return base::error(
-        Failure{kLost, name + (cancel ? ": there is no such barrier, or nobody is there"
+        Failure{kLost, name + (cancel ? ": there is no such barrier, or it has no participants"
                                       : ": there is no such barrier")});
   }
   if (error == LOCK_ERROR_BUSY) {
     return base::error(
-        Failure{kBusy, name + ": somebody is there; --force deletes it all the same"});
+        Failure{kBusy, name + ": the barrier has participants; use --force to delete it anyway"});
   }
   if (error != 0) return base::error(failure_of(error, client->get(), socket));
   return {};

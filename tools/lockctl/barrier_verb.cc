@@ -15,30 +15,30 @@ constexpr const char* kBarrierFooter = R"(Examples:
   lockctl barrier loaded --parties 3 --wait 5m && ./compute
   lockctl barrier ports --parties 3 --value "$HOSTNAME:$port" > ports
 
-It waits until N jobs have come to this barrier, on whatever machines. Then all of them go on. If
-one of them dies while it waits, the barrier is broken, and the others hear whose death it was.
+The command waits until N jobs, on any machines, have arrived at the barrier. Then they all continue.
+If a job dies while it waits, the barrier breaks, and the others report which job died.
 
-It prints the generation. That number grows, and no other use of a barrier has the same, so it can
-serve as a fencing token. With --value it prints a line for each job instead: its node, and what it
-brought along. --json prints everything, also of a barrier that was broken.
+The command prints the generation. This number increases and is unique to each use of a barrier, so
+it can serve as a fencing token. With --value, it prints one line per job instead, with the job's
+node and value. --json prints all details, even if the barrier was broken.
 
-All jobs have to give the same --parties, --nodes and --on-death. "--parties all" are all nodes that
-have joined the lockspace. Programs join one (see "lockctl ls --lockspaces"); this command does not.
+All jobs must use the same --parties, --nodes and --on-death. "--parties all" means all nodes on which
+a program has joined the lockspace (see "lockctl ls --lockspaces"). This command does not join it.
 
-A job that gives up, by --wait or by a signal, does not count any more. If the daemon restarts or
-the quorum is away, it waits for that too: 10 seconds, or as long as --wait says.
+A job that withdraws, because of --wait or a signal, stops counting. If the daemon restarts or loses
+its quorum, the job waits for it for 10 seconds, or for as long as --wait allows.
 
-If a death broke the barrier, each job that comes late hears of it once, and ends with 79. A job
-that comes again begins the next use, and waits for all the others. So give --patience or --wait,
-or a name for each use: barrier "load-$day".
+If a death broke the barrier, each job that arrives late is notified once and exits with 79. A job
+that arrives again starts the next generation and waits for all the others. So set a time-out with
+--patience or --wait, or choose a new name for each use: barrier "load-$day".
 
 Exit codes:
-   0 all have come
-  75 the time is over, by --wait or --patience
-  79 the barrier was broken, or the others have given this job up
+   0 all participants arrived
+  75 timed out (--wait or --patience)
+  79 the barrier was broken, or this job was declared dead
   69 no daemon or no quorum; 64 usage, 77 permission, 78 configuration, 70 internal
-  128+N signal N ended it
-  With --cancel and --delete: 79 no such barrier, or nobody is there; 75 somebody is there.)";
+  128+N terminated by signal N
+  With --cancel and --delete: 79 no such barrier, or no participants; 75 it has participants.)";
 
 std::string checked_parties(const std::string& text) {
   unsigned parties = 0;
@@ -46,7 +46,7 @@ std::string checked_parties(const std::string& text) {
   const auto read = std::from_chars(text.data(), end, parties);
   const bool number = read.ec == std::errc() && read.ptr == end && parties >= 1;
   if (text == "all" || (number && parties <= kPartiesMax)) return {};
-  return "so many have to come: 1 to " + std::to_string(kPartiesMax) + ", or all";
+  return "the number of participants must be 1 to " + std::to_string(kPartiesMax) + ", or all";
 }
 
 std::string checked_barrier_value(const std::string& text) {
@@ -61,38 +61,43 @@ CLI::App* BarrierVerb::add_to(CLI::App& app) {
       app.add_subcommand("barrier", "Wait for jobs on other machines: barrier NAME --parties N");
   verb_->footer(kBarrierFooter);
   verb_->add_option("NAME", options_.name, "The barrier")->required()->check(checked_name);
-  auto* parties =
-      verb_->add_option("-p,--parties", parties_, "How many have to come, or all (nodes)");
+  auto* parties = verb_->add_option(
+      "-p,--parties", parties_, "The number of participants to wait for, or \"all\" with --nodes");
   parties->type_name("N")->check(checked_parties);
   auto* cancel =
-      verb_->add_flag("--cancel", cancel_, "Break it for those who wait, whoever they are");
+      verb_->add_flag("--cancel", cancel_, "Break the barrier for all waiting participants");
   auto* remove =
-      verb_->add_flag("--delete", delete_, "Delete it; one that was kept stays until then");
+      verb_->add_flag("--delete", delete_, "Delete the barrier, such as one created with --keep");
   cancel->excludes(parties)->excludes(remove);
   remove->excludes(parties);
-  verb_->add_flag("--force", options_.force, "Delete it also if somebody is there, who is told")
+  verb_
+      ->add_flag("--force", options_.force,
+                 "Delete the barrier even if it has participants, and notify them")
       ->needs(remove);
   const auto waits = [&](CLI::Option* option) { return option->needs(parties); };
   waits(verb_->add_option("-w,--wait", wait_, "Wait at most this long, e.g. 500ms, 5s, 2m"))
       ->type_name("D")
       ->check(checked_duration);
   waits(verb_->add_option("--value", value_,
-                          "Bring this along, and print what all brought along: text of up to 256 "
-                          "bytes, or 0x and digits"))
+                          "Contribute this value, and print the values of all participants: text "
+                          "of up to 256 bytes, or 0x and hexadecimal digits"))
       ->type_name("V")
       ->check(checked_barrier_value);
-  waits(verb_->add_flag("--nodes", options_.nodes,
-                        "Count nodes: of each one job suffices, and more may come"));
-  waits(verb_->add_option("--on-death", on_death_,
-                          "What the end of one who waits does: break (all are told), wait (for "
-                          "another one); of --parties all also shrink (not waited for any more)"))
+  waits(verb_->add_flag(
+      "--nodes", options_.nodes,
+      "Count nodes instead of jobs: one job per node is enough, and more may arrive"));
+  waits(
+      verb_->add_option("--on-death", on_death_,
+                        "What happens when a waiting participant dies: break (notify all), wait "
+                        "(for a replacement) or, with --parties all, shrink (continue without it)"))
       ->type_name("HOW")
       ->check(CLI::IsMember({"break", "shrink", "wait"}));
-  waits(verb_->add_option("--patience", patience_,
-                          "Break it for all so long after the first has come"))
+  waits(verb_->add_option(
+            "--patience", patience_,
+            "Break the barrier for all participants this long after the first one arrives"))
       ->type_name("D")
       ->check(checked_duration);
-  waits(verb_->add_flag("--keep", options_.keep, "Leave it there when it is over"));
+  waits(verb_->add_flag("--keep", options_.keep, "Keep the barrier after use"));
   return verb_;
 }
 
@@ -104,17 +109,17 @@ BarrierOptions BarrierVerb::options() const {
   if (parties_.empty()) throw CLI::RequiredError("--parties, --cancel or --delete");
   options.parties = parties();
   if (options.parties == 0 && !options.nodes) {
-    throw CLI::ValidationError("--parties", "all are all nodes: it goes with --nodes");
+    throw CLI::ValidationError("--parties", "\"all\" means all nodes, and requires --nodes");
   }
   if (on_death_ == "wait") options.on_death = LOCK_BARRIER_WAIT;
   if (on_death_ == "shrink") options.on_death = LOCK_BARRIER_SHRINK;
   if (options.on_death == LOCK_BARRIER_SHRINK && options.parties != 0) {
-    throw CLI::ValidationError("--on-death", "shrink goes with --parties all");
+    throw CLI::ValidationError("--on-death", "shrink requires --parties all");
   }
   options.wait = duration_of(wait_);
   if (const auto patience = duration_of(patience_)) {
     if (*patience > kPatienceMax || *patience == base::Duration(0)) {
-      throw CLI::ValidationError("--patience", "it is more than nothing, and up to 30 days");
+      throw CLI::ValidationError("--patience", "must be greater than zero and at most 30 days");
     }
     options.patience_ms =
         static_cast<unsigned>(std::chrono::ceil<std::chrono::milliseconds>(*patience).count());

@@ -13,7 +13,7 @@ class BarrierVerb {
  public:
   CLI::App* add_to(CLI::App& app);
 
-  // As parsed; throws what CLI11 understands.
+  // Returns the parsed options. Throws a CLI11 error if they are invalid.
   BarrierOptions options() const;
 
  private:

@@ -21,56 +21,56 @@
 namespace tools::lockctl {
 namespace {
 
-constexpr const char* kStart = R"(Locks that hold on all machines of a cluster. Examples:
+constexpr const char* kStart = R"(Take and inspect cluster-wide locks. Examples:
 
-  lockctl run backup -- ./backup.sh      Run a command; no other machine runs it meanwhile
-  token=$(lockctl lock backup) || exit   Take a lock for a script; "lockctl unlock backup" ends it
-  lockctl show backup                    Who has it, and who waits for it
-  lockctl ls                             All locks
-  lockctl status                         This machine's daemon and its cluster
+  lockctl run backup -- ./backup.sh      Run a command on one machine at a time
+  token=$(lockctl lock backup) || exit   Hold a lock in a script until "lockctl unlock backup"
+  lockctl show backup                    Show its holders and waiters
+  lockctl ls                             List all locks
+  lockctl status                         Show this machine's daemon and its cluster
 )";
 
 constexpr const char* kMore = R"(
-"lockctl --help" lists all commands, "lockctl run --help" the options of one.)";
+"lockctl --help" lists all commands; "lockctl run --help" lists the options of one command.)";
 
 constexpr const char* kExitCodes = R"(Exit codes:
-   75 the lock is busy, or the time to wait is over
+   75 the lock is busy, or the wait timed out
    79 the lock was lost, or is not held
    69 no daemon or no quorum; 64 usage, 77 permission, 78 configuration, 70 internal
-  "lockctl run" ends with the command's own code, or with 126, 127 or 128+N like a shell.)";
+  "lockctl run" exits with the command's own code, or with 126, 127 or 128+N like a shell.)";
 
 constexpr const char* kKeysFooter =
     R"(To change the key of a running cluster, run "lockctl keys --rotate" on any member. All members must
-be there. If it is interrupted, run it again.
+be reachable. If the command is interrupted, run it again.
 
-If lockd cannot write its key file, as with a secret of a container, change the file yourself:
+If lockd cannot write its key file, for example a container secret, change the file yourself:
   1. lockctl keys FILE --add          on one node. Copy the file to the others.
-  2. lockctl keys FILE --use ID       on every node. "lockctl keys" then shows who uses it.
-  3. lockctl keys FILE --remove OLD   on every node, when nobody uses the old key any more.
-After each step send SIGHUP to every lockd: it reads the file again.)";
+  2. lockctl keys FILE --use ID       on every node. "lockctl keys" then shows which nodes use it.
+  3. lockctl keys FILE --remove OLD   on every node, once no node uses the old key.
+After each step, send SIGHUP to every lockd to make it reload the file.)";
 
 constexpr const char* kWatchFooter = R"(Example:
   lockctl watch --prefix jobs/ --type granted,released
 
-It prints what happens to the locks of the cluster, one JSON object a line, until you interrupt it.
-All daemons have the same order of events. This is for people and monitoring: a program that wants
-to act under a lock has to take it.
+The command prints the lock events of the cluster, one JSON object per line, until you interrupt it.
+All daemons report events in the same order. Use it for observation and monitoring only: a program
+that needs the protection of a lock must acquire the lock.
 
 The types are granted, converted, waits, cancelled, denied, released, deadlock, session, lockspace,
-configuration and quorum. --name, --prefix and --lockspace choose among the events of locks, and
---lockspace also among those of lockspaces. The events of the other types always come.
+configuration and quorum. --name, --prefix and --lockspace filter lock events, and --lockspace also
+filters lockspace events. These three options do not affect the other types.
 
-After {"event":"resync"} nothing is left out. It is the first line, and it comes again when events
-may have been missed: after a new connection to the daemon, or when the daemon has loaded its table
-anew. {"event":"lost","count":N} says that N events were dropped: they were not read in time.
+The stream is complete from {"event":"resync"} onwards. That is the first line, and it is repeated
+whenever events may have been missed: after a reconnection, or when the daemon has reloaded its lock
+table. {"event":"lost","count":N} means that N events were dropped because they were not read in time.
 
 Exit codes:
-  69 no daemon, or it has 64 watchers already. It waits for a daemon that goes away later.
+  69 no daemon, or it already has 64 watchers. If the daemon stops later, the command waits for it.
   64 usage, 77 permission, 78 configuration, 70 internal)";
 
 constexpr const char* kDoctorFooter =
-    R"(It checks the votes, the links, the size of packets and the versions of all members. The disk, the
-clock and the certificates of agents are those of this node, so run it on every node.
+    R"(The command checks the votes, links, packet sizes and versions of all members. It checks the disk,
+the clock and the agent certificates of this node only, so run it on every node.
 
 Exit codes, as for a Nagios plugin:
   0 no problem was found
@@ -81,10 +81,11 @@ constexpr const char* kRestoreFooter = R"(Example:
   lockctl export >settings.json
   lockctl restore settings.json
 
-It replaces the rules and the limit of sessions, and renames the members that the file lists. It adds
-the bans, but lifts none. It adds and removes no members. It is safe to run again, also after a failure.
+The command replaces the rules and the session limit, and renames the members that the file lists. It
+adds the file's bans but lifts none, and it does not add or remove members. It is safe to run again,
+even after a failure.
 
-Exit codes: 75 refused, or not done in time; 78 the file is damaged, or from another cluster.
+Exit codes: 75 refused or timed out; 78 the file is damaged, or from another cluster.
 69 no daemon; 64 usage, 77 permission, 70 internal.)";
 
 class Parser {
@@ -97,7 +98,7 @@ class Parser {
     app_.footer(kExitCodes);
     app_.add_flag("--version", version_, "Print the version");
     app_.add_option("--socket", options_.socket,
-                    "lockd's socket; else LOCKD_SOCKET, else /run/lockd/lockd.sock")
+                    "lockd's socket (default: LOCKD_SOCKET, or /run/lockd/lockd.sock)")
         ->type_name("PATH");
     app_.add_flag("--json", options_.json, "Print JSON");
     run_ = run_verb_.add_to(app_);
@@ -141,63 +142,69 @@ class Parser {
  private:
   void add_queries() {
     list_ = app_.add_subcommand("ls", "List locks, lockspaces or barriers");
-    auto* prefix = list_->add_option("PREFIX", list_options_.prefix, "Only names that begin so");
+    auto* prefix =
+        list_->add_option("PREFIX", list_options_.prefix, "List only names with this prefix");
     auto* barriers = list_->add_flag("--barriers", list_options_.barriers,
-                                     "Instead the barriers, and who is there");
+                                     "List barriers and their participants instead of locks");
     list_
-        ->add_flag(
-            "--lockspaces", list_options_.lockspaces,
-            "Instead the lockspaces that nodes have joined: members as node:slot, permissions")
+        ->add_flag("--lockspaces", list_options_.lockspaces,
+                   "List joined lockspaces instead of locks, with their members (as node:slot) and "
+                   "permissions")
         ->excludes(prefix)
         ->excludes(barriers)
         ->excludes(add_lockspace(list_));
-    show_ = app_.add_subcommand("show", "Who holds a lock and who waits for it");
+    show_ = app_.add_subcommand("show", "Show the holders and waiters of a lock");
     show_->add_option("NAME", show_options_.name, "The lock")->required()->check(checked_name);
     add_lockspace(show_);
-    status_ = app_.add_subcommand("status", "This machine's daemon and its cluster");
+    status_ =
+        app_.add_subcommand("status", "Show the state of this machine's daemon and its cluster");
     status_->footer(
         "The last table shows each link of this node: its grade (steady, usable, poor or down),\n"
         "the share of heartbeats lost in each direction, and the round trip. Lines below it name\n"
         "the nodes on probation, which dropped out and may rejoin when their links are good.");
     auto* ring = status_->add_flag("--ring", status_options_.ring,
-                                   "The ring in detail: its members, its counters");
-    status_->add_flag("--counters", status_options_.counters, "All counters too")->excludes(ring);
+                                   "Show the ring in detail, with its members and counters");
+    status_->add_flag("--counters", status_options_.counters, "Also show all counters")
+        ->excludes(ring);
     ready_ = app_.add_subcommand("ready", "Exit with 0 only if locks can be granted here");
     ready_->footer(
-        "Exit codes: 69 no locks are granted here, or no daemon answers; the text says why.");
-    ready_->add_option("-w,--wait", ready_wait_, "Wait so long until they can (0)")
+        "Exit codes: 69 no locks are granted here, or no daemon answers; the message says why.");
+    ready_
+        ->add_option("-w,--wait", ready_wait_,
+                     "Wait up to this long for the node to become ready (default: 0)")
         ->type_name("TIME")
         ->check(checked_duration);
-    ring_log_ = app_.add_subcommand("ring-log", "What happened to the ring of late");
+    ring_log_ = app_.add_subcommand("ring-log", "Show recent ring events");
     ring_log_->footer(
-        "A daemon that ended by a bug of its own (\"CHECK failed\" in its log) has left this in\n"
-        "its state_dir: in ring-log.1, or in .2 to .4 if there was one.");
-    why_ =
-        app_.add_subcommand("why", "Who waits for a lock, and why; or why the ring changed last");
+        "If the daemon aborts on an internal error (\"CHECK failed\" in its log), it saves these "
+        "events\n"
+        "in its state_dir, as ring-log.1 or, if that file exists, as ring-log.2 to ring-log.4.");
+    why_ = app_.add_subcommand(
+        "why", "Explain why requests wait for a lock, or why the ring last changed");
     why_->footer("Without NAME it also shows the links of this node and the nodes on probation.");
     auto* name = why_->add_option("NAME", why_options_.name,
-                                  "The lock; without it, the ring and its last change");
+                                  "The lock; omit it to explain the last ring change");
     name->check(checked_name);
     why_->add_flag("--all", why_options_.all,
-                   "Of the ring: the changes before it too, as far as they are known")
+                   "Also explain the earlier ring changes that the daemon remembers")
         ->excludes(name);
     add_lockspace(why_)->needs(name);
-    deadlocks_ = app_.add_subcommand("deadlocks", "The last deadlocks, step by step");
+    deadlocks_ = app_.add_subcommand("deadlocks", "Show recent deadlocks, step by step");
     deadlocks_->add_flag(
         "--dot", deadlocks_options_.dot,
-        "A graph for graphviz: who waits for whom now, and those deadlocks in red");
+        "Print the current wait-for graph for Graphviz, with recent deadlocks in red");
     members_verb_.add_to(app_);
     rules_verb_.add_to(app_);
   }
 
   void add_administration() {
-    doctor_ =
-        app_.add_subcommand("doctor", "Check the cluster, and say what to do about each problem");
+    doctor_ = app_.add_subcommand("doctor", "Check the cluster and suggest a fix for each problem");
     doctor_->footer(kDoctorFooter);
-    export_ = app_.add_subcommand("export", "Print the rules, the names and the limits, as JSON");
-    export_->footer("It also works without a majority. \"lockctl restore\" reads the output.");
+    export_ = app_.add_subcommand("export", "Print the rules, node names and limits as JSON");
+    export_->footer(
+        "This command also works without a majority. \"lockctl restore\" reads the output.");
     restore_ =
-        app_.add_subcommand("restore", "Set the rules, the names and the limits from an export");
+        app_.add_subcommand("restore", "Restore the rules, node names and limits from an export");
     restore_->footer(kRestoreFooter);
     restore_->add_option("FILE", restore_options_.file, "The output of \"lockctl export\"")
         ->required();
@@ -206,23 +213,27 @@ class Parser {
   }
 
   void add_watch() {
-    top_ = app_.add_subcommand("top", "The cluster and its locks at a glance, until you press q");
+    top_ = app_.add_subcommand("top",
+                               "Show a live view of the cluster and its locks; press q to quit");
     add_lockspace(top_);
-    watch_ = app_.add_subcommand("watch", "Print what happens to locks, a line of JSON each");
+    watch_ =
+        app_.add_subcommand("watch", "Print lock events as they happen, one JSON object per line");
     watch_->footer(kWatchFooter);
     add_lockspace(watch_);
-    auto* name = watch_->add_option("--name", watch_options_.name, "Only this lock");
+    auto* name = watch_->add_option("--name", watch_options_.name, "Watch only this lock");
     name->type_name("NAME")->check(checked_name);
-    watch_->add_option("--prefix", watch_prefix_, "Only locks whose names begin so")
+    watch_->add_option("--prefix", watch_prefix_, "Watch only locks whose names have this prefix")
         ->type_name("PREFIX")
         ->check(checked_name)
         ->excludes(name);
-    watch_->add_option("--type", watch_options_.types, "Only events of these types: word,word...")
+    watch_
+        ->add_option("--type", watch_options_.types,
+                     "Print only events of these types, separated by commas")
         ->type_name("TYPE")
         ->delimiter(',')
         ->allow_extra_args(false)
         ->check(CLI::IsMember(watch_words()));
-    watch_->add_option("-c,--count", watch_options_.count, "End after so many events")
+    watch_->add_option("-c,--count", watch_options_.count, "Exit after this many events")
         ->type_name("N")
         ->check(CLI::PositiveNumber);
   }
@@ -233,12 +244,13 @@ class Parser {
   }
 
   void add_keys() {
-    keys_ = app_.add_subcommand("keys", "Which keys there are and who uses which; change the key");
+    keys_ = app_.add_subcommand(
+        "keys", "List the cluster keys and the nodes that use them, or change the key");
     keys_->footer(kKeysFooter);
     auto* file = keys_->add_option("FILE", keys_options_.file,
-                                   "The key file; without it, what the daemons use");
+                                   "The key file; omit it to see which keys the daemons use");
     auto* add = keys_->add_flag("--add", add_key_, "Add a new key, with the next id");
-    auto* use = keys_->add_option("--use", use_key_, "Use this key to send")
+    auto* use = keys_->add_option("--use", use_key_, "Encrypt outgoing traffic with this key")
                     ->type_name("ID")
                     ->check(CLI::Range(1, 65535));
     auto* remove = keys_->add_option("--remove", remove_key_, "Remove this key")
@@ -251,7 +263,8 @@ class Parser {
   }
 
   CLI::Option* add_lockspace(CLI::App* verb) {
-    return verb->add_option("--lockspace", options_.lockspace, "The lockspace (default)")
+    return verb
+        ->add_option("--lockspace", options_.lockspace, "The lockspace (default: \"default\")")
         ->type_name("NAME")
         ->check(checked_lockspace);
   }
@@ -332,7 +345,7 @@ class Parser {
 
   static ParseEnd usage(const CLI::App& verb, const std::string& text) {
     const std::string name = full_name(verb);
-    return {kUsage, "lockctl: " + text + "\n" + name + " --help tells more" +
+    return {kUsage, "lockctl: " + text + "\n" + name + " --help shows the usage" +
                         (name == "lockctl" ? "." : "; lockctl --help lists all commands.")};
   }
 

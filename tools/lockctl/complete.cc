@@ -57,10 +57,10 @@ class Names {
     std::vector<Candidate> all;
     for (const auto& [name, help] : names_) all.push_back({name, help});
     if (left_out_ > 0) {
-      all.back().help = std::to_string(left_out_) + " names before it are left out";
+      all.back().help = std::to_string(left_out_) + " earlier names are not shown";
     }
     // Nobody has looked at the others, so what was typed is all that they have in common.
-    if (seen_ > kSeenMax) all.push_back({cursor_.typed, "There are more names: type on"});
+    if (seen_ > kSeenMax) all.push_back({cursor_.typed, "More names exist; keep typing"});
     return all;
   }
 
@@ -77,7 +77,7 @@ std::string_view view_of(const lock_bytes& bytes) {
   return {bytes.data, bytes.len};
 }
 
-// "EX on node 2: ./backup.sh; 3 wait"
+// "EX on node 2: ./backup.sh; 3 waiting"
 std::string state_of(const lock_list_item& lock) {
   std::string help;
   if (lock.granted > 0) {
@@ -85,13 +85,13 @@ std::string state_of(const lock_list_item& lock) {
     help += " on node " + std::to_string(lock.node) + ": " + printable(view_of(lock.command));
   }
   if (lock.waiting > 0) {
-    help += (help.empty() ? "" : "; ") + std::to_string(lock.waiting) + " wait";
+    help += (help.empty() ? "" : "; ") + std::to_string(lock.waiting) + " waiting";
   }
   return help;
 }
 
 std::string state_of(const lock_barrier_item& barrier) {
-  return std::to_string(barrier.entering.arrived) + " there, " +
+  return std::to_string(barrier.entering.arrived) + " arrived, " +
          std::to_string(barrier.entering.missing) + " missing";
 }
 

@@ -53,7 +53,7 @@ Kind kind_of_value(CLI::App* verb, const CLI::Option& option) {
   const std::string name = value_name(option);
   const std::string& of = verb->get_name();
   const bool barriers = of == "barrier" || !value_of(verb, "--barriers").empty();
-  if (name == "FILE" || name == "PATH" || name == "FOLDER") return Kind::files;
+  if (name == "FILE" || name == "PATH" || name == "DIR") return Kind::files;
   if (option.check_lname("lockspace")) return Kind::lockspaces;
   // No daemon knows a new name.
   if (of == "agent" || (of == "set-name" && name == "NAME")) return Kind::words;
@@ -96,7 +96,7 @@ class CursorReader {
     } else if (!next_.verb->get_subcommands(every).empty()) {
       add_verbs();
     } else if (!begins_text) {
-      if (next_.command) add("--", "The command stands behind it");
+      if (next_.command) add("--", "The command to run follows");
       add_options();
     }
     return cursor_;

@@ -1,6 +1,5 @@
-// What may stand at the cursor of a shell: read from the tree of commands and options, so that it
-// knows each of them with its help text. Names that only a daemon knows are left to
-// tools/lockctl/complete.h.
+// Finds the completions at a shell's cursor, with their help texts, from the tree of subcommands
+// and options. Names that only a daemon knows are left to tools/lockctl/complete.h.
 #pragma once
 
 #include <CLI/CLI.hpp>
@@ -21,49 +20,49 @@ struct Candidate {
 
 struct Cursor {
   enum class Kind {
-    words,    // Those of `words`.
-    files,    // The shell knows.
-    command,  // Part of a command of its own, which begins with word `command`: the shell knows.
-    locks,    // Names, as all that follow: the daemon knows.
+    words,    // The candidates are in `words`.
+    files,    // The shell completes file names.
+    command,  // The shell completes a wrapped command that starts at index `command`.
+    locks,    // This and the following kinds are names that must be looked up.
     barriers,
     lockspaces,
     members,
-    groups,     // Of processes.
-    strangers,  // Nodes that are no members.
-    keys        // Of `key_file`.
+    groups,     // Process groups.
+    strangers,  // Nodes that are not members.
+    keys        // The key ids in `key_file`.
   };
   Kind kind = Kind::words;
   std::vector<Candidate> words;
   std::size_t command = 0;
 
-  std::string kept;       // What each candidate begins with, but is no part of a name: "--name=".
-  std::string typed;      // What each begins with behind that.
-  bool any_text = false;  // It may begin with "-", and is no option then.
+  std::string kept;       // A prefix of each candidate that is not part of a name: "--name=".
+  std::string typed;      // The text typed after that prefix.
+  bool any_text = false;  // A leading "-" does not make it an option.
 
-  std::string socket;  // As given on the line, and what follows too.
+  std::string socket;  // This and the following fields come from the command line.
   std::string lockspace;
   std::string key_file;
 };
 
-// The last word is the one at the cursor, up to there; it may be empty.
+// The last argument ends at the cursor, and may be empty.
 Cursor read_cursor(CLI::App& app, std::span<const char* const> words);
 
-// Words as bash has them in a line, with their quotes. bash leaves both ways to its completions;
-// zsh and fish take them over.
+// Quoting and unquoting for bash, which leaves both to the completion function. zsh and fish handle
+// them themselves.
 
 // A word up to the cursor.
 struct BashWord {
-  std::string text;          // What it means.
-  char quote = '\0';         // The one that is open at the cursor.
-  std::size_t replaced = 0;  // From here on, bash puts the completion in the place of the text.
-  bool expands = false;      // "$x" is in it: only bash knows what it means.
+  std::string text;          // The unquoted text.
+  char quote = '\0';         // The quote that is open at the cursor.
+  std::size_t replaced = 0;  // The offset from which bash replaces the text.
+  bool expands = false;      // It contains an expansion such as "$x".
 };
 
-// `breaks` is COMP_WORDBREAKS: characters that divide a word for completion, and not for bash.
+// `breaks` is COMP_WORDBREAKS: characters that split a word for completion only.
 BashWord read_bash_word(std::string_view word, std::string_view breaks);
 
-// What bash reads as this text and nothing else, behind the quote that is open. None: there is no
-// such. The text has no control characters.
+// Quotes `text` so that bash reads it literally after the open `quote`. Returns nothing if that is
+// impossible. `text` must not contain control characters.
 std::optional<std::string> bash_word_of(std::string_view text, char quote);
 
 }  // namespace tools::lockctl

@@ -1,4 +1,4 @@
-# Completes the command line of lockctl in bash, which "lockctl complete" knows, and the options of lockd.
+# bash completion for lockctl and for the options of lockd. "lockctl complete" supplies the candidates.
 _lockctl() {
   # bash divides words for this at more characters than a command line: they are put together again.
   local line=${COMP_LINE:0:COMP_POINT} words=() places=() i

@@ -1,4 +1,4 @@
-# Completes the command line of lockctl in fish. "lockctl complete" knows how it goes on.
+# fish completion for lockctl. "lockctl complete" supplies the candidates.
 function __lockctl_complete
     set -l words (commandline -opc)
     set -l current (string unescape -- (commandline -ct))

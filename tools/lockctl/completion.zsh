@@ -1,5 +1,5 @@
 #compdef lockctl lockd
-# Completes the command line of lockctl in zsh, which "lockctl complete" knows, and the options of lockd.
+# zsh completion for lockctl and for the options of lockd. "lockctl complete" supplies the candidates.
 if [[ $service == lockd ]]; then
   _gnu_generic
   return

@@ -119,7 +119,7 @@ base::Result<void, Failure> evs_send(const EvsSendOptions& options, const std::s
   const auto send = [&](const std::string& message) {
     if (message.size() > LOCK_EVS_MESSAGE_BYTES_MAX) {
       return base::Result<void, Failure>(
-          base::error(Failure{kUsage, "a message has at most 1048576 bytes"}));
+          base::error(Failure{kUsage, "a message can have at most 1048576 bytes"}));
     }
     error = send_one(evs, guarantee, groups, message);
     return base::Result<void, Failure>{};

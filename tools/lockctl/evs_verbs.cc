@@ -15,42 +15,44 @@ Exit codes: 69 no daemon, or this program reads too slowly; 64 usage, 77 permiss
 
 std::string checked_group(const std::string& text) {
   if (text.empty() || text.size() > 32 || !check_name(text)) {
-    return "the name of a group has 1 to 32 readable bytes";
+    return "a group name must be 1 to 32 bytes of printable text";
   }
   return {};
 }
 
 CLI::Option* add_groups(CLI::App& verb) {
-  return add_words(verb, "GROUP", "Groups, by name")->required()->check(checked_group);
+  return add_words(verb, "GROUP", "The names of the groups")->required()->check(checked_group);
 }
 
 }  // namespace
 
 void EvsVerbs::add_to(CLI::App& app) {
   CLI::App* evs =
-      app.add_subcommand("evs", "Messages to groups of processes, in one order everywhere");
+      app.add_subcommand("evs", "Send and receive totally ordered messages in process groups");
   evs->require_subcommand(1);
   evs->footer(kEvsFooter);
-  join_ = evs->add_subcommand("join",
-                              "Print the messages to groups, and the configurations, as they come");
+  join_ =
+      evs->add_subcommand("join", "Print group messages and configuration changes as they arrive");
   join_->footer(kEvsFooter);
   joined_groups_ = add_groups(*join_);
-  join_->add_option("-c,--count", join_options_.count, "End after so many messages")
+  join_->add_option("-c,--count", join_options_.count, "Exit after this many messages")
       ->type_name("N")
       ->check(CLI::PositiveNumber);
   join_->add_flag("-v,--views", join_options_.views,
-                  "Show others this program in the groups, and print who is there");
+                  "Appear as a member of the groups, and print their membership");
   send_ = evs->add_subcommand("send", "Send each line of standard input to groups");
   send_->footer(kEvsFooter);
   groups_ = add_groups(*send_);
-  messages_ = add_words(*send_, "-m,--message", "Send this instead");
+  messages_ =
+      add_words(*send_, "-m,--message", "Send this message instead of reading standard input");
   send_
       ->add_option("-g,--guarantee", send_options_.guarantee,
-                   "unordered, fifo, agreed or safe (agreed)")
+                   "The delivery guarantee: unordered, fifo, agreed or safe (default: agreed)")
       ->type_name("WORD")
       ->check(CLI::IsMember({"unordered", "fifo", "agreed", "safe"}));
-  members_ = evs->add_subcommand("members", "The configuration of this machine's daemon");
-  told_groups_ = evs->add_subcommand("groups", "Which programs are in which groups, on all nodes");
+  members_ = evs->add_subcommand("members",
+                                 "Show the current ring configuration of this machine's daemon");
+  told_groups_ = evs->add_subcommand("groups", "List the programs in each group, on all nodes");
 }
 
 std::optional<Verb> EvsVerbs::options() const {

@@ -1,4 +1,4 @@
-// The options of `lockctl evs` and its verbs.
+// The options of `lockctl evs` and its subcommands.
 #pragma once
 
 #include <CLI/CLI.hpp>
@@ -13,7 +13,7 @@ class EvsVerbs {
  public:
   void add_to(CLI::App& app);
 
-  // As parsed; none if it was another verb.
+  // Returns the parsed options, or nothing if another subcommand was given.
   std::optional<Verb> options() const;
 
  private:

@@ -126,7 +126,7 @@ class Main {
     std::uint64_t lines = 0;
     const std::string unknown =
         "the leader of " + printable(verb.name) +
-        " is unknown, because this node is out of touch with the majority; see \"lockctl status\"";
+        " is unknown, because this node cannot reach the majority; see \"lockctl status\"";
     const auto tell = [&](const Leadership& now) {
       // People hear of leaders, programs also of the quorum.
       const bool changed = options_.json || !last || last->leader != now.leader;
@@ -142,7 +142,8 @@ class Main {
     if (!asked) return fail(asked.error());
     if (verb.watch) return kOk;
     if (last && last->unknown) return fail({kUnavailable, unknown});
-    if (!last || !last->leader) return fail({kNobody, "nobody leads " + printable(verb.name)});
+    if (!last || !last->leader)
+      return fail({kNobody, "there is no leader for " + printable(verb.name)});
     if (last->stale && !options_.json) print(stderr, kStaleNotice);
     print(stdout, options_.json ? json_of(verb.name, *last) : text_of(*last));
     return kOk;
@@ -227,7 +228,7 @@ class Main {
     if (!settings) return fail(settings.error());
     print(stdout, file_of(*settings));
     if (std::fflush(stdout) == 0 && std::ferror(stdout) == 0) return kOk;
-    return fail({kInternal, "the export could not be written; check that the disk has room"});
+    return fail({kInternal, "the export could not be written; check that the disk has free space"});
   }
   int operator()(const RestoreOptions& verb) const {
     auto query = Query::connect(socket_);
@@ -300,7 +301,7 @@ class Main {
 
   int operator()(const TopOptions&) const {
     if (options_.json)
-      return fail({kUsage, "top is for people; programs ask ls, status and watch"});
+      return fail({kUsage, "top does not support --json; use ls, status or watch"});
     const auto shown = top(socket_, options_.lockspace);
     return shown ? kOk : fail(shown.error());
   }

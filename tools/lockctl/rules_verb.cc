@@ -13,7 +13,8 @@ namespace tools::lockctl {
 namespace {
 
 constexpr const char* kRulesFooter =
-    R"(Without a verb it shows the rules. The first rule that fits decides; if none fits, it is allowed.
+    R"(Without a subcommand, this lists the rules. The first matching rule decides. If no rule matches, the
+request is allowed.
 
 Examples:
   lockctl rules add deny everyone lock 'billing/*'
@@ -22,17 +23,17 @@ Examples:
   lockctl rules remove 2
 
 WHO is everyone, user:NAME, group:NAME, agent:NAME, or user:ID@AGENT for a user of a machine with
-lockd-agent. Users and groups can be numbers. caller:NAME is a client of the HTTP lock API. The rule
+lockd-agent. Users and groups can be numeric. caller:NAME is a client of the HTTP lock API. The rule
 "allow user:lockd-web administer 'caller:*'" lets lockd-web act for such clients.
 
-WHAT is lock (locks, barriers and groups), read (what ls, show, why and watch tell of them),
-administer (join and leave lockspaces, take over orphans of others), or everything.
+WHAT is lock (locks, barriers and groups), read (inspect them with ls, show, why and watch),
+administer (join and leave lockspaces, adopt other users' orphans), or everything.
 
-With * at its end, NAME means all names that begin so. Quote it for the shell.
+A NAME that ends in * matches all names with that prefix. Quote it for the shell.
 
-Root and the user of lockd are never refused on a node. Only they can change rules.
+Root and lockd's user are never refused on a node. Only they can change rules.
 
-Exit codes: 75 refused, or not done in time; the text says why and what to do.
+Exit codes: 75 refused or timed out; the message says why and what to do.
 69 no daemon; 64 usage, 77 permission, 78 configuration, 70 internal.)";
 
 std::optional<std::uint32_t> read_id(std::string_view text) {
@@ -58,7 +59,7 @@ std::optional<std::uint32_t> find_group(const std::string& name) {
 // Empty if the name can be that of an agent.
 std::string wrong_agent(const std::string& name) {
   const bool right = name.size() <= base::AccessRule::kAgentBytesMax && check_name(name);
-  return right ? "" : "the name of an agent has 1 to 64 readable bytes";
+  return right ? "" : "an agent name must be 1 to 64 bytes of printable text";
 }
 
 // Puts who is meant into the rule. Answers nothing, or says what would be right.
@@ -85,10 +86,10 @@ std::string read_who(const std::string& text, base::AccessRule& rule) {
     const auto id = find_group(name);
     rule.who = Who::group;
     rule.id = id.value_or(0);
-    return id ? "" : "this machine knows no group \"" + name + "\"; give its number";
+    return id ? "" : "this machine has no group \"" + name + "\"; use its numeric id";
   }
   if (kind != "user" || name.empty()) {
-    return "it is everyone, user:NAME-OR-ID, group:NAME-OR-ID, caller:NAME, agent:NAME or "
+    return "expected everyone, user:NAME-OR-ID, group:NAME-OR-ID, caller:NAME, agent:NAME or "
            "user:ID@AGENT";
   }
   const std::size_t at = name.find('@');
@@ -96,11 +97,11 @@ std::string read_who(const std::string& text, base::AccessRule& rule) {
   if (id || at == std::string::npos) {
     rule.who = Who::user;
     rule.id = id.value_or(0);
-    if (!id) return "this machine knows no user \"" + name + "\"; give the number";
-    return *id == 0 ? "root is never refused on a node, so a rule for it does nothing" : "";
+    if (!id) return "this machine has no user \"" + name + "\"; use its numeric id";
+    return *id == 0 ? "root is never refused on a node, so a rule for root has no effect" : "";
   }
   const auto remote = read_id(std::string_view(name).substr(0, at));
-  if (!remote) return "users of other machines have numbers here, as in user:1000@web3";
+  if (!remote) return "a user on another machine must be given by numeric id, as in user:1000@web3";
   rule.who = Who::user_at_agent;
   rule.id = *remote;
   rule.agent = name.substr(at + 1);
@@ -128,10 +129,10 @@ CLI::App* RulesVerb::add_change(const std::string& name, const std::string& help
 }
 
 void RulesVerb::add_to(CLI::App& app) {
-  verb_ = app.add_subcommand("rules", "Who may use which locks; add and remove rules");
+  verb_ = app.add_subcommand("rules", "List, add or remove access rules");
   verb_->footer(kRulesFooter);
   verb_->require_subcommand(0, 1);
-  add_ = add_change("add", "Add a rule, behind the others");
+  add_ = add_change("add", "Add a rule, by default at the end of the list");
   add_->add_option("EFFECT", effect_, "allow or deny")
       ->required()
       ->check(CLI::IsMember({"allow", "deny"}));
@@ -142,17 +143,20 @@ void RulesVerb::add_to(CLI::App& app) {
   add_->add_option("WHAT", what_, "lock, read, administer or everything")
       ->required()
       ->check(CLI::IsMember({"lock", "read", "administer", "everything"}));
-  add_->add_option("NAME", options_.rule.name, "The lock, or 'PREFIX*' for all that begin so")
+  add_->add_option("NAME", options_.rule.name,
+                   "The lock, or 'PREFIX*' for all names with that prefix")
       ->required()
       ->check(checked_name);
-  add_->add_option("--at", options_.number, "Its number; the rules from there on move back")
+  add_->add_option("--at", options_.number,
+                   "Insert the rule at this position; later rules move down")
       ->type_name("N")
       ->check(CLI::Range(1u, unsigned{base::kAccessRulesMax}));
-  add_->add_option("--lockspace", options_.rule.lockspace, "Only in this lockspace (all)")
+  add_->add_option("--lockspace", options_.rule.lockspace,
+                   "Apply the rule only in this lockspace (default: all)")
       ->type_name("NAME")
       ->check(checked_lockspace);
   remove_ = add_change("remove", "Remove a rule");
-  remove_->add_option("N", options_.number, "Its number, as \"lockctl rules\" shows it")
+  remove_->add_option("N", options_.number, "The rule's number, as shown by \"lockctl rules\"")
       ->required()
       ->check(CLI::Range(1u, unsigned{base::kAccessRulesMax}));
 }

@@ -1,4 +1,4 @@
-// The options of `lockctl rules` and its verbs.
+// The options of `lockctl rules` and its subcommands.
 #pragma once
 
 #include <CLI/CLI.hpp>
@@ -14,7 +14,7 @@ class RulesVerb {
  public:
   void add_to(CLI::App& app);
 
-  // As parsed; none if it was another verb.
+  // Returns the parsed options, or nothing if another subcommand was given.
   std::optional<Verb> options() const;
 
  private:

@@ -92,7 +92,7 @@ class Admission {
                                                 std::time(nullptr), invitation_.days);
     if (!certificate) return refuse(kConfig, certificate.error());
     if (Step done = consume(); !done) return done;
-    announce(*query_, "agent " + invitation_.agent + " got the certificate " +
+    announce(*query_, "agent " + invitation_.agent + " was issued certificate " +
                           lockd::subject_of(*certificate).value_or(lockd::Subject{}).serial);
     const std::vector<std::string>& given = invitation_.agent_nodes;
     connection_.send({{"certificate", *certificate},
@@ -107,7 +107,7 @@ class Admission {
       return address.size() <= protocol::kTextBytesMax && base::parse_address(address);
     };
     if (addresses.empty() || addresses.size() > 2 || !std::ranges::all_of(addresses, is_valid))
-      return refuse(kUsage, "a node has one or two addresses, such as 192.0.2.4:5500");
+      return refuse(kUsage, "a node needs one or two addresses, such as 192.0.2.4:5500");
     ChangeMembersOptions add;
     add.address = addresses.front();
     add.second_address = addresses.size() > 1 ? addresses.back() : "";

@@ -7,7 +7,7 @@
 
 namespace tools::lockctl {
 
-// `folder` has the member's configuration. The token is consumed before any secret is sent.
+// `folder` contains the member's configuration. The token is consumed before any secret is sent.
 void admit(const std::string& folder, JoinConnection& connection);
 
 }  // namespace tools::lockctl

@@ -26,8 +26,8 @@ base::Result<lockd::Authority, Failure> choose_authority(const LocalNode& node,
                                  " does; run \"lockctl agents enable\" there");
     }
     return refuse(kConfig, tunnel.name() +
-                               " has another authority of agents; run \"lockctl agents enable "
-                               "--new-authority\", and invite all agents again");
+                               " uses a different certificate authority for agents; run \"lockctl "
+                               "agents enable --new-authority\", and invite all agents again");
   }
   return authority;
 }

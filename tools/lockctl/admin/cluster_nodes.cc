@@ -20,8 +20,8 @@ base::Result<MemberList, Failure> current_members(Query& query) {
     std::this_thread::sleep_for(kInterval);
   }
   return refuse(kUnavailable,
-                "this node is not with a majority; see \"lockctl members\", and run the command on "
-                "a node that is");
+                "this node is not part of a majority; see \"lockctl members\", and run the command "
+                "on a node that is");
 }
 
 std::vector<ClusterNode> nodes_of(const MemberList& list) {

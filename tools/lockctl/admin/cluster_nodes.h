@@ -9,7 +9,8 @@
 
 namespace tools::lockctl {
 
-// Only a node in the majority knows that its list is current. It gets a moment to form a ring.
+// Only a node in the majority knows that its list is current. This waits briefly for a ring to
+// form.
 base::Result<MemberList, Failure> current_members(Query& query);
 
 std::vector<ClusterNode> nodes_of(const MemberList& list);

@@ -1,4 +1,4 @@
-// The outstanding invitations of a node. Each is a file in its state folder.
+// The outstanding invitations of a node. Each is a file in its state directory.
 #pragma once
 
 #include <cstdint>
@@ -11,7 +11,7 @@
 
 namespace tools::lockctl {
 
-// Only the member keeps what a token is good for, so its holder cannot change that.
+// What a token permits is stored only on the member, so the token's holder cannot change it.
 struct Invitation {
   enum class Kind : std::uint8_t { founder, node, replacement, agent };
 
@@ -20,7 +20,7 @@ struct Invitation {
   std::uint32_t votes = 1;
   bool witness = false;
   std::string agent{};
-  unsigned days = 0;                       // The agent's certificate is valid for so long.
+  unsigned days = 0;                       // The lifetime of the agent's certificate.
   std::vector<std::string> agent_nodes{};  // If this is empty, the agent gets the members.
   JoinToken token{};
 };

@@ -63,8 +63,8 @@ base::Result<Invitation, Failure> plan_invitation(const LocalNode& node,
     if (!id) return base::error(id.error());
     if (has_its_vote(*members, *id)) {
       return refuse(kBusy, "node " + std::to_string(*id) +
-                               " is running and votes with its disk; to give it a new record all "
-                               "the same, stop lockd there first");
+                               " is running and still has its vote; to replace its voting record "
+                               "anyway, stop lockd there first");
     }
     invitation.kind = Invitation::Kind::replacement;
     invitation.node = *id;

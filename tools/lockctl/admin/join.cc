@@ -79,7 +79,7 @@ class Joiner {
 
   static base::Result<void, Failure> require_program(const std::string& name) {
     if (run_program({find_daemon(name), "--version"}, {}).exit_code == 0) return {};
-    return refuse(kCannotCreate, "there is no program " + name + "; install it first");
+    return refuse(kCannotCreate, "cannot find the program " + name + "; install it first");
   }
 
   AdminResult join_as_agent(const std::string& name) {
@@ -164,9 +164,9 @@ class Joiner {
                                ? own_addresses()
                                : offer.at("members").at(id).get<std::vector<std::string>>();
     if (!keeps_config_ && !addresses.empty() && !find_self({{1, {addresses.front()}}})) {
-      return refuse(kUsage, "the node is to have the address " + printable(addresses.front()) +
-                                ", which is not one of this machine; use the token there, or "
-                                "correct the address");
+      return refuse(kUsage, "the node is assigned the address " + printable(addresses.front()) +
+                                ", which does not belong to this machine; use the token on the "
+                                "right machine, or correct the address");
     }
     if (file_exists(folder_ + "/agent.toml"))
       return refuse(kConfig, "this machine is an agent; stop it and delete agent.toml first");

@@ -6,7 +6,7 @@
 
 namespace tools::lockctl {
 
-// It checks what it can before it uses the token up, and before it touches any file.
+// Checks as much as possible before it consumes the token or changes any file.
 AdminResult join(const JoinOptions& options);
 
 }  // namespace tools::lockctl

@@ -75,8 +75,8 @@ base::Result<JoinConnection, Failure> JoinConnection::connect(const JoinToken& t
     auto socket = connect_to_member(*base::parse_address(token.address));
     if (!socket && socket.error() == ECONNREFUSED) {
       return rejected(token.address +
-                      " refuses TCP connections. Unless a firewall does that, the token has been "
-                      "used or revoked");
+                      " refuses TCP connections. Unless a firewall is the cause, the token has "
+                      "been used or revoked");
     }
     if (!socket) {
       return refuse(kUnavailable, token.address +

@@ -158,7 +158,7 @@ base::Result<void, Failure> start_join_server(const LocalNode& node, const std::
   const pid_t child = fork();
   if (child == 0) server.run();
   if (child < 0)
-    return refuse(kInternal, "no process could be started; check the limits of this user");
+    return refuse(kInternal, "cannot start a process; check this user's resource limits");
   return {};
 }
 

@@ -15,7 +15,7 @@ struct JoinToken {
   std::string id;             // It is public, and names the invitation in TLS and in the logs.
   std::string secret;         // It is the pre-shared key of TLS.
   std::uint32_t expires = 0;  // In seconds since 1970, by the member's clock.
-  std::string address;        // The member listens there, with TCP.
+  std::string address;        // The TCP address at which the member listens.
 
   friend bool operator==(const JoinToken&, const JoinToken&) = default;
 };

@@ -59,7 +59,7 @@ class KeyRotation {
     if (!now) return base::error(now.error());
     if (std::ranges::equal(now->members, tunnels_, {}, &protocol::Member::node, &Tunnel::node))
       return {};
-    return refuse(kBusy, "the members have changed meanwhile");
+    return refuse(kBusy, "the membership changed during the key rotation");
   }
 
   Query& query_;
@@ -77,8 +77,8 @@ AdminResult rotate_key(Query& query, const Query::Progress& progress) {
   for (const Tunnel& tunnel : *tunnels) {
     if (!tunnel.state().can_write_keys) {
       return refuse(kConfig, "refused: " + tunnel.name() +
-                                 " cannot write its key file; give the file to the user of lockd, "
-                                 "or change the key as \"lockctl keys --help\" describes");
+                                 " cannot write its key file; make lockd's user the owner of the "
+                                 "file, or change the key as \"lockctl keys --help\" describes");
     }
     for (const std::uint16_t id : tunnel.state().keys) key = std::max(key, id);
   }
@@ -87,8 +87,8 @@ AdminResult rotate_key(Query& query, const Query::Progress& progress) {
   if (const auto done = KeyRotation(query, *tunnels).run(key, progress); !done) {
     return refuse(done.error().exit_code,
                   done.error().message +
-                      ". The cluster goes on working, but the key change is unfinished; to finish "
-                      "it, run \"lockctl keys --rotate\" again");
+                      ". The cluster continues to work, but the key change is unfinished; to "
+                      "finish it, run \"lockctl keys --rotate\" again");
   }
   return AdminReport{true,
                      {"all members use key " + std::to_string(key) + ", and have no other key"},

@@ -59,8 +59,8 @@ class Recovery {
     AdminReport report{true, {*switched}, {{"uuid", uuid}, {"started", start.started}}};
     report.lines.insert(report.lines.end(), start.said.begin(), start.said.end());
     report.lines.emplace_back(
-        "Locks are granted when all survivors have run this command, and the longest lease has "
-        "passed.");
+        "Locks will be granted once all survivors have run this command and the longest lease has "
+        "expired.");
     const std::string warning =
         "The lost nodes could still restart the old cluster, and grant the same locks. Wipe them "
         "before they run again.";
@@ -110,7 +110,7 @@ class Recovery {
       const auto found = std::ranges::find_if(
           old_nodes_, [&](const ClusterNode& node) { return is_called(node, word); });
       if (found == old_nodes_.end())
-        return refuse(kUsage, printable(word) + " is no member; see \"lockctl members\"");
+        return refuse(kUsage, printable(word) + " is not a member; see \"lockctl members\"");
       if (!survives(found->id)) survivors_.push_back(*found);
     }
     std::ranges::sort(survivors_, {}, &ClusterNode::id);
@@ -133,10 +133,9 @@ class Recovery {
       return refuse(kBusy,
                     "the cluster has a majority; use \"lockctl members remove\" for lost nodes");
     if (2 * total_votes(survivors_) > total_votes(old_nodes_)) {
-      return refuse(
-          kBusy,
-          "these nodes are a majority, so the cluster goes on when they all run; leave out "
-          "those that have lost their disks");
+      return refuse(kBusy,
+                    "these nodes are a majority, so the cluster will resume once they are all "
+                    "running; leave out any that have lost their disks");
     }
     for (const ClusterNode& node : old_nodes_) {
       if (running_ && !survives(node.id) && has_its_vote(*running_, node.id)) {

@@ -1,4 +1,4 @@
-// What an administrative command has done, for people and for programs.
+// The result of an administrative command, as text and as JSON.
 #pragma once
 
 #include <string>

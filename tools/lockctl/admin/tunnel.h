@@ -14,13 +14,13 @@ namespace tools::lockctl {
 
 class Tunnel {
  public:
-  // `query` outlives it.
+  // `query` must outlive the tunnel.
   Tunnel(Query& query, protocol::NodeId node);
   ~Tunnel();
   Tunnel(const Tunnel&) = delete;
   Tunnel& operator=(const Tunnel&) = delete;
 
-  // With `waits` it waits for another command that has a tunnel to the node.
+  // If `waits` is set and another command has a tunnel to the node, waits for it to close.
   base::Result<void, Failure> open(bool waits);
   base::Result<void, Failure> execute(const lockd::AdminOperation& operation);
 
@@ -40,11 +40,12 @@ class Tunnel {
   lockd::AdminReply state_;
 };
 
-// Fails unless all members are there. No other command can then change a secret on any of them.
+// Fails unless all members are reachable. While the tunnels are open, no other command can change a
+// secret on any member.
 base::Result<std::list<Tunnel>, Failure> open_tunnels(Query& query, const MemberList& members,
                                                       bool waits);
 
-// Has every node in the ring log this action. Nothing is logged before all nodes are updated.
+// Makes every node in the ring log this action. Nothing is logged until all nodes are updated.
 void announce(Query& query, const std::string& action);
 
 }  // namespace tools::lockctl

@@ -55,7 +55,8 @@ std::string json_of(const BarrierOutcome& outcome) {
 
 std::string reason_of(const BarrierOutcome& outcome) {
   const std::string begin = "broken in generation " + std::to_string(outcome.generation) + ": ";
-  if (outcome.ending == "timed_out") return begin + "not all came within its patience";
+  if (outcome.ending == "timed_out")
+    return begin + "not all participants arrived before its time-out";
   if (outcome.ending == "cancelled") return begin + "it was cancelled";
   if (outcome.ending == "deleted") return begin + "it was deleted";
   std::string names;
@@ -66,10 +67,10 @@ std::string reason_of(const BarrierOutcome& outcome) {
 }
 
 std::string reason_of(const std::vector<lock_barrier_use>& uses) {
-  std::string reason = "the cluster has no more room for this user: ";
+  std::string reason = "this user has reached a limit of the cluster: ";
   for (const lock_barrier_use& use : uses) {
     const std::string what = use.limit == LOCK_BARRIER_LIMIT_BARRIERS ? "barriers"
-                             : use.limit == LOCK_BARRIER_LIMIT_PLACES ? "places of participants"
+                             : use.limit == LOCK_BARRIER_LIMIT_PLACES ? "participant places"
                                                                       : "bytes of values";
     if (&use != &uses.front()) reason += "; ";
     reason +=
@@ -80,11 +81,10 @@ std::string reason_of(const std::vector<lock_barrier_use>& uses) {
   }
   const bool barriers =
       std::ranges::find(uses, LOCK_BARRIER_LIMIT_BARRIERS, &lock_barrier_use::limit) != uses.end();
-  return reason + (barriers
-                       ? ". Delete barriers that nobody needs (\"lockctl ls --barriers\" tells "
-                         "whose they are), or ask that user to"
-                       : ". Try again when others have been released, or ask that user to end "
-                         "programs that wait");
+  return reason + (barriers ? ". Delete unused barriers (\"lockctl ls --barriers\" shows their "
+                              "owners), or ask that user to do so"
+                            : ". Try again when other participants have been released, or ask that "
+                              "user to stop some waiting programs");
 }
 
 }  // namespace tools::lockctl

@@ -30,7 +30,7 @@ bool is_slot(const ShownLock& lock) {
 }
 
 std::string who(const ShownLock& lock) {
-  if (value(lock.session) == 0) return "nobody: the leases from before have to run out first";
+  if (value(lock.session) == 0) return "an unknown holder (earlier leases must expire first)";
   std::string text = "node " + std::to_string(value(lock.node));
   if (lock.pid != 0) text += " pid " + std::to_string(lock.pid);
   if (!lock.command.empty()) text += " (" + printable(lock.command) + ")";
@@ -40,8 +40,8 @@ std::string who(const ShownLock& lock) {
 // What becomes of a holder that can not give the lock back itself.
 std::string fate(const ShownLock& lock) {
   if (lock.orphan)
-    return "; its process has ended, and the lock stays until it is adopted or dropped";
-  if (lock.orphaned) return "; its node or process is gone, and its lease has to run out first";
+    return "; its process has exited, and the lock remains until it is adopted or dropped";
+  if (lock.orphaned) return "; its node or process is gone, and its lease must expire first";
   return "";
 }
 
@@ -122,14 +122,13 @@ class Explainer {
     return who(lock) +
            (lock.granted ? " holds " + word(lock.mode) + ", waits to convert it to "
                          : std::string(" waits for ")) +
-           (is_slot(lock) ? "a slot" : word(lock.wants)) + ", ";
+           (is_slot(lock) ? "a permit" : word(lock.wants)) + ", ";
   }
 
   std::string reason(const Blocking& blocking) const {
     if (blocking.blockers.empty()) {
-      return "and nothing here stands against it: it takes other locks at the same moment, or is "
-             "about "
-             "to be granted";
+      return "and nothing blocks it here: it is acquiring other locks in the same request, or is "
+             "about to be granted";
     }
     const ShownLock& first = locks_[blocking.blockers.front()];
     switch (blocking.rule) {
@@ -139,13 +138,13 @@ class Explainer {
           return "and all " + std::to_string(others + 1) + " are taken, by " + who(first) +
                  (others > 0 ? " and " + std::to_string(others) + " more" : "") + fate(first);
         }
-        std::string text = "which does not go with the " + word(first.mode) + " of " + who(first);
+        std::string text = "which conflicts with the " + word(first.mode) + " of " + who(first);
         if (others > 0) text += " and of " + std::to_string(others) + " more";
         return text + fate(first);
       }
       case BlockRule::conversion_before:
         return "and the conversion of " + who(first) + " to " + word(first.wants) +
-               " was asked for before";
+               " was requested earlier";
       case BlockRule::conversions_first:
         return "and conversions come first: that of " + who(first) + " from " + word(first.mode) +
                " to " + word(first.wants);
@@ -153,8 +152,8 @@ class Explainer {
       case BlockRule::elsewhere:
         break;
     }
-    return "and is behind " + who(first) + ", who waits for " + word(first.wants) + " as number " +
-           std::to_string(first.position) + " of the queue";
+    return "and is behind " + who(first) + ", which waits for " + word(first.wants) +
+           " at position " + std::to_string(first.position) + " in the queue";
   }
 
   const std::vector<ShownLock>& locks_;
@@ -194,7 +193,7 @@ std::string text_of(const Blockings& blockings) {
   }
   if (showing.locks.empty()) return text + printable(showing.name) + " is free.\n";
   if (blockings.blockings.empty())
-    return text + "Nobody waits for " + printable(showing.name) + ".\n";
+    return text + "No request is waiting for " + printable(showing.name) + ".\n";
   for (const Blocking& blocking : blockings.blockings) text += blocking.sentence + "\n";
   return text;
 }

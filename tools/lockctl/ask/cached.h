@@ -1,4 +1,4 @@
-// Caches an answer of the daemon that many readers want. Several threads may use it at once.
+// Caches an answer from the daemon that many readers need. It is thread-safe.
 #pragma once
 
 #include <algorithm>
@@ -18,7 +18,7 @@ class Cached {
     return get(ask, [](const Answer&, auto) { return kLifetime; });
   }
 
-  // For a Result whose cost grows with the lock table. It is kept for so long that the daemon
+  // For a Result whose cost grows with the lock table. It is cached long enough that the daemon
   // spends at most a tenth of its time on it. A slow failure is a time-out, and says nothing about
   // the cost.
   std::shared_ptr<const Answer> get_costly(const auto& ask) {

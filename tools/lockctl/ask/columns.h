@@ -1,5 +1,5 @@
-// How answers look. A list is a table of columns, and each column is one row of an array: what
-// people see of it, and what programs get by --json.
+// Output formatting. A list is described by an array of columns, each of which defines both its
+// text output and its --json output.
 #pragma once
 
 #include <algorithm>
@@ -18,20 +18,20 @@ namespace tools::lockctl {
 
 using Json = nlohmann::ordered_json;
 
-// What an item has in a column.
+// The value of one item in one column.
 struct Cell {
   std::string text;
-  std::optional<Json> json = std::nullopt;  // None: programs do not get the key.
+  std::optional<Json> json = std::nullopt;  // If empty, the key is omitted.
 };
 
-// Columns stand in the order in which both see them. One that programs get at another place than
-// people has two rows.
+// Columns appear in array order in both outputs. A column whose position differs between text and
+// JSON needs two entries.
 template <typename Item>
 struct Column {
-  const char* title;  // For people; null: they do not see it.
-  const char* key;    // For programs; null: they do not get it.
+  const char* title;  // Null omits the column from the text output.
+  const char* key;    // Null omits the column from the JSON output.
   Cell (*cell)(const Item& item);
-  bool (*needed)(const Item& item) = nullptr;  // People see it only if one item needs it.
+  bool (*needed)(const Item& item) = nullptr;  // If set, shown only if an item needs it.
 };
 
 // ---- Cells ----
@@ -39,26 +39,26 @@ struct Column {
 namespace cell {
 
 Cell count(std::uint64_t value);
-Cell number(std::uint64_t value);  // 0 stands for none, for people.
+Cell number(std::uint64_t value);  // In text output, 0 means none.
 Cell flag(bool value);
-Cell word(std::string_view value);  // Of our own; empty: none.
+Cell word(std::string_view value);  // A keyword of ours; empty means none.
 Cell name(std::string_view bytes);  // Any bytes.
 Cell node(base::NodeId node, bool gone);
 Cell member(base::NodeId node, bool self);
-Cell known(bool known, std::uint64_t value);  // Else "-" and null.
+Cell known(bool known, std::uint64_t value);  // "-" and null unless `known`.
 
-// For programs alone. They do not get the key of what is not there.
+// Cells for JSON only. only_if() omits the key unless `there` is true.
 Cell json(Json value);
 Cell only_if(bool there, Json value);
 
 }  // namespace cell
 
-// ---- For people ----
+// ---- Text output ----
 
 using Row = std::vector<std::string>;
 
-// Columns as wide as their widest cell, the last one as it comes; each line ended. All rows have as
-// many cells, and there is one at least.
+// Pads each column but the last to its widest cell, and ends each line with a newline. There must
+// be at least one row, and all rows must have the same number of cells.
 std::string table(const std::vector<Row>& rows);
 
 template <typename Item, std::size_t size>
@@ -80,9 +80,10 @@ std::string number(std::uint64_t value);
 std::string short_hexadecimal(std::uint64_t value);
 std::string ring_text(const base::RingId& ring);  // "16.1"
 
-inline constexpr const char* kStaleNotice = "This daemon has no quorum: what it knew last.\n";
+inline constexpr const char* kStaleNotice =
+    "This daemon has no quorum; showing its last known state.\n";
 
-// ---- For programs ----
+// ---- JSON output ----
 
 template <typename Item, std::size_t size>
 Json json_of(const Column<Item> (&columns)[size], const Item& item) {
@@ -101,16 +102,16 @@ Json json_of(const Column<Item> (&columns)[size], const std::vector<Item>& items
   return list;
 }
 
-// Null stands for what is not known.
+// Returns null unless `known`.
 Json or_null(bool known, Json value);
 
-// An object on a line that is ended.
+// Formats an object as one line, including the newline.
 std::string line(const Json& json);
 
-// Text as it is; other bytes escaped, since JSON can not carry them.
+// Returns text unchanged, and escapes other bytes because JSON cannot carry them.
 std::string text(std::string_view bytes);
 
-// Of 64 random bits: many readers of JSON keep 53 of a number.
+// For random 64-bit values, because many JSON parsers keep only 53 bits of a number.
 std::string hexadecimal(std::uint64_t value);
 
 double seconds(base::Duration duration);

@@ -84,8 +84,7 @@ class Graph {
   std::string text(std::size_t left_out) const {
     std::string out = "digraph waits {\n  rankdir=LR;\n  node [shape=box];\n";
     if (left_out > 0) {
-      out +=
-          "  label=" + dot_string(std::to_string(left_out) + " locks more are waited for") + ";\n";
+      out += "  label=" + dot_string(std::to_string(left_out) + " more locks have waiters") + ";\n";
     }
     for (const auto& [session, label] : boxes_) {
       out += "  s" + std::to_string(session) + " [label=" + label + "];\n";
@@ -99,7 +98,7 @@ class Graph {
   std::uint64_t box(const auto& lock) {
     const std::uint64_t session = value(lock.session);
     std::string label =
-        session == 0 ? "the leases from before" : "node " + std::to_string(value(lock.node));
+        session == 0 ? "earlier leases" : "node " + std::to_string(value(lock.node));
     if (lock.pid != 0) label += " pid " + std::to_string(lock.pid);
     if (!lock.command.empty()) label += ": " + lock.command;
     boxes_.emplace(session, dot_string(label));
@@ -126,17 +125,17 @@ std::string text_of(const Deadlocks& deadlocks) {
     const auto victim = std::ranges::find(deadlock.steps, deadlock.victim,
                                           [](const auto& step) { return step.waits.session; });
     if (back > 0) text += "\n";
-    text += back == 0 ? "the last one" : std::to_string(back) + " before";
+    text += back == 0 ? "latest deadlock" : std::to_string(back) + " before the latest";
     text += ": request " + std::to_string(value(deadlock.request)) + " of session " +
             std::to_string(value(deadlock.victim));
     if (victim != deadlock.steps.end()) text += ", " + one_of_ring(victim->waits) + ",";
-    text += " came to nothing\n";
+    text += " was denied\n";
     for (const protocol::DeadlockStep& step : deadlock.steps) {
       text += "  " + one_of_ring(step.waits) + " waits for " + std::string(to_string(step.wants)) +
               " on " + printable(step.resource) +
               (step.lockspace == "default" ? "" : " in " + printable(step.lockspace)) + ", which " +
-              one_of_ring(step.blocker) + " has or awaits in " + std::string(to_string(step.has)) +
-              "\n";
+              one_of_ring(step.blocker) + " holds or has requested in " +
+              std::string(to_string(step.has)) + "\n";
     }
   }
   return text;

@@ -1,6 +1,6 @@
-// Rings of waits: the last ones, step by step; and who waits for whom as a graph for graphviz. It
-// has a box for each session, and an arrow from who waits to whom he waits for. The arrows of
-// recent deadlocks are drawn beside them, red and broken.
+// Formats recent deadlocks step by step, and the wait-for graph for Graphviz. The graph has a box
+// for each session and an arrow from each waiter to its blocker. Recent deadlocks are added as red,
+// dashed arrows.
 #pragma once
 
 #include <cstddef>
@@ -14,7 +14,7 @@
 namespace tools::lockctl {
 
 struct Deadlocks {
-  std::vector<protocol::DeadlockAnswer> deadlocks;  // The last one first.
+  std::vector<protocol::DeadlockAnswer> deadlocks;  // Newest first; may be empty.
 };
 
 std::string text_of(const Deadlocks& deadlocks);
@@ -22,10 +22,10 @@ std::string json_of(const Deadlocks& deadlocks);
 
 Json steps_json(const std::vector<protocol::DeadlockStep>& steps);
 
-// All resources where somebody waits.
+// All resources that have waiters.
 struct Waits {
   std::vector<Showing> resources;
-  std::size_t left_out = 0;  // More than a drawing can show.
+  std::size_t left_out = 0;  // The number omitted to keep the graph readable.
 };
 
 std::string dot_of(const Waits& waits, const Deadlocks& deadlocks);

@@ -29,8 +29,8 @@ class Doctor {
     check_versions();
     check_certificates();
     if (counter("reload_failed")) {
-      warn("configuration", "the last reload has failed, so lockd may not start again",
-           "correct the file that its log names, and reload it");
+      warn("configuration", "the last reload failed, so lockd may be unable to restart",
+           "correct the file named in lockd's log, and reload lockd");
     }
     if (!examination_.clock_is_synchronised) {
       warn("clock", "the clock of this machine is not synchronised",
@@ -49,12 +49,12 @@ class Doctor {
     if (status_.primary && status_.state == "active") return;
     const std::string& advice = examination_.status.advice;
     const std::string text = "this node grants no locks; " + std::to_string(status_.votes) +
-                             " votes are here, and " + std::to_string(status_.quorum) +
+                             " votes are present, and " + std::to_string(status_.quorum) +
                              " are needed";
     const std::string remedy = !advice.empty() ? advice
                                : status_.votes < status_.quorum
                                    ? "start the absent nodes, or repair the network"
-                                   : "\"lockctl ready\" says what the node waits for";
+                                   : "run \"lockctl ready\" to see what the node is waiting for";
     diagnosis_.findings.push_back({Severity::critical, "quorum", text, remedy});
   }
 
@@ -66,7 +66,7 @@ class Doctor {
              "start lockd there, or run \"lockctl members remove " + id +
                  "\" if it is gone for good");
       } else if (has_new_disk(member)) {
-        warn("votes", "node " + id + " has a new disk, and so no vote",
+        warn("votes", "node " + id + " has a new disk and therefore no vote",
              "run \"lockctl members replace " + id + "\"");
       }
     }
@@ -90,7 +90,7 @@ class Doctor {
     if (needed.empty()) return;
     warn("votes", "no locks are granted if " + needed + " fails",
          all_vote ? "add a node or a witness, or spread the votes more evenly"
-                  : "bring back the missing votes before you stop any node");
+                  : "restore the missing votes before you stop any node");
   }
 
   void check_disk() {
@@ -98,7 +98,7 @@ class Doctor {
     if (sync > status_.lease / 4) {
       warn("disk",
            "a write to this node's disk takes " + format_duration(sync) +
-               ", so the loss of another node can cost locks",
+               ", so locks can be lost if another node fails",
            "take other load off that disk, or move state_dir to a faster one");
     }
   }
@@ -115,7 +115,7 @@ class Doctor {
              "check the network between the two nodes, and their load");
       }
       if (link.other_timeouts) {
-        warn("configuration", node + " has other time-outs than this node",
+        warn("configuration", node + " uses different time-outs from this node",
              "give all nodes the same [timing] settings");
       }
     }
@@ -153,9 +153,9 @@ class Doctor {
         (static_cast<std::int64_t>(*expires) - examination_.now) / kSecondsPerDay;
     if (days >= kCertificateDaysMin) return;
     warn("certificates",
-         "the certificate of an agent, or of their authority, has " +
+         "the certificate of an agent, or of the certificate authority, has " +
              std::to_string(std::max<std::int64_t>(days, 0)) + " days left",
-         "renew the one that the log of this node names");
+         "renew the certificate named in this node's log");
   }
 
   const protocol::ClusterNode* known(const protocol::Member& member) const {

@@ -1,4 +1,4 @@
-// What an instance of the group communication is told, for people and for programs: a line each.
+// Formats group communication events as text and as JSON, one line per event.
 #pragma once
 
 #include <liblock/evs.h>
@@ -10,7 +10,7 @@
 
 namespace tools::lockctl {
 
-// By enum lock_evs_guarantee.
+// Indexed by enum lock_evs_guarantee.
 inline constexpr const char* kGuarantees[] = {"unordered", "fifo", "agreed", "safe"};
 
 std::string text_of(const lock_evs_delivery& message);
@@ -21,11 +21,11 @@ std::string json_of(const lock_evs_delivery& message);
 std::string json_of(const lock_evs_configuration& configuration);
 std::string json_of(const lock_evs_view& view);
 
-// Who is there now, and which of them is this daemon.
+// The current members, with this daemon marked.
 std::string members_text(const lock_evs_processor& self, const lock_evs_configuration& current);
 std::string members_json(const lock_evs_processor& self, const lock_evs_configuration& current);
 
-// Who is in which group; and which groups programs here have joined without telling others.
+// The members of each group, and the groups that local programs have joined without announcing it.
 using ToldProcess = liblock::protocol::EvsProcesses::Process;
 std::string groups_text(const std::vector<ToldProcess>& processes,
                         const std::vector<std::string>& joined);

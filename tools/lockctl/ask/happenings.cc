@@ -35,12 +35,13 @@ using Told = std::optional<Happening>;
 struct Words {
   Told operator()(const protocol::WatchGap& gap) const {
     if (gap.resync) return std::nullopt;
-    return Happening{0, 0, Weight::news,
-                     std::to_string(gap.lost) + " events are missing: they came too quickly"};
+    return Happening{
+        0, 0, Weight::news,
+        std::to_string(gap.lost) + " events were dropped because they arrived too quickly"};
   }
 
   Told operator()(const protocol::DeadlockWatched& news) const {
-    std::string text = "A deadlock was ended";
+    std::string text = "A deadlock was resolved";
     if (!news.steps.empty()) {
       const protocol::DeadlockStep& step = news.steps.front();
       text += ": " + (step.waits.command.empty() ? "a program" : printable(step.waits.command)) +
@@ -57,11 +58,11 @@ struct Words {
     }
     if (news.change == Change::orphaned) {
       return Happening{0, news.second, Weight::trouble,
-                       program_of(news) + " is out of touch; its locks end with its lease"};
+                       program_of(news) + " is disconnected; its locks expire with its lease"};
     }
     if (news.change == Change::resumed) {
       return Happening{0, news.second, Weight::news,
-                       program_of(news) + " is in touch again, and has kept its locks"};
+                       program_of(news) + " has reconnected and kept its locks"};
     }
     return std::nullopt;
   }
@@ -73,7 +74,7 @@ struct Words {
     return Happening{
         0, news.second, news.transitional ? Weight::trouble : Weight::news,
         with_capital(nodes_in_words(who)) +
-            (news.transitional ? " left the ring. Still in it: " : " joined the ring. In it: ") +
+            (news.transitional ? " left the ring. Remaining: " : " joined the ring. Members: ") +
             nodes_in_words(news.members)};
   }
 
@@ -81,7 +82,7 @@ struct Words {
     if (news.primary) return Happening{0, news.second, Weight::news, "Locks are granted here"};
     return Happening{0, news.second, Weight::trouble,
                      "No locks are granted here: " + std::to_string(news.votes) +
-                         " votes are here, and " + std::to_string(news.quorum) + " are needed"};
+                         " votes are present, and " + std::to_string(news.quorum) + " are needed"};
   }
 
   Told operator()(const auto&) const { return std::nullopt; }

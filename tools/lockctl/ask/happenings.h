@@ -1,5 +1,5 @@
-// What happens to the cluster, in a sentence each: for people who look on. Who takes and gives back
-// locks every day is not among it.
+// Describes cluster events in one sentence each, for live views. Routine grants and releases are
+// left out.
 #pragma once
 
 #include <cstddef>
@@ -14,29 +14,29 @@
 
 namespace tools::lockctl {
 
-enum class Weight { news, trouble };  // Of trouble people want to know at once.
+enum class Weight { news, trouble };  // Trouble needs immediate attention.
 
 struct Happening {
-  std::uint64_t number = 0;  // From 1 on, for who asks what is new.
-  std::uint32_t second = 0;  // Of 1970; 0: not known.
+  std::uint64_t number = 0;  // Counts from 1, so that readers can ask for newer events.
+  std::uint32_t second = 0;  // Unix time, or 0 if unknown.
   Weight weight = Weight::news;
   std::string text;
 };
 
-// None if it is nothing to tell people.
+// Returns nothing if the event is not worth showing.
 std::optional<Happening> happening_of(const liblock::protocol::Response& news);
 
-// The types of events that this needs, as `lockctl watch --type` has them.
+// The event types that happening_of() needs, named as in `lockctl watch --type`.
 const std::vector<std::string>& happening_types();
 
-// The last ones. Several threads may use it at once.
+// The most recent events. This class is thread-safe.
 class Happenings {
  public:
   static constexpr std::size_t kKept = 200;
 
   void add(Happening happening);
 
-  // Those with a higher number, oldest first.
+  // Returns the events with a higher number, oldest first.
   std::vector<Happening> after(std::uint64_t number) const;
 
  private:

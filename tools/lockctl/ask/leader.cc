@@ -76,8 +76,8 @@ std::string json_of(std::string_view name, const Leadership& leadership) {
 
 std::string checked_leader_value(const std::string& value) {
   if (!value.empty() && value.size() <= protocol::kProgramBytesMax) return {};
-  return "others can read 1 to " + std::to_string(protocol::kProgramBytesMax) +
-         " bytes of what a leader says, and this has " + std::to_string(value.size());
+  return "a leader's value must be 1 to " + std::to_string(protocol::kProgramBytesMax) +
+         " bytes long, but this one has " + std::to_string(value.size());
 }
 
 }  // namespace tools::lockctl

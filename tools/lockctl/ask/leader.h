@@ -1,5 +1,5 @@
-// Who leads an election: the holder of its lock, if that one holds it alone. What a leader says is
-// the text of its session.
+// The leader of an election is the exclusive holder of its lock. The leader's value is the
+// description of its session.
 #pragma once
 
 #include <cstdint>
@@ -16,23 +16,23 @@ struct Leader {
   protocol::NodeId node{};
   std::uint32_t pid = 0;
   protocol::Token token{};
-  std::uint32_t since = 0;  // Seconds of 1970; 0: not known.
+  std::uint32_t since = 0;  // Unix time, or 0 if unknown.
 
   bool operator==(const Leader&) const = default;
 };
 
 struct Leadership {
-  std::optional<Leader> leader;  // None: nobody leads.
-  bool stale = false;            // Without a quorum: what was known last.
-  bool unknown = false;          // The node's lease is over, so anybody may lead by now.
+  std::optional<Leader> leader;  // Empty if there is no leader.
+  bool stale = false;            // Last known state; there is no quorum.
+  bool unknown = false;          // The node's lease expired; the leader may have changed.
 
   static Leadership not_known() { return {std::nullopt, true, true}; }
 
   bool operator==(const Leadership&) const = default;
 };
 
-// What a watch of the lock makes of an election. It begins with the lock as it is shown, and may be
-// shown again whenever events were missed. What happened before that may still come as an event.
+// Tracks the leader from a watch on the election's lock. It starts from a snapshot of the lock, and
+// accepts a new one whenever events were missed. Events older than the snapshot may still arrive.
 class Succession {
  public:
   void take(const Showing& showing);
@@ -51,11 +51,12 @@ class Succession {
   protocol::RequestId request_{};
 };
 
-// The value on one line, which is empty if nobody leads. Only JSON has every value as it is.
+// The value on one line, which is empty if there is no leader. Only JSON gives every value
+// unchanged.
 std::string text_of(const Leadership& leadership);
 std::string json_of(std::string_view name, const Leadership& leadership);
 
-// What is wrong with the value of a leader; empty: nothing.
+// Returns an error message, or an empty string if the value is valid.
 std::string checked_leader_value(const std::string& value);
 
 }  // namespace tools::lockctl

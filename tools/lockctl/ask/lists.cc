@@ -184,7 +184,7 @@ std::string text_of(const LockList& list) {
 }
 
 std::string text_of(const LockspaceList& list) {
-  return list_text(kLockspaces, list.lockspaces, list.stale, "No lockspace was joined.\n");
+  return list_text(kLockspaces, list.lockspaces, list.stale, "No lockspace has been joined.\n");
 }
 
 std::string text_of(const BarrierList& list) {

@@ -1,5 +1,5 @@
-// What is listed as the daemon tells it: locks, lockspaces, barriers, keys, and what happened to
-// the ring. How it looks is one row a column in lists.cc.
+// Lists that the daemon reports: locks, lockspaces, barriers, keys and ring events. Their columns
+// are defined in lists.cc.
 #pragma once
 
 #include <cstdint>
@@ -14,21 +14,21 @@ namespace tools::lockctl {
 namespace protocol = liblock::protocol;
 
 struct LockList {
-  std::vector<protocol::ListItem> locks;  // By lockspace and name.
-  bool stale = false;                     // Without a quorum: what was known last.
+  std::vector<protocol::ListItem> locks;  // Sorted by lockspace and name.
+  bool stale = false;                     // Last known state; there is no quorum.
 };
 
 struct LockspaceList {
-  std::vector<protocol::LockspaceItem> lockspaces;  // By name.
+  std::vector<protocol::LockspaceItem> lockspaces;  // Sorted by name.
   bool stale = false;
 };
 
 struct ListedBarrier : protocol::BarrierItem {
-  protocol::BarrierDetail detail;  // Nothing, if the cluster has older daemons.
+  protocol::BarrierDetail detail;  // Empty if the cluster has older daemons.
 };
 
 struct BarrierList {
-  std::vector<ListedBarrier> barriers;  // By lockspace and name.
+  std::vector<ListedBarrier> barriers;  // Sorted by lockspace and name.
   bool stale = false;
 };
 
@@ -36,12 +36,12 @@ struct RingLog {
   std::vector<protocol::RingEvent> events;  // Oldest first.
 };
 
-// Which key each node seals with, as this daemon hears it.
+// The key with which each node encrypts, as observed by this daemon.
 struct KeyUse {
   struct Node {
     protocol::NodeId node{};
     bool self = false;
-    std::uint16_t key = 0;  // 0: not heard.
+    std::uint16_t key = 0;  // 0 if nothing was received from the node.
   };
   std::vector<Node> nodes;
 };
@@ -60,17 +60,17 @@ std::string json_of(const KeyUse& use);
 
 Json members_json(const std::vector<protocol::LockspaceMember>& members);
 
-// Which locks of a long list people want to see, and in which order.
+// The filter and sort order for a list of locks.
 
 enum class LockOrder { name, held_longest, most_waiting };
 
 struct LockChoice {
-  std::string lockspace;  // Empty: all.
-  std::string search;     // In the name or the command; upper and lower case are the same.
+  std::string lockspace;  // Empty means all.
+  std::string search;     // Matches the name or the command, ignoring case.
   LockOrder order = LockOrder::name;
 };
 
-// They point into the list.
+// The results point into `list`.
 std::vector<const protocol::ListItem*> choose(const LockList& list, const LockChoice& choice);
 
 }  // namespace tools::lockctl

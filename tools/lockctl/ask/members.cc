@@ -158,7 +158,7 @@ base::Result<std::uint32_t, Failure> member_called(const MemberList& list,
       return value(member.node);
   }
   return base::error(
-      Failure{kBusy, "refused: no member is called " + printable(word) + "; see lockctl members"});
+      Failure{kBusy, "refused: no member is named " + printable(word) + "; see lockctl members"});
 }
 
 std::string text_of(const MemberList& list) {
@@ -166,7 +166,7 @@ std::string text_of(const MemberList& list) {
   if (!list.cluster) return out + health_section(list.health);
   const protocol::ClusterView& cluster = *list.cluster;
   for (const protocol::ClusterNode& node : strangers(cluster)) {
-    out += "asks to be let in: node " + std::to_string(value(node.node)) + " from " +
+    out += "asking to join: node " + std::to_string(value(node.node)) + " from " +
            printable(node.address) + ", version " + printable(node.program) + "\n";
   }
   if (cluster.version != 0) {

@@ -1,4 +1,4 @@
-// The members of the cluster, and what it knows of them.
+// The members of the cluster and their states.
 #pragma once
 
 #include <optional>
@@ -15,18 +15,18 @@ namespace protocol = liblock::protocol;
 
 struct MemberList {
   std::vector<protocol::Member> members;
-  std::optional<protocol::ClusterView> cluster;  // None: an older daemon.
+  std::optional<protocol::ClusterView> cluster;  // An older daemon leaves it empty.
   std::optional<protocol::Names> names{};        // Likewise.
   protocol::Health health{};                     // An older daemon leaves it empty.
 };
 
-// Empty: the node has none.
+// Returns an empty string if the node has no name.
 std::string name_in(const protocol::Names& names, protocol::NodeId node);
 
 // Null if the cluster does not know the node.
 const protocol::ClusterNode* find_node(const MemberList& list, std::uint32_t node);
 
-// The id of the member that has this word as its id or as its name.
+// Returns the id of the member whose id or name is `word`.
 base::Result<std::uint32_t, Failure> member_called(const MemberList& list, const std::string& word);
 
 std::string text_of(const MemberList& list);

@@ -107,9 +107,12 @@ std::string in_words(const std::vector<NarrowPath>& paths) {
   const std::uint32_t lost = std::ranges::min(paths, {}, &NarrowPath::lost).lost;
   const std::uint32_t fits = std::ranges::min(paths, {}, &NarrowPath::fits).fits;
   const std::string text = "datagrams of " + std::to_string(lost) +
-                           " bytes get lost between this node and " + nodes +
-                           ", and small ones arrive: ";
-  if (fits == 0) return text + "look after the network, which drops even the shortest ones";
+                           " bytes are being lost between this node and " + nodes +
+                           ", although small ones arrive: ";
+  if (fits == 0)
+    return text +
+           "check the network, because even the smallest datagram_bytes setting is too large for "
+           "it";
   return text + "set datagram_bytes = " + std::to_string(fits) +
          " in [network] of lockd.toml on every node, and send SIGHUP to each lockd";
 }

@@ -1,5 +1,5 @@
-// What is wrong on the ways to other nodes, as the daemon tells it among its counters: one of the
-// two links is broken, or large datagrams get lost and small ones do not.
+// Faults on the paths to other nodes, derived from the daemon's counters: one of the two links is
+// broken, or large datagrams are lost while small ones arrive.
 #pragma once
 
 #include <cstdint>
@@ -32,21 +32,21 @@ Json links_json(const std::vector<BrokenLink>& links);
 struct NarrowPath {
   std::uint32_t node = 0;
   std::uint32_t link = 0;  // 1 or 2.
-  std::string address;     // Where that node is reached by it; empty: not known.
+  std::string address;     // The node's address on this link, or empty if unknown.
 
-  // On the way to that node, from it, or both.
+  // The directions in which datagrams are lost.
   bool to = false;
   bool from = false;
 
-  // Values of datagram_bytes: one that gets lost, and one that comes through; 0: none does.
+  // A value of datagram_bytes that fails, and one that works (0 if none does).
   std::uint32_t lost = 0;
   std::uint32_t fits = 0;
 };
 
-// Without their addresses, by node and link.
+// The result is sorted by node and link, and has no addresses.
 std::vector<NarrowPath> narrow_paths_of(const Counters& counters);
 
-// A sentence that says what to do, without an end of line; empty if there are none.
+// Returns advice as one sentence without a newline, or an empty string if `paths` is empty.
 std::string in_words(const std::vector<NarrowPath>& paths);
 Json paths_json(const std::vector<NarrowPath>& paths);
 

@@ -284,7 +284,7 @@ base::Result<void, Failure> Query::use_settings(const protocol::CorosyncSettings
   if (!answer) return base::error(answer.error());
   if (answer->outcome == protocol::NodeOutcome::done) return {};
   if (answer->outcome == protocol::NodeOutcome::not_permitted)
-    return base::error(Failure{kPermission, "only root and the user of lockd may do this"});
+    return base::error(Failure{kPermission, "only root and lockd's user may do this"});
   return base::error(Failure{kBusy, "another change came first; try again"});
 }
 
@@ -404,7 +404,7 @@ std::optional<Failure> why_not(const std::string& socket) {
   if (!members) return members.error();
   const auto self = std::ranges::find(members->members, true, &protocol::Member::self);
   if (self != members->members.end() && self->witness) {
-    return Failure{kUnavailable, "this node is a witness: it votes, and grants no locks"};
+    return Failure{kUnavailable, "this node is a witness: it votes but grants no locks"};
   }
   const auto full = query->full_status();
   if (!full) return full.error();
@@ -413,7 +413,7 @@ std::optional<Failure> why_not(const std::string& socket) {
   std::string why = full->advice;
   if (why.empty() && status.votes < status.quorum) {
     why = "no quorum: " + std::to_string(status.votes) + " of " +
-          std::to_string(status.votes_configured) + " votes are here, and " +
+          std::to_string(status.votes_configured) + " votes are present, and " +
           std::to_string(status.quorum) + " are needed";
   }
   if (why.empty()) why = "the daemon is " + status.state;

@@ -1,4 +1,4 @@
-// What a command of lockctl has done, for people and for programs.
+// The results of lockctl commands, as text and as JSON.
 #pragma once
 
 #include <sys/types.h>
@@ -14,30 +14,30 @@
 
 namespace tools::lockctl {
 
-// What became of a wrapped command.
+// The outcome of a command that ran under a lock.
 struct RunReport {
   std::string name;
   std::uint64_t token = 0;
   int exit_code = 0;
   bool lost = false;
-  std::vector<pid_t> still_running;  // What has outlived a lost lock.
+  std::vector<pid_t> still_running;  // Processes that outlived a lost lock.
   base::Duration waited{0};
   base::Duration held{0};
 };
 
 struct MembersChanged {
-  bool done = false;  // Else it was only tried.
+  bool done = false;  // False for a dry run.
   std::uint32_t version = 0;
   std::string text;
-  bool changed = false;  // Otherwise the cluster already was as it should be.
+  bool changed = false;  // False if the cluster was already in the requested state.
 };
 
-// What a key file has, without the secrets.
+// The contents of a key file, without the secrets.
 struct KeyListing {
   std::string file;
   std::vector<std::uint16_t> ids;
   std::uint16_t in_use = 0;
-  std::optional<bool> changed{};  // It is there if a change was asked for.
+  std::optional<bool> changed{};  // Set only if a change was requested.
 };
 
 std::string text_of(const MembersChanged& changed);

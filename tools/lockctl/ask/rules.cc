@@ -35,7 +35,7 @@ std::vector<NumberedRule> numbered(const RuleList& list) {
 
 std::string text_of(const RuleList& list) {
   if (list.rules.empty()) {
-    return "There are no rules: whoever can use lockd's socket may use all locks.\n";
+    return "There are no rules: any user with access to lockd's socket may use all locks.\n";
   }
   return table(kRules, numbered(list));
 }
@@ -65,15 +65,15 @@ base::Result<std::vector<base::AccessRule>, std::string> changed(
     return rules;
   }
   if (last > base::kAccessRulesMax) {
-    return base::error("a cluster has at most " + std::to_string(base::kAccessRulesMax) +
+    return base::error("a cluster can have at most " + std::to_string(base::kAccessRulesMax) +
                        " rules; remove one first");
   }
   rules.insert(rules.begin() + static_cast<std::ptrdiff_t>(number - 1), change.rule);
   if (const std::size_t bytes = base::bytes_of(rules); bytes > base::kAccessRulesBytesMax) {
-    return base::error("the rules would have " + std::to_string(bytes) +
-                       " bytes together; the limit is " +
+    return base::error("the rules would take " + std::to_string(bytes) +
+                       " bytes in total; the limit is " +
                        std::to_string(base::kAccessRulesBytesMax) +
-                       ". Remove some, or let one with a '*' stand for several");
+                       ". Remove some, or combine several into one with a '*'");
   }
   return rules;
 }

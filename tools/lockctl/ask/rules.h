@@ -1,5 +1,4 @@
-// The rules of who may do what, as lockctl shows and changes them (docs/locks.md, "Who may do
-// what").
+// Lists and edits the access rules (docs/locks.md, "Who may do what").
 #pragma once
 
 #include <cstdint>
@@ -13,14 +12,14 @@
 namespace tools::lockctl {
 
 struct RuleList {
-  std::uint32_t version = 0;  // Of the members, which they are kept with.
+  std::uint32_t version = 0;  // The version of the membership, which includes the rules.
   std::vector<base::AccessRule> rules;
 };
 
 std::string text_of(const RuleList& list);
 std::string json_of(const RuleList& list);
 
-// The rules after this change; else why there can be none such.
+// Returns the rules after this change, or the reason why the change is invalid.
 base::Result<std::vector<base::AccessRule>, std::string> changed(
     std::vector<base::AccessRule> rules, const ChangeRulesOptions& change);
 

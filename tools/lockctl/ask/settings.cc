@@ -75,7 +75,7 @@ base::AccessRule import_rule(const Json& object) {
 Settings import_settings(const Json& file) {
   if (import_number(file.at("ringlock_export"), "ringlock_export", kExportedIdMax) !=
       kExportVersion)
-    throw std::invalid_argument("a newer version has written it");
+    throw std::invalid_argument("it was written by a newer version");
   Settings settings;
   settings.cluster = file.at("cluster").get<std::string>();
   for (const Json& rule : import_list(file, "rules")) settings.rules.push_back(import_rule(rule));
@@ -85,7 +85,7 @@ Settings import_settings(const Json& file) {
   for (const Json& member : import_list(file, "names")) {
     const auto name = member.at("name").get<std::string>();
     if (!base::is_node_name(name))
-      throw std::invalid_argument("\"" + name + "\" cannot be the name of a node");
+      throw std::invalid_argument("\"" + name + "\" is not a valid node name");
     settings.names[import_number(member.at("node"), "node", kExportedIdMax)] = name;
   }
   settings.sessions_per_user =
@@ -94,7 +94,7 @@ Settings import_settings(const Json& file) {
   for (const Json& name : import_list(file, "banned_agents")) {
     settings.bans.push_back({name.get<std::string>()});
     if (!base::is_agent_name(settings.bans.back().name))
-      throw std::invalid_argument(name.dump() + " cannot be the name of an agent");
+      throw std::invalid_argument(name.dump() + " is not a valid agent name");
   }
   return settings;
 }

@@ -12,7 +12,7 @@ namespace tools::lockctl {
 namespace {
 
 // A table that was lost with its last holder is held back as a whole for a while.
-const char* const kNobody = "nobody; the leases from before have to run out first";
+const char* const kNobody = "unknown; earlier leases must expire first";
 
 std::string standing(const ShownLock& lock) {
   if (!lock.waiting) return lock.orphan ? "holds, orphan" : "holds";
@@ -90,7 +90,7 @@ std::string value_text(const Showing& showing) {
     const std::string readable = format_value(*showing.value);
     if (!readable.starts_with("0x")) text += ": " + printable(readable);
   }
-  if (showing.value_invalid) text += " (invalid: whoever could write it last did not finish)";
+  if (showing.value_invalid) text += " (invalid: the last holder with write access did not finish)";
   return text + "\n";
 }
 

@@ -1,4 +1,4 @@
-// What `lockctl show` tells of one lock: who has it, who waits for it, and its value.
+// The output of `lockctl show`: the holders, waiters and value of one lock.
 #pragma once
 
 #include <cstdint>
@@ -15,9 +15,9 @@ namespace tools::lockctl {
 namespace protocol = liblock::protocol;
 
 struct ShownLock : protocol::ShowLock {
-  // How long ago its program last made a call; none: this daemon does not serve it.
+  // The time since its program's last call. Empty if another daemon serves the program.
   std::optional<base::Duration> last_call{};
-  std::uint32_t now = 0;  // Seconds of 1970, when it was asked.
+  std::uint32_t now = 0;  // The Unix time of the query.
 };
 
 struct Showing {
@@ -26,13 +26,13 @@ struct Showing {
   std::vector<ShownLock> locks;  // Holders, then the queue.
   bool stale = false;
   std::optional<base::ValueBlock> value{};
-  bool value_invalid = false;  // Whoever could write it last did not finish.
+  bool value_invalid = false;  // The last holder with write access did not finish.
 };
 
 std::string text_of(const Showing& showing);
 std::string json_of(const Showing& showing);
 
-// One of them, for programs.
+// Formats one holder or waiter as JSON.
 Json lock_json(const ShownLock& lock);
 
 Json value_json(const std::optional<base::ValueBlock>& value);

@@ -41,7 +41,7 @@ std::string keys(const protocol::RingStatus& ring) {
   for (const protocol::RingPeer& peer : ring.peers) users[peer.key] += " " + n(value(peer.node));
   const std::string silent = users.count(0) != 0 ? "; not heard:" + users[0] : "";
   users.erase(0);
-  if (users.empty()) return "not heard of any";
+  if (users.empty()) return "no node has been heard from";
   if (users.size() == 1) return n(users.begin()->first) + silent;
   std::string out;
   for (const auto& [key, nodes] : users)
@@ -67,13 +67,14 @@ const char* ring_state(const protocol::RingStatus& ring) {
 
 std::string rotation(const protocol::RingStatus& ring) {
   if (ring.state != protocol::RingState::operational) return "none: a new ring is being formed";
-  return format_duration(ring.rotation_average) + " a rotation, the longest " +
+  return format_duration(ring.rotation_average) + " per rotation, longest " +
          format_duration(ring.rotation_longest);
 }
 
 std::string links(const protocol::Status& status) {
   const std::string broken = in_words(broken_links_of(status.counters));
-  return broken.empty() ? "two, and none is broken" : "broken: " + broken + "; the other goes on";
+  return broken.empty() ? "two, and none is broken"
+                        : "broken: " + broken + "; the other link still works";
 }
 
 bool is_of_the_ring(std::string_view name) {
@@ -154,13 +155,13 @@ std::vector<Row> ring_rows(const protocol::Status& status, const protocol::RingS
       {"ring", ring_text(ring.ring) + ":" + short_hexadecimal(ring.ring.nonce) + ", " +
                    ring_state(ring) + ": " + seen_by(ring)},
       {"token", rotation(ring)},
-      {"lost", some(counter(status, "ring_token_losses"), "token") + "; sent again " +
+      {"lost", some(counter(status, "ring_token_losses"), "token") + "; retransmitted " +
                    some(counter(status, "ring_token_retransmissions"), "token") + " and " +
                    some(counter(status, "ring_packets_retransmitted"), "packet") + " of " +
                    n(counter(status, "ring_packets_sent"))},
-      {"windows", n(ring.personal_window) + " packets a visit, " + n(ring.accelerated_window) +
-                      " of them after the token; " + n(ring.rotation_window) + " a rotation, " +
-                      n(ring.outstanding_max) + " that not all have"},
+      {"windows", n(ring.personal_window) + " packets per visit, " + n(ring.accelerated_window) +
+                      " of them after the token; " + n(ring.rotation_window) + " per rotation, " +
+                      n(ring.outstanding_max) + " not yet received by all"},
       {"queues", some(ring.waiting_messages, "message") + " (" + some(ring.waiting_bytes, "byte") +
                      ") for the token, " + some(ring.waiting_datagrams, "datagram") +
                      " for the socket; " + some(ring.stored, "packet") + " kept"},
@@ -220,7 +221,7 @@ std::string text_of(const FullStatus& full) {
                     (status.primary ? ", in the primary component" : ", no quorum") +
                     (status.voter ? "" : ", without a vote") + "\n";
   if (is_through_agent(status))
-    out += "this machine is an agent, and that is the node which it uses now\n";
+    out += "this machine is an agent, currently connected to that node\n";
   out += corosync_quorum(full);
   if (!full.advice.empty()) out += printable(full.advice) + "\n";
   if (!full.narrow_paths.empty()) out += in_words(full.narrow_paths) + "\n";
@@ -245,7 +246,7 @@ std::string text_of(const FullStatus& full) {
 std::string text_of(const Reasons& reasons) {
   std::string out;
   if (reasons.changes.empty()) {
-    out = "Nothing has changed since this daemon started: it is alone.\n";
+    out = "The ring has not changed since this daemon started; it is the only node in it.\n";
   }
   for (const protocol::Why& why : reasons.changes) {
     if (!out.empty()) out += "\n";
@@ -253,12 +254,12 @@ std::string text_of(const Reasons& reasons) {
     if (why.took != base::Duration::zero()) out += " in " + format_duration(why.took);
     out += ": nodes";
     for (const base::NodeId node : why.members) out += " " + n(value(node));
-    out += "\nthe ring before ended: " + printable(why.trigger) + "\n";
+    out += "\nthe previous ring ended: " + printable(why.trigger) + "\n";
     for (const protocol::WhyMember& change : why.changes) {
       out += "node " + n(value(change.processor.node)) + (change.came ? " came: " : " left: ") +
              printable(change.why) + "\n";
     }
-    if (why.changes.empty()) out += "nobody left, and nobody came\n";
+    if (why.changes.empty()) out += "no node left or joined\n";
   }
   const std::string broken = in_words(reasons.broken_links);
   if (!broken.empty()) out += "\nbroken: " + broken + "\n";

@@ -1,4 +1,4 @@
-// How this machine's daemon and its ring stand, and why the ring changed.
+// The state of this machine's daemon and its ring, and the reasons for ring changes.
 #pragma once
 
 #include <optional>
@@ -10,13 +10,13 @@
 
 namespace tools::lockctl {
 
-// How much of it people want to read; JSON has it all.
+// `only_ring` and `counters` select the text output. JSON always includes everything.
 struct FullStatus {
   protocol::Status status;
   protocol::RingStatus ring;
-  std::string advice;  // What the members of the cluster lack; empty: nothing, or not known.
+  std::string advice;  // Describes a membership problem; empty if none is known.
   std::vector<NarrowPath> narrow_paths{};
-  std::string name{};         // Of this node; empty: it has none, or an older daemon.
+  std::string name{};         // Empty if this node has no name, or the daemon is older.
   protocol::Health health{};  // An older daemon leaves it empty.
   bool only_ring = false;
   bool counters = false;
@@ -24,7 +24,7 @@ struct FullStatus {
 };
 
 struct Reasons {
-  std::vector<protocol::Why> changes;  // The last one first. None: nothing has changed yet.
+  std::vector<protocol::Why> changes;  // Newest first; may be empty.
   std::vector<BrokenLink> broken_links{};
   std::vector<NarrowPath> narrow_paths{};
   protocol::Health health{};

@@ -99,18 +99,18 @@ class Term {
 
 base::Result<base::Duration, std::string> parse_duration(std::string_view text) {
   const std::string advice =
-      "\"" + printable(text) + "\" is not a time; write for example 500ms, 5s, 1m30s or 2h";
+      "\"" + printable(text) + "\" is not a valid duration; use for example 500ms, 5s, 1m30s or 2h";
   base::Duration sum{0};
   std::string_view rest = text;
   bool first = true;
   do {
     Term term(rest);
     const bool good = term.read();
-    if (term.too_long()) return base::error("\"" + printable(text) + "\" is over a year");
+    if (term.too_long()) return base::error("\"" + printable(text) + "\" is longer than a year");
     // A number without a unit stands alone.
     if (!good || (term.bare() && (!first || !rest.empty()))) return base::error(advice);
     sum += term.value();
-    if (sum > kLongest) return base::error("\"" + printable(text) + "\" is over a year");
+    if (sum > kLongest) return base::error("\"" + printable(text) + "\" is longer than a year");
     first = false;
   } while (!rest.empty());
   return sum;

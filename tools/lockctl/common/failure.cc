@@ -46,19 +46,20 @@ int exit_code_of(int error) {
 std::string socket_fault(const std::string& path) {
   constexpr std::size_t kPathMax = sizeof(sockaddr_un::sun_path) - 1;
   // Several, with ':' between them.
-  if (path.find(':') != std::string::npos) return "not at any of these sockets. Is lockd running?";
+  if (path.find(':') != std::string::npos)
+    return "all of these sockets were tried. Is lockd running?";
   if (path.size() > kPathMax) {
-    return "the path of a socket has at most " + std::to_string(kPathMax) +
-           " bytes, this one has " + std::to_string(path.size());
+    return "a socket path can have at most " + std::to_string(kPathMax) +
+           " bytes, but this one has " + std::to_string(path.size());
   }
-  const std::string right_path = "give lockd's socket by --socket or LOCKD_SOCKET";
+  const std::string right_path = "specify lockd's socket with --socket or LOCKD_SOCKET";
   struct stat found {};
   if (::stat(path.c_str(), &found) != 0) {
     return "there is no such socket. Start lockd, or " + right_path;
   }
-  if (S_ISDIR(found.st_mode)) return "that is a folder; " + right_path;
+  if (S_ISDIR(found.st_mode)) return "that path is a directory; " + right_path;
   if (!S_ISSOCK(found.st_mode)) return "that file is not a socket; " + right_path;
-  return "nobody listens there any more. Start lockd";
+  return "no process is listening on the socket. Start lockd";
 }
 
 // What happened, then what to do. `connected`: the daemon had taken the connection.
@@ -66,29 +67,29 @@ std::string sentence_of(int error, bool connected, const std::string& advice,
                         const std::string& socket) {
   switch (error) {
     case LOCK_ERROR_TIMEOUT:
-      return "somebody else has the lock, and the time to wait is over";
+      return "timed out waiting for the lock, which another client holds";
     case LOCK_ERROR_CANCELLED:
-      return "the request was taken back before the lock was granted";
+      return "the request was cancelled before the lock was granted";
     case LOCK_ERROR_DEADLOCK:
-      return "a deadlock: whoever has this lock waits for one of yours. Give that back first; "
-             "\"lockctl deadlocks\" shows who";
+      return "deadlock detected: the holder of this lock is waiting for one of yours. Release "
+             "yours first; \"lockctl deadlocks\" shows the cycle";
     case LOCK_ERROR_NOT_QUORATE:
-      return "there is no quorum: this machine's daemon is without the majority of its cluster, so "
-             "nobody gets a lock here. Try again later, or on another machine";
+      return "there is no quorum: this machine's daemon cannot reach a majority of its cluster, so "
+             "it grants no locks. Try again later, or on another machine";
     case LOCK_ERROR_NO_DAEMON:
       return "no lock daemon answers: " + (advice.empty() ? socket_fault(socket) : advice);
     case LOCK_ERROR_DAEMON_GONE:
-      return "the lock daemon does not answer. It has stopped or is busy, or another program has "
-             "its socket";
+      return "the lock daemon does not answer. It has stopped or is busy, or another program is "
+             "using its socket";
     case LOCK_ERROR_PROTOCOL:
-      return "what answers there is not a lock daemon. Give lockd's socket by --socket or "
-             "LOCKD_SOCKET";
+      return "the program listening on this socket is not a lock daemon. Specify lockd's socket "
+             "with --socket or LOCKD_SOCKET";
     case LOCK_ERROR_PERMISSION:
       if (connected && !advice.empty()) return "not permitted: " + advice;
       return connected ? "this user may not do that in this lockspace; \"lockctl ls --lockspaces\" "
-                         "shows who may"
-                       : "this user may not use the lock daemon's socket. Its owner and its group "
-                         "may; \"ls -l\" shows them";
+                         "shows the permissions"
+                       : "this user may not use the lock daemon's socket. Access is limited to its "
+                         "owner and group, which \"ls -l\" shows";
     case LOCK_ERROR_INVALID:
       if (!connected) return socket_fault(socket);
       break;

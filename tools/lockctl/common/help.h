@@ -1,5 +1,5 @@
-// What `lockctl --help` prints: how a verb is written, its options in two columns, and the verb's
-// own text with examples and exit codes.
+// Formats `lockctl --help`: a subcommand's usage line, its options in two columns, and its footer
+// with examples and exit codes.
 #pragma once
 
 #include <CLI/CLI.hpp>
@@ -14,10 +14,10 @@ class HelpFormatter : public CLI::Formatter {
   std::string make_option(const CLI::Option* option, bool is_positional) const override;
 };
 
-// All of it.
+// Returns the complete help text.
 std::string help_of(const CLI::App& verb);
 
-// "lockctl evs send".
+// For example, "lockctl evs send".
 std::string full_name(const CLI::App& verb);
 
 }  // namespace tools::lockctl

@@ -72,8 +72,8 @@ base::Result<std::string, std::string> read_file(const std::string& path) {
   std::error_code code;
   const std::uintmax_t size = fs::file_size(path, code);
   std::ifstream in(path, std::ios::binary);
-  if (code || !in) return base::error(path + " can not be read");
-  if (size > kFileBytesMax) return base::error(path + " is longer than 1 MiB");
+  if (code || !in) return base::error(path + " cannot be read");
+  if (size > kFileBytesMax) return base::error(path + " is larger than 1 MiB");
   return std::string(std::istreambuf_iterator<char>(in), {});
 }
 
@@ -110,11 +110,11 @@ Ended run_program(const std::vector<std::string>& words, const std::optional<Acc
   arguments.push_back(nullptr);
 
   std::array<int, 2> ends{};
-  if (pipe2(ends.data(), O_CLOEXEC) != 0) return {kInternal, "no pipe"};
+  if (pipe2(ends.data(), O_CLOEXEC) != 0) return {kInternal, "cannot create a pipe"};
   const liblock::Descriptor from(ends[0]);
   liblock::Descriptor to(ends[1]);
   const pid_t child = fork();
-  if (child < 0) return {kInternal, "no process"};
+  if (child < 0) return {kInternal, "cannot start a process"};
   if (child == 0) {
     dup2(to.get(), STDOUT_FILENO);
     dup2(to.get(), STDERR_FILENO);

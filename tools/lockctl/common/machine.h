@@ -1,5 +1,5 @@
-// This machine, as lockctl changes it: small files that are written as a whole or not at all, and
-// other programs, which run to their end as a user who may do less than we.
+// Operations on the local machine: writing small files atomically, and running other programs to
+// completion, optionally as a less privileged user.
 #pragma once
 
 #include <sys/types.h>
@@ -19,13 +19,13 @@ struct Account {
   gid_t gid;
 };
 
-// None: there is no such user.
+// Returns nothing if there is no such user.
 std::optional<Account> find_account(const std::string& name);
 
-// Makes this process that user, for good. Returns false if it may not.
+// Switches this process to that user permanently. Returns false if that is not permitted.
 bool become(const Account& account);
 
-// At most 256, from the kernel.
+// Returns up to 256 random bytes from the kernel.
 std::string random_bytes(std::size_t count);
 
 // ---- Files ----
@@ -33,17 +33,18 @@ std::string random_bytes(std::size_t count);
 // A dangling link counts too.
 bool file_exists(const std::string& path);
 
-// At most 1 MiB. The error says what is wrong with the file.
+// Reads a file of at most 1 MiB. The error says what is wrong with the file.
 base::Result<std::string, std::string> read_file(const std::string& path);
 
-// The next two answer 0 when the content is on the disk, else an errno; then nothing has changed.
+// The next two functions return 0 once the content is on disk. On failure they return an errno and
+// change nothing.
 
-// A file that is not there yet. It belongs to `owner`, or to us.
+// Creates a file that must not exist yet. It belongs to `owner`, or to the current user.
 int write_new(const std::string& path, base::Bytes content, mode_t mode,
               const std::optional<Account>& owner = std::nullopt);
 
-// The same in the place of one that may be there. EEXIST: FILE.new is left from a change that was
-// interrupted, or one is under way.
+// Creates or replaces a file. EEXIST means that FILE.new is left over from an interrupted change,
+// or that another change is in progress.
 int replace_file(const std::string& path, base::Bytes content, mode_t mode,
                  const std::optional<Account>& owner = std::nullopt);
 
@@ -51,14 +52,14 @@ int replace_file(const std::string& path, base::Bytes content, mode_t mode,
 
 struct Ended {
   int exit_code;
-  std::string said;  // On both its outputs, without the last line's end.
+  std::string said;  // Standard output and standard error, without the final newline.
 };
 
-// As this user, or as ourselves. 127: there is no such program.
+// Runs the program as `as`, or as the current user. Exit code 127 means that it was not found.
 Ended run_program(const std::vector<std::string>& words, const std::optional<Account>& as);
 
-// The path of lockd or lockd-agent, seen from where lockctl is: installed beside it or in sbin, or
-// in a build folder. Else the name alone.
+// Looks for lockd or lockd-agent relative to lockctl: beside it, in sbin, or in a build directory.
+// Returns the bare name if it is not found.
 std::string find_daemon(const std::string& name);
 
 bool systemd_runs();

@@ -94,20 +94,20 @@ std::string escaped(std::string_view bytes, bool keep_invisible) {
 }  // namespace
 
 base::Result<void, std::string> check_name(std::string_view name) {
-  if (name.empty()) return base::error(std::string("the name of a lock must not be empty"));
+  if (name.empty()) return base::error(std::string("a lock name must not be empty"));
   if (name.size() > kNameBytesMax) {
-    return base::error("the name of a lock has at most " + std::to_string(kNameBytesMax) +
-                       " bytes, this one has " + std::to_string(name.size()));
+    return base::error("a lock name can have at most " + std::to_string(kNameBytesMax) +
+                       " bytes, but this one has " + std::to_string(name.size()));
   }
   for (std::size_t at = 0; at < name.size();) {
     std::uint32_t code = 0;
     const std::size_t length = decode_character(name.substr(at), code);
     if (length == 0) {
-      return base::error("the name of a lock must be UTF-8; byte " + std::to_string(at + 1) +
-                         " of \"" + printable(name) + "\" is not");
+      return base::error("a lock name must be UTF-8; byte " + std::to_string(at + 1) + " of \"" +
+                         printable(name) + "\" is not");
     }
     if (is_control(code)) {
-      return base::error("the name of a lock must not have control characters; byte " +
+      return base::error("a lock name must not contain control characters; byte " +
                          std::to_string(at + 1) + " of \"" + printable(name) + "\" is one");
     }
     at += length;

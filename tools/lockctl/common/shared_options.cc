@@ -13,7 +13,7 @@ std::string checked_name(const std::string& text) {
 
 std::string checked_lockspace(const std::string& text) {
   if (text.empty() || text.size() > 64 || !check_name(text)) {
-    return "the name of a lockspace has 1 to 64 readable bytes";
+    return "a lockspace name must be 1 to 64 bytes of printable text";
   }
   return {};
 }
@@ -26,7 +26,9 @@ std::uint32_t node_id_of(const std::string& text) {
 std::string checked_node(const std::string& text) {
   const bool is_name =
       base::is_node_name(text) && text.find_first_not_of("-0123456789") != text.npos;
-  return is_name || node_id_of(text) != 0 ? "" : "a node has an id from 1 to 4294967295, or a name";
+  return is_name || node_id_of(text) != 0
+             ? ""
+             : "expected a node id from 1 to 4294967295, or a node name";
 }
 
 std::string checked_duration(const std::string& text) {
@@ -40,13 +42,14 @@ std::optional<base::Duration> duration_of(const std::string& text) {
 }
 
 void add_change_terms(CLI::App& verb, bool& dry_run, std::uint32_t& from, std::string& wait) {
-  verb.add_flag("-n,--dry-run", dry_run, "Change nothing; say what would come of it");
+  verb.add_flag("-n,--dry-run", dry_run, "Show what would happen without changing anything");
   verb.add_option("--from", from,
-                  "Only if the members are still those of this version, as \"lockctl members\" "
-                  "shows it")
+                  "Apply the change only if the membership still has this version, which \"lockctl "
+                  "members\" shows")
       ->type_name("VERSION")
       ->check(CLI::PositiveNumber);
-  verb.add_option("-w,--wait", wait, "Wait so long for the change to be done (60s)")
+  verb.add_option("-w,--wait", wait,
+                  "Wait up to this long for the change to complete (default: 60s)")
       ->type_name("TIME")
       ->check(checked_duration);
 }
@@ -54,20 +57,21 @@ void add_change_terms(CLI::App& verb, bool& dry_run, std::uint32_t& from, std::s
 namespace {
 
 std::string checked_mode(const std::string& text) {
-  return base::mode_of(text) ? std::string() : "a mode is one of NL CR CW PR PW EX";
+  return base::mode_of(text) ? std::string() : "the mode must be one of NL CR CW PR PW EX";
 }
 
 // Other programs wait without end for -1 seconds.
 std::string checked_wait(const std::string& text) {
   const std::string answer = checked_duration(text);
-  return text.starts_with("-1") ? answer + ". To wait without end, leave --wait out" : answer;
+  return text.starts_with("-1") ? answer + ". To wait indefinitely, omit --wait" : answer;
 }
 
 }  // namespace
 
 void RequestOptions::add_to(CLI::App& verb) {
-  auto* shared = verb.add_flag("-s,--shared", shared_, "Share it with others who share (mode PR)");
-  auto* exclusive = verb.add_flag("-x,--exclusive", exclusive_, "Alone (mode EX)");
+  auto* shared = verb.add_flag("-s,--shared", shared_, "Request a shared lock (mode PR)");
+  auto* exclusive =
+      verb.add_flag("-x,--exclusive", exclusive_, "Request an exclusive lock (mode EX)");
   auto* mode = verb.add_option("-m,--mode", mode_, "NL, CR, CW, PR, PW or EX");
   mode->type_name("MODE")->check(checked_mode, "{NL,CR,CW,PR,PW,EX}");
   exclusive->excludes(shared)->excludes(mode);
@@ -76,7 +80,7 @@ void RequestOptions::add_to(CLI::App& verb) {
 }
 
 void RequestOptions::add_wait_to(CLI::App& verb) {
-  auto* no_wait = verb.add_flag("-n,--try", no_wait_, "Do not wait: answer at once");
+  auto* no_wait = verb.add_flag("-n,--try", no_wait_, "Fail immediately instead of waiting");
   verb.add_option("-w,--wait", wait_, "Wait at most this long, e.g. 500ms, 5s, 2m")
       ->type_name("D")
       ->check(checked_wait)

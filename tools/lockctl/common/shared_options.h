@@ -1,4 +1,4 @@
-// What several verbs read alike: names, durations, and how a lock is asked for.
+// Options that several subcommands share: names, durations and the terms of a lock request.
 #pragma once
 
 #include <CLI/CLI.hpp>
@@ -11,22 +11,22 @@
 
 namespace tools::lockctl {
 
-// Checks answer nothing, or say what would be right.
+// Each check returns an error message, or an empty string if the text is valid.
 std::string checked_name(const std::string& text);
 std::string checked_lockspace(const std::string& text);
 
-// A node is given by its id or its name. A word that looks like a number must be an id.
+// A node is given by its id or its name. An argument that looks like a number must be an id.
 std::string checked_node(const std::string& text);
 
-// It is 0 if the text is not an id.
+// Returns 0 if the text is not an id.
 std::uint32_t node_id_of(const std::string& text);
 
 std::string checked_duration(const std::string& text);
 
-// Of a text that was checked; none if it is empty, since no option was given then.
+// `text` must have been checked. Returns nothing if it is empty, meaning the option was not given.
 std::optional<base::Duration> duration_of(const std::string& text);
 
-// What changes of the cluster's members and rules have in common.
+// Adds the options that membership changes and rule changes share.
 void add_change_terms(CLI::App& verb, bool& dry_run, std::uint32_t& from, std::string& wait);
 
 // The mode of a lock, and how long to wait for it.
@@ -35,10 +35,10 @@ class RequestOptions {
   void add_to(CLI::App& verb);
   void add_wait_to(CLI::App& verb);  // Without the mode.
 
-  // As parsed. None: no mode was given.
+  // Returns nothing if no mode was given.
   std::optional<base::LockMode> mode() const;
 
-  // As parsed. None: without end; 0: not at all.
+  // An empty result means to wait indefinitely, and 0 means not to wait.
   std::optional<base::Duration> wait() const;
 
  private:

@@ -12,13 +12,13 @@ base::Result<std::string, std::string> parse_bytes(std::string_view text, std::s
   const std::string most = std::to_string(bytes_max);
   if (!text.starts_with("0x")) {
     if (text.size() > bytes_max) {
-      return base::error("a value has up to " + most + " bytes, this text has " +
+      return base::error("a value can have up to " + most + " bytes, but this text has " +
                          std::to_string(text.size()));
     }
     return std::string(text);
   }
   const std::string advice =
-      "behind 0x stand two hexadecimal digits for each of up to " + most + " bytes";
+      "0x must be followed by two hexadecimal digits per byte, for up to " + most + " bytes";
   text.remove_prefix(2);
   if (text.size() % 2 != 0 || text.size() > 2 * bytes_max) return base::error(advice);
   std::string bytes;

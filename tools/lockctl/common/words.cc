@@ -120,7 +120,7 @@ class Reader {
     read_words();
     const bool needs_one = verb().get_require_subcommand_min() > 0;
     if (typed_.error.empty() && needs_one && !subcommands(verb()).empty()) {
-      typed_.error = "a command is missing: one of " + joined(subcommands(verb()));
+      typed_.error = "a command is missing; expected one of " + joined(subcommands(verb()));
     }
     return typed_;
   }
@@ -176,7 +176,7 @@ class Reader {
     CLI::Option* const argument = free_argument();
     if (next_is_verb(word, argument)) return read_verb(word);
     if (argument == nullptr) {
-      return base::error(in_quotes(word) + " is one word too many for \"" + full_name(verb()) +
+      return base::error(in_quotes(word) + " is an unexpected argument for \"" + full_name(verb()) +
                          "\"");
     }
     add_as_typed(*argument, word);
@@ -201,7 +201,7 @@ class Reader {
       typed_.verb = sub;
       return {};
     }
-    return base::error("there is no command " + in_quotes(word) + "." +
+    return base::error("unknown command " + in_quotes(word) + "." +
                        hint(near_verb(word, subcommands(verb()))));
   }
 
@@ -242,21 +242,21 @@ class Reader {
       return {};
     }
     if (option.count() > 0 && !takes_many(option)) {
-      return base::error(name + " is there twice");
+      return base::error(name + " was given twice");
     }
     if (!value && left_.empty()) {
       without_value_ = &option;
-      return base::error(name + " needs a value behind it");
+      return base::error(name + " needs a value");
     }
     add_as_typed(option, value ? *value : next());
     return {};
   }
 
   Done unknown(const std::string& name) {
-    std::string text = "there is no option " + in_quotes(name) + ".";
+    std::string text = "unknown option " + in_quotes(name) + ".";
     for (const CLI::App* sub : verb().get_subcommands([](CLI::App*) { return true; })) {
       if (sub->get_option_no_throw(name) == nullptr) continue;
-      return base::error(text + " Write it behind the command: " + full_name(*sub) + " " + name);
+      return base::error(text + " Put it after the command: " + full_name(*sub) + " " + name);
     }
     std::vector<std::string> known;
     for (CLI::App* app = &verb(); app != nullptr; app = app->get_parent()) {
@@ -266,9 +266,9 @@ class Reader {
     }
     text += hint(near_option(name, known));
     if (verb().get_prefix_command()) {
-      text += " Options of the command stand behind it.";
+      text += " Options for the command to run must follow its name.";
     } else if (free_argument() != nullptr) {
-      text += " A text that begins with \"-\" stands behind \"--\".";
+      text += " An argument that begins with \"-\" must come after \"--\".";
     }
     return base::error(text);
   }

@@ -1,5 +1,5 @@
-// Reads the words of a command line into the options of a CLI11 app, each word as it was typed.
-// CLI11 alone would unpack "[a,b]", and look for options of its own among the words of a command.
+// Reads command-line arguments verbatim into the options of a CLI11 app. CLI11 itself would unpack
+// "[a,b]", and would look for its own options among the arguments of a wrapped command.
 #pragma once
 
 #include <CLI/CLI.hpp>
@@ -11,31 +11,31 @@
 namespace tools::lockctl {
 
 struct Typed {
-  CLI::App* verb = nullptr;        // The innermost one; the app itself if none was typed.
-  std::vector<std::string> verbs;  // Their names, from the outermost on.
-  bool help = false;               // It was asked for; nothing else counts then.
-  std::string error;               // What does not fit, in a sentence; empty if all does.
+  CLI::App* verb = nullptr;        // The innermost subcommand, or the app if there is none.
+  std::vector<std::string> verbs;  // The subcommand names, outermost first.
+  bool help = false;               // Help was requested, which overrides everything else.
+  std::string error;               // The error message, or empty on success.
 };
 
-// Words behind "--" are text. In a verb with prefix_command() they are a command, which also begins
-// with the first word that no other argument takes; from there on nothing is read. App::parse()
-// then checks and converts what the options have got, if it is given the verbs alone.
+// Arguments after "--" are positional. In a subcommand with prefix_command(), they form the wrapped
+// command, which can also start at the first argument that nothing else takes; parsing stops there.
+// Afterwards, call App::parse() with only the subcommand names to validate and convert the values.
 Typed read_words(CLI::App& app, std::span<const char* const> words);
 
-// What the next word would be of a line that is not finished.
+// The role of the next argument on an unfinished command line.
 struct NextWord {
   CLI::App* verb = nullptr;            // As in Typed.
-  CLI::Option* option = nullptr;       // Whose value it is; null: no option's.
-  CLI::Option* argument = nullptr;     // Whose text it is, if it is a text; null: none is free.
-  bool only_text = false;              // "--" was there: it is no option.
-  std::optional<std::size_t> command;  // Which word begins the command that it is part of: one that
-                                       // is there, or itself if it is a text.
-  bool known = true;                   // False: the words before it make no sense.
+  CLI::Option* option = nullptr;       // The option that takes it as a value, or null.
+  CLI::Option* argument = nullptr;     // The next free positional argument, or null.
+  bool only_text = false;              // It follows "--", so it is not an option.
+  std::optional<std::size_t> command;  // The index at which the wrapped command starts: an
+                                       // earlier argument, or this one if it is positional.
+  bool known = true;                   // False if the preceding arguments are invalid.
 };
 
 NextWord next_word(CLI::App& app, std::span<const char* const> words);
 
-// An option or argument for any number of texts: its results() are the words as they were typed.
+// Adds an option or positional that takes any number of values. Its results() are verbatim.
 CLI::Option* add_words(CLI::App& verb, const std::string& name, const std::string& help);
 
 }  // namespace tools::lockctl

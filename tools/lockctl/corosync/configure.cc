@@ -128,8 +128,8 @@ class Configuration {
     const Ended checked = run_program({find_daemon("lockd"), "--print-config", draft}, {});
     unlink(draft.c_str());
     if (checked.exit_code != 0) {
-      return refuse(kConfig, "lockd would refuse the configuration that follows from " +
-                                 files_.path + ": " + checked.said);
+      return refuse(kConfig, "lockd would refuse the configuration generated from " + files_.path +
+                                 ": " + checked.said);
     }
     return replace(path, text, 0644, {});
   }
@@ -177,7 +177,7 @@ AdminResult configure_from_corosync(const CorosyncConfigureOptions& options) {
   auto files = LinkedFiles::read(options.folder);
   // Such a node does not need the file in order to start.
   if (!files && is_manual)
-    return AdminReport{false, {"lockd.toml stays as it is: " + files.error().message}};
+    return AdminReport{false, {"lockd.toml was left unchanged: " + files.error().message}};
   if (!files) return base::error(files.error());
   Configuration configuration(options, std::move(*files));
   const auto done = is_manual ? configuration.update_options(*node) : configuration.write_all(node);

@@ -23,10 +23,9 @@ base::Result<LinkedFiles, Failure> LinkedFiles::read(const std::string& folder) 
   std::error_code code;
   const std::filesystem::path target = std::filesystem::read_symlink(link, code);
   if (code) {
-    return refuse(kConfig,
-                  "this machine does not use corosync.conf, because " + link.string() +
-                      " is no link to it. Change the members with \"lockctl members\", or see "
-                      "\"The files\" in corosync.md");
+    return refuse(kConfig, "this machine does not use corosync.conf, because " + link.string() +
+                               " is not a link to it. Change the members with \"lockctl members\", "
+                               "or see \"The files\" in corosync.md");
   }
   const std::string path = link.parent_path() / target;
   const auto text = read_file(path);

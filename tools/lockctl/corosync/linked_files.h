@@ -15,7 +15,7 @@ struct LinkedFiles {
   // `folder` holds lockd.toml. An empty one stands for /etc/lockd.
   static base::Result<LinkedFiles, Failure> read(const std::string& folder);
 
-  std::string path;         // Of corosync.conf.
+  std::string path;         // The path of corosync.conf.
   CorosyncCluster cluster;  // The addresses have corosync's ports, which firewalls already allow.
 
   // The content of lockd's key file.
@@ -24,7 +24,7 @@ struct LinkedFiles {
   // It depends only on the name, because every other part of the files can change.
   std::string uuid() const;
 
-  // The name of the folder for this node's record.
+  // The name of the directory for this node's voting record.
   std::string state_folder(std::uint32_t node) const;
 };
 

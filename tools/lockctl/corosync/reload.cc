@@ -65,7 +65,8 @@ class Reload {
                                  ", but this node belongs to " + node_.cluster.name);
     }
     if (!members.cluster || members.cluster->version == 0)
-      return refuse(kUnavailable, "this node belongs to no cluster yet; see \"lockctl status\"");
+      return refuse(kUnavailable,
+                    "this node does not belong to a cluster yet; see \"lockctl status\"");
     if (members.cluster->format < base::feature::vote_quorum.format)
       return refuse(kConfig, "a node runs an older version of Ringlock; update all nodes first");
     if (settings().config_version < info.settings.config_version) {

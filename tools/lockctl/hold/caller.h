@@ -1,5 +1,5 @@
-// Who calls lockctl, by LOCKCTL_SESSION or by the processes above it, and the locks that he can
-// speak for.
+// Identifies the caller of lockctl, by LOCKCTL_SESSION or by its ancestor processes, and finds the
+// locks that the caller may act on.
 #pragma once
 
 #include <optional>
@@ -23,34 +23,35 @@ class Caller {
  public:
   static Caller find();
 
-  // KeeperId::session of what he takes.
+  // The KeeperId::session of the locks that the caller takes.
   const std::string& session() const { return session_; }
 
-  // None: it is nobody's, for nobody().
+  // Null if there is no owner, in which case nobody() gives the reason.
   const Process* owner() const { return callers_ ? &callers_->owners.front() : nullptr; }
   Nobody nobody() const { return callers_.error(); }
 
   // The subshells between the command and its shell, and what may have been one, by id_of().
   const std::set<std::string>& subshells() const { return subshells_; }
 
-  // Those of them that work beside their shell, or may do so.
+  // The subshells that run concurrently with their shell, or might.
   const std::set<std::string>& workers() const { return workers_; }
 
-  // A person typed the command at a terminal: no script or program did.
+  // Whether the command was typed at a terminal rather than run by a script or program.
   bool is_typed() const { return is_typed_; }
 
-  // Of a lock that he can speak for: he has taken it, or his shell had it when he began. `id` lacks
-  // the session.
+  // Finds the keeper of a lock that the caller took, or that its shell held when the caller
+  // started. `id` lacks the session.
   std::optional<FoundKeeper> find_keeper(const std::vector<std::string>& folders,
                                          KeeperId id) const;
 
-  // The same, also if he was refused a second one; then he can not speak for the first any more.
+  // Like find_keeper(), but also finds a lock that the caller may not act on because its own
+  // request for that lock was refused.
   std::optional<FoundKeeper> find_taken(const std::vector<std::string>& folders, KeeperId id) const;
 
  private:
   explicit Caller(base::Result<Callers, Nobody> callers) : callers_(std::move(callers)) {}
 
-  // Whose lock it may be. What that one has taken later than `since` began is not the caller's.
+  // A possible owner of the lock. Locks that it took after `since` started are not the caller's.
   struct Session {
     std::string name;
     std::optional<Process> since = std::nullopt;

@@ -63,13 +63,13 @@ base::Result<std::optional<Followed>, Failure> followed_by(const LockOptions& op
       case Nobody::starter_ended:
         return base::error(
             Failure{kUsage,
-                    "the program that started this one has ended: name whose end is to free the "
-                    "lock by --follow PID, or keep it by --detach"});
+                    "the program that started lockctl has exited; use --follow PID to tie the lock "
+                    "to another process, or --detach to keep it until it is unlocked"});
       case Nobody::ends_with_us:
         return base::error(
             Failure{kUsage,
-                    "this container ends with lockctl, and so would the lock: run a shell in it "
-                    "that takes the lock and works, or use lockctl run"});
+                    "this container exits with lockctl, which would release the lock; take the "
+                    "lock from a shell that also does the work, or use lockctl run"});
     }
   }
   auto followed = Followed::process(options.follow != 0 ? options.follow : owner->pid);
@@ -83,10 +83,10 @@ std::string how_it_ends(const LockOptions& options, const std::optional<Followed
   if (options.detach || options.follow != 0) return {};
   if (!followed) {
     return name + " is held until \"lockctl unlock " + name +
-           "\": there is no shell whose end could free it";
+           "\", because there is no calling shell whose exit could release it";
   }
   if (::isatty(STDERR_FILENO) == 1 && !is_shell(followed->process())) {
-    return name + " is held until this process ends: " + followed->text();
+    return name + " is held until this process exits: " + followed->text();
   }
   return {};
 }
@@ -100,17 +100,15 @@ std::optional<Failure> refuse_second(const std::vector<std::string>& folders, co
   KeeperPlace::refuse(taken->socket_path, caller.workers());
   if (taken->whose == id.text()) return KeeperPlace::taken(id);
   return Failure{kUsage, printable(id.name) +
-                             " is held already, by the shell that this subshell belongs to: for a "
-                             "lock of its own it needs a LOCKCTL_SESSION of its own"};
+                             " is already held by the parent shell of this subshell; to request "
+                             "the lock separately, give the subshell its own LOCKCTL_SESSION"};
 }
 
 Failure not_held(const std::vector<std::string>& folders, const KeeperId& id) {
-  std::string text =
-      "this shell does not hold it: it was not taken, was given back, or was "
-      "lost";
+  std::string text = "this shell does not hold it: it was never taken, was released, or was lost";
   for (const std::string& folder : folders) {
     if (KeeperPlace::detached(folder, id.lock_text()).empty()) continue;
-    text += ". There is a detached lock of this name, which --detached means";
+    text += ". A detached lock with this name exists; use --detached to refer to it";
     break;
   }
   return {kLost, text};
@@ -159,10 +157,11 @@ base::Result<void, Failure> hold(const LockOptions& options, const HoldPlace& pl
   if (!keeper) return base::error(keeper.error());
   if (!tell(keeper->answer())) {
     return base::error(
-        Failure{kInternal, "the token could not be printed: the lock is given back"});
+        Failure{kInternal, "the token could not be printed, so the lock was released"});
   }
   if (!keeper->confirm()) {
-    return base::error(Failure{kLost, printable(options.name) + " was lost at once"});
+    return base::error(
+        Failure{kLost, printable(options.name) + " was lost immediately after it was granted"});
   }
   if (const std::string text = how_it_ends(options, plan.followed); !text.empty()) {
     tell_person(text);

@@ -11,32 +11,32 @@ constexpr const char* kHoldFooter = R"(Example, from a script:
   lockctl convert jobs --mode PR --value "batch 7"
   lockctl unlock jobs
 
-The lock belongs to the shell or program that called "lockctl lock", and is given back when that
-ends. $( ... ) and ( ... ) are part of their shell. A subshell in the background has locks of its
-own, which are given back when it ends. So workers that run side by side wait for each other:
+The lock belongs to the shell or program that called "lockctl lock", and is released when that process
+exits. $( ... ) and ( ... ) count as part of their shell. A background subshell has its own locks,
+which are released when it exits, so parallel workers wait for each other:
   for i in 1 2 3; do
     ( token=$(lockctl lock jobs --wait 20s) || exit
       ./work $i
       lockctl unlock jobs ) &
   done
   wait
-A subshell in the background can also give back what its shell held when it began.
+A background subshell can also release the locks that its shell held when the subshell started.
 
---follow PID gives the lock back when another process ends. --detach keeps it until it is unlocked:
-by the shell that took it, by hand at any terminal of this user, or with --detached.
+--follow PID releases the lock when another process exits. --detach keeps it until it is unlocked:
+by the shell that took it, interactively at any terminal of this user, or with --detached.
 If LOCKCTL_SESSION is set, the lock belongs to all programs of this user that have the same
-LOCKCTL_SESSION. It is still given back when the shell that took it ends.
+LOCKCTL_SESSION. It is still released when the shell that took it exits.
 
-"lockctl lock" prints the fencing token of the lock, and with --read-value the value on a second
-line. --json prints everything. A lock can be lost, when the daemon or the quorum is away for too
-long. So ask "lockctl held NAME" before each effect that the lock protects, and give the token to
-what it protects.
+"lockctl lock" prints the lock's fencing token and, with --read-value, its value on a second line.
+--json prints all details. A lock can be lost if the daemon or the quorum is unavailable for too
+long, so run "lockctl held NAME" before each action that the lock protects, and pass the token to
+the protected resource.
 
-Scripts that wait for each other in a ring do not hear of the deadlock: use --wait.
+Deadlocks between scripts that wait for each other in a cycle are not detected, so use --wait.
 
 Exit codes:
-  75 the lock is busy, or to wait for it would be a deadlock
-  79 the lock is not held, or not any more
+  75 the lock is busy, or waiting for it would deadlock
+  79 the lock is not held, or was lost
   69 no daemon or no quorum; 64 usage, 77 permission, 78 configuration, 70 internal)";
 
 std::string checked_lock_value(const std::string& text) {
@@ -54,31 +54,36 @@ CLI::App* add_verb(CLI::App& app, const char* verb, const char* help, std::strin
 }  // namespace
 
 std::vector<CLI::App*> HoldVerbs::add_to(CLI::App& app) {
-  lock_ = add_verb(app, "lock", "Take a lock for a script, beyond this command; prints its token",
+  lock_ = add_verb(app, "lock", "Take a lock for the calling script, and print its fencing token",
                    name_);
   lock_request_.add_to(*lock_);
-  lock_->add_flag("--read-value", lock_options_.read_value, "Print the value of the name too");
-  auto* follow = lock_->add_option("--follow", lock_options_.follow,
-                                   "Give it back when this process ends (the calling shell)");
+  lock_->add_flag("--read-value", lock_options_.read_value, "Also print the lock's value");
+  auto* follow =
+      lock_->add_option("--follow", lock_options_.follow,
+                        "Release the lock when this process exits (default: the calling shell)");
   follow->type_name("PID")->check(CLI::PositiveNumber);
-  lock_->add_flag("--detach", lock_options_.detach, "Keep it until it is unlocked, whatever ends")
+  lock_
+      ->add_flag("--detach", lock_options_.detach,
+                 "Keep the lock until it is unlocked, even if the caller exits")
       ->excludes(follow);
 
-  convert_ = add_verb(app, "convert",
-                      "Another mode for a lock of \"lockctl lock\"; prints its new token", name_);
+  convert_ = add_verb(
+      app, "convert",
+      "Change the mode of a lock taken with \"lockctl lock\", and print its new token", name_);
   convert_request_.add_to(*convert_);
   auto* value = add_value(*convert_);
   convert_
       ->add_flag("--read-value", convert_options_.read_value,
-                 "Print the value of the name too, when the mode goes up")
+                 "Also print the lock's value when converting to a stronger mode")
       ->excludes(value);
   add_detached(*convert_);
 
-  unlock_ = add_verb(app, "unlock", "Give back a lock of \"lockctl lock\"", name_);
+  unlock_ = add_verb(app, "unlock", "Release a lock taken with \"lockctl lock\"", name_);
   add_value(*unlock_);
   add_detached(*unlock_);
-  held_ = add_verb(app, "held",
-                   "Whether a lock of \"lockctl lock\" is still held; prints its token", name_);
+  held_ = add_verb(
+      app, "held",
+      "Check that a lock taken with \"lockctl lock\" is still held, and print its token", name_);
   add_detached(*held_);
   return {lock_, convert_, unlock_, held_};
 }
@@ -110,14 +115,15 @@ ConvertOptions HoldVerbs::convert_options() const {
 }
 
 void HoldVerbs::add_detached(CLI::App& verb) {
-  verb.add_flag("--detached", detached_, "A lock of \"lock --detach\" is meant, whoever took it");
+  verb.add_flag("--detached", detached_,
+                "Refer to a lock taken with \"lock --detach\", even by another shell");
 }
 
 CLI::Option* HoldVerbs::add_value(CLI::App& verb) {
   return verb
       .add_option("--value", value_,
-                  "Leave this behind as the value of the name, from EX or PW: text of up to 32 "
-                  "bytes, or 0x and digits")
+                  "Store this as the lock's value, which requires mode EX or PW: text of up to 32 "
+                  "bytes, or 0x and hexadecimal digits")
       ->type_name("V")
       ->check(checked_lock_value);
 }

@@ -15,7 +15,7 @@ class HoldVerbs {
  public:
   std::vector<CLI::App*> add_to(CLI::App& app);
 
-  // As parsed; none if it was another verb. Throws what CLI11 understands.
+  // Returns the parsed options, or nothing if another subcommand was given. Throws CLI11 errors.
   std::optional<Verb> options() const;
 
  private:

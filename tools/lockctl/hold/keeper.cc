@@ -81,7 +81,7 @@ class Keeper {
   // Until the lock is given back, or lost. The session ends with the process.
   void run() {
     if (plan_.followed && plan_.followed->has_ended()) {
-      send(starter_, answer_of({kLost, "the process that the lock was for has ended"}));
+      send(starter_, answer_of({kLost, "the process that the lock was requested for has exited"}));
     } else if (send(starter_, stand(held_.outcome))) {
       while (!over_) turn();
     }
@@ -153,7 +153,11 @@ class Keeper {
     }
     const auto request = decode_request({bytes.data(), static_cast<std::size_t>(size)});
     if (!request) {
-      answer(connection, answer_of({kConfig, "the keeper of the lock is of another version"}));
+      answer(
+          connection,
+          answer_of(
+              {kConfig,
+               "the background process that holds the lock runs a different version of lockctl"}));
     } else if (request->whose != plan_.id.text()) {
       answer(connection, answer_of({kLost, "this shell does not hold it"}));
     } else if (request->verb == KeeperVerb::convert) {
@@ -167,7 +171,7 @@ class Keeper {
 
   void convert(int connection, const KeeperRequest& request) {
     if (conversion_) {
-      answer(connection, answer_of({kBusy, "the lock is being converted already"}));
+      answer(connection, answer_of({kBusy, "the lock is already being converted"}));
       return;
     }
     if (request.value && !writes(mode_, request.mode)) {
@@ -238,7 +242,8 @@ class Keeper {
 
   static KeeperAnswer cannot_write() {
     return answer_of(
-        {kUsage, "a value is left behind from EX, or from PW to a mode that is not higher"});
+        {kUsage,
+         "a value can be stored only from mode EX, or from PW if the new mode is not stronger"});
   }
 
   // As it is held, and what was read when it came to that.
@@ -344,7 +349,8 @@ base::Result<StartedKeeper, Failure> StartedKeeper::start(const KeeperPlan& plan
       size > 0 ? decode_answer({bytes.data(), static_cast<std::size_t>(size)}) : std::nullopt;
   if (answer && answer->exit_code == kOk) return StartedKeeper(ends[0], *answer);
   ::close(ends[0]);
-  if (!answer) return base::error(Failure{kInternal, "the process that keeps the lock has ended"});
+  if (!answer)
+    return base::error(Failure{kInternal, "the background process that holds the lock has exited"});
   return base::error(Failure{answer->exit_code, answer->message});
 }
 

@@ -134,9 +134,10 @@ base::Result<KeeperPlace, Failure> KeeperPlace::take(const std::string& folder, 
 }
 
 Failure KeeperPlace::taken(const KeeperId& id) {
-  return {kUsage, printable(id.name) +
-                      " is held or waited for by this shell already: see lockctl convert and "
-                      "lockctl unlock. Commands that run side by side need a LOCKCTL_SESSION each"};
+  return {kUsage,
+          printable(id.name) +
+              " is already held or requested by this shell; see lockctl convert and lockctl "
+              "unlock. Commands that run in parallel each need their own LOCKCTL_SESSION"};
 }
 
 PlaceRecord KeeperPlace::record(const std::string& socket_path) {
@@ -240,10 +241,8 @@ State state_of(const std::string& folder) {
 }
 
 Failure not_private(const std::string& folder) {
-  return {
-      kPermission,
-      folder +
-          " is not a folder of this user that nobody else can enter: remove it, or chmod 700 it"};
+  return {kPermission,
+          folder + " is not a private directory of this user; remove it, or chmod 700 it"};
 }
 
 std::string owner_of(const std::string& folder) {
@@ -308,9 +307,9 @@ base::Result<std::string, Failure> KeeperFolders::own(
   for (const std::string& folder : of_logins()) {
     if (state_of(folder) == State::ours || ::mkdir(folder.c_str(), 0700) == 0) return folder;
   }
-  return base::error(
-      Failure{kInternal, "no folder can be made for what keeps the lock: " + why +
-                             ". Set XDG_RUNTIME_DIR to a writable folder, or use lockctl run"});
+  return base::error(Failure{
+      kInternal, "cannot create a directory for the background process that holds the lock: " +
+                     why + ". Set XDG_RUNTIME_DIR to a writable directory, or use lockctl run"});
 }
 
 base::Result<std::vector<std::string>, Failure> KeeperFolders::all() const {

@@ -1,4 +1,4 @@
-// What /proc tells of a process.
+// Reads process information from /proc.
 #pragma once
 
 #include <optional>
@@ -8,7 +8,8 @@
 
 namespace tools::lockctl {
 
-// None: it has ended, or there is no /proc, or that is one of other processes than ours.
+// Returns nothing if the process has exited, or if /proc is missing or is that of another PID
+// namespace.
 std::optional<Process> read_process(pid_t pid);
 
 // This process, its parent, and so on, as far as they can be seen.

@@ -25,7 +25,7 @@ void note_outcome(lock_client*, const lock_outcome* outcome, void* arg) {
 
 int tell_holder(const lock_show_item* item, void*) {
   std::fprintf(stderr, "lockctl: held by node %u%s: %s\n", item->node,
-               item->orphaned != 0 ? " (gone; its lease runs out)" : "",
+               item->orphaned != 0 ? " (gone; its lease is expiring)" : "",
                printable({item->command.data, item->command.len}).c_str());
   return 1;
 }

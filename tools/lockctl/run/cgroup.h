@@ -1,6 +1,6 @@
-// A cgroup (version 2) of a command's own. The kernel stops or kills in it whatever the command has
-// started, in one step, whoever it runs as now. Where the cgroup would hide a limit of memory or
-// processor time from the command, it stays empty until processes have to be stopped or killed.
+// A dedicated cgroup (version 2) for a command. It lets the kernel freeze or kill everything that
+// the command started in one step, even processes that have changed user. If the cgroup would hide
+// a memory or CPU limit from the command, it stays empty until processes must be frozen or killed.
 #pragma once
 
 #include <sys/types.h>
@@ -12,7 +12,8 @@ namespace tools::lockctl {
 
 class Cgroup {
  public:
-  // Below the cgroup of this process; none where that is not of version 2, or not ours to write.
+  // Creates a child of this process's cgroup. Returns nothing unless that is a writable version 2
+  // cgroup.
   static std::optional<Cgroup> create();
 
   Cgroup(Cgroup&& other) noexcept;
@@ -20,12 +21,11 @@ class Cgroup {
   Cgroup(const Cgroup&) = delete;
   Cgroup& operator=(const Cgroup&) = delete;
 
-  // What is still in it goes back to where we are, and the cgroup is removed.
+  // Moves the remaining processes back to our own cgroup, and removes this one.
   ~Cgroup();
 
-  // The calling process goes in, and with it all that it starts from then on, unless that would
-  // hide limits. These three only write to descriptors that are open, and may be called after
-  // fork().
+  // join() moves in the calling process, and so its future children, unless that would hide limits.
+  // These three functions only write to open descriptors, and may be called after fork().
   void join() const;
   void freeze() const;
   void kill() const;
@@ -36,10 +36,10 @@ class Cgroup {
   // Moves a process in, which may belong to another user.
   void take(pid_t pid) const;
 
-  // Removes it once nothing lives in it: for a process that outlives the one that created it.
+  // Removes the cgroup once it is empty. This is for a process that outlives the creator.
   void remove() const;
 
-  // Where a person can undo it: "echo 0 > PATH/cgroup.freeze".
+  // The user can thaw the cgroup with "echo 0 > PATH/cgroup.freeze".
   const std::string& path() const { return path_; }
 
  private:

@@ -1,6 +1,5 @@
-// The processes below the calling one, as /proc shows them: its children, theirs, and so on. None
-// is missing where the caller is a child subreaper (prctl(2)): then it becomes the parent of all
-// who lose theirs.
+// The descendants of the calling process, as /proc shows them. The list is complete if the caller
+// is a child subreaper (prctl(2)), because it then adopts all orphaned descendants.
 #pragma once
 
 #include <sys/types.h>
@@ -16,23 +15,23 @@ struct Descendant {
   pid_t pid = 0;
   pid_t parent = 0;
   pid_t group = 0;
-  std::uint64_t started = 0;  // Numbers are used again; with this it is one process.
+  std::uint64_t started = 0;  // Distinguishes processes that reuse a pid.
   bool ended = false;         // A zombie.
-  bool dying = false;         // Killed, though not gone: it does nothing of its own any more.
+  bool dying = false;         // Killed but not yet gone; it runs no more code of its own.
 
   friend bool operator==(const Descendant& a, const Descendant& b) {
     return a.pid == b.pid && a.started == b.started;
   }
 };
 
-// Those that live, and on demand those that have ended and are not reaped. None without /proc.
+// Returns the live descendants, and also zombies if `with_ended` is set. Empty without /proc.
 std::vector<Descendant> descendants(bool with_ended = false);
 
-// Signals these very processes, and never others that have got their numbers since. The dying are
-// left alone. Answers how many there were.
+// Signals exactly these processes, never others that have reused their pids. Dying processes are
+// skipped. Returns the number signalled.
 std::size_t send_signal(const std::vector<Descendant>& processes, int signal);
 
-// What a person knows a process by: its number and, in brackets, its command.
+// Describes a process for messages: its pid and, in brackets, its command.
 std::string described(pid_t pid);
 
 }  // namespace tools::lockctl

@@ -1,6 +1,6 @@
-// All that a command has started, as the process above it sees it: who is in its process group, who
-// is in its cgroup, and who has left both. The caller has to be a child subreaper (prctl(2)), and
-// nothing else may be below it.
+// All processes that a command has started, as seen from its parent: those in its process group,
+// those in its cgroup, and those that have left both. The caller must be a child subreaper
+// (prctl(2)) and have no other descendants.
 #pragma once
 
 #include <sys/types.h>
@@ -13,10 +13,10 @@
 
 namespace tools::lockctl {
 
-// Who is left after the kill.
+// The processes that survived the kill.
 struct Remains {
   bool any = false;
-  std::vector<pid_t> pids;  // Empty though there are any: /proc does not show them.
+  std::vector<pid_t> pids;  // May be empty despite `any`, if /proc does not show them.
 };
 
 class Family {
@@ -24,25 +24,25 @@ class Family {
   // The cgroup may be null.
   explicit Family(const Cgroup* cgroup) : cgroup_(cgroup) {}
 
-  // How long before a deadline kill() has to begin, so that nobody runs beyond it. It looks, so it
-  // takes a moment itself.
+  // How long before a deadline kill() must start so that no process runs past it. This scans the
+  // processes, so it takes some time itself.
   base::Duration time_to_kill(pid_t group) const;
 
-  // Here and below `group` is a process group that is certainly the command's, all of which gets a
-  // signal in one step, or 0.
+  // In all these functions, `group` is 0 or a process group known to be the command's, which is
+  // signalled in one step.
 
-  // The stopped are continued, or they would not hear of it.
+  // Also continues stopped processes, which could not handle the signal otherwise.
   void ask_to_end(pid_t group) const;
 
-  // Answers the process groups that were stopped.
+  // Returns the process groups that were stopped.
   std::vector<pid_t> stop(pid_t group) const;
 
-  // Answers when the last of them got the signal. Whoever a process starts before it dies is killed
-  // by outlast().
+  // Returns the time at which the last process was signalled. Children that a process starts before
+  // it dies are killed by outlast().
   base::Instant kill(pid_t group) const;
 
-  // After kill(): waits until all have ended, but not longer than until `end` on the boot clock.
-  // `reap` reaps whom it can, and answers whether no child is left.
+  // After kill(), waits until all processes have exited, or until `end` on the boot clock. `reap`
+  // must reap exited children and return true if no child is left.
   Remains outlast(base::Duration end, const std::function<bool()>& reap) const;
 
  private:

@@ -43,7 +43,7 @@ bool reap_all() {
 }
 
 StartFailure no_process(int error) {
-  return {kInternal, std::string("can not start a process: ") + std::strerror(error)};
+  return {kInternal, std::string("cannot start a process: ") + std::strerror(error)};
 }
 
 }  // namespace

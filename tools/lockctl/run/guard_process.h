@@ -1,4 +1,4 @@
-// The guard's own process: starts the command, and does by the clock what guard.h promises.
+// The guard process, which starts the command and enforces the deadlines described in guard.h.
 #pragma once
 
 #include <sys/types.h>
@@ -18,11 +18,11 @@ class GuardProcess {
   static constexpr int kLeftAlone = 0;
   static constexpr int kEnded = 1;
 
-  // To be constructed in a process of its own, forked for this. `orders` is its connection to
+  // Must be constructed in a process forked for this purpose. `orders` is its connection to
   // lockctl.
   GuardProcess(int orders, const GuardTerms& terms, const Cgroup* cgroup);
 
-  // `group` is the one that the command is to join, `failure` where its start reports to.
+  // The command joins process group `group`. A failure to start is reported on `failure`.
   [[noreturn]] void run(const Start& start, pid_t group, int failure);
 
  private:
@@ -50,10 +50,10 @@ class GuardProcess {
   base::Duration grace_;
   const Cgroup* cgroup_;
   Family family_;
-  pid_t group_ = 0;    // In which the command was started.
+  pid_t group_ = 0;    // The group in which the command was started.
   pid_t command_ = 0;  // 0 once it is reaped.
   base::Instant until_{};
-  base::Duration lease_{0};  // What was left of it when it was renewed.
+  base::Duration lease_{0};  // The time remaining at the last renewal.
   base::Instant look_at_{};
   bool looked_ = false;
   base::Instant end_at_{};

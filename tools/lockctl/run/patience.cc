@@ -101,7 +101,7 @@ base::Result<Client, Failure> connect(lock_options options, const std::string& s
       return base::error(failure_of(cause_of(error, socket), nullptr, socket));
     }
     if (full) {
-      tell("waiting for room: " + failure_of(error, nullptr, socket).message);
+      tell("waiting for capacity: " + failure_of(error, nullptr, socket).message);
       ::poll(nullptr, 0, patience.poll_timeout_ms(pause_for_room));
       pause_for_room = std::min(2 * pause_for_room, kRoomPauseMax);
     } else {

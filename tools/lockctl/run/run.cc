@@ -26,16 +26,16 @@ std::string joined(const std::vector<std::string>& words) {
 
 // What became of a command whose lock was lost.
 std::string fate(const Ran& ran) {
-  const std::string done = ran.frozen ? "stopped" : "ended";
+  const std::string done = ran.frozen ? "stopped" : "terminated";
   if (ran.ending.remains) {
     if (ran.ending.pids.empty()) {
       return "; the command was " + done +
-             ", but something that it started still runs, and /proc does not show what";
+             ", but a process that it started is still running and is not visible in /proc";
     }
     std::string names;
     for (const pid_t pid : ran.ending.pids) names += (names.empty() ? "" : ", ") + described(pid);
     if (ran.ending.unnamed > 0) names += " and " + std::to_string(ran.ending.unnamed) + " more";
-    return "; the command was " + done + ", but this still runs: " + names;
+    return "; the command was " + done + ", but these processes are still running: " + names;
   }
   if (ran.ending.late) return ", and the command was " + done + " too late";
   return "; the command was " + done + " in time";
@@ -71,8 +71,8 @@ base::Result<RunReport, Failure> run_under(const RunOptions& options, Held held,
     signal = wrapped.keep(granted + *options.hold_at_least);
     if (lock_is_held(held.client.get(), &held.grant) != 1 && to_tell) {
       tell(options.name,
-           "the lock was lost after the command had ended, before --hold-at-least "
-           "was over; the job may run again elsewhere");
+           "the lock was lost after the command had exited but before --hold-at-least had elapsed; "
+           "the job may run again elsewhere");
     }
   }
   RunReport report = report_of(*ran);

@@ -15,43 +15,44 @@ constexpr const char* kRunFooter = R"(Examples:
   lockctl run backup -n -- ./backup.sh           does not wait
   lockctl run backup --slots 3 -- ./backup.sh    up to three at a time
 
-In a crontab that is the same on several machines. One of them does the job:
+With the same crontab entry on several machines, only one of them runs the job:
   0 3 * * * lockctl run backup -n --quiet --hold-at-least 30s -- ./backup.sh
 
-The command finds LOCK_NAME, LOCK_TOKEN and LOCK_MODE in its environment.
+The command gets LOCK_NAME, LOCK_TOKEN and LOCK_MODE in its environment.
 
 Exit codes:
-   75 the lock is busy, and the command did not run (another code: --busy-code)
-   79 the lock was lost, and the command was ended in time
-   80 the lock was lost, and something that the command started was not ended in time
+   75 the lock is busy, and the command did not run (--busy-code changes this code)
+   79 the lock was lost, and the command was terminated in time
+   80 the lock was lost, and a process that the command started was not terminated in time
    69 no daemon or no quorum; 64 usage, 77 permission, 78 configuration, 70 internal
-  126 the command can not be executed; 127 it was not found
-  128+N signal N ended the command
+  126 the command cannot be executed; 127 it was not found
+  128+N signal N terminated the command
   Any other code is the command's own.)";
 
 constexpr const char* kElectFooter = R"(Examples:
-  lockctl elect web --value 10.0.0.1:80 -- ./serve    waits until it leads, and runs ./serve
-  lockctl leader web                                  tells everybody who leads: 10.0.0.1:80
+  lockctl elect web --value 10.0.0.1:80 -- ./serve    waits to be elected, then runs ./serve
+  lockctl leader web                                  prints the leader's value: 10.0.0.1:80
 
-While the command runs, this candidate leads. If it loses the lead, the command is ended first: only
-then does another candidate lead. When the command has ended, so has the candidature.
+This candidate is the leader while the command runs. If it loses the leadership, the command is
+terminated before another candidate takes over. When the command exits, the candidate withdraws.
 
-The command finds LOCK_NAME and LOCK_TOKEN in its environment. Each leader has a higher token than
+The command gets LOCK_NAME and LOCK_TOKEN in its environment. Each leader has a higher token than
 the one before.
 
-The exit codes are those of "lockctl run": 79 and 80 say that the lead was lost, 75 that somebody
-else leads, and 69 that there is no daemon or no quorum. Any other code is the command's own.)";
+The exit codes are those of "lockctl run": 79 and 80 mean that the leadership was lost, 75 that
+another candidate is the leader, and 69 that there is no daemon or no quorum.
+Any other code is the command's own.)";
 
 constexpr const char* kLeaderFooter = R"(Examples:
-  lockctl leader web --wait 10s          waits until somebody leads
+  lockctl leader web --wait 10s          waits until there is a leader
   lockctl leader web --watch | while read -r leader; do echo "now: $leader"; done
 
-With --watch, the first line says who leads now. An empty line says that nobody leads, or that
-the leader is unknown because this node has lost touch with the majority. Characters that would
-break the line are escaped; with --json each value comes as it is.
+With --watch, the first line shows the current leader. An empty line means that there is no leader,
+or that the leader is unknown because this node cannot reach the majority. Characters that would
+break the line are escaped; --json gives each value unchanged.
 
 Exit codes:
-    1 nobody leads
+    1 there is no leader
    69 no daemon, or the leader is unknown
    64 usage, 77 permission, 78 configuration, 70 internal)";
 
@@ -59,7 +60,7 @@ Exit codes:
 
 void CommandOptions::add_names_to(CLI::App& verb, const std::string& name) {
   verb.prefix_command();
-  verb.add_option("NAME,--name", options_.name, name + "; --name=NAME if it begins with \"-\"")
+  verb.add_option("NAME,--name", options_.name, name + "; use --name=NAME if it begins with \"-\"")
       ->type_name("NAME")
       ->required()
       ->check(checked_name);
@@ -67,21 +68,23 @@ void CommandOptions::add_names_to(CLI::App& verb, const std::string& name) {
 }
 
 void CommandOptions::add_to(CLI::App& verb) {
-  verb.add_flag("-q,--quiet", options_.quiet, "Say nothing when the lock is busy (for cron)");
+  verb.add_flag("-q,--quiet", options_.quiet, "Print nothing if the lock is busy (for cron)");
   verb.add_flag("--until-all-end", options_.until_all_end,
-                "Keep the lock until all that the command has started has ended, also what runs in "
-                "the background");
+                "Keep the lock until every process that the command started has exited, including "
+                "background processes");
   verb.add_option("--grace", grace_,
-                  "Time for the command to end when the lock is lost, within the lease (300ms)")
+                  "How long the command has to exit if the lock is lost; this time lies within the "
+                  "lease (default: 300ms)")
       ->type_name("D")
       ->check(checked_duration);
-  verb.add_option("--on-lost", on_lost_,
-                  "What happens to the command when the lock is lost: term (asked to end, and "
-                  "killed after the grace), kill, freeze (stopped, and killed with lockctl)")
+  verb.add_option(
+          "--on-lost", on_lost_,
+          "What happens to the command if the lock is lost: term (SIGTERM, then SIGKILL after the "
+          "grace period), kill, or freeze (suspended, and killed when lockctl is terminated)")
       ->type_name("HOW")
       ->check(CLI::IsMember({"term", "kill", "freeze"}));
   verb.add_option("-E,--busy-code", options_.busy_code,
-                  "Exit code instead of 75 when the lock is busy")
+                  "Exit with this code instead of 75 if the lock is busy")
       ->type_name("N")
       ->check(CLI::Range(0, 255));
 }
@@ -102,21 +105,23 @@ CLI::App* RunVerb::add_to(CLI::App& app) {
   command_.add_names_to(*verb, "The lock");
   request_.add_to(*verb);
   verb->add_option("--slots", slots_,
-                   "Up to N commands can run at once under this name, on all machines together")
+                   "Use the lock as a semaphore with N permits: up to N commands can run at a time "
+                   "across all machines")
       ->type_name("N")
       ->check(CLI::Range(1, LOCK_SLOTS_MAX));
   verb->add_option("--label", label_,
-                   "What others see instead of the command line. Without it all users of the "
-                   "cluster's daemons can read the command's arguments, passwords too")
+                   "Text to show instead of the command line. Without it, all users of the "
+                   "cluster's daemons can read the command's arguments, including passwords")
       ->type_name("TEXT")
       ->envname("LOCKCTL_LABEL");
-  verb->add_option("--hold-at-least", hold_at_least_,
-                   "Keep the lock this long, even if the command ends sooner. A job that several "
-                   "machines start almost together then runs once; goes with -n")
+  verb->add_option(
+          "--hold-at-least", hold_at_least_,
+          "Keep the lock this long, even if the command exits sooner, so that a job started on "
+          "several machines at about the same time runs only once. Use it with -n")
       ->type_name("D")
       ->check(checked_duration);
   verb->add_flag("--return-at-once", return_at_once_,
-                 "Exit when the command ends, and let the cluster keep the lock for the rest of "
+                 "Exit when the command exits, and let the cluster keep the lock for the rest of "
                  "--hold-at-least (up to 24h)")
       ->needs("--hold-at-least");
   command_.add_to(*verb);
@@ -129,14 +134,14 @@ RunOptions RunVerb::options() const {
   options.slots = slots_;
   options.mode = request_.mode().value_or(base::LockMode::ex);
   if (options.slots > 1 && options.mode != base::LockMode::ex) {
-    throw CLI::ValidationError("--slots", "it does not go with --shared, nor with a --mode");
+    throw CLI::ValidationError("--slots", "cannot be combined with --shared or --mode");
   }
   options.wait = request_.wait();
   options.hold_at_least = duration_of(hold_at_least_);
   if (options.hold_at_least && (!options.wait || *options.wait >= *options.hold_at_least)) {
     throw CLI::ValidationError("--hold-at-least",
-                               "it goes with -n, or with a --wait that is shorter. A job that "
-                               "waits longer gets the lock after all, and runs again");
+                               "requires -n or a shorter --wait, because a job that waits longer "
+                               "would eventually get the lock and run again");
   }
   options.return_at_once = return_at_once_;
   if (return_at_once_ && (options.slots > 1 || options.mode != base::LockMode::ex ||
@@ -152,26 +157,28 @@ std::vector<CLI::App*> ElectionVerbs::add_to(CLI::App& app) {
   elect_ = app.add_subcommand(
       "elect", "Run a command as the only leader: elect NAME --value host:port -- COMMAND...");
   elect_->footer(kElectFooter);
-  command_.add_names_to(*elect_, "The election, which is the lock of this name");
-  elect_->add_option("--value", value_, "What all others can read while this candidate leads")
+  command_.add_names_to(*elect_, "The election, which uses the lock of the same name");
+  elect_->add_option("--value", value_, "The value to publish while this candidate is the leader")
       ->type_name("TEXT")
       ->required()
       ->check(checked_leader_value);
   request_.add_wait_to(*elect_);
   command_.add_to(*elect_);
 
-  leader_ = app.add_subcommand("leader", "Who leads: the value that \"lockctl elect\" was given");
+  leader_ = app.add_subcommand("leader",
+                               "Print the value that the current leader gave to \"lockctl elect\"");
   leader_->footer(kLeaderFooter);
   leader_->add_option("NAME", leader_options_.name, "The election")
       ->required()
       ->check(checked_name);
   auto* watch = leader_->add_flag("--watch", leader_options_.watch,
-                                  "A line for each change, until you interrupt it");
-  leader_->add_option("-c,--count", leader_options_.count, "With --watch: end after so many lines")
+                                  "Print a line for each change until interrupted");
+  leader_
+      ->add_option("-c,--count", leader_options_.count, "With --watch, exit after this many lines")
       ->type_name("N")
       ->check(CLI::PositiveNumber)
       ->needs(watch);
-  leader_->add_option("-w,--wait", wait_, "Wait so long until somebody leads (0)")
+  leader_->add_option("-w,--wait", wait_, "Wait up to this long for a leader (default: 0)")
       ->type_name("D")
       ->check(checked_duration)
       ->excludes(watch);

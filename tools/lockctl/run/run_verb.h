@@ -1,4 +1,4 @@
-// The options of the verbs that run a command under a lock.
+// The options of the subcommands that run a command under a lock.
 #pragma once
 
 #include <CLI/CLI.hpp>
@@ -14,12 +14,12 @@ namespace tools::lockctl {
 // How a command runs under a lock, for `lockctl run` and `lockctl elect`.
 class CommandOptions {
  public:
-  // What has to be there: the name, described so, and the command.
+  // Adds the required arguments: the lock name, with `name` as its help text, and the command.
   void add_names_to(CLI::App& verb, const std::string& name);
 
   void add_to(CLI::App& verb);
 
-  // As parsed.
+  // Returns the parsed options.
   RunOptions options() const;
 
  private:
@@ -34,7 +34,7 @@ class RunVerb {
  public:
   CLI::App* add_to(CLI::App& app);
 
-  // As parsed; throws what CLI11 understands.
+  // Returns the parsed options. Throws a CLI11 error if they are invalid.
   RunOptions options() const;
 
  private:
@@ -51,7 +51,7 @@ class ElectionVerbs {
  public:
   std::vector<CLI::App*> add_to(CLI::App& app);
 
-  // As parsed; none if it was another verb.
+  // Returns the parsed options, or nothing if another subcommand was given.
   std::optional<Verb> options() const;
 
  private:

@@ -1,5 +1,5 @@
-// The controlling terminal's foreground: lent to the command's group when it is ours to lend, taken
-// back in the end.
+// Makes the command's process group the foreground group of the controlling terminal, if lockctl is
+// in the foreground, and restores it afterwards.
 #pragma once
 
 #include <fcntl.h>
@@ -20,7 +20,7 @@ class Terminal {
   Terminal(const Terminal&) = delete;
   Terminal& operator=(const Terminal&) = delete;
 
-  // Gives the foreground to the command. False in the background, and without a terminal.
+  // Puts the command in the foreground. Returns false in the background or without a terminal.
   bool lend();
   void take_back();
 
@@ -58,8 +58,8 @@ inline void Terminal::take_back() {
   if (is_lent() || (was_lent_ && is_abandoned())) tcsetpgrp(fd_, own_group_);
 }
 
-// A shell that we lent it to gives it to groups of its own, and can not take it back when it is
-// killed.
+// If the command is a shell, it passes the foreground to its own groups, and cannot take it back
+// when it is killed.
 inline bool Terminal::is_abandoned() const {
   const pid_t group = tcgetpgrp(fd_);
   return group > 0 && ::kill(-group, 0) != 0 && errno == ESRCH;

@@ -30,7 +30,7 @@ base::Result<Ran, Failure> Wrapped::run() {
   const base::Instant start = base::read_clocks();
   renew();
   if (lost_) {
-    return base::error(Failure{kUnavailable, "the lease was over before the command could start"});
+    return base::error(Failure{kUnavailable, "the lease expired before the command could start"});
   }
   if (auto cgroup = Cgroup::create()) cgroup_.emplace(std::move(*cgroup));
   Terminal terminal(guard_.group());
@@ -181,8 +181,8 @@ void Wrapped::tell_frozen(const GuardNews& news) const {
   for (std::uint32_t i = 0; i < news.pid_count; ++i) groups += " -" + std::to_string(news.pids[i]);
   if (news.unnamed > 0) groups += " (and " + std::to_string(news.unnamed) + " more groups)";
   std::fprintf(stderr,
-               "lockctl: %s: the lock was lost; the command is stopped. It goes on without the "
-               "lock by \"%skill -CONT --%s\", and ends by \"kill -TERM %d\"\n",
+               "lockctl: %s: the lock was lost; the command is stopped. Resume it without the lock "
+               "with \"%skill -CONT --%s\", or terminate it with \"kill -TERM %d\"\n",
                printable(options_.name).c_str(), thaw.c_str(), groups.c_str(), getpid());
 }
 

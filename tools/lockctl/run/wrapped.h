@@ -1,5 +1,5 @@
-// A command under way, and the lock that it runs under: renewals go to the guard, signals to the
-// command, and the terminal to whoever wants it.
+// Supervises a command that runs under a lock. It forwards lease renewals to the guard and signals
+// to the command, and hands over the terminal on demand.
 #pragma once
 
 #include <fcntl.h>
@@ -23,26 +23,26 @@
 
 namespace tools::lockctl {
 
-// What became of a command.
+// The outcome of a command that ran under a lock.
 struct Ran {
-  bool lost = false;  // The lock was, while it ran.
+  bool lost = false;  // The lock was lost while the command ran.
   Ending ending;
-  bool frozen = false;        // Then it was stopped first.
+  bool frozen = false;        // The command was frozen before it was killed.
   int exit_code = 0;          // Its own, or 128 + N, if the lock was not lost.
-  bool asked_to_end = false;  // By a signal.
-  bool had_terminal = false;  // So ^C went to it alone.
-  bool has_terminal = false;  // And now such keys come to us.
+  bool asked_to_end = false;  // A signal requested termination.
+  bool had_terminal = false;  // ^C went only to the command.
+  bool has_terminal = false;  // Such keys reach lockctl again.
 };
 
 class Wrapped {
  public:
   Wrapped(const RunOptions& options, Held& held) : options_(options), held_(held) {}
 
-  // Runs it to its end. The lock is still held then, unless it was lost.
+  // Runs the command to completion. The lock is still held afterwards, unless it was lost.
   base::Result<Ran, Failure> run();
 
-  // After that: keeps the lock until then on the boot clock, if it is not lost. Answers the signal
-  // that ended this sooner, or 0.
+  // After run(), keeps the lock until `until` on the boot clock, unless it is lost. Returns the
+  // signal that interrupted the wait, or 0.
   int keep(base::Duration until);
 
  private:
@@ -68,7 +68,7 @@ class Wrapped {
   bool lost_ = false;
   bool had_terminal_ = false;
   bool asked_to_end_ = false;
-  int asked_to_stop_ = 0;  // By this signal, which a terminal might have sent as well.
+  int asked_to_stop_ = 0;  // The stop signal received, which may have come from a terminal.
 };
 
 }  // namespace tools::lockctl

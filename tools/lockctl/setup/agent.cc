@@ -71,7 +71,9 @@ class Member {
   base::Result<AgentReport, Failure> sign() {
     const std::string path = options_.file.empty() ? options_.name + ".agent.toml" : options_.file;
     if (!options_.force && file_exists(path))
-      return refuse(kUsage, path + " is there; --force replaces it, --file names another one");
+      return refuse(
+          kUsage,
+          path + " already exists; use --force to replace it, or --file to choose another file");
     if (Done read = read_config(); !read) return base::error(read.error());
     const auto authority = find_authority();
     if (!authority) return base::error(authority.error());
@@ -101,8 +103,9 @@ class Member {
                              ", which signs the certificates of this cluster");
     }
     if (std::ranges::any_of(nodes, is_local)) {
-      report_.said.push_back("127.0.0.1 is in " + path +
-                             ": no other machine reaches it. Name addresses with --node");
+      report_.said.push_back(
+          "127.0.0.1 is in " + path +
+          ", but other machines cannot reach that address. Specify addresses with --node");
     }
     listen_for_agents(listen);
     say_next(path);
@@ -116,13 +119,13 @@ class Member {
     if (!agents_.listen.empty() && read_file(path).value_or("") == pem) {
       report_.file = path;
       report_.changed = false;
-      report_.said.emplace_back("this node already has this authority");
+      report_.said.emplace_back("this node already has this certificate authority");
       return report_;
     }
     if (!options_.force && file_exists(path)) {
       return refuse(kConfig, path +
-                                 " is there. --force replaces it: agents with certificates of "
-                                 "the old authority are then refused");
+                                 " already exists. --force replaces it, after which agents with "
+                                 "certificates from the old authority are refused");
     }
     if (Done written = write_authority(pem); !written) return base::error(written.error());
     report_.file = path;
@@ -130,7 +133,7 @@ class Member {
     listen_for_agents(agents_.listen.empty() ? listen_for(nodes_) : agents_.listen);
     report_.said.emplace_back("Next:");
     say_restart();
-    report_.said.push_back("  delete " + options_.from + ": it has a secret key");
+    report_.said.push_back("  delete " + options_.from + ": it contains a secret key");
     return report_;
   }
 
@@ -139,8 +142,8 @@ class Member {
     auto file = read_file(config_);
     if (!file) {
       return refuse(kConfig, file.error() +
-                                 ". Run this on a member of the cluster. On the new machine say "
-                                 "--from FILE, with the file that the member has written");
+                                 ". Run this on a member of the cluster. On the new machine, use "
+                                 "--from FILE with the file that the member wrote");
     }
     const auto nodes = nodes_in(*file);
     if (!nodes) return refuse(kConfig, config_ + ": " + nodes.error());
@@ -199,12 +202,13 @@ class Member {
     restart_ = true;
     const std::string authority = options_.folder.empty() ? "" : kAuthorityFile;
     const std::string entry = agents_entry(listen, agents_.authority.empty() ? authority : "");
-    const std::string why_not = agents_.there ? "has [agents] already" : add_to_config(entry);
+    const std::string why_not =
+        agents_.there ? "it already has an [agents] table" : add_to_config(entry);
     if (why_not.empty()) {
       report_.said.push_back("added [agents] to " + config_ + ": lockd will listen at " + listen);
       return;
     }
-    report_.said.push_back(config_ + " stays as it is: " + why_not);
+    report_.said.push_back(config_ + " was left unchanged: " + why_not);
     missing_ = entry;
   }
 
@@ -221,14 +225,14 @@ class Member {
       return std::strerror(failed);
     const Ended checked = run_program({find_daemon("lockd"), "--check-config", trial}, {});
     unlink(trial.c_str());
-    if (checked.exit_code != 0) return "with [agents] lockd would refuse it. " + checked.said;
+    if (checked.exit_code != 0) return "lockd would refuse it with [agents] added. " + checked.said;
     const int failed = replace_file(config_, base::bytes_of(text), mode, owner);
     return failed == 0 ? "" : std::strerror(failed);
   }
 
   void say_restart() {
     if (!missing_.empty()) {
-      report_.said.push_back("  write into " + config_ + ":");
+      report_.said.push_back("  add to " + config_ + ":");
       std::istringstream lines(missing_);
       for (std::string line; std::getline(lines, line);) report_.said.push_back("    " + line);
     }
@@ -241,12 +245,12 @@ class Member {
     say_restart();
     if (report_.new_authority && nodes_.size() > 1) {
       said.push_back("  copy " + authority_path() +
-                     " to the other members, and run there, on one after the other:");
+                     " to the other members, and run this on each in turn:");
       said.emplace_back("    lockctl setup agent --from agents.pem");
     }
-    said.push_back("  copy " + path + " to the machine of the agent, and run there:");
+    said.push_back("  copy " + path + " to the agent's machine, and run there:");
     said.push_back("    lockctl setup agent --from " + fs::path(path).filename().string());
-    said.push_back("  delete " + path + " here: it has a secret key");
+    said.push_back("  delete " + path + " here: it contains a secret key");
   }
 
   const AgentSetupOptions& options_;
@@ -271,14 +275,14 @@ class Agent {
     const auto agent = agent_in(file);
     if (!agent) {
       return refuse(kConfig, options_.from + ": " + agent.error() +
-                                 ". \"lockctl setup agent NAME\" on a member writes one");
+                                 ". To create one, run \"lockctl setup agent NAME\" on a member");
     }
     const auto subject = lockd::subject_of(agent->certificate);
     if (!subject) return refuse(kConfig, options_.from + ": " + subject.error());
     if (subject->expires <= seconds_now()) {
-      return refuse(kConfig, options_.from + ": its certificate has expired on " +
-                                 date_of(subject->expires) + ". \"lockctl setup agent " +
-                                 agent->name + "\" on a member writes a new one");
+      return refuse(kConfig, options_.from + ": its certificate expired on " +
+                                 date_of(subject->expires) + ". Run \"lockctl setup agent " +
+                                 agent->name + "\" on a member to issue a new one");
     }
     report_.name = agent->name;
     report_.file = config_;
@@ -312,9 +316,9 @@ class Agent {
     if (!old) return base::error(old.error());
     const auto before = agent_in(*old);
     if (!before || before->name != agent.name) {
-      return refuse(kConfig, config_ + " is there" +
+      return refuse(kConfig, config_ + " already exists" +
                                  (before ? ": this machine is the agent " + before->name : "") +
-                                 ". --force replaces it");
+                                 ". Use --force to replace it");
     }
     report_.changed = renewed_agent_file(*old, agent) != *old;
     struct stat status {};
@@ -348,14 +352,14 @@ class Agent {
                      (system && systemd_runs()
                           ? std::string("systemctl enable --now ringlock-agent")
                           : find_daemon("lockd-agent") + (system ? "" : " --config " + config_)));
-      if (renewed_) said.emplace_back("  or, if it runs, have it read the file: send it SIGHUP");
+      if (renewed_) said.emplace_back("  or, if it is running, send it SIGHUP to reload the file");
     }
     if (!renewed_) {
       said.push_back("  take the first lock: lockctl " + socket + "run hello -- echo it works");
       if (system) said.emplace_back("  let a user take locks: adduser USER lockd");
     }
     if (!options_.from.empty())
-      said.push_back("  delete " + options_.from + ": it has a secret key");
+      said.push_back("  delete " + options_.from + ": it contains a secret key");
   }
 
   const AgentSetupOptions& options_;
@@ -370,7 +374,8 @@ class Agent {
 base::Result<AgentReport, Failure> set_up_agent(const AgentSetupOptions& options) {
   if (options.from.empty()) {
     if (!options.name.empty()) return Member(options).sign();
-    return refuse(kUsage, "say the NAME of the new agent; or, on its machine, --from FILE");
+    return refuse(kUsage,
+                  "specify the NAME of the new agent or, on the agent's machine, --from FILE");
   }
   const auto file = read_file(options.from);
   if (!file) return refuse(kUsage, file.error());
@@ -383,8 +388,9 @@ base::Result<AgentReport, Failure> set_up_agent(const AgentSetupOptions& options
                               "its own: run \"lockctl setup agent NAME\" on a member");
   }
   if (member) {
-    return refuse(kConfig,
-                  "this machine is a node of a cluster; its programs use that, and need no agent");
+    return refuse(
+        kConfig,
+        "this machine is a cluster node; its programs use lockd directly and need no agent");
   }
   return Agent(options).install(*file);
 }

@@ -1,6 +1,6 @@
-// Lets a machine outside the ring take locks. A member signs its certificate and writes its whole
-// configuration; on the machine that file is put into its place. A member that lacks the authority
-// of its cluster makes or takes it here too.
+// Sets up an agent, so that a machine outside the cluster can take locks. A member signs the
+// certificate and writes the whole configuration, which is then installed on the machine. A member
+// that lacks the cluster's certificate authority also creates or installs it here.
 #pragma once
 
 #include <cstdint>
@@ -15,13 +15,13 @@
 namespace tools::lockctl {
 
 struct AgentReport {
-  std::string name;          // Of the agent; empty: none, but a member has the authority now.
-  std::string file;          // That was written.
-  std::int64_t expires = 0;  // The certificate, in seconds since 1970.
+  std::string name;          // Empty if only the certificate authority was installed.
+  std::string file;          // The file that was written.
+  std::int64_t expires = 0;  // The certificate's expiry, in Unix time.
   bool new_authority = false;
   bool started = false;
   bool changed = true;
-  std::vector<std::string> said;  // As of SetupReport.
+  std::vector<std::string> said;  // As in SetupReport.
 };
 
 base::Result<AgentReport, Failure> set_up_agent(const AgentSetupOptions& options);

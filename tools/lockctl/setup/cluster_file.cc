@@ -298,7 +298,7 @@ base::Result<AgentPart, std::string> agent_in(const std::string& file) try {
                   text("key"), text("authority")};
   if (agent.name.empty() || agent.nodes.empty() || agent.certificate.empty() || agent.key.empty() ||
       agent.authority.empty()) {
-    return base::error(std::string("is not the file of an agent"));
+    return base::error(std::string("is not an agent configuration file"));
   }
   return agent;
 } catch (const toml::parse_error& error) {

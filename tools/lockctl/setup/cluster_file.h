@@ -1,6 +1,6 @@
-// The texts of configuration files: that of a node of a new cluster, that of another node's file
-// turned into our own, and that of an agent. Which keys there are is lockd's business
-// (lockd/shell/config.h) and lockd-agent's; of a file this reads and sets no more than it needs.
+// Generates and edits configuration files: for a node of a new cluster, for this node from another
+// node's file, and for an agent. lockd (lockd/shell/config.h) and lockd-agent define the keys; this
+// code reads and sets only those that it needs.
 #pragma once
 
 #include <cstdint>
@@ -16,12 +16,12 @@ struct ClusterNode {
   std::vector<std::string> addresses;
   bool witness = false;
   std::uint32_t votes = 1;
-  std::string name{};  // Empty: the file has none.
+  std::string name{};  // Empty if the file gives no name.
 
   friend bool operator==(const ClusterNode&, const ClusterNode&) = default;
 };
 
-// What belongs to one machine alone. Paths may be relative to the folder of the file.
+// The settings specific to one machine. Paths may be relative to the file's directory.
 struct OwnPart {
   std::uint32_t id = 0;
   std::string key_file;
@@ -35,36 +35,36 @@ struct ClusterIdentity {
   std::uint32_t generation = 0;
 };
 
-// An address as lockd wants it: with a port, which is 5500 if none is there.
+// Adds the default port, 5500, if the address has none.
 std::string with_port(const std::string& address);
 
-// Without its port and brackets.
+// Returns the address without its port and brackets.
 std::string host_of(const std::string& address);
 
-// `writer` is the command that does it.
+// `writer` is the command named in the file's opening comment.
 std::string new_cluster_file(const std::string& writer, const std::string& name,
                              const std::string& uuid, const std::vector<ClusterNode>& nodes,
                              const OwnPart& own);
 
-// The nodes that a file names. The error says where it is wrong.
+// Returns the nodes that a file lists. The error gives the location of the mistake.
 base::Result<std::vector<ClusterNode>, std::string> nodes_in(const std::string& file);
 
-// Whose file it is; 0 if it does not say.
+// Returns the file's node_id, or 0 if it has none.
 std::uint32_t node_id_in(const std::string& file);
 
-// The same file for another machine. All other keys and the comments stay. The file is one of which
-// nodes_in() has read the nodes.
+// Adapts the file to another machine, keeping all other keys and the comments. nodes_in() must have
+// accepted the file.
 std::string adopted_file(const std::string& file, const OwnPart& own);
 
 std::string node_entry(const ClusterNode& node);
 
-// The following functions need a file of which nodes_in() has read the nodes. Those that change it
-// drop its comments.
+// The following functions need a file that nodes_in() has accepted. Those that change it drop its
+// comments.
 
 OwnPart own_part_in(const std::string& file);
 ClusterIdentity identity_in(const std::string& file);
 
-// It returns the file as it is if that has these ids and first addresses.
+// Returns the file unchanged if it already has these ids and first addresses.
 std::string with_nodes(const std::string& file, const std::vector<ClusterNode>& nodes);
 
 std::string with_cluster(const std::string& file, const ClusterIdentity& cluster,
@@ -80,32 +80,31 @@ std::string without_machine_settings(const std::string& file);
 
 // ---- Agents: machines outside the ring ----
 
-// What a node's file says of them.
+// The agent settings in a node's file.
 struct AgentsPart {
-  bool there = false;     // There is a table [agents].
-  std::string listen;     // Empty: nowhere.
-  std::string authority;  // Empty: where lockd looks for it.
+  bool there = false;     // The file has an [agents] table.
+  std::string listen;     // Empty if no address is set.
+  std::string authority;  // Empty means lockd's default path.
   std::string cluster;    // The name of the cluster.
   std::string key_file;
 };
 
-// Of a file of which nodes_in() has read the nodes.
+// nodes_in() must have accepted the file.
 AgentsPart agents_in(const std::string& file);
 
-// Where nodes listen for agents if nobody says otherwise: on all addresses, which is the same text
-// on each node.
+// The default listen address for agents. It is a wildcard, so it is the same on every node.
 std::string listen_for(const std::vector<ClusterNode>& nodes);
 
-// Where this node listens if another one listens at `listen`: also on all addresses, or on its own.
+// This node's counterpart of another node's `listen`: the same wildcard, or its own address.
 std::string listen_like(const std::string& listen, const ClusterNode& node);
 
-// The table for a node's file. Without a path the authority is where lockd looks for it.
+// Returns the [agents] table for a node's file. An empty `authority` means lockd's default path.
 std::string agents_entry(const std::string& listen, const std::string& authority);
 
 // Where agents reach the nodes that serve programs.
 std::vector<std::string> links_to(const std::vector<ClusterNode>& nodes, const std::string& listen);
 
-// What an agent has from the cluster.
+// The settings that an agent receives from the cluster.
 struct AgentPart {
   std::string name;
   std::vector<std::string> nodes;
@@ -116,14 +115,14 @@ struct AgentPart {
 
 std::string new_agent_file(const AgentPart& agent);
 
-// The error says where it is wrong.
+// The error gives the location of the mistake.
 base::Result<AgentPart, std::string> agent_in(const std::string& file);
 
-// The file of an agent, with what it has from the cluster anew. All other keys and the comments
-// stay. The file is one that agent_in() has read.
+// Replaces the settings that come from the cluster, keeping all other keys and the comments.
+// agent_in() must have accepted the file.
 std::string renewed_agent_file(const std::string& file, const AgentPart& agent);
 
-// The same with its socket at this path.
+// Likewise, but replaces the socket path.
 std::string agent_file_with_socket(const std::string& file, const std::string& socket);
 
 }  // namespace tools::lockctl

@@ -14,26 +14,26 @@ struct Advice {
 };
 
 constexpr const char* kKey =
-    "datagrams are always encrypted. The cluster gets a key of its own, which \"lockctl setup\" "
-    "makes";
+    "datagrams are always encrypted. The cluster gets its own key, which \"lockctl setup\" "
+    "generates";
 constexpr const char* kRing =
-    "Ringlock derives the other times and the windows of its ring by itself";
+    "Ringlock derives the other timers and the window sizes of its ring automatically";
 constexpr const char* kSizes =
     "datagrams fit into packets of 1280 bytes, which every network carries. For larger ones see "
     "datagram_bytes in lockd.toml(5)";
 constexpr const char* kUnicast =
-    "each node gets its own copy of a datagram, by UDP. For a multicast group see multicast in "
+    "each datagram is sent to each node by UDP unicast. To use a multicast group, see multicast in "
     "lockd.toml(5)";
-constexpr const char* kLinks = "both links are used all the time, with one address of a node each";
+constexpr const char* kLinks = "both links are always in use, and a node has one address on each";
 constexpr const char* kMajority =
     "Ringlock does not have this option. A witness breaks ties instead";
 constexpr const char* kLog =
     "lockd writes one log to standard error, which systemd keeps: journalctl -u lockd";
 constexpr const char* kUsers =
-    "members of the group lockd may take locks (adduser USER lockd). \"lockctl rules\" says who "
-    "may do what";
-constexpr const char* kSystem = "the systemd unit of lockd sets what it needs";
-constexpr const char* kNone = "there is nothing like it";
+    "members of the group lockd may take locks (adduser USER lockd). Use \"lockctl rules\" for "
+    "finer access control";
+constexpr const char* kSystem = "lockd's systemd unit applies the settings that it needs";
+constexpr const char* kNone = "Ringlock has no equivalent";
 
 constexpr std::array kAdvice = std::to_array<Advice>({
     {"totem.version", ""},
@@ -63,18 +63,19 @@ constexpr std::array kAdvice = std::to_array<Advice>({
     {"totem.netmtu", kSizes},
     {"totem.knet_mtu", kSizes},
     {"totem.knet_pmtud_interval", kSizes},
-    {"totem.ip_version", "of a host name with IPv4 and IPv6 addresses, IPv4 is used"},
-    {"totem.block_unlisted_ips", "strangers are never let in: nobody can read without the key"},
+    {"totem.ip_version", "if a host name has both IPv4 and IPv6 addresses, IPv4 is used"},
+    {"totem.block_unlisted_ips",
+     "unknown nodes are never admitted, and traffic cannot be read without the key"},
     {"totem.knet_compression_", kNone},
     {"totem.", kRing},
     {"nodelist.", kNone},
-    {"quorum.votes", "the votes of each node count"},
+    {"quorum.votes", "the votes of the individual nodes are used instead"},
     {"quorum.wait_for_all", ""},
     {"quorum.", kMajority},
     {"logging.", kLog},
     {"uidgid.", kUsers},
     {"system.", kSystem},
-    {"resources.", "systemd watches lockd, and starts it again"},
+    {"resources.", "systemd monitors lockd and restarts it"},
 });
 
 }  // namespace

@@ -1,4 +1,4 @@
-// What `lockctl import` says about the settings of corosync.conf that Ringlock does not take over.
+// The advice that `lockctl import` gives for the corosync.conf settings that it does not import.
 #pragma once
 
 #include <string_view>

@@ -110,7 +110,7 @@ class Translation {
     }
     if (named == nullptr) {
       cluster_.name = kUnnamed;
-      leave_out("totem.cluster_name", "it is not there, so the cluster is called ringlock");
+      leave_out("totem.cluster_name", "it is not set, so the cluster is called ringlock");
       return {};
     }
     for (const char c : named->value) {
@@ -123,7 +123,7 @@ class Translation {
     if (named->value != cluster_.name) {
       leave_out("totem.cluster_name",
                 "the cluster is called " + cluster_.name +
-                    ". A name has up to 64 letters, digits, '.', '_' and '-'");
+                    ". A name can have up to 64 letters, digits, '.', '_' and '-'");
     }
     return {};
   }
@@ -134,9 +134,10 @@ class Translation {
     cluster_.options = std::move(*options);
     leave_out("totem.token",
               "the token time-out is " + std::to_string(cluster_.options.token) +
-                  " ms, so Ringlock's own locks of a failed node are free after " +
+                  " ms, so the native Ringlock locks of a failed node are free after " +
                   std::to_string(cluster_.options.lease) +
-                  " ms. A shorter one frees them sooner, but gets nodes fenced for shorter pauses");
+                  " ms. A shorter time-out frees them sooner, but causes nodes to be fenced after "
+                  "shorter pauses");
     return {};
   }
 
@@ -151,7 +152,7 @@ class Translation {
         const auto number = parse_number(setting.value);
         if (!number || (id ? *number == 0 : *number > kVotesMax)) {
           return wrong_in(setting.line, setting.key + " is " + as_it_stands(setting.value) +
-                                            "; it has to be a number from " +
+                                            "; it must be a number from " +
                                             (id ? "1 to 4294967295" : "0 to 255"));
         }
         (id ? node.id.emplace() : node.votes) = *number;
@@ -226,8 +227,7 @@ class Translation {
     const bool has_port = std::ranges::count(setting.value, ':') == 1;
     if (!has_port && base::parse_address(with_port(address))) return {};
     return wrong_in(setting.line, setting.key + " is " + as_it_stands(setting.value) +
-                                      "; it has to be an address such as 192.0.2.1, or a host "
-                                      "name");
+                                      "; it must be an address such as 192.0.2.1, or a host name");
   }
 
   Done check_nodes() {
@@ -237,9 +237,10 @@ class Translation {
           "of each node, and import that. \"corosync-quorumtool -l\" shows the nodes"));
     }
     if (nodes_.size() > kNodesMax) {
-      return base::error("it has " + std::to_string(nodes_.size()) +
-                         " nodes, and a cluster of Ringlock has at most 32. Leave some out of a "
-                         "copy of the file; they can take locks as agents (lockctl setup agent)");
+      return base::error(
+          "it has " + std::to_string(nodes_.size()) +
+          " nodes, but a Ringlock cluster can have at most 32. Remove some from a copy of the "
+          "file; those machines can take locks as agents (lockctl setup agent)");
     }
     std::map<std::uint32_t, std::size_t> lines;
     for (CorosyncNode& node : nodes_) {
@@ -247,14 +248,16 @@ class Translation {
       const auto [other, fresh] = lines.emplace(*node.id, node.line);
       if (!fresh) {
         return wrong_in(node.line, "this node has the nodeid " + std::to_string(*node.id) +
-                                       ", as the node in line " + std::to_string(other->second) +
+                                       ", as does the node in line " +
+                                       std::to_string(other->second) +
                                        ". If these are nodes of several clusters, import each "
                                        "cluster from a file of its own");
       }
     }
     const auto votes = [](const CorosyncNode& node) { return node.votes > 0; };
     if (std::ranges::none_of(nodes_, votes))
-      return base::error(std::string("no node has a vote; change quorum_votes in a copy"));
+      return base::error(
+          std::string("no node has a vote; change quorum_votes in a copy of the file"));
     std::ranges::sort(nodes_, {}, [](const CorosyncNode& node) { return *node.id; });
     return {};
   }
@@ -297,8 +300,8 @@ class Translation {
     }
     if (links_.size() < kLinksMax) return;
     std::string how =
-        "the second link is off at first. When the cluster runs, turn it on, each command on its "
-        "node:";
+        "the second link is initially disabled. Once the cluster is running, enable it by running "
+        "each of these commands on the node that it names:";
     for (const ClusterNode& node : cluster_.nodes) {
       how += "\n    lockctl members set-addresses " + std::to_string(node.id) + " " +
              node.addresses[0] + " " + node.addresses[1];
@@ -318,10 +321,10 @@ class Translation {
     const bool taken = std::ranges::any_of(cluster_.nodes, has_it);
     if (base::is_node_name(name) && !taken) return name;
     leave_out("nodelist.node.name",
-              "node " + std::to_string(*node.id) + " can not be called " + as_it_stands(name) +
-                  (taken ? ", as another node is" : "") +
-                  ". A name has up to 64 printable ASCII characters without spaces. Choose one: "
-                  "name in the [[node]] entry");
+              "node " + std::to_string(*node.id) + " cannot be named " + as_it_stands(name) +
+                  (taken ? ", because another node has that name" : "") +
+                  ". A name can have up to 64 printable ASCII characters without spaces. To choose "
+                  "one, set name in the [[node]] entry");
     return "";
   }
 
@@ -336,8 +339,9 @@ class Translation {
     }
     if (setting.section == "nodelist.node" && is_taken(setting)) return;
     if (key == "totem.interface.mcastport") {
-      return leave_out(key, "lockd uses UDP port " + std::to_string(port_) +
-                                ", so that both can run at the same time. Open it in the firewall");
+      return leave_out(
+          key, "lockd uses UDP port " + std::to_string(port_) +
+                   ", so that it can run alongside corosync. Open that port in the firewall");
     }
     if (key == "quorum.wait_for_all" && cluster_.options.two_node &&
         !cluster_.options.wait_for_all) {
@@ -357,7 +361,8 @@ class Translation {
       return setting.key == "nodeid" || setting.key == "name" || setting.key == "quorum_votes";
     }
     if (std::ranges::find(links_, *link) == links_.end())
-      leave_out(setting.full(), "there are two links at most, with an address for each node");
+      leave_out(setting.full(),
+                "at most two links are supported, and each needs an address for every node");
     return true;
   }
 
@@ -365,7 +370,8 @@ class Translation {
     std::uint32_t votes = 0;
     for (const ClusterNode& node : cluster_.nodes) votes += node.votes;
     if (setting.value == std::to_string(votes)) return;
-    leave_out(setting.full(), "the votes of the nodes count, which are " + std::to_string(votes));
+    leave_out(setting.full(),
+              "the sum of the nodes' votes is used instead, which is " + std::to_string(votes));
   }
 
   void advise_on_votes() {
@@ -380,8 +386,8 @@ class Translation {
     }
     const std::string witness =
         "Let " + third +
-        " vote as a witness, which serves no programs: when the cluster runs, run \"lockctl invite "
-        "--witness --id 1000\" on a node, and then the command that it prints on that machine";
+        " vote as a witness, which serves no programs: once the cluster is running, run \"lockctl "
+        "invite --witness --id 1000\" on a node, and run the printed command on that machine";
     if (has_device) {
       leave_out("quorum.device", "a witness takes the place of the quorum device. " + witness);
     } else if (two && cluster_.options.two_node) {
@@ -390,7 +396,8 @@ class Translation {
                 "locks still need both nodes. " +
                     witness);
     } else if (two) {
-      leave_out("nodelist", "both nodes are needed: if one fails, nobody gets a lock. " + witness);
+      leave_out("nodelist",
+                "both nodes are needed: if one fails, no locks are granted. " + witness);
     }
   }
 

@@ -41,7 +41,7 @@ class SettingsReader {
         return base::error(read.error());
       text.remove_prefix(std::min(end + 1, text.size()));
     }
-    if (!open_.empty()) return wrong_in(open_.back().line, "this section has no } at its end");
+    if (!open_.empty()) return wrong_in(open_.back().line, "this section has no closing }");
     return std::move(settings_);
   }
 
@@ -74,17 +74,17 @@ class SettingsReader {
       return {};
     }
     if (!is_comment(rest)) {
-      return wrong_in(line_, std::string("what is behind \"") + line[mark] +
-                                 "\" has to stand on a line of its own");
+      return wrong_in(
+          line_, std::string("the text after \"") + line[mark] + "\" must be on a line of its own");
     }
     if (!ends) {
       std::string section = open_.empty() ? "" : open_.back().section + ".";
       section += name;
       if (section.size() > kSectionBytesMax)
-        return wrong_in(line_, "there are too many sections inside of each other");
+        return wrong_in(line_, "the sections are nested too deeply");
       open_.push_back({std::move(section), ++parts_, line_});
     } else if (open_.empty()) {
-      return wrong_in(line_, "this } ends no section");
+      return wrong_in(line_, "this } does not close any section");
     } else {
       open_.pop_back();
     }
@@ -103,8 +103,7 @@ class SettingsReader {
 base::Result<CorosyncSettings, std::string> read_corosync(std::string text) {
   if (text.find('\0') != std::string::npos) {
     return base::error(
-        std::string("it is no plain text; if it was saved as UTF-16, save it as "
-                    "UTF-8"));
+        std::string("it is not plain text; if it was saved as UTF-16, save it as UTF-8"));
   }
   make_plain(text);
   auto settings = SettingsReader().read(text);
@@ -114,8 +113,8 @@ base::Result<CorosyncSettings, std::string> read_corosync(std::string text) {
   };
   if (std::ranges::none_of(*settings, known)) {
     return base::error(
-        std::string("it is no corosync.conf, which has a section \"totem\". Usually "
-                    "that is /etc/corosync/corosync.conf"));
+        std::string("it is not a corosync.conf, because it has no \"totem\" section. The usual "
+                    "path is /etc/corosync/corosync.conf"));
   }
   return settings;
 }

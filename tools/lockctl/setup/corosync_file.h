@@ -1,6 +1,5 @@
-// What a corosync.conf says, and what of it a cluster of Ringlock can use: its nodes, and each
-// setting that has no counterpart, with what to do instead. Pure. The grammar is that of
-// corosync.conf(5).
+// Parses a corosync.conf, with the grammar of corosync.conf(5). The result has the nodes, and
+// advice for each setting that has no Ringlock equivalent. These functions are pure.
 #pragma once
 
 #include <cstddef>
@@ -14,8 +13,8 @@
 namespace tools::lockctl {
 
 struct CorosyncSetting {
-  std::string section;   // "totem.interface"; empty: it stands in none.
-  std::size_t part = 0;  // There can be several sections of a name: a number for each.
+  std::string section;   // Such as "totem.interface"; empty at the top level.
+  std::size_t part = 0;  // Distinguishes sections that have the same name.
   std::string key;
   std::string value;
   std::size_t line = 0;
@@ -25,22 +24,22 @@ struct CorosyncSetting {
 
 using CorosyncSettings = std::vector<CorosyncSetting>;
 
-// In the order of the file. Errors say in which line it is wrong, and what to do.
+// Returns the settings in file order. An error gives the line and says what to do.
 base::Result<CorosyncSettings, std::string> read_corosync(std::string text);
 
 tl::unexpected<std::string> wrong_in(std::size_t line, const std::string& what);
 
-// Settings for which one sentence holds.
+// Settings that share one explanation.
 struct LeftOut {
   std::vector<std::string> keys;  // "totem.token"
-  std::string why;                // And what to do instead.
+  std::string why;                // Includes what to do instead.
 };
 
 struct CorosyncCluster {
   std::string name;
   std::string uuid;                // The same for each file with this name and these nodes.
-  std::vector<ClusterNode> nodes;  // By id.
-  bool debug = false;              // The log is to have all.
+  std::vector<ClusterNode> nodes;  // Sorted by id.
+  bool debug = false;              // Debug logging is enabled.
   std::vector<LeftOut> left_out;
   CorosyncOptions options;
   std::vector<std::uint16_t> corosync_ports;  // One for each address of a node.

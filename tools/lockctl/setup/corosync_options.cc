@@ -24,7 +24,7 @@ base::Result<void, std::string> read_number(const CorosyncSetting& setting, std:
   const auto [stop, error] = std::from_chars(setting.value.data(), end, number);
   if (error != std::errc{} || stop != end || number < low || number > high) {
     return wrong_in(setting.line, setting.key + " is \"" + printable(setting.value.substr(0, 64)) +
-                                      "\"; it has to be a number from " + std::to_string(low) +
+                                      "\"; it must be a number from " + std::to_string(low) +
                                       " to " + std::to_string(high));
   }
   target = static_cast<Target>(number);

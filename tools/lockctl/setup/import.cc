@@ -51,7 +51,7 @@ std::uint32_t node_here(const std::vector<ClusterNode>& nodes) {
 
 base::Result<ImportReport, Failure> import_corosync(const ImportOptions& options) {
   const auto text = read_file(options.file);
-  if (!text) return refuse(kUsage, text.error() + "; name the corosync.conf of your cluster");
+  if (!text) return refuse(kUsage, text.error() + "; specify the corosync.conf of your cluster");
   const auto cluster = read_corosync(*text).and_then(cluster_of);
   if (!cluster) return refuse(kConfig, options.file + ": " + cluster.error());
   const auto node = choose_node(cluster->nodes, options);
@@ -69,12 +69,13 @@ base::Result<ImportReport, Failure> import_corosync(const ImportOptions& options
   if (options.output.empty()) return report;
   const int failed = write_new(options.output, base::bytes_of(report.configuration), 0644);
   if (failed == EEXIST) {
-    return refuse(kCannotCreate, options.output + " is there, and stays; name another file");
+    return refuse(kCannotCreate,
+                  options.output + " already exists and was left unchanged; choose another file");
   }
   if (failed != 0) {
     return refuse(
         failed == EACCES ? kPermission : kCannotCreate,
-        options.output + " can not be written: " + std::strerror(failed) + "; name another file");
+        options.output + " cannot be written: " + std::strerror(failed) + "; choose another file");
   }
   report.file = options.output;
   return report;
@@ -82,7 +83,7 @@ base::Result<ImportReport, Failure> import_corosync(const ImportOptions& options
 
 std::string text_of(const ImportReport& report) {
   std::string text;
-  if (!report.left_out.empty()) text += "Different from corosync:\n";
+  if (!report.left_out.empty()) text += "Differences from corosync:\n";
   for (const LeftOut& left_out : report.left_out) {
     std::string keys;
     for (const std::string& key : left_out.keys)
@@ -90,13 +91,13 @@ std::string text_of(const ImportReport& report) {
     text += "  " + keys + ": " + left_out.why + "\n";
   }
   if (report.guessed) {
-    text += "This machine is none of the nodes, so node_id is " + std::to_string(report.node) +
-            ". --node chooses another one\n";
+    text += "This machine is not one of the nodes, so node_id is " + std::to_string(report.node) +
+            ". Use --node to choose another\n";
   }
   if (report.file.empty()) return text;
   return text + "Wrote " + report.file +
-         ". Corosync was not changed, and can go on meanwhile.\n"
-         "Next: run this on one of the nodes, and do what it says for the others:\n"
+         ". Corosync was not changed and can keep running.\n"
+         "Next: run this on one of the nodes, and follow its instructions for the others:\n"
          "  lockctl setup --config " +
          report.file + "\n";
 }

@@ -1,5 +1,5 @@
-// Writes the configuration of lockd for a cluster that corosync runs, and says what of that could
-// not be taken over. It changes nothing of corosync.
+// Converts a corosync configuration into a lockd configuration, and reports the settings that could
+// not be imported. It does not change corosync.
 #pragma once
 
 #include <cstdint>
@@ -15,16 +15,16 @@ namespace tools::lockctl {
 
 struct ImportReport {
   std::string configuration;
-  std::string file;  // It was written there; empty: nowhere.
+  std::string file;  // The output file, or empty if none was written.
   std::uint32_t node = 0;
-  bool guessed = false;  // Nobody has said which node it is for, and this machine is none of them.
+  bool guessed = false;  // No node was specified, and this machine is not one of the nodes.
   std::vector<LeftOut> left_out;
 };
 
 base::Result<ImportReport, Failure> import_corosync(const ImportOptions& options);
 
 // Finds this machine by its name, as corosync does, or else by its addresses. Returns 0 if it is
-// none of the nodes.
+// not one of the nodes.
 std::uint32_t node_here(const std::vector<ClusterNode>& nodes);
 
 std::string text_of(const ImportReport& report);

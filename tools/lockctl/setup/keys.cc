@@ -63,7 +63,8 @@ base::Result<void, Failure> replace(const KeyFile& file) {
   if (failed == 0) return {};
   if (failed != EEXIST) return base::error(refusal(file.path, failed));
   return base::error(usage(file.path + ".new",
-                           "is left from an interrupted change, or one is under way; remove it"));
+                           "is left over from an interrupted change, or another change is in "
+                           "progress; if none is, remove it"));
 }
 
 KeyListing listing_of(const KeyFile& file) {
@@ -97,14 +98,14 @@ base::Result<void, Failure> write_key(const std::string& file) {
   // So few bytes come whole, or not at all.
   if (getrandom(key.data(), key.size(), 0) != static_cast<ssize_t>(key.size())) {
     return base::error(
-        Failure{kInternal, std::string("no random numbers: ") + std::strerror(errno)});
+        Failure{kInternal, std::string("cannot get random numbers: ") + std::strerror(errno)});
   }
   const int failed = write_new(file, std::as_bytes(std::span(key)), 0600);
   base::wipe(std::as_writable_bytes(std::span(key)));
   if (failed == 0) return {};
   if (failed != EEXIST) return base::error(refusal(file, failed));
   return base::error(
-      Failure{kUsage, file + " exists and may be in use; move it away, or name another file"});
+      Failure{kUsage, file + " exists and may be in use; move it away, or choose another file"});
 }
 
 base::Result<KeyListing, Failure> list_keys(const std::string& file) {
@@ -124,7 +125,7 @@ base::Result<KeyListing, Failure> add_key(const std::string& file) {
     if (getrandom(key.secret.data(), key.secret.size(), 0) !=
         static_cast<ssize_t>(key.secret.size())) {
       return base::error(
-          Failure{kInternal, std::string("no random numbers: ") + std::strerror(errno)});
+          Failure{kInternal, std::string("cannot get random numbers: ") + std::strerror(errno)});
     }
     return {};
   });
@@ -142,8 +143,9 @@ base::Result<KeyListing, Failure> remove_key(const std::string& file, std::uint1
   return change(file, [&](base::KeySet& set) -> base::Result<void, Failure> {
     if (set.find(id) == nullptr) return base::error(usage(file, no_such_key(id)));
     if (set.in_use == id) {
-      return base::error(usage(file, "key " + std::to_string(id) +
-                                         " is in use here; use another one first, on every node"));
+      return base::error(usage(
+          file,
+          "key " + std::to_string(id) + " is in use here; switch every node to another key first"));
     }
     const auto old = std::ranges::find(set.keys, id, &base::KeySet::Key::id);
     std::rotate(old, old + 1, set.keys.end());

@@ -26,7 +26,11 @@ base::Result<LocalNode, Failure> LocalNode::read(const std::string& folder) {
   node.folder = std::filesystem::absolute(folder.empty() ? kSystemFolder : folder, ignored);
   node.config = node.folder + "/lockd.toml";
   const auto text = read_file(node.config);
-  if (!text) return refuse(kConfig, text.error() + "; run this on a member, or name its --folder");
+  if (!text)
+    return refuse(
+        kConfig,
+        text.error() +
+            "; run this on a member, or specify the configuration directory with --folder");
   if (const auto nodes = nodes_in(*text); !nodes)
     return refuse(kConfig, node.config + ": " + nodes.error());
   node.text = *text;

@@ -29,7 +29,7 @@ struct LocalNode {
   std::string authority_file;
   std::string agents_listen;
 
-  // The owner of the state folder, if this process is root and that is somebody else.
+  // The owner of the state directory, if this process is root and the owner is another user.
   std::optional<Account> daemon_account() const;
 
   // These write a file with the owner and the mode of the configuration. The second one removes it
@@ -39,14 +39,14 @@ struct LocalNode {
   base::Result<void, Failure> write_checked(const std::string& path,
                                             const std::string& content) const;
 
-  // Makes such a file the configuration.
+  // Installs such a file as the configuration.
   base::Result<void, Failure> adopt(const std::string& path) const;
 
   // Returns when no daemon runs with these files.
   base::Result<void, Failure> stop_daemon() const;
 };
 
-// The nodes in the folder's members.toml, or `listed` if that file names none.
+// The nodes in the directory's members.toml, or `listed` if that file names none.
 std::vector<ClusterNode> current_nodes(const std::string& folder, std::vector<ClusterNode> listed);
 
 }  // namespace tools::lockctl

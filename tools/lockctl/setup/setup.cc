@@ -84,7 +84,7 @@ base::Result<NodePlan, Failure> plan_new_cluster(const SetupOptions& options) {
   }
   if (options.id != 0) {
     if (options.id > plan.nodes.size()) {
-      return refuse(kUsage, "--id " + std::to_string(options.id) + " is not among " +
+      return refuse(kUsage, "--id " + std::to_string(options.id) + " is out of range for " +
                                 std::to_string(plan.nodes.size()) + " addresses");
     }
     plan.self = options.id;
@@ -95,7 +95,7 @@ base::Result<NodePlan, Failure> plan_new_cluster(const SetupOptions& options) {
   }
   const std::string uuid = draw_uuid();
   if (uuid.empty())
-    return refuse(kInternal, "/proc/sys/kernel/random/uuid can not be read; mount /proc");
+    return refuse(kInternal, "/proc/sys/kernel/random/uuid cannot be read; mount /proc");
   plan.file = new_cluster_file("lockctl setup", options.name, uuid, plan.nodes,
                                own_part(options, plan.self));
   return plan;
@@ -117,7 +117,7 @@ base::Result<NodePlan, Failure> plan_by_file(const SetupOptions& options) {
 }
 
 base::Result<NodePlan, Failure> plan_like_another(const SetupOptions& options) {
-  constexpr const char* kWhat = "; --from names a copy of /etc/lockd";
+  constexpr const char* kWhat = "; --from expects a copy of /etc/lockd";
   const auto file = read_file(options.from + "/lockd.toml");
   if (!file) return refuse(kUsage, file.error() + kWhat);
   const auto key = read_file(options.from + "/key");
@@ -150,11 +150,11 @@ base::Result<NodePlan, Failure> plan_like_another(const SetupOptions& options) {
     plan.self = *self;
   }
   if (options.join.empty() && !options.replace && node_id_in(*file) == plan.self) {
-    return refuse(kConfig,
-                  options.from + " has the files of node " + std::to_string(plan.self) +
-                      ", which is this machine. If it was a member before, and has lost its disk, "
-                      "say --replace. If the whole cluster is gone, set it up anew: lockctl setup "
-                      "ADDRESS...");
+    return refuse(
+        kConfig,
+        options.from + " has the files of node " + std::to_string(plan.self) +
+            ", which is this machine. If it was a member and has lost its disk, use --replace. If "
+            "the whole cluster is gone, set it up again: lockctl setup ADDRESS...");
   }
   plan.file = adopted_file(plan.file, own_part(options, plan.self));
   return plan;
@@ -234,10 +234,11 @@ class Setup {
   base::Result<SetupReport, Failure> confirm() const {
     const auto node = LocalNode::read(options_.folder);
     if (node && is_as_asked(*node))
-      return SetupReport{config_, node->own.id, false, {"this machine is set up already"}, false};
-    return refuse(kConfig, config_ +
-                               " is there: this machine is set up already, in another way. See "
-                               "\"lockctl status\"; \"lockctl join --force\" replaces this node");
+      return SetupReport{config_, node->own.id, false, {"this machine is already set up"}, false};
+    return refuse(kConfig,
+                  config_ +
+                      " exists: this machine is already set up with different settings. See "
+                      "\"lockctl status\"; \"lockctl join --force\" replaces this node");
   }
 
   bool is_as_asked(const LocalNode& node) const {
@@ -279,16 +280,17 @@ class Setup {
     fs::remove(fresh);
     if (Wrote made = write_once(fresh, plan.file, 0644, written); !made) return made;
     if (file_exists(record + "/record")) {
-      return refuse(kCannotCreate, "record " + record +
-                                       "/record exists already; if the node that it "
-                                       "belongs to is gone for good, delete " +
-                                       record + "/record*");
+      return refuse(
+          kCannotCreate,
+          "the voting record " + record +
+              "/record already exists; if the node that it belongs to is gone for good, delete " +
+              record + "/record*");
     }
     std::vector<std::string> words = {lockd_, "init", "--config", fresh};
     if (joins()) words.emplace_back("--join");
     const Ended ended = run_program(words, account_);
     if (ended.exit_code == kNotFound)
-      return refuse(kCannotCreate, "there is no program lockd; install it first");
+      return refuse(kCannotCreate, "cannot find the program lockd; install it first");
     const std::string told = with_name(ended.said, fresh);
     if (ended.exit_code != 0) return refuse(ended.exit_code, told);
     written.add_folder(record);
@@ -380,9 +382,9 @@ class Setup {
         options_.folder.empty() ? "" : "--socket " + folder_ + "/lockd.sock ";
     if (options_.from.empty() && plan.nodes.size() > 1) {
       said.emplace_back(
-          "  run this command again with --invite, for tokens for the other machines;");
+          "  run this command again with --invite to get tokens for the other machines;");
       said.push_back("  or copy " + folder_ + " to each other machine, and run there:");
-      said.emplace_back("    lockctl setup --from FOLDER");
+      said.emplace_back("    lockctl setup --from DIR");
     }
     if (!options_.join.empty()) {
       said.push_back("  run on a member: lockctl members add " + std::to_string(plan.self) + " " +
@@ -411,11 +413,12 @@ base::Result<SetupOptions, Failure> completed(SetupOptions options) {
   }
   if (isatty(STDIN_FILENO) == 0 || isatty(STDERR_FILENO) == 0) {
     return refuse(kUsage,
-                  "which machines are in the cluster? Name their addresses, or say --alone or "
-                  "--from FOLDER. lockctl setup --help has examples");
+                  "specify the addresses of the cluster's machines, or use --alone or --from DIR. "
+                  "lockctl setup --help has examples");
   }
-  std::cerr << "The addresses of all machines of the cluster, this one too, with spaces between\n"
-               "them. Nothing, if this machine is alone: ";
+  std::cerr << "Enter the addresses of all machines in the cluster, including this one, separated "
+               "by spaces.\n"
+               "Leave the line empty for a single-node cluster: ";
   std::string line;
   if (!std::getline(std::cin, line)) return refuse(kUsage, "nothing was set up");
   std::istringstream words(line);
@@ -460,9 +463,10 @@ tl::unexpected<Failure> refuse(int exit_code, std::string message) {
 
 tl::unexpected<Failure> not_written(const std::string& path, int reason) {
   const bool refused = reason == EACCES || reason == EPERM;
-  return refuse(refused ? kPermission : kCannotCreate,
-                path + " can not be written: " + std::strerror(reason) +
-                    (refused ? "; run this as root, or name a --folder of your own" : ""));
+  return refuse(
+      refused ? kPermission : kCannotCreate,
+      path + " cannot be written: " + std::strerror(reason) +
+          (refused ? "; run this as root, or use --folder with a directory of your own" : ""));
 }
 
 base::Result<std::uint32_t, Failure> find_self(const std::vector<ClusterNode>& nodes) {
@@ -476,7 +480,7 @@ base::Result<std::uint32_t, Failure> find_self(const std::vector<ClusterNode>& n
   }
   if (own.size() == 1) return own.front();
   return refuse(kUsage, (own.empty() ? "none" : "more than one") + std::string(" of ") + all +
-                            " is an address of this machine; say which node it is, with --id");
+                            " is an address of this machine; specify which node it is with --id");
 }
 
 base::Result<SetupReport, Failure> set_up(const SetupOptions& options) {

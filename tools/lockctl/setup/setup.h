@@ -1,6 +1,6 @@
-// Makes this machine a node: writes its configuration and key, has lockd write the record, and
-// starts it where systemd runs. Files that are there stay as they are; what a set-up that fails has
-// written is removed again.
+// Makes this machine a node: writes its configuration and key, runs lockd to create the voting
+// record, and starts lockd if systemd is running. Existing files are never changed, and a failed
+// set-up removes what it wrote.
 #pragma once
 
 #include <sys/socket.h>
@@ -22,19 +22,19 @@ struct SetupReport {
   std::string config;
   std::uint32_t node = 0;
   bool started = false;
-  std::vector<std::string> said;  // What was done, and what comes next; a line each.
+  std::vector<std::string> said;  // Output lines: what was done, and the next steps.
   bool changed = true;
   std::map<std::uint32_t, std::string> tokens{};  // For the other nodes, with --invite.
 };
 
 struct NodePlan {
-  std::string file;  // Of the configuration.
+  std::string file;  // The text of the configuration.
   std::uint32_t self = 0;
   std::vector<ClusterNode> nodes;
-  std::optional<std::string> key;        // That of another node; else the file is there, or made.
+  std::optional<std::string> key;        // From another node; if empty, reused or generated.
   std::optional<std::string> authority;  // The other node's, if agents use the cluster.
 
-  // These go into the state folder, unless they are empty (lockd/admin/files.h).
+  // These go into the state directory, unless they are empty (lockd/admin/files.h).
   std::string stored_authority{};
   std::string stored_listen{};
 };
@@ -64,10 +64,10 @@ tl::unexpected<Failure> refuse(int exit_code, std::string message);
 // Which of the nodes this machine is, by their addresses. Host names are looked up.
 base::Result<std::uint32_t, Failure> find_self(const std::vector<ClusterNode>& nodes);
 
-// It is empty unless the address is IPv4 or IPv6.
+// Returns an empty string unless the address is IPv4 or IPv6.
 std::string numeric_host(const sockaddr* address);
 
-// A folder that exists stays as it is.
+// An existing directory is left unchanged.
 base::Result<void, Failure> make_folder(const std::string& path, mode_t mode,
                                         const std::optional<Account>& owner);
 

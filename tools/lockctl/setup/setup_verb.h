@@ -1,4 +1,4 @@
-// The options of `lockctl setup`, its verb `agent`, and `lockctl import`.
+// The options of `lockctl setup`, its subcommand `agent`, and `lockctl import`.
 #pragma once
 
 #include <CLI/CLI.hpp>
@@ -13,7 +13,7 @@ class SetupVerb {
  public:
   void add_to(CLI::App& app);
 
-  // As parsed; none if it was another verb.
+  // Returns the parsed options, or nothing if another subcommand was given.
   std::optional<SetupOptions> options() const;
   std::optional<AgentSetupOptions> agent_options() const;
   std::optional<ImportOptions> import_options() const;

@@ -75,11 +75,11 @@ void add_head(std::vector<Line>& lines, const TopView& view) {
                        (well ? "locks are granted" : printable(view.why_not_ready)),
                    well ? Look::bold : Look::alarm});
   lines.push_back({"votes    " + std::to_string(status.votes) + " of " +
-                   std::to_string(status.votes_configured) + " are here, " +
-                   std::to_string(status.quorum) + " are needed"});
+                   std::to_string(status.votes_configured) + " present, " +
+                   std::to_string(status.quorum) + " needed"});
   lines.push_back({members_in_words(view.members)});
-  lines.push_back({"locks    " + std::to_string(status.locks) + ", of them " +
-                   std::to_string(status.waiting) + " waiting, of " +
+  lines.push_back({"locks    " + std::to_string(status.locks) + " (" +
+                   std::to_string(status.waiting) + " waiting) from " +
                    std::to_string(status.sessions) + " programs"});
   lines.push_back({""});
 }
@@ -105,7 +105,7 @@ void add_locks(std::vector<Line>& lines, const TopView& view, std::size_t room) 
               " of " + summary;
   }
   if (!view.choice.search.empty() || view.searching)
-    summary += ", with \"" + printable(view.choice.search) + (view.searching ? "_" : "") + "\"";
+    summary += ", matching \"" + printable(view.choice.search) + (view.searching ? "_" : "") + "\"";
   lines.push_back({summary, Look::quiet});
 }
 
@@ -130,8 +130,7 @@ std::vector<Line> lines_of(const TopView& view, std::size_t height) {
                      one.weight == Weight::trouble ? Look::alarm : Look::plain});
   }
   while (lines.size() + 1 < height) lines.push_back({""});
-  lines.push_back(
-      {"q ends   / searches   s sorts   arrows, space and b turn the pages", Look::quiet});
+  lines.push_back({"q quit   / search   s sort   arrows, space and b scroll", Look::quiet});
   if (lines.size() > height) lines.resize(height);
   return lines;
 }

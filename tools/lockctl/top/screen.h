@@ -1,5 +1,5 @@
-// What `lockctl top` shows, as lines of text: how the cluster stands, who holds and waits for what,
-// and what has happened. It knows no terminal.
+// Renders `lockctl top` as lines of text: the cluster's state, the holders and waiters of locks,
+// and recent events. It is independent of the terminal.
 #pragma once
 
 #include <cstddef>
@@ -14,16 +14,16 @@
 namespace tools::lockctl {
 
 struct TopView {
-  std::string silence;  // Why the daemon does not answer; empty: it does.
+  std::string silence;  // Why the daemon does not answer, or empty if it does.
   protocol::Status status;
-  std::string why_not_ready;  // Empty: locks are granted.
+  std::string why_not_ready;  // Empty if locks are being granted.
   std::vector<protocol::Member> members;
-  std::size_t found = 0;  // Locks that are like the choice.
-  std::size_t first = 0;  // Place of the first one that is shown.
+  std::size_t found = 0;  // The number of locks that match `choice`.
+  std::size_t first = 0;  // The index of the first lock shown.
   std::vector<Showing> locks;
   std::vector<Happening> happenings;  // Oldest first.
   LockChoice choice;
-  bool searching = false;  // The keys are for the search.
+  bool searching = false;  // Keystrokes go to the search field.
 };
 
 struct Line {
@@ -32,10 +32,10 @@ struct Line {
   Look look = Look::plain;
 };
 
-// So many locks fit.
+// Returns how many locks fit on the screen.
 std::size_t room_for_locks(std::size_t height);
 
-// At most `height` lines. Who shows them cuts what is too wide.
+// Returns at most `height` lines. The caller truncates lines that are too wide.
 std::vector<Line> lines_of(const TopView& view, std::size_t height);
 
 }  // namespace tools::lockctl

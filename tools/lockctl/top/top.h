@@ -1,4 +1,4 @@
-// `lockctl top`: the cluster at a glance, on the whole terminal, until a key ends it.
+// `lockctl top`: a full-screen live view of the cluster, which runs until the user quits.
 #pragma once
 
 #include <string>
@@ -8,7 +8,7 @@
 
 namespace tools::lockctl {
 
-// Where no terminal is it prints once what it would show.
+// Without a terminal, prints the view once.
 base::Result<void, Failure> top(const std::string& socket, const std::string& lockspace);
 
 }  // namespace tools::lockctl
