@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/fixed_phrases.h"
 #include "base/mutant.h"
 
 namespace lockd {
@@ -61,7 +62,7 @@ void Clients::receive(Instant now, ConnectionId id, base::Bytes bytes) {
     if (!frame || !take_request(now, id, **frame)) {
       ++statistics_.malformed;
       connections_.refuse(now, id, protocol::Refusal::malformed,
-                          "these bytes are no request of Ringlock's client protocol");
+                          "the data received is not a valid request in Ringlock's client protocol");
       return;
     }
   }
@@ -140,14 +141,15 @@ void Clients::on(Instant now, ConnectionId id, const Request& request) {
 void Clients::on(Instant now, ConnectionId id, const protocol::Hello& hello) {
   Connection& connection = *connections_.find(id);
   if (!connection.is<stage::Greeting>()) {
-    return connections_.refuse(now, id, protocol::Refusal::malformed, "Hello is said once");
+    return connections_.refuse(now, id, protocol::Refusal::malformed,
+                               "Hello may be sent only once");
   }
   connection.stamp = hello.stamp;
   if (hello.version != protocol::kVersion) {
     return connections_.refuse(now, id, protocol::Refusal::version,
                                "this daemon speaks version " + std::to_string(protocol::kVersion) +
                                    " of the client protocol, not " + std::to_string(hello.version) +
-                                   "; install daemon and library of one release");
+                                   "; install the daemon and the library from the same release");
   }
   if (hello.kind == protocol::HelloKind::query) {
     connection.stage = stage::Querying{};
@@ -160,8 +162,9 @@ void Clients::on(Instant now, ConnectionId id, const protocol::Hello& hello) {
     return;
   }
   if (config_.witness && !restarts_the_daemon(connection.wire.peer(), hello)) {
-    return connections_.refuse(now, id, protocol::Refusal::no_clients,
-                               "this node is a witness; ask a daemon of another node");
+    return connections_.refuse(
+        now, id, protocol::Refusal::no_clients,
+        std::string(base::fixed_phrase::kWitness) + "; connect to the daemon on another node");
   }
   if (hello.kind == protocol::HelloKind::evs)
     return instance_clients_.open(now, id, corosync_clients_.is_privileged(connection.wire.peer()));

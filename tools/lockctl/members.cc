@@ -65,6 +65,24 @@ base::Result<protocol::ChangeAnswer, int> ask_for_change(lock_client* client,
                                 answer.version, std::string(answer.text.data, answer.text.len)};
 }
 
+// Returns true if the node is outside the primary component and reports no obstacle that an
+// administrator must remove, such as having been removed from the cluster.
+bool awaits_majority(lock_client* client) {
+  bool waiting = false;
+  int error =
+      liblock::ask<protocol::Status>(client, protocol::StatusQuery{}, [&](const auto& status) {
+        waiting = !status.primary;
+        return 0;
+      });
+  if (error != 0 || !waiting) return false;
+  error =
+      liblock::ask<protocol::ClusterView>(client, protocol::ClusterQuery{}, [&](const auto& view) {
+        waiting = view.waits.empty();
+        return 0;
+      });
+  return error == 0 && waiting;
+}
+
 }  // namespace
 
 base::Result<MembersChanged, Failure> Query::change(ChangeMembersOptions options,
@@ -83,8 +101,8 @@ base::Result<MembersChanged, Failure> Query::change(ChangeMembersOptions options
       if (options.address != node->address && options.address != node->second_address) {
         return base::error(
             Failure{kBusy,
-                    "refused: the node would lose its second network. Name both "
-                    "addresses; or, to drop a network, name only the one that stays"});
+                    "refused: the node would lose its second network. Specify both addresses or, "
+                    "to drop a network, only the address that remains"});
       }
       progress("node " + std::to_string(*id) + " will have only one network");
     }
@@ -148,19 +166,23 @@ base::Result<MembersChanged, Failure> Query::await_change(std::uint32_t from, ba
   std::string told;
   std::optional<std::uint32_t> first_version;
   for (;;) {
+    // The other nodes may finish a change that is under way while this one is briefly cut off. The
+    // majority can be lost or regained between two requests, so check both before and after.
+    const bool started = first_version.has_value();
+    const bool was_cut_off = started && awaits_majority(client_.get());
     const auto answer = ask(from);
     if (!answer) {
       const int error = answer.error();
       if (error != LOCK_ERROR_PROTOCOL && error != LOCK_ERROR_VERSION)
         return base::error(failure(error));
-      return base::error(Failure{kConfig,
-                                 "this machine's lockd is an older version, which can not do "
-                                 "this: update it"});
+      return base::error(Failure{
+          kConfig,
+          "this machine's lockd is an older version, which does not support this: update it"});
     }
     const std::string& said = answer->text;
     if (!first_version) first_version = answer->version;
-    // The others may finish a change that is under way, while this node is cut off for a moment.
-    const bool cut_off = !told.empty() && said.starts_with("no majority here");
+    const bool cut_off = started && answer->outcome == ChangeOutcome::refused &&
+                         (was_cut_off || awaits_majority(client_.get()));
     if (answer->outcome == ChangeOutcome::refused && !cut_off)
       return base::error(Failure{kBusy, "refused: " + said});
     if (answer->outcome != ChangeOutcome::under_way && !cut_off) {
@@ -172,7 +194,7 @@ base::Result<MembersChanged, Failure> Query::await_change(std::uint32_t from, ba
     if (from == 0) from = answer->version;
     if (std::chrono::steady_clock::now() >= end) {
       return base::error(Failure{
-          kBusy, "not done in time: " + said + ". It may still come to be; see lockctl members"});
+          kBusy, "timed out: " + said + ". The change may still take effect; see lockctl members"});
     }
     std::this_thread::sleep_for(kAskAgain);
   }

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/fixed_phrases.h"
 #include "lockd/replica/member_advice.h"
 
 namespace lockd {
@@ -52,7 +53,7 @@ std::optional<protocol::ChangeAnswer> MemberRequests::wrong_addresses(
   const bool is_here = is_in(replica_.status(now).configuration.members, wish.node);
   if (wish.kind == Kind::set_addresses && wish.node != self_.node && is_here) {
     const std::string node = "node " + base::to_string(wish.node);
-    answer.text = node + " is here, and knows which addresses are its own: run this on " + node;
+    answer.text = node + " is online, and only it can verify its addresses: run this on " + node;
     return answer;
   }
   const std::string* const wanted[] = {&wish.address, &wish.second_address};
@@ -98,14 +99,16 @@ protocol::AdminAnswer MemberRequests::answer(Instant now, const Peer& peer,
     return protocol::AdminAnswer{call.query, protocol::AdminOutcome::refused, std::move(why)};
   };
   if (!is_administrator(peer) || !config_.forward)
-    return refuse("only root and the user of lockd may do this, on a member");
+    return refuse(
+        "only root and the user that runs lockd may do this, and only on a cluster member");
   const MemberSetPtr set = replica_.member_set();
   if (set == nullptr || set->format < feature::tunnels.format)
     return refuse("a node runs an older version; update all nodes first, and see lockctl members");
   if (call.kind == protocol::AdminCallKind::exchange &&
       !is_in(replica_.status(now).configuration.members, call.node)) {
-    return refuse("node " + base::to_string(call.node) +
-                  " is away; start it or remove it from the members, and run the command again");
+    return refuse(
+        "node " + base::to_string(call.node) +
+        " is unreachable; start it or remove it from the cluster, and run the command again");
   }
   return config_.forward(call, describe(peer));
 }
@@ -125,7 +128,8 @@ protocol::ChangeAnswer MemberRequests::carry_out(Instant now, const Peer& peer, 
     return answer;
   };
   if (!is_administrator(peer)) {
-    return say(ChangeOutcome::refused, "only root and the user of lockd may change the members");
+    return say(ChangeOutcome::refused,
+               "only root and the user that runs lockd may change the members");
   }
   const MembersStatus members = replica_.members();
   if (members.in_force) answer.version = members.in_force->version;
@@ -133,22 +137,23 @@ protocol::ChangeAnswer MemberRequests::carry_out(Instant now, const Peer& peer, 
   if (!members.in_epoch || table == nullptr || table->membership() == nullptr) {
     const ReplicaStatus status = replica_.status(now);
     if (status.removed && wish.kind == Kind::remove && wish.node == self_.node) {
-      return say(ChangeOutcome::done, "this node is no member");
+      return say(ChangeOutcome::done, "this node is not a member");
     }
     if (std::string advice = advice_on_members(now, replica_, config_.listed); !advice.empty()) {
       return say(ChangeOutcome::refused, advice);
     }
     if (status.no_quorum) {
       return say(ChangeOutcome::refused,
-                 "no majority here (votes present: " + std::to_string(status.votes_present) + ", " +
+                 std::string(base::fixed_phrase::kNoMajority) +
+                     " (votes present: " + std::to_string(status.votes_present) + ", " +
                      std::to_string(status.votes_needed) +
                      " needed). Start more members first, or ask a node that has a majority");
     }
-    return say(ChangeOutcome::under_way, "the ring forms");
+    return say(ChangeOutcome::under_way, "a new ring is forming");
   }
   const Membership& membership = *table->membership();
   if (replica_.awaits_change()) {
-    return say(ChangeOutcome::under_way, "the change is on its way");
+    return say(ChangeOutcome::under_way, "the change has been submitted");
   }
 
   if (wish.kind == Kind::add) {
