@@ -1,4 +1,5 @@
-// Those who come late to a use that a death broke. The rules are docs/barriers.md, "Late parties".
+// Handles parties that arrive after a participant's death has broken the barrier (docs/barriers.md,
+// "Late parties").
 #include "barrier/late.h"
 
 #include <algorithm>

@@ -1,5 +1,5 @@
-// What a barrier remembers of a use that a death broke before all had arrived: those who come late
-// are told then. The rules are docs/barriers.md, "Late parties".
+// The state that a barrier keeps when a participant dies before all parties have arrived, so that
+// late parties can be notified (docs/barriers.md, "Late parties").
 #pragma once
 
 #include <cstdint>
@@ -11,18 +11,19 @@
 namespace barrier {
 
 struct Late {
-  // Who is counted: a session, or where nodes are counted a node, by its number.
+  // The id of a session, or of a node if the barrier counts nodes.
   using Party = std::uint64_t;
 
-  Generation generation{};  // That broke.
+  Generation generation{};  // The generation that broke.
   std::vector<Lost> lost;
   std::uint64_t losses = 0;
-  std::set<SessionId> told;  // Who live.
+  std::set<SessionId> told;  // Live sessions only.
 
-  // A dynamic barrier knows who has not heard: these. A fixed one knows who has.
+  // For a dynamic barrier, the parties still to be notified; for a fixed one, those already
+  // notified.
   std::set<Party> parties;
-  std::uint32_t missing = 0;  // So many have not heard; never 0.
-  std::uint32_t room = 0;     // Taken for it, of Limits::places.
+  std::uint32_t missing = 0;  // Parties still to be notified; never 0.
+  std::uint32_t room = 0;     // Its share of Limits::places.
 };
 
 }  // namespace barrier

@@ -1,5 +1,5 @@
-// A rule of who may do what, as people write it, the cluster keeps it and a daemon checks it
-// (docs/locks.md, "Who may do what"). Which rule decides is lockd/clients/access/access_rules.h.
+// An access rule, as written by administrators, stored by the cluster and checked by daemons
+// (docs/locks.md, "Who may do what"). lockd/clients/access/access_rules.h evaluates the rules.
 #pragma once
 
 #include <cstddef>
@@ -12,12 +12,12 @@
 
 namespace base {
 
-// Of a cluster: so many, and so many bytes. They share a record with the members, of which 32 still
-// have 150 bytes each.
+// Limits per cluster. The rules share the voting record with the members, and leave 150 bytes for
+// each of 32 members.
 constexpr std::size_t kAccessRulesMax = 64;
 constexpr std::size_t kAccessRulesBytesMax = 3072;
 
-// What somebody does: with locks, barriers and groups, with lists of them, with lockspaces.
+// The kind of access: using locks, barriers and groups, listing them, or administering lockspaces.
 enum class Access : std::uint8_t {
   lock = 0,
   read = 1,
@@ -28,7 +28,7 @@ enum class Access : std::uint8_t {
 struct AccessRule {
   enum class Who : std::uint8_t {
     everyone = 0,
-    user = 1,   // With this id, of a program on a node.
+    user = 1,   // A program on a node that runs with this id.
     group = 2,  // Likewise.
     agent = 3,  // Every program behind it, or a caller (base/callers.h).
     user_at_agent = 4,
@@ -43,8 +43,8 @@ struct AccessRule {
   std::uint32_t id = 0;  // Of the user or the group.
   std::string agent{};   // The name in its certificate.
   Access what = Access::everything;
-  std::string lockspace{};  // Empty: all, and groups, which are in none.
-  std::string name{"*"};    // With '*' at its end: all names that begin so.
+  std::string lockspace{};  // Empty matches all lockspaces, and groups.
+  std::string name{"*"};    // A trailing '*' makes it a prefix.
 
   static void fields(auto& io, auto& v) {
     io("allow", v.allow);
@@ -59,7 +59,7 @@ struct AccessRule {
   friend bool operator==(const AccessRule&, const AccessRule&) = default;
 };
 
-// As the cluster keeps them.
+// Returns the stored size of the rules.
 inline std::size_t bytes_of(std::span<const AccessRule> rules) {
   std::size_t bytes = 0;
   for (const AccessRule& rule : rules)

@@ -1,5 +1,4 @@
-// Where a node is reached, as configurations and people write it: a number or a host name, with a
-// UDP port.
+// A node's address as written in configuration files: an IP address or host name, and a UDP port.
 #pragma once
 
 #include <cstdint>

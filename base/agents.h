@@ -22,7 +22,7 @@ inline bool is_agent_name(std::string_view name) {
          std::ranges::all_of(name, is_allowed);
 }
 
-// All programs behind an agent are one user, with an id from here on.
+// All programs behind an agent count as one user, whose id is at least this value.
 constexpr std::uint32_t kFirstUidOfAgents = std::uint32_t{1} << 31;
 
 // The text of a session behind an agent is the agent's name, this separator, and the label that the

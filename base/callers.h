@@ -17,14 +17,15 @@ constexpr std::string_view kCallerPrefix = "caller:";
 static_assert(kCallerPrefix.size() + kCallerNameBytesMax <= kAgentNameBytesMax);
 
 constexpr const char* kCallerNameAdvice =
-    "the name of a caller has 1 to 48 letters, digits, dots, hyphens or underscores";
+    "a caller name must consist of 1 to 48 letters, digits, dots, hyphens or underscores";
 
 inline bool is_caller_name(std::string_view name) {
   return name.size() <= kCallerNameBytesMax && is_agent_name(name);
 }
 
 constexpr const char* kCallerTokenAdvice =
-    "a token has 16 to 256 ASCII characters and no spaces; make one with: openssl rand -hex 16";
+    "a token must have 16 to 256 ASCII characters and no spaces; generate one with: openssl rand "
+    "-hex 16";
 
 inline bool is_caller_token(std::string_view token) {
   return token.size() >= 16 && token.size() <= 256 &&

@@ -19,7 +19,8 @@
 
 namespace base {
 
-// Names are equal if length and bytes are. A short one stands in its key, of a long one a digest.
+// Two names are equal if their lengths and bytes match. The key contains a short name verbatim, and
+// a digest of a long one.
 inline GroupKey cpg_key_of(std::string_view name) {
   std::string text = "cpg" + std::to_string(name.size());
   if (text.size() + 1 + name.size() <= sizeof(GroupKey)) {
@@ -38,7 +39,8 @@ inline GroupKey cpg_key_of(std::string_view name) {
   return key;
 }
 
-// The reverse; none if it is a group of other programs. A long name is the group's title.
+// The inverse of cpg_key_of(). Returns nothing unless the group is a CPG. A long name is taken from
+// the group's title.
 inline std::optional<std::string> cpg_name_of(const GroupKey& key, const std::string& title) {
   const std::string text = text_of(key.bytes);
   std::string name = title;

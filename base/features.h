@@ -44,7 +44,7 @@ inline constexpr Feature member_sets{2, 1, "member sets"};
 // the cluster has settings.
 inline constexpr Feature shares{3, 1, "shares of users"};
 
-// The table holds rights (docs/locks.md, "Rights"), and nodes may seal with either cipher.
+// The table supports cached locks, and nodes may encrypt with either cipher.
 inline constexpr Feature rights{4, 2, "rights"};
 
 inline constexpr Feature semaphores{5, 3, "semaphores"};
@@ -72,7 +72,7 @@ inline constexpr Feature bounded_steps{6, 1, "bounded steps"};
 // A slow reader pauses only its own groups.
 inline constexpr Feature group_pauses{6, 1, "pauses of single groups"};
 
-// Nodes exchange heartbeats, and a healthy majority removes sick nodes (docs/protocol.md).
+// Nodes exchange heartbeats, and a healthy majority removes unhealthy nodes (docs/protocol.md).
 inline constexpr Feature heartbeats{7, 1, "heartbeats"};
 
 // An epoch begins as soon as a majority has written it. An older node would report that it has no
@@ -89,10 +89,10 @@ inline constexpr Feature former_members{8, 1, "former members"};
 // lockctl reaches the daemons of other nodes through the ring (lockd/admin/tunnels.h).
 inline constexpr Feature tunnels{8, 7, "the administration of other nodes"};
 
-// A cluster that its survivors found again begins with their settings [safety rule 73].
+// A cluster that is re-created from its survivors inherits their settings [safety rule 73].
 inline constexpr Feature inherited_settings{8, 1, "inherited settings"};
 
-// The name of an agent no longer shortens the labels of its sessions.
+// The name of an agent does not count against the length of its sessions' labels.
 inline constexpr Feature whole_labels{8, 1, "whole labels behind agents"};
 
 // Programs written for corosync have a quorum of their own (lockd/clients/corosync/vote_quorum.h).

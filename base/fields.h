@@ -1,6 +1,6 @@
-// One pass over the fields of a message. A message lists its fields once, in fields(); a Writer and
-// a Reader go through that list alike. Tests have more visitors (tests/unit/fields.h). For codecs
-// alone, which include base/check.h before it.
+// Visitors that encode and decode messages. A message lists its fields once, in fields(), and both
+// the writer and the reader walk that list (tests/unit/fields.h has more visitors). Only codecs
+// include this header, after base/check.h.
 #pragma once
 
 #include <algorithm>
@@ -19,10 +19,11 @@
 
 namespace base {
 
-// How long the count in front of a name or a list is: two bytes to a client, one in the order.
+// The width of the length prefix of a name or list: two bytes in the client protocol, one in
+// ordered commands.
 enum class Counts : std::uint8_t { one_byte, two_bytes };
 
-// Names a number of 64 bits.
+// A type that wraps a 64-bit number.
 template <typename T>
 concept LongId = std::is_enum_v<T> && sizeof(T) == sizeof(std::uint64_t);
 
@@ -34,7 +35,7 @@ concept Fields = requires(T& v, int& io) {
 
 class FieldWriter {
  public:
-  // `grown`: with the fields that this kind of message did not have at first.
+  // `grown` includes the fields that were added to this message type in later versions.
   FieldWriter(Buffer& out, Counts counts, bool grown = false)
       : out_(out), counts_(counts), grown_(grown) {}
 
@@ -74,7 +75,7 @@ class FieldWriter {
     if (v) (*this)(name, *v);
   }
 
-  // A word from `first` to `last`.
+  // An enumerator between `first` and `last`.
   template <typename Word>
   void word(const char*, Word v, Word first, Word last) {
     CHECK(v >= first && v <= last);
@@ -97,7 +98,7 @@ class FieldWriter {
     count(v.size());
     for (const T& one : v) (*this)(name, one);
   }
-  // With one byte, and with two bytes in front, whoever it is for.
+  // These use a one-byte and a two-byte length prefix respectively, regardless of Counts.
   void short_text(const char*, const std::string& v, std::size_t most) {
     CHECK(v.size() <= most && most < 256);
     out_.u8(static_cast<std::uint8_t>(v.size()));

@@ -1,5 +1,5 @@
-// Counts how long things took, in steps that suit people and monitoring: from half a millisecond to
-// an hour. One instance takes 160 bytes, however much it has seen.
+// A histogram of durations, with buckets from half a millisecond to an hour. It has a fixed size of
+// 160 bytes.
 #pragma once
 
 #include <algorithm>
@@ -14,7 +14,7 @@ namespace base {
 
 class Histogram {
  public:
-  // The upper end of each step, in microseconds; the last step has none.
+  // The upper bound of each bucket, in microseconds. The last bucket is unbounded.
   static constexpr std::array<std::uint64_t, 17> kEnds = {
       500,       1'000,      2'500,      5'000,       10'000,       25'000,
       50'000,    100'000,    250'000,    500'000,     1'000'000,    2'500'000,
@@ -27,10 +27,10 @@ class Histogram {
     ++steps_[static_cast<std::size_t>(std::ranges::lower_bound(kEnds, us) - kEnds.begin())];
   }
 
-  // Of all together, in microseconds.
+  // The sum of all samples, in microseconds.
   std::uint64_t sum() const { return sum_; }
 
-  // How many each step has; the last one has those that took longer than all ends.
+  // The count in each bucket. The last one counts the samples above all bounds.
   const std::array<std::uint64_t, kEnds.size() + 1>& steps() const { return steps_; }
 
  private:

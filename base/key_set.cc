@@ -41,16 +41,17 @@ std::string parse_line(std::string_view line, KeySet& set) {
   const std::string_view what = take(line, ' ');
   const std::string_view number = take(line, ' ');
   std::uint16_t id = 0;
-  if (what != "use" && what != "key") return "has to begin with \"use\" or \"key\"";
+  if (what != "use" && what != "key") return "must begin with \"use\" or \"key\"";
   if (!parse_id(number, id)) return "needs a key id from 1 to 65535";
   if (what == "use") {
-    if (!line.empty()) return "has something behind the id";
-    if (set.in_use != 0) return "is the second \"use\"";
+    if (!line.empty()) return "has extra text after the id";
+    if (set.in_use != 0) return "is a second \"use\" line";
     set.in_use = id;
     return {};
   }
-  if (set.keys.size() == kKeysMax) return "is one key too many; there can be 8";
-  if (!set.keys.empty() && id <= set.keys.back().id) return "has no larger id than the key before";
+  if (set.keys.size() == kKeysMax) return "exceeds the limit of 8 keys";
+  if (!set.keys.empty() && id <= set.keys.back().id)
+    return "must have a larger id than the previous key";
   set.keys.push_back({id, {}});
   if (!parse_secret(line, set.keys.back().secret))
     return "needs 64 hexadecimal digits, in lower case";
@@ -84,7 +85,7 @@ Result<KeySet, std::string> parse_key_set(Bytes file) {
     if (!wrong.empty()) return error("line " + std::to_string(number) + " " + wrong);
   }
   if (set.find(set.in_use) == nullptr) {
-    return error(std::string("says with no \"use\" line which of its keys is in use"));
+    return error(std::string("has no \"use\" line that names one of its keys"));
   }
   return set;
 }

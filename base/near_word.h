@@ -1,4 +1,4 @@
-// Which of the words that there are somebody may have meant who mistyped one.
+// Suggests the closest known word for a mistyped one.
 #pragma once
 
 #include <algorithm>
@@ -11,7 +11,7 @@
 
 namespace base {
 
-// Letters to change, insert or leave out to make one word of the other.
+// Returns the edit distance: the number of substitutions, insertions and deletions.
 inline std::size_t wrong_letters(std::string_view a, std::string_view b) {
   std::vector<std::size_t> row(b.size() + 1);
   for (std::size_t j = 0; j <= b.size(); ++j) row[j] = j;
@@ -25,7 +25,7 @@ inline std::size_t wrong_letters(std::string_view a, std::string_view b) {
   return row.back();
 }
 
-// Empty if none is near: half of the letters may be wrong at most.
+// Returns an empty string if no word is close. At most half of the letters may differ.
 inline std::string near_word(std::string_view typed, std::span<const std::string> known) {
   typed = typed.substr(0, 64);
   std::string nearest;

@@ -22,8 +22,8 @@ namespace dlm {
 enum class Role : std::uint8_t {
   // Holders, ordered by token.
   listener,     // It asked for notifications.
-  right,        // It is a right that is not stranded.
-  slot_holder,  // It holds a slot of a semaphore. The order is by the number of slots.
+  right,        // It is a cached lock that is not stranded.
+  slot_holder,  // It holds a semaphore permit. Ordered by the number of permits.
   orphan,       // There is a group for each session and mode.
 
   // Waits, ordered by their place in the queue.
@@ -32,7 +32,7 @@ enum class Role : std::uint8_t {
   demotable_conversion,  // It has demote_on_deadlock, and a mode to lose.
   yielding_conversion,   // It has no_deadlock_wait, and can still be asked to give way.
   unordered_request,     // It has no_order.
-  waiting_try,           // It has no_queue, and waits for a right to come back.
+  waiting_try,           // It has no_queue, and waits for a recall to finish.
 
   // Roles that belong to a session, ordered by token.
   orphan_in_lockspace,  // There is a group for each lockspace.

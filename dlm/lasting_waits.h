@@ -1,7 +1,7 @@
-// Whether a wait can ever end where semaphores are among what it needs. A place in a queue or a
-// usual lock is in the way alone; slots are only together: one holder that can go on is enough. So
-// a ring of waits is not yet a deadlock there, and the search for rings (dlm/deadlock.cc) asks
-// here.
+// Decides whether a wait that depends on semaphores can ever finish. A single queue entry or
+// ordinary lock is enough to block a request, but a semaphore blocks it only if none of its holders
+// can proceed. A cycle is therefore not always a deadlock, so the cycle search (dlm/deadlock.cc)
+// checks here.
 #pragma once
 
 #include <algorithm>
@@ -15,19 +15,19 @@
 
 namespace dlm {
 
-// Its wait is none for the detection of deadlocks: it may end by itself.
+// Whether deadlock detection ignores this wait because it may finish by itself.
 inline bool goes_by_itself(const LockRecord& lock) {
   using namespace base::lock_flag;
   return lock.owner == kNoSlot || lock.has(no_deadlock_wait | or_pr | or_cw);
 }
 
-// All waits that one may need are taken to last for ever, until it shows that some end; what is
-// left then lasts.
+// Starts by assuming that all reachable waits are permanent, then removes those that can finish.
+// The remaining ones are permanent.
 class LastingWaits {
  public:
   LastingWaits(const Store& store, Looks looks) : store_(store), looks_(looks) {}
 
-  // False also if the looks did not suffice.
+  // Also returns false if the search budget runs out.
   bool lasts(Slot wait) {
     reach(wait);
     while (!open_.empty() && looks_.left()) {
@@ -73,8 +73,8 @@ class LastingWaits {
     return parts;
   }
 
-  // `turn` hears of each wait that has to be granted first, `gone` of each lock that is in the way,
-  // or will be.
+  // Calls `turn` for each wait that must be granted first, and `gone` for each lock that blocks
+  // this one or will block it.
   template <typename Turn, typename Gone>
   void visit_needs(Slot slot, Turn turn, Gone gone) {
     const WaitRecord& wait = store_.waits()[slot];
@@ -100,7 +100,7 @@ class LastingWaits {
     }
   }
 
-  // What the owner of a lock waits for; nothing if he is nobody's obstacle.
+  // Visits the waits of a lock's owner, unless that owner cannot be an obstacle.
   template <typename Visit>
   void visit_waits_of(Slot slot, Visit visit) {
     const LockRecord& lock = store_.locks()[slot];
@@ -118,8 +118,8 @@ class LastingWaits {
 
   bool is_kept(Slot wait) {
     const std::uint16_t slots = store_.locks()[store_.waits()[wait].lock].slots;
-    std::size_t taken = 0;     // Slots that nobody gives back,
-    std::size_t most = slots;  // of as many as there are for all who have them.
+    std::size_t taken = 0;     // Permits that will never be released.
+    std::size_t most = slots;  // The smallest limit among their holders.
     bool kept = false;
     visit_needs(
         wait, [&](Slot before) { kept = kept || lasting_.count(before) != 0; },
@@ -145,8 +145,8 @@ class LastingWaits {
   std::set<Slot> lasting_;
   std::vector<Slot> open_;
 
-  // In the order of the queues: slots have other numbers in each replica, and all have to stop at
-  // the same place when the looks are used up.
+  // Kept in queue order, because slot numbers differ between replicas and all replicas must stop at
+  // the same point when the budget runs out.
   std::vector<Slot> reached_;
 };
 

@@ -16,7 +16,7 @@ class Looks {
 
   bool left() const { return left_ > 0; }
 
-  // Takes one look, and says whether the search may go on.
+  // Consumes one look, and returns whether the search may continue.
   bool take() { return take(1); }
 
   // The same for further waits of an owner and for further parts of a request. They cost looks only

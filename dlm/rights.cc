@@ -1,5 +1,5 @@
-// Rights: a session keeps a lock that it has released, and grants it by itself until somebody else
-// wants it (docs/locks.md, "Rights").
+// Cached locks ("rights" in identifiers): a session keeps a lock after its release, and grants it
+// locally until another session requests it (docs/locks.md).
 #include <algorithm>
 
 #include "base/mutant.h"

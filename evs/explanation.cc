@@ -90,7 +90,7 @@ std::string failed_joins(const Window& window, const std::vector<NodeId>& member
 // A Join does not give its sender's reason, but it shows which members the sender has given up.
 std::string request_of(const Window& window, const Processor& sender, const std::string& token) {
   const std::string asked = name_of(sender.node) + " asked for a new ring";
-  if (!token.empty()) return asked + "; here " + token;
+  if (!token.empty()) return asked + "; on this node, " + token;
   auto dropped = window.all(TraceEvent::member_departed);
   std::erase_if(dropped, [&](const TraceRecord& departed) {
     const TraceRecord* failed = window.last(TraceEvent::candidate_failed, departed.processor);
@@ -106,14 +106,14 @@ std::string request_of(const Window& window, const Processor& sender, const std:
 
 std::string trigger(const Window& window) {
   const FlightRecord* gather = window.first(TraceEvent::enter_gather);
-  if (gather == nullptr) return "not known";
+  if (gather == nullptr) return "unknown";
   const TraceRecord& what = gather->what;
   const std::string who = is_about_one(what) ? name_of(what.processor.node) : "a member";
   std::string token;
   if (const TraceRecord* lost = missing_token(window)) {
-    token = "the token did not come for " + in_words(lost->span);
+    token = "the token did not arrive for " + in_words(lost->span);
     if (is_about_one(*lost)) {
-      token += "; " + name_of(lost->processor.node) + " did not answer to it" + sent_again(*lost);
+      token += "; " + name_of(lost->processor.node) + " did not acknowledge it" + sent_again(*lost);
     }
   }
   switch (what.reason) {
@@ -122,18 +122,18 @@ std::string trigger(const Window& window) {
     case Reason::bad_links:
       return who + " held up the ring while its links were worse than the majority's";
     case Reason::ring_present:
-      return who + " was heard, which was in another ring";
+      return who + " was discovered in another ring";
     case Reason::member_leaves:
-      return who + " took its leave";
+      return who + " announced that it was leaving";
     case Reason::join_came:
       return request_of(window, what.processor, token);
     case Reason::fails_to_receive:
-      return who + " did not receive";
+      return who + " was not receiving messages";
     case Reason::nodes_changed:
     case Reason::asked:
       return std::string(to_string(what.reason));
     default:
-      return "not known";
+      return "unknown";
   }
 }
 
@@ -142,12 +142,12 @@ std::string seen_of(const Window& window, const TraceRecord& departed) {
   std::string text;
   if (const TraceRecord* lost = missing_token(window)) {
     const bool its = lost->processor == departed.processor;
-    text = (its ? "token not passed on for " : "the token did not come for ") +
+    text = (its ? "token not passed on for " : "the token did not arrive for ") +
            in_words(lost->span) + (its ? sent_again(*lost) : "") + ", ";
   }
   text += not_heard(departed);
   if (departed.index != 0) {
-    text += ", its acknowledgement stood still at " + std::to_string(departed.sequence) + ", " +
+    text += ", its acknowledgement was stuck at " + std::to_string(departed.sequence) + ", " +
             std::to_string(departed.index) + " behind";
   }
   return text;
@@ -160,38 +160,38 @@ std::string why_left(const Window& window, const FlightRecord& record) {
   const TraceRecord* failed = window.last(TraceEvent::candidate_failed, departed.processor);
   if (failed == nullptr) {
     return window.last(TraceEvent::member_joined, departed.processor) != nullptr
-               ? "it was in another ring for a while, and is back"
-               : "not known why";
+               ? "it was temporarily in another ring and has returned"
+               : "reason unknown";
   }
   switch (failed->reason) {
     case Reason::said_so:
-      return "it said so";
+      return "it announced that it was leaving";
     case Reason::started_anew:
-      return "its daemon had ended: it was heard to be started again";
+      return "its daemon exited and was restarted";
     case Reason::refuses_me:
-      return "it took this node to have failed";
+      return "it declared this node failed";
     case Reason::fails_to_receive:
-      return "it did not receive: its acknowledgement stood still at " +
+      return "it was not receiving messages: its acknowledgement was stuck at " +
              std::to_string(failed->sequence) + " for " + in_words(failed->span);
     case Reason::nodes_changed:
-      return "it is no member of the cluster any more";
+      return "it is no longer a member of the cluster";
     case Reason::token_stops:
-      return "the token did not get to it, though its messages came";
+      return "the token did not reach it, although its messages arrived";
     case Reason::told: {
       // Whose time is up first tells the others; who has heard nothing either knows it himself.
       // A member of a quiet ring is silent too, so without a missing token the teller is named.
       const bool silent = gather != nullptr && departed.span >= record.at - gather->at;
       if (silent && missing_token(window) != nullptr) return seen_of(window, departed);
-      return name_of(failed->teller) + " took it to have failed; " +
+      return name_of(failed->teller) + " declared it failed; " +
              (silent ? seen_of(window, departed)
-                     : "it was heard here " + in_words(departed.span) + " before");
+                     : "this node heard from it " + in_words(departed.span) + " earlier");
     }
     case Reason::bad_links:
       return std::string(drop_out(failed->reason).clause);
     case Reason::silent:
       return seen_of(window, departed);
     default:
-      return "not known why";
+      return "reason unknown";
   }
 }
 
@@ -225,7 +225,7 @@ Explanation explain(const std::vector<NodeId>& nodes, const std::vector<FlightRe
   found.members = nodes_of(nodes, last->what.members);
   // Without the configuration before nobody knows what came first.
   const bool whole = before != records.rend();
-  found.trigger = whole ? trigger(window) : "not known";
+  found.trigger = whole ? trigger(window) : "unknown";
   const FlightRecord* gather = window.first(TraceEvent::enter_gather);
   if (whole && gather != nullptr) {
     found.took = last->at - gather->at;

@@ -50,12 +50,12 @@ std::string nodes_in_words(const std::vector<NodeId>& nodes, std::uint32_t membe
 }
 
 std::string not_heard(const TraceRecord& departed) {
-  if (departed.span == kNever) return "nothing was ever heard of it";
-  return "nothing was heard of it for " + in_words(departed.span);
+  if (departed.span == kNever) return "nothing was ever received from it";
+  return "nothing was received from it for " + in_words(departed.span);
 }
 
 std::string sent_again(const TraceRecord& lost) {
-  return lost.index == 0 ? "" : ", sent again " + number(lost.index) + " times";
+  return lost.index == 0 ? "" : ", retransmitted " + number(lost.index) + " times";
 }
 
 bool is_about_one(const TraceRecord& record) {
@@ -66,16 +66,16 @@ std::string why_came(const TraceRecord& joined) {
   const std::string its_boot = boot_of(joined.processor);
   switch (joined.reason) {
     case Reason::met_at_start:
-      return "this daemon has started, and found it (" + its_boot + ")";
+      return "this daemon discovered it at start-up (" + its_boot + ")";
     case Reason::started:
-      return "its daemon started (" + its_boot + "), and had been alone";
+      return "its daemon started (" + its_boot + ") and had not yet joined another node";
     case Reason::started_again:
-      return "its daemon was started again (" + its_boot + ", before: " + boot_of(joined.sequence) +
-             ")";
+      return "its daemon restarted (" + its_boot + ", previously " + boot_of(joined.sequence) + ")";
     case Reason::back_again:
-      return "it is back (" + its_boot + " as before): it was cut off, or stood still";
+      return "it is back (" + its_boot + " as before): it was disconnected or stalled";
     default:
-      return "not known why: its daemon started, or it had been cut off (" + its_boot + ")";
+      return "reason unknown: either its daemon started or it had been disconnected (" + its_boot +
+             ")";
   }
 }
 
@@ -112,7 +112,7 @@ DropOut drop_out(Reason reason) {
 std::string describe(const std::vector<NodeId>& nodes, const TraceRecord& record) {
   const std::string who = is_about_one(record) ? name_of(record.processor.node) : "";
   const std::string teller =
-      record.teller == NodeId{} ? "" : " (says node " + base::to_string(record.teller) + ")";
+      record.teller == NodeId{} ? "" : " (reported by node " + base::to_string(record.teller) + ")";
   const std::string reason(to_string(record.reason));
   switch (record.event) {
     case TraceEvent::enter_gather:
@@ -125,8 +125,8 @@ std::string describe(const std::vector<NodeId>& nodes, const TraceRecord& record
       return nodes_in_words(nodes, record.members);
     case TraceEvent::token_lost:
     case TraceEvent::token_awaited:
-      return "none for " + in_words(record.span) +
-             (who.empty() ? "" : ", not answered by " + who + sent_again(record));
+      return "no token for " + in_words(record.span) +
+             (who.empty() ? "" : ", not acknowledged by " + who + sent_again(record));
     case TraceEvent::candidate_proposed:
       return who + teller;
     case TraceEvent::candidate_failed:
@@ -138,13 +138,13 @@ std::string describe(const std::vector<NodeId>& nodes, const TraceRecord& record
     case TraceEvent::member_joined:
       return who + ": " + why_came(record);
     case TraceEvent::acknowledgement_stands:
-      return who + ": stands still at " + number(record.sequence) + " for " + in_words(record.span);
+      return who + ": stuck at " + number(record.sequence) + " for " + in_words(record.span);
     case TraceEvent::acknowledgement_moves:
-      return who + ": moves on to " + number(record.sequence) + " after " + in_words(record.span);
+      return who + ": advanced to " + number(record.sequence) + " after " + in_words(record.span);
     case TraceEvent::retransmissions:
-      return number(record.sequence) + " packets sent again in " + in_words(record.span);
+      return number(record.sequence) + " packets retransmitted in " + in_words(record.span);
     case TraceEvent::stranger_barred:
-      return who + " is not heard for a while";
+      return who + " is temporarily ignored";
     case TraceEvent::link_lossy:
       return who + ": " + link_in_words(record);
     default:

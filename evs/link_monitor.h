@@ -40,7 +40,7 @@ class LinkMonitor {
   // of the heartbeats or more.
   bool is_lossy(Duration now, base::NodeId node) const;
 
-  // Whether the node's last heartbeat came from this life.
+  // Whether the node's last heartbeat came from this incarnation.
   bool is_current(const Processor& processor) const;
 
   // Whether the node's next heartbeat should have arrived by now.

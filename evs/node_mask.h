@@ -27,8 +27,8 @@ inline std::vector<base::NodeId> nodes_of(const std::vector<base::NodeId>& nodes
   return found;
 }
 
-// The same nodes as `mask` has among `before`, by their places among `after`. Who is gone is left
-// out.
+// Converts `mask` from positions in `before` to positions in `after`, dropping nodes that were
+// removed.
 inline NodeMask renumbered(NodeMask mask, const std::vector<base::NodeId>& before,
                            const std::vector<base::NodeId>& after) {
   NodeMask same = 0;

@@ -1,5 +1,5 @@
-// The longer planted bugs of the ring member (base/mutant.h). Everything here is wrong on purpose,
-// and none of it is compiled into a shipped program.
+// The longer mutants of the ring member (base/mutant.h). Everything here is wrong on purpose, and
+// none of it is compiled into a shipped program.
 #pragma once
 
 #include <optional>

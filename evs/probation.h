@@ -17,10 +17,10 @@ class Probation {
  public:
   explicit Probation(const Config& config) : config_(config) {}
 
-  // This life has announced that it leaves, so its departure is no fault.
+  // This incarnation has announced its departure, which therefore does not count as a fault.
   void excuse(const Processor& processor);
 
-  // A ring with a majority was installed without this life.
+  // A ring with a majority was installed without this incarnation.
   void dropped_out(Duration now, const Processor& processor, Reason reason);
 
   // To be called once in each heartbeat interval. A node needs good links with `required`, which

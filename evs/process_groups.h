@@ -1,13 +1,13 @@
-// Process groups over a ring: which processes are in a group, on which nodes. Every member of a
-// group is told the same views in the same order, at the same places between the messages.
+// Tracks which processes, on which nodes, belong to each process group. All members of a group
+// receive the same views in the same order, at the same positions in the message stream.
 //
-// Processes enter and leave by words in the order of the ring (evs/process_word.h). When a ring
-// begins, its members first tell whom they have. Once all have spoken the groups are settled: who
-// was lost with a node is taken out, who came with one is put in, and only then words count again.
-// A process that this member has, and whose word did not count, is told of again.
+// Processes join and leave through ordered control messages ("words", evs/process_word.h). In a new
+// ring, the members first list their processes. Once all have reported, the groups are settled:
+// processes of departed nodes are removed, those of new nodes are added, and only then do control
+// messages take effect again. A local control message that had no effect is sent again.
 //
-// A pure state machine: the layer above multicasts poll_word(), hands in what the ring delivers,
-// and after each input takes the events. docs/protocol.md, "Process groups", has the rules.
+// This is a pure state machine. The caller multicasts poll_word(), passes in the ring's deliveries,
+// and takes the events after each input. See docs/protocol.md, "Process groups".
 #pragma once
 
 #include <cstddef>
@@ -47,10 +47,10 @@ enum class ViewCause : std::uint8_t {
   left = 2,
   node_lost = 3,
   node_came = 4,
-  ended = 5,  // The process, without having left.
+  ended = 5,  // The process exited without leaving.
 };
 
-// Who is in a group from here on.
+// The membership of a group from this point on.
 struct GroupView {
   GroupKey group;
   RingId ring;
@@ -58,10 +58,10 @@ struct GroupView {
   std::vector<GroupProcess> members;  // Each list is sorted.
   std::vector<GroupProcess> left;
   std::vector<GroupProcess> joined;  // In `members` too.
-  std::vector<ReceiverId> to;        // Those of this node that are in it, or have just left it.
+  std::vector<ReceiverId> to;        // Local receivers that are members or have just left.
 };
 
-// All views that this ring brought have been told.
+// All views caused by this ring have been delivered.
 struct GroupsSettled {
   RingId ring;
 };
@@ -69,8 +69,8 @@ struct GroupsSettled {
 using ProcessGroupEvent = std::variant<GroupView, GroupsSettled>;
 
 enum class EnterError : std::uint8_t {
-  there_already,  // A process of this id, in this group.
-  leaving,        // It was there, and its end is not in the order yet.
+  there_already,  // The group already has a process with this id.
+  leaving,        // Its earlier departure has not been ordered yet.
   too_many,
 };
 
@@ -78,8 +78,8 @@ class ProcessGroups {
  public:
   explicit ProcessGroups(const Processor& self) : self_(self), known_{self} {}
 
-  // Asks for a process of this node to be put into a group, or taken out. The view says when it is.
-  // `user` is only remembered for usage().
+  // These request that a local process join or leave a group; a view reports completion. `user` is
+  // stored only for usage().
   std::optional<EnterError> enter(ReceiverId receiver, const ProcessEntry& process,
                                   std::uint32_t user = 0);
 
@@ -93,40 +93,40 @@ class ProcessGroups {
   Usage usage(std::uint32_t user, const GroupKey& group) const;
   bool has_own(const ProcessPlace& place) const { return own_.contains(place); }
 
-  // Whether leave() would do anything: it has entered there, and does not leave yet.
+  // Whether leave() would have an effect: the receiver has joined and is not already leaving.
   bool can_leave(ReceiverId receiver, const GroupKey& group) const;
   void leave(ReceiverId receiver, const GroupKey& group);
 
   // The receiver is gone, and its processes with it.
   void forget(ReceiverId receiver);
 
-  // Whether messages of this receiver have to wait: they come behind the view that shows it, and
-  // behind those that a new ring brings.
+  // Whether this receiver's messages must wait. They follow the view that adds it, and the views
+  // caused by a new ring.
   bool must_wait(ReceiverId receiver) const;
 
-  // Tells a member of this ring that its daemon is to end. False: there is none of this node.
+  // Orders the daemon of a ring member to stop. Returns false if the node is not in the ring.
   bool order_stop(base::NodeId node, const std::string& reason);
 
-  // Why this member's daemon is to end, if it is.
+  // The reason why this daemon was ordered to stop, if it was.
   const std::optional<std::string>& stop_order() const { return stop_order_; }
 
   void on_configuration(const ConfigurationChange& change);
 
-  // A word of a member, as the ring delivered it.
+  // Handles a control message delivered by the ring.
   void on_word(const Processor& sender, base::Bytes bytes);
 
-  // Something else that this member sent in this ring: whoever has processes says so before it.
+  // Notes any other message from the sender in this ring. A member with processes lists them first.
   void on_other(const Processor& sender, const RingId& ring);
 
-  // The next word to be multicast, if it has at most so many bytes.
+  // Returns the next control message to multicast, if it fits into `most` bytes.
   std::optional<base::Buffer> poll_word(std::size_t most);
 
-  // Nothing else may be sent before this word.
+  // Whether the process list is due. Nothing else may be sent before it.
   bool list_due() const { return list_due_; }
 
   std::optional<ProcessGroupEvent> poll_event();
 
-  // Whether the views of the ring that stands have been told.
+  // Whether the views of the current ring have been delivered.
   bool settled() const { return settled_; }
   const RingId& ring() const { return ring_; }
 
@@ -139,7 +139,7 @@ class ProcessGroups {
     return entered_.receivers(groups);
   }
 
-  // Everybody in these groups, behind this place: for people.
+  // Lists the members of these groups after a given position, for display.
   struct Found {
     ProcessEntry process;
     Processor node;
@@ -160,13 +160,13 @@ class ProcessGroups {
 
   struct Own {
     std::optional<ReceiverId> receiver;  // None: it is gone.
-    bool in = false;                     // Its view has been told.
+    bool in = false;                     // Its view has been delivered.
     bool leaves = false;
     std::uint32_t user = 0;
   };
   struct Wanted {
     ProcessWord::Body body;
-    bool sent = false;  // In the ring that stands.
+    bool sent = false;  // In the current ring.
   };
 
   void on(const Processor& sender, ProcessList&& list);
@@ -189,16 +189,17 @@ class ProcessGroups {
   bool settled_ = false;
   bool list_due_ = false;
 
-  // Whose processes are in `groups_` as they are: who came all the way with this member.
+  // The members that stayed with this one throughout, whose entries in `groups_` are therefore
+  // current.
   std::set<Processor> known_;
-  std::set<Processor> departed_;  // In the transitional configuration that stands.
+  std::set<Processor> departed_;  // In the current transitional configuration.
 
-  // What members of this ring have told of theirs.
+  // The processes that the members of this ring have reported.
   std::map<Processor, std::vector<ProcessEntry>> told_;
 
   std::map<GroupKey, Members> groups_;
-  std::map<ProcessPlace, Own> own_;  // From the wish to enter until the end is in the order.
-  std::deque<Wanted> wanted_;        // Words of this member that do not count yet.
+  std::map<ProcessPlace, Own> own_;  // From enter() until the departure is ordered.
+  std::deque<Wanted> wanted_;        // Local control messages that have not taken effect.
   Groups entered_;
   std::deque<ProcessGroupEvent> events_;
   std::optional<std::string> stop_order_;

@@ -1,6 +1,5 @@
-// What the members of a ring tell each other of the processes in their groups, as values and as
-// bytes. What comes of it is evs/process_groups.h, the grammar docs/wire.md, "Words of process
-// groups".
+// The control messages ("words") of process groups, and their encoding. evs/process_groups.h
+// handles them, and docs/wire.md has the grammar.
 #pragma once
 
 #include <cstddef>
@@ -19,7 +18,7 @@ namespace evs {
 using base::GroupKey;
 using base::Processor;
 
-// Of one node: in all groups, and in one of them.
+// Limits per node: across all groups, and in a single group.
 constexpr std::size_t kProcessesMax = 1024;
 constexpr std::size_t kProcessesOfGroupMax = 64;
 
@@ -27,10 +26,10 @@ constexpr std::size_t kProcessNameBytesMax = 64;
 constexpr std::size_t kGroupTitleBytesMax = 128;
 constexpr std::size_t kStopReasonBytesMax = 255;
 
-// Which process of a node, and in which group. A process is in a group once.
+// Identifies a node's process in a group. A process can join a group only once.
 struct ProcessPlace {
   GroupKey group;
-  std::uint32_t pid = 0;  // As the process itself has it.
+  std::uint32_t pid = 0;  // As seen by the process itself.
 
   static void fields(auto& io, auto& v) {
     io("group", v.group);
@@ -45,8 +44,8 @@ struct ProcessPlace {
 
 struct ProcessEntry {
   ProcessPlace place;
-  std::string name;   // Of the process, for people.
-  std::string title;  // Of the group, where its key does not say it.
+  std::string name;   // The process name, for display.
+  std::string title;  // The group name, if the key does not contain it.
 
   static void fields(auto& io, auto& v) {
     io("place", v.place);
@@ -57,8 +56,8 @@ struct ProcessEntry {
   friend bool operator==(const ProcessEntry&, const ProcessEntry&) = default;
 };
 
-// All processes of the sender, as they were when this ring began. A member that has none says
-// nothing.
+// All of the sender's processes at the start of this ring. A member without processes sends no
+// list.
 struct ProcessList {
   std::vector<ProcessEntry> processes;
 
@@ -77,7 +76,7 @@ struct ProcessEnters {
 
 struct ProcessLeaves {
   ProcessPlace place;
-  bool ended = false;  // Without having said that it leaves.
+  bool ended = false;  // The process exited without leaving.
 
   static void fields(auto& io, auto& v) {
     io("place", v.place);
@@ -87,7 +86,8 @@ struct ProcessLeaves {
   friend bool operator==(const ProcessLeaves&, const ProcessLeaves&) = default;
 };
 
-// The daemon of this member is to end. It says nothing of processes, but who sends it knows them.
+// Orders a member's daemon to stop. It carries no processes, but its sender supports process
+// groups.
 struct StopOrder {
   Processor member;
   std::string reason;
@@ -103,13 +103,13 @@ struct StopOrder {
 struct ProcessWord {
   using Body = std::variant<ProcessList, ProcessEnters, ProcessLeaves, StopOrder>;
 
-  base::RingId ring;  // For which it was made. Ordered in another one it means nothing.
+  base::RingId ring;  // The message is ignored if it is ordered in any other ring.
   Body body;
 };
 
 base::Buffer encode(const ProcessWord& word);
 
-// The word that is exactly these bytes, or nothing if they are none.
+// Returns nothing unless the bytes are exactly one valid message.
 std::optional<ProcessWord> decode_process_word(base::Bytes bytes);
 
 }  // namespace evs

@@ -1,4 +1,4 @@
-// A new ring because the layer above wants one, or lets others into it than before.
+// Forms a new ring when the application requests one or changes the set of allowed nodes.
 #include <algorithm>
 #include <utility>
 

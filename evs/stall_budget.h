@@ -29,7 +29,7 @@ class StallBudget {
     Duration round_trip{};  // The longest to any of the members.
   };
 
-  // Whether the ring stands still for longer than its round trips explain.
+  // Whether the ring has been stalled for longer than its round-trip times explain.
   bool is_stalled(Duration now, const Sample& sample);
 
   // A lossy member can slow every request down without ever stalling the ring for a whole interval.

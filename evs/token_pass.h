@@ -15,14 +15,14 @@ struct TokenPass {
   std::uint64_t accepted_hop = 0;
   std::uint64_t passed_hop = 0;
   Sequence passed_sequence = 0;  // The highest number on the token passed on.
-  bool passed_floor = true;      // The token took the floor along.
+  bool passed_floor = true;      // The token carried the sequencer role.
   Buffer passed;
   base::Instant passed_at;  // Read before it was first sent.
-  Duration patience{};      // Before it is sent again, if that is more than token_retransmit.
+  Duration patience{};      // The retransmission delay, if above token_retransmit.
   Deadline retransmit_at;
   Deadline lost_at;
   std::uint32_t packets_sent = 0;  // At the last visit; for flow control.
-  std::uint32_t times_again = 0;   // The token passed on was sent again so often.
+  std::uint32_t times_again = 0;   // Retransmissions of the forwarded token.
 };
 
 // What a member may still send in this visit.

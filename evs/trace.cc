@@ -73,41 +73,41 @@ std::string_view to_string(Reason reason) {
     case Reason::ring_present:
       return "another ring is present";
     case Reason::member_leaves:
-      return "a member leaves";
+      return "a member is leaving";
     case Reason::join_came:
-      return "a Join came";
+      return "Join received";
     case Reason::join_in_commit:
-      return "a Join came in Commit";
+      return "Join received in Commit";
     case Reason::join_in_recovery:
-      return "a Join came in Recovery";
+      return "Join received in Recovery";
     case Reason::fails_to_receive:
-      return "a member fails to receive";
+      return "a member is not receiving messages";
     case Reason::nodes_changed:
       return "the members of the cluster have changed";
     case Reason::asked:
-      return "the members of the cluster are to change";
+      return "a membership change was requested";
     case Reason::said_so:
-      return "it said so";
+      return "it announced that it was leaving";
     case Reason::silent:
-      return "it has not agreed in time";
+      return "it did not agree in time";
     case Reason::started_anew:
-      return "another life of the node speaks";
+      return "another incarnation of the node appeared";
     case Reason::refuses_me:
-      return "it takes this member to have failed";
+      return "it declared this member failed";
     case Reason::told:
-      return "another one takes it to have failed";
+      return "another member declared it failed";
     case Reason::token_stops:
-      return "the token does not get there";
+      return "the token does not reach it";
     case Reason::met_at_start:
-      return "this member has started and found it";
+      return "this member discovered it at start-up";
     case Reason::started:
-      return "it had been alone since its start";
+      return "it had been alone since it started";
     case Reason::started_again:
-      return "it was started again";
+      return "it restarted";
     case Reason::back_again:
       return "it is back";
     case Reason::not_known:
-      return "not known why";
+      return "reason unknown";
     case Reason::bad_links:
       return "its links are worse than those of the majority";
   }

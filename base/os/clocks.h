@@ -1,4 +1,4 @@
-// The clocks of the system. The cores have their time as an argument; who calls them reads it here.
+// Reads the system clocks. Pure cores take the time as an argument, and their callers get it here.
 #pragma once
 
 #include <ctime>
@@ -9,12 +9,12 @@ namespace base {
 
 Duration read_clock(clockid_t clock);
 
-// The two clocks that leases rest upon. To be called after a message was received, never before: a
-// stamp from before the wait would let a program that stood still believe that no time has passed
+// Reads the two clocks on which leases depend. Call it after receiving a message, never before:
+// with a timestamp from before the wait, a stalled program would assume that no time had passed
 // [safety rule 2].
 Instant read_clocks();
 
-// How long the machine has been in suspend, in all.
+// Returns the total time for which the machine has been suspended.
 Duration time_in_suspend();
 
 }  // namespace base

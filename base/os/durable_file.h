@@ -12,7 +12,7 @@
 
 namespace base {
 
-// Makes it durable that the file was created, renamed or removed.
+// Makes the creation, renaming or removal of the file durable.
 inline int sync_folder_of(const std::string& path) {
   const std::size_t slash = path.rfind('/');
   const std::string folder = slash == std::string::npos ? "." : path.substr(0, slash + 1);
@@ -23,7 +23,7 @@ inline int sync_folder_of(const std::string& path) {
   return code;
 }
 
-// Needs no permission on the folder, but a crash can leave a mix of the old and the new content.
+// Needs no permission on the directory, but a crash can leave a mix of the old and the new content.
 inline int overwrite_file(const std::string& path, Bytes content, int open_flags = 0) {
   const int fd = open(path.c_str(), O_WRONLY | O_CLOEXEC | O_NONBLOCK | open_flags, 0600);
   if (fd < 0) return errno;

@@ -34,11 +34,11 @@ inline std::string secret_mode_error(const std::string& path, mode_t mode) {
   const std::string tighten = "run \"chmod 600 " + path + "\"";
   if (is_writable_by_others(mode)) {
     return "can be written by other users, who could replace the secret in it; " +
-           (accepts_mounted_secrets() ? "give it the mode 0440 or 0444" : tighten) +
+           (accepts_mounted_secrets() ? "set its mode to 0440 or 0444" : tighten) +
            ", and replace the secret if others had access to it";
   }
   if ((mode & (S_IRWXG | S_IRWXO)) == 0 || accepts_mounted_secrets()) return "";
-  return "can be used by other users, and has a secret in it; " + tighten +
+  return "contains a secret but is accessible to other users; " + tighten +
          ", and replace the secret if others may have read it. If Kubernetes or Docker mounts the "
          "file, set LOCKD_MOUNTED_SECRETS=1 instead";
 }

@@ -1,4 +1,4 @@
-// Pages of memory that two processes have. One makes them and hands their descriptor to the other.
+// Memory shared by two processes. One creates it and passes the descriptor to the other.
 #pragma once
 
 #include <fcntl.h>
@@ -18,9 +18,9 @@ namespace base {
 
 inline constexpr std::size_t kSharedPageBytes = 4096;
 
-// Null if it is no such memory: one that can shrink would end this process when it is touched. A
-// forked child does not have it, and may have something else at its address. The descriptor stays
-// the caller's.
+// Returns null if the descriptor is unsuitable: memory that can shrink could crash this process on
+// access. A forked child does not inherit the mapping, and may reuse its address. The caller keeps
+// ownership of the descriptor.
 inline std::shared_ptr<void> map_shared_memory(int descriptor,
                                                std::size_t bytes = kSharedPageBytes) {
   struct stat status {};
@@ -37,7 +37,7 @@ inline std::shared_ptr<void> map_shared_memory(int descriptor,
           }};
 }
 
-// The descriptor of a new one, filled with 0; negative if the system gives none.
+// Returns the descriptor of a new zero-filled region, or a negative value on failure.
 inline int make_shared_memory(std::size_t bytes = kSharedPageBytes) {
   const int descriptor = memfd_create("ringlock", MFD_CLOEXEC | MFD_ALLOW_SEALING);
   if (descriptor < 0) return -1;
@@ -49,7 +49,8 @@ inline int make_shared_memory(std::size_t bytes = kSharedPageBytes) {
   return -1;
 }
 
-// As send() and recv() do, over a Unix socket. The descriptor goes with the first byte; -1 is none.
+// Like send() and recv() on a Unix socket. The descriptor accompanies the first byte; -1 means
+// none.
 inline ssize_t send_with_descriptor(int socket, Bytes bytes, int descriptor, int flags) {
   if (descriptor < 0) return send(socket, bytes.data(), bytes.size(), flags);
   iovec data{const_cast<std::byte*>(bytes.data()), bytes.size()};

@@ -9,8 +9,8 @@
 
 namespace evs {
 
-// How long it takes until all have acknowledged a packet outside the token. Shorter times count at
-// once, and longer ones little by little: they come from a process that had to wait.
+// The time until all members have acknowledged a packet outside the token. The estimate falls
+// immediately but rises gradually, because long samples come from a process that was delayed.
 struct AnswerTime {
   Sequence awaited = 0;  // 0: none.
   Duration since{};
@@ -38,7 +38,8 @@ class DirectAcknowledgements {
  public:
   DirectAcknowledgements(const Config& config, Ring& ring) : config_(config), ring_(ring) {}
 
-  // Returns whether the next packet, which ends a batch with a safe message, asks.
+  // Returns whether the next packet, which ends a batch with a safe message, requests
+  // acknowledgements.
   bool ask(const TokenMessage& token);
   void on_sent(Duration now) { own_.asked(now, asking_, ring_.stable()); }
 

@@ -1,6 +1,6 @@
-// The floor is the role of the sequencer, which numbers packets. It usually travels with the token.
-// On a quiet ring with long delays it stays where it was used last, and goes straight to a member
-// that asks for it [rule 17]. This class knows where it is, and says what to send.
+// Tracks the sequencer role ("floor" in identifiers), whose holder numbers packets, and decides
+// what to send. The role usually travels with the token. On a quiet ring with long delays it stays
+// where it was last used, and passes directly to a member that requests it [rule 17].
 #pragma once
 
 #include <cstddef>

@@ -1,6 +1,6 @@
-// The token of an idle ring rests at the member that numbered last, and the others ask for it when
-// they need it [rule 16]. This class has the token while it is here, and knows whom to ask and when
-// while it is elsewhere. It sends nothing.
+// The token of an idle ring stays at the member that last numbered a packet, and the others request
+// it when they need it [rule 16]. This class stores the token while it is here, and otherwise
+// decides when and where to request it. It sends nothing.
 #pragma once
 
 #include <cstddef>
@@ -23,15 +23,15 @@ class TokenHold {
   TokenMessage& token() { return *token_; }
   const TokenMessage& token() const { return *token_; }
 
-  // The token must go on by then.
+  // The token must be forwarded by this time.
   Deadline until() const { return until_; }
   void keep_until(Duration end);
 
   void on_wake() { woken_ = true; }
   bool is_wanted() const { return woken_ || requests_seen_; }
 
-  // Whether the token, which is here, may rest if this member has nothing to send. `asked_for` is
-  // the last packet for which this member has asked for acknowledgements.
+  // Whether the token may stay idle here if this member has nothing to send. `asked_for` is the
+  // last packet for which this member requested acknowledgements.
   bool may_rest(Sequence asked_for) const;
   void on_passing(const TokenMessage& token, bool has_work);
 

@@ -24,7 +24,7 @@ class TokenRetention {
   // Counts every new packet, also this member's own.
   void on_packet(Duration now, const Seen& packet, bool has_queued);
 
-  // Whether the queued bytes should leave without the token, which must go on by `limit`.
+  // Whether the queued bytes should be sent without the token, which must be forwarded by `limit`.
   bool pays(Duration now, Sequence numbered, std::size_t queued_bytes, Duration limit) const;
 
   // This is shorter than the others wait for the token before they ask for it.

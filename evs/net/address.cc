@@ -14,7 +14,7 @@ base::Result<Address, std::string> Address::parse(std::string_view text) {
     return base::error("address \"" + std::string(text) + "\": " + what);
   };
   const std::string expected =
-      "expected a number address with a port, like 192.0.2.1:7001 or [2001:db8::1]:7001";
+      "expected a numeric address with a port, like 192.0.2.1:7001 or [2001:db8::1]:7001";
 
   const std::size_t colon = text.rfind(':');
   if (colon == std::string_view::npos) return wrong(expected);

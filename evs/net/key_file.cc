@@ -76,8 +76,8 @@ base::Result<Keyring, std::string> read_key_file(const std::string& path) {
   const auto set = base::parse_key_set(base::Bytes(content).first(static_cast<std::size_t>(got)));
   base::wipe(content);
   if (!set) {
-    return wrong(set.error() + "; copy the file of another node, or run \"lockctl keygen " + path +
-                 "\" for a new one and copy it to all nodes");
+    return wrong(set.error() + "; copy the file from another node, or run \"lockctl keygen " +
+                 path + "\" to create a new one and copy it to all nodes");
   }
   Keyring keys;
   keys.in_use = KeyId{set->in_use};

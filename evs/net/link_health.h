@@ -1,6 +1,6 @@
-// Which of two links to a node is broken: nothing has come by it for a while, and something by the
-// other. For people: nothing is decided by it, since everything is sent over both links anyway.
-// Pure.
+// Detects which of the two links to a node is broken: it has been silent for a while, and the other
+// has not. The result is only reported, because all traffic uses both links anyway. This class is
+// pure.
 #pragma once
 
 #include <algorithm>
@@ -18,17 +18,17 @@ namespace evs::net {
 
 class LinkHealth {
  public:
-  // Nodes with two links send each other a sign of life so often, because a ring can be quiet.
+  // Nodes with two links exchange keep-alives at this interval, because a ring can be idle.
   static constexpr base::Duration kSignInterval = std::chrono::seconds(1);
   static constexpr base::Duration kSilence = std::chrono::seconds(3);
 
-  // Those to whom there are two links.
+  // Sets the nodes that have two links to this one.
   void set_nodes(base::Duration now, const std::vector<base::NodeId>& nodes);
 
   void hear(base::Duration now, base::NodeId node, std::size_t link);
 
-  // To be called once in an interval. As long as a node is not heard at all, what was known of its
-  // links stays.
+  // Call this once per interval. While a node is silent on both links, their last known state is
+  // kept.
   void judge(base::Duration now);
 
   // The number of the broken link, 1 or 2; 0: none.
@@ -51,7 +51,7 @@ inline void LinkHealth::set_nodes(base::Duration now, const std::vector<base::No
   nodes_ = std::move(kept);
 }
 
-// Who comes back gets the time to be heard by both.
+// A returning node gets time to appear on both links.
 inline void LinkHealth::hear(base::Duration now, base::NodeId node, std::size_t link) {
   const auto found = nodes_.find(node);
   if (found == nodes_.end()) return;

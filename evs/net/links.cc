@@ -35,7 +35,7 @@ base::Result<std::vector<Address>, std::string> addresses_of(
       if (address->is_ipv6() != addresses[j].is_ipv6()) {
         return base::error(
             "nodes " + base::to_string(ids[j]) + " and " + base::to_string(ids[i]) +
-            ": one has an IPv4 and the other an IPv6 address; use one kind for the ring");
+            ": one has an IPv4 and the other an IPv6 address; use one address family for the ring");
       }
       if (*address != addresses[j]) continue;
       return base::error("nodes " + base::to_string(ids[j]) + " and " + base::to_string(ids[i]) +
@@ -94,7 +94,7 @@ base::Result<void, std::string> Links::set_nodes(const std::vector<base::NodeId>
       used[link] = std::move(*ear);
       if (used[link]->socket->was_absent()) {
         trouble = of_link + "this machine does not have the address " + own.to_string() +
-                  " so far; bring its interface up";
+                  " yet; bring its interface up";
       }
     } else if (link == 0) {
       return base::error("node " + base::to_string(self_) + ": " + ear.error());
@@ -150,12 +150,12 @@ base::Result<std::shared_ptr<Ear>, std::string> Links::join(Ear& ear) const {
   if (!group) return base::error("multicast: " + group.error());
   if (!group->is_multicast()) {
     return base::error("multicast: " + multicast_ +
-                       " is no group; one is from 224.0.0.0 to 239.255.255.255, or begins with ff");
+                       " is not a multicast address; use 224.0.0.0 to 239.255.255.255, or an IPv6 "
+                       "address that begins with ff");
   }
   if (group->is_ipv6() != ear.at.is_ipv6()) {
-    return base::error(
-        "multicast: " + multicast_ +
-        " and the addresses of the nodes: one is IPv4 and the other IPv6; use one kind");
+    return base::error("multicast: " + multicast_ +
+                       " and the node addresses mix IPv4 and IPv6; use one address family");
   }
   if (const auto sends = ear.socket->send_to_groups(ear.at); !sends) {
     return base::error(sends.error());

@@ -1,7 +1,6 @@
-// The one or two networks between the nodes of a ring: the sockets with which this node listens
-// there, where the others are reached, and what waits to be sent. With two links each datagram goes
-// over both, byte for byte the same, so the loss of one network costs nothing; receivers drop what
-// comes second (evs/net/replay_window.h).
+// The one or two networks that connect a ring: this node's sockets, the other nodes' addresses, and
+// the send queues. With two links, an identical copy of each datagram is sent on both, so losing
+// one network has no effect. Receivers drop the duplicate (evs/net/replay_window.h).
 #pragma once
 
 #include <uv.h>
@@ -35,7 +34,7 @@ class Ear {
   Ear(const Ear&) = delete;
   Ear& operator=(const Ear&) = delete;
 
-  // `events` as of uv_poll_start(). `ready` is kept by whoever calls, and outlives the ear.
+  // `events` is as for uv_poll_start(). The caller owns `ready`, which must outlive this object.
   void watch(uv_loop_t& loop, int events, const std::function<void()>& ready);
 
   const std::unique_ptr<UdpSocket> socket;
@@ -44,38 +43,39 @@ class Ear {
   bool of_group = false;
 
  private:
-  uv_poll_t* poll_ = nullptr;  // The loop's once it is being closed.
+  uv_poll_t* poll_ = nullptr;  // Owned by the loop once it is closing.
   int awaited_ = 0;
 };
 
 class Links {
  public:
-  // Sockets at addresses that this node had before: others may send there until they know better.
+  // The number of sockets kept open at former addresses, which other nodes may still be using.
   static constexpr std::size_t kFormerMax = 2;
 
-  // `multicast` is of the first link, or empty.
+  // `multicast` is the group address for the first link, or empty.
   Links(uv_loop_t& loop, base::NodeId self, bool offload, std::string multicast)
       : loop_(loop), self_(self), offload_(offload), multicast_(std::move(multicast)) {}
 
-  // These are the nodes from now on; `ids` are sorted. Binds this node's addresses if they are
-  // others than before. With two links an address that this machine does not have stops nothing.
-  // The error says what is wrong and what to do, and nothing has changed then.
+  // Replaces the nodes; `ids` must be sorted. Binds this node's addresses if they have changed.
+  // With two links, an address that this machine lacks is not an error. On failure nothing changes,
+  // and the error includes a remedy.
   base::Result<void, std::string> set_nodes(const std::vector<base::NodeId>& ids,
                                             const std::vector<NodeAddresses>& nodes);
 
-  // Why this node can not have an address at present; empty: it can.
+  // Returns why this node cannot listen at the address, or an empty string if it can.
   std::string cannot_listen(const Address& at) const;
 
-  // Those to whom there are two links.
+  // The nodes that have two links to this one.
   NodeMask twofold() const { return twofold_; }
 
-  // What stops one of two links from the side of this machine, with a remedy; empty: nothing.
+  // Describes a local fault on one of two links, with a remedy. Empty if there is none.
   const std::string& trouble() const { return trouble_; }
 
   // Whether there is room for a datagram, after an attempt to make some.
   bool has_room();
 
-  // The place of a datagram for these nodes, to be filled in and then handed over. There is room.
+  // Returns the buffer for a datagram to these nodes, which the caller fills and submits. Requires
+  // has_room().
   base::Buffer& begin(NodeMask to);
   void finish();
 
@@ -86,7 +86,7 @@ class Links {
   const std::vector<std::shared_ptr<Ear>>& ears() const { return ears_; }
   UdpSocket& socket(std::size_t link) const;
 
-  // `ready` is called when there is something to read, or room for what waits.
+  // `ready` is called when a socket is readable, or has room for queued datagrams.
   void watch(const std::function<void()>& ready);
 
  private:

@@ -55,7 +55,8 @@ base::Result<std::unique_ptr<Member>, std::string> Member::create(uv_loop_t& loo
     return base::error(bound.error());
   }
   auto alarm = Alarm::create(loop);
-  if (!alarm) return base::error("no timer: " + std::string(std::strerror(alarm.error())));
+  if (!alarm)
+    return base::error("cannot create a timer: " + std::string(std::strerror(alarm.error())));
   Parts parts{std::move(aead), std::move(offered), std::move(links), std::move(*alarm)};
   std::unique_ptr<Member> member(
       new Member(loop, config, std::move(parts), draw_salt(), listener, trace));
@@ -155,7 +156,8 @@ std::string Member::wrong_address(const std::string& address, std::size_t link) 
   const bool is_free = link > 0 && links_->twofold() == 0;
   const bool ipv6 = links_->socket(link).is_ipv6();
   if (is_free || parsed->is_ipv6() == ipv6) return "";
-  return "address \"" + address + "\" is of another kind than those of the ring, which are " +
+  return "address \"" + address +
+         "\" is not in the same address family as the ring's addresses, which are " +
          (ipv6 ? "IPv6" : "IPv4");
 }
 

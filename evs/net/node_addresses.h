@@ -1,4 +1,4 @@
-// Where a node of a ring is reached.
+// The addresses of a ring node.
 #pragma once
 
 #include <cstddef>
@@ -15,8 +15,8 @@ constexpr std::size_t kLinksMax = 2;
 struct NodeAddresses {
   base::NodeId id{};
 
-  // As this node sees them, one for each link; an empty one is not known so far. Only a node with
-  // two uses the second link, and only to others that have two. Further ones are not used.
+  // One address per link, as seen from this node; empty if not yet known. The second link is used
+  // only between nodes that both have two addresses. Further addresses are ignored.
   std::vector<std::string> addresses;
 
   friend bool operator==(const NodeAddresses&, const NodeAddresses&) = default;

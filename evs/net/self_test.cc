@@ -58,12 +58,12 @@ base::Result<void, std::string> self_test(Aead& aead) {
 
   base::Buffer opened(plaintext.size());
   if (!aead.open(key, nonce, header, sealed, opened) || !std::ranges::equal(opened, plaintext)) {
-    return base::error(std::string("the AEAD does not open what it sealed"));
+    return base::error(std::string("the AEAD cannot decrypt what it encrypted"));
   }
   for (std::size_t i = 0; i < sealed.size(); ++i) {
     sealed[i] ^= std::byte{1};
     if (aead.open(key, nonce, header, sealed, opened)) {
-      return base::error(std::string("the AEAD accepts a changed datagram"));
+      return base::error(std::string("the AEAD accepts a modified datagram"));
     }
     sealed[i] ^= std::byte{1};
   }
@@ -73,7 +73,7 @@ base::Result<void, std::string> self_test(Aead& aead) {
        {aead.derive(key, base::bytes_of("tlas"), base::bytes_of("info")),
         aead.derive(key, base::bytes_of("salt"), base::bytes_of("ofni")), key}) {
     if (std::ranges::equal(derived.view(), other.view())) {
-      return base::error(std::string("the key derivation gives one key for two purposes"));
+      return base::error(std::string("the key derivation returns the same key for two purposes"));
     }
   }
   return {};

@@ -66,12 +66,12 @@ std::string advice(int code, const Address& local) {
   switch (code) {
     case EADDRINUSE:
       return "address " + at +
-             " is in use: another daemon or program has this UDP port; stop it, or give this node "
-             "another port in `addresses`, on all nodes alike";
+             " is in use: another daemon or program is bound to this UDP port; stop it, or change "
+             "this node's port in `addresses` on all nodes";
     case EADDRNOTAVAIL:
       return "address " + at +
-             " is not one of this machine: put an address of this machine first in `addresses` of "
-             "this node, or bring the interface up";
+             " does not belong to this machine: put a local address first in this node's "
+             "`addresses`, or bring the interface up";
     case EACCES:
       return "address " + at + " may not be used: ports below 1024 need root; choose a higher one";
     default:
@@ -118,7 +118,7 @@ unsigned interface_of(const Address& address) {
 std::string group_advice(int code, const Address& group, const Address& on) {
   return "multicast group " + group.to_string() + " cannot be used on the interface of " +
          on.to_string() + ": " + std::generic_category().message(code) +
-         "; name another group in `multicast`, on all nodes alike, or leave it out";
+         "; set `multicast` to another group on all nodes, or remove the setting";
 }
 
 void raise_buffer(int fd, int force_option, int option) {
@@ -223,7 +223,7 @@ base::Result<void, std::string> UdpSocket::send_to_groups(const Address& on) {
   if (failed != 0) {
     return base::error("address " + on.to_string() +
                        " cannot send multicast: " + std::generic_category().message(errno) +
-                       "; leave `multicast` out on all nodes");
+                       "; remove the `multicast` setting on all nodes");
   }
   return {};
 }

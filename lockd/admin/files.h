@@ -3,7 +3,8 @@
 
 namespace lockd {
 
-// These are in the state folder, because the daemon cannot create files beside its configuration.
+// These are in the state directory, because the daemon cannot create files beside its
+// configuration.
 constexpr const char* kStoredAuthorityFile = "/agents.pem";
 constexpr const char* kStoredListenFile = "/agents.listen";
 constexpr const char* kPendingKeyFile = "/key.pending";

@@ -75,8 +75,8 @@ Tunnels::Event Tunnels::accept(base::Duration now, const Exchange& exchange,
   if (is_first && is_taken) {
     respond(exchange, AdminOutcome::busy,
             "another command, started by " + open_->by +
-                ", is changing the key or the agents; try again when it has ended, or ten seconds "
-                "after it was interrupted");
+                ", is changing the key or the agents; try again when it has finished, or ten "
+                "seconds after it was interrupted");
     return {};
   }
   if (!is_first &&

@@ -20,7 +20,7 @@ class Tunnels {
   // A tunnel that has been idle for this long yields to a new one, and cannot be used again.
   static constexpr base::Duration kIdleMax = std::chrono::seconds(10);
 
-  // So many calls of local clients are remembered, and so many messages can wait for the ring.
+  // The limit on remembered calls from local clients, and on messages queued for the ring.
   static constexpr std::size_t kCallsMax = 256;
 
   // Bytes for this node. The caller must answer them with reply().

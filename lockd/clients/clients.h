@@ -1,6 +1,5 @@
-// The clients of this daemon: whose message is this, and who says what comes of it? Bytes come in
-// from their connections and go out to them, requests become ordered commands for the replica, and
-// outcomes become answers. Each part has its own class; this one only passes on.
+// Dispatches between this daemon's client connections and the replica: requests become ordered
+// commands, and outcomes become replies. The work itself is delegated to one class per topic.
 #pragma once
 
 #include <cstddef>
@@ -36,8 +35,7 @@ namespace lockd {
 
 class Clients {
  public:
-  // What is given by reference must outlive this. `draw_secret` gives 128 bits that nobody can
-  // guess.
+  // All references must outlive this object. `draw_secret` returns 128 unpredictable bits.
   Clients(const SessionsConfig& config, base::Processor self, Replica& replica, Queries& queries,
           MemberRequests& members, Instances& instances, Watchers& watchers,
           std::function<Secret()> draw_secret);
@@ -46,43 +44,43 @@ class Clients {
   void receive(Instant now, ConnectionId connection, base::Bytes bytes);
   void hang_up(Instant now, ConnectionId connection, HangUp how);
 
-  // Output: each connection that has something new to write, or is to be closed. What the socket
-  // did not take is kept until writable().
+  // Returns the next connection that has new output or must be closed. Bytes that the socket does
+  // not accept are kept until writable().
   std::optional<ClientOutput> poll_output();
   void wrote(ConnectionId connection, std::size_t bytes);
   void writable(ConnectionId connection) { connections_.writable(connection); }
 
-  // Whether this connection is one that sends much, and should be read in large portions.
+  // Whether this connection carries bulk traffic and should be read in large chunks.
   bool reads_much(ConnectionId connection) const;
 
-  // To be called after the replica was given its evidence, before any outcome is told: brings the
-  // sessions in line with the table [safety rule 7].
+  // Reconciles the sessions with the table [safety rule 7]. Call it after giving the replica its
+  // evidence and before reporting any outcome.
   void review(Instant now);
 
-  // True if an outcome can be told.
+  // Whether outcomes may be reported to clients.
   bool may_tell(Instant now) const { return answers_.may_tell(now); }
 
-  // Tells an outcome that the replica has just released.
+  // Reports an outcome that the replica has just released.
   void tell(Instant now, const Effect& outcome);
 
-  // To be called after the outcomes: what else became possible.
+  // Does the work that the outcomes have unblocked. Call it after reporting them.
   void advance(Instant now);
 
   void handle_timeout(Instant now);
   std::optional<base::Duration> next_timeout() const;
 
-  // In front of shut_down(), so that no lock is lost with the daemon that is in no table.
+  // Call this before shut_down(), so that cached grants reach the table and survive the daemon.
   void give_rights_back(Instant now) { rights_.end(now); }
   bool rights_given_back() const { return rights_.all_given_back(); }
   bool has_holds_under_way() const { return rights_.has_holds_under_way(); }
 
-  // Takes no client any more, and tells each that its daemon leaves: what they hold stays theirs
-  // until the duration that they were told has run out [safety rule 10].
+  // Stops accepting clients and notifies the existing ones. They keep their locks until the
+  // deadlines that they were given [safety rule 10].
   void shut_down(Instant now) { connections_.shut_down(now); }
 
   std::optional<DaemonEvent> poll_event() { return connections_.poll_event(); }
 
-  // Who has an EVS instance, and who watches.
+  // The clients with an EVS instance, and the watchers.
   InstanceClients& instances() { return instance_clients_; }
   WatcherClients& watchers() { return watcher_clients_; }
   CorosyncClients& corosync() { return corosync_clients_; }
@@ -93,12 +91,12 @@ class Clients {
 
   const RightsStatistics& rights() const { return rights_.statistics(); }
 
-  // Waits whose patience is watched.
+  // The number of waits with a running time-out.
   std::size_t impatient() const { return waits_.size(); }
 
   void shed_memory() { connections_.shed_memory(); }
 
-  // For tests and simulation: CHECKs on a state that must not be.
+  // For tests and simulation: fails a CHECK if an invariant is violated.
   void check_invariants() const;
 
  private:
@@ -135,7 +133,7 @@ class Clients {
   Instances& instances_;
   Watchers& watchers_;
 
-  // From below: each uses only what stands above it here.
+  // In dependency order: each member uses only those declared before it.
   AccessRules access_;
   LockTimes times_;
   Outbox outbox_;
@@ -156,8 +154,8 @@ class Clients {
 
   std::uint64_t reviewed_version_ = 0;
   bool recheck_waiting_ = false;
-  MemberSetPtr rules_of_;   // Whose rules these are, as of the last look.
-  bool new_rules_ = false;  // Since rights were given back for them.
+  MemberSetPtr rules_of_;   // The member set from which the rules were last read.
+  bool new_rules_ = false;  // The rules changed since cached locks were last returned.
   bool told_serving_ = false;
   std::optional<base::Duration> next_sweep_;
 };

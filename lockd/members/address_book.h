@@ -1,5 +1,6 @@
-// Where the daemons are reached: as people have set it in the member set, or else as this node's
-// file says, as the member set does otherwise, or at least as a daemon has told.
+// The addresses of the daemons. In order of precedence they come from an administrator's setting in
+// the member set, this node's configuration file, the rest of the member set, and other daemons'
+// notices.
 #pragma once
 
 #include <map>
@@ -24,19 +25,19 @@ class AddressBook {
   void learn(const MemberSet& set);
   void learn(const Notice& notice);
 
-  // One for each link to the node; none if nobody has said.
+  // Returns one address per link, or none if they are unknown.
   std::vector<std::string> of(base::NodeId node) const;
 
-  // As the file has it.
+  // Returns the addresses in the configuration file.
   std::vector<std::string> of_file(base::NodeId node) const;
 
-  // Of each node that anybody has named.
+  // Returns the addresses of all known nodes.
   Addresses all() const;
 
  private:
   Addresses of_file_;
   Addresses of_set_;
-  Addresses placed_;                          // Of those in the set that people have set.
+  Addresses placed_;                          // Set by an administrator in the member set.
   std::map<base::NodeId, std::string> told_;  // Of at most Neighbours::kNeighboursMax.
 };
 

@@ -50,10 +50,10 @@ MemberSet successor_of(const MemberSet& set) {
 ChangePlan if_possible(const MemberSet& before, MemberSet next, std::span<const Disk> here,
                        const std::string& what) {
   if (votes_of(next) == 0) {
-    return refused("then no member has a vote; give one to another node first");
+    return refused("no member would have a vote; give one to another node first");
   }
   if (bytes_of(next) > kMemberSetBytesMax) {
-    return refused("the names and addresses of all members are too long together; the limit is " +
+    return refused("the combined names and addresses of all members are too long; the limit is " +
                    std::to_string(kMemberSetBytesMax) + " bytes");
   }
   if (!is_majority(next, here) && !MUTANT("change_into_standstill")) {
@@ -64,10 +64,10 @@ ChangePlan if_possible(const MemberSet& before, MemberSet next, std::span<const 
       const Disk* disk = disk_of(here, member.id);
       (disk != nullptr && disk->store == member.store ? present : missing).push_back(member.id);
     }
-    return refused(what + " there are " + votes_text(votes_of(next)) + " and " +
-                   std::to_string(majority_of(next)) + " are needed, but only " +
-                   (present.empty() ? "none" : nodes_in_words(present)) +
-                   (present.size() == 1 ? " is" : " are") + " here with a vote. Start " +
+    return refused(what + " there would be " + votes_text(votes_of(next)) + " with " +
+                   std::to_string(majority_of(next)) + " needed, but " +
+                   (present.empty() ? "none" : "only " + nodes_in_words(present)) +
+                   (present.size() == 1 ? " is" : " are") + " present and able to vote. Start " +
                    nodes_in_words(missing) + " first, or remove " +
                    (missing.size() == 1 ? "it" : "one of them"));
   }
@@ -79,7 +79,7 @@ ChangePlan if_possible(const MemberSet& before, MemberSet next, std::span<const 
   }
   std::string text = outlook(later, then);
   if (votes_of(later) > votes_of(before) && votes_of(later) % 2 == 0) {
-    text += ". An odd number of votes is better: one more costs nothing";
+    text += ". An odd number of votes is better: one more vote would not raise the quorum";
   }
   return {Outcome::possible, std::move(text), std::move(next)};
 }
@@ -93,13 +93,13 @@ std::vector<std::string> addresses_of(const MemberWish& wish) {
 // Why a node can not have this name; empty if it can.
 std::string name_fault(const MemberWish& wish, const MemberSet& set) {
   if (!base::is_node_name(wish.name)) {
-    return "the name of a node has 1 to " + std::to_string(base::kNodeNameBytesMax) +
+    return "a node name must have 1 to " + std::to_string(base::kNodeNameBytesMax) +
            " printable ASCII characters, and no spaces";
   }
   for (const Member& member : set.members) {
     if (member.id == wish.node || !base::is_same_node_name(member.name, wish.name)) continue;
     const std::string other = node_text(member.id);
-    return other + " has the name " + member.name + "; choose another one, or change that of " +
+    return other + " already has the name " + member.name + "; choose another one, or rename " +
            other + " first";
   }
   return "";
@@ -109,23 +109,24 @@ ChangePlan add_node(const MemberWish& wish, const MemberSet& set, std::span<cons
   if (const Member* member = set.find(wish.node)) {
     const std::vector<std::string>& known = member->addresses;
     if (!known.empty() && std::ranges::find(known, wish.address) == known.end()) {
-      return refused(node_text(wish.node) + " is a member already, at " + known.front() +
-                     ". For another machine choose an id that \"lockctl members\" does not show, "
-                     "and set it up again with --id; if the node has moved, use set-addresses");
+      return refused(
+          node_text(wish.node) + " is already a member, at " + known.front() +
+          ". To add a different machine, choose an id that \"lockctl members\" does not show, and "
+          "set it up again with --id; if the node has moved, use set-addresses");
     }
     if (!wish.name.empty() && member->name != wish.name) {
       return refused(node_text(wish.node) +
-                     " is a member already; to change its name, use set-name");
+                     " is already a member; to change its name, use set-name");
     }
     if (!member->joining) return {Outcome::fulfilled, node_text(wish.node) + " is a member", {}};
     return {Outcome::under_way,
             node_text(wish.node) + (disk_of(here, wish.node) != nullptr
-                                        ? " is in and loads the table"
-                                        : " is listed, and did not come yet: start lockd there"),
+                                        ? " has joined and is loading the lock table"
+                                        : " is listed but has not joined yet: start lockd there"),
             {}};
   }
   if (set.members.size() >= evs::kMembersMax) {
-    return refused("a cluster has at most " + std::to_string(evs::kMembersMax) +
+    return refused("a cluster can have at most " + std::to_string(evs::kMembersMax) +
                    " members; remove one first");
   }
   if (!wish.name.empty()) {
@@ -151,11 +152,11 @@ ChangePlan remove(const MemberWish& wish, const MemberSet& set, std::span<const 
   const bool remembers = set.format >= feature::former_members.format;
   if (set.find(wish.node) == nullptr) {
     if (remembers && std::ranges::count(set.settings.former_members, wish.node) == 0) {
-      return refused(node_text(wish.node) +
-                     " is no member, and was not removed recently; check the id with lockctl "
-                     "members");
+      return refused(
+          node_text(wish.node) +
+          " is not a member, and was not removed recently; check the id with lockctl members");
     }
-    return {Outcome::fulfilled, node_text(wish.node) + " is no member", {}};
+    return {Outcome::fulfilled, node_text(wish.node) + " is not a member", {}};
   }
   if (set.members.size() == 1) {
     return refused(node_text(wish.node) +
@@ -176,16 +177,16 @@ ChangePlan remove(const MemberWish& wish, const MemberSet& set, std::span<const 
 ChangePlan replace(const MemberWish& wish, const MemberSet& set, std::span<const Disk> here) {
   const Member* member = set.find(wish.node);
   if (member == nullptr) {
-    return refused(node_text(wish.node) + " is no member; see lockctl members add");
+    return refused(node_text(wish.node) + " is not a member; see lockctl members add");
   }
   const Disk* disk = disk_of(here, wish.node);
   if (disk == nullptr) {
     return refused(node_text(wish.node) +
-                   " is not here. Make a record there with lockd init --join, start lockd, and try "
-                   "again");
+                   " is absent. Create a voting record there with lockd init --join, start lockd, "
+                   "and try again");
   }
   if (disk->store == member->store) {
-    return {Outcome::fulfilled, node_text(wish.node) + " votes with the disk that it has", {}};
+    return {Outcome::fulfilled, node_text(wish.node) + " votes with its current disk", {}};
   }
   MemberSet next = successor_of(set);
   find(next, wish.node)->store = disk->store;
@@ -196,7 +197,7 @@ ChangePlan replace(const MemberWish& wish, const MemberSet& set, std::span<const
 ChangePlan set_votes(const MemberWish& wish, const MemberSet& set, std::span<const Disk> here) {
   const Member* member = set.find(wish.node);
   if (member == nullptr) {
-    return refused(node_text(wish.node) + " is no member; see lockctl members add");
+    return refused(node_text(wish.node) + " is not a member; see lockctl members add");
   }
   const std::string has = " has " + votes_text(wish.votes);
   if (member->votes == wish.votes) return {Outcome::fulfilled, node_text(wish.node) + has, {}};
@@ -206,14 +207,14 @@ ChangePlan set_votes(const MemberWish& wish, const MemberSet& set, std::span<con
   if (member->votes == 0 && disk != nullptr) find(next, wish.node)->store = disk->store;
   find(next, wish.node)->votes = wish.votes;
   next.change = node_text(wish.node) + " got " + votes_text(wish.votes) + " by " + wish.by;
-  return if_possible(set, std::move(next), here, "then");
+  return if_possible(set, std::move(next), here, "after this change");
 }
 
 ChangePlan set_sessions(const MemberWish& wish, const MemberSet& set, std::span<const Disk> here) {
   if (set.format < feature::shares.format) {
     return refused(
-        "an older version runs on some node, which does not know this setting: update "
-        "all nodes first, and see lockctl members");
+        "a node runs an older version, which does not support this setting: update all nodes "
+        "first, and see lockctl members");
   }
   const std::string limit =
       wish.sessions == 0 ? "the usual number of" : "up to " + std::to_string(wish.sessions);
@@ -222,7 +223,7 @@ ChangePlan set_sessions(const MemberWish& wish, const MemberSet& set, std::span<
   MemberSet next = successor_of(set);
   next.settings.sessions_per_user = wish.sessions;
   next.change = what + ", by " + wish.by;
-  return if_possible(set, std::move(next), here, "then");
+  return if_possible(set, std::move(next), here, "after this change");
 }
 
 // "rule 3 was added", or what else makes these rules of those.
@@ -245,24 +246,24 @@ ChangePlan set_rules(const MemberWish& wish, const MemberSet& set, std::span<con
       count == 1 ? "there is 1 rule" : "there are " + std::to_string(count) + " rules";
   if (set.format < feature::access_rules.format) {
     return refused(
-        "an older version runs on some node, which does not know rules: update all "
-        "nodes first, and see lockctl members");
+        "a node runs an older version, which does not support rules: update all nodes first, and "
+        "see lockctl members");
   }
   if (set.settings.rules == wish.rules) return {Outcome::fulfilled, there_are, {}};
   if (count > base::kAccessRulesMax) {
-    return refused("a cluster has at most " + std::to_string(base::kAccessRulesMax) +
+    return refused("a cluster can have at most " + std::to_string(base::kAccessRulesMax) +
                    " rules; remove one first");
   }
   if (const std::size_t bytes = base::bytes_of(wish.rules); bytes > base::kAccessRulesBytesMax) {
-    return refused("the rules would have " + std::to_string(bytes) +
-                   " bytes together; the limit is " + std::to_string(base::kAccessRulesBytesMax) +
-                   ". Remove some, or let one with a '*' stand for several");
+    return refused("the rules would take " + std::to_string(bytes) +
+                   " bytes in total; the limit is " + std::to_string(base::kAccessRulesBytesMax) +
+                   ". Remove some, or combine several into one with '*'");
   }
   MemberSet next = successor_of(set);
   next.settings.rules = wish.rules;
   next.change = change_of(set.settings.rules, wish.rules) + " by " + wish.by;
-  ChangePlan plan = if_possible(set, std::move(next), here, "then");
-  if (plan.outcome == Outcome::possible) plan.text = "then " + there_are;
+  ChangePlan plan = if_possible(set, std::move(next), here, "after this change");
+  if (plan.outcome == Outcome::possible) plan.text = "after this change, " + there_are;
   return plan;
 }
 
@@ -273,7 +274,7 @@ ChangePlan change_ban(const MemberWish& wish, const MemberSet& set, std::span<co
         "in the [agents] table of each");
   }
   if (!base::is_agent_name(wish.name))
-    return refused("the name of an agent has 1 to 64 letters, digits, '.', '-' and '_'");
+    return refused("an agent name must consist of 1 to 64 letters, digits, '.', '-' and '_'");
   const bool bans = wish.kind == MemberWish::Kind::ban;
   const std::string agent = "agent " + wish.name;
   const std::string state = agent + (bans ? " is banned" : " is not banned");
@@ -283,20 +284,20 @@ ChangePlan change_ban(const MemberWish& wish, const MemberSet& set, std::span<co
   if (was_banned == bans) return {Outcome::fulfilled, state, {}};
   if (bans) list.push_back({wish.name});
   if (list.size() > base::kAgentBansMax || base::bytes_of(list) > base::kAgentBansBytesMax) {
-    return refused("a cluster has at most " + std::to_string(base::kAgentBansMax) + " bans, with " +
-                   std::to_string(base::kAgentBansBytesMax) +
-                   " bytes together; lift those of expired certificates first");
+    return refused("a cluster can have at most " + std::to_string(base::kAgentBansMax) +
+                   " bans, with " + std::to_string(base::kAgentBansBytesMax) +
+                   " bytes in total; lift the bans on expired certificates first");
   }
   next.change = agent + (bans ? " was banned by " : " was unbanned by ") + wish.by;
-  ChangePlan plan = if_possible(set, std::move(next), here, "then");
-  if (plan.outcome == Outcome::possible) plan.text = "then " + state;
+  ChangePlan plan = if_possible(set, std::move(next), here, "after this change");
+  if (plan.outcome == Outcome::possible) plan.text = "after this change, " + state;
   return plan;
 }
 
 ChangePlan set_addresses(const MemberWish& wish, const MemberSet& set, std::span<const Disk> here) {
   const Member* member = set.find(wish.node);
   if (member == nullptr) {
-    return refused(node_text(wish.node) + " is no member; see lockctl members add");
+    return refused(node_text(wish.node) + " is not a member; see lockctl members add");
   }
   const std::vector<std::string> addresses = addresses_of(wish);
   if (member->placed && member->addresses == addresses) {
@@ -306,13 +307,13 @@ ChangePlan set_addresses(const MemberWish& wish, const MemberSet& set, std::span
   find(next, wish.node)->addresses = addresses;
   find(next, wish.node)->placed = true;
   next.change = node_text(wish.node) + " got other addresses by " + wish.by;
-  return if_possible(set, std::move(next), here, "then");
+  return if_possible(set, std::move(next), here, "after this change");
 }
 
 ChangePlan set_name(const MemberWish& wish, const MemberSet& set, std::span<const Disk> here) {
   const Member* member = set.find(wish.node);
   if (member == nullptr) {
-    return refused(node_text(wish.node) + " is no member; see lockctl members add");
+    return refused(node_text(wish.node) + " is not a member; see lockctl members add");
   }
   if (std::string fault = name_fault(wish, set); !fault.empty()) return refused(std::move(fault));
   if (member->name == wish.name) {
@@ -321,7 +322,7 @@ ChangePlan set_name(const MemberWish& wish, const MemberSet& set, std::span<cons
   MemberSet next = successor_of(set);
   find(next, wish.node)->name = wish.name;
   next.change = node_text(wish.node) + " got the name " + wish.name + " by " + wish.by;
-  return if_possible(set, std::move(next), here, "then");
+  return if_possible(set, std::move(next), here, "after this change");
 }
 
 }  // namespace
@@ -367,7 +368,7 @@ ChangePlan plan_change(const MemberWish& wish, const Membership& membership,
   if (plan.outcome == Outcome::possible && wish.from && *wish.from != set.version &&
       !MUTANT("version_not_compared")) {
     return refused("the members have changed since version " + std::to_string(*wish.from) + ": " +
-                   set.change + ". Look at version " + std::to_string(set.version) +
+                   set.change + ". Review version " + std::to_string(set.version) +
                    " and try again");
   }
   // What came into force is not over before a majority has it on disk.
@@ -379,15 +380,15 @@ ChangePlan plan_change(const MemberWish& wish, const Membership& membership,
 
 std::string address_clash(const MemberWish& wish, const MemberSet& set) {
   if (wish.address == wish.second_address) {
-    return "both addresses are " + wish.address + "; name one on each network";
+    return "both addresses are " + wish.address + "; specify one on each network";
   }
   for (const Member& member : set.members) {
     if (member.id == wish.node) continue;
     for (const std::string& address : member.addresses) {
       if (address != wish.address && address != wish.second_address) continue;
       const std::string other = node_text(member.id);
-      return other + " has the address " + address + "; name another one, or change that of " +
-             other + " first";
+      return other + " already has the address " + address +
+             "; choose another one, or change the address of " + other + " first";
     }
   }
   return "";
@@ -458,7 +459,7 @@ std::string outlook(const MemberSet& set, std::span<const Disk> here) {
           : may_fail == 1 ? "One node can fail"
                           : "Any " + std::to_string(may_fail) + " nodes can fail";
   if (!away.empty())
-    text += " while " + nodes_in_words(away) + (away.size() == 1 ? " is" : " are") + " away";
+    text += " while " + nodes_in_words(away) + (away.size() == 1 ? " is" : " are") + " absent";
   if (new_disks.empty()) return text;
   return text + ". The new disk of " + nodes_in_words(new_disks) +
          " has no vote; see lockctl members replace";
@@ -466,7 +467,7 @@ std::string outlook(const MemberSet& set, std::span<const Disk> here) {
 
 std::string nodes_in_words(std::span<const base::NodeId> nodes) {
   if (nodes.size() == 1) return node_text(nodes.front());
-  std::string text = "the nodes";
+  std::string text = "nodes";
   for (std::size_t i = 0; i < nodes.size(); ++i) {
     text += i == 0 ? " " : i + 1 == nodes.size() ? " and " : ", ";
     text += base::to_string(nodes[i]);

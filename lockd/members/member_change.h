@@ -1,6 +1,5 @@
-// What becomes of a member set when somebody wants other members: the next set, or why there is
-// none, in words for people. Pure; when a change is ordered and comes into force is the replica's
-// business.
+// Plans a membership change: computes the next member set, or explains why the change is refused.
+// These functions are pure; the replica orders the change and puts it into effect.
 #pragma once
 
 #include <cstdint>
@@ -30,22 +29,22 @@ struct MemberWish {
 
   Kind kind{};
   base::NodeId node{};
-  std::uint8_t votes = 1;  // Of add and set_votes.
-  bool witness = false;    // Of add.
-  std::string address;     // Of add and set_addresses, as is the second one, which may be empty.
+  std::uint8_t votes = 1;  // For add and set_votes.
+  bool witness = false;    // For add.
+  std::string address;     // For add and set_addresses. The second one may be empty.
   std::string second_address;
-  std::string name;            // Of set_name, ban and unban; and of add, where it may be empty.
-  std::uint32_t sessions = 0;  // Of set_sessions: for each user and node; 0: the usual number.
-  std::vector<base::AccessRule> rules;  // Of set_rules: all that there are to be.
-  std::optional<std::uint32_t> from;  // The version that the person has seen; none: whatever it is.
-  std::string by;                     // Who wants it, for the others: "root on node 1".
+  std::string name;                     // For set_name, ban and unban; optional for add.
+  std::uint32_t sessions = 0;           // For set_sessions: per user and node; 0 is the default.
+  std::vector<base::AccessRule> rules;  // For set_rules: the complete new list.
+  std::optional<std::uint32_t> from;    // If set, the version that must be current.
+  std::string by;                       // The requester, such as "root on node 1".
 };
 
 struct ChangePlan {
   enum class Outcome : std::uint8_t {
     refused,
-    fulfilled,  // It is as wished.
-    under_way,  // As wished, or something else that has to end first.
+    fulfilled,  // The requested state already holds.
+    under_way,  // This change, or one that must finish first, is in progress.
     possible,   // With `set`, whose id is still to be drawn.
   };
   Outcome outcome{};
@@ -53,33 +52,32 @@ struct ChangePlan {
   std::optional<MemberSet> set;
 };
 
-// `here` are the disks of those in the ring. Whoever calls is in an active epoch; `done` is whether
-// its set is settled [safety rule 36].
+// `here` lists the disks of the ring's members. The caller must be in an active epoch, and `done`
+// says whether its set is settled [safety rule 36].
 ChangePlan plan_change(const MemberWish& wish, const Membership& membership,
                        std::span<const Disk> here, bool done);
 
-// Why the addresses of add or set_addresses can not be those of this node: they are the same, or
-// another member has one of them. Empty if they can.
+// Returns an error if the two addresses of add or set_addresses are equal, or if another member
+// uses one of them. Otherwise returns an empty string.
 std::string address_clash(const MemberWish& wish, const MemberSet& set);
 
-// A member without a name gets the one that its node tells, unless another member has it or there
-// is no room.
+// Gives an unnamed member the name that its node reports, unless the name is taken or does not fit.
 void learn_name(MemberSet& set, base::NodeId node, const std::string& told);
 
-// False if next_by_itself() has nothing, whoever is here. Quick enough to ask after each command.
+// Returns false if next_by_itself() would return nothing regardless of which nodes are present. It
+// is cheap enough to call after each command.
 bool may_change_by_itself(const Membership& membership);
 
-// What no person needs to ask for: a vote for a member that has joined and holds the table, or a
-// higher format that all members can read. None if there is nothing to do, or not now. Its id is to
-// be drawn.
+// Returns the automatic change that is due, if any: a vote for a new member that holds the table,
+// or a higher cluster format that all members support. The caller must assign the set's id.
 std::optional<MemberSet> next_by_itself(const Membership& membership, std::span<const Disk> holders,
                                         std::span<const Disk> here);
 
-// Its votes, and how many members may fail while these disks are here: "3 votes, 2 needed. One node
-// can fail".
+// Describes the votes and the fault tolerance with these disks present: "3 votes, 2 needed. One
+// node can fail".
 std::string outlook(const MemberSet& set, std::span<const Disk> here);
 
-// "node 3", "the nodes 1, 3 and 4".
+// "node 3", "nodes 1, 3 and 4".
 std::string nodes_in_words(std::span<const base::NodeId> nodes);
 
 }  // namespace lockd

@@ -1,7 +1,6 @@
-// The member set: who belongs to the cluster, by which disks they vote, and what makes a majority.
-// Each epoch has one [safety rules 29 to 31 of docs/safety.md]. A value with its bytes; which set
-// an epoch has is decided in lockd/replica/choice_by_sets.cc, what a change makes of one in
-// lockd/members/member_change.h.
+// The member set and its encoding: the cluster's nodes, the disks with which they vote, and what
+// counts as a majority. Each epoch has one [safety rules 29 to 31]. lockd/replica/choice_by_sets.cc
+// chooses it, and lockd/members/member_change.h plans changes.
 #pragma once
 
 #include <array>
@@ -22,38 +21,38 @@ namespace lockd {
 
 using ClusterId = std::array<std::uint8_t, 16>;
 
-// Of a disk. Drawn when a record is made: a disk that has lost its record is another one
-// afterwards.
+// Identifies a disk. It is chosen at random when a voting record is created, so a disk that loses
+// its record gets a new identity.
 using StoreId = std::array<std::uint8_t, 16>;
 
 constexpr std::size_t kMemberNameBytesMax = base::kNodeNameBytesMax;
 constexpr std::size_t kMemberAddressBytesMax = 262;  // The longest host name, with a port.
 constexpr std::size_t kMemberAddressesMax = 2;
 
-// Of all members together, so that a record has room for what it may have to hold.
+// The limit on a whole set, which ensures that a voting record can hold all the sets that it needs.
 constexpr std::size_t kMemberSetBytesMax = 8192;
 
 struct Member {
   base::NodeId id{};
-  StoreId store{};  // Of the disk that votes for it; all zero: none does.
+  StoreId store{};  // The disk with which it votes, or all zero.
   std::uint8_t votes = 1;
   bool witness = false;  // Votes and keeps the table, and serves no clients.
   bool joining = false;  // Its votes do not count yet: it has no table, and its disk is not known.
-  std::string name;      // As its node has told it, or people have set it; see name_of().
-  bool placed = false;   // People have set its addresses: they count before those of files.
+  std::string name;      // Reported by the node or set by an administrator; see name_of().
+  bool placed = false;   // An administrator set the addresses, so they override the files.
   std::vector<std::string> addresses;  // As others reach it, one for each link.
-  base::Buffer more;                   // What later versions add: kept as it came.
+  base::Buffer more;                   // Fields of later versions, preserved verbatim.
 
   friend bool operator==(const Member&, const Member&) = default;
 };
 
 constexpr std::size_t kFormerMembersMax = 32;
 
-// What holds for the whole cluster, and people may change.
+// Cluster-wide settings that administrators can change.
 struct ClusterSettings {
-  std::uint32_t sessions_per_user = 0;  // Of one user at one node; 0: the usual number.
+  std::uint32_t sessions_per_user = 0;  // Per user and node; 0 is the default.
   std::vector<base::AccessRule> rules;  // From kFormatOfSlots on; the first that fits decides.
-  base::Buffer more;                    // What later versions add: kept as it came.
+  base::Buffer more;                    // Fields of later versions, preserved verbatim.
 
   // Both are empty before feature::agent_bans.
   std::vector<base::AgentBan> bans{};
@@ -63,19 +62,19 @@ struct ClusterSettings {
 };
 
 struct MemberSet {
-  std::uint32_t version = 1;  // One more with each change.
+  std::uint32_t version = 1;  // Incremented by each change.
   Format format = kFormatOfSets;
 
-  // Drawn for each change: two changes of one set give sets of one version, and different ids.
+  // Chosen for each change, to distinguish competing changes that produce the same version.
   std::uint64_t id = 0;
   std::uint64_t after = 0;  // The id of the set that was changed; 0 for the first.
 
-  base::RingId founded;  // In which ring the cluster got its first set: tells clusters apart.
-  std::string change;    // What was changed, and by whom, for people.
+  base::RingId founded;         // The ring that created the first set; identifies the cluster.
+  std::string change;           // What was changed and by whom, for display.
   std::vector<Member> members;  // Sorted by id.
-  ClusterSettings settings;     // Usual ones below kFormatOfShares.
+  ClusterSettings settings;     // Defaults before kFormatOfShares.
 
-  const Member* find(base::NodeId node) const;  // Null for a stranger.
+  const Member* find(base::NodeId node) const;  // Null if the node is not a member.
 
   friend bool operator==(const MemberSet&, const MemberSet&) = default;
 };
@@ -88,11 +87,11 @@ inline bool is_member_set(const MemberSetPtr& set) {
   return set != nullptr && set->format >= kFormatOfSets;
 }
 
-// What people and programs may call this node: the name of the member, if no other member has the
-// same. Else empty, also for a stranger.
+// Returns the member's name if it is unique. Returns an empty string otherwise, or if the node is
+// not a member.
 std::string name_of(const MemberSet& set, base::NodeId node);
 
-// A disk, and whose it is.
+// A disk and its node.
 struct Disk {
   base::NodeId node{};
   StoreId store{};
@@ -100,11 +99,11 @@ struct Disk {
   friend auto operator<=>(const Disk&, const Disk&) = default;
 };
 
-// Votes that count: of all members, and of those whose disk is among these.
+// These return the effective votes of all members, or of the members with the given disks.
 std::uint32_t votes_of(const MemberSet& set);
 std::uint32_t votes_of(const MemberSet& set, std::span<const Disk> disks);
 
-// Votes that are more than half of all.
+// Returns the smallest number of votes that is more than half.
 inline std::uint32_t majority_of(const MemberSet& set) {
   return votes_of(set) / 2 + 1;
 }

@@ -1,5 +1,5 @@
-// What the replicated table knows of the cluster's members: the set in force, the one that is
-// wanted next, and which formats the members were last heard to read. From the second format on.
+// The membership state in the replicated table: the current set, the proposed set, and the cluster
+// formats that the members last reported. It exists from format 2 on.
 #pragma once
 
 #include <cstdint>
@@ -15,13 +15,13 @@ namespace lockd {
 struct Membership {
   MemberSetPtr in_force;
   MemberSetPtr wanted;                   // Null: no change is under way.
-  std::map<base::NodeId, Format> reads;  // Of members, also of those who are away.
+  std::map<base::NodeId, Format> reads;  // Includes absent members.
 
-  // An epoch with this set has begun: what was wanted is in force now, or has come to nothing.
+  // Begins an epoch with this set. Any proposed change has either taken effect or been dropped.
   void begin(const MemberSet& set, std::span<const std::pair<base::NodeId, Format>> heard);
 
-  // Wants this set, unless it was made of another one than that in force, or another change came
-  // first [safety rule 34].
+  // Proposes this set, unless it is not based on the current one or another change came first
+  // [safety rule 34].
   void change(const MemberSet& wanted);
 
   std::uint64_t digest() const;

@@ -1,6 +1,5 @@
-// The daemons that this one hears of outside its ring, and whom it lets into it for that reason, or
-// keeps out. It decides nothing that locks rest upon: only who may meet whom [safety rules 37, 44,
-// 45].
+// Tracks the daemons outside this node's ring, and decides which of them may join it. Lock safety
+// does not depend on these decisions [safety rules 37, 44, 45].
 #pragma once
 
 #include <cstdint>
@@ -30,13 +29,13 @@ inline bool is_of_another_cluster(const OwnCluster& own, const Notice& notice) {
 
 class Neighbours {
  public:
-  // Of more than these the one that was not heard for the longest time is forgotten.
+  // Beyond this limit, the neighbour that has been silent longest is evicted.
   static constexpr std::size_t kNeighboursMax = 64;
 
   struct Heard {
     Notice notice;
     base::Instant at;
-    bool met = false;  // It was in a ring with this node since, and told more there.
+    bool met = false;  // It has since shared a ring with this node, and reported more there.
   };
 
   void hear(base::Instant now, const Notice& notice);
@@ -48,17 +47,18 @@ class Neighbours {
   // its last notice, which it may have sent before an update.
   void learn_format(base::NodeId node, Format reads);
 
-  // Changes `nodes`, who may be in a ring with this one, by what others know better. Somebody who
-  // belongs to a later epoch of this cluster, or to a cluster while this node is in none, names the
-  // members; if this node is none of them it stays alone. Until all is settled a member lets in
-  // whom another member may need: else two parts could each wait for the other.
+  // Updates `nodes`, the nodes allowed in this node's ring, from better-informed neighbours. A
+  // neighbour determines the members if it is in a later epoch of this cluster, or in a cluster
+  // while this node is in none. If it does not list this node, this node stays alone. Until the set
+  // is settled, a member also admits nodes that another member may need, because two partitions
+  // could otherwise wait for each other.
   void correct(const OwnCluster& own, std::vector<base::NodeId>& nodes) const;
 
-  // Whoever knows more of the cluster than this node, and does not name it as a member; null if
-  // there is nobody.
+  // Returns the notice of a better-informed neighbour that does not list this node as a member, or
+  // null.
   const Notice* keeps_out(const OwnCluster& own) const;
 
-  // Whether somebody belongs to this cluster and knows a later epoch than this node.
+  // Whether a neighbour in this cluster knows a later epoch than this node.
   bool know_cluster(const OwnCluster& own) const { return knows_better(own) != nullptr; }
 
   const std::map<base::NodeId, Heard>& heard() const { return heard_; }

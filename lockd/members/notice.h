@@ -1,7 +1,6 @@
-// What a daemon tells others outside its ring, now and then: which cluster it belongs to, who its
-// members are, and what it can read. Nothing may rest on it: it can get lost, or be an old one. It
-// only helps nodes to find into a ring, and people to see who is there. The grammar is
-// docs/wire.md.
+// The notice that a daemon periodically sends to nodes outside its ring: its cluster, the members,
+// and the formats that it supports (docs/wire.md). Notices can be lost or stale, so they are used
+// only for discovery and display.
 #pragma once
 
 #include <cstdint>
@@ -15,23 +14,23 @@
 
 namespace lockd {
 
-// Longer ones are no notices. It fits into a datagram that no network cuts.
+// The maximum size, which fits into a datagram that no network fragments.
 constexpr std::size_t kNoticeBytesMax = 1200;
 constexpr std::size_t kProgramVersionBytesMax = 32;
 
 struct Notice {
   base::Processor sender;
-  std::string program;  // Its version, for people.
+  std::string program;  // Its version, for display.
   Format reads = 0;
   Format in_use = 0;
 
-  base::RingId founded;       // Of the cluster it belongs to; sequence 0: of none.
+  base::RingId founded;       // Identifies its cluster; sequence 0 means none.
   std::uint64_t epoch = 0;    // The number of the last one that it knows to have been active.
   std::uint32_t version = 0;  // Of its member set.
   bool done = false;          // No change of members is under way there.
   bool removed = false;       // It was a member, and still has the record of one.
 
-  // Who may be in its ring, with their addresses as far as there was room.
+  // The nodes allowed in its ring, with as many addresses as fit.
   struct Contact {
     base::NodeId node{};
     std::string address;
@@ -47,7 +46,7 @@ struct Notice {
 
 base::Buffer encode(const Notice& notice);
 
-// None if these bytes are none. What a later version adds at the end is not looked at.
+// Returns nothing if the bytes are invalid. Trailing fields of later versions are ignored.
 std::optional<Notice> decode_notice(base::Bytes bytes);
 
 }  // namespace lockd

@@ -1,5 +1,5 @@
-// Finds out whether the longest datagrams of this node reach each neighbour, as path MTU discovery
-// for datagrams does (RFC 8899). Pure; nothing is decided by it, it is for people.
+// Probes whether this node's largest datagrams reach each neighbour, like datagram path MTU
+// discovery (RFC 8899). The code is pure, and its results are only reported.
 #pragma once
 
 #include <chrono>
@@ -17,11 +17,10 @@
 
 namespace lockd {
 
-// What daemons send each other to learn which sizes of datagrams a path carries: a question as long
-// as the datagram that is tried, and a short answer. Notices of layouts of their own, which older
-// daemons drop; the grammar is docs/wire.md.
+// A probe ("question") has the size being tested, and its answer is short. Both are notices with
+// their own layouts, which older daemons drop (docs/wire.md).
 
-// A question without anything behind it. Hardly anything that the ring sends is shorter.
+// The size of a probe without padding. Almost no ring message is shorter.
 constexpr std::size_t kPathQuestionBytes = 10;
 
 struct PathQuestion {
@@ -41,15 +40,15 @@ enum class Passage : std::uint8_t {
 
 struct PathVerdict {
   Passage passage = Passage::unknown;
-  std::size_t lost = 0;  // If narrow: bytes of text that do not arrive,
-  std::size_t fits = 0;  // and that do; 0: no length that can be configured.
+  std::size_t lost = 0;  // If narrow: a payload size that is lost.
+  std::size_t fits = 0;  // A size that arrives, or 0 if no configurable size does.
 
   friend bool operator==(const PathVerdict&, const PathVerdict&) = default;
 };
 
 struct PathAnswer {
-  PathQuestion to;          // As it came.
-  PathVerdict of_answerer;  // Of the way on which this answer comes.
+  PathQuestion to;          // The probe being answered.
+  PathVerdict of_answerer;  // For the direction in which this answer travels.
 
   friend bool operator==(const PathAnswer&, const PathAnswer&) = default;
 };
@@ -57,11 +56,11 @@ struct PathAnswer {
 base::Buffer encode(const PathQuestion& question);
 base::Buffer encode(const PathAnswer& answer);
 
-// None if these bytes are none.
+// These return nothing if the bytes are invalid.
 std::optional<PathQuestion> decode_path_question(base::Bytes bytes);
 std::optional<PathAnswer> decode_path_answer(base::Bytes bytes);
 
-// Where a neighbour is reached by one of the links.
+// A neighbour's address on one link.
 struct PathPlace {
   base::NodeId node{};
   std::size_t link = 0;
@@ -73,7 +72,7 @@ struct PathPlace {
   }
 };
 
-// Both ways together.
+// The state of both directions.
 struct PathState {
   PathPlace place;
   Passage passage = Passage::unknown;
@@ -85,34 +84,34 @@ struct PathState {
   std::size_t fits = 0;
 };
 
-// While all is well a neighbour is asked now and then by a question as long as the longest
-// datagram. If no answer comes, short questions go along. General loss takes both kinds, and who is
-// down answers neither. So a path is narrow if many short ones in a row were answered, and no long
-// one: by chance that is so one time in 2^kShortOnes, whatever the loss.
+// Each neighbour is probed periodically at the maximum datagram size. If it does not answer, short
+// probes are added. Random loss affects both sizes, and a node that is down answers neither. A path
+// is therefore narrow if many consecutive short probes were answered but no long one was. The
+// chance of a false result is one in 2^kShortOnes at any loss rate.
 class PathSizes {
  public:
   static constexpr std::size_t kShortOnes = 20;
 
-  // From one round of questions to the next: when all is known, or nobody answers; when answers
-  // have stopped just now; and when short questions alone are answered.
+  // The probe intervals: when the state is known or the neighbour is silent; when answers have just
+  // stopped; and when only short probes are answered.
   static constexpr base::Duration kCalm = std::chrono::seconds(2);
   static constexpr base::Duration kPatience = std::chrono::milliseconds(500);
   static constexpr base::Duration kHaste = std::chrono::milliseconds(100);
 
-  // Of a neighbour that does not answer for so long nothing is said.
+  // Nothing is reported about a neighbour that has been silent for this long.
   static constexpr base::Duration kSilence = std::chrono::seconds(10);
 
-  // To one neighbour by one link in a second. More are no questions of a daemon, but recordings.
+  // The limit per neighbour, link and second. Probes beyond it can only be replays.
   static constexpr std::size_t kAnswersMax = 50;
 
-  // `datagram_bytes` has the longest text that this node sends. Rounds are counted from a random
-  // number, so that no recording of an answer fits.
+  // `datagram_bytes` is the largest payload that this node sends. Round numbers start at a random
+  // value, so that replayed answers do not match.
   PathSizes(std::size_t datagram_bytes, std::uint64_t first_round);
 
-  // The longest text that this node sends has another length from now on.
+  // Changes the size of the largest payload.
   void set_datagram_bytes(std::size_t bytes);
 
-  // These are the paths from now on. What is known of those that stay is kept.
+  // Replaces the paths, keeping the state of those that remain.
   void set_places(base::Duration now, const std::vector<PathPlace>& places);
 
   struct Reply {
@@ -120,7 +119,7 @@ class PathSizes {
     PathAnswer answer;
   };
 
-  // None if there is no such path, or too much is asked.
+  // Returns nothing if the path is unknown or its rate limit is exceeded.
   std::optional<Reply> answer(base::Duration now, base::NodeId from, const PathQuestion& question);
 
   void hear(base::Duration now, base::NodeId from, const PathAnswer& answer);
@@ -175,12 +174,12 @@ class PathSizes {
 
   std::size_t datagram_bytes_ = 0;
   std::uint64_t first_round_;
-  std::vector<std::size_t> sizes_;  // That are tried, ascending.
+  std::vector<std::size_t> sizes_;  // The sizes to probe, ascending.
   std::vector<Path> paths_;
   base::Duration next_due_ = base::Duration::max();
 };
 
-// For as many paths as there is room in one answer.
+// Adds as many narrow paths as fit into one reply.
 void add_narrow_paths(const std::vector<PathState>& paths,
                       std::vector<liblock::protocol::Counter>& counters);
 

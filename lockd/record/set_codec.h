@@ -10,8 +10,8 @@
 
 namespace lockd {
 
-// Bytes of what names member sets: attempts with their basis, as records and exchanges of the
-// second format carry them. Each set is written once, in front; the rest refers to it.
+// Encodes data that refers to member sets, such as the attempts in voting records and exchanges of
+// format 2. Each set is written once at the start, and the rest refers to it by index.
 class SetWriter {
  public:
   // The set's place among those that finish() writes; 0 for none.
@@ -19,7 +19,7 @@ class SetWriter {
   void basis(const BasisPtr& basis);
   void attempt(const Attempt& attempt);
 
-  // Everything else that stands between them.
+  // The writer for all other fields.
   base::ByteWriter& out() { return out_; }
 
   std::size_t sets() const { return sets_.size(); }
@@ -35,7 +35,7 @@ class SetWriter {
 
 class SetReader {
  public:
-  // Reads the sets, of which there are `most` at the most.
+  // Reads at most `most` sets.
   SetReader(base::ByteReader& in, std::size_t most);
 
   MemberSetPtr set();

@@ -1,6 +1,6 @@
-// The record from the second format on: two slots of 64 KiB in a file of their own, of which a
-// write touches as much as it needs. A record names the file that it lies in: in another file it is
-// a copy, and a copy does not know what its original has promised since [safety rule 41].
+// The voting record from format 2 on: a file with two 64 KiB slots, of which a write touches only
+// the part that it needs. The record identifies its own file so that a copy can be detected,
+// because a copy lacks the promises that the original has made since [safety rule 41].
 #pragma once
 
 #include <compare>
@@ -18,7 +18,7 @@ namespace lockd {
 constexpr std::size_t kSetRecordSlotBytes = 65536;
 constexpr std::size_t kSetRecordFileBytes = 2 * kSetRecordSlotBytes;
 
-// What tells a file from a copy of it: its inode, and when it was made, in ns of 1970.
+// Distinguishes a file from its copies: the inode, and the creation time in nanoseconds since 1970.
 struct FileMark {
   std::uint64_t inode = 0;
   std::uint64_t born = 0;
@@ -35,7 +35,7 @@ struct SetRecord {
 base::Buffer encode_set_record(const Record& record, const FileMark& file);
 std::optional<SetRecord> decode_set_record(base::Bytes slot);
 
-// As choose_record(), of a file with these slots.
+// Like choose_record(), for a file with these slots.
 std::optional<SetRecord> choose_set_record(base::Bytes file);
 
 }  // namespace lockd

@@ -73,7 +73,7 @@ void Activation::compare_claims() {
     const std::vector<Processor> odd = odd_ones(digests);
     if (std::binary_search(odd.begin(), odd.end(), self_)) {
       ring_.stop("state digest differs: the table of epoch " + to_string(label.epoch) +
-                 " is not that of others with the same history");
+                 " differs from that of other nodes with the same history");
       return;
     }
   }

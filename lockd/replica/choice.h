@@ -1,8 +1,7 @@
-// What the members of a ring conclude, all alike, from their EXCHANGEs: whose table goes on, in
-// which epoch, and whose disks have to write that first. The rules
-// are safety rules 15 to 22 and 27 to 46 of docs/safety.md. While the cluster uses the
-// first format, the members are the list of the files (choice_by_list.cc); from the second on it
-// has member sets (choice_by_sets.cc).
+// The decision that all ring members derive from their EXCHANGEs: which table continues, in which
+// epoch, and which disks must record that first [safety rules 15 to 22, 27 to 46]. Format 1 takes
+// the members from the configuration files (choice_by_list.cc); later formats use member sets
+// (choice_by_sets.cc).
 #pragma once
 
 #include <cstdint>
@@ -19,15 +18,15 @@
 
 namespace lockd {
 
-// By processor, so that everybody reads them in the same order.
+// Keyed by processor, so that all nodes iterate in the same order.
 using Exchanges = std::map<base::Processor, Exchange>;
 
 struct Choice {
   Epoch attempt;
-  std::vector<base::Processor> voters;  // Who may count: those whose disks have a say. Sorted.
+  std::vector<base::Processor> voters;  // The members whose disks can vote. Sorted.
 
   std::optional<Label> donor;            // None: a cold start.
-  std::vector<base::Processor> holders;  // Of the donor's table; of a cold one, everybody. Sorted.
+  std::vector<base::Processor> holders;  // Of the donor's table; all in a cold start. Sorted.
   std::vector<Departure> departures;
 
   std::uint64_t token_base = 0;
@@ -41,9 +40,9 @@ struct Choice {
 
   std::size_t refuted = 0;
 
-  // From the second format on: what the attempt rests on, null in the first; the sets of which a
-  // majority each has to write [safety rule 30]; what is over [safety rule 32]; and who reads which
-  // formats.
+  // From format 2 on: the basis of the attempt (null in format 1), the sets that each need a
+  // majority to write it [safety rule 30], the overruled attempts [safety rule 32], and the formats
+  // that each node supports.
   BasisPtr basis;
   std::vector<MemberSetPtr> electorates;
   std::vector<Overruled> overruled;  // Sorted.
@@ -52,34 +51,36 @@ struct Choice {
 
 enum class NoChoice : std::uint8_t {
   no_quorum,
-  different_configuration,  // Somebody has other nodes, votes or limits.
-  record_full,              // So much is in doubt that a record can not carry one more attempt.
-  not_all_here,             // There is no cluster yet, and not all are here who are to found it.
-  two_clusters,             // Somebody is of another one.
+  different_configuration,  // A member has different nodes, votes or limits.
+  record_full,              // The voting record has no room for another attempt in doubt.
+  not_all_here,             // There is no cluster yet, and a founding node is absent.
+  two_clusters,             // A member belongs to another cluster.
 };
 
 base::Result<Choice, NoChoice> choose(const ReplicaConfig& config, const evs::Configuration& ring,
                                       const Exchanges& exchanges);
 
-// None if the first format goes on: not all who are listed are here, or can do more.
+// Returns nothing if format 1 continues, because a listed node is absent or supports no later
+// format.
 std::optional<base::Result<Choice, NoChoice>> choose_by_sets(const ReplicaConfig& config,
                                                              const evs::Configuration& ring,
                                                              const Exchanges& exchanges);
 
-// Whether these have written all that the attempt needs: nobody may be told anything before.
+// Whether the writes of these members are enough for the attempt. No outcome may be reported before
+// they are.
 bool is_enough(const ReplicaConfig& config, const Choice& choice, const Exchanges& exchanges,
                const std::vector<base::Processor>& written);
 
-// Whether they are a majority of the epoch's own members: so many know of a token's ceiling, or
-// that the epoch was active.
+// Whether they are a majority of the epoch's own members, which is required for a token ceiling and
+// for confirming that the epoch was active.
 bool is_majority_of_epoch(const ReplicaConfig& config, const Choice& choice,
                           const Exchanges& exchanges, const std::vector<base::Processor>& written);
 
-// What both ways of choosing have in common: the table that goes on, and what follows from it.
+// Shared by both methods: choosing the table that continues, and what follows from it.
 
-// Of the tables of exactly `latest` the chain with the most votes donates; of equal ones that with
-// the lowest node [safety rules 19, 17]. With it come its holders and departures, the first token
-// and the leases. A cold start if nobody holds one.
+// Among the tables of epoch `latest`, the chain with the most votes becomes the donor, and the
+// lowest node breaks ties [safety rules 19, 17]. It determines the holders, departures, first token
+// and leases. If no member has such a table, the result is a cold start.
 using VotesOf = std::function<std::uint32_t(base::NodeId)>;
 void choose_table(const Exchanges& exchanges, const std::optional<Epoch>& latest,
                   const VotesOf& votes_of, Choice& choice);

@@ -1,5 +1,5 @@
-// The choice from the second format on: each epoch has a member set, and an attempt that names
-// another one changes the members. Safety rules 27 to 46 of docs/safety.md say why it is right.
+// The choice from format 2 on: each epoch has a member set, and an attempt that names a different
+// set changes the membership [safety rules 27 to 46].
 #include <algorithm>
 #include <set>
 #include <utility>

@@ -44,7 +44,7 @@ base::Result<void, std::string> ReplicaConfig::validate() const {
     return wrong("self: is not one of the nodes");
   }
   if (votes_in_all(nodes) == 0 || votes_in_all(nodes) > kVotesMax) {
-    return wrong("votes: all together must be 1 to " + std::to_string(kVotesMax));
+    return wrong("votes: the total must be 1 to " + std::to_string(kVotesMax));
   }
   if (lease_margin < Duration::zero() || lease <= lease_margin) {
     return wrong("lease: must be longer than lease_margin");
@@ -68,7 +68,8 @@ base::Result<void, std::string> ReplicaConfig::validate() const {
     return wrong("commands_max, command_bytes_max: there must be room for one command");
   }
   if (chunk_bytes == 0 || chunk_bytes > evs::kMessageBytesMax / 2 || chunks_under_way == 0) {
-    return wrong("chunk_bytes, chunks_under_way: must be positive, and a chunk fit into a message");
+    return wrong(
+        "chunk_bytes, chunks_under_way: must be positive, and a chunk must fit into a message");
   }
   if (housekeeping_under_way == 0 || held_effects_max == 0) {
     return wrong("housekeeping_under_way, held_effects_max: must be positive");

@@ -19,20 +19,19 @@ struct EpochState {
   struct Table {
     State state;
     Lineage lineage;
-    std::uint64_t position = 0;  // Steps of its epoch that it stands for.
-    Attempt attempt{};           // That made its epoch.
+    std::uint64_t position = 0;  // The number of its epoch's steps that it reflects.
+    Attempt attempt{};           // The attempt that created its epoch.
   };
 
-  // An epoch whose ACTIVATE was delivered in the ring that stands, or in its transitional
-  // configuration.
+  // An epoch whose ACTIVATE was delivered in the current ring or its transitional configuration.
   struct Active {
     Epoch epoch;
     std::vector<Processor> voters;
     std::set<Processor> holders;
     Processor server;  // Of snapshots: the lowest of the first holders.
 
-    // Seen Operational in this ring after the delivery: it was no delivery of an install step
-    // [safety rule 25].
+    // The ring was seen in Operational after the delivery, which was therefore not part of an
+    // install step [safety rule 25].
     bool confirmed = false;
 
     std::uint64_t steps = 0;  // Commands, SNAPSHOTs and READYs ordered in it.
@@ -48,7 +47,7 @@ struct EpochState {
     return active && active->confirmed && !ring.in_transition() && follows() && !ring.stop_reason();
   }
 
-  // The lineage of a table that is of the active epoch from here on.
+  // Returns the lineage for a table that is entering the active epoch.
   Lineage new_lineage() const {
     Lineage lineage(active->epoch, ring.regular());
     if (ring.in_transition()) lineage.pass(ring.configuration());

@@ -24,17 +24,17 @@ std::vector<base::NodeId> missing_of(std::span<const base::NodeId> listed,
 
 std::string while_founding(const ReplicaStatus& status, const std::vector<base::NodeId>& missing) {
   if (!missing.empty()) {
-    return "no cluster yet: " + nodes_in_words(missing) + (missing.size() == 1 ? " was" : " were") +
-           " not there so far, and all have to be there once. If a machine does not exist any "
-           "more, take it out of all files, and add it later";
+    return "no cluster yet: " + nodes_in_words(missing) + (missing.size() == 1 ? " has" : " have") +
+           " not joined, and all nodes must be present to create the cluster. If a machine no "
+           "longer exists, remove it from all configuration files, and add it later";
   }
   if (status.lists_differ) {
-    return "no cluster yet: the files name different nodes or votes. Make them equal on all nodes, "
-           "and restart lockd";
+    return "no cluster yet: the configuration files list different nodes or votes. Make them the "
+           "same on all nodes, and restart lockd";
   }
   if (status.listens) return "";  // It founds one soon.
-  return "no cluster yet: a node was made with lockd init --join, which waits for a cluster that "
-         "is there";
+  return "no cluster yet: a node was initialised with lockd init --join, so it is waiting for an "
+         "existing cluster";
 }
 
 // While the members are the list of the files.
@@ -43,13 +43,13 @@ std::string before_sets(const ReplicaStatus& status, const std::vector<base::Nod
     const bool one = status.too_old.size() == 1;
     return nodes_in_words(status.too_old) +
            (one ? " runs an older version that" : " run older versions that") +
-           " can not change members: update " + (one ? "it" : "them");
+           " cannot change members: update " + (one ? "it" : "them");
   }
   if (!missing.empty()) {
     return nodes_in_words(missing) + (missing.size() == 1 ? " is" : " are") +
-           " not here, and all have to be there once before members can change. In the place of a "
-           "machine that does not exist any more, start another one with its id, after \"lockd "
-           "init --replace\"";
+           " absent, and all nodes must have been present together once before members can change. "
+           "If a machine no longer exists, run \"lockd init --replace\" on another one with the "
+           "same id, and start it";
   }
   return "";
 }
@@ -103,29 +103,29 @@ std::string advice_on_members(Instant now, const Replica& replica,
   const OwnCluster own = replica.own_cluster();
   const std::string self = base::to_string(own.self.node);
   if (status.removed) {
-    return "this node was removed from the cluster. To let it in again, stop lockd, run here "
-           "\"lockd init --join --config FILE\", start lockd, and run on a member: lockctl members "
-           "add " +
+    return "this node was removed from the cluster. To add it again, stop lockd, run \"lockd init "
+           "--join --config FILE\" here, start lockd, and run on a member: lockctl members add " +
            self + " ADDRESS";
   }
   if (const Notice* better = replica.neighbours().keeps_out(own)) {
     return nodes_in_words({&better->sender.node, 1}) +
-           " says that this node is no member. To let it in, run there: lockctl members add " +
+           " reports that this node is not a member. To add this node, run there: lockctl members "
+           "add " +
            self + " ADDRESS";
   }
   const std::vector<base::NodeId> missing = missing_of(listed, status.configuration);
   if (status.not_founded) return while_founding(status, missing);
   if (status.two_clusters) {
-    return "a node in the ring is of another cluster with the same key and uuid. Stop it, and give "
-           "it a key and a uuid of its own";
+    return "a node in the ring belongs to another cluster with the same key and uuid. Stop it, and "
+           "give it a key and a uuid of its own";
   }
   if (own.in_use < kFormatOfSets && !status.sets_known) {
     std::string text = before_sets(status, missing);
     if (!text.empty()) return text;
   }
   if (status.different_configuration) {
-    return "the nodes or votes in the files differ; make them equal on all nodes, and restart "
-           "lockd";
+    return "the configuration files list different nodes or votes; make them the same on all "
+           "nodes, and restart lockd";
   }
   const MembersStatus members = replica.members();
   return members.in_epoch && members.in_force ? about_disks(members) : "";
@@ -137,9 +137,9 @@ std::string advice_on_votes(const MemberSet& members, std::span<const ReplicaNod
     if (member == nullptr || member->votes == node.votes) continue;
     const std::string id = base::to_string(node.id);
     const std::string votes = std::to_string(node.votes);
-    return "the file says votes = " + votes + " for node " + id + ", which has " +
+    return "the configuration file says votes = " + votes + " for node " + id + ", which has " +
            std::to_string(member->votes) +
-           ": votes in the file count only when a cluster is founded. To change them, run: lockctl "
+           ": votes in the file apply only when a cluster is created. To change them, run: lockctl "
            "members set-votes " +
            id + " " + votes;
   }
@@ -151,7 +151,8 @@ std::string advice_on_names(const MemberSet& members, std::span<const ReplicaNod
     const Member* member = members.find(node.id);
     if (member == nullptr || node.name.empty() || member->name == node.name) continue;
     const std::string id = base::to_string(node.id);
-    return "the file has the name " + node.name + " for node " + id + ", which the cluster knows " +
+    return "the configuration file has the name " + node.name + " for node " + id +
+           ", which the cluster knows " +
            (member->name.empty() ? "without a name" : "as " + member->name) +
            ". To change that, run: lockctl members set-name " + id + " " + node.name;
   }
@@ -166,20 +167,19 @@ std::string what_keeps_out(Instant now, const Replica& replica, base::NodeId nod
   const OwnCluster own = replica.own_cluster();
   if (notice.founded.sequence != 0 && notice.founded != own.founded) {
     return nodes_in_words({&node, 1}) +
-           " is of another cluster. If that one is not needed any more, stop lockd there, remove "
-           "its "
-           "record, run \"lockd init --join --config FILE\", start it, and try again";
+           " belongs to another cluster. If that cluster is no longer needed, stop lockd there, "
+           "remove its voting record, run \"lockd init --join --config FILE\", start it, and try "
+           "again";
   }
   if (notice.removed) {
     return nodes_in_words({&node, 1}) +
-           " was removed, and still has its record of that time. Stop lockd there, run \"lockd "
-           "init "
+           " was removed, and still has its old voting record. Stop lockd there, run \"lockd init "
            "--join --config FILE\", start it, and try again";
   }
   if (notice.reads < own.in_use) {
     return nodes_in_words({&node, 1}) + " runs version " + notice.program +
-           ", which can not read format " + std::to_string(own.in_use) +
-           " of this cluster: update it first";
+           ", which does not support cluster format " + std::to_string(own.in_use) +
+           ": update it first";
   }
   return "";
 }

@@ -1,5 +1,5 @@
-// What keeps the members of the cluster from being as they should, in words for people: who is
-// missing or has no vote, and the command that helps. Pure.
+// Explains membership problems to administrators: which node is missing or has no vote, and the
+// command that fixes it. These functions are pure.
 #pragma once
 
 #include <span>
@@ -13,16 +13,17 @@ namespace lockd {
 // Empty unless a node of a second cluster with the same uuid was heard lately.
 std::string advice_on_other_cluster(Instant now, const Replica& replica);
 
-// `listed` are the nodes of this node's file. Empty: there is nothing to do.
+// `listed` has the nodes in this node's configuration file. Returns an empty string if no action is
+// needed.
 std::string advice_on_members(Instant now, const Replica& replica,
                               std::span<const base::NodeId> listed);
 
-// Why a node that was heard lately would not come if it were let in, and what to do; empty: it
-// would, or nothing is known of it.
+// Explains why a recently seen node could not join if it were added, and what to do. Returns an
+// empty string if it could join or is unknown.
 std::string what_keeps_out(Instant now, const Replica& replica, base::NodeId node);
 
-// Says so if this node's file gives a member other votes than it has, or another name, since that
-// changes nothing.
+// These warn if the configuration file disagrees with a member's votes or name, because the file's
+// values have no effect.
 std::string advice_on_votes(const MemberSet& members, std::span<const ReplicaNode> listed);
 std::string advice_on_names(const MemberSet& members, std::span<const ReplicaNode> listed);
 

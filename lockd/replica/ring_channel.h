@@ -22,7 +22,7 @@ class RingChannel {
   void set_time(Instant now) { now_ = now; }
   Instant now() const { return now_; }
 
-  // Seconds since 1970, which only people read.
+  // Seconds since 1970, for display only.
   std::uint32_t second(Instant now) const;
 
   void on_change(evs::ConfigurationChange&& change);

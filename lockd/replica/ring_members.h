@@ -1,5 +1,5 @@
-// Who belongs to the cluster: what this node says about member sets, whom it lets into its ring,
-// and how a change of the members is completed [safety rules 27 to 46].
+// Manages cluster membership: what this node reports about member sets, which nodes it admits to
+// its ring, and how a membership change completes [safety rules 27 to 46].
 #pragma once
 
 #include <optional>
@@ -59,10 +59,10 @@ class RingMembers : private ReplicaContext {
   };
   LastJoined last_joined_;
 
-  bool removed_ = false;  // A change without this node is over.
+  bool removed_ = false;  // A change that removes this node has completed.
   bool yielded_ = false;  // To another cluster. The node counts as removed.
   Neighbours neighbours_;
-  std::vector<base::NodeId> ring_nodes_;  // Who may be in a ring with this node. Sorted.
+  std::vector<base::NodeId> ring_nodes_;  // The nodes allowed in this node's ring. Sorted.
   bool new_ring_asked_ = false;           // In this ring.
   std::optional<Instant> began_;          // Its first ring.
   bool told_to_listen_ = false;           // In this ring.

@@ -1,4 +1,4 @@
-// What the replica shows of itself.
+// The replica's status report and invariant checks.
 #include "base/check.h"
 #include "base/mutant.h"
 #include "lockd/replica/impl.h"

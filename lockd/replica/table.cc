@@ -165,7 +165,7 @@ void Replica::Impl::on(Instant now, const Processor& origin, Ready&& m) {
     return;
   }
   if (transfer_.contradicts(m)) {
-    ring_.stop("state digest differs: a snapshot was served that is not this table");
+    ring_.stop("state digest differs: another node sent a snapshot that does not match this table");
     return;
   }
   epoch_.active->holders.insert(origin);

@@ -123,7 +123,7 @@ void TableTransfer::on(const Processor& origin, Chunk&& m) {
   const bool was_complete = staging_->complete();
   staging_->add(m);
   if (staging_->broken()) {
-    ring_.stop("state digest differs: the snapshot does not load to what its server has");
+    ring_.stop("state digest differs: the loaded snapshot does not match its sender's table");
     return;
   }
   tell_ready(was_complete);

@@ -1,6 +1,6 @@
-// All that the members of a ring have told of epochs and their member sets, united [safety rule
-// 37]: which epoch was the last one known active, which attempts may have been active since, and
-// which are over [safety rule 32]. What follows from it is lockd/replica/choice_by_sets.cc.
+// Merges what the ring's members have reported about epochs and member sets [safety rule 37]: the
+// last epoch known to be active, the attempts that may have been active since, and the overruled
+// ones [safety rule 32]. lockd/replica/choice_by_sets.cc draws the conclusions.
 #pragma once
 
 #include <cstdint>
@@ -30,7 +30,7 @@ inline Disk disk_of(const base::Processor& processor, const Exchange& told) {
 
 class United {
  public:
-  // `exchanges` outlive it.
+  // `exchanges` must outlive this object.
   explicit United(const Exchanges& exchanges);
 
   const Epoch& last_active() const { return last_active_; }
@@ -40,21 +40,21 @@ class United {
   // Attempts above the last epoch known active which may have been active. Sorted.
   const std::vector<Attempt>& in_doubt() const { return in_doubt_; }
 
-  // Those that never were, with those of records.
+  // The attempts that were never active, including those listed in voting records.
   std::vector<Overruled> overruled() const;
 
   std::uint64_t highest_number() const;
   Format in_use() const;
 
-  // The set that goes on: that of the highest epoch that may have been active. What a table of an
-  // attempt that is over brings along is not [safety rule 33].
+  // Returns the set of the highest epoch that may have been active. The set in an overruled
+  // attempt's table does not count [safety rule 33].
   MemberSetPtr set_before() const;
 
-  // The highest epoch whose table may go on; a complete table of an attempt that is over may, since
-  // nothing was told that is not in it [safety rule 18].
+  // Returns the highest epoch whose table may continue. A complete table of an overruled attempt
+  // qualifies, because it contains every outcome that was reported [safety rule 18].
   std::optional<Epoch> latest() const;
 
-  // Whether somebody has tried this set already [safety rule 34].
+  // Whether any member has already attempted this set [safety rule 34].
   bool tried(const MemberSet& set) const;
 
  private:
@@ -79,7 +79,7 @@ class United {
   std::map<Epoch, Attempt> attempts_;
   std::map<Epoch, std::uint64_t> overruled_;  // With the id of the set.
   std::vector<Attempt> in_doubt_;
-  std::vector<Attempt> tables_;  // Over, and somebody has the table.
+  std::vector<Attempt> tables_;  // Overruled attempts whose table a member still has.
 };
 
 }  // namespace lockd

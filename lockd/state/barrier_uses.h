@@ -1,5 +1,4 @@
-// What all users of barriers share, and of which little is left: how much there is, and who has the
-// most of it.
+// Reports the shared barrier limits that are nearly exhausted, and the heaviest user of each.
 #pragma once
 
 #include <vector>
@@ -9,7 +8,7 @@
 
 namespace lockd {
 
-// What may be refused to somebody: there is less than a quarter left.
+// Returns the limits with less than a quarter left, at which requests may be refused.
 std::vector<liblock::protocol::BarrierUse> barrier_uses_of(const State& table);
 
 }  // namespace lockd

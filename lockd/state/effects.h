@@ -1,4 +1,4 @@
-// What a command of the replicated state has done, for those whom it concerns.
+// The effects of commands on the replicated state, addressed to the daemons concerned.
 #pragma once
 
 #include <cstdint>
@@ -14,10 +14,10 @@
 
 namespace lockd {
 
-// Effects are for the daemon `at`: each replica gets them all, and those of other daemons may be
-// left unread. Whether and when a daemon may tell them is safety rule 47.
+// An effect is addressed to the daemon `at`. Every replica receives all effects and may ignore
+// those of other daemons. Safety rule 47 governs when a daemon may report them.
 
-// The outcome of an OPEN. Without a session: the reason.
+// The outcome of an OPEN: a session, or the reason for the refusal.
 struct Opened {
   enum class Outcome : std::uint8_t {
     opened,
@@ -51,7 +51,7 @@ struct Resumed {
   friend bool operator==(const Resumed&, const Resumed&) = default;
 };
 
-// The outcome of a session's request, new or remembered. `at` is who sent it.
+// The outcome of a session's request, new or remembered. `at` is the daemon that sent it.
 struct Replied {
   Processor at;
   SessionId session{};
@@ -61,8 +61,8 @@ struct Replied {
   friend bool operator==(const Replied&, const Replied&) = default;
 };
 
-// What waited does so no more: `reply` is that of the acquire or conversion that was queued, and
-// names it; `lock` is the acquire.
+// A queued request has completed. `reply` answers and identifies the acquire or conversion, and
+// `lock` identifies the acquire.
 struct Settled {
   Processor at;
   SessionId session{};
@@ -73,7 +73,7 @@ struct Settled {
   friend bool operator==(const Settled&, const Settled&) = default;
 };
 
-// Somebody waits for `mode`, which a lock of the session stands against that asked to hear of it.
+// A request for `mode` is blocked by a lock for which the session requested notifications.
 struct Blocked {
   Processor at;
   SessionId session{};
@@ -95,8 +95,8 @@ struct Deadlocked {
   friend bool operator==(const Deadlocked&, const Deadlocked&) = default;
 };
 
-// Whether this wait of the session is part of a deadlock takes longer to find out than one command
-// may: its daemon goes on, and orders END_DEADLOCK.
+// The deadlock search for this wait exceeded the budget of one command. The session's daemon
+// continues it and orders END_DEADLOCK.
 struct Unsearched {
   Processor at;
   SessionId session{};
@@ -106,8 +106,8 @@ struct Unsearched {
   friend bool operator==(const Unsearched&, const Unsearched&) = default;
 };
 
-// The members of a lockspace that the session uses have changed, or the locks of those who are gone
-// are all freed now: the table says the rest.
+// The members of a lockspace that the session uses have changed, or all locks of departed members
+// have been freed. The table has the details.
 struct LockspaceChanged {
   Processor at;
   SessionId session{};
@@ -130,7 +130,8 @@ struct BarrierEnded {
   friend bool operator==(const BarrierEnded&, const BarrierEnded&) = default;
 };
 
-// From now on somebody waits in this step: every replica watches its patience. Nobody is told.
+// This barrier step has its first waiter, so every replica starts its time-out. No client is
+// notified.
 struct BarrierOpened {
   Processor at;
   barrier::OutcomeKey key;
@@ -146,7 +147,8 @@ struct HoldChanged {
   friend bool operator==(const HoldChanged&, const HoldChanged&) = default;
 };
 
-// `at` does not serve this attachment any more: the session was resumed anew, here or elsewhere.
+// `at` has stopped serving this attachment, because the session was resumed again, here or
+// elsewhere.
 struct Superseded {
   Processor at;
   SessionId session{};
@@ -164,7 +166,7 @@ struct BecameOrphan {
   friend bool operator==(const BecameOrphan&, const BecameOrphan&) = default;
 };
 
-// A session has ended for ever.
+// A session has ended permanently.
 struct SessionEnded {
   enum class Reason : std::uint8_t { closed, expired };
   Processor at;

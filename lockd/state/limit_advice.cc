@@ -23,18 +23,18 @@ std::string heaviest_user(const State& table) {
   if (most == locks.end()) return "nobody";
   const auto& [user, count] = *most;
   return "user " + std::to_string(user.second) + " on node " + base::to_string(user.first) +
-         " has most of them, " + std::to_string(count);
+         " has the most, " + std::to_string(count);
 }
 
 std::string shared_by_all(const BarrierUse& use) {
   constexpr const char* kNames[] = {"barriers", "places at barriers",
                                     "bytes of values at barriers"};
-  std::string text = "the cluster has " + std::to_string(use.most) + " " +
+  std::string text = "the cluster allows " + std::to_string(use.most) + " " +
                      kNames[base::value(use.limit)] + ", and " + std::to_string(use.taken) +
-                     " are taken";
+                     " are in use";
   if (use.user) {
     text += "; user " + std::to_string(use.user->uid) + " on node " +
-            base::to_string(use.user->node) + " has most of them, about " + std::to_string(use.own);
+            base::to_string(use.user->node) + " has the most, about " + std::to_string(use.own);
   }
   return text + ". Wait until some are free";
 }
@@ -49,9 +49,9 @@ std::string LimitAdvice::on_locks(Instant now, const State& table, const Session
            " locks, which is the limit; release some, or open another session";
   }
   const std::string& heaviest = locks_.of(now, [&] { return heaviest_user(table); });
-  return "the cluster has " + std::to_string(table.locks().locks()) + " locks of " +
-         std::to_string(limits.locks) + ", and the rest is for who has fewer; " + heaviest +
-         ". Release some";
+  return "the cluster has " + std::to_string(table.locks().locks()) + " locks out of " +
+         std::to_string(limits.locks) + ", and the rest are reserved for users with fewer locks; " +
+         heaviest + ". Release some";
 }
 
 std::string LimitAdvice::on_barriers(Instant now, const State& table) {
@@ -68,9 +68,9 @@ std::string LimitAdvice::on_barriers(Instant now, const State& table) {
 
 std::string LimitAdvice::on_lockspaces(const State& table) {
   const LockspaceLimits& limits = table.limits().lockspaces;
-  return "a session can use " + std::to_string(limits.per_session) +
-         " lockspaces that were created, and there can be " + std::to_string(limits.lockspaces) +
-         " of them; leave some";
+  return "a session can use at most " + std::to_string(limits.per_session) +
+         " explicitly created lockspaces, and the cluster can have " +
+         std::to_string(limits.lockspaces) + " of them; leave some";
 }
 
 }  // namespace lockd

@@ -1,5 +1,5 @@
-// What is told to whom a limit of the table refuses: which limit it is, who uses it up, and what to
-// do. For people.
+// Explains a refusal caused by a table limit: which limit was reached, which user consumes the
+// most, and what to do.
 #pragma once
 
 #include <chrono>
@@ -20,7 +20,7 @@ class LimitAdvice {
   static std::string on_lockspaces(const State& table);
 
  private:
-  // To find out who has most takes a look at many sessions: once a second.
+  // Finding the heaviest user visits many sessions, so the result is cached for a second.
   struct Found {
     std::string text;
     std::optional<Instant> at;

@@ -1,5 +1,5 @@
-// The fifth part of lockd/state/state.h: which locks a node may grant by itself. Safety rules 62 to
-// 66. From kFormatOfRights on.
+// The part of lockd/state/state.h that tracks which locks are cached at each node
+// [safety rules 62 to 66]. It applies from kFormatOfRights on.
 #include "base/mutant.h"
 #include "lockd/state/state.h"
 

@@ -1,15 +1,14 @@
-// How much of what all users share one of them may take. The more is taken already, the less one
-// alone may have: at most four times what is left. So one who needs much gets four fifths of it,
-// and there is always something for who needs little. A last part is for root, who can put things
-// right.
+// Limits one user's share of a common resource to four times the amount that is still free. A heavy
+// user can therefore take four fifths, and some always remains for light users. A final reserve
+// lets root repair the situation.
 #pragma once
 
 #include <cstddef>
 
 namespace lockd {
 
-// Whether `more` of something of which there are `limit`, `taken` by all, may go to a user.
-// `own()` says how much he has, and is only called when it matters.
+// Whether a user may take `more` units when `taken` of `limit` are in use. `own()` returns the
+// user's current amount, and is called only when needed.
 template <typename Own>
 bool lets_take(std::size_t limit, std::size_t taken, std::size_t more, bool root, Own own) {
   constexpr std::size_t kMostOfTheRest = 4;

@@ -267,7 +267,7 @@ class State {
   // The number of changes, at least 1.
   std::size_t free_some(SessionId id, std::size_t budget, Effects& effects);
 
-  // Locks: state_locks.cc.
+  // Locks: locks.cc.
   void on(const Step& step, const Acquire& acquire);
   void on(const Step& step, const AcquireAll& all);
   void on(const Step& step, const Convert& convert);
@@ -318,7 +318,7 @@ class State {
   // room.
   bool reserve(const dlm::ResourceName& name);
 
-  // Lockspaces and what is left behind: state_lockspaces.cc.
+  // Lockspaces and what is left behind: lockspaces.cc.
   void on(const Step& step, const DropOrphans& drop);
   void on(const Step& step, const JoinLockspace& join);
   void on(const Step& step, const LeaveLockspace& leave);
@@ -334,7 +334,7 @@ class State {
   bool is_waited_for(const Processor& gone);
   void settle_lockspaces(Effects& effects);
 
-  // Barriers: state_barriers.cc.
+  // Barriers: barriers.cc.
   void on(const Step& step, const BarrierCreate& create);
   void on(const Step& step, const BarrierChange& change);
   void on(const Step& step, const BarrierArrive& arrive);

@@ -1,5 +1,5 @@
-// The fourth part of lockd/state/state.h: how much one user may take of what all share. From
-// kFormatOfShares on; before, who came first could take all of it.
+// The part of lockd/state/state.h that limits each user's share of common resources. It applies
+// from kFormatOfShares on; earlier formats let one user take everything.
 #include "base/mutant.h"
 #include "lockd/state/shares.h"
 #include "lockd/state/state.h"

@@ -114,7 +114,7 @@ std::optional<std::string> AccessRules::gateway_refusal(const Peer& gateway,
   const std::string user = gateway.is_local()
                                ? std::to_string(gateway.uid)
                                : std::to_string(gateway.claimed_uid) + "@" + gateway.agent;
-  return "the user of the gateway may not act for " + caller +
+  return "the gateway's user may not act for " + caller +
          "; on a node, run: lockctl rules add allow user:" + user + " administer 'caller:*'";
 }
 

@@ -1,5 +1,5 @@
-// Whom the rules of the cluster let do what (docs/locks.md, "Who may do what"). Pure: it has the
-// rules and judges by them; who asks before which act is the business of those who serve it.
+// Evaluates the cluster's access rules (docs/locks.md, "Who may do what"). This class is pure; the
+// request handlers are responsible for consulting it.
 #pragma once
 
 #include <algorithm>
@@ -20,27 +20,28 @@ class AccessRules {
  public:
   explicit AccessRules(std::uint32_t uid) : uid_(uid) {}
 
-  // Root or the user of the daemon, who is `uid`, on this machine. No rule refuses them.
+  // Whether the peer is local and runs as root or as the daemon's user, `uid`. Rules never deny
+  // these users.
   bool is_owner(const Peer& peer) const {
     return peer.is_local() && (peer.uid == 0 || peer.uid == uid_);
   }
 
-  // From here on these count. False: they are the same.
+  // Replaces the rules. Returns false if they are unchanged.
   bool use(const std::vector<base::AccessRule>& rules);
   bool empty() const { return rules_.empty(); }
 
   enum class Verdict : std::uint8_t { unsaid, allowed, denied };
   struct Judgement {
     Verdict verdict = Verdict::unsaid;
-    std::size_t rule = 0;  // Which one says so, from 1; 0: none.
+    std::size_t rule = 0;  // The deciding rule, counted from 1, or 0 if none matches.
   };
 
-  // The first rule that fits decides. An empty lockspace: what is in none. An empty name: the
-  // lockspace itself, so that only rules for all names fit.
+  // The first matching rule decides. An empty lockspace means an object outside any lockspace. An
+  // empty name means the lockspace itself, which only rules for all names match.
   Judgement judge(const Peer& peer, base::Access what, std::string_view lockspace,
                   std::string_view name) const;
 
-  // Which rule denies it, for people; none: no rule does.
+  // Describes the rule that denies the access. Returns nothing if no rule does.
   std::optional<std::string> refusal(const Peer& peer, base::Access what,
                                      std::string_view lockspace, std::string_view name) const {
     return empty() ? std::nullopt : words(judge(peer, what, lockspace, name));
@@ -72,10 +73,10 @@ class AccessRules {
   std::vector<base::AccessRule> rules_;
 };
 
-// The name that people gave a group: its bytes without the zeros at the end.
+// Returns a group's name: its key without the trailing zeros.
 std::string name_of(const base::GroupKey& group);
 
-// Somebody who asks what there is. Borrows both.
+// Checks what a querying client may see. It borrows both arguments.
 class Reader {
  public:
   Reader(const AccessRules& rules, const Peer& peer) : rules_(rules), peer_(peer) {}
@@ -97,7 +98,7 @@ class Reader {
   const Peer& peer_;
 };
 
-// Of a deadlock a part alone would mislead.
+// A deadlock is shown in full or not at all, because a part would be misleading.
 template <typename Steps>
 bool may_see_all(const Reader& reader, const Steps& steps) {
   return std::ranges::all_of(

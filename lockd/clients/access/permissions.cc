@@ -62,7 +62,8 @@ std::optional<std::string> Permissions::why_no_administrator(ConnectionId id,
   return reported(
       id, lockspace, resource,
       access_.refusal(peer, base::Access::administer, lockspace, resource)
-          .value_or("only root, the user of lockd, and whom a rule allows it may do that"));
+          .value_or(
+              "only root, the user that runs lockd, and users allowed by a rule may do that"));
 }
 
 std::optional<std::string> Permissions::reported(ConnectionId id, const std::string& lockspace,

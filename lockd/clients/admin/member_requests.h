@@ -1,5 +1,5 @@
-// What people ask of the cluster's members, and want changed. It answers, and orders the changes
-// that are possible; what becomes of them is found by asking again [safety rules 34 to 36].
+// Answers queries about the cluster's members, and submits valid membership changes. A client
+// learns the outcome by repeating its request [safety rules 34 to 36].
 #pragma once
 
 #include <cstddef>
@@ -20,18 +20,18 @@
 namespace lockd {
 
 struct MemberRequestsConfig {
-  std::uint32_t uid = 0;             // Of the daemon: may change members, as root may.
-  std::vector<base::NodeId> listed;  // The nodes of the file.
+  std::uint32_t uid = 0;             // The daemon's user, which may change members like root.
+  std::vector<base::NodeId> listed;  // The nodes in the configuration file.
 
-  // What is wrong with an address that a node is to have on a link, counted from 0; empty: nothing.
-  // None while a host name is being looked up.
+  // Validates a node's proposed address on a link, counted from 0. Returns the error, an empty
+  // string if the address is valid, or nothing while a host name is being resolved.
   std::function<std::optional<std::string>(base::NodeId, const std::string&, std::size_t)>
       wrong_address;
 
   // The number of the broken link to a node, 0 if none is.
   std::function<std::size_t(base::NodeId)> broken_link;
 
-  // Where a node is reached, as this one has it.
+  // Returns a node's addresses as known to this node.
   std::function<std::vector<std::string>(base::NodeId)> addresses_of;
 
   // Takes a call that is permitted and can reach its node. The text says who has made it.

@@ -1,5 +1,5 @@
-// What programs that manage a cluster ask of this node beside groups: that a daemon ends.
-// Here is who may; the order to end takes its way by lockd/clients/groups/instances.h.
+// Authorises requests from cluster managers to stop a daemon. The stop order itself is sent through
+// lockd/clients/groups/instances.h.
 #pragma once
 
 #include <algorithm>
@@ -14,7 +14,7 @@ namespace lockd {
 
 class NodeRequests {
  public:
-  // What is given by reference must outlive this.
+  // All references must outlive this object.
   NodeRequests(const AccessRules& access, base::Processor self, const Replica& replica,
                Instances& instances, Connections& connections, SessionsStatistics& statistics)
       : access_(access),

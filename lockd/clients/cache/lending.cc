@@ -1,5 +1,5 @@
-// The part of lockd/clients/cache/rights.h that lends rights to clients, and takes them back before
-// they are used for anything else. Safety rules 68 to 70.
+// The part of lockd/clients/cache/rights.h that caches locks in clients ("lending"), and recalls
+// them before any other use [safety rules 68 to 70].
 #include <algorithm>
 #include <utility>
 

@@ -16,8 +16,8 @@ class Placeholders {
  public:
   Placeholders(const Replica& replica, Outbox& outbox) : replica_(replica), outbox_(outbox) {}
 
-  // The right has left the table, and its holders get no more time from this daemon. Begins the
-  // wait of its placeholder, if it has left one.
+  // The cached lock has left the table, and this daemon will not extend its holders' deadlines.
+  // Starts the timer of its placeholder, if there is one.
   void on_published(base::Instant now, dlm::LockName right);
 
   void handle_timeout(base::Instant now);

@@ -1,6 +1,7 @@
-// The locks that this daemon grants without the order: which rights its node has, who holds what
-// under them, and when each is given back [safety rules 62 to 67]. What a right is in the table is
-// lockd/state/state.h; who is told what is lockd/clients/locks/requests.h.
+// The locks cached at this node ("rights"), which the daemon grants without ordering a command.
+// This class tracks their holders and decides when to return each lock [safety rules 62 to 67].
+// lockd/state/state.h has their replicated state, and lockd/clients/locks/requests.h replies to
+// clients.
 #pragma once
 
 #include <cstddef>
@@ -31,21 +32,21 @@ namespace lockd {
 
 struct RightsStatistics {
   std::uint64_t given = 0;
-  std::uint64_t granted = 0;  // Under them, to clients,
-  std::uint64_t lent = 0;     // which some of them are lent to.
+  std::uint64_t granted = 0;  // Grants from the cache.
+  std::uint64_t lent = 0;     // Locks cached in clients.
 
-  // Given back, for who asked, for what is held for long, for a request that has to be ordered,
-  // since nobody used them, and since the table or the lease was in doubt.
+  // Cached locks returned, by cause: a recall, a long hold, a request that must be ordered,
+  // idleness, and doubt about the table or the lease.
   std::uint64_t asked = 0;
   std::uint64_t lasting = 0;
   std::uint64_t needed = 0;
   std::uint64_t unused = 0;
   std::uint64_t doubted = 0;
 
-  std::uint64_t lost = 0;  // Locks that were held under a right, and did not come into the table.
+  std::uint64_t lost = 0;  // Cached grants that could not be entered in the table.
 };
 
-// A right that is lent to one client, as the daemon sees it (liblock/protocol/lent_places.h).
+// The daemon's view of a lock cached in one client (liblock/protocol/lent_places.h).
 struct Loan {
   struct To {
     base::SessionId session{};
@@ -69,7 +70,7 @@ struct Loan {
 
 class Rights {
  public:
-  // What is given by reference must outlive this.
+  // All references must outlive this object.
   Rights(const RightsConfig& config, base::Processor self, const Replica& replica, Outbox& outbox)
       : config_(config),
         self_(self),
@@ -78,13 +79,13 @@ class Rights {
         placeholders_(replica, outbox),
         uses_(config.uses) {}
 
-  // The outcome, granted or busy. None if it has to be ordered; what stands in its way here is
-  // given back in front of it. The lease must be worth telling.
+  // Returns granted or busy, or nothing if the request must be ordered; conflicting cached locks
+  // are then returned ahead of it. The lease must have enough time left to report.
   std::optional<Reply> acquire(Instant now, const SessionSlot& slot,
                                const liblock::protocol::Acquire& asked);
 
-  // None if the lock is not held under a right, or not any more: the release has to be ordered. The
-  // client may be about to take the lock again by itself.
+  // Returns nothing if the lock is not held from the cache, in which case the release must be
+  // ordered. The client may be about to reacquire the lock locally.
   struct Released {
     Reply reply;
     std::optional<liblock::protocol::Lent> lent;
@@ -92,41 +93,43 @@ class Rights {
   std::optional<Released> release(Instant now, SessionSlot& slot,
                                   const liblock::protocol::Release& asked);
 
-  // What an ordered release has to say, so that it leaves the right to the lock here; 0 if it is
-  // not to.
+  // Returns the flags with which an ordered release leaves the lock cached here, or 0 if it should
+  // not be cached.
   base::LockFlags wish(Instant now, const SessionSlot& slot, RequestId lock);
 
-  // What is about to be ordered concerns this lock, this name, or all names of a lockspace. Whoever
-  // holds something of it under a right does so in the table from then on.
+  // Call these before ordering a command that affects this lock, name or lockspace. They move the
+  // affected cached grants into the table.
   void publish(Instant now, SessionId session, RequestId lock);
   void publish(Instant now, const std::string& lockspace, const std::string& resource);
   void publish_lockspace(Instant now, const std::string& lockspace);
 
-  // All that this session holds: it may go elsewhere, or end.
+  // Publishes all cached grants of a session that may move or close.
   void publish(Instant now, SessionId session);
 
-  // A request for so many locks is about to be ordered. If the session is near its limit, its
-  // cached locks go into the table first, so that the limit refuses the request and not them.
+  // Call this before ordering a request for the given number of locks. If the session is near its
+  // limit, its cached locks enter the table first, so that the limit refuses the request instead of
+  // them.
   void make_room(Instant now, const SessionSlot& slot, std::size_t locks);
 
   void publish_all(Instant now);
 
-  // The daemon is about to leave: it asks for no right any more, and gives back what it has.
+  // Stops caching and returns all cached locks, because the daemon is shutting down.
   void end(Instant now);
   bool all_given_back() const;
 
   // Whether a client holds a lock that is still on its way into the table.
   bool has_holds_under_way() const { return !leaving_.empty(); }
 
-  // An outcome for the house: a right was given, or somebody waits for one.
+  // These handle outcomes for the daemon's own entry: a lock was cached here, or a request is
+  // waiting for one.
   void on(Instant now, const Settled& settled);
   void on(Instant now, const Blocked& blocked);
 
-  // The table is another one. To be called before anything is said of it to clients, or ordered.
+  // Handles a replaced table. Call it before reporting or ordering anything based on the new one.
   void review(Instant now);
 
-  // What became of a lock that was held under a right when that was given back. To be told before
-  // any other outcome: a lost lock gets no new time [safety rule 67].
+  // The fate of a cached grant after the lock was returned. Report it before any other outcome, so
+  // that a lost lock's deadline is not extended [safety rule 67].
   struct Outcome {
     SessionId session{};
     RequestId lock{};
@@ -140,7 +143,7 @@ class Rights {
   std::size_t size() const { return rights_.size(); }
   const RightsStatistics& statistics() const { return statistics_; }
 
-  // For tests and simulation: CHECKs on a state that must not be.
+  // For tests and simulation: fails a CHECK if an invariant is violated.
   void check_invariants() const;
 
  private:
@@ -157,14 +160,14 @@ class Rights {
     std::uint64_t last_token = 0;
     std::uint64_t tokens_end = 0;
     base::Duration used{0};
-    SessionId user{};  // The last one, and how often in a row.
+    SessionId user{};  // The last user, and its number of consecutive uses.
     unsigned uses_in_a_row = 0;
     std::vector<Held> holds;
     std::optional<Loan> loan;
     std::list<std::string_view>::iterator place;  // In `by_use_`.
   };
 
-  // On its way back.
+  // A cached lock that is being returned.
   struct Leaving {
     SessionId house{};
     RequestId name{};
@@ -200,17 +203,17 @@ class Rights {
   Outbox& outbox_;
   std::uint64_t reviewed_ = 0;  // Version of the table.
   ByName rights_;
-  std::list<std::string_view> by_use_;  // The one that was unused for longest first.
+  std::list<std::string_view> by_use_;  // Least recently used first.
   std::map<dlm::LockName, ByName::iterator> held_;
   std::map<Loan::To, ByName::iterator> lent_;
   std::uint64_t last_loan_ = 0;
   std::deque<Leaving> leaving_;
-  std::set<RequestId> unheard_;  // Given back before it was told that they were given.
+  std::set<RequestId> unheard_;  // Returned before their grant was reported.
   std::deque<Outcome> outcomes_;
   Placeholders placeholders_;
   Uses uses_;
   bool ended_ = false;
-  std::optional<base::Duration> look_at_;  // For what is held for long.
+  std::optional<base::Duration> look_at_;  // The next check for long holds.
   RightsStatistics statistics_;
 };
 

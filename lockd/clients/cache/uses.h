@@ -1,5 +1,5 @@
-// Which locks the clients of this daemon use again and again, so that a right to them is worth its
-// price. A guess: two names may share a place, and nothing but speed depends on it.
+// Estimates which locks this daemon's clients reuse often enough to be worth caching. Two names may
+// share an entry, which affects only performance.
 #pragma once
 
 #include <algorithm>
@@ -15,14 +15,14 @@
 namespace lockd {
 
 struct UsesConfig {
-  // A right is worth it at the second release in a row. Each time that another node takes it back
-  // it takes more of them, up to the most, and the least again after a time of peace.
+  // A lock is cached at its second consecutive release. Each recall by another node raises this
+  // threshold, up to a maximum, and a period without recalls resets it.
   unsigned least = 2;
   unsigned most = 64;
   base::Duration in_a_row = std::chrono::seconds(5);
   base::Duration peace = std::chrono::seconds(10);
 
-  // A lock is held for longer than this, so often in a row: a right to it saves nothing.
+  // A lock that is repeatedly held for longer than this gains nothing from caching.
   base::Duration held_max = std::chrono::milliseconds(20);
   unsigned lasting = 3;
 };
@@ -31,14 +31,14 @@ class Uses {
  public:
   explicit Uses(const UsesConfig& config) : config_(config) {}
 
-  // A client releases a lock of this name through the order, after so long. True if it is worth a
-  // right.
+  // Records an ordered release and the time for which the lock was held. Returns true if the lock
+  // is worth caching.
   bool add(base::Duration now, std::string_view name, base::Duration held);
 
-  // Another node has taken the right back.
+  // Records a recall by another node.
   void taken(base::Duration now, std::string_view name);
 
-  // All tokens of the right were used: the next one had better have more.
+  // Records that the cached lock ran out of fencing tokens, so that it gets more next time.
   void ran_out(std::string_view name) { past_of(name).busy = true; }
   bool is_busy(std::string_view name) { return past_of(name).busy; }
 
@@ -53,8 +53,7 @@ class Uses {
     std::uint32_t name = 0;  // The upper half of its hash.
   };
 
-  // The one that was there before is forgotten: names that are used once must not earn a right
-  // together.
+  // Evicts the entry's previous name, so that names used only once cannot add up to the threshold.
   Past& past_of(std::string_view name) {
     const std::uint64_t hash = base::hash_bytes(0, base::bytes_of(name));
     Past& past = past_[hash % past_.size()];

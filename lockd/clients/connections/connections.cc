@@ -19,7 +19,8 @@ constexpr std::size_t kEventsMax = 256;
 // Connections beyond the limit, so that somebody can look after those who have reached it.
 constexpr std::size_t kRoomOfRoot = 32;
 
-constexpr const char* kLeaving = "this daemon is leaving; try another one, or later";
+constexpr const char* kLeaving =
+    "this daemon is shutting down; use another one, or try again later";
 
 }  // namespace
 
@@ -54,7 +55,7 @@ std::optional<std::string> Connections::limit_reached(const Peer& peer) const {
                              (local ? "connections in [limits]" : "clients in [agents]");
   if (taken < limit) {
     return owner_of(peer) + " has " + std::to_string(own) + " of the " + std::to_string(limit) +
-           " connections that this daemon allows, and the rest is kept for others" + advice;
+           " connections that this daemon allows, and the rest are reserved for others" + advice;
   }
   return (local ? "this daemon has " : "the agents of this daemon have ") + std::to_string(limit) +
          " connections, which is the limit" + advice;
@@ -75,7 +76,7 @@ bool Connections::send(Instant now, ConnectionId id, const protocol::Response& r
   if (connection == nullptr) return false;
   if (!connection->wire.send(response)) {
     ++statistics_.slow_readers;
-    drop(now, id, "it does not read what it is sent");
+    drop(now, id, "it is not reading its responses");
     return false;
   }
   writable(id, *connection);
@@ -146,7 +147,7 @@ void Connections::drop_speechless(Instant now) {
   }
   for (const ConnectionId id : speechless) {
     ++statistics_.hello_timeouts;
-    drop(now, id, "it did not say Hello in time");
+    drop(now, id, "it did not send Hello in time");
   }
 }
 

@@ -1,6 +1,5 @@
-// The connections of local clients: what each is for, the bytes that wait to be written, how many
-// each user has, and how they end. A connection that ends parts from the session behind it. What is
-// said over one is decided above.
+// Owns the connections of local clients: their stage, their output buffers and the count per user.
+// Closing a connection detaches its session. Higher layers decide what is sent.
 #pragma once
 
 #include <cstddef>
@@ -44,7 +43,7 @@ struct Instance {
   std::shared_ptr<liblock::protocol::Trays> trays;  // Null if it has none.
   bool has_entered = false;                         // A process group, at any time.
 };
-struct CutOff {};  // An instance that did not read: it has what it was sent, and the reason.
+struct CutOff {};  // A slow instance, which gets only its queued output and the reason.
 }  // namespace stage
 using Stage = std::variant<stage::Greeting, stage::Querying, stage::Opening, stage::Serving,
                            stage::Instance, stage::CutOff>;
@@ -61,14 +60,14 @@ struct Connection {
   ClientConnection wire;
   Stage stage = stage::Greeting{};
   Instant since;
-  liblock::protocol::Stamp stamp;  // The client's clocks, as it last said them.
+  liblock::protocol::Stamp stamp;  // The client's clocks, as last reported.
   bool closing = false;
   bool has_output = false;
 };
 
 class Connections {
  public:
-  // What is given by reference must outlive this.
+  // All references must outlive this object.
   Connections(const SessionsConfig& config, Slots& slots, Instances& instances, Watchers& watchers,
               SessionsStatistics& statistics)
       : config_(config),
@@ -77,7 +76,7 @@ class Connections {
         watchers_(watchers),
         statistics_(statistics) {}
 
-  // A new one; refused if its user or agent has used up its share.
+  // Adds a connection, or refuses it if its user or agent has used up its share.
   void add(Instant now, ConnectionId id, const Peer& peer);
 
   // None if it is closed, or closing.
@@ -87,49 +86,49 @@ class Connections {
     return connections_.at(id).stamp;
   }
 
-  // False if it does not read: then it was hung up on.
+  // Returns false if the client was disconnected because it is not reading.
   bool send(Instant now, ConnectionId id, const liblock::protocol::Response& response);
 
-  // Says why, and hangs up.
+  // Sends the reason and closes the connection.
   void refuse(Instant now, ConnectionId id, liblock::protocol::Refusal why, std::string advice);
 
-  // Hangs up without a word to the client; the log has the reason.
+  // Closes the connection without notifying the client, and logs the reason.
   void drop(Instant now, ConnectionId id, std::string_view why);
 
-  // Hangs up when what it was sent is written.
+  // Closes the connection once its output has been written.
   void close(ConnectionId id);
 
-  // The daemon ends its side: what the connection stood for must do without it.
+  // Detaches the connection from whatever it served, when the daemon closes its side.
   void part(Instant now, Connection& connection);
   void forget(ConnectionId id);
 
-  // Hangs up on who does not say what he wants.
+  // Closes connections that have not sent Hello in time.
   void drop_speechless(Instant now);
 
-  // Takes no client any more, and says so to all.
+  // Stops accepting clients and notifies the existing ones.
   void shut_down(Instant now);
   bool is_shut_down() const { return shut_down_; }
 
   std::optional<ClientOutput> poll_output();
   void wrote(ConnectionId id, std::size_t bytes);
   void writable(ConnectionId id);
-  void writable(ConnectionId id, Connection& connection);  // For who has found it already.
+  void writable(ConnectionId id, Connection& connection);  // Saves the look-up.
 
   void shed_memory();
 
-  // What people should read of. More than a few hundred that are not polled are counted.
+  // Queues an event for the log. Beyond a few hundred unpolled events, they are only counted.
   void report(DaemonEvent event);
   std::optional<DaemonEvent> poll_event();
 
   const std::map<ConnectionId, Connection>& all() const { return connections_; }
 
-  // For tests and simulation: CHECKs on a state that must not be.
+  // For tests and simulation: fails a CHECK if an invariant is violated.
   void check_invariants() const;
 
  private:
   std::optional<std::string> limit_reached(const Peer& peer) const;
 
-  // A connection is no more, in this order: the peer is part of it.
+  // Call this before destroying the connection, which owns the peer.
   void count_down(const Peer& peer);
   void remove(ConnectionId id);
 

@@ -1,6 +1,5 @@
-// Keys that programs write at this node, and read there. They last as long as the daemon, and no
-// other node knows them. What they mean is up to programs, but for those by which root lets others
-// write.
+// Node-local keys that programs write and read. They last until the daemon exits. The daemon
+// interprets only the keys with which root grants write access.
 #pragma once
 
 #include <cstddef>
@@ -18,7 +17,7 @@ class ProgramKeys {
  public:
   static constexpr std::size_t kMost = 1024;
 
-  // Whether root has written that this user, or this group, may write: the names are corosync's.
+  // Whether root has granted write access to this user or group, using corosync's key names.
   bool lets_write(const Peer& peer) const {
     return peer.is_local() && (is_one("uidgid.uid." + std::to_string(peer.uid)) ||
                                is_one("uidgid.gid." + std::to_string(peer.gid)));

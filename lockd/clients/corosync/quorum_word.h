@@ -1,6 +1,5 @@
-// Whether the ring has a majority of the cluster, as programs are told: once for each ring, when it
-// is known, and when it changes. While a ring makes up its mind nobody is told that the quorum is
-// lost.
+// Decides when to report the quorum to programs: once per ring as soon as it is known, and whenever
+// it changes. No loss of quorum is reported while a ring is still undecided.
 #pragma once
 
 #include <optional>
@@ -14,7 +13,8 @@ namespace lockd {
 
 class QuorumWord {
  public:
-  // A ring that has not made up its mind by then has none: records may be slow.
+  // A ring that is still undecided after this time, for example because of slow disks, has no
+  // quorum.
   static constexpr base::Duration kPatience = std::chrono::seconds(2);
 
   void on_configuration(Instant now, const evs::ConfigurationChange& change) {
@@ -23,7 +23,7 @@ class QuorumWord {
     since_ = now;
   }
 
-  // Something to tell, if there is.
+  // Returns the notification that is due, if any.
   std::optional<liblock::protocol::EvsQuorum> review(Instant now, ReplicaPhase phase) {
     if (!ring_) return std::nullopt;
     const bool quorate = phase == ReplicaPhase::active || phase == ReplicaPhase::loading;
@@ -37,7 +37,7 @@ class QuorumWord {
 
   const std::optional<liblock::protocol::EvsQuorum>& told() const { return told_; }
 
-  // When review() may have something though nothing has happened, on the boot clock.
+  // The time, on the boot clock, at which review() is due even without input.
   std::optional<base::Duration> next_timeout() const {
     if (!ring_ || (told_ && told_->ring == *ring_)) return std::nullopt;
     return since_.boot + kPatience;

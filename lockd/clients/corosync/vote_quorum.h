@@ -23,7 +23,7 @@ class VoteQuorum {
   using State = liblock::protocol::VoteState;
   using Call = liblock::protocol::CorosyncCall;
 
-  // So many changes can wait for the ring.
+  // The limit on changes queued for the ring.
   static constexpr std::size_t kUnsentMax = 64;
 
   enum class Majority : std::uint8_t { unknown, absent, present };

@@ -17,8 +17,9 @@ void InstanceClients::open(Instant now, ConnectionId id, bool is_privileged) {
     return connections_.refuse(
         now, id, protocol::Refusal::limit,
         opened.error() == OpenInstanceError::too_many
-            ? "this daemon has as many EVS instances as it may; close some"
-            : owner_of(peer) + " has as many EVS instances at this daemon as it may; close some");
+            ? "this daemon has reached its limit of EVS instances; close some"
+            : owner_of(peer) +
+                  " has reached its limit of EVS instances at this daemon; close some");
   }
   connection.stage = stage::Instance{config_.new_trays ? config_.new_trays(id) : nullptr};
   connection.wire.expect_groups(config_.reader_unwritten_bytes_max);
@@ -32,7 +33,7 @@ void InstanceClients::open(Instant now, ConnectionId id, bool is_privileged) {
 bool InstanceClients::is_instance(Instant now, ConnectionId id) {
   if (connections_.find(id)->is<stage::Instance>()) return true;
   connections_.refuse(now, id, protocol::Refusal::malformed,
-                      "groups need an EVS instance, which its Hello asks for");
+                      "group requests need an EVS instance; request one in Hello");
   return false;
 }
 
@@ -57,7 +58,8 @@ void InstanceClients::on(Instant now, ConnectionId id, const protocol::EvsJoin& 
   if (!is_instance(now, id) || !may_use(now, id, join.groups)) return;
   if (!instances_.join(id, join.groups)) {
     return connections_.refuse(now, id, protocol::Refusal::limit,
-                               "an instance can be in " + std::to_string(protocol::kEvsGroupsMax) +
+                               "an instance can join at most " +
+                                   std::to_string(protocol::kEvsGroupsMax) +
                                    " groups; leave some, or use several instances");
   }
   tell(id, protocol::EvsDone{join.query});
@@ -73,15 +75,16 @@ void InstanceClients::on(Instant now, ConnectionId id, const protocol::EvsMultic
   if (!is_instance(now, id) || !may_use(now, id, message.groups)) return;
   if (!instances_.multicast(id, message)) {
     connections_.refuse(now, id, protocol::Refusal::malformed,
-                        "more was sent than the window allows");
+                        "the client sent more than the flow control window allows");
   }
 }
 
 void InstanceClients::on(Instant now, ConnectionId id, const protocol::EvsPosted& posted) {
   if (!is_instance(now, id) || take_tray(now, id, posted.tray)) return;
   ++statistics_.malformed;
-  connections_.refuse(now, id, protocol::Refusal::malformed,
-                      "this tray holds something else than whole messages to groups");
+  connections_.refuse(
+      now, id, protocol::Refusal::malformed,
+      "the shared-memory send buffer contains data other than complete group messages");
 }
 
 // False if there is no such tray, or it holds nonsense.
@@ -218,13 +221,13 @@ void InstanceClients::cut_off(ConnectionId id) {
   Connection& connection = *connections_.find(id);
   ++statistics_.slow_readers;
   connections_.report(
-      ClientDropped{connection.wire.peer(), "an EVS instance does not read what it is sent", {}});
+      ClientDropped{connection.wire.peer(), "an EVS instance is not reading its messages", {}});
   instances_.mute(id);
   connection.stage = stage::CutOff{};
   connection.wire.send_last(protocol::Refused{
       protocol::Refusal::too_slow,
-      "this instance did not read while " + std::to_string(connection.wire.unwritten_bytes()) +
-          " bytes waited for it; open another one and dispatch more often"});
+      "this instance stopped reading while " + std::to_string(connection.wire.unwritten_bytes()) +
+          " bytes were queued for it; open another one and dispatch more often"});
   connections_.writable(id, connection);
 }
 

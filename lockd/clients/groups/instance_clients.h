@@ -1,5 +1,5 @@
-// Clients with an EVS instance: connections without a session. What an instance is in and has sent
-// is lockd/clients/groups/instances.h; here is how each is told.
+// Serves clients with an EVS instance, which are connections without a session.
+// lockd/clients/groups/instances.h tracks their groups and messages.
 #pragma once
 
 #include "lockd/clients/access/access_rules.h"
@@ -41,11 +41,11 @@ class InstanceClients {
   void on(Instant now, ConnectionId id, const liblock::protocol::EvsExit& wish);
   void on(Instant now, ConnectionId id, const liblock::protocol::EvsFollow& wish);
 
-  // Of any client: a group that it may not read is not told.
+  // Any client may ask. Groups that it may not read are omitted.
   void on(Instant now, ConnectionId id, const liblock::protocol::EvsGroupsQuery& query);
   void on(Instant now, ConnectionId id, const liblock::protocol::EvsProcessesQuery& query);
 
-  // Tells what the ring delivered, and who may send again.
+  // Forwards the ring's deliveries, and notifies the instances that may send again.
   void tell(const InstanceNews& news);
   void tell_credits();
 

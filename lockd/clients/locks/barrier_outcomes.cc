@@ -40,7 +40,7 @@ void BarrierOutcomes::on(Instant now, ConnectionId id, const protocol::BarrierCo
   SessionSlot* slot = connections_.slot_of(*connections_.find(id));
   if (slot == nullptr) {
     return connections_.refuse(now, id, protocol::Refusal::malformed,
-                               "there is no session to confirm it for");
+                               "confirming a barrier outcome requires a session");
   }
   const State* table = replica_.table();
   const barrier::OutcomeKey key{confirm.generation, confirm.step};
@@ -78,7 +78,7 @@ void BarrierOutcomes::on(Instant now, ConnectionId id, const protocol::BarrierMo
   const SessionSlot* slot = connections_.slot_of(*connections_.find(id));
   if (slot == nullptr) {
     return connections_.refuse(now, id, protocol::Refusal::malformed,
-                               "there is no session to tell it to");
+                               "requesting a barrier outcome requires a session");
   }
   const State* table = replica_.table();
   const barrier::OutcomeKey key{more.generation, more.step};

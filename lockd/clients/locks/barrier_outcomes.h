@@ -1,5 +1,5 @@
-// How the uses of barriers that sessions took part in have ended. Each outcome is told until the
-// client has confirmed it and that is ordered: docs/barriers.md, "How a session is told".
+// Reports barrier outcomes to the participating sessions. An outcome is repeated until the client's
+// confirmation has been ordered (docs/barriers.md).
 #pragma once
 
 #include <optional>
@@ -43,10 +43,10 @@ class BarrierOutcomes {
 
   void on(Instant now, SessionSlot& slot, const BarrierEnded& ended);
 
-  // Answers an arrival, and says how it stands by now.
+  // Replies to an arrival with its current state.
   void answer(Instant now, SessionSlot& slot, const ArrivalAnswered& arrival);
 
-  // Tells what was not told, or not confirmed: on another attachment, or with another table.
+  // Sends all unreported or unconfirmed outcomes, after a new attachment or a change of table.
   void tell_all(Instant now, SessionSlot& slot);
 
   // Receipts are collected for a while, and ordered in one command.
@@ -64,7 +64,7 @@ class BarrierOutcomes {
   Outbox& outbox_;
   Connections& connections_;
   Answers& answers_;
-  std::set<BarrierReceipt> receipts_;  // What clients have confirmed, and is not ordered.
+  std::set<BarrierReceipt> receipts_;  // Confirmations that have not been ordered yet.
   std::optional<base::Duration> receipts_due_;
 };
 

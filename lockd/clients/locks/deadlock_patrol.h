@@ -1,6 +1,6 @@
-// Finishes the searches for deadlocks that are too long for one ordered command. Only the daemon
-// that serves the session does so, a bounded search at a time, and then rests for many times as
-// long: nobody else notices how long the chains of waits are.
+// Finishes deadlock searches that are too long for one ordered command. Only the daemon that serves
+// the session runs them, one bounded search at a time with a much longer pause after each, so long
+// chains of waits do not slow other clients.
 #pragma once
 
 #include <cstddef>
@@ -16,10 +16,11 @@ using base::Instant;
 
 class DeadlockPatrol {
  public:
-  // What more than so many places in queues and holders take part in is ended by patience alone.
+  // A deadlock that involves more queue entries and holders than this is resolved only by
+  // time-outs.
   static constexpr std::size_t kLooksMax = 100'000;
 
-  // So many waits can be due; the next ones are not searched.
+  // The limit on pending searches. Further waits are not searched.
   static constexpr std::size_t kWaitsMax = 4096;
 
   void add(Instant now, const dlm::Wait& wait);

@@ -32,7 +32,7 @@ class GrantTimes {
     return *(found->second.times.begin() + found->second.place_of(lock));
   }
 
-  // Forgets the lock, and answers its time if it had one.
+  // Removes the lock and returns its time, if it had one.
   std::optional<base::Duration> take(base::RequestId lock) {
     const auto found = rows_.find(row_of(lock));
     if (found == rows_.end() || !found->second.has(lock)) return std::nullopt;
@@ -77,7 +77,7 @@ class GrantTimes {
   std::map<std::uint64_t, Row> rows_;
 };
 
-// Of one session: since when requests ask for locks, and locks are held.
+// The start times of one session's pending requests and held locks.
 struct SessionTimes {
   std::map<base::RequestId, base::Duration> asked;
   GrantTimes held;
@@ -85,7 +85,7 @@ struct SessionTimes {
 
 class LockTimes {
  public:
-  // So many requests from this one on, each for a lock.
+  // Records a run of consecutive requests, each for one lock.
   static void ask(base::Instant now, SessionTimes& session, base::RequestId request,
                   std::size_t count) {
     for (std::size_t i = 0; i < count; ++i)
@@ -99,7 +99,7 @@ class LockTimes {
     session.held.add(lock, now.boot);
   }
 
-  // It will get none.
+  // Records that the request failed.
   static void deny(SessionTimes& session, base::RequestId request) { session.asked.erase(request); }
 
   void release(base::Instant now, SessionTimes& session, base::RequestId lock) {

@@ -1,5 +1,5 @@
-// What a session hears without having asked: who waits for its locks, which deadlock it was in, and
-// who uses its lockspaces.
+// Sends unsolicited notifications to sessions: about blocked requests, deadlocks and lockspace
+// membership.
 #pragma once
 
 #include <string>
@@ -19,7 +19,7 @@ class News {
   void on(Instant now, SessionSlot& slot, const Deadlocked& deadlocked);
   void on(Instant now, SessionSlot& slot, const LockspaceChanged& changed);
 
-  // After a resume: all of it again, as it is by now.
+  // These resend the current state after a resume.
   void tell_blocks(Instant now, SessionSlot& slot);
   void tell_lockspaces(Instant now, SessionSlot& slot);
 

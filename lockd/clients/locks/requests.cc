@@ -85,9 +85,10 @@ SessionSlot* Requests::hear(Instant now, ConnectionId id, const protocol::AskedH
 void Requests::take(Instant now, SessionSlot& slot, RequestId request, Command::Body body) {
   if (slot.phase == SessionSlot::Phase::closing) return;
   if (slot.unanswered.size() >= protocol::kInFlightMax) {
-    return connections_.refuse(now, *slot.connection, protocol::Refusal::limit,
-                               "more than " + std::to_string(protocol::kInFlightMax) +
-                                   " requests without an answer; wait for answers");
+    return connections_.refuse(
+        now, *slot.connection, protocol::Refusal::limit,
+        "more than " + std::to_string(protocol::kInFlightMax) +
+            " requests are outstanding; wait for replies before sending more");
   }
   const auto [kept, fresh] = slot.unanswered.emplace(request, std::move(body));
   if (lock_meant(kept->second, request) != RequestId{})
@@ -182,7 +183,7 @@ void Requests::on(Instant now, ConnectionId id, const protocol::AcquireAll& all)
   if (slot == nullptr) return;
   if (all.parts.empty()) {
     return connections_.refuse(now, id, protocol::Refusal::malformed,
-                               "a request for no lock at all");
+                               "the request does not name any lock");
   }
   for (std::size_t denied = 0; denied < all.parts.size(); ++denied) {
     const protocol::AcquirePart& part = all.parts[denied];
@@ -395,25 +396,27 @@ std::string Requests::advice_on(Instant now, const SessionSlot& slot, const Comm
                  : limit_advice_.on_locks(now, table, *session);
     }
     case Status::too_many_requests:
-      return "too many requests are unacknowledged; wait for answers to earlier ones";
+      return "too many requests are unacknowledged; wait for replies to earlier ones";
     case Status::too_many_arrivals:
       return limit_advice_.on_barriers(now, *replica_.table());
     case Status::invalid:
       if (const Feature* missing = missing_feature(asked)) {
-        return std::string(missing->name) + " need format " + std::to_string(missing->format) +
-               " of the cluster: update lockd on all nodes (lockctl members shows the format)";
+        return std::string(missing->name) + " need cluster format " +
+               std::to_string(missing->format) +
+               ": update lockd on all nodes (lockctl members shows the format)";
       }
       if (std::holds_alternative<KeepLock>(asked))
-        return "a minimum hold needs an exclusive lock that is no slot of a semaphore";
-      return "the flags do not go together, or not with the mode; see the header of the call";
+        return "a minimum hold needs an exclusive lock that is not a semaphore permit";
+      return "the flags conflict with each other or with the mode; see the documentation of the "
+             "call";
     case Status::not_permitted:
       if (const auto* acquire = std::get_if<Acquire>(&asked);
           acquire != nullptr && (acquire->flags & base::lock_flag::adopt_orphan) != 0) {
-        return "the orphan lock belongs to another user, or the lockspace does not let this user "
-               "in; adopt the lock as its owner or as root";
+        return "the orphan lock belongs to another user, or the lockspace denies access to this "
+               "user; adopt the lock as its owner or as root";
       }
-      return "the permissions of the lockspace do not let this user in; \"lockctl ls "
-             "--lockspaces\" shows who may";
+      return "the permissions of the lockspace deny access to this user; \"lockctl ls "
+             "--lockspaces\" shows who has access";
     default:
       return {};
   }

@@ -1,5 +1,5 @@
-// What sessions ask for: requests become ordered commands, and their outcomes answers. Each is kept
-// until it has its answer, since a new attachment sends it again.
+// Turns session requests into ordered commands, and their outcomes into replies. A request is kept
+// until it is answered, because a new attachment resubmits it.
 #pragma once
 
 #include <optional>
@@ -23,7 +23,7 @@
 
 namespace lockd {
 
-inline constexpr const char* kNeedsSession = "a request needs a session, which Welcome tells";
+inline constexpr const char* kNeedsSession = "this request needs a session; wait for Welcome first";
 
 class Requests {
  public:
@@ -43,7 +43,7 @@ class Requests {
         statistics_(statistics),
         times_(times) {}
 
-  // A request that needs no look before it is ordered.
+  // Handles a request that needs no inspection before it is ordered.
   template <typename What>
   void on(Instant now, ConnectionId id, const liblock::protocol::Asked<What>& asked) {
     SessionSlot* slot = hear(now, id, asked);
@@ -65,32 +65,33 @@ class Requests {
   void on(Instant now, ConnectionId id, const liblock::protocol::LeaveLockspace& leave);
   void on(Instant now, ConnectionId id, const liblock::protocol::ConfirmHold& confirm);
 
-  // What an outcome leaves to others: nothing, to end the session, or to say how an arrival stands.
+  // What the caller must do after an outcome: nothing, close the session, or report the state of an
+  // arrival.
   struct SessionGone {};
   using Next = std::variant<std::monostate, SessionGone, ArrivalAnswered>;
   Next on(Instant now, SessionSlot& slot, const Reply& reply);
 
-  // What became of a lock that was held under a right.
+  // Handles the outcome of publishing a cached grant.
   void on(Instant now, const Rights::Outcome& outcome);
 
-  // The outcome of something that waited.
+  // Handles the outcome of a queued request.
   void on(Instant now, SessionSlot& slot, const Settled& settled);
 
-  // After a resume: what has no answer is ordered again, under the new attachment.
+  // Resubmits the unanswered requests under the new attachment after a resume.
   void submit_again(Instant now, SessionSlot& slot);
 
   // Orders the requests of old libraries whose delay is over.
   void submit_delayed(Instant now);
 
-  // Tells how what waits stands by now: grants whose telling was lost with an old table, or held
-  // back from the client of an orphan.
+  // Reports the current state of queued requests, including grants whose notification was lost with
+  // an old table or withheld while the session was an orphan.
   void tell_waiting(Instant now, SessionSlot& slot);
 
-  // Ends waits whose patience is over, and one that a search has found in a deadlock.
+  // Cancels waits that have timed out, and one that a search has found to be deadlocked.
   void end_waits(Instant now);
 
  private:
-  // To take an arrival back is always allowed, as all is that gives something up.
+  // Withdrawing an arrival is always allowed, like every request that only releases something.
   template <typename What>
   static constexpr bool kNeedsBarrier = std::is_base_of_v<liblock::operations::OnBarrier, What> &&
                                         !std::is_same_v<What, liblock::operations::BarrierWithdraw>;

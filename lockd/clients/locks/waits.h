@@ -1,5 +1,5 @@
-// What waits in a queue for the sessions served here: when its patience ends, and which searches
-// for deadlocks are not finished. What a slot says of its waits and what stands here agree.
+// Tracks the queued requests of local sessions: their time-outs ("patience") and their unfinished
+// deadlock searches. It stays consistent with the waits recorded in each slot.
 #pragma once
 
 #include <cstddef>
@@ -18,34 +18,35 @@ class Waits {
  public:
   explicit Waits(const Replica& replica) : replica_(replica) {}
 
-  // The request stands in the queue for `lock`: from now on its patience counts.
+  // Starts the time-out of a request that has entered the queue for `lock`.
   void begin(Instant now, SessionSlot& slot, RequestId request, RequestId lock);
 
   // False if it did not wait.
   bool end(SessionSlot& slot, RequestId request);
   void end_all(SessionSlot& slot);
 
-  // What was said of patience while the session was resumed was said by the attachment before.
+  // Call this after a resume. Time-outs reported during the resume belong to the previous
+  // attachment.
   void begin_again(const SessionSlot& slot);
 
   // The search for a deadlock with this wait was not finished.
   void search(Instant now, const dlm::Wait& wait) { patrol_.add(now, wait); }
 
-  // A wait whose patience is at an end. Each is told once.
+  // A wait that has timed out. Each is returned once.
   struct Due {
     SessionId session{};
     RequestId request{};
   };
   std::optional<Due> poll_due(Instant now);
 
-  // Searches on, if it is time.
+  // Continues the searches if one is due.
   std::optional<dlm::Deadlock> poll_deadlock(Instant now);
 
   std::optional<base::Duration> next_timeout() const;
 
   std::size_t size() const { return patience_.size(); }
 
-  // For tests and simulation: how much of the slot's patience stands here.
+  // For tests and simulation: the number of time-outs registered for the slot.
   std::size_t count(const SessionSlot& slot) const;
 
  private:

@@ -1,5 +1,5 @@
-// Clients that have asked to hear what happens. Who watches is lockd/clients/queries/watchers.h;
-// here is how each is told, as far as it reads.
+// Sends events to watching clients, as fast as they read them. lockd/clients/queries/watchers.h
+// keeps the subscriptions.
 #pragma once
 
 #include "lockd/clients/access/access_rules.h"
@@ -22,10 +22,10 @@ class WatcherClients {
 
   void on(Instant now, ConnectionId id, const liblock::protocol::Watch& watch);
 
-  // Tells what happened to all whom it concerns, and who may read of it.
+  // Sends each event to the subscribers that are allowed to see it.
   void tell();
 
-  // It has read something: does it hear that it had missed events?
+  // Call this when the client has consumed output, so that it can be notified of missed events.
   void on_written(ConnectionId id);
 
  private:
@@ -44,7 +44,7 @@ inline void WatcherClients::on(Instant now, ConnectionId id, const protocol::Wat
   const Connection& connection = *connections_.find(id);
   if (connection.is<stage::Greeting>() || connection.is<stage::Instance>()) {
     return connections_.refuse(now, id, protocol::Refusal::malformed,
-                               "only a client for locks can watch, after its Hello");
+                               "only a lock client can watch, and only after it has sent Hello");
   }
   if (watch.events == 0) return watchers_.end(id);
   const State* table = replica_.last_table();
@@ -58,7 +58,7 @@ inline void WatcherClients::on(Instant now, ConnectionId id, const protocol::Wat
   tell(id, quorum);
 }
 
-// Whether an event names nothing that is kept from its reader.
+// Whether the reader may see everything that an event names.
 struct MayHear {
   const Reader& reader;
 
@@ -96,8 +96,7 @@ inline void WatcherClients::on_written(ConnectionId id) {
   if (const auto gap = watchers_.take_gap(id, connection->wire.unwritten_bytes())) tell(id, *gap);
 }
 
-// The limit of what waits for a watcher leaves room for answers: of events alone nobody is hung up
-// on.
+// A watcher's queue limit leaves room for replies, so events alone never cause a disconnect.
 inline void WatcherClients::tell(ConnectionId id, const protocol::Response& event) {
   Connection* connection = connections_.find(id);
   if (connection != nullptr && connection->wire.send(event)) connections_.writable(id, *connection);

@@ -135,15 +135,16 @@ base::Result<void, std::string> Watchers::begin(ConnectionId connection, std::ui
                       [uid](const auto& one) { return one.second.uid == uid; }));
     if (of_user >= config_.watchers_per_user_max) {
       return base::error("user " + std::to_string(uid) + " has " + std::to_string(of_user) +
-                         " watchers at this daemon, which is the limit; end some");
+                         " watchers at this daemon, which is the limit; close some");
     }
     if (uid != 0 && watchers_.size() >= config_.watchers_max) {
       return base::error("this daemon has " + std::to_string(watchers_.size()) +
-                         " watchers, which is the limit; ask another one, or end some");
+                         " watchers, which is the limit; use another daemon, or close some");
     }
     if (uid != 0 && !is_within_share(config_.watchers_max, watchers_.size(), of_user)) {
-      return base::error("user " + std::to_string(uid) + " has " + std::to_string(of_user) +
-                         " watchers at this daemon, and the rest is kept for others; end some");
+      return base::error(
+          "user " + std::to_string(uid) + " has " + std::to_string(of_user) +
+          " watchers at this daemon, and the rest are reserved for others; close some");
     }
   }
   watchers_[connection] = Watcher{uid, wish};

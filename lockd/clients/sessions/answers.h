@@ -1,5 +1,5 @@
-// What a session is told, with how long its client may rely on its locks from then on. Nothing is
-// told of an outcome but while the lease of this node lives [safety rules 3, 47].
+// Sends replies to sessions, with the time for which the client may rely on its locks. Outcomes are
+// reported only while this node's lease is valid [safety rules 3, 47].
 #pragma once
 
 #include <string_view>
@@ -24,11 +24,11 @@ class Answers {
         old_libraries_(old_libraries),
         statistics_(statistics) {}
 
-  // True if something of a session can be told: an active primary, its table, and a lease worth
-  // telling.
+  // Whether session state may be reported. This needs an active primary component, its table, and
+  // enough lease time.
   bool may_tell(Instant now) const;
 
-  // What is left of the lease. From here on the slot has promised that.
+  // Returns the remaining lease time, and records it in the slot as promised.
   liblock::protocol::LeaseNote note(Instant now, SessionSlot& slot);
 
   void answer(Instant now, SessionSlot& slot, const Reply& outcome,
@@ -40,10 +40,10 @@ class Answers {
 
   void welcome(Instant now, SessionSlot& slot, liblock::protocol::Welcome welcome);
 
-  // What is no answer. Who is not connected hears it when he is.
+  // Sends a notification. A disconnected client is notified when it reconnects.
   void tell(Instant now, const SessionSlot& slot, const liblock::protocol::Response& news);
 
-  // Whether there is a quorum, and until when the locks are the session's.
+  // Reports whether there is a quorum, and until when the session's locks are valid.
   void tell_state(Instant now, ConnectionId id);
   void tell_states(Instant now);
 

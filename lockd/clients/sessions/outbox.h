@@ -1,6 +1,6 @@
-// The commands of this daemon's clients on their way to the replica. They wait here, in their
-// order, while it has no room. A request that will stand in a long queue also waits here for a
-// moment, to share a packet with the next command: alone it would delay the release that it needs.
+// Queues client commands in order while the replica has no room for them. A request for a lock with
+// a long queue is also delayed briefly to share a packet with the next command, because on its own
+// it would delay the release that it needs.
 #pragma once
 
 #include <algorithm>
@@ -20,7 +20,7 @@ namespace lockd {
 
 class Outbox {
  public:
-  // Requests are held back while so many wait for their lock: for so long, and so many at most.
+  // The queue length from which requests are delayed, the delay, and the limit on delayed requests.
   static constexpr std::size_t kLongQueue = 2;
   static constexpr base::Duration kHoldMax = std::chrono::milliseconds(1);
   static constexpr std::size_t kHeldMax = 16;
@@ -30,11 +30,11 @@ class Outbox {
 
   void submit(Instant now, const Command::Body& body);
 
-  // Submits what waits, as far as there is room and it is not held back any more.
+  // Submits the queued commands that fit and are not being delayed.
   void retry(Instant now);
   std::optional<base::Duration> next_timeout() const { return held_until_; }
 
-  // Drops what waits of this session.
+  // Drops this session's queued commands.
   void discard(SessionId session);
 
   bool lacks_room() const { return !waiting_.empty() && !held_until_; }
@@ -46,7 +46,7 @@ class Outbox {
   Replica& replica_;
   SessionsStatistics& statistics_;
   std::deque<Command::Body> waiting_;
-  std::optional<base::Duration> held_until_;  // While all that waits is held back.
+  std::optional<base::Duration> held_until_;  // Set while all queued commands are being delayed.
 };
 
 inline SessionId Outbox::session_of(const Command::Body& body) {

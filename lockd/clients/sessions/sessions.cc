@@ -16,7 +16,7 @@ namespace {
 
 using Phase = SessionSlot::Phase;
 
-constexpr std::string_view kSilent = "its client was not heard of for a whole lease";
+constexpr std::string_view kSilent = "its client was silent for a whole lease";
 
 // A RESUME whose generation was too low is tried again with a higher one, but not for ever.
 constexpr unsigned kOvertakenMax = 8;
@@ -85,15 +85,16 @@ void Sessions::resume(Instant now, ConnectionId id, const protocol::Hello& hello
   if (slot != nullptr) {
     const bool claimed_only = slot->phase == SessionSlot::Phase::resuming;
     if (!base::same_secret(slot->secret.bits, wanted.secret)) {
-      return claimed_only ? connections_.refuse(
-                                now, id, protocol::Refusal::limit,
-                                "somebody else asks for this session at the moment; try again")
-                          : connections_.refuse(now, id, protocol::Refusal::session_lost,
-                                                "this is not the session's secret");
+      return claimed_only
+                 ? connections_.refuse(now, id, protocol::Refusal::limit,
+                                       "another client is trying to resume this session; try again")
+                 : connections_.refuse(now, id, protocol::Refusal::session_lost,
+                                       "the session secret is wrong");
     }
     if (slot->instance.bits != hello.instance) {
-      return connections_.refuse(now, id, protocol::Refusal::session_lost,
-                                 "the session belongs to another process, which may still run");
+      return connections_.refuse(
+          now, id, protocol::Refusal::session_lost,
+          "the session belongs to another process, which may still be running");
     }
     if (slot->phase == SessionSlot::Phase::closing) {
       return connections_.refuse(now, id, protocol::Refusal::session_lost,
@@ -103,7 +104,7 @@ void Sessions::resume(Instant now, ConnectionId id, const protocol::Hello& hello
   } else if (known != nullptr && !base::same_secret(known->secret.bits, wanted.secret)) {
     // It must not hold the place of who comes with the right one.
     return connections_.refuse(now, id, protocol::Refusal::session_lost,
-                               "this is not the session's secret");
+                               "the session secret is wrong");
   } else {
     slot = &slots_.add(wanted.session, connection.wire.peer().uid);
     slot->generation = Generation{wanted.generation};
@@ -132,10 +133,10 @@ void Sessions::on(Instant now, const Opened& opened) {
     ++statistics_.sessions_refused;
     const Connection* asks = connection ? connections_.find(*connection) : nullptr;
     if (asks == nullptr) return;
-    return connections_.refuse(
-        now, *connection, protocol::Refusal::limit,
-        owner_of(asks->wire.peer()) +
-            " has as many sessions at this node as are allowed, or the cluster has; close some");
+    return connections_.refuse(now, *connection, protocol::Refusal::limit,
+                               owner_of(asks->wire.peer()) +
+                                   " has reached its session limit at this node, or the cluster "
+                                   "has reached its own; close some sessions");
   }
   const Session* session = replica_.table()->find_opened(self_, opened.number);
   if (session != nullptr && !session->dead()) return adopt(now, opened.number, *session);
@@ -205,10 +206,10 @@ SessionSlot* Sessions::on(Instant now, const Resumed& resumed) {
       }
       return nullptr;
     case Resumed::Outcome::another_process:
-      lose(now, slot->id, "it belongs to another process, whose wait is not over");
+      lose(now, slot->id, "it belongs to another process, whose grace period has not expired");
       return nullptr;
     case Resumed::Outcome::wrong_secret:
-      lose(now, slot->id, "the secret is not the session's");
+      lose(now, slot->id, "the session secret is wrong");
       return nullptr;
     case Resumed::Outcome::lost:
       lose_ended(now, slot->id);
@@ -239,9 +240,9 @@ void Sessions::on(Instant now, const SessionEnded& ended) {
 
 void Sessions::lose_ended(Instant now, SessionId id) {
   if (replica_.table()->cold()) {
-    lose(now, id, "nobody holds the table any more", protocol::LostReason::table_lost);
+    lose(now, id, "no node has the lock table any more", protocol::LostReason::table_lost);
   } else {
-    lose(now, id, "its lease ran out");
+    lose(now, id, "its lease expired");
   }
 }
 

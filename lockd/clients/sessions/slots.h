@@ -1,5 +1,5 @@
-// The sessions that this daemon serves and those that it has asked for, with how many each user
-// has, and the commands that resume and close them. What a client is told is decided above.
+// Owns the sessions that this daemon serves or is opening, their count per user, and the commands
+// that resume and close them. Higher layers decide what is sent to clients.
 #pragma once
 
 #include <cstddef>
@@ -33,16 +33,16 @@ class Slots {
 
   SessionSlot* find(SessionId id);
 
-  // The slot that an outcome for this attachment is to be told through, if it is there still.
+  // Returns the slot that receives outcomes for this attachment, if it still exists.
   SessionSlot* find_attached(SessionId id, Generation generation);
 
   // A new slot that counts for this user.
   SessionSlot& add(SessionId id, std::uint32_t uid);
 
-  // Forgets the session, and all that waits for it. Its locks are held no more.
+  // Removes the session and everything queued for it. Its locks no longer count as held.
   void release(Instant now, SessionId id);
 
-  // The client sends again what it has no answer to, and what waits.
+  // Drops unanswered and queued requests, which the client will resend.
   void forget_requests(SessionSlot& slot);
 
   void order_resume(Instant now, SessionSlot& slot);
@@ -53,9 +53,9 @@ class Slots {
 
   void order_close(Instant now, SessionSlot& slot);
 
-  // This daemon hung up, or the connection broke: the client may still run and rely on what it was
-  // told. Nothing more is promised to it, and it may resume; when the last promise has run out, the
-  // session is closed [safety rule 10].
+  // Handles a closed or broken connection whose client may still be running and relying on its
+  // locks. Its deadline is not extended, but it may resume. The session is closed when the last
+  // deadline has passed [safety rule 10].
   void abandon(Instant now, SessionSlot& slot);
 
   // Asks for a session.
@@ -66,17 +66,18 @@ class Slots {
   // The OPEN has an outcome. From here on it does not count for the user.
   PendingOpen end_open(OpenNumber number);
 
-  // Its session has ended before anybody was told of it: once more, under a number of its own.
+  // Repeats an OPEN under a new number, because its session expired before the client learned of
+  // it.
   OpenNumber open_again(Instant now, OpenNumber number);
 
   const std::map<SessionId, SessionSlot>& all() const { return slots_; }
   std::size_t size() const { return slots_.size(); }
   std::size_t count_of(std::uint32_t uid) const;
 
-  // Each slot in turn. None may be released meanwhile.
+  // Visits every slot. The visitor must not release any.
   void for_each(const std::function<void(SessionSlot&)>& look);
 
-  // For tests and simulation: CHECKs on a state that must not be.
+  // For tests and simulation: fails a CHECK if an invariant is violated.
   void check_invariants() const;
 
  private:

@@ -1,6 +1,5 @@
-// The choice while the cluster uses the first format: the members are the list of the files, the
-// same on all nodes. What it answers never changes: older versions answer the same in the same
-// ring.
+// The choice in format 1, where all configuration files list the same members. Its results must
+// never change, because older versions in the same ring compute them too.
 #include <algorithm>
 #include <tuple>
 #include <utility>

@@ -20,12 +20,12 @@ std::uint32_t votes_in_list(const ReplicaConfig& config,
 RecordRole role_in_list(const ReplicaConfig& config, const Record& record,
                         const evs::Configuration& ring);
 
-// Once the cluster may use member sets, this EXCHANGE keeps nodes of the first version from going
-// on.
+// Once the cluster may use member sets, this EXCHANGE prevents nodes of the first version from
+// continuing.
 Exchange exchange_that_stops_old_nodes(const ReplicaConfig& config);
 
-// Leaving format 1 needs all disks. If one does not write, the cluster goes on in format 1, and
-// tries again after a pause that doubles each time.
+// Leaving format 1 needs all disks. If one does not write, the cluster stays in format 1, and
+// retries after a pause that doubles each time.
 class UpgradeBackoff {
  public:
   // The attempt of this choice has timed out.
