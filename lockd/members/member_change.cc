@@ -387,7 +387,7 @@ std::string address_clash(const MemberWish& wish, const MemberSet& set) {
     for (const std::string& address : member.addresses) {
       if (address != wish.address && address != wish.second_address) continue;
       const std::string other = node_text(member.id);
-      return other + " already has the address " + address +
+      return other + " has the address " + address +
              "; choose another one, or change the address of " + other + " first";
     }
   }
