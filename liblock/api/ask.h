@@ -1,4 +1,4 @@
-// One question to the daemon from a C function, and its answer; and which questions a daemon knows.
+// Sends one query to the daemon for a C function, and checks which queries the daemon supports.
 #pragma once
 
 #include <liblock/lock.h>
@@ -14,8 +14,8 @@
 
 namespace liblock {
 
-// Gives the answer to `take` if it is one to this kind of question. Else lock_advice() has the
-// reason, if there is one.
+// Passes the reply to `take` if it has the expected type. Otherwise lock_advice() has the reason,
+// if one is known.
 template <typename Answer, typename Take>
 int ask(lock_client* client, const protocol::Request& question, Take take) {
   const auto answer = client->client.query(question);
@@ -35,7 +35,7 @@ int ask(lock_client* client, const protocol::Request& question, Take take) {
 
 enum class Since : std::size_t { members, shares };
 
-// An enum lock_error: VERSION if the daemon is older.
+// Returns an enum lock_error, which is VERSION if the daemon is too old.
 inline int check_daemon(lock_client* client, Since since) {
   using protocol::Status;
   constexpr std::array<std::string_view, 2> kBefore = {"0.1.0", "0.2.0"};

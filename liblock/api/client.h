@@ -5,7 +5,7 @@
 // Of the threads that wait, one polls for all of them; when none does, a thread of the client's own
 // keeps the session. The class is spread over client.cc (turning, and what is not about locks),
 // client_renewal.cc (that thread), client_events.cc (what the machine tells), client_dispatch.cc,
-// client_locks.cc, client_lockspaces.cc and client_barriers.cc.
+// client_locks.cc and client_barriers.cc.
 #pragma once
 
 #include <liblock/barrier.h>

@@ -102,7 +102,7 @@ int Client::acquire_all_async(const AllRequest& request, const std::vector<Notif
 
 // Of a program that asks and never dispatches.
 int Client::untold() {
-  advice_ = std::to_string(kCompletionsDueMax) + " outcomes wait to be told: call lock_dispatch().";
+  advice_ = std::to_string(kCompletionsDueMax) + " callbacks are pending: call lock_dispatch().";
   return LOCK_ERROR_LIMIT;
 }
 
@@ -220,7 +220,8 @@ int Client::keep(const lock_grant& grant, std::uint32_t milliseconds,
                  std::optional<Callback> callback) {
   Call lock(*this);
   const operations::KeepLock request{RequestId{grant.id}, milliseconds};
-  if (!request.has_valid_time()) advice_ = "A minimum hold lasts from 1 millisecond to 24 hours.";
+  if (!request.has_valid_time())
+    advice_ = "A minimum hold must last from 1 millisecond to 24 hours.";
   return finish(lock, machine_.keep(read_clocks(), request), callback);
 }
 

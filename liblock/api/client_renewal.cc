@@ -1,5 +1,5 @@
-// The part of liblock/api/client.h that works while the program does something else: it keeps the
-// session, so that what is held stays held.
+// The background part of liblock/api/client.h, which renews the session between the program's
+// calls.
 #include <cerrno>
 #include <cstdlib>
 
@@ -21,7 +21,7 @@ constexpr Duration kPause = std::chrono::milliseconds(20);
 int Client::keep_renewed() {
   if (!options_.own_thread || options_.query_only) return 0;
   if (renewal_.start([this] { renew(); })) return 0;
-  advice_ = "No thread could be started that keeps the lock: the limit of processes is reached.";
+  advice_ = "Cannot start the thread that renews locks: the process limit has been reached.";
   return LOCK_ERROR_SYSTEM;
 }
 

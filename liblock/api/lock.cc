@@ -68,63 +68,66 @@ const char* lock_strerror(int error) {
     case 0:
       return "no error";
     case LOCK_ERROR_BUSY:
-      return "the lock is held by somebody else";
+      return "the lock is already held";
     case LOCK_ERROR_TIMEOUT:
       return "the lock was not granted in time";
     case LOCK_ERROR_CANCELLED:
       return "the request was cancelled";
     case LOCK_ERROR_NOT_QUORATE:
-      return "the daemon is not in a majority of its cluster: try again later, or on another "
-             "machine";
+      return "the daemon is not in a majority of its cluster: try again later or on another node";
     case LOCK_ERROR_NO_DAEMON:
-      return "no lock daemon answers at the socket: is lockd running, and LOCKD_SOCKET right?";
+      return "cannot connect to the lock daemon: check that lockd is running and that LOCKD_SOCKET "
+             "is correct";
     case LOCK_ERROR_DAEMON_GONE:
-      return "the lock daemon does not answer";
+      return "the lock daemon is not responding";
     case LOCK_ERROR_LOST:
-      return "the lock was lost: others may have had it since";
+      return "the lock was lost: another program may have acquired it";
     case LOCK_ERROR_NOT_HELD:
-      return "there is no such lock or request (any more)";
+      return "the lock or request does not exist";
     case LOCK_ERROR_INVALID:
-      return "a name or an argument is out of its range (a lock's name has 1 to 255 bytes)";
+      return "a name or an argument is out of range (a lock name must have 1 to 255 bytes)";
     case LOCK_ERROR_LIMIT:
-      return "a limit is reached: release or close something first";
+      return "a limit was reached: release locks or close connections first";
     case LOCK_ERROR_PERMISSION:
-      return "this user may not use the lock daemon";
+      return "permission denied by the lock daemon or its socket";
     case LOCK_ERROR_VERSION:
-      return "the lock daemon speaks another version: update it or this program";
+      return "the lock daemon's version is incompatible: update the daemon or this program";
     case LOCK_ERROR_PROTOCOL:
-      return "what answers at the socket is not a lock daemon";
+      return "protocol error: the program listening on the socket is not a lock daemon";
     case LOCK_ERROR_FORKED:
-      return "the connection belongs to the parent process: connect in the child";
+      return "the connection belongs to the parent process: open a new one in the child";
     case LOCK_ERROR_SYSTEM:
       return "out of memory or file descriptors";
     case LOCK_ERROR_TRY_AGAIN:
-      return "there is no room at the moment: dispatch, and try again";
+      return "the buffer is full: dispatch pending events and try again";
     case LOCK_ERROR_TOO_SLOW:
-      return "messages came faster than this program dispatched them, and the stream has ended";
+      return "the stream was closed because messages arrived faster than this program dispatched "
+             "them";
     case LOCK_ERROR_NOT_JOINED:
-      return "no such group or lockspace was joined";
+      return "the group or lockspace has not been joined";
     case LOCK_ERROR_STALE:
-      return "a higher fencing token was seen: this holder's turn is over";
+      return "stale fencing token: a later holder has already presented a higher one";
     case LOCK_ERROR_IN_USE:
-      return "the fence is in use by others: try again when they have left";
+      return "the fence is in use: try again later";
     case LOCK_ERROR_DAMAGED:
-      return "the file of the fence is damaged: it does not say any more which tokens were seen";
+      return "the fence file is damaged: the recorded tokens cannot be read";
     case LOCK_ERROR_FILE:
-      return "the file of the fence is missing, exists already, or cannot be read or written";
+      return "the fence file is missing, already exists, or cannot be read or written";
     case LOCK_ERROR_DEADLOCK:
-      return "a deadlock: who waited for this lock would have waited for himself";
+      return "deadlock detected: this request would wait, directly or through other requests, for "
+             "a lock that its own owner holds";
     case LOCK_ERROR_IN_PROGRESS:
-      return "the lock waits or is being converted, or this client is at the barrier already: wait "
-             "for its outcome";
+      return "a request, conversion or barrier arrival is already in progress: wait for its "
+             "outcome";
     case LOCK_ERROR_NOT_FOUND:
       return "there is no such lockspace, barrier, orphan or deadlock";
     case LOCK_ERROR_EXISTS:
-      return "this node is in that lockspace already";
+      return "this node has already joined the lockspace";
     case LOCK_ERROR_BROKEN:
-      return "the barrier was broken: its outcome says why, and who died";
+      return "the barrier was broken: a participant died, or the barrier timed out, was cancelled "
+             "or was deleted";
     case LOCK_ERROR_DIFFERENT:
-      return "the barrier is there, and was created otherwise: agree on what it is to be";
+      return "the barrier already exists with different settings";
     default:
       return "unknown error";
   }

@@ -1,6 +1,6 @@
-// The locks that a program has lost and not yet been told of, and a descriptor that is readable
-// while there are any. A timer of the system makes it readable at the deadline: the program sees it
-// even if it was stopped, before any other thread runs.
+// The lost locks that the program has not collected, and a descriptor that is readable while there
+// are any. A kernel timer makes it readable at the deadline, so a suspended program sees the loss
+// before any other thread has run.
 #pragma once
 
 #include <liblock/lock.h>
@@ -16,17 +16,17 @@ namespace liblock {
 
 class LossAlarm {
  public:
-  // Over that the oldest losses are forgotten.
+  // Beyond this number, the oldest losses are dropped.
   static constexpr std::size_t kLossesMax = 65536;
 
-  // The descriptor, made when it is first asked for; -1 if there is none to be had.
+  // Creates the descriptor on first use. Returns -1 if that fails.
   int fd();
   bool watched() const { return static_cast<bool>(timer_); }
 
   void lost(const lock_grant& grant);
   std::optional<lock_grant> next();
 
-  // To be told after each turn: what is left of the deadline of what is held; none: nothing is.
+  // Call this after each turn with the time until the deadline, or nullopt if nothing is held.
   void set(base::Duration now, std::optional<base::Duration> left);
 
  private:
@@ -34,7 +34,7 @@ class LossAlarm {
 
   Descriptor timer_;
   std::deque<lock_grant> losses_;
-  std::optional<base::Duration> armed_;  // On the boot clock; none: it is off.
+  std::optional<base::Duration> armed_;  // On the boot clock. Empty if the timer is off.
 };
 
 }  // namespace liblock

@@ -1,5 +1,5 @@
-// How the threads of one client wait together: one polls for all, whoever finds nobody polling. The
-// others wait until it comes back, and see whether what it found is theirs.
+// Coordinates the waiting threads of one client. The first one polls on behalf of all. The others
+// sleep until it returns, and then check their own conditions.
 #pragma once
 
 #include <algorithm>
@@ -16,8 +16,8 @@ namespace liblock {
 // The client's mutex guards it.
 class Polling {
  public:
-  // Works until `done` says so, or `until` on the boot clock has come; then false. `work` runs
-  // while nobody polls. `due` says when there is work though nothing arrives.
+  // Runs until `done` is true, or returns false at `until` on the boot clock. `work` runs while no
+  // thread is polling. `due` returns the time of the next timer.
   template <typename Work, typename Due, typename Done>
   bool wait(std::unique_lock<std::mutex>& lock, const Link& link,
             std::optional<base::Duration> until, const Work& work, const Due& due,
@@ -51,12 +51,12 @@ class Polling {
   // A thread is in Link::wait().
   bool active() const { return active_; }
 
-  // Whoever polls waits for what was there before: it looks again.
+  // Wakes the polling thread, so that it sees a change of state.
   void wake(Link& link) const {
     if (active_) link.wake();
   }
 
-  // So do all who wait.
+  // Wakes all waiting threads.
   void wake_all(Link& link) {
     ended_.notify_all();
     wake(link);

@@ -1,4 +1,4 @@
-// What a daemon says, in the form of the public headers.
+// Converts the daemon's replies to the types of the public headers.
 #pragma once
 
 #include <liblock/lock.h>
@@ -17,7 +17,7 @@
 
 namespace liblock {
 
-// Borrowed from the text.
+// The result points into `text`.
 inline lock_bytes bytes_of(const std::string& text) {
   return {text.c_str(), text.size()};
 }
@@ -61,8 +61,8 @@ inline lock_deadlock_step deadlock_step_of(const protocol::DeadlockStep& from) {
   return step;
 }
 
-// Copies up to `count` into an array whose elements are as large as the first one says; answers how
-// many there are, or LOCK_ERROR_INVALID.
+// Copies up to `count` steps into an array whose first element gives the element size. Returns the
+// total number of steps, or LOCK_ERROR_INVALID.
 inline int copy_steps(const std::vector<protocol::DeadlockStep>& from, lock_deadlock_step* steps,
                       std::size_t count) {
   if (count > 0 && (steps == nullptr || steps->size < sizeof(size_t))) return LOCK_ERROR_INVALID;

@@ -20,7 +20,7 @@ std::string in_quotes(std::string_view name) {
 // Empty if there is nothing to say of the name.
 std::string why_wrong_name(std::string_view what, std::string_view name, std::size_t most) {
   if (!name.empty() && name.size() <= most) return {};
-  return "The name of a " + std::string(what) + " has 1 to " + std::to_string(most) +
+  return "The name of a " + std::string(what) + " must have 1 to " + std::to_string(most) +
          " bytes; this one has " + std::to_string(name.size()) + ".";
 }
 
@@ -33,7 +33,7 @@ std::string why_wrong_names(std::string_view lockspace, std::string_view resourc
 
 std::string why_invalid(const LockRequest& request) {
   const std::string why = why_wrong_names(request.lockspace, request.resource);
-  return why.empty() ? "This mode and these flags do not go together." : why;
+  return why.empty() ? "This combination of mode and flags is not allowed." : why;
 }
 
 std::string why_invalid(const AllRequest& request) {
@@ -45,21 +45,21 @@ std::string why_invalid(const AllRequest& request) {
     std::string why = why_wrong_names(part.lockspace, part.resource);
     if (!why.empty()) return why;
     if (!named.emplace(part.lockspace, part.resource).second) {
-      return in_quotes(part.resource) + " is named twice: name each lock once.";
+      return in_quotes(part.resource) + " is listed twice: list each lock only once.";
     }
   }
-  return "This mode and these flags do not go together.";
+  return "This combination of mode and flags is not allowed.";
 }
 
 std::string why_invalid_count(std::size_t locks) {
-  if (locks == 0) return "No lock is named.";
-  return std::to_string(locks) + " locks are named; at most " +
-         std::to_string(protocol::kPartsMax) + " can be taken at one moment.";
+  if (locks == 0) return "The list of locks is empty.";
+  return std::to_string(locks) + " locks were requested; at most " +
+         std::to_string(protocol::kPartsMax) + " can be acquired together.";
 }
 
 std::string why_full() {
-  return "This client waits for " + std::to_string(kWaitingMax) + " locks, or has " +
-         std::to_string(kLocksMax) + ".";
+  return "This client has reached its limit of " + std::to_string(kWaitingMax) +
+         " waiting requests or " + std::to_string(kLocksMax) + " locks.";
 }
 
 }  // namespace liblock

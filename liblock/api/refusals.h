@@ -1,4 +1,4 @@
-// Why a request is refused before it is sent, in a sentence for people: lock_advice() has it.
+// The explanations that lock_advice() gives for requests that the library itself refuses.
 #pragma once
 
 #include <cstddef>

@@ -1,5 +1,5 @@
-// The thread that keeps a client's session while the program is elsewhere: when it runs, sleeps and
-// ends. What it does is Client::renew(). All functions are called with the client's mutex held.
+// Starts, wakes and stops the thread that renews a client's session in Client::renew(). All
+// functions require the client's mutex.
 #pragma once
 
 #include <condition_variable>
@@ -16,20 +16,20 @@ class Renewal {
  public:
   using Lock = std::unique_lock<std::mutex>;
 
-  // Has a thread that runs `body`; false if the system gives none.
+  // Ensures that a thread is running `body`. Returns false if none can be created.
   bool start(const std::function<void()>& body);
 
-  // Ends the thread, and waits for that unless it is the caller.
+  // Stops the thread, and joins it unless it is the caller.
   void stop(Lock& lock);
 
-  // Something is due at this time of the boot clock; none: nothing is.
+  // Sets the time of the next timer on the boot clock, or nullopt if there is none.
   void due_at(std::optional<base::Duration> next);
 
-  // For the thread: sleeps until this time, or until something is due before.
+  // The thread calls this to sleep until `until` or an earlier timer.
   void sleep(Lock& lock, base::Duration now, base::Duration until);
   bool stopping() const { return stopping_; }
 
-  // The last thing that it says; what follows needs no mutex.
+  // The thread calls this last, and does not need the mutex afterwards.
   void ended() { running_ = false; }
 
  private:
@@ -40,8 +40,8 @@ class Renewal {
   bool stopping_ = false;
 };
 
-// Whether main() has left by pthread_exit(), and all threads that remain are the library's: they do
-// not keep a process alive.
+// Whether main() has called pthread_exit() and only the library's threads remain. They must not
+// keep the process alive.
 bool only_library_threads_left();
 
 }  // namespace liblock

@@ -1,5 +1,5 @@
-// Arrives at barriers, collects and confirms how their uses ended, and leaves those with two steps.
-// The rules are docs/barriers.md.
+// Arrives at barriers, collects and confirms their outcomes, and leaves two-step barriers.
+// docs/barriers.md describes the rules.
 #pragma once
 
 #include <cstddef>
@@ -18,7 +18,7 @@ namespace liblock {
 struct BarrierArrival {
   std::string_view lockspace;
   std::string_view barrier;
-  protocol::BarrierConfig config;  // As which it is created, or has to be there.
+  protocol::BarrierConfig config;  // An existing barrier must match this.
   std::string_view value;
 };
 
@@ -27,7 +27,7 @@ class Barriers {
   Barriers(Common& common, DaemonConnection& connection, const Session& session)
       : common_(common), connection_(connection), session_(session) {}
 
-  // What these do is said in liblock/client/client_machine.h.
+  // liblock/client/client_machine.h documents these functions.
   base::Result<RequestId, CallError> arrive(const BarrierArrival& arrival);
   base::Result<RequestId, CallError> leave(protocol::BarrierGeneration generation,
                                            std::string_view value);
@@ -47,13 +47,13 @@ class Barriers {
   void on_outcome(const protocol::Reply& reply, BarrierCommand& command);
   void on(const protocol::BarrierOutcome& part);
 
-  // All parts of outcomes are told anew.
+  // The daemon sends all parts of outcomes again after a reconnect.
   void on_disconnected();
 
   // The session has ended, or the client is disabled.
   void end(Failure failure);
 
-  // Outcomes to come, or not taken by a leave.
+  // Counts the outcomes that are pending or that a leave has not collected.
   std::size_t outcomes() const;
   bool inside() const { return participations_.size() != 0; }
 

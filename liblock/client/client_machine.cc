@@ -131,8 +131,8 @@ void ClientMachine::flush() {
   while (const auto outgoing = session_.in_margin() ? std::nullopt : common_.requests.send_next()) {
     const base::Feature* needed = base::feature_of(*outgoing->command);
     if (needed != nullptr && !connection_.knows(*needed)) {
-      const std::string advice = "The lockd of this machine does not know " +
-                                 std::string(needed->name) + ": install a newer one.";
+      const std::string advice = "The local lockd does not support " + std::string(needed->name) +
+                                 ": install a newer version.";
       if (const auto* keep = std::get_if<KeepCommand>(outgoing->command)) {
         common_.done(outgoing->id, keep->reported, Failure::too_old, advice);
       } else {

@@ -1,5 +1,5 @@
-// What the parts of a client machine share: the time of the current input, what is asked of the
-// daemon, and the events for the program. The order of both is promised, so there is one of each.
+// The state that the parts of a client machine share: the time of the current input, the requests
+// to the daemon, and the events for the program. Each has a single queue, because order matters.
 #pragma once
 
 #include <deque>
@@ -21,19 +21,19 @@ struct Common {
 
   const ClientConfig config;
   Instant now;            // Of the current or last input.
-  bool disabled = false;  // For good: see Disabled.
+  bool disabled = false;  // This is permanent. See Disabled.
   bool closing = false;
   Requests requests;
   std::deque<Event> events;
 
-  // Something new may be sent: the machine does so at the end of the input.
+  // Whether the machine should try to send at the end of the current input.
   bool to_send = false;
 
   bool over() const { return disabled || closing; }
 
   void tell(Event event) { events.push_back(std::move(event)); }
 
-  // An operation has had its answer.
+  // Completes an operation that has been answered.
   void done(RequestId operation, bool reported, std::optional<Failure> failure,
             const std::string& advice) {
     requests.resolve(operation);

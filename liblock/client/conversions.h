@@ -1,4 +1,4 @@
-// Takes a grant from mode to mode. While a conversion waits, the grant is what it was.
+// Converts grants between modes. A grant is unchanged while its conversion waits.
 #pragma once
 
 #include <string>
@@ -23,11 +23,11 @@ class Conversions {
   base::Result<RequestId, CallError> convert(RequestId acquire, const LockConversion& conversion);
   void on_outcome(const protocol::Reply& reply, ConvertCommand& command);
 
-  // The lock ends, and the conversion with it. What was sent is asked until its answer is known:
-  // the release that ends it follows behind.
+  // Ends the conversion because its lock is ending. A conversion that was sent is repeated until it
+  // is answered, and the release follows it.
   void end(Grant& grant, Failure failure);
 
-  // The lock is held on, as it was but for a demotion.
+  // Fails the conversion. The lock stays held, and is unchanged unless it was demoted.
   void fail(RequestId operation, Failure failure, protocol::GrantNotes notes,
             const std::string& advice);
 

@@ -1,5 +1,5 @@
-// The connection to the daemon, as the client machine sees it: bytes both ways, what was said on
-// it, and when to try another one.
+// The client machine's view of its connection: the buffers, the protocol state and the reconnect
+// timer.
 #pragma once
 
 #include <cstdint>
@@ -13,7 +13,7 @@ namespace liblock {
 
 class DaemonConnection {
  public:
-  // What is known of one connection.
+  // The state of one connection.
   struct State {
     explicit State(Instant now) : first_stamp(now), last_stamp(now) {}
 
@@ -24,21 +24,21 @@ class DaemonConnection {
     bool heard = false;
     bool welcomed = false;
     bool primary = false;
-    std::uint16_t version = protocol::kVersion;  // That its Welcome said.
+    std::uint16_t version = protocol::kVersion;  // From the Welcome.
     std::optional<Instant> keepalive;            // The one that has not been answered.
     bool acknowledged = false;                   // By a keep-alive.
-    bool mute = false;  // Nothing is believed or said any more: to be closed.
+    bool mute = false;  // Input is ignored and nothing is sent until it closes.
   };
 
   explicit DaemonConnection(Common& common)
       : common_(common), retry_pause_(common.config.retry_first) {}
 
-  // Whether there should be one. One that is mute is kept as long as a lock is relied upon.
+  // Whether a connection is needed. A mute one stays open while the program relies on a lock.
   bool wanted(bool relied_on) const;
 
   void begin();
 
-  // False if there was none. The next one is wanted after a pause.
+  // Returns false if there was no connection. A reconnect follows after a delay.
   bool end();
 
   bool exists() const { return state_.has_value(); }
@@ -48,23 +48,23 @@ class DaemonConnection {
   State& state() { return *state_; }
   const State& state() const { return *state_; }
 
-  // The next answer to these and earlier bytes; none if there is no whole one.
+  // Buffers received bytes until they form a complete reply.
   void append(base::Bytes bytes) { state_->cutter.append(bytes); }
   std::optional<protocol::Response> next();
 
   void send(const protocol::Request& request);
   std::optional<base::Buffer> poll_transmit();
 
-  // Whether the daemon can have this stamp from us. If not, it is no daemon of ours.
+  // Whether this client can have sent the stamp. If not, the peer is violating the protocol.
   bool can_echo(Instant stamp) const;
 
   void hang_up();
   void protocol_error();
 
-  // The daemon is there: the next pause is a short one again.
+  // Resets the reconnect delay once the daemon has responded.
   void reset_pause() { retry_pause_ = common_.config.retry_first; }
 
-  // When another one is tried, on the boot clock.
+  // The time of the next connection attempt, on the boot clock.
   const std::optional<Duration>& retry_at() const { return retry_at_; }
   void handle_timeout();
 
@@ -73,7 +73,7 @@ class DaemonConnection {
   std::optional<State> state_;
   base::Buffer out_;
   Duration retry_pause_;
-  std::optional<Duration> retry_at_;  // None: at once.
+  std::optional<Duration> retry_at_;  // Empty means immediately.
 };
 
 }  // namespace liblock

@@ -1,5 +1,4 @@
-// The locks that a client holds, and what it hears of them: who waits for them, and which deadlock
-// a request was in.
+// The locks that a client holds, with their blocking notifications and deadlock reports.
 #pragma once
 
 #include <cstddef>
@@ -15,8 +14,8 @@
 
 namespace liblock {
 
-// As its client knows it, with the modes that its holder was told to stand against (docs/locks.md).
-// Until when it is held is liblock/client/deadline.h.
+// A held lock, with the modes for which its holder has been notified (docs/locks.md).
+// liblock/client/deadline.h tracks its deadline.
 class Grant {
  public:
   Grant(base::Token token, base::LockMode mode) : token_(token), mode_(mode) {}
@@ -27,9 +26,9 @@ class Grant {
   void convert(base::Token token, base::LockMode mode) { *this = Grant(token, mode); }
   void demote() { convert(token_, base::LockMode::nl); }
 
-  // Whether the holder should hear of somebody who waits for this mode: not if he has heard of the
-  // same one since the grant, or of one that excludes all that it does. PR and CW each exclude what
-  // the other does not.
+  // Whether to notify the holder of a waiter for this mode. It is false if, since the grant, the
+  // holder was notified of a mode that excludes at least as much. Neither PR nor CW covers the
+  // other.
   bool hears_of(base::LockMode mode) {
     using base::LockMode;
     for (const LockMode heard :
@@ -41,13 +40,13 @@ class Grant {
     return mode_ != LockMode::nl;
   }
 
-  // The conversion that its outcome is awaited of.
+  // The pending conversion.
   std::optional<base::RequestId> conversion;
 
   // It is a cached lock, and no daemon has said that the table has it [safety rule 67].
   bool under_right = false;
 
-  // The place that it was taken from, if it was lent (liblock/client/lent_locks.h).
+  // Its place, if it came from the client's cache (liblock/client/lent_locks.h).
   std::optional<std::size_t> lent_at;
 
  private:
@@ -68,17 +67,17 @@ class Grants {
   const std::map<RequestId, Grant>& all() const { return held_; }
   std::map<RequestId, Grant>& all() { return held_; }
 
-  // It is lost, and its owner has heard so. The oldest of more than kLocksMax are forgotten.
+  // Records a loss that has been reported. Only the last kLocksMax are kept.
   void note_lost(RequestId acquire);
   bool is_lost(RequestId acquire) const { return lost_.count(acquire) != 0; }
   bool take_lost(RequestId acquire) { return lost_.erase(acquire) != 0; }
 
-  // Somebody waits for one. What is told of another token is of a grant that is over, or one that
-  // we are yet to hear of.
+  // Handles a blocking notification. One with a different token refers to an earlier grant, or to a
+  // grant that has not arrived yet.
   void on(const protocol::Blocks& blocks);
   void tell_early_blocks(RequestId acquire);
 
-  // Why the next answer to this request will be `deadlock`.
+  // Stores the cycle for the `deadlock` reply that follows.
   void on(const protocol::Deadlock& deadlock) { deadlock_ = deadlock; }
   DeadlockSteps take_deadlock(RequestId lock, RequestId operation);
 
@@ -89,9 +88,9 @@ class Grants {
   Common& common_;
   std::map<RequestId, Grant> held_;
   std::set<RequestId> lost_;
-  std::optional<protocol::Deadlock> deadlock_;  // The last one that was told, until its reply.
+  std::optional<protocol::Deadlock> deadlock_;  // The latest report, until its reply arrives.
 
-  // What is told after a resume of grants that we have yet to hear of: of each lock the last.
+  // The latest notification for each lock whose grant has not arrived yet after a resume.
   std::map<RequestId, protocol::Blocks> early_blocks_;
 };
 

@@ -1,6 +1,6 @@
-// Locks that the daemon has lent to this client, which takes them and gives them back without a
-// message [safety rules 68 to 70]. What is taken is a grant like any other: when the daemon ends
-// the loan, the holder keeps what he has, and his release goes to the daemon.
+// Locks that are cached in this client ("lent"), which it acquires and releases without a message
+// [safety rules 68 to 70]. An acquired one is an ordinary grant. If the daemon ends the loan, the
+// holder keeps the lock and sends its release to the daemon.
 #pragma once
 
 #include <array>
@@ -27,16 +27,16 @@ class LentLocks {
   LentLocks(Common& common, const Session& session, Grants& grants, Locks& locks)
       : common_(common), session_(session), grants_(grants), locks_(locks) {}
 
-  // What this connection's loans are in.
+  // Sets the shared memory for this connection's loans.
   void attach(std::shared_ptr<protocol::LentPlaces> places) { places_ = std::move(places); }
 
   void on(const protocol::Lent& lent);
 
-  // None if this lock has to be asked for.
+  // Returns nullopt if the lock must be requested from the daemon.
   std::optional<Granted> take(const operations::Acquire& asked,
                               const std::function<Instant()>& read_clocks);
 
-  // False if the daemon has to be told.
+  // Returns false if the release must be sent to the daemon.
   bool give_back(RequestId acquire);
 
   void on_disconnected();
@@ -46,7 +46,7 @@ class LentLocks {
     std::string name;
     Token token{};
     std::uint32_t tokens = 0;
-    protocol::LentWord word;  // As this client wrote it last.
+    protocol::LentWord word;  // The last value that this client wrote.
     RequestId holder{};
   };
 

@@ -1,5 +1,5 @@
-// Asks for locks, is granted them, and gives them back. A grant counts only while its lease lives,
-// and lost is final for it [safety rules 12, 13].
+// Requests and releases locks. A grant is valid only until its lease expires, and a loss is final
+// [safety rules 12, 13].
 #pragma once
 
 #include <cstddef>
@@ -23,7 +23,7 @@ class Locks {
   Locks(Common& common, const Session& session, Grants& grants, Conversions& conversions)
       : common_(common), session_(session), grants_(grants), conversions_(conversions) {}
 
-  // What these do is said in liblock/client/client_machine.h.
+  // liblock/client/client_machine.h documents these functions.
   base::Result<RequestId, CallError> acquire(LockRequest request);
   base::Result<RequestId, CallError> acquire(AllRequest request);
   base::Result<RequestId, CallError> release(RequestId acquire, LockFlags flags,
@@ -38,22 +38,22 @@ class Locks {
   void on_outcome(const protocol::Reply& reply, ReleaseCommand& command);
   void on_outcome(const protocol::Reply& reply, CancelCommand& command);
 
-  // Whether so many more locks would exceed a limit of the client.
+  // Whether `more` additional locks would exceed a limit of the client.
   bool full(std::size_t more) const;
 
-  // Releases a lock that the program was never told of.
+  // Releases a lock whose grant was never reported to the program.
   void give_back(const protocol::Reply& granted);
 
-  // Ends a request that waits.
+  // Fails a waiting request.
   void fail(RequestId waiting, Failure failure, const std::string& advice);
 
-  // The lease is over: nothing is held any more.
+  // Marks all locks as lost, because the lease has expired.
   void lose_grants();
 
   // These locks have reached their deadline.
   void lose(const std::vector<RequestId>& acquires);
 
-  // What waits is asked for again in the next session, but for what was given up.
+  // Waiting requests are repeated in the next session, unless they were abandoned.
   void on_session_lost();
 
  private:

@@ -1,5 +1,5 @@
-// Joins and leaves lockspaces, hears of their members, and drops orphans. What is joined is joined
-// again in a new session.
+// Joins and leaves lockspaces, reports their members, and drops orphans. A new session repeats the
+// joins.
 #pragma once
 
 #include <cstdint>
@@ -36,7 +36,7 @@ class Lockspaces {
   bool joining(const std::string& lockspace);
 
   Common& common_;
-  std::map<RequestId, JoinCommand> joins_;  // What is joined, by the id of the join.
+  std::map<RequestId, JoinCommand> joins_;  // The active joins.
 };
 
 }  // namespace liblock

@@ -132,7 +132,7 @@ void Questions::send_all() {
       connection_.send(question.what);
     } else {
       on_answer(id, protocol::Refused{protocol::Refusal::version,
-                                      "The lockd of this machine does not know " +
+                                      "The local lockd does not support " +
                                           std::string(needed->name) + ": update it."});
     }
   }

@@ -1,4 +1,4 @@
-// Asks the daemon questions, and hears what it watches for the program.
+// Sends queries to the daemon, and receives their replies and the events of a watch.
 #pragma once
 
 #include <cstdint>
@@ -17,13 +17,13 @@ class Questions {
   Questions(Common& common, DaemonConnection& connection)
       : common_(common), connection_(connection) {}
 
-  // What these do is said in liblock/client/client_machine.h.
+  // liblock/client/client_machine.h documents these functions.
   base::Result<std::uint32_t, CallError> ask(protocol::Request question);
   void forget(std::uint32_t query);
 
   void on_answer(std::uint32_t query, protocol::Response answer);
 
-  // Of a watch there is more to come.
+  // Handles a reply to a watch, which stays open for more.
   void on_news(std::uint32_t query, protocol::Response news);
 
   void send_all();
@@ -39,7 +39,7 @@ class Questions {
   DaemonConnection& connection_;
   std::uint32_t last_ = 0;
   std::map<std::uint32_t, Question> asked_;
-  std::optional<std::uint32_t> watch_;  // The one of them that is a Watch.
+  std::optional<std::uint32_t> watch_;  // The query that is a Watch.
 };
 
 }  // namespace liblock

@@ -1,5 +1,5 @@
-// The client's session at its daemon, and until when its lease lets the client rely on its locks.
-// An instant of the client's own, from before it asked, begins each promise [safety rule 12].
+// The client's session and its lease. Each lease is measured on the client's own clock, from before
+// the request was sent [safety rule 12].
 #pragma once
 
 #include <algorithm>
@@ -20,17 +20,17 @@ class Session {
   // The session that requests and grants belong to now.
   const std::optional<protocol::SessionId>& id() const { return id_; }
 
-  // Says Hello: for the session that there is, or a new one.
+  // Sends Hello, to resume the session or to open a new one.
   void greet();
   void on(const protocol::Welcome& welcome);
   void on(const protocol::State& state);
   void on(const protocol::Margin& told) { margin_ = std::max(margin_, told.margin); }
 
-  // What the daemon promises from the stamp on. False if it can not be: the connection is given up.
+  // Applies a lease that starts at the stamp. If the note is invalid, it abandons the connection
+  // and returns false.
   bool take_note(const protocol::LeaseNote& note);
 
-  // For how long all that is held is certainly held: by what the daemon promised, and by what the
-  // program allows itself.
+  // The guaranteed remaining time of all locks, given the lease and the program's silence limit.
   Duration left(Instant now) const;
   bool live() const { return deadline_.live(common_.now); }
   const Deadline& deadline() const { return deadline_; }
@@ -43,7 +43,7 @@ class Session {
   void end_margin_if_over();
   std::optional<Duration> margin_due() const;
 
-  // Whether the lease stands still, by what was known at `now`.
+  // Whether the lease has stopped being renewed, as of `now`.
   bool in_jeopardy(Instant now) const;
 
   // When left() is down to half a lease, on the boot clock.

@@ -1,5 +1,5 @@
 # Where the originals are installed too, a folder below the other libraries keeps both.
-set(RINGLOCK_DROP_INS "" CACHE STRING "Folder of libdlm, libcman and libevs, below that of the other libraries")
+set(RINGLOCK_DROP_INS "" CACHE STRING "Subdirectory of the library directory for libdlm, libcman and libevs")
 if(RINGLOCK_DROP_INS)
   string(APPEND CMAKE_INSTALL_LIBDIR /${RINGLOCK_DROP_INS})
   string(APPEND CMAKE_INSTALL_FULL_LIBDIR /${RINGLOCK_DROP_INS})

@@ -363,10 +363,11 @@ void Handle::lost(const lock_grant& grant) {
   if (lock.unlocking) return;
   if (lock.mode != LKM_NLMODE) {
     if (!goes_on_when_lost()) {
-      std::fprintf(stderr,
-                   "libdlm: a lock of lockspace %s was lost, since lockd could not keep it, and "
-                   "others may have it; this process ends (LIBDLM_ON_LOST=ignore goes on)\n",
-                   name_.c_str());
+      std::fprintf(
+          stderr,
+          "libdlm: a lock in lockspace %s was lost because lockd could not renew it, and another "
+          "program may hold it; terminating (set LIBDLM_ON_LOST=ignore to continue)\n",
+          name_.c_str());
       std::abort();
     }
     lock.notes |= DLM_SBF_DEMOTED;

@@ -359,29 +359,29 @@ const char* cs_strerror(cs_error_t err) {
     case CS_OK:
       return "success";
     case CS_ERR_LIBRARY:
-      return "the connection to the daemon has ended";
+      return "the connection to the daemon was closed";
     case CS_ERR_VERSION:
-      return "the daemon speaks another version";
+      return "the daemon's version is incompatible";
     case CS_ERR_TIMEOUT:
-      return "the time is over";
+      return "timed out";
     case CS_ERR_TRY_AGAIN:
-      return "not at the moment: try again";
+      return "temporarily unavailable: try again";
     case CS_ERR_INVALID_PARAM:
-      return "an argument is out of its range";
+      return "an argument is out of range";
     case CS_ERR_NO_MEMORY:
       return "out of memory";
     case CS_ERR_BAD_HANDLE:
-      return "no such handle (any more)";
+      return "invalid handle";
     case CS_ERR_BUSY:
       return "busy";
     case CS_ERR_ACCESS:
       return "permission denied";
     case CS_ERR_NOT_EXIST:
-      return "no such thing";
+      return "does not exist";
     case CS_ERR_EXIST:
-      return "it is there already";
+      return "already exists";
     case CS_ERR_NO_RESOURCES:
-      return "a limit is reached, of the daemon or of the process";
+      return "the daemon or the process has reached a limit";
     case CS_ERR_NOT_SUPPORTED:
       return "not supported";
     case CS_ERR_TOO_BIG:
@@ -389,9 +389,9 @@ const char* cs_strerror(cs_error_t err) {
     case CS_ERR_TOO_MANY_GROUPS:
       return "too many groups";
     case CS_ERR_SECURITY:
-      return "refused for security";
+      return "refused for security reasons";
     default:
-      return "an error without a name here";
+      return "unknown error";
   }
 }
 

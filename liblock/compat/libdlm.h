@@ -1,10 +1,11 @@
-/* The interface of libdlm, as Debian 12 has it, over the locks of lockd: include it, and link
- * -ldlm, or -ldlm_lt for a program without threads. Programs that were built for the other libdlm
- * run with these libraries as they are. What each call does here, where that is not as there, is
- * liblock/compat/dlm.cc; what each flag does is docs/locks.md.
+/* The interface of libdlm, as in Debian 12, implemented on lockd. Link with -ldlm, or with -ldlm_lt
+ * for a program without threads. Programs that were built for the original libdlm run unchanged.
+ * liblock/compat/dlm.cc describes the differences, and docs/locks.md describes the flags.
  *
- * Returned is 0 or a handle, else -1 or NULL with errno. How a lock operation ended is in
- * sb_status: 0 or a positive number, of errno.h or of the three below. */
+ * Functions return 0 or a handle on success. On failure they return -1 or NULL and set errno. The
+ * result of a lock operation is in sb_status, which is 0, a positive code from errno.h, or one of
+ * the three codes below.
+ */
 #ifndef RINGLOCK_LIBDLM_H
 #define RINGLOCK_LIBDLM_H
 
@@ -66,7 +67,7 @@ struct dlm_lksb {
 #define LKF_TIMEOUT 0x40000
 #define LKF_WAIT 0x80000000
 
-/* Statuses beside those of errno.h: cancelled, unlocked, not finished. */
+/* Additional status codes: cancelled, unlocked and in progress. */
 #define ECANCEL 0x10001
 #define EUNLOCK 0x10002
 #define EINPROG 0x10003

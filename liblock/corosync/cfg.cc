@@ -1,6 +1,6 @@
-// libcfg: this node's id, the nodes' addresses and the end of daemons, by corosync's functions. Who
-// listens is asked before this node's daemon is shut down: questions and answers are messages to a
-// group that the node has for it (docs/wire.md, "Groups of corosync's programs").
+// Implements libcfg, which reports node ids and addresses and shuts down daemons. Listeners are
+// consulted before the local daemon shuts down, through messages to a group that each node has for
+// this purpose (docs/wire.md).
 #include <netdb.h>
 #include <netinet/in.h>
 #include <unistd.h>

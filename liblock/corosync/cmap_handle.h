@@ -13,7 +13,7 @@
 
 namespace corosync {
 
-// Programs were compiled with these two.
+// These two are part of corosync's ABI.
 struct CmapNotifyValue {
   int type;
   std::size_t size;
@@ -25,7 +25,7 @@ using CmapNotify = void(std::uint64_t handle, std::uint64_t tracker, std::int32_
 
 class Cmap : public NodesHandle {
  public:
-  // One handle can have so many trackers, and as many iterations.
+  // The maximum number of trackers per handle, and also of iterations.
   static constexpr std::size_t kOpenMax = 4096;
 
   struct Tracker {

@@ -1,4 +1,4 @@
-// libcorosync_common: the words for errors, which programs print and people search for.
+// Implements libcorosync_common, which has the error names that programs print.
 #include <cerrno>
 
 #include "liblock/compat/corosync/corotypes.h"

@@ -1,5 +1,4 @@
-// libcpg: process groups of lockd by corosync's functions. A handle is an instance that can be in
-// one group.
+// Implements libcpg on lockd's process groups. Each handle is an instance that can be in one group.
 #include <errno.h>
 #include <sys/uio.h>
 #include <unistd.h>

@@ -15,12 +15,12 @@ namespace corosync {
 
 // A message, or a piece of one that is too long for one multicast.
 struct CpgPiece {
-  static constexpr std::size_t kHeaderBytes = 16;  // So that the rest is aligned as these are.
+  static constexpr std::size_t kHeaderBytes = 16;  // This preserves the payload's alignment.
   static constexpr std::size_t kBytesMax = 1024 * 1024 - 1024;
 
   std::uint32_t pid = 0;
-  std::uint32_t message = 0;  // Which one of its sender.
-  std::uint32_t total = 0;    // Of the whole message.
+  std::uint32_t message = 0;  // The sender's number for the message.
+  std::uint32_t total = 0;    // The length of the whole message.
   std::uint32_t offset = 0;
   base::Bytes bytes;
 
@@ -45,10 +45,10 @@ struct CpgPiece {
   }
 };
 
-// Long messages until they are complete. Who has not heard one from its beginning does not get it.
+// Reassembles long messages. A message whose first piece was missed is dropped.
 class CpgAssembly {
  public:
-  // The whole message, with its last piece.
+  // Returns the whole message when its last piece arrives.
   std::optional<base::Buffer> add(const base::Processor& sender, const CpgPiece& piece) {
     const auto place = std::tuple(sender, piece.pid, piece.message);
     if (piece.offset == 0) parts_[place].clear();

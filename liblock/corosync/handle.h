@@ -46,14 +46,14 @@ class Handle {
   Handle(const Handle&) = delete;
   Handle& operator=(const Handle&) = delete;
 
-  // Connects. With groups it waits for the first ring, up to kPatience: then TRY_AGAIN.
+  // Connects. With groups it waits up to kPatience for the first ring, or returns TRY_AGAIN.
   cs_error_t open();
 
-  // Ends the connection. Whoever waits returns with BAD_HANDLE.
+  // Closes the connection. Waiting calls return BAD_HANDLE.
   void finalize();
 
-  // Runs callbacks, each without holding anything. Where the socket was readable for another reason
-  // than an event, ONE returns without one.
+  // Runs callbacks with no mutex held. ONE returns without an event if the socket was readable for
+  // another reason.
   cs_error_t dispatch(cs_dispatch_flags_t how);
 
   // From now on the program may poll the socket, so questions use a second connection.
@@ -62,7 +62,7 @@ class Handle {
     return socket_.get();
   }
 
-  // Whether the daemon is still there. This reads nothing.
+  // Whether the daemon is still connected. This reads nothing.
   bool is_connected() const;
 
   // Subscribes to the end of each ring's views, and to its quorum.
@@ -70,39 +70,39 @@ class Handle {
 
   std::uint32_t node() const { return base::value(machine_.self().node); }
 
-  // What the program calls it, and a pointer that belongs to the program.
+  // The handle's public number, and the program's context pointer.
   std::uint64_t number = 0;
   std::atomic<void*> context = nullptr;
 
  protected:
   using Lock = std::unique_lock<std::mutex>;
 
-  // What the daemon says, with the mutex held: becomes callbacks by tell().
+  // Receives the daemon's events with the mutex held. Overrides queue callbacks with tell().
   virtual void hear(liblock::EvsEvent&&) {}
 
-  // Whether an event follows soon what was heard last, without anybody's doing.
+  // Whether the last event is certain to be followed by another soon.
   virtual bool expects_event() const { return false; }
 
-  // Whether finalize() returns only when the daemon knows of it.
+  // Whether finalize() waits for the daemon's confirmation.
   virtual bool takes_leave() const { return false; }
 
-  // A callback for dispatch(), which costs so much memory until then.
+  // Queues a callback for dispatch(). `bytes` is the memory that it occupies until then.
   void tell(std::function<void()> callback, std::size_t bytes = 0);
 
-  // What is told from now on is no event before release().
+  // Holds back newly queued callbacks until release().
   void hold() { holds_ = true; }
   void release();
 
-  // Sends what the machine has to say, all of it.
+  // Sends all of the machine's output.
   void send(Lock& lock);
 
-  // Reads what is there, unless a thread waits for it. True if something was.
+  // Reads available input, unless another thread is polling. Returns true if there was any.
   bool read();
 
-  // To be asked before read() where a call can do without it.
+  // Check this before a read() that is optional.
   bool has_room() const { return event_bytes_ < kEventBytesMax; }
 
-  // Until `done` says so. There is no time-out: a daemon answers as long as it lives.
+  // Waits until `done` is true. There is no time-out, because a live daemon always replies.
   template <typename Done>
   cs_error_t wait(Lock& lock, Done done) {
     send(lock);
@@ -136,11 +136,11 @@ class Handle {
     return std::move(*answer);
   }
 
-  // Before the same is asked again. The mutex is not held.
+  // Sleeps before a retry. The mutex must not be held.
   static void pause() { std::this_thread::sleep_for(std::chrono::milliseconds(20)); }
 
-  // The end of each call that may have read events. As long as some wait here, the answer to a
-  // question that changes nothing is left in the socket: so it is readable.
+  // Finishes each call that may have read events. While events are queued here, it keeps the socket
+  // readable by leaving the reply to a no-op query unread.
   cs_error_t leave(Lock& lock, cs_error_t result);
 
   cs_error_t error_of(liblock::EvsError error) const;
@@ -166,7 +166,7 @@ class Handle {
  private:
   static constexpr base::Duration kPatience = std::chrono::seconds(5);
 
-  // A program that sends and never dispatches has so much kept here.
+  // The limit on queued events, for a program that sends but never dispatches.
   static constexpr std::size_t kEventBytesMax = std::size_t{192} * 1024 * 1024;
 
   struct Event {
@@ -205,7 +205,7 @@ class Handle {
   std::uint32_t reminder_ = 0;   // The question whose answer is left in the socket.
 };
 
-// All of a kind by their numbers. None is used twice, so one that was finalized stays bad.
+// The handles of one kind, by number. Numbers are never reused, so a finalized one stays invalid.
 template <typename Kind>
 class Handles {
  public:
@@ -237,7 +237,7 @@ class Handles {
   std::map<std::uint64_t, std::shared_ptr<Kind>> all_;
 };
 
-// Keeps exceptions out of the C functions. That a thread is cancelled is none.
+// Keeps exceptions out of the C functions, but lets thread cancellation pass.
 template <typename Call>
 cs_error_t guarded(Call call) {
   try {
@@ -255,7 +255,7 @@ cs_error_t with(std::uint64_t number, Call call) {
   });
 }
 
-// What the libraries have in common.
+// The functions that the libraries share.
 
 template <typename Kind, typename... Arguments>
 cs_error_t initialize(std::uint64_t* number, void* context, Arguments&&... arguments) {
@@ -322,7 +322,7 @@ cs_error_t dispatch(std::uint64_t number, cs_dispatch_flags_t how) {
   return with<Kind>(number, [&](Kind& handle) { return handle.dispatch(how); });
 }
 
-// Follows before the program has the handle.
+// Subscribes to the ring before it returns the handle to the program.
 template <typename Kind, typename Callbacks>
 cs_error_t initialize_following(std::uint64_t* handle, void* context, const Callbacks& callbacks) {
   const cs_error_t opened = initialize<Kind>(handle, context, callbacks);

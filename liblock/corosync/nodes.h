@@ -1,5 +1,5 @@
-// A handle that asks lockd about the nodes of the cluster. Of the kind `query` it has no groups,
-// and so no events.
+// A handle that queries lockd about the cluster's nodes. With the kind `query`, it has no groups
+// and therefore no events.
 #pragma once
 
 #include <unistd.h>
@@ -32,7 +32,7 @@ class NodesHandle : public Handle {
  public:
   explicit NodesHandle(protocol::HelloKind kind = protocol::HelloKind::query) : Handle(kind) {}
 
-  // By their ids. Witnesses are left out: no program runs there.
+  // Returns the nodes by id. It omits witnesses, because no programs run on them.
   base::Result<std::vector<Node>, cs_error_t> nodes() {
     const auto members = ask<protocol::Members>(protocol::MembersQuery{});
     if (!members) return base::error(members.error());
@@ -66,7 +66,7 @@ class NodesHandle : public Handle {
     return all;
   }
 
-  // By its id; 0 is this one.
+  // Finds a node by id. 0 means the local node.
   base::Result<Node, cs_error_t> find(std::uint32_t wanted) {
     if (wanted == 0) wanted = node();
     auto all = nodes();
@@ -77,7 +77,7 @@ class NodesHandle : public Handle {
     return base::error(CS_ERR_NOT_EXIST);
   }
 
-  // Ends a node's daemon.
+  // Stops a node's daemon.
   cs_error_t stop(std::uint32_t node, const std::string& reason) {
     const auto answer =
         ask<protocol::NodeAnswer>(protocol::StopNode{0, base::NodeId{node}, reason});
@@ -88,7 +88,7 @@ class NodesHandle : public Handle {
     return ask<protocol::Status>(protocol::StatusQuery{});
   }
 
-  // Of an older daemon only the votes are known, by the strict majority.
+  // For an older daemon, only the votes are known, and the quorum is a strict majority.
   base::Result<protocol::CorosyncInfo, cs_error_t> info() {
     if (knows(base::feature::vote_quorum))
       return ask<protocol::CorosyncInfo>(protocol::CorosyncCall{});
@@ -138,8 +138,7 @@ class NodesHandle : public Handle {
     }
   }
 
-  // Programs want a name for each node, and no two the same. Who has none in the cluster gets one
-  // here.
+  // Programs expect a unique name for each node, so this generates one for an unnamed node.
   static std::string name_of(const protocol::Member& member,
                              const std::vector<protocol::NodeName>& names) {
     for (const protocol::NodeName& named : names) {
@@ -150,7 +149,7 @@ class NodesHandle : public Handle {
     return "node" + std::to_string(base::value(member.node));
   }
 
-  // Of "192.0.2.1:5500", "[2001:db8::1]:5500" or "node2.example:5500".
+  // Extracts the host from "192.0.2.1:5500", "[2001:db8::1]:5500" or "node2.example:5500".
   static std::string host_of(const std::string& address) {
     const std::string host = address.substr(0, address.rfind(':'));
     return host.starts_with('[') && host.ends_with(']') ? host.substr(1, host.size() - 2) : host;

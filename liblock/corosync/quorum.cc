@@ -1,4 +1,4 @@
-// libquorum: which nodes are in the ring, and whether they are a majority, by corosync's functions.
+// Implements libquorum, which reports the nodes of the ring and whether they have a quorum.
 #include <cstdint>
 #include <utility>
 

@@ -1,6 +1,5 @@
-// A handle that follows the ring from its beginning, and tells the program from trackstart on:
-// which nodes are there, and whether they are a majority. How it is said is the business of each
-// library.
+// A handle that follows the ring from when it is opened, and reports members and quorum after
+// trackstart. Each library supplies its own form of the callbacks.
 #pragma once
 
 #include <algorithm>
@@ -15,7 +14,7 @@
 
 namespace corosync {
 
-// As programs were compiled with it; each header has a name of its own for it.
+// This layout is part of corosync's ABI, where each header has its own name for it.
 struct RingNumber {
   std::uint32_t node;
   std::uint64_t sequence;
@@ -36,7 +35,7 @@ class RingHandle : public NodesHandle {
     if (knows(base::feature::vote_quorum))
       return info().map([](const auto& now) { return now.votes.quorate; });
     Lock lock(mutex_);
-    // Behind this question comes what was told before it, and the first word at the latest then.
+    // The reply follows all earlier events, including the first report.
     cs_error_t error = wait_for(lock, machine_.echo());
     if (error == CS_OK) error = wait(lock, [&] { return quorum_.has_value(); });
     if (error != CS_OK) return base::error(error);
@@ -56,14 +55,14 @@ class RingHandle : public NodesHandle {
     return leave(lock, again ? CS_ERR_EXIST : CS_OK);
   }
 
-  // False: it did not track.
+  // Returns false if the handle was not tracking.
   bool stop_tracking() {
     const Lock lock(mutex_);
     return std::exchange(tracks_, false);
   }
 
  protected:
-  // Of the ring that stands. With the mutex held, as all below.
+  // Reports the current ring. This and the following functions require the mutex.
   virtual void tell_nodes(NodeIds joined, NodeIds left) = 0;
   virtual void tell_quorum(bool quorate) = 0;
   virtual void tell_expected(std::uint32_t) {}
@@ -78,7 +77,7 @@ class RingHandle : public NodesHandle {
   }
 
  private:
-  // Whether all is known of the ring that stands.
+  // Whether the members and quorum of the current ring are known.
   bool is_known() const { return !changes_ && quorum_ && quorum_->ring == ring().ring; }
   bool expects_event() const override { return tracks_ && !is_known(); }
 
@@ -117,9 +116,9 @@ class RingHandle : public NodesHandle {
   void on(const Other&) {}
 
   bool tracks_ = false;
-  bool changes_ = false;  // A ring is followed by another one.
+  bool changes_ = false;  // A ring change is in progress.
   std::optional<protocol::VoteState> quorum_;
-  NodeIds before_;                // The members when last told, or of the first ring.
+  NodeIds before_;                // The last reported members, or those of the first ring.
   std::set<std::uint32_t> gone_;  // Those of them that have left since, if only for a moment.
 };
 

@@ -1,4 +1,4 @@
-// libvotequorum: the votes of the nodes, by corosync's functions. The witnesses together appear as
+// Implements libvotequorum, which reports the votes of the nodes. The witnesses together appear as
 // the quorum device, and no other device can register.
 #include <algorithm>
 #include <cstdint>

@@ -115,10 +115,10 @@ struct lock_fence {
     if (failed) return LOCK_ERROR_FILE;
     const auto known = locks.find(name);
     if (used >= capacity && (known == locks.end() || known->second.record.generation == 0)) {
-      advice = "this fence remembers " + std::to_string(used) +
-               " locks and forgets none: open it with a higher locks_max (at most " +
+      advice = "this fence is full with " + std::to_string(used) +
+               " locks, and entries are never removed: open it with a higher locks_max (at most " +
                std::to_string(LOCK_FENCE_LOCKS_MAX) +
-               "), let a lock stand for more, or divide the names between several fences";
+               "), use coarser locks, or divide the names between several fences";
       return LOCK_ERROR_LIMIT;
     }
     Lock& lock = locks[name];
@@ -136,7 +136,8 @@ struct lock_fence {
       if (failed) return LOCK_ERROR_FILE;
     }
     if (inside.size() >= kInsideMax) {
-      advice = std::to_string(kInsideMax) + " are inside of this fence; each must leave it";
+      advice = std::to_string(kInsideMax) +
+               " callers are inside this fence: each must call lock_fence_leave()";
       return LOCK_ERROR_LIMIT;
     }
     inside.emplace(++last_pass, Inside{&lock, use});

@@ -91,20 +91,21 @@ std::optional<Descriptor> write_beside(const std::string& path, const base::Buff
 FenceFile::Result<void> FenceFile::create(const std::string& path, std::uint32_t capacity) {
   std::string beside;
   if (!write_beside(path, content_of({}, capacity), beside)) {
-    return unusable(path, "cannot be made", errno);
+    return unusable(path, "cannot be created", errno);
   }
   // The name comes last, and only if it is free.
   const int code = link(beside.c_str(), path.c_str()) == 0 ? 0 : errno;
   unlink(beside.c_str());
   if (code == EEXIST) {
-    return trouble(Trouble::unusable, path,
-                   "exists already: open it. To replace it would forget the tokens it has seen");
+    return trouble(
+        Trouble::unusable, path,
+        "already exists: open it instead, because replacing it would discard its tokens");
   }
-  if (code != 0) return unusable(path, "cannot be made", code);
+  if (code != 0) return unusable(path, "cannot be created", code);
   if (!sync_folder_of(path)) {
     const int sync_code = errno;
     unlink(path.c_str());
-    return unusable(path, "cannot be made durable", sync_code);
+    return unusable(path, "cannot be synced to disk", sync_code);
   }
   return {};
 }
@@ -116,8 +117,8 @@ FenceFile::Result<FenceFile> FenceFile::open(const std::string& path, std::uint3
     const int fd = ::open(path.c_str(), O_RDWR | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
     if (fd < 0 && errno == ENOENT) {
       return trouble(Trouble::unusable, path,
-                     "is missing. Is its folder mounted, the path right? Make a new one only for a "
-                     "new resource: it would know no token");
+                     "is missing. Check the path and that its file system is mounted. Create a new "
+                     "fence only for a new resource, because it would accept stale tokens");
     }
     if (fd < 0) return unusable(path, "cannot be opened for writing", errno);
     FenceFile file(Descriptor(fd), path);
@@ -142,16 +143,15 @@ FenceFile::Result<void> FenceFile::lock() {
   if (!S_ISREG(status.st_mode)) return trouble(Trouble::unusable, path_, "is not a regular file");
   if (flock(fd_.get(), LOCK_EX | LOCK_NB) == 0) return {};
   if (errno != EWOULDBLOCK) return unusable(path_, "cannot be locked", errno);
-  return trouble(Trouble::in_use, path_,
-                 "is in use: two servers of one resource would each let in whom the other refuses");
+  return trouble(Trouble::in_use, path_, "is in use: only one server at a time can open a fence");
 }
 
 FenceFile::Result<void> FenceFile::read() {
   const auto damaged = [this](const std::string& what) {
     return trouble(Trouble::damaged, path_,
                    "is damaged: " + what +
-                       ". It does not say any more which tokens were seen. Put nothing old in its "
-                       "place while a holder from before may live");
+                       ". The recorded tokens cannot be read. Do not restore an older copy while "
+                       "an earlier lock holder may still be running");
   };
   const off_t size = lseek(fd_.get(), 0, SEEK_END);
   if (size < 0) return unusable(path_, "cannot be examined", errno);
@@ -161,7 +161,7 @@ FenceFile::Result<void> FenceFile::read() {
     return unusable(path_, "cannot be read", errno);
   }
   const auto capacity = decode_fence_header(header);
-  if (!capacity) return damaged("its header is wrong, or of another version");
+  if (!capacity) return damaged("its header is invalid or from another version");
   if (static_cast<std::size_t>(size) != fence_file_bytes(*capacity)) {
     return damaged("its size is wrong");
   }
@@ -176,11 +176,11 @@ FenceFile::Result<void> FenceFile::read() {
       return base::Bytes(content).subspan(fence_slot_offset(index, which), kFenceSlotBytes);
     };
     auto choice = choose_fence_record(slot(0), slot(1), index);
-    if (!choice) return damaged("record " + std::to_string(index) + " is wrong");
+    if (!choice) return damaged("record " + std::to_string(index) + " is invalid");
     if (choice->record.generation > 0) {
       if (records_.size() != index) return damaged("there is a gap between its records");
       if (!names.emplace(choice->record.lockspace, choice->record.name).second) {
-        return damaged("two records are of one lock");
+        return damaged("two records refer to the same lock");
       }
       records_.push_back(choice->record);
     }
@@ -207,10 +207,10 @@ FenceFile::Result<void> FenceFile::repair(const std::vector<FenceChoice>& behind
     if (fdatasync(fd_.get()) != 0) return unusable(path_, "cannot be written", errno);
   }
   if (damaged > 0) {
-    repaired_ = "fence " + path_ + ": of " + std::to_string(damaged) +
+    repaired_ = "fence " + path_ + ": repaired " + std::to_string(damaged) +
                 (damaged == 1 ? " record" : " records") +
-                " one of two copies was damaged, and is written anew from the other. One is usual "
-                "after a power cut; more, or without one, is a bad disk";
+                " in which one of the two copies was damaged. One such record is normal after a "
+                "power failure; otherwise, check the disk";
   }
   return {};
 }
@@ -229,7 +229,7 @@ FenceFile::Result<void> FenceFile::enlarge(std::uint32_t capacity) {
     unlink(beside.c_str());
     return unusable(path_, "cannot be enlarged", code);
   }
-  if (!sync_folder_of(path_)) return unusable(path_, "cannot be made durable", errno);
+  if (!sync_folder_of(path_)) return unusable(path_, "cannot be synced to disk", errno);
   fd_ = std::move(*larger);
   capacity_ = capacity;
   return {};
@@ -246,7 +246,7 @@ FenceFile::Result<void> FenceFile::write(const FenceRecord& record) {
     if (write_at(fd_.get(), slot, fence_slot_offset(record.index, 1 - first))) return {};
   }
   failure_ = unusable(path_, "cannot be written", errno).value();
-  failure_->text += "; open it again when the disk works";
+  failure_->text += "; repair the disk and open the fence again";
   return base::error(*failure_);
 }
 

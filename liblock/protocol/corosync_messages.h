@@ -13,7 +13,7 @@ namespace liblock::protocol {
 
 constexpr std::size_t kFolderBytesMax = 4096;
 
-// corosync.conf counts only if the folder of lockd.toml has a link to it with this name.
+// corosync.conf is used only if the directory of lockd.toml has a link to it with this name.
 constexpr const char* kCorosyncLink = "/corosync.conf";
 
 // The settings of corosync.conf that a running daemon can take over.
@@ -31,7 +31,7 @@ struct CorosyncSettings {
   friend bool operator==(const CorosyncSettings&, const CorosyncSettings&) = default;
 };
 
-// The quorum of one ring by corosync's rules. It is also an event for those who follow it.
+// The quorum of one ring by corosync's rules. It is also sent to subscribers as an event.
 struct VoteState {
   RingId ring;
   bool quorate = false;

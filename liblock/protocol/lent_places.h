@@ -1,7 +1,6 @@
-// Rights that a daemon has lent to one client [safety rules 68 to 70]: places in memory that both
-// have. While a place has a word of the loan, the client locks and unlocks by changing the word,
-// and sends nothing. The daemon ends the loan by taking the word away. To the daemon all of this is
-// bytes from outside.
+// The shared memory for locks that are cached in one client ("lent") [safety rules 68 to 70]. While
+// a place contains the word of a loan, the client locks and unlocks by changing that word, and
+// sends nothing. The daemon ends the loan by clearing the word, and treats the memory as untrusted.
 #pragma once
 
 #include <array>
@@ -17,26 +16,26 @@
 namespace liblock::protocol {
 
 struct LentWord {
-  std::uint64_t loan = 0;  // 0: nothing is lent here. Up to 2^44 - 1.
-  std::uint16_t used = 0;  // Tokens.
+  std::uint64_t loan = 0;  // At most 2^44 - 1, or 0 if the place is unused.
+  std::uint16_t used = 0;  // The number of tokens used.
   bool held = false;
   base::LockMode mode = base::LockMode::nl;
 
   friend bool operator==(const LentWord&, const LentWord&) = default;
 };
 
-// A word, and who holds the lock by it.
+// A loan's word, and the holder of the lock.
 class LentPlace {
  public:
   // ---- The client ----
 
-  // To be said before the word tells that the lock is held.
+  // Call this before the word marks the lock as held.
   void name_holder(base::RequestId acquire, base::Owner owner) {
     acquire_.store(base::value(acquire), std::memory_order_relaxed);
     owner_.store(base::value(owner), std::memory_order_relaxed);
   }
 
-  // False if the loan has ended. What follows in the program happens after it.
+  // Returns false if the loan has ended. Later memory accesses are ordered after the change.
   bool change(const LentWord& from, const LentWord& to) {
     std::uint64_t expected = packed(from);
     return word_.compare_exchange_strong(expected, packed(to));
@@ -68,10 +67,10 @@ class LentPlace {
   std::atomic<std::uint64_t> owner_{0};
 };
 
-// What is held by a loan is named from here on, which no request reaches.
+// Locks from the client's cache get ids from this value up, which request ids never reach.
 inline constexpr std::uint64_t kFirstLent = std::uint64_t{1} << 48;
 
-// So many locks are lent to one client at a time, at most.
+// The maximum number of locks that are cached in one client.
 inline constexpr std::size_t kLentPlaces = 128;
 
 using LentPlaces = std::array<LentPlace, kLentPlaces>;
@@ -79,7 +78,7 @@ using LentPlaces = std::array<LentPlace, kLentPlaces>;
 static_assert(std::atomic<std::uint64_t>::is_always_lock_free);
 static_assert(sizeof(LentPlaces) <= 4096);  // A page.
 
-// Those in a page that both have, which was filled with 0. Null if there is none.
+// Returns the places in a zero-filled shared page, or null if there is no page.
 inline std::shared_ptr<LentPlaces> places_in(std::shared_ptr<void> page) {
   auto* places = static_cast<LentPlaces*>(page.get());
   return {std::move(page), places};

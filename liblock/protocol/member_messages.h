@@ -1,4 +1,4 @@
-// Questions about the cluster's members, and wishes to change them (liblock/protocol/messages.h).
+// The messages that query and change the cluster's membership (liblock/protocol/messages.h).
 #pragma once
 
 #include <string>
@@ -9,7 +9,7 @@
 
 namespace liblock::protocol {
 
-// Nodes in one ClusterView: members, and others that were heard.
+// The maximum number of nodes in a ClusterView, including non-members.
 constexpr std::size_t kClusterNodesMax = 96;
 
 // The version of a daemon. Shorter than other texts, so that one answer has room for all nodes.
@@ -30,12 +30,12 @@ enum class MemberChange : std::uint8_t {
   replace = 2,
   set_votes = 3,
   set_addresses = 4,
-  set_sessions = 5,  // `votes` is how many one user may have at one node; 0: the usual number.
-  set_rules = 6,     // `rules` are all that there are to be. Needs feature::access_rules.
+  set_sessions = 5,  // `votes` is the limit per user and node, or 0 for the default.
+  set_rules = 6,     // `rules` replaces all rules. Needs feature::access_rules.
 };
 
-// Answered with ChangeAnswer. The same wish may be asked again, and is until the answer is `done`
-// or `refused`: that is how its sender learns what has become of it.
+// Answered with ChangeAnswer. The sender repeats the request until the answer is `done` or
+// `refused`.
 struct ChangeMember {
   std::uint32_t query = 0;
   MemberChange change = MemberChange::add;
@@ -43,7 +43,7 @@ struct ChangeMember {
   std::uint32_t votes = 1;
   bool witness = false;
   std::string address;
-  std::uint32_t from = 0;      // Only if the members are still those of this version; 0: of any.
+  std::uint32_t from = 0;      // The required membership version, or 0 for any.
   bool only_try = false;       // Nothing is changed.
   std::string second_address;  // On the second link; empty: it has none.
   std::vector<base::AccessRule> rules{};
@@ -67,7 +67,7 @@ struct ChangeMember {
   friend bool operator==(const ChangeMember&, const ChangeMember&) = default;
 };
 
-// Who may do what. Answered with Rules. Needs feature::access_rules.
+// Queries the access rules. Answered with Rules. Needs feature::access_rules.
 struct RulesQuery {
   std::uint32_t query = 0;
 
@@ -76,7 +76,7 @@ struct RulesQuery {
   friend bool operator==(const RulesQuery&, const RulesQuery&) = default;
 };
 
-// What the nodes are called. Answered with Names. Needs feature::node_names, as NameMember.
+// Queries the node names. Answered with Names. Like NameMember, it needs feature::node_names.
 struct NamesQuery {
   std::uint32_t query = 0;
 
@@ -85,12 +85,12 @@ struct NamesQuery {
   friend bool operator==(const NamesQuery&, const NamesQuery&) = default;
 };
 
-// A wish for a member of this name. Answered and asked again as ChangeMember.
+// Requests a member with this name. It is answered and repeated like ChangeMember.
 struct NameMember {
   std::uint32_t query = 0;
   NodeId node{};
   std::string name;
-  bool add = false;  // It is no member yet, and is let in with these, as by ChangeMember:
+  bool add = false;  // Add the node with the following fields, as ChangeMember does.
   std::uint32_t votes = 1;
   bool witness = false;
   std::string address;
@@ -118,16 +118,16 @@ struct NameMember {
 
 enum class ChangeOutcome : std::uint8_t {
   refused = 0,
-  done = 1,  // The members are as wished, on the disks of a majority.
+  done = 1,  // The change is stored on the disks of a majority.
   under_way = 2,
-  possible = 3,  // It was only tried.
+  possible = 3,  // With only_try: the change would be accepted.
 };
 
 struct ChangeAnswer {
   std::uint32_t query = 0;
   ChangeOutcome outcome = ChangeOutcome::refused;
-  std::uint32_t version = 0;  // Of the members as they are.
-  std::string text;           // What happened, or why not and what to do; for people.
+  std::uint32_t version = 0;  // The current membership version.
+  std::string text;           // The result, or the reason for a refusal and what to do.
 
   static void fields(auto& io, auto& v) {
     io("query", v.query);
@@ -141,11 +141,11 @@ struct ChangeAnswer {
 
 struct ClusterNode {
   NodeId node{};
-  bool member = false;    // Else it was heard, and is none.
+  bool member = false;    // False for a node that has only been heard from.
   bool joining = false;   // It has no table yet, and no vote.
   bool has_disk = false;  // It is here with the disk that its vote belongs to.
   std::string program;    // Its version; empty: not known.
-  bool heard = false;     // So long ago:
+  bool heard = false;     // Whether the following time is valid.
   Duration heard_ago{0};
   std::string address;
   std::string second_address;    // Empty: the second link is off for it.
@@ -170,10 +170,10 @@ struct ClusterNode {
 struct ClusterView {
   std::uint32_t query = 0;
   std::uint32_t version = 0;  // Of the member set; 0: there is none yet.
-  std::uint32_t format = 0;   // That all members use with each other.
+  std::uint32_t format = 0;   // The cluster format.
   bool settled = false;       // No change is under way.
   std::string change;         // The last one, or the one under way.
-  std::string waits;          // What is missing for something to go on; empty: nothing.
+  std::string waits;          // What the cluster is waiting for, or empty.
   std::vector<ClusterNode> nodes;
 
   static void fields(auto& io, auto& v) {
@@ -192,7 +192,7 @@ struct ClusterView {
 struct Rules {
   std::uint32_t query = 0;
   std::uint32_t version = 0;  // Of the member set, which they are part of; 0: there is none yet.
-  std::vector<base::AccessRule> rules;  // The first that fits decides.
+  std::vector<base::AccessRule> rules;  // The first matching rule applies.
 
   static void fields(auto& io, auto& v) {
     io("query", v.query);
@@ -218,7 +218,7 @@ struct NodeName {
 struct Names {
   std::uint32_t query = 0;
   std::uint32_t version = 0;    // Of the member set; 0: there is none yet.
-  std::vector<NodeName> names;  // Of the members that have one, by node; no two are the same.
+  std::vector<NodeName> names;  // The unique names of the named members, sorted by node.
 
   static void fields(auto& io, auto& v) {
     io("query", v.query);

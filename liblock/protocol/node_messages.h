@@ -1,5 +1,5 @@
-// What programs that manage a cluster ask of a node beside groups: that its daemon ends, and keys
-// that it keeps for them. On any connection (liblock/protocol/messages.h).
+// The messages with which cluster managers stop a daemon and store keys in it. They are allowed on
+// any connection (liblock/protocol/messages.h).
 #pragma once
 
 #include <string>
@@ -13,8 +13,8 @@ constexpr std::size_t kKeyNameBytesMax = 255;
 constexpr std::size_t kKeyValueBytesMax = 1024;
 constexpr std::size_t kKeysMax = 32;  // In one page.
 
-// The daemon of a member ends, as on SIGTERM, and its log has the reason. Answered with NodeAnswer,
-// by `done` when the order is on its way.
+// Stops a member's daemon as SIGTERM does, and logs the reason there. The NodeAnswer is `done` once
+// the command has been sent.
 struct StopNode {
   std::uint32_t query = 0;
   NodeId node{};
@@ -29,7 +29,7 @@ struct StopNode {
   friend bool operator==(const StopNode&, const StopNode&) = default;
 };
 
-// Kept at this node as long as its daemon runs. What type and value mean is up to programs.
+// A key is stored on this node until its daemon stops. Programs interpret its type and value.
 struct Key {
   std::string name;
   std::uint8_t type = 0;
@@ -63,8 +63,8 @@ enum class NodeOutcome : std::uint8_t {
   done = 0,
   not_permitted = 1,
   not_there = 2,  // The node is not in the ring, or there is no such key.
-  too_many = 3,   // Keys.
-  too_old = 4,    // The cluster has members that know no such order.
+  too_many = 3,   // There are too many keys.
+  too_old = 4,    // Some members do not support the command.
   invalid = 5,    // Only in the answer to a CorosyncCall.
 };
 struct NodeAnswer {
@@ -79,7 +79,7 @@ struct NodeAnswer {
   friend bool operator==(const NodeAnswer&, const NodeAnswer&) = default;
 };
 
-// Those behind this one, by their names. Answered with Keys.
+// Lists the keys after the given name. Answered with Keys.
 struct KeysQuery {
   std::uint32_t query = 0;
   std::string after;
@@ -93,7 +93,7 @@ struct KeysQuery {
 };
 struct Keys {
   std::uint32_t query = 0;
-  std::vector<Key> keys;  // None: there are no more.
+  std::vector<Key> keys;  // Empty at the end of the list.
 
   static void fields(auto& io, auto& v) {
     io("query", v.query);

@@ -1,6 +1,6 @@
-// What a session can ask for, each request described once: for the client, for its message to the
-// daemon (liblock/protocol/messages.h), and for the command in the order (lockd/state/command.h).
-// What flags, modes and value blocks do is docs/locks.md; what barriers are is docs/barriers.md.
+// The operations that a session can request. Each is defined once for the client, the message to
+// the daemon (liblock/protocol/messages.h) and the replicated command (lockd/state/command.h).
+// docs/locks.md and docs/barriers.md describe their meaning.
 #pragma once
 
 #include <cstddef>
@@ -29,20 +29,20 @@ constexpr std::size_t kBarrierNameBytesMax = 255;  // 1 to 255 arbitrary bytes.
 
 // ---- Locks ----
 
-// Requests a lock; the request's number is the lock's name from then on. With adopt_orphan it takes
-// over a lock that a process of this node left behind. Answers: queued (not final), granted, busy
-// (no_queue only), not_quorate (no_queue only, and only if the command was not put into the order),
+// Requests a lock, which the request's number identifies from then on. With adopt_orphan it adopts
+// a lock that a process of this node left behind. Answers: queued (not final), granted, busy
+// (no_queue only), not_quorate (no_queue only, and only if the command was not submitted),
 // cancelled, timed_out, deadlock, limit, invalid, not_permitted, stale. With adopt_orphan: granted,
-// busy (an orphan of another mode is there), not_found.
+// busy (the orphan has a different mode), not_found.
 struct Acquire {
   std::string lockspace;
   std::string resource;
   Mode mode = Mode::ex;
   LockFlags flags = 0;
-  Owner owner{};               // Who waits, for the detection of deadlocks; 0: nobody.
-  std::uint32_t patience = 0;  // In milliseconds, from when it is queued; 0: without end.
+  Owner owner{};               // The owner for deadlock detection, or 0 for none.
+  std::uint32_t patience = 0;  // The time-out in the queue in milliseconds, or 0 for none.
 
-  // Of a semaphore: at most so many hold it while this one does; 0: a usual lock.
+  // The number of permits of a semaphore, or 0 for an ordinary lock.
   std::uint16_t slots = 0;
 
   bool grown() const { return slots != 0; }
@@ -82,8 +82,8 @@ struct AcquirePart {
   friend bool operator==(const AcquirePart&, const AcquirePart&) = default;
 };
 
-// All or none, at one moment. Takes as many request ids as there are parts, from the request's own
-// on: each is the name of its lock and has an answer of its own, as if it had been acquired alone.
+// Requests several locks atomically. The parts use consecutive request ids, starting with that of
+// the request. Each id identifies one lock and gets its own answer.
 struct AcquireAll {
   LockFlags flags = 0;
   Owner owner{};
@@ -100,11 +100,11 @@ struct AcquireAll {
   friend bool operator==(const AcquireAll&, const AcquireAll&) = default;
 };
 
-// Another mode for the held lock that request `lock` acquired. `value` is what it leaves behind
-// where it writes. Answers: as Acquire, and not_held, in_progress; whatever it is but granted, the
-// lock is as it was, or NL with the note `demoted`. When a queued one is repeated, the answer comes
-// from the lock table: `granted` then has the token of the lock as it is, which is the one it had
-// before if the conversion came to nothing.
+// Converts the lock that request `lock` acquired. `value` is used if the conversion writes the
+// value block. Answers: those of Acquire, not_held, in_progress. Unless the answer is granted, the
+// lock is unchanged, or is NL with the note `demoted`. A repeated queued conversion is answered
+// from the lock table. `granted` then has the lock's current token, which is the old one if the
+// conversion failed.
 struct Convert {
   RequestId lock{};
   Mode mode = Mode::nl;
@@ -123,9 +123,9 @@ struct Convert {
   friend bool operator==(const Convert&, const Convert&) = default;
 };
 
-// Gives up the lock that request `lock` acquired, if it was granted with this token; with `force`
-// also a lock that waits or converts, whatever the token. Answers: released, not_held, in_progress,
-// invalid, stale.
+// Releases the lock that request `lock` acquired, if it has this token. With `force`, it also
+// releases a waiting or converting lock and ignores the token. Answers: released, not_held,
+// in_progress, invalid, stale.
 struct Release {
   RequestId lock{};
   Token token{};
@@ -142,9 +142,8 @@ struct Release {
   friend bool operator==(const Release&, const Release&) = default;
 };
 
-// Ends the wait of the request `lock`, or of a conversion of that lock. Answers: cancelled (it
-// waited; that is its own answer too), not_waiting (its own outcome was ordered first, or it is
-// unknown).
+// Cancels the waiting request `lock`, or a conversion of that lock. Answers: cancelled (which the
+// request also gets), not_waiting (its outcome was ordered first, or it is unknown).
 struct Cancel {
   RequestId lock{};
 
@@ -191,18 +190,18 @@ struct DropOrphans {
 };
 
 enum class JoinKind : std::uint8_t {
-  open = 0,       // Only if this node is in it: else not_found.
-  create = 1,     // This node joins if it is not in it, and is in it once more if it is.
-  create_new = 2  // Only if this node is not in it: else exists.
+  open = 0,       // Fails with not_found unless this node is a member.
+  create = 1,     // Makes this node a member, or adds a reference if it is one.
+  create_new = 2  // Like create, but fails with exists if this node is a member.
 };
 
 // Makes the session a user of a lockspace. Answers: done, not_found, exists, not_permitted, limit.
-// LockspaceState follows at once, and whenever the members change.
+// LockspaceState follows immediately, and whenever the members change.
 struct JoinLockspace {
   using Kind = JoinKind;
 
   JoinKind kind = JoinKind::create;
-  std::uint16_t permissions = 0;  // Of owner, group and others, as of a file; 0: 0600.
+  std::uint16_t permissions = 0;  // Like a file mode. 0 selects 0600.
   std::string lockspace;
 
   static void fields(auto& io, auto& v) {
@@ -214,8 +213,8 @@ struct JoinLockspace {
   friend bool operator==(const JoinLockspace&, const JoinLockspace&) = default;
 };
 
-// Undoes a create. The last one takes the node out of the lockspace, if nobody of it holds a lock
-// there, or `force` is set: then those are ended. Answers: done, not_found, busy, not_permitted.
+// Undoes a create. The last one removes the node from the lockspace if none of its users holds a
+// lock there. `force` terminates such sessions. Answers: done, not_found, busy, not_permitted.
 struct LeaveLockspace {
   bool force = false;
   std::string lockspace;
@@ -230,9 +229,9 @@ struct LeaveLockspace {
 
 // ---- Barriers ----
 
-// Answers of all: limit, invalid, not_permitted, stale.
+// Every barrier operation can be answered with limit, invalid, not_permitted or stale.
 
-// What a request about a barrier begins with.
+// The common first fields of barrier operations.
 struct OnBarrier : base::BarrierName {
   static void fields(auto& io, auto& v) {
     io.name("lockspace", v.lockspace, kLockspaceBytesMax);
@@ -242,7 +241,7 @@ struct OnBarrier : base::BarrierName {
   friend bool operator==(const OnBarrier&, const OnBarrier&) = default;
 };
 
-// Answers: done (also if it is there with the same parties, unit, deaths and steps), different.
+// Answers: done (also if it exists with the same parties, unit, deaths and steps), different.
 struct BarrierCreate : OnBarrier {
   base::BarrierSettings config;
 
@@ -269,10 +268,10 @@ struct BarrierChange : OnBarrier {
   friend bool operator==(const BarrierChange&, const BarrierChange&) = default;
 };
 
-// Arrives; with a `config` it creates the barrier first, if it is not there: then an arrival that
-// is refused leaves none behind. Answers: arrived (as `queued`: not final; BarrierOutcome with this
-// request's id follows), not_found (without `config`), different, not_member, already_arrived (by
-// another request), inside (leave first), full.
+// Arrives at a barrier. With a `config` it creates a missing barrier, unless the arrival is
+// refused. Answers: arrived (not final; BarrierOutcome with this request's id follows), not_found
+// (without `config`), different, not_member, already_arrived (by another request), inside (leave
+// first), full.
 struct BarrierArrive : OnBarrier {
   std::optional<base::BarrierSettings> config;
   std::string value;
@@ -286,8 +285,8 @@ struct BarrierArrive : OnBarrier {
   friend bool operator==(const BarrierArrive&, const BarrierArrive&) = default;
 };
 
-// Out of a barrier with two steps, of which the first has released us. Answers: arrived
-// (BarrierOutcome follows), not_found (not inside in that generation), already_arrived.
+// Leaves a two-step barrier after its first step. Answers: arrived (BarrierOutcome follows),
+// not_found (not inside in that generation), already_arrived.
 struct BarrierLeave {
   base::BarrierGeneration generation{};
   std::string value;
@@ -300,9 +299,8 @@ struct BarrierLeave {
   friend bool operator==(const BarrierLeave&, const BarrierLeave&) = default;
 };
 
-// Takes back what the request `arrival` asked for. Answers: cancelled (it waited, and its outcome
-// will not follow), too_late (its outcome was ordered first, and has followed or follows),
-// not_found.
+// Withdraws the request `arrival`. Answers: cancelled (no outcome follows), too_late (its outcome
+// was ordered first, and is delivered), not_found.
 struct BarrierWithdraw : OnBarrier {
   RequestId arrival{};
 
@@ -314,12 +312,13 @@ struct BarrierWithdraw : OnBarrier {
   friend bool operator==(const BarrierWithdraw&, const BarrierWithdraw&) = default;
 };
 
-// Breaks it for all who are there. Answers: done, not_found, not_open (nobody is there).
+// Breaks the barrier for all participants. Answers: done, not_found, not_open (it has none).
 struct BarrierCancel : OnBarrier {
   friend bool operator==(const BarrierCancel&, const BarrierCancel&) = default;
 };
 
-// Answers: done, not_found, in_use (somebody is there, and no `force`: it breaks it for them).
+// With `force`, it breaks the barrier for its participants. Answers: done, not_found, in_use (there
+// are participants, and `force` is not set).
 struct BarrierDelete : OnBarrier {
   bool force = false;
 

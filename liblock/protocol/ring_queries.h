@@ -1,4 +1,4 @@
-// Questions about the ring, and their answers (liblock/protocol/messages.h).
+// The queries about the ring, and their replies (liblock/protocol/messages.h).
 #pragma once
 
 #include <cstdint>
@@ -18,7 +18,7 @@ struct RingStatusQuery {
   friend bool operator==(const RingStatusQuery&, const RingStatusQuery&) = default;
 };
 
-// What happened to the ring of late, with numbers above `since`. Answered with one RingLogPage.
+// Requests recent ring events with numbers above `since`. Answered with one RingLogPage.
 struct RingLogQuery {
   std::uint32_t query = 0;
   std::uint64_t since = 0;
@@ -57,11 +57,11 @@ struct RingPeer {
   NodeId node{};
   std::uint64_t incarnation = 0;  // 0: not a member.
   bool self = false;
-  bool barred = false;             // Not heard for a while: it broke rings in vain.
+  bool barred = false;             // Temporarily ignored, because it kept breaking up rings.
   std::uint64_t acknowledged = 0;  // A member is known to have all packets up to here.
-  bool heard = false;              // Something of it has come, so long ago:
+  bool heard = false;              // Whether the following time is valid.
   Duration heard_ago{0};
-  std::uint16_t key = 0;  // It was last heard to seal with this one; 0: not heard.
+  std::uint16_t key = 0;  // The key that it last encrypted with, or 0 if unknown.
 
   static void fields(auto& io, auto& v) {
     io("node", v.node);
@@ -77,7 +77,7 @@ struct RingPeer {
   friend bool operator==(const RingPeer&, const RingPeer&) = default;
 };
 
-// What is meant in detail: evs/node_status.h. Numbers are places in the order of the ring.
+// evs/node_status.h defines the fields. Packets are identified by sequence number.
 struct RingStatus {
   std::uint32_t query = 0;
   RingState state = RingState::operational;
@@ -90,7 +90,7 @@ struct RingStatus {
   std::uint64_t stable = 0;
   std::uint64_t delivered = 0;
   std::uint64_t stored = 0;
-  std::uint64_t waiting_messages = 0;  // For a number.
+  std::uint64_t waiting_messages = 0;  // Waiting for a sequence number.
   std::uint64_t waiting_bytes = 0;
   std::uint64_t waiting_bytes_max = 0;
   std::uint64_t waiting_datagrams = 0;  // For the socket.
@@ -129,12 +129,12 @@ struct RingStatus {
 // A record of the ring member's flight recorder (evs/flight_recorder.h).
 struct RingEvent {
   std::uint64_t number = 0;  // 1, 2, 3, ... since the daemon started.
-  Duration ago{0};           // When it came first, counted from the answer,
-  Duration lasted{0};        // and how long it came again, so many
-  std::uint32_t times = 1;   // times.
-  std::string event;         // A word.
+  Duration ago{0};           // The time from the first occurrence to the reply.
+  Duration lasted{0};        // How long the event kept recurring.
+  std::uint32_t times = 1;   // The number of occurrences.
+  std::string event;         // The kind of event, as one word.
   RingId ring;
-  NodeId node{};  // Whom it is about; 0: nobody.
+  NodeId node{};  // The node that it concerns, or 0.
   std::string text;
 
   static void fields(auto& io, auto& v) {
@@ -166,7 +166,7 @@ struct RingLogPage {
   friend bool operator==(const RingLogPage&, const RingLogPage&) = default;
 };
 
-// A member that left or came; one that did both stands twice.
+// A member that left or joined. One that did both is listed twice.
 struct WhyMember {
   Processor processor;
   bool came = false;
@@ -184,13 +184,13 @@ struct WhyMember {
 // Why the configuration changed, as far as the daemon knows (evs/explanation.h).
 struct Why {
   std::uint32_t query = 0;
-  bool changed = false;  // Else there is no such change, and the rest says nothing.
+  bool changed = false;  // If false, the change is unknown and the rest is meaningless.
   RingId ring;
   Duration ago{0};      // When it was installed.
-  Duration took{0};     // From the end of the one before; 0: not known.
-  std::string trigger;  // What ended the one before.
+  Duration took{0};     // The time since the previous ring ended, or 0 if unknown.
+  std::string trigger;  // What ended the previous ring.
   std::vector<NodeId> members;
-  std::vector<WhyMember> changes;  // Those who left come first.
+  std::vector<WhyMember> changes;  // Members that left are listed first.
 
   static void fields(auto& io, auto& v) {
     io("query", v.query);

@@ -1,6 +1,7 @@
-// Memory in which an EVS instance hands messages to its daemon without a system call for each. It
-// puts a frame on a free tray, and says EvsPosted on the socket. Until the daemon takes the tray,
-// the instance adds further frames. To the daemon all of this is bytes from outside.
+// Shared-memory send buffers ("trays"), through which an EVS instance passes messages to its daemon
+// without a system call for each. The instance writes a frame to a free buffer, sends EvsPosted on
+// the socket, and appends frames until the daemon takes the buffer. The daemon treats the memory as
+// untrusted.
 #pragma once
 
 #include <array>
@@ -23,8 +24,8 @@ class Tray {
 
   // ---- The instance ----
 
-  // Adds a frame behind the `filled` bytes that the instance has put here. False if there is no
-  // room, or the daemon has come first. With 0 it is false unless the tray is free.
+  // Appends a frame after the `filled` bytes that the instance has written. Returns false if there
+  // is no room or the daemon has taken the buffer. If `filled` is 0, the buffer must be free.
   bool add(std::size_t filled, base::Bytes frame) {
     auto expected = static_cast<std::uint32_t>(filled);
     if (frame.size() > kBytes - filled || filled_.load() != expected) return false;
@@ -35,8 +36,8 @@ class Tray {
 
   // ---- The daemon ----
 
-  // Nothing is added from now on. The bytes can still change, so they are to be copied before they
-  // are read. None if the tray is empty, or says nonsense.
+  // Closes the buffer to further frames. The client can still modify the bytes, so copy them before
+  // parsing. Returns nullopt if the buffer is empty or its state is invalid.
   std::optional<base::Bytes> take() {
     const std::uint32_t filled =
         MUTANT("tray_filled_after_take") ? filled_.load() : filled_.exchange(kTaken);
@@ -58,7 +59,7 @@ using Trays = std::array<Tray, 8>;
 static_assert(sizeof(Tray) == std::size_t{64} * 1024);
 static_assert(std::atomic<std::uint32_t>::is_always_lock_free);
 
-// Those in memory that both have, which was filled with 0. Null if there is none.
+// Returns the buffers in zero-filled shared memory, or null if there is no memory.
 inline std::shared_ptr<Trays> trays_in(std::shared_ptr<void> memory) {
   auto* trays = static_cast<Trays*>(memory.get());
   return {std::move(memory), trays};

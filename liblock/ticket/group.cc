@@ -35,7 +35,7 @@ void append(std::string& data, const lock_evs_process& process, std::int32_t cha
 
 void Group::start(const char* socket_path, const char* group, const char* name) {
   if (lock_evs_group_of(group, &key_) != 0)
-    return finish(LOCK_ERROR_INVALID, "The name of a group has 1 to 32 bytes.");
+    return finish(LOCK_ERROR_INVALID, "The name of a group must have 1 to 32 bytes.");
   if (wake_.fd() < 0) return finish(LOCK_ERROR_SYSTEM);
   run_in_background(
       [self = registry().find<Group>(id()), socket = OptionalText(socket_path),

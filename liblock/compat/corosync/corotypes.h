@@ -1,5 +1,6 @@
-/* Types and error codes of the historical API that corosync/evs.h needs, with their numbers.
- * With CS_OLD_NAMES defined, also the names that programs of before 2012 use. */
+/* The types and error codes that corosync/evs.h needs, with their original values. Define
+ * CS_OLD_NAMES to also get the names that were in use before 2012.
+ */
 #ifndef COROSYNC_COROTYPES_H
 #define COROSYNC_COROTYPES_H
 
@@ -81,7 +82,7 @@ typedef enum {
   CS_ERR_SECURITY = 100
 } cs_error_t;
 
-/* A few words for each code; never NULL; static. */
+/* Returns a static message for an error code. It never returns NULL. */
 const char* cs_strerror(cs_error_t err);
 
 #ifdef CS_OLD_NAMES

@@ -1,14 +1,16 @@
-/* The historical EVS API of openais and corosync, source-compatible, over lockd. New programs use
- * liblock/evs.h, which also tells kinds of configurations and guarantees of messages.
+/* A source-compatible implementation of the historical EVS API of openais and corosync. New
+ * programs should use liblock/evs.h, which also reports the kind of each configuration and the
+ * guarantee of each message.
  *
- * As it always was: groups are 32 bytes and a local filter; a message is delivered once per handle
- * if handle and message have a group in common; two configuration callbacks follow a change, first
- * of those who go on together (with who left), then of those who are there (with who joined); one
- * describes the configuration that stands, right after evs_initialize().
+ * As in the original, a group has a 32-byte name and is a local filter. A message is delivered once
+ * to each handle that has joined any of its groups. A change causes two configuration callbacks:
+ * first with the surviving members and those that left, then with all members and those that
+ * joined. One callback reports the current configuration after evs_initialize().
  *
- * What it always should have been: the guarantee is kept, EVS_TYPE_SAFE too; ring_id is told; the
- * number of iovec entries is checked; nothing needs a quorum; CS_ERR_TRY_AGAIN is followed by a
- * readable descriptor when there is room again. */
+ * Unlike the original, this library honours every guarantee including EVS_TYPE_SAFE, reports
+ * ring_id, checks the number of iovec entries, and needs no quorum. After CS_ERR_TRY_AGAIN, the
+ * descriptor becomes readable when there is room again.
+ */
 #ifndef COROSYNC_EVS_H_DEFINED
 #define COROSYNC_EVS_H_DEFINED
 
@@ -56,44 +58,71 @@ typedef struct {
   evs_confchg_fn_t evs_confchg_fn;
 } evs_callbacks_t;
 
-/* `callbacks`, and each of them, may be NULL: such events are dropped. The daemon is the one at the
- * environment's LOCKD_SOCKET, or at /run/lockd/lockd.sock. TRY_AGAIN: no daemon answers, or it is
- * busy; ACCESS; NO_RESOURCES: it has as many instances as it may; VERSION; LIBRARY. */
+/* Connects to the daemon at LOCKD_SOCKET, or else at /run/lockd/lockd.sock. `callbacks` or any of
+ * its members may be NULL, in which case those events are discarded.
+ *
+ * Errors:
+ *  - TRY_AGAIN: the daemon is not responding or is busy.
+ *  - ACCESS: permission was denied.
+ *  - NO_RESOURCES: the daemon has reached its limit of instances.
+ *  - VERSION: the daemon's version is incompatible.
+ *  - LIBRARY: the connection failed for another reason.
+ */
 cs_error_t evs_initialize(evs_handle_t* handle, evs_callbacks_t* callbacks);
 
-/* From any thread: a blocked evs_dispatch() returns CS_OK. A second time: BAD_HANDLE. */
+/* Closes the handle, from any thread. A blocked evs_dispatch() returns CS_OK. A second call returns
+ * BAD_HANDLE. */
 cs_error_t evs_finalize(evs_handle_t handle);
 
-/* To be polled, not read. Readable: evs_dispatch() has something to do. */
+/* Gets a descriptor that is readable when evs_dispatch() has work. Do not read from it. */
 cs_error_t evs_fd_get(evs_handle_t handle, int* fd);
 
 cs_error_t evs_context_get(evs_handle_t handle, void** context);
 cs_error_t evs_context_set(evs_handle_t handle, void* context);
 
-/* ONE waits for an event; ALL takes what is there; BLOCKING goes on until evs_finalize();
- * ONE_NONBLOCKING answers TRY_AGAIN if there is nothing. LIBRARY: the daemon is gone, or hung up on
- * a program that did not dispatch in time. */
+/* Runs callbacks. ONE waits for one event, ALL handles the available events, and BLOCKING continues
+ * until evs_finalize().
+ *
+ * Errors:
+ *  - TRY_AGAIN: with ONE_NONBLOCKING, there is no event.
+ *  - LIBRARY: the daemon has stopped, or has disconnected a program that dispatched too slowly.
+ */
 cs_error_t evs_dispatch(evs_handle_t handle, cs_dispatch_flags_t dispatch_types);
 
-/* A group that is joined several times has to be left as often. TOO_MANY_GROUPS: over 50 in one
- * call, or 256 in all. */
+/* Joins groups. A group must be left as many times as it was joined.
+ *
+ * Errors:
+ *  - TOO_MANY_GROUPS: there are more than 50 in one call, or more than 256 in total.
+ */
 cs_error_t evs_join(evs_handle_t handle, const struct evs_group* groups, size_t group_cnt);
 
-/* NOT_EXIST: one was not joined; those before it are left. */
+/* Leaves groups.
+ *
+ * Errors:
+ *  - NOT_EXIST: a group was not joined. The groups before it in the list have been left.
+ */
 cs_error_t evs_leave(evs_handle_t handle, const struct evs_group* groups, size_t group_cnt);
 
-/* To the joined groups; to none is no error and reaches nobody. TRY_AGAIN; INVALID_PARAM: over a
- * MiB in all, over 1024 pieces, or no such guarantee. */
+/* Sends a message to the joined groups. If there are none, the call succeeds without effect.
+ *
+ * Errors:
+ *  - TRY_AGAIN: the send buffer is full.
+ *  - INVALID_PARAM: the message exceeds 1 MiB or 1024 pieces, or the guarantee is unknown.
+ */
 cs_error_t evs_mcast_joined(evs_handle_t handle, evs_guarantee_t guarantee,
                             const struct iovec* iovec, unsigned int iov_len);
 
-/* To any groups. TOO_MANY_GROUPS: over 256. */
+/* Sends a message to the given groups.
+ *
+ * Errors:
+ *  - TOO_MANY_GROUPS: there are more than 256.
+ */
 cs_error_t evs_mcast_groups(evs_handle_t handle, evs_guarantee_t guarantee,
                             const struct evs_group* groups, size_t group_cnt,
                             const struct iovec* iovec, unsigned int iov_len);
 
-/* The members of the configuration last told. *member_list_entries has the room of the list, and
- * then how many were written. Each pointer may be NULL. */
+/* Gets the members of the last reported configuration. *member_list_entries is the capacity of the
+ * list on input, and the number of entries on output. Any pointer may be NULL. */
 cs_error_t evs_membership_get(evs_handle_t handle, unsigned int* local_nodeid,
                               unsigned int* member_list, size_t* member_list_entries);
 

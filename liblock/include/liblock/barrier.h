@@ -1,6 +1,6 @@
-/* Barriers: a place in the course of several programs that none of them passes before all are
- * there, and all of them are told the same of how it ended (docs/barriers.md). The whole of a shell
- * job's part:
+/* A barrier makes several programs wait until all of them have arrived, and reports the same
+ * outcome to each of them exactly once (docs/barriers.md). This code waits until three participants
+ * have arrived:
 
     lock_barrier barrier = {sizeof(barrier)};
     barrier.name = "loaded";
@@ -8,26 +8,33 @@
     barrier.parties = 3;
     error = lock_barrier_wait(client, &barrier, NULL, 0, -1, NULL);
 
- * A client is one participant, however many threads it has: its second arrival at the same barrier,
- * while the first waits, is IN_PROGRESS. liblock/lock.h says what holds for every call: threads,
- * losses, dispatching. While the daemon is gone or has no quorum nothing is released and nobody is
- * told; calls wait for it, and what they asked for is asked again. When the session is lost, so is
- * its part in barriers: LOST, and the others see a death.
+ * A client counts as one participant, however many threads it has. A second arrival at the same
+ * barrier returns IN_PROGRESS while the first is waiting. The rules of liblock/lock.h for threads,
+ * losses and dispatching apply. While the daemon is down or has no quorum, no participant is
+ * released or notified. Calls keep waiting, and the library repeats their requests. If the session
+ * is lost, its calls return LOST, and the other participants see it as dead.
  *
- * A use of a barrier ends when it breaks. If a death broke it, parties that had not arrived are
- told
- * when they come: BROKEN, with the same deaths, in a generation of their own. Who then arrives
- again
- * begins the next use, with all others that do. That ends with the last client that was told of the
- * break; and a cluster with older daemons does not do it. After a time-out or a cancel the next to
- * arrive begins a new use. So set patience_ms where a party must not wait for others that have gone
- * on.
+ * Each use of a barrier is called a generation, and a break ends it. If a participant's death broke
+ * it, parties that arrive late get BROKEN, with the same list of deaths but a separate generation
+ * number. Participants that then arrive again start the next generation together. The cluster
+ * remembers the break until the last client that was notified of it is gone, and does not remember
+ * it at all if it contains older daemons. After a time-out or a cancellation, the next arrival
+ * starts a new generation. Set patience_ms if a party must not wait for others that have already
+ * moved on.
  *
- * Each participant of a step is told the same outcome, once. Errors of all calls: INVALID, FORKED,
- * SYSTEM, LIMIT (64 outcomes of a client to come or not told; 64 barrier operations without an
- * answer; or a limit of the cluster: lock_advice(), lock_barrier_uses()), PERMISSION (the lockspace
- does not let this
- * user in); of blocking ones also DAEMON_GONE and NOT_QUORATE, VERSION, PROTOCOL.
+ * Every call can return:
+ *  - INVALID: an argument is out of range.
+ *  - FORKED: the handle belongs to the parent process.
+ *  - SYSTEM: the process is out of memory or file descriptors.
+ *  - LIMIT: the client has 64 pending or uncollected outcomes or 64 unanswered barrier operations,
+ *    or the cluster has reached a limit. See lock_advice() and lock_barrier_uses().
+ *  - PERMISSION: the user has no access to the lockspace.
+ *
+ * Blocking calls can also return:
+ *  - DAEMON_GONE: the daemon did not reply in time.
+ *  - NOT_QUORATE: the daemon has no quorum.
+ *  - VERSION: the daemon's version is incompatible.
+ *  - PROTOCOL: the daemon sent an invalid reply.
  */
 #ifndef LIBLOCK_BARRIER_H
 #define LIBLOCK_BARRIER_H
@@ -39,218 +46,268 @@
 extern "C" {
 #endif
 
-/* Bytes that a participant can bring along for the others. */
+/* The maximum size in bytes of the value that a participant passes to the others. */
 #define LOCK_BARRIER_VALUE_MAX 256
 
-/* Deaths that an outcome names, at most: the first. */
+/* The maximum number of deaths that an outcome lists. Later ones are only counted. */
 #define LOCK_BARRIER_LOST_MAX 64
 
 enum lock_barrier_unit {
-  LOCK_BARRIER_SESSIONS = 0, /* `parties` clients have to arrive. */
-  LOCK_BARRIER_NODES = 1     /* From so many nodes one client at least. */
+  LOCK_BARRIER_SESSIONS = 0, /* `parties` clients must arrive. */
+  LOCK_BARRIER_NODES = 1     /* Clients from `parties` different nodes must arrive. */
 };
 
-/* What the end of a participant does to the others: of its process, its session, or (unit NODES) of
- * a member node of the lockspace. Of a barrier over all members the end of one that is waited for
- * counts too. */
+/* What happens when a participant dies, which means that its process or session ends or, with the
+ * unit NODES, that a member node of the lockspace fails. In a barrier for all members, the death of
+ * a member that has not arrived yet also counts. */
 enum lock_barrier_on_death {
-  LOCK_BARRIER_BREAK = 0,  /* All are told BROKEN, and who it was. */
-  LOCK_BARRIER_SHRINK = 1, /* It is not waited for any more. Of all members only: parties 0. */
-  LOCK_BARRIER_WAIT = 2    /* Somebody else has to come in its place. */
+  LOCK_BARRIER_BREAK = 0,  /* All participants get BROKEN and the list of deaths. */
+  LOCK_BARRIER_SHRINK = 1, /* The barrier stops waiting for it. `parties` must be 0. */
+  LOCK_BARRIER_WAIT = 2    /* The barrier waits for a replacement. */
 };
 
 enum lock_barrier_flag {
-  LOCK_BARRIER_TWO_STEPS = 1, /* Who was released is inside, and leaves by lock_barrier_leave(),
-                                 which releases when all have left. */
-  LOCK_BARRIER_KEEP = 2       /* Stays when nobody is there, until lock_barrier_delete(). Else it
-                                 ends with its generation, and the next arrival creates it anew. */
+  /* A double barrier. Released participants are inside it until they call lock_barrier_leave(),
+   * which returns when all of them have left. */
+  LOCK_BARRIER_TWO_STEPS = 1,
+  /* Keep the barrier until lock_barrier_delete(), even without participants. Otherwise it is
+   * removed when its generation ends, and the next arrival creates it again. */
+  LOCK_BARRIER_KEEP = 2
 };
 
-/* Which barrier, and what it is to be: all of it has to agree with what it was created with, but
- * for KEEP and patience_ms, which the first one decides. The first arrival creates it. Zero means
- * the default in each field. */
+/* The name and settings of a barrier. The first arrival creates the barrier. Later arrivals must
+ * give the same settings, except for KEEP and patience_ms, which the first one determines. Zero
+ * selects the default for each field. */
 typedef struct lock_barrier {
   size_t size;           /* sizeof(lock_barrier). */
-  const char* lockspace; /* 1 to 64 bytes and a 0; NULL: "default". */
+  const char* lockspace; /* A string of 1 to 64 bytes, or NULL for "default". */
   const void* name;      /* 1 to 255 arbitrary bytes. */
   size_t name_len;
-  unsigned parties; /* Up to 4,096; 0: all members of the lockspace (liblock/lockspace.h), as it is
-                       at each moment. */
+  /* The number of participants, up to 4,096. 0 means all current members of the lockspace
+   * (liblock/lockspace.h). */
+  unsigned parties;
   enum lock_barrier_unit unit;
   enum lock_barrier_on_death on_death;
-  unsigned flags;       /* Of enum lock_barrier_flag. */
-  unsigned patience_ms; /* How long a step may wait, from its first arrival, by the daemons' clocks:
-                           then it breaks for all. 0: without end. */
+  unsigned flags; /* Bits of enum lock_barrier_flag. */
+  /* The time-out of a step, which the daemons measure from its first arrival. When it expires, the
+   * barrier breaks for all participants. 0 means no limit. */
+  unsigned patience_ms;
 } lock_barrier;
 
 enum lock_barrier_step { LOCK_BARRIER_ENTER = 0, LOCK_BARRIER_LEAVE = 1 };
 
 enum lock_barrier_ending {
   LOCK_BARRIER_RELEASED = 0,
-  LOCK_BARRIER_DIED = 1, /* This and what follows: broken. */
+  LOCK_BARRIER_DIED = 1, /* This and the following values mean that the barrier broke. */
   LOCK_BARRIER_TIMED_OUT = 2,
   LOCK_BARRIER_CANCELLED = 3,
   LOCK_BARRIER_DELETED = 4
 };
 
 typedef struct lock_barrier_member {
-  uint64_t session; /* Unique for ever. */
-  uint32_t node;    /* Whose daemon served it when it arrived. */
+  uint64_t session; /* The session id, which is never reused. */
+  uint32_t node;    /* The node through which the participant arrived. */
   const void* value;
   size_t value_len;
 } lock_barrier_member;
 
 typedef struct lock_barrier_lost {
-  uint64_t session; /* 0: a whole node. */
+  uint64_t session; /* 0 if a whole node failed. */
   uint32_t node;
 } lock_barrier_lost;
 
-/* How a step ended: the same for all its participants. */
+/* The outcome of a step, which is the same for all of its participants. */
 typedef struct lock_barrier_outcome {
-  size_t size; /* The library's. */
+  size_t size; /* Set by the library. */
   enum lock_barrier_ending ending;
   enum lock_barrier_step step;
-  uint64_t generation;    /* This use of the barrier. Unique and growing, drawn from the counter of
-                             fencing tokens: it can serve as one. */
-  uint64_t self;          /* This client's session, among `members`. */
-  uint64_t ring_sequence; /* The configuration in which it was ordered. */
+  /* Identifies this use of the barrier. It comes from the counter of fencing tokens, so it is
+   * unique, increases, and can serve as a fencing token. */
+  uint64_t generation;
+  uint64_t self;          /* This client's session in `members`. */
+  uint64_t ring_sequence; /* The ring configuration in which the outcome was decided. */
   uint32_t ring_node;
   uint64_t ring_nonce;
-  uint64_t membership;                /* Generation of the lockspace's members
-                                         (lock_lockspace_info.generation); 0: nobody joined it. */
-  const lock_barrier_member* members; /* By session. */
+  /* The generation of the lockspace (lock_lockspace_info.generation), or 0 if no node has joined
+   * it. */
+  uint64_t membership;
+  const lock_barrier_member* members; /* Sorted by session. */
   size_t members_len;
-  const lock_barrier_lost* lost; /* The first LOCK_BARRIER_LOST_MAX, */
+  const lock_barrier_lost* lost; /* The first LOCK_BARRIER_LOST_MAX deaths. */
   size_t lost_len;
-  uint64_t losses; /* of so many. */
+  uint64_t losses; /* The total number of deaths. */
 } lock_barrier_outcome;
 
-/* Frees what a blocking call has given. NULL is fine. */
+/* Frees an outcome that a blocking call returned. `outcome` may be NULL. */
 LOCK_API void lock_barrier_outcome_free(lock_barrier_outcome* outcome);
 
-/* Arrives with `value` (value_len up to LOCK_BARRIER_VALUE_MAX; NULL if that is 0), and waits up to
- * timeout_ms (negative: without end) for the outcome. 0: released. BROKEN: *outcome says why and
- * who. TIMEOUT: we did not want to wait any longer; the arrival was taken back, nobody was
- * released with us, and nobody is kept from going on with another. If it is too late to take it
- * back, the outcome is told instead. DAEMON_GONE, NOT_QUORATE: the time is over, and nobody knows:
- * the library goes on taking it back; the session remains responsible if others were released with
- * us meanwhile. DIFFERENT: the barrier is there, created otherwise. IN_PROGRESS: this client waits
- * at it already, or is inside. NOT_JOINED: the barrier is of all members, and we are none. BUSY: as
- * many as it is for have arrived, and wait for those inside. LOST: the session has ended.
- * *outcome (`outcome` may be NULL) is NULL unless 0 or BROKEN is returned; else yours to free. */
+/* Arrives at a barrier and waits for up to timeout_ms for the outcome. A negative time-out waits
+ * indefinitely. `value` has up to LOCK_BARRIER_VALUE_MAX bytes, and may be NULL if value_len is 0.
+ * The call returns 0 when the participants are released. After 0 or BROKEN, the caller must free
+ * *outcome. Otherwise *outcome is NULL. `outcome` itself may be NULL.
+ *
+ * Errors:
+ *  - BROKEN: the barrier was broken. *outcome gives the reason and the deaths.
+ *  - TIMEOUT: the time-out expired and the arrival was withdrawn. It has not counted towards a
+ *    release, and another participant can take its place. If it is too late to withdraw, the call
+ *    returns the outcome instead.
+ *  - DAEMON_GONE: the time-out expired and the result is unknown. The library keeps trying to
+ *    withdraw. If the barrier is released first, this session still counts as a participant.
+ *  - NOT_QUORATE: like DAEMON_GONE, but because the daemon has no quorum.
+ *  - DIFFERENT: the barrier already exists with different settings.
+ *  - IN_PROGRESS: this client is already waiting at the barrier or is inside it.
+ *  - NOT_JOINED: the barrier is for all members of the lockspace, and the caller is not one.
+ *  - BUSY: all parties have already arrived, and are waiting for those inside to leave.
+ *  - LOST: the session has ended.
+ */
 LOCK_API int lock_barrier_wait(lock_client* client, const lock_barrier* barrier, const void* value,
                                size_t value_len, int timeout_ms, lock_barrier_outcome** outcome);
 
-/* The same in two parts, as of std::barrier. lock_barrier_arrive() asks and returns at once;
- * *arrival names it. Then lock_barrier_await() waits for the outcome, once, as
- * lock_barrier_wait() does; it answers NOT_HELD if there is no such arrival, and with timeout_ms 0
- * BUSY if there is no outcome yet: then the arrival goes on. */
+/* These functions split lock_barrier_wait() in two, as std::barrier does. lock_barrier_arrive()
+ * returns immediately and stores an id in *arrival. lock_barrier_await() waits for the outcome,
+ * which can be collected once. It has these additional errors:
+ *  - NOT_HELD: the arrival is unknown.
+ *  - BUSY: timeout_ms is 0 and there is no outcome yet. The arrival remains in effect.
+ */
 LOCK_API int lock_barrier_arrive(lock_client* client, const lock_barrier* barrier,
                                  const void* value, size_t value_len, uint64_t* arrival);
 LOCK_API int lock_barrier_await(lock_client* client, uint64_t arrival, int timeout_ms,
                                 lock_barrier_outcome** outcome);
 
-/* Of a barrier with two steps: leaves `generation`, as the outcome of entering said, and waits for
- * all others to leave. While we are inside, the second step may have broken already; then its
- * outcome is told at once. TIMEOUT: we have left, and others have not; asking again goes on
- * waiting. NOT_FOUND: this client is not inside. The rest as lock_barrier_wait(). */
+/* Leaves a two-step barrier and waits until all other participants have left. `generation` comes
+ * from the outcome of entering. If the second step has already broken, the call returns its outcome
+ * immediately. It behaves like lock_barrier_wait(), except for these errors:
+ *  - TIMEOUT: this client has left but others have not. Call again to continue waiting.
+ *  - NOT_FOUND: this client is not inside the barrier.
+ */
 LOCK_API int lock_barrier_leave(lock_client* client, uint64_t generation, const void* value,
                                 size_t value_len, int timeout_ms, lock_barrier_outcome** outcome);
 
-/* Called once, in lock_dispatch(): `error` as the blocking twin would return it, `outcome` not NULL
- * if that is 0 or BROKEN; it ends with the callback. `arrival` is what the call gave. */
+/* Receives the result of an asynchronous call, once, in lock_dispatch(). `arrival` is the id that
+ * the call returned, and `error` is what the blocking form would return. If that is 0 or BROKEN,
+ * `outcome` is not NULL. It is valid only during the callback. */
 typedef void lock_barrier_fn(lock_client* client, uint64_t arrival, int error,
                              const lock_barrier_outcome* outcome, void* arg);
 
-/* *arrival may be NULL. On error the callback does not follow. */
+/* The asynchronous forms of lock_barrier_wait() and lock_barrier_leave(). `arrival` may be NULL. If
+ * the call fails, the callback does not run. */
 LOCK_API int lock_barrier_wait_async(lock_client* client, const lock_barrier* barrier,
                                      const void* value, size_t value_len, lock_barrier_fn* callback,
                                      void* arg, uint64_t* arrival);
 LOCK_API int lock_barrier_leave_async(lock_client* client, uint64_t generation, const void* value,
                                       size_t value_len, lock_barrier_fn* callback, void* arg);
 
-/* Takes an arrival back and returns at once: its callback, or lock_barrier_await(), tells
- * CANCELLED, or the outcome if that came first in the order. NOT_HELD: no such arrival (any more).
- * A leave can not be taken back. */
+/* Withdraws an arrival and returns immediately. Its callback or lock_barrier_await() reports
+ * CANCELLED, or the outcome if the cluster decided that first. Leaving cannot be withdrawn.
+ *
+ * Errors:
+ *  - NOT_HELD: the arrival is unknown or has already completed.
+ */
 LOCK_API int lock_barrier_withdraw(lock_client* client, uint64_t arrival);
 
-/* Called when the second step breaks while this client is inside and has not asked to leave;
- * lock_barrier_leave() tells it again. Runs in lock_dispatch(). NULL: nobody is called. */
+/* Sets the callback that runs in lock_dispatch() if the second step breaks while this client is
+ * inside and has not asked to leave. lock_barrier_leave() reports the same outcome again. A NULL
+ * `callback` removes it. */
 typedef void lock_barrier_broken_fn(lock_client* client, const lock_barrier_outcome* outcome,
                                     void* arg);
 LOCK_API int lock_on_barrier_broken(lock_client* client, lock_barrier_broken_fn* callback,
                                     void* arg);
 
-/* What follows is for who keeps barriers (LOCK_BARRIER_KEEP), or ends those of others. All block up
- * to answer_timeout_ms. LOST: the session ended before there was a word. */
+/* The functions that create, change, cancel and delete barriers are for programs that manage
+ * persistent barriers (LOCK_BARRIER_KEEP) or the barriers of other programs. They block for up to
+ * answer_timeout_ms, and return LOST if the session ends before the daemon replies. */
 
-/* Makes sure that it is there: DIFFERENT if it is, created otherwise. */
+/* lock_barrier_create() creates a barrier unless it exists.
+ *
+ * Errors:
+ *  - DIFFERENT: the barrier already exists with different settings.
+ */
 LOCK_API int lock_barrier_create(lock_client* client, const lock_barrier* barrier);
 
 enum lock_barrier_attribute {
-  LOCK_BARRIER_ATTRIBUTE_KEEP = 0,    /* 0 or 1, at any time. */
-  LOCK_BARRIER_ATTRIBUTE_PARTIES = 1, /* While nobody is there: else BUSY. */
+  LOCK_BARRIER_ATTRIBUTE_KEEP = 0,    /* 0 or 1. It can be changed at any time. */
+  LOCK_BARRIER_ATTRIBUTE_PARTIES = 1, /* Fails with BUSY while there are participants. */
   LOCK_BARRIER_ATTRIBUTE_PATIENCE_MS = 2
 };
 
-/* NOT_FOUND. Of `barrier` only lockspace and name count, here and below. */
+/* Changes one setting of a barrier. Only the lockspace and name in `barrier` are used.
+ *
+ * Errors:
+ *  - NOT_FOUND: the barrier does not exist.
+ */
 LOCK_API int lock_barrier_change(lock_client* client, const lock_barrier* barrier,
                                  enum lock_barrier_attribute attribute, unsigned value);
 
-/* Breaks it for all who are there, CANCELLED. NOT_FOUND: no such barrier, or nobody is there. */
+/* Breaks a barrier for all participants, with the ending CANCELLED. Only the lockspace and name in
+ * `barrier` are used.
+ *
+ * Errors:
+ *  - NOT_FOUND: the barrier does not exist or has no participants.
+ */
 LOCK_API int lock_barrier_cancel(lock_client* client, const lock_barrier* barrier);
 
-/* Ends it: BUSY if somebody is there; with `force` not 0 it is broken for them, DELETED. NOT_FOUND.
+/* Deletes a barrier. If `force` is nonzero, it breaks for its participants with the ending DELETED.
+ * Only the lockspace and name in `barrier` are used.
+ *
+ * Errors:
+ *  - BUSY: the barrier has participants, and `force` is 0.
+ *  - NOT_FOUND: the barrier does not exist.
  */
 LOCK_API int lock_barrier_delete(lock_client* client, const lock_barrier* barrier, int force);
 
-/* A step of a barrier as it is seen in listings. Entering: `arrived` clients (or nodes), and
- * `missing` that have to come. Inside: so many have left, and so many have not. */
+/* One step of a barrier in a listing. For the first step, `arrived` and `missing` count the clients
+ * or nodes that have and have not arrived. For the second, they count those that have and have not
+ * left. */
 typedef struct lock_barrier_round {
-  uint64_t generation; /* 0: nobody is there. */
+  uint64_t generation; /* 0 if there are no participants. */
   uint32_t arrived;
   uint32_t missing;
 } lock_barrier_round;
 
 typedef struct lock_barrier_item {
-  size_t size;        /* The library's. */
-  lock_barrier about; /* Its texts end with the visit; both end with a 0. */
+  size_t size;        /* Set by the library. */
+  lock_barrier about; /* Its strings are NUL-terminated, and valid during the callback. */
   lock_barrier_round entering;
   lock_barrier_round inside;
 
-  /* From here on only if size says so, and all 0 in a cluster with older daemons. */
-  int has_owner;       /* Who has created it is known: */
-  uint32_t owner_node; /* a user of this node. */
+  /* Check `size` before you read this field or later ones. They are 0 if the cluster contains older
+   * daemons. */
+  int has_owner;       /* Nonzero if the creator is known. */
+  uint32_t owner_node; /* The creator's node. */
   uint32_t owner_uid;
-  uint32_t late; /* So many parties have not heard yet that a death broke a use of it. */
+  uint32_t late; /* The number of parties not yet notified that a death broke the barrier. */
 } lock_barrier_item;
 
-/* Visits all barriers of a lockspace (NULL: of all), by lockspace and name, as this daemon knows
- * them, quorum or not: see lock_list() in liblock/query.h, which says the rest. `visit` returns 0
- * to go on. */
+/* Calls `visit` for each barrier in `lockspace`, or in all lockspaces if that is NULL, sorted by
+ * lockspace and name. `visit` returns 0 to continue. Like lock_list() in liblock/query.h, the call
+ * reads the daemon's own table and works without a quorum. */
 typedef int lock_barrier_visit_fn(const lock_barrier_item* item, void* arg);
 LOCK_API int lock_barriers(lock_client* client, const char* lockspace, lock_barrier_visit_fn* visit,
                            void* arg);
 
-/* What all users of a cluster share at barriers. */
+/* The barrier limits that all users of a cluster share. */
 enum lock_barrier_limit {
   LOCK_BARRIER_LIMIT_BARRIERS = 0,
-  LOCK_BARRIER_LIMIT_PLACES = 1, /* Of participants: who wait, and who have not been told yet. */
-  LOCK_BARRIER_LIMIT_BYTES = 2   /* Of the values that they have brought along. */
+  LOCK_BARRIER_LIMIT_PLACES = 1, /* Participants that are waiting or not yet notified. */
+  LOCK_BARRIER_LIMIT_BYTES = 2   /* The total size of their values. */
 };
 
 typedef struct lock_barrier_use {
-  size_t size; /* The library's. */
+  size_t size; /* Set by the library. */
   enum lock_barrier_limit limit;
-  uint64_t most; /* There are so many, */
+  uint64_t most; /* The limit. */
   uint64_t taken;
-  uint64_t own; /* and about so many of them one user has: the one with the most. 0: not known. */
+  uint64_t own; /* The approximate share of the heaviest user, or 0 if unknown. */
   uint32_t node;
   uint32_t uid;
 } lock_barrier_use;
 
-/* After LIMIT: visits each of these of which less than a quarter is left, so that somebody may be
- * refused more of it. `visit` returns 0 to go on. VERSION: the cluster has older daemons. */
+/* Explains a LIMIT error. It calls `visit` for each limit of which less than a quarter remains,
+ * because requests can be refused from that point. `visit` returns 0 to continue.
+ *
+ * Errors:
+ *  - VERSION: the cluster contains older daemons.
+ */
 typedef int lock_barrier_use_fn(const lock_barrier_use* use, void* arg);
 LOCK_API int lock_barrier_uses(lock_client* client, lock_barrier_use_fn* visit, void* arg);
 

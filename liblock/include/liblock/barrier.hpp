@@ -1,22 +1,22 @@
-// Cluster barriers from C++20, header-only over liblock/barrier.h, which says what each call means
-// and what can go wrong.
+// Cluster barriers for C++20. This is a header-only wrapper for liblock/barrier.h, which documents
+// the behaviour and errors of each call.
 //
 //   ringlock::barrier loaded(client, "loaded", {.parties = 3});
-//   ringlock::outcome all = loaded.arrive_and_wait("my part");  // Until three have come.
+//   ringlock::outcome all = loaded.arrive_and_wait("my part");  // Waits for all three.
 //
-//   ringlock::arrival mine = loaded.arrive();  // Or in two parts, as of std::barrier.
+//   ringlock::arrival mine = loaded.arrive();  // Or in two calls, like std::barrier.
 //   do_something_else();
 //   mine.wait();
 //
 //   ringlock::barrier work(client, "work", {.parties = 3, .two_steps = true});
 //   ringlock::outcome in = work.arrive_and_wait();
 //   do_my_piece();
-//   work.leave(in);  // When all pieces are done.
+//   work.leave(in);  // Returns when all pieces are done.
 //
-// Calls that fail throw std::system_error with a code of ringlock::category(); that a step was
-// broken, ringlock::broken. A barrier may be used by several threads at once, but all of a client
-// are one participant. The client must outlive its barriers and arrivals. Nobody leaves at the end
-// of a scope: others would believe that the work was done.
+// A failed call throws std::system_error with a code in ringlock::category(), or ringlock::broken
+// if the barrier was broken. Several threads may use a barrier, but all threads of a client count
+// as one participant. The client must outlive its barriers and arrivals. No destructor leaves a
+// two-step barrier, because the other participants would conclude that the work was complete.
 #ifndef LIBLOCK_BARRIER_HPP
 #define LIBLOCK_BARRIER_HPP
 #if __cplusplus <= 201703L
@@ -46,9 +46,9 @@ enum class barrier_on_death {
   wait = LOCK_BARRIER_WAIT,
 };
 
-// What a barrier is to be: lock_barrier says what it means.
+// The settings of a barrier. See lock_barrier.
 struct barrier_terms {
-  unsigned parties = 0;  // 0: all members of the lockspace.
+  unsigned parties = 0;  // 0 means all members of the lockspace.
   barrier_unit unit = barrier_unit::sessions;
   barrier_on_death on_death = barrier_on_death::break_it;
   bool two_steps = false;
@@ -66,30 +66,30 @@ enum class barrier_ending {
   deleted = LOCK_BARRIER_DELETED,
 };
 
-// How a step ended, the same for all its participants. Copies share what they say; it outlives
-// client and barrier.
+// The outcome of a step, which is the same for all participants. Copies share their data, and can
+// outlive the client and the barrier.
 class outcome {
  public:
-  // Takes what a blocking call has given.
+  // Takes ownership of the result of a blocking C call.
   explicit outcome(lock_barrier_outcome* given) : given_(given, lock_barrier_outcome_free) {}
 
   barrier_ending ending() const { return static_cast<barrier_ending>(given_->ending); }
   barrier_step step() const { return static_cast<barrier_step>(given_->step); }
-  std::uint64_t generation() const { return given_->generation; }  // Can serve as fencing token.
+  std::uint64_t generation() const { return given_->generation; }  // Usable as a fencing token.
   std::uint64_t self() const { return given_->self; }
   std::uint64_t membership() const { return given_->membership; }
 
-  // By session.
+  // Returns the participants, sorted by session.
   std::span<const lock_barrier_member> members() const {
     return {given_->members, given_->members_len};
   }
 
-  // What it has brought along; lives as long as this outcome or a copy.
+  // Returns a participant's value, which is valid as long as the outcome or a copy exists.
   static std::string_view value_of(const lock_barrier_member& member) {
     return {static_cast<const char*>(member.value), member.value_len};
   }
 
-  // The first of so many.
+  // lost() lists the first deaths, and losses() counts all of them.
   std::span<const lock_barrier_lost> lost() const { return {given_->lost, given_->lost_len}; }
   std::uint64_t losses() const { return given_->losses; }
 
@@ -99,7 +99,7 @@ class outcome {
   std::shared_ptr<const lock_barrier_outcome> given_;
 };
 
-// A step that was broken, for all who took part.
+// Thrown in every participant when a step is broken.
 class broken : public std::system_error {
  public:
   broken(ringlock::outcome why, const char* what)
@@ -119,7 +119,7 @@ inline outcome released(int error, lock_barrier_outcome* given, const char* what
   return outcome(given);
 }
 
-// None if it was not released in time.
+// Returns std::nullopt after a time-out.
 inline std::optional<outcome> released_in_time(int error, lock_barrier_outcome* given,
                                                const char* what) {
   if (error == LOCK_ERROR_TIMEOUT) return std::nullopt;
@@ -128,9 +128,8 @@ inline std::optional<outcome> released_in_time(int error, lock_barrier_outcome* 
 
 }  // namespace detail
 
-// One that has arrived, and waits or is going to. It is taken back at the end of its scope, if its
-// outcome was not waited for and does not come first; this may block for as long as the client
-// waits for an answer.
+// A pending arrival. The destructor withdraws it unless it already has an outcome, and may block
+// for up to the client's answer time-out.
 class arrival {
  public:
   arrival(lock_client* client, std::uint64_t id) : client_(client), id_(id) {}
@@ -144,14 +143,14 @@ class arrival {
     if (id_ != 0) lock_barrier_await(client_, id_, 1, nullptr);
   }
 
-  // Waits without end; this and what follows tells the outcome once.
+  // Waits indefinitely. The outcome can be collected once, with any of the three wait functions.
   outcome wait() {
     lock_barrier_outcome* given = nullptr;
     const int error = lock_barrier_await(client_, std::exchange(id_, 0), -1, &given);
     return detail::released(error, given, "lock_barrier_await");
   }
 
-  // None if it was not released in time: then it has been taken back.
+  // After a time-out, withdraws the arrival and returns std::nullopt.
   std::optional<outcome> wait_for(std::chrono::milliseconds timeout) {
     if (timeout <= std::chrono::milliseconds(0)) timeout = std::chrono::milliseconds(1);
     lock_barrier_outcome* given = nullptr;
@@ -160,7 +159,7 @@ class arrival {
     return detail::released_in_time(error, given, "lock_barrier_await");
   }
 
-  // None if there is no outcome yet.
+  // Returns std::nullopt if there is no outcome yet.
   std::optional<outcome> try_wait() {
     lock_barrier_outcome* given = nullptr;
     const int error = lock_barrier_await(client_, id_, 0, &given);
@@ -169,13 +168,13 @@ class arrival {
     return detail::released(error, given, "lock_barrier_await");
   }
 
-  // Takes it back and returns at once: wait() says what came first, this (errc::cancelled) or the
-  // outcome.
+  // Withdraws the arrival without blocking. wait() then throws errc::cancelled, or reports the
+  // outcome if that was decided first.
   void withdraw() { check(lock_barrier_withdraw(client_, id_), "lock_barrier_withdraw"); }
 
  private:
   lock_client* client_;
-  std::uint64_t id_;  // 0: it was told, or moved from.
+  std::uint64_t id_;  // 0 once the outcome is collected or the object is moved from.
 };
 
 class barrier {
@@ -183,14 +182,14 @@ class barrier {
   barrier(client& owner, resource where, const barrier_terms& terms)
       : client_(owner), where_(std::move(where)), terms_(terms) {}
 
-  // Waits without end.
+  // Waits indefinitely.
   outcome arrive_and_wait(std::string_view value = {}) {
     lock_barrier_outcome* given = nullptr;
     const int error = wait(value, -1, given);
     return detail::released(error, given, "lock_barrier_wait");
   }
 
-  // None if it was not released in time: then the arrival has been taken back.
+  // After a time-out, withdraws the arrival and returns std::nullopt.
   std::optional<outcome> arrive_and_wait_for(std::chrono::milliseconds timeout,
                                              std::string_view value = {}) {
     lock_barrier_outcome* given = nullptr;
@@ -206,14 +205,14 @@ class barrier {
     return arrival(handle(), id);
   }
 
-  // Out of a barrier with two steps, that one was released into; waits without end for all others.
+  // Leaves a two-step barrier, and waits indefinitely until all participants have left.
   outcome leave(const outcome& entered, std::string_view value = {}) {
     lock_barrier_outcome* given = nullptr;
     const int error = leave(entered, value, -1, given);
     return detail::released(error, given, "lock_barrier_leave");
   }
 
-  // None if we have left, and not all others have in time: asking again goes on waiting.
+  // Returns std::nullopt if the others have not all left in time. Call again to continue waiting.
   std::optional<outcome> leave_for(std::chrono::milliseconds timeout, const outcome& entered,
                                    std::string_view value = {}) {
     lock_barrier_outcome* given = nullptr;
@@ -221,25 +220,25 @@ class barrier {
     return detail::released_in_time(error, given, "lock_barrier_leave");
   }
 
-  // Makes sure that it is there; errc::different.
+  // Creates the barrier unless it exists. Throws errc::different if its settings differ.
   void create() {
     const lock_barrier plain = native();
     check(lock_barrier_create(handle(), &plain), "lock_barrier_create");
   }
 
-  // Breaks it for all who are there.
+  // Breaks the barrier for all participants.
   void cancel() {
     const lock_barrier plain = native();
     check(lock_barrier_cancel(handle(), &plain), "lock_barrier_cancel");
   }
 
-  // Ends it; with `force` for all who are there, too.
+  // Deletes the barrier. With `force`, it does so even if there are participants.
   void remove(bool force = false) {
     const lock_barrier plain = native();
     check(lock_barrier_delete(handle(), &plain, force ? 1 : 0), "lock_barrier_delete");
   }
 
-  // For calls that are not here. Valid as long as this barrier.
+  // Returns the struct for the C functions. It is valid as long as this barrier exists.
   lock_barrier native() const {
     lock_barrier plain{};
     plain.size = sizeof plain;

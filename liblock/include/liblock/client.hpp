@@ -1,4 +1,4 @@
-// A connection to the lock daemon, and how locks are taken by it (liblock/lock.hpp).
+// The client, which connects to the daemon and acquires locks. See liblock/lock.hpp.
 #ifndef LIBLOCK_CLIENT_HPP
 #define LIBLOCK_CLIENT_HPP
 #if __cplusplus <= 201703L
@@ -23,15 +23,15 @@
 namespace ringlock {
 
 struct options {
-  std::string socket_path;                      // Empty: LOCKD_SOCKET, or the default.
-  std::string command;                          // Empty: this process' command line.
-  std::chrono::milliseconds answer_timeout{0};  // Zero: the default.
-  bool own_thread = true;                       // False: see no_thread in lock_options.
-  std::chrono::milliseconds silence{0};         // Zero: no limit; see silence_ms there.
-  bool rights = true;                           // False: see no_rights there.
+  std::string socket_path;                      // If empty, LOCKD_SOCKET or the default.
+  std::string command;                          // If empty, the command line.
+  std::chrono::milliseconds answer_timeout{0};  // Zero selects the default.
+  bool own_thread = true;                       // See lock_options.no_thread.
+  std::chrono::milliseconds silence{0};         // See lock_options.silence_ms.
+  bool rights = true;                           // See lock_options.no_rights.
 };
 
-// Where the lock is: a name in a lockspace.
+// The name of a lock, and its lockspace.
 struct resource {
   resource(std::string_view resource_name) : name(resource_name) {}
   resource(const char* resource_name) : name(resource_name) {}
@@ -45,7 +45,7 @@ struct resource {
 
 namespace detail {
 
-// Ends a wait of the library when a std::stop_token is stopped.
+// Cancels a blocking call when a stop is requested on a std::stop_token.
 class stop_word {
  public:
   stop_word(lock_client* client, std::stop_token stop)
@@ -97,12 +97,12 @@ class client {
     lock_close(client_);
   }
 
-  // Waits without end.
+  // Waits indefinitely.
   held acquire(const resource& what, mode how = mode::ex, const terms& on = {}) {
     return *acquire(what, std::stop_token(), how, on);
   }
 
-  // None if `stop` was requested before it was granted.
+  // Returns std::nullopt if a stop is requested before the lock is granted.
   std::optional<held> acquire(const resource& what, std::stop_token stop, mode how = mode::ex,
                               const terms& on = {}) {
     const detail::stop_word word(client_, std::move(stop));
@@ -111,17 +111,17 @@ class client {
       const int error = take(what, how, on, -1, word.get(), outcome);
       if (error == 0) return held(client_, listeners_, outcome, on.notify);
       if (error == LOCK_ERROR_CANCELLED && word.stopped()) return std::nullopt;
-      // Granted while we slept through the lease, and given back: the next one is ours.
+      // LOST means that the lease expired before this thread saw the grant, so ask again.
       if (error != LOCK_ERROR_LOST) check_taken(error, outcome, what);
     }
   }
 
-  // None if somebody else has it.
+  // Returns std::nullopt if the lock is not available.
   std::optional<held> try_acquire(const resource& what, mode how = mode::ex, const terms& on = {}) {
     return acquire_for(what, std::chrono::milliseconds(0), how, on);
   }
 
-  // None if it was not granted in time.
+  // Returns std::nullopt if the lock is not granted in time.
   std::optional<held> acquire_for(const resource& what, std::chrono::milliseconds timeout,
                                   mode how = mode::ex, const terms& on = {}) {
     lock_outcome outcome{};
@@ -131,14 +131,14 @@ class client {
     return held(client_, listeners_, outcome, on.notify);
   }
 
-  // All at one moment, or none: several owners that do so do not wait for each other in a ring.
-  // Waits without end; what it returns gives each back by itself.
+  // Acquires all locks atomically, so such calls cannot deadlock with each other. It waits
+  // indefinitely. The returned locks are released independently.
   std::vector<held> acquire_all(const std::vector<resource>& what, mode how = mode::ex,
                                 const terms& on = {}) {
     return *acquire_all(what, std::stop_token(), how, on);
   }
 
-  // None if `stop` was requested before they were granted.
+  // Returns std::nullopt if a stop is requested before the locks are granted.
   std::optional<std::vector<held> > acquire_all(const std::vector<resource>& what,
                                                 std::stop_token stop, mode how = mode::ex,
                                                 const terms& on = {}) {
@@ -152,7 +152,7 @@ class client {
     }
   }
 
-  // None if not all of them were granted in time.
+  // Returns std::nullopt if the locks are not granted in time.
   std::optional<std::vector<held> > acquire_all_for(const std::vector<resource>& what,
                                                     std::chrono::milliseconds timeout,
                                                     mode how = mode::ex, const terms& on = {}) {
@@ -163,8 +163,8 @@ class client {
     return taken;
   }
 
-  // Ends waits from another thread or a signal handler: lock_interrupt() in lock.h. They throw
-  // errc::cancelled.
+  // Makes waiting calls throw errc::cancelled. It may be called from another thread or a signal
+  // handler. See lock_interrupt().
   void interrupt(bool on = true) noexcept { lock_interrupt(client_, on ? 1 : 0); }
 
   // For programs with an event loop: see lock_dispatch().
@@ -172,7 +172,7 @@ class client {
   int timeout_ms() const { return lock_timeout_ms(client_); }
   void dispatch() { check(lock_dispatch(client_), "lock_dispatch"); }
 
-  // After held::lost_token() its lock_next_lost() is taken.
+  // Do not call lock_next_lost() on this handle after held::lost_token(), which consumes that list.
   lock_client* native_handle() const { return client_; }
 
  private:

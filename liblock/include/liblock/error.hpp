@@ -1,4 +1,4 @@
-// What can go wrong with a cluster lock, as the standard library has errors (liblock/lock.hpp).
+// The error codes and exceptions of the C++ interface. See liblock/lock.hpp.
 #ifndef LIBLOCK_ERROR_HPP
 #define LIBLOCK_ERROR_HPP
 #if __cplusplus <= 201703L
@@ -54,7 +54,7 @@ inline const std::error_category& category() noexcept {
     const char* name() const noexcept override { return "ringlock"; }
     std::string message(int code) const override { return lock_strerror(code); }
 
-    // What the standard library's guards and conditions know by a name of their own.
+    // Maps a deadlock to the equivalent standard error condition.
     std::error_condition default_error_condition(int code) const noexcept override {
       if (code == LOCK_ERROR_DEADLOCK) return std::errc::resource_deadlock_would_occur;
       return {code, *this};
@@ -85,7 +85,7 @@ inline void check(int error, const char* what) {
 
 namespace detail {
 
-// A lock's name as a message shows it: it may be any bytes.
+// Quotes a lock name, which can contain any bytes, for use in a message.
 inline std::string quoted(std::string_view name) {
   std::string text = "\"";
   for (const char letter : name.substr(0, 80)) {
@@ -95,7 +95,7 @@ inline std::string quoted(std::string_view name) {
   return text + (name.size() > 80 ? "...\"" : "\"");
 }
 
-// What the library says beside the error, where it has a reason of its own.
+// Appends the library's explanation of the error, if there is one.
 inline std::string with_advice(lock_client* client, int error, std::string what) {
   const bool has_reason = error == LOCK_ERROR_INVALID || error == LOCK_ERROR_LIMIT ||
                           error == LOCK_ERROR_PERMISSION || error == LOCK_ERROR_SYSTEM;
@@ -107,8 +107,8 @@ inline std::string with_advice(lock_client* client, int error, std::string what)
 
 }  // namespace detail
 
-// A wait that was refused, with the ring of waits that it would have closed: each step for the lock
-// of the next, the last for the first. Empty if nobody told.
+// Thrown when a wait would deadlock. ring() returns the cycle, in which each step waits for the
+// next and the last waits for the first. It is empty if the cycle is unknown.
 class deadlock : public std::system_error {
  public:
   deadlock(lock_client* client, std::uint64_t id, const std::string& what)
@@ -120,7 +120,7 @@ class deadlock : public std::system_error {
 
   const std::vector<lock_deadlock_step>& ring() const { return ring_; }
 
-  // In one line, for logs.
+  // Returns the cycle as one line for a log.
   const std::string& text() const { return text_; }
 
  private:
@@ -136,7 +136,7 @@ class deadlock : public std::system_error {
   std::string text_;
 };
 
-// As check(), of a call about the lock or request `id`.
+// Like check() above, but adds the details that are known about the lock or request `id`.
 inline void check(lock_client* client, int error, std::uint64_t id, const std::string& what) {
   if (error == LOCK_ERROR_DEADLOCK) throw deadlock(client, id, what);
   check(error, detail::with_advice(client, error, what).c_str());

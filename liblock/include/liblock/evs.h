@@ -1,5 +1,5 @@
-/* Group communication with extended virtual synchrony, through the daemon of this machine. The
- * whole of a program that talks to itself and to whoever else is in the group:
+/* Group communication with extended virtual synchrony, through the local daemon. This complete
+ * program sends a message to a group and waits for a delivery:
 
 #include <liblock/evs.h>
 #include <poll.h>
@@ -34,46 +34,56 @@ int main(void) {
   return error != 0;
 }
 
- * An instance has ONE stream of events: deliveries and configurations, in the order in which the
- * ring has them. Two instances, on whatever nodes, that pass through the same configurations have
- * the same messages in the same order between them. The stream begins with the configuration that
- * stands.
+ * An instance receives a single stream of messages and configurations, in the order of the ring.
+ * The stream starts with the current configuration. If two instances on any nodes pass through the
+ * same configurations, they receive the same messages in the same order between those
+ * configurations.
  *
- * Groups are 32 bytes, compared as they are; zeros at the end cost nothing on the way. Joining is a
- * filter at the daemon of this machine: it sends nothing, nobody is told who is in a group, and who
- * sends to one need not be in it. A sender receives his own message by the same rule as everybody.
- * All of this works in every configuration, with a majority of the cluster or without one; who must
- * not act in a minority looks at the members or asks for `quorum`, or takes a lock.
+ * A group name has 32 bytes and is compared byte by byte. Trailing zeros are not transmitted.
+ * Joining a group only sets a filter in the local daemon, so it causes no network traffic and is
+ * invisible to other programs. A sender need not join the group, and receives its own message only
+ * if it has. Groups work with or without a quorum. A program that must not act in a minority should
+ * check the members, set the `quorum` callback, or hold a lock.
  *
- * Who wants to know the others ENTERS a group instead: then all who have entered it are told of
- * each other, with node, process id and name. A view comes with each process that enters, leaves or
- * ends, and with each change of nodes. All have the same views in the same order, at the same
- * places between the messages.
+ * To learn about the other members, enter the group instead of joining it. Processes that have
+ * entered receive views, which list each member's node, process id and name. A view is delivered
+ * whenever a process enters, leaves or exits, and whenever the nodes change. All members see the
+ * same views at the same positions in the stream.
  *
- * An instance is one connection to the daemon. It ends when the daemon ends, when it does not
- * dispatch in time, or by lock_evs_close(). What had come before the end is dispatched first; then
- * lock_evs_dispatch() answers why, for ever. Nothing is reconnected: a stream with a hole would be
- * none. Open another instance, which begins with a configuration of its own.
+ * An instance is one connection to the daemon. It ends when the daemon stops, when the program
+ * dispatches too slowly, or with lock_evs_close(). lock_evs_dispatch() first delivers the remaining
+ * events, and then returns the reason on every call. The library does not reconnect, because the
+ * stream would have a gap. Open a new instance, which starts with its own configuration.
  *
- * Limits, each kept by the daemon: messages of 1,048,576 bytes; 256 groups of a message, and joined
- * by an instance; 64 processes of a node in one group, and 1,024 in all; about 2 MiB sent and not
- * yet handed to the ring (then TRY_AGAIN, and later the callback `writable`); 32 MiB delivered and
- * not read, or 4 MiB if nobody waits for this reader any more (then the stream ends with TOO_SLOW);
- * 256 instances at a daemon, 48 of them of one user (root may have 1,024). Users share these
-limits, so one user may be
- * refused while there is still room for others. When half a MiB waits for a reader, messages to its
- * groups are held back on all nodes until it has caught up, and so are later messages of the same
- * senders. Below cluster format 6 this holds back messages to all groups. A reader that takes less
- * than 256 KiB in a second is no longer waited for, and may end with TOO_SLOW.
+ * The daemon enforces these limits. Users share them, so one user may be refused while there is
+ * still room for others.
+ *  - A message has up to 1,048,576 bytes.
+ *  - A message can be sent to 256 groups, and an instance can join 256.
+ *  - A node can have 64 processes in one group, and 1,024 in all groups.
+ *  - About 2 MiB of sent messages can wait for the ring. Beyond that, sending returns TRY_AGAIN,
+ *    and the `writable` callback runs later.
+ *  - An instance can have 32 MiB of unread messages, or 4 MiB once senders have stopped waiting for
+ *    it. Beyond that, the stream ends with TOO_SLOW.
+ *  - A daemon serves 256 instances, of which one user can have 48. Root can have 1,024.
  *
- * Threads: any call may be made from any thread at any time, except lock_evs_close(), which must be
- * the last. Callbacks run in the thread that dispatches; one thread dispatches at a time.
- * Signals: no call is async-signal-safe; blocking calls go on after a signal.
- * Fork: the child owns nothing. Its calls answer LOCK_ERROR_FORKED; it may close its copy.
- * Errors: functions that return int return a negative enum lock_error (liblock/lock.h) on failure.
+ * When half a MiB is waiting for a reader, all nodes hold back messages to its groups, and later
+ * messages from the same senders, until it has caught up. Below cluster format 6, they hold back
+ * messages to all groups. Senders stop waiting for a reader that consumes less than 256 KiB per
+ * second, and its stream may then end with TOO_SLOW.
  *
- * This header is C99 and C++11. The library's ABI only grows: structs that a program fills carry
- * their size.
+ * Threads: any thread may call any function at any time, except that lock_evs_close() must be the
+ * last call. One thread dispatches at a time, and callbacks run in that thread.
+ *
+ * Signals: no function is async-signal-safe. Blocking calls continue after a signal.
+ *
+ * Fork: calls in the child return LOCK_ERROR_FORKED, but the child may close its copy of the
+ * instance.
+ *
+ * Errors: a function that returns int returns a negative enum lock_error (liblock/lock.h) on
+ * failure.
+ *
+ * This header requires C99 or C++11. The ABI stays backward compatible, because structs that a
+ * program fills in carry their size.
  */
 #ifndef LIBLOCK_EVS_H
 #define LIBLOCK_EVS_H
@@ -89,94 +99,97 @@ extern "C" {
 #define LOCK_EVS_MESSAGE_BYTES_MAX 1048576
 #define LOCK_EVS_GROUPS_MAX 256
 
+/* An instance, which is one connection to the daemon. */
 typedef struct lock_evs lock_evs;
 
 typedef struct lock_evs_group {
   unsigned char key[32];
 } lock_evs_group;
 
-/* What holds when a message is delivered. Messages of all kinds stand in one order. */
+/* The delivery guarantee of a message. Messages of all kinds share one total order. */
 enum lock_evs_guarantee {
-  LOCK_EVS_UNORDERED = 0, /* Delivered as agreed, which is stronger. */
-  LOCK_EVS_FIFO = 1,      /* The same. */
-  LOCK_EVS_AGREED = 2,    /* Everything before it in the order was delivered. */
-  LOCK_EVS_SAFE = 3 /* And every member of the configuration has it: it will deliver it too, unless
-                       it fails. */
+  LOCK_EVS_UNORDERED = 0, /* Treated as AGREED, which is stronger. */
+  LOCK_EVS_FIFO = 1,      /* Treated as AGREED, which is stronger. */
+  LOCK_EVS_AGREED = 2,    /* All earlier messages in the order have been delivered. */
+  /* In addition, every member of the configuration has received the message, and will deliver it
+   * unless that member fails. */
+  LOCK_EVS_SAFE = 3
 };
 
-/* A node in one of its lives: a daemon that was started again is another one. */
+/* One incarnation of a node. A restarted daemon has a new incarnation. */
 typedef struct lock_evs_processor {
   uint32_t node;
   uint64_t incarnation;
 } lock_evs_processor;
 
-/* A configuration's id: never used twice, in no cluster. */
+/* The id of a configuration. It is never reused, even by another cluster. */
 typedef struct lock_evs_ring {
   uint64_t sequence;
   uint32_t representative;
   uint64_t nonce;
 } lock_evs_ring;
 
-/* A message. Everything it points to ends with the callback. */
+/* A delivered message. Its pointers are valid only during the callback. */
 typedef struct lock_evs_delivery {
   lock_evs_processor sender;
 
-  /* The regular configuration in which it was sent, and its place in the order of that one: by
-   * `sequence`, then by `index`. A message that is delivered in a transitional configuration has
-   * the ring before it. */
+  /* The regular configuration in which the message was sent. Within it, messages are ordered by
+   * `sequence` and then by `index`. A message that is delivered in a transitional configuration
+   * carries the preceding ring. */
   lock_evs_ring ring;
   uint64_t sequence;
   uint32_t index;
   enum lock_evs_guarantee guarantee;
-  const lock_evs_group* groups; /* That it was sent to. */
+  const lock_evs_group* groups; /* The destination groups. */
   size_t groups_len;
   const void* message;
   size_t message_len;
 } lock_evs_delivery;
 
-/* A change of the ring is told as two configurations. The first, transitional, has the members that
- * go together from the one before: what is delivered in it was sent in that one, and `left` are
- * those who do not come along. The next one is regular, and `joined` are those it has on top. A
- * node that was started again fast can be in both lists, with two incarnations. Members are sorted.
- */
+/* A ring change is reported as two configurations. The first is transitional, and contains the
+ * members that move together from the old ring to the new one. Messages that are delivered in it
+ * were sent in the old ring, and `left` lists the members that did not move. The second is regular,
+ * and `joined` lists its additional members. A node that restarts quickly can appear in both lists,
+ * with different incarnations. Members are sorted. */
 typedef struct lock_evs_configuration {
-  int transitional; /* 0: regular. */
+  int transitional; /* 0 for a regular configuration. */
   lock_evs_ring ring;
   const lock_evs_processor* members;
   size_t members_len;
-  const lock_evs_processor* left; /* In a transitional one only. */
+  const lock_evs_processor* left; /* Set only in a transitional configuration. */
   size_t left_len;
-  const lock_evs_processor* joined; /* In a regular one only. */
+  const lock_evs_processor* joined; /* Set only in a regular configuration. */
   size_t joined_len;
 } lock_evs_configuration;
 
-/* Callbacks run in lock_evs_dispatch(), without any lock of the library held, and may call every
- * function but lock_evs_close(); a nested lock_evs_dispatch() does nothing. */
+/* Callbacks run in lock_evs_dispatch() with no internal mutex held, and may call any function
+ * except lock_evs_close(). A nested lock_evs_dispatch() does nothing. */
 typedef void lock_evs_deliver_fn(lock_evs* evs, const lock_evs_delivery* delivery, void* arg);
 typedef void lock_evs_configuration_fn(lock_evs* evs, const lock_evs_configuration* configuration,
                                        void* arg);
 
-/* A multicast had answered TRY_AGAIN, and now any message has room. */
+/* Reports, after a multicast has returned TRY_AGAIN, that a message of any size fits again. */
 typedef void lock_evs_writable_fn(lock_evs* evs, void* arg);
 
 /* A process that has entered a group. */
 typedef struct lock_evs_process {
   lock_evs_processor node;
-  uint32_t pid;     /* As the process itself has it. */
-  const char* name; /* As it entered. */
+  uint32_t pid;     /* The process id as the process itself sees it. */
+  const char* name; /* The name under which it entered. */
 } lock_evs_process;
 
-/* What has made a view. */
+/* The reason for a new view. */
 enum lock_evs_cause {
   LOCK_EVS_ENTERED = 1,
   LOCK_EVS_LEFT = 2,
-  LOCK_EVS_NODE_LOST = 3, /* `left` were on nodes that are not in this ring, or were away. */
+  LOCK_EVS_NODE_LOST = 3, /* The nodes of `left` are outside this ring, or were absent. */
   LOCK_EVS_NODE_CAME = 4,
-  LOCK_EVS_ENDED = 5 /* The process, without having left. */
+  LOCK_EVS_ENDED = 5 /* The process exited without leaving. */
 };
 
-/* Who is in a group from here on, sorted by node and process id. Everything it points to ends with
- * the callback. Who has left is told of that by a last view, which has him in `left`. */
+/* The members of a group from this point in the stream, sorted by node and process id. The pointers
+ * are valid only during the callback. A process that leaves receives a final view that lists it in
+ * `left`. */
 typedef struct lock_evs_view {
   lock_evs_group group;
   lock_evs_ring ring;
@@ -185,119 +198,178 @@ typedef struct lock_evs_view {
   size_t members_len;
   const lock_evs_process* left;
   size_t left_len;
-  const lock_evs_process* joined; /* In `members` too. */
+  const lock_evs_process* joined; /* These are also listed in `members`. */
   size_t joined_len;
 } lock_evs_view;
 typedef void lock_evs_view_fn(lock_evs* evs, const lock_evs_view* view, void* arg);
 
-/* Whether this ring has a majority of the cluster: 0 or 1. Told at the beginning, for each new ring
- * as soon as it is known, and when it changes. */
+/* Reports whether the ring has a majority of the cluster (1) or not (0). It runs at the start of
+ * the stream, for each new ring as soon as the answer is known, and whenever the answer changes. */
 typedef void lock_evs_quorum_fn(lock_evs* evs, const lock_evs_ring* ring, int quorate, void* arg);
 
 typedef struct lock_evs_options {
   size_t size; /* sizeof(lock_evs_options). */
 
-  /* NULL: the environment's LOCKD_SOCKET, or /run/lockd/lockd.sock. Of several paths with ':'
-   * between them, the first that takes the connection. */
+  /* The daemon's socket. NULL selects LOCKD_SOCKET from the environment, or else
+   * /run/lockd/lockd.sock. If several paths are separated by ':', the first that accepts the
+   * connection is used. */
   const char* socket_path;
 
-  /* What people see as the client. NULL: this process' command line. */
+  /* The label that identifies the client in listings. NULL selects the command line. */
   const char* command;
 
-  /* How long to wait for the daemon's word in lock_evs_open(), _join() and _leave(). 0: 5000. */
+  /* How long lock_evs_open(), lock_evs_join() and lock_evs_leave() wait for the daemon's reply. 0
+   * selects the default of 5000. */
   int answer_timeout_ms;
 
-  /* Each may be NULL: such events are dropped. */
+  /* Any callback may be NULL, in which case its events are discarded. */
   lock_evs_deliver_fn* deliver;
   lock_evs_configuration_fn* configuration;
   lock_evs_writable_fn* writable;
-  void* arg; /* For all of them. */
+  void* arg; /* Passed to every callback. */
 
-  /* Of process groups. With `quorum`, lock_evs_open() answers VERSION if the daemon does not know
-   * them. */
+  /* The callbacks for process groups. If `quorum` is set and the daemon does not support process
+   * groups, lock_evs_open() returns VERSION. */
   lock_evs_view_fn* view;
   lock_evs_quorum_fn* quorum;
 } lock_evs_options;
 
-/* The group whose key is this text with zeros behind it. INVALID: longer than 32 bytes, or empty.
+/* Builds a group name by padding `text` with zeros.
+ *
+ * Errors:
+ *  - INVALID: the text is empty or longer than 32 bytes.
  */
 LOCK_API int lock_evs_group_of(const char* text, lock_evs_group* group);
 
-/* Opens an instance; a process can have several. `options` may be NULL. Blocks up to
- * answer_timeout_ms. On error *evs is NULL, and: NO_DAEMON, PERMISSION, DAEMON_GONE, LIMIT,
- * VERSION, PROTOCOL (also of a daemon that is too old to know groups), INVALID (path too long),
- * SYSTEM. */
+/* Opens an instance. A process can have several. `options` may be NULL. The call blocks for up to
+ * answer_timeout_ms, and sets *evs to NULL on failure.
+ *
+ * Errors:
+ *  - NO_DAEMON: no daemon is listening on the socket.
+ *  - PERMISSION: the user lacks permission.
+ *  - DAEMON_GONE: the daemon did not reply in time.
+ *  - LIMIT: a limit was reached.
+ *  - VERSION: the daemon's version is incompatible.
+ *  - PROTOCOL: the daemon sent an invalid reply, or is too old to support groups.
+ *  - INVALID: the socket path is too long.
+ *  - SYSTEM: the process is out of memory or file descriptors.
+ */
 LOCK_API int lock_evs_open(const lock_evs_options* options, lock_evs** evs);
 
-/* Ends the instance. Messages that were multicast before and are not handed to the ring may be
- * lost, unless lock_evs_flush() has succeeded. Waits for nothing, except that no other call may be
- * under way. NULL is fine. */
+/* Closes an instance without blocking. Messages that have not reached the ring may be lost, unless
+ * lock_evs_flush() has succeeded. No other call on the instance may be in progress. `evs` may be
+ * NULL. */
 LOCK_API void lock_evs_close(lock_evs* evs);
 
-/* A file descriptor for the instance's whole life: when it is readable, call lock_evs_dispatch().
- * Yours to poll, not to read or close. */
+/* Returns a file descriptor to poll. Call lock_evs_dispatch() when it is readable. It stays the
+ * same for the lifetime of the instance. Do not read or close it. */
 LOCK_API int lock_evs_fd(lock_evs* evs);
 
-/* Reads what has come and runs the callbacks of at most `max` events (0: of all that are there), in
- * order, in this thread. Never blocks. Returns how many, which can be none; once the instance has
- * ended and everything before was dispatched: DAEMON_GONE (also when the daemon hung up), NO_DAEMON
- * (it leaves), TOO_SLOW, LIMIT, PROTOCOL, FORKED. */
+/* Runs the callbacks for up to `max` events, or for all available events if `max` is 0, in order
+ * and in the calling thread. It never blocks, and returns the number of events, which can be 0.
+ * Once the instance has ended and all earlier events have been dispatched, it returns an error:
+ *  - DAEMON_GONE: the daemon is not responding or has closed the connection.
+ *  - NO_DAEMON: the daemon is shutting down.
+ *  - TOO_SLOW: the program did not dispatch fast enough.
+ *  - LIMIT: a limit was reached.
+ *  - PROTOCOL: the daemon sent an invalid reply.
+ *  - FORKED: the handle belongs to the parent process.
+ */
 LOCK_API int lock_evs_dispatch(lock_evs* evs, unsigned max);
 
-/* Joins groups. What is delivered after the return has passed the new filter, and nothing was
- * missed since. Groups that are joined already stay so. Blocks up to answer_timeout_ms for the
- * daemon's word; events that come meanwhile are kept for dispatching. INVALID (no group, or more
- * than 256), LIMIT, DAEMON_GONE (no word yet: it may be joined later), FORKED, and what
- * lock_evs_dispatch() answers. */
+/* Joins groups, in addition to those already joined. After the call returns, the instance receives
+ * every message that matches the new filter. The call blocks for up to answer_timeout_ms, and
+ * events that arrive meanwhile are kept for dispatching.
+ *
+ * The errors are those of lock_evs_dispatch(), and:
+ *  - INVALID: there are no groups, or more than 256.
+ *  - LIMIT: a limit was reached.
+ *  - DAEMON_GONE: the daemon has not replied yet. The join may still take effect.
+ */
 LOCK_API int lock_evs_join(lock_evs* evs, const lock_evs_group* groups, size_t groups_len);
 
-/* The reverse. Events that had come before are still dispatched. NOT_JOINED: of one of them, and
- * none was left. */
+/* Leaves joined groups. Events that have already arrived are still dispatched.
+ *
+ * Errors:
+ *  - NOT_JOINED: one of the groups was not joined. The call has had no effect.
+ */
 LOCK_API int lock_evs_leave(lock_evs* evs, const lock_evs_group* groups, size_t groups_len);
 
-/* Puts this process into a group. `name` is what the others see, up to 64 bytes; NULL: the name of
- * the program. The first view of the group comes later, with this process in `joined`; from then on
- * the instance receives what is sent there. What it sends from now on comes behind that view.
- * IN_USE: this process is in the group, or was a moment ago. LIMIT, VERSION (this daemon, or
- * another one of the cluster, is too old), INVALID, FORKED, and what lock_evs_dispatch() answers.
+/* Enters a group as a visible member. Other members see `name`, which has up to 64 bytes. NULL
+ * selects the name of the program. The first view arrives later and lists this process in `joined`.
+ * From that view on, the instance receives the group's messages. Messages that it sends after this
+ * call are ordered after that view.
+ *
+ * The errors are those of lock_evs_dispatch(), and:
+ *  - IN_USE: this process is already in the group, or has only just left it.
+ *  - LIMIT: a limit was reached.
+ *  - VERSION: a daemon in the cluster is too old.
+ *  - INVALID: an argument is out of range.
  */
 LOCK_API int lock_evs_enter(lock_evs* evs, const lock_evs_group* group, const char* name);
 
-/* The reverse, behind what was sent before. The last view of the group has this process in `left`.
- * NOT_JOINED: it has not entered, or leaves already. */
+/* Leaves an entered group, after all messages that were sent earlier. The final view lists this
+ * process in `left`.
+ *
+ * Errors:
+ *  - NOT_JOINED: the process has not entered the group, or is already leaving it.
+ */
 LOCK_API int lock_evs_exit(lock_evs* evs, const lock_evs_group* group);
 
-/* Sends a message to everybody who has joined at least one of these groups: each receives it once.
- * Copied before the return; never blocks. Messages of one instance are ordered as they were sent.
- * Success means that the daemon will hand it to the ring, in this configuration or a later one, as
- * long as daemon and instance live; the delivery to yourself says that it was ordered.
- * TRY_AGAIN: too much waits for the ring; dispatch, and go on when `writable` is called. INVALID
- * (no group or more than 256, a message over LOCK_EVS_MESSAGE_BYTES_MAX, no such guarantee),
- * FORKED, and what lock_evs_dispatch() answers. */
+/* Sends a message. Every instance that has joined at least one of the groups receives it once. The
+ * call copies the message and never blocks. Messages from one instance keep their order. Success
+ * means that the daemon will pass the message to the ring, in this configuration or a later one,
+ * unless the daemon or the instance ends first. Receiving your own message confirms that it has
+ * been ordered.
+ *
+ * The errors are those of lock_evs_dispatch(), and:
+ *  - TRY_AGAIN: the send buffer is full. Dispatch, and try again when `writable` is called.
+ *  - INVALID: there are no groups or more than 256, the message exceeds LOCK_EVS_MESSAGE_BYTES_MAX,
+ *    or the guarantee is unknown.
+ */
 LOCK_API int lock_evs_multicast(lock_evs* evs, enum lock_evs_guarantee guarantee,
                                 const lock_evs_group* groups, size_t groups_len,
                                 const void* message, size_t message_len);
 
-/* The same, to all groups that this instance has joined. NOT_JOINED: there is none. */
+/* Sends a message like lock_evs_multicast(), to all groups that this instance has joined.
+ *
+ * Errors:
+ *  - NOT_JOINED: the instance has not joined any group.
+ */
 LOCK_API int lock_evs_multicast_joined(lock_evs* evs, enum lock_evs_guarantee guarantee,
                                        const void* message, size_t message_len);
 
-/* Blocks until the daemon has handed all messages to the ring, up to timeout_ms (negative: without
- * end). TIMEOUT; TRY_AGAIN (too many events wait: dispatch first), FORKED, and what
- * lock_evs_dispatch() answers. */
+/* Blocks for up to timeout_ms until the daemon has passed all messages to the ring. A negative
+ * time-out waits indefinitely.
+ *
+ * The errors are those of lock_evs_dispatch(), and:
+ *  - TIMEOUT: the time-out expired.
+ *  - TRY_AGAIN: too many events are waiting. Dispatch them first.
+ */
 LOCK_API int lock_evs_flush(lock_evs* evs, int timeout_ms);
 
-/* The processor that this instance sends as. Never blocks. INVALID, FORKED. */
+/* Gets the node and incarnation that this instance sends from, without blocking.
+ *
+ * Errors:
+ *  - INVALID: an argument is out of range.
+ *  - FORKED: the handle belongs to the parent process.
+ */
 LOCK_API int lock_evs_self(lock_evs* evs, lock_evs_processor* self);
 
-/* The configuration that was last given to the callback, or the first one of the stream if none was
- * yet. What it points to lasts until the next lock_evs_dispatch() of this instance. Never blocks.
- * INVALID, FORKED. */
+/* Gets the configuration that was last passed to the callback, or else the first configuration of
+ * the stream, without blocking. Its pointers are valid until the next lock_evs_dispatch() on this
+ * instance.
+ *
+ * Errors:
+ *  - INVALID: an argument is out of range.
+ *  - FORKED: the handle belongs to the parent process.
+ */
 LOCK_API int lock_evs_current(lock_evs* evs, lock_evs_configuration* configuration);
 
-/* Copies what the daemon advised when the instance ended (LIMIT, PERMISSION, VERSION, NO_DAEMON,
- * TOO_SLOW), as text with a 0, cut to `size`. Returns its length without the 0. A NULL instance:
- * what was advised when lock_evs_open() last failed in this thread. Never blocks. */
+/* Copies the daemon's explanation of why the instance ended (LIMIT, PERMISSION, VERSION, NO_DAEMON
+ * or TOO_SLOW) into `text`, NUL-terminated and truncated to `size`. Returns its length without the
+ * NUL. If `evs` is NULL, it explains the last failure of lock_evs_open() in this thread. The call
+ * never blocks. */
 LOCK_API size_t lock_evs_advice(lock_evs* evs, char* text, size_t size);
 
 #ifdef __cplusplus

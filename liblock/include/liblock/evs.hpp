@@ -1,13 +1,13 @@
-// Group communication from C++20, header-only over liblock/evs.h, which says what each call means
-// and what can go wrong.
+// Group communication for C++20. This is a header-only wrapper for liblock/evs.h, which documents
+// the behaviour and errors of each call.
 //
 //   ringlock::evs evs({.deliver = [](const ringlock::delivery& what) { print(what.text()); }});
 //   evs.join("chat");
 //   evs.multicast("chat", "hello", ringlock::guarantee::safe);
 //   for (;;) evs.wait_and_dispatch();
 //
-// Calls that fail throw std::system_error with a code of ringlock::category(); what a callback
-// throws comes out of dispatch().
+// A failed call throws std::system_error with a code in ringlock::category(). dispatch() rethrows
+// an exception from a callback.
 #ifndef LIBLOCK_EVS_HPP
 #define LIBLOCK_EVS_HPP
 #if __cplusplus <= 201703L
@@ -39,24 +39,24 @@ enum class guarantee {
   safe = LOCK_EVS_SAFE,
 };
 
-// The name of a group: 32 bytes, from a shorter text with zeros behind it.
+// The name of a group, padded with zeros to 32 bytes.
 struct group : lock_evs_group {
   group() : lock_evs_group{} {}
   group(const lock_evs_group& from) : lock_evs_group(from) {}
   group(const char* text) : lock_evs_group{} {
-    check(lock_evs_group_of(text, this), "a group has 1 to 32 bytes");
+    check(lock_evs_group_of(text, this), "a group name must have 1 to 32 bytes");
   }
   group(const std::string& text) : group(text.c_str()) {}
 };
 
-// A message; what it points to ends with the callback.
+// A delivered message. Its pointers are valid only during the callback.
 struct delivery : lock_evs_delivery {
   std::string_view text() const { return {static_cast<const char*>(message), message_len}; }
 };
 
 using processor = lock_evs_processor;
 
-// A configuration, as a value of its own.
+// A copy of a configuration, which owns its data.
 struct configuration {
   bool transitional = false;
   lock_evs_ring ring{};
@@ -88,7 +88,7 @@ enum class cause {
   ended = LOCK_EVS_ENDED,
 };
 
-// Who is in a group from here on.
+// The members of a group from this point in the stream.
 struct view {
   struct group group;
   lock_evs_ring ring{};
@@ -117,9 +117,9 @@ struct view {
 };
 
 struct evs_options {
-  std::string socket_path = {};                 // Empty: LOCKD_SOCKET, or the default.
-  std::string command = {};                     // Empty: this process' command line.
-  std::chrono::milliseconds answer_timeout{0};  // Zero: the default.
+  std::string socket_path = {};                 // If empty, LOCKD_SOCKET or the default.
+  std::string command = {};                     // If empty, the command line.
+  std::chrono::milliseconds answer_timeout{0};  // Zero selects the default.
   std::function<void(const delivery&)> deliver = {};
   std::function<void(const configuration&)> configure = {};
   std::function<void()> writable = {};
@@ -127,7 +127,7 @@ struct evs_options {
   std::function<void(bool)> quorum = {};  // Whether this ring has a majority of the cluster.
 };
 
-// An instance. Movable; callbacks may call everything but the destructor and the moves.
+// A movable instance. Callbacks may call any member, but must not destroy or move the instance.
 class evs {
  public:
   explicit evs(evs_options options = {}) : state_(std::make_unique<state>()) {
@@ -160,13 +160,13 @@ class evs {
     check(lock_evs_leave(get(), keys.data(), keys.size()), "lock_evs_leave");
   }
 
-  // An empty name: that of the program.
+  // An empty `name` selects the name of the program.
   void enter(const group& one, const std::string& name = {}) {
     check(lock_evs_enter(get(), &one, name.empty() ? nullptr : name.c_str()), "lock_evs_enter");
   }
   void exit(const group& one) { check(lock_evs_exit(get(), &one), "lock_evs_exit"); }
 
-  // False: no room at the moment; go on when `writable` is called.
+  // Returns false if the send buffer is full. Try again when `writable` is called.
   [[nodiscard]] bool try_multicast(std::span<const group> to, std::string_view message,
                                    guarantee wanted = guarantee::agreed) {
     const auto keys = keys_of(to);
@@ -179,7 +179,7 @@ class evs {
                                           message.data(), message.size()));
   }
 
-  // The same, but no room is an error too: errc::try_again.
+  // Throws errc::try_again if the send buffer is full.
   void multicast(const group& to, std::string_view message, guarantee wanted = guarantee::agreed) {
     if (!try_multicast(std::span(&to, 1), message, wanted)) {
       check(LOCK_ERROR_TRY_AGAIN, "lock_evs_multicast");
@@ -191,7 +191,7 @@ class evs {
     }
   }
 
-  // Runs callbacks of at most `max` events, or of all that are there. Never blocks.
+  // Runs the callbacks for up to `max` events, or for all events if `max` is 0. It never blocks.
   unsigned dispatch(unsigned max = 0) {
     const int count = lock_evs_dispatch(get(), max);
     if (const auto thrown = std::exchange(state_->thrown, nullptr)) std::rethrow_exception(thrown);
@@ -199,14 +199,14 @@ class evs {
     return static_cast<unsigned>(count);
   }
 
-  // Waits for events, or for the time to pass, before. A negative time has no end.
+  // Waits up to `time` for events, and dispatches them. A negative time waits indefinitely.
   unsigned wait_and_dispatch(std::chrono::milliseconds time = std::chrono::milliseconds(-1)) {
     pollfd ready{fd(), POLLIN, 0};
     ::poll(&ready, 1, static_cast<int>(time.count()));
     return dispatch();
   }
 
-  // Waits until the daemon has handed all messages to the ring. False: the time has passed.
+  // Waits until the daemon has passed all messages to the ring. Returns false after a time-out.
   bool flush(std::chrono::milliseconds time = std::chrono::milliseconds(-1)) {
     const int error = lock_evs_flush(get(), static_cast<int>(time.count()));
     if (error == LOCK_ERROR_TIMEOUT) return false;
@@ -222,7 +222,7 @@ class evs {
     return self;
   }
 
-  // The last one that `configure` was told, or the first one of the stream.
+  // Returns the configuration last passed to `configure`, or else the first one of the stream.
   configuration current() const {
     lock_evs_configuration current{};
     check(lock_evs_current(get(), &current), "lock_evs_current");
@@ -232,7 +232,7 @@ class evs {
   lock_evs* get() const { return handle_.get(); }
 
  private:
-  // Stays where it is when the instance is moved.
+  // Keeps its address when the instance is moved.
   struct state {
     evs_options options;
     std::exception_ptr thrown;
@@ -241,7 +241,7 @@ class evs {
     void operator()(lock_evs* evs) const { lock_evs_close(evs); }
   };
 
-  // No exception passes through the C library; the first one waits for dispatch().
+  // Exceptions must not pass through the C library, so the first one is saved for dispatch().
   template <typename Call>
   static void keep_exception(void* arg, Call call) {
     auto& self = *static_cast<state*>(arg);

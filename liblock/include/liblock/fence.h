@@ -1,6 +1,5 @@
-/* Fencing tokens at the resource: what lets a resource refuse a holder whose turn is over, however
- * late it comes. For servers that own what locks protect. It talks to no daemon. The whole of a
- * program that lets one write through:
+/* A fence checks fencing tokens at the resource, so that a server can reject a former lock holder
+ * however late its request arrives. It needs no daemon. This complete program admits one write:
 
 #include <liblock/fence.h>
 #include <stdio.h>
@@ -10,14 +9,14 @@ int main(int argc, char** argv) {
   lock_fence* fence;
   lock_fence_pass pass;
   int error;
-  if (argc == 2) return lock_fence_create(argv[1], 0) != 0; // Once, when the resource is made.
+  if (argc == 2) return lock_fence_create(argv[1], 0) != 0; // Once, for a new resource.
   if (argc != 3) return 2;
   error = lock_fence_open(argv[1], 0, &fence);
   if (!error)
     error = lock_fence_enter(fence, NULL, "jobs", 4, LOCK_FENCE_WRITE,
                              strtoull(argv[2], NULL, 10), -1, &pass);
   if (!error) {
-    puts("here the resource is written"); // And finished: not queued for later.
+    puts("here the resource is written"); // Complete the write before leaving.
     lock_fence_leave(fence, &pass);
   }
   if (error) fprintf(stderr, "%s\n", lock_strerror(error));
@@ -25,38 +24,44 @@ int main(int argc, char** argv) {
   return error != 0;
 }
 
- * Whoever holds a lock sends its fencing token (lock_token()) with each single use of the resource.
- * The fence remembers, for each lock, the highest token it has seen and the highest that came with
- * a write. A WRITE must not be below any token seen, a READ not below any token of a write; so
- * readers of a shared lock present their tokens too. Whoever holds EX or PW writes (and reads) with
- * LOCK_FENCE_WRITE, whoever holds PR reads with LOCK_FENCE_READ. If all users of a lock take CW,
- * they are equals and use LOCK_FENCE_READ. CR promises nothing and needs no fence.
+ * A lock holder sends its fencing token (lock_token()) with every access to the resource. For each
+ * lock, the fence records the highest token that it has seen and the highest token of a write. It
+ * rejects a WRITE below any token seen, and a READ below the token of any write, so readers must
+ * present their tokens too.
+ *  - Holders of EX or PW use LOCK_FENCE_WRITE, for both writing and reading.
+ *  - Holders of PR use LOCK_FENCE_READ.
+ *  - If all users of a lock hold it in CW, they all use LOCK_FENCE_READ.
+ *  - CR guarantees nothing and needs no fence.
  *
- * The check holds only until somebody else is let in. So the use happens inside: after
- * lock_fence_enter() and before lock_fence_leave(), until the effect can not come later any more.
- * Inside together are readers of a lock, and users of different locks; a writer is alone. Who is
- * inside and enters again may wait for itself.
+ * A check is valid only until another holder is admitted. Access the resource between
+ * lock_fence_enter() and lock_fence_leave(), and do not leave while the access could still take
+ * effect later. Readers of one lock, and users of different locks, can be inside the fence
+ * together. A writer excludes all other users of its lock. A caller that enters again while it is
+ * inside can deadlock.
  *
- * A token that raises what the fence remembers is on the disk before lock_fence_enter() returns, by
- * one fdatasync(). Other uses touch no disk. A grant has one token, so this is once a grant, not
- * once a use. All locks of a fence wait for it; a server to whom that is too slow has several
- * fences.
+ * A new highest token is written to disk with one fdatasync() before lock_fence_enter() returns.
+ * Other accesses do not touch the disk, so the cost is paid once per grant. All locks of a fence
+ * wait for that write. If this is too slow, use several fences.
  *
- * Nothing is ever forgotten. A damaged file is refused, or repaired from the second copy of each
- * record, and lock_fence_advice() says so. What can not be seen is an older copy of the whole file:
- * never restore one while a holder from before may live. (docs/locks.md names one more case, in
- * which power and disk fail together.) A fence belongs to one cluster: the tokens of another one
- * begin anew.
+ * A fence never forgets a token. A damaged file is either rejected or repaired from the second copy
+ * of each record, and lock_fence_advice() reports this. The fence cannot detect that the whole file
+ * was replaced by an older copy, so never restore one while an earlier holder may still be running.
+ * docs/locks.md describes one more undetectable case, in which power and disk fail together. A
+ * fence belongs to one cluster, because each cluster has its own sequence of tokens.
  *
- * Threads: any call may be made from any thread at any time, except lock_fence_close(), which must
- * be the last.
- * Signals: no call is async-signal-safe; blocking calls go on after a signal.
- * Fork: the child owns nothing. Its calls answer LOCK_ERROR_FORKED; it may lock_fence_close() its
- * copy. The file stays in use until the child has closed its copy, too, or has ended or exec'ed.
- * Errors: functions that return int return 0 or a negative enum lock_error; lock_fence_advice()
- * often says more.
+ * Threads: any thread may call any function at any time, except that lock_fence_close() must be the
+ * last call.
  *
- * This header is C99 and C++11; liblock/fence.hpp has a guard for C++.
+ * Signals: no function is async-signal-safe. Blocking calls continue after a signal.
+ *
+ * Fork: calls in the child return LOCK_ERROR_FORKED, but the child may pass its copy to
+ * lock_fence_close(). The file remains in use until the child has closed its copy, exited or called
+ * exec.
+ *
+ * Errors: a function that returns int returns 0 or a negative enum lock_error. lock_fence_advice()
+ * often has details.
+ *
+ * This header requires C99 or C++11. liblock/fence.hpp provides a scope guard for C++.
  */
 #ifndef LIBLOCK_FENCE_H
 #define LIBLOCK_FENCE_H
@@ -73,76 +78,105 @@ typedef struct lock_fence lock_fence;
 #define LOCK_FENCE_LOCKS_DEFAULT 1024u
 #define LOCK_FENCE_LOCKS_MAX 65536u
 
-/* Makes the file of a fence that has seen nothing, readable and writable for this user alone. It
- * has room for `locks_max` locks, rounded up to a multiple of 8 (0: LOCK_FENCE_LOCKS_DEFAULT), and
- * is 1 KiB a lock. Do this once, when the resource is made, and never because the file is missing:
- * that would forget. Keep it on a local file system. Blocks on the disk; the file is durable on
- * success, and absent otherwise. FILE (it exists already, or cannot be made), INVALID (no path, or
- * more than LOCK_FENCE_LOCKS_MAX), SYSTEM. */
+/* Creates an empty fence file that only this user can read and write. It has room for `locks_max`
+ * locks, rounded up to a multiple of 8, and takes 1 KiB per lock. 0 selects
+ * LOCK_FENCE_LOCKS_DEFAULT. Create the file once, together with the resource, on a local file
+ * system. Never recreate a missing file, because the new one would accept stale tokens. The call
+ * blocks on disk I/O. The file is durable on success, and is not created on failure.
+ *
+ * Errors:
+ *  - FILE: the file already exists or cannot be created.
+ *  - INVALID: the path is missing, or `locks_max` exceeds LOCK_FENCE_LOCKS_MAX.
+ *  - SYSTEM: the process is out of memory or file descriptors.
+ */
 LOCK_API int lock_fence_create(const char* path, unsigned locks_max);
 
-/* Opens the fence in the file, for this process alone. `locks_max` enlarges the file if it has less
- * room; 0 leaves it as it is. Blocks on the disk: reads the file, and makes sure that what it says
- * is durable.
+/* Opens a fence file for exclusive use by this process. The file is enlarged if it has room for
+ * fewer than `locks_max` locks, so 0 keeps its size. The call blocks while it reads the file and
+ * syncs it to disk, and sets *fence to NULL on failure.
  *
- * A NULL path: a fence in memory only, empty, with room for `locks_max` locks. It is for resources
- * that store what lock_fence_seen() says themselves, in the transaction of the effect and before
- * lock_fence_leave(), for a READ too. When they start they enter and leave with each token that
- * they stored: with `written` to WRITE, then with `any` to READ.
+ * A NULL path opens an empty in-memory fence with room for `locks_max` locks. The resource must
+ * then store the result of lock_fence_seen() itself, in the same transaction as the access and
+ * before lock_fence_leave(), even for a READ. At start-up it restores the tokens by entering and
+ * leaving with each: first with `written` as a WRITE, then with `any` as a READ.
  *
- * On error *fence is NULL, and: IN_USE (another process or fence has the file), DAMAGED (it is not
- * what was written; nothing was changed), FILE (missing, no regular file, no permission, a bad
- * disk), INVALID, SYSTEM. */
+ * Errors:
+ *  - IN_USE: another process or fence has the file open.
+ *  - DAMAGED: the file is damaged. It has not been modified.
+ *  - FILE: the file is missing, inaccessible or not a regular file, or the disk has failed.
+ *  - INVALID: an argument is out of range.
+ *  - SYSTEM: the process is out of memory or file descriptors.
+ */
 LOCK_API int lock_fence_open(const char* path, unsigned locks_max, lock_fence** fence);
 
-/* Closes the file. No other call may be under way, and nobody inside. NULL is fine. */
+/* Closes a fence. No other call may be in progress, and no caller may be inside. `fence` may be
+ * NULL. */
 LOCK_API void lock_fence_close(lock_fence* fence);
 
 enum lock_fence_use {
   LOCK_FENCE_READ = 1, /* Shared. */
-  LOCK_FENCE_WRITE = 2 /* Alone. */
+  LOCK_FENCE_WRITE = 2 /* Exclusive. */
 };
 
-/* Filled by lock_fence_enter(); copy it as you like. */
+/* lock_fence_enter() fills this in, and you may copy it. */
 typedef struct lock_fence_pass {
-  uint64_t id; /* Names who is inside; never used twice in a fence. */
+  uint64_t id; /* Identifies one entry. A fence never reuses an id. */
 } lock_fence_pass;
 
-/* Lets in whoever holds the lock `name` (1 to 255 arbitrary bytes) of `lockspace` (1 to 64 bytes
- * and a 0; NULL: "default") under this token, and then *pass must be given to lock_fence_leave().
- * Raises what the fence remembers, durably. Waits up to timeout_ms (negative: without end; 0: not
- * at all) until those inside have left who may not be there together with this use; not counted is
- * the time that the disk takes. Who waits has raised what is remembered, and is refused if somebody
- * overtakes it with a higher token.
+/* Checks `token` and admits the holder of the lock `name` (1 to 255 arbitrary bytes) in `lockspace`
+ * (a string of 1 to 64 bytes, or NULL for "default"). A new highest token is recorded durably. On
+ * success, the caller must later give `pass` to lock_fence_leave().
  *
- * STALE (a higher token was seen: this holder's turn is over, and nothing must be done for it),
- * IN_USE (others were inside for all the time; try again), LIMIT (no room for another lock, or
- * 65,536 are inside), FILE (the disk failed; from then on nobody is let in, until the fence
- * is opened again with a disk that works), INVALID (a name out of its range, token 0, no such use),
- * FORKED, SYSTEM. */
+ * The call waits for up to timeout_ms, not counting disk I/O, until conflicting users have left. A
+ * negative time-out waits indefinitely, and 0 does not wait. The token is recorded before the wait,
+ * and the caller is rejected if a higher token overtakes it.
+ *
+ * Errors:
+ *  - STALE: the fence has seen a higher token. Do not perform the access.
+ *  - IN_USE: conflicting users were inside until the time-out expired. Try again.
+ *  - LIMIT: there is no room for another lock, or 65,536 callers are inside.
+ *  - FILE: the disk has failed. All callers are rejected until the fence is reopened on a working
+ *    disk.
+ *  - INVALID: a name is out of range, the token is 0, or `use` is unknown.
+ *  - FORKED: the handle belongs to the parent process.
+ *  - SYSTEM: the process is out of memory or file descriptors.
+ */
 LOCK_API int lock_fence_enter(lock_fence* fence, const char* lockspace, const void* name,
                               size_t name_len, enum lock_fence_use use, uint64_t token,
                               int timeout_ms, lock_fence_pass* pass);
 
-/* The use is over: its effect is where it stays, or will never come. Any thread may say so. Waits
- * for nobody but a disk at work. NOT_HELD: nobody is inside with this pass (any more). INVALID,
- * FORKED, SYSTEM. */
+/* Leaves the fence. Call it, from any thread, once the access has either taken effect or can never
+ * do so. It blocks only while a disk write is in progress.
+ *
+ * Errors:
+ *  - NOT_HELD: the pass is unknown or has already been used to leave.
+ *  - INVALID: an argument is out of range.
+ *  - FORKED: the handle belongs to the parent process.
+ *  - SYSTEM: the process is out of memory or file descriptors.
+ */
 LOCK_API int lock_fence_leave(lock_fence* fence, const lock_fence_pass* pass);
 
 typedef struct lock_fence_tokens {
-  uint64_t any;     /* The highest token seen; 0: none. */
-  uint64_t written; /* The highest that came with a write; 0: none. */
+  uint64_t any;     /* The highest token seen, or 0. */
+  uint64_t written; /* The highest token of a write, or 0. */
 } lock_fence_tokens;
 
-/* What is remembered of a lock; zeros if it is not known. Waits for nobody but a disk at work.
- * INVALID, FORKED, SYSTEM. */
+/* Gets the recorded tokens of a lock, which are 0 for an unknown lock. It blocks only while a disk
+ * write is in progress.
+ *
+ * Errors:
+ *  - INVALID: an argument is out of range.
+ *  - FORKED: the handle belongs to the parent process.
+ *  - SYSTEM: the process is out of memory or file descriptors.
+ */
 LOCK_API int lock_fence_seen(lock_fence* fence, const char* lockspace, const void* name,
                              size_t name_len, lock_fence_tokens* tokens);
 
-/* Copies what there is to say to people, as text with a 0, cut to `size`: why a call failed last
- * with LIMIT or FILE, before that what lock_fence_open() has repaired. Returns its length without
- * the 0; empty if there is nothing. A NULL fence: why lock_fence_create() or lock_fence_open()
- * failed last in this thread. Waits for nobody but a disk at work. */
+/* Copies the explanation of the last LIMIT or FILE error into `text`, NUL-terminated and truncated
+ * to `size`. Returns its length without the NUL. Before any such error, the text describes what
+ * lock_fence_open() repaired, or is empty. If `fence` is NULL, it explains the last failure of
+ * lock_fence_create() or lock_fence_open() in this thread. The call blocks only while a disk write
+ * is in progress. */
 LOCK_API size_t lock_fence_advice(lock_fence* fence, char* text, size_t size);
 
 #ifdef __cplusplus

@@ -1,14 +1,14 @@
-// Fencing tokens at the resource from C++20, header-only over liblock/fence.h, which says what is
-// remembered, and when; with a guard, so that whoever was let in leaves on every path.
+// Checks fencing tokens at the resource, for C++20. This is a header-only wrapper for
+// liblock/fence.h, which documents the rules. A scope guard leaves the fence on every path.
 //
 //   ringlock::fence fence("/srv/jobs/fence");
 //   if (const auto inside = fence.enter("jobs", ringlock::fence_use::write, token)) {
-//     write_record(record);  // Finished when the guard goes.
+//     write_record(record);  // This must complete before the guard is destroyed.
 //   } else {
 //     answer("stale token");
 //   }
 //
-// Other failures throw std::system_error, as in liblock/lock.hpp.
+// Failures other than a stale token throw std::system_error, as in liblock/lock.hpp.
 #ifndef LIBLOCK_FENCE_HPP
 #define LIBLOCK_FENCE_HPP
 #if __cplusplus <= 201703L
@@ -27,12 +27,12 @@ namespace ringlock {
 
 enum class fence_use {
   read = LOCK_FENCE_READ,    // Shared.
-  write = LOCK_FENCE_WRITE,  // Alone.
+  write = LOCK_FENCE_WRITE,  // Exclusive.
 };
 
 class fence {
  public:
-  // Leaves when it goes.
+  // A guard that leaves the fence when it is destroyed.
   class pass {
    public:
     pass(lock_fence* from, const lock_fence_pass& id) : fence_(from), id_(id) {}
@@ -51,7 +51,7 @@ class fence {
     lock_fence_pass id_;
   };
 
-  // The file of a fence that has seen nothing; when its resource is made, and never again.
+  // Creates an empty fence file. Call it only once, when the resource is created.
   static void create(const std::string& path, unsigned locks_max = 0) {
     check_opened(lock_fence_create(path.c_str(), locks_max));
   }
@@ -63,8 +63,8 @@ class fence {
   fence& operator=(const fence&) = delete;
   ~fence() { lock_fence_close(fence_); }
 
-  // Waits until those have left who must not be inside together with this one. None: a higher token
-  // was seen, and nothing must be done.
+  // Waits until conflicting users have left. Returns std::nullopt if the token is stale, in which
+  // case the caller must not access the resource.
   std::optional<pass> enter(const resource& what, fence_use use, std::uint64_t token) {
     lock_fence_pass id{};
     const int error =

@@ -1,5 +1,4 @@
-// A cluster lock that somebody holds: given back at the end of its scope, converted, and heard from
-// (liblock/lock.hpp).
+// A granted lock, with scoped release, conversions and notifications. See liblock/lock.hpp.
 #ifndef LIBLOCK_HELD_HPP
 #define LIBLOCK_HELD_HPP
 #if __cplusplus <= 201703L
@@ -31,23 +30,23 @@ enum class mode {
   cw = LOCK_MODE_CW,
   pr = LOCK_MODE_PR,  // Shared by readers.
   pw = LOCK_MODE_PW,
-  ex = LOCK_MODE_EX,  // Alone.
+  ex = LOCK_MODE_EX,  // Exclusive.
 };
 
-// What each resource keeps for those who lock it.
+// The value that each resource stores for its holders.
 using value_block = std::array<unsigned char, LOCK_VALUE_SIZE>;
 
-// Told that somebody waits for a mode, and is kept from it; runs in dispatch().
+// Reports that the lock is blocking a request for the given mode. It runs in dispatch().
 using notify_function = std::function<void(mode)>;
 
-// What can be asked beside the mode: lock_request and lock_conversion say what it means.
+// The options of a request or conversion. See lock_request and lock_conversion.
 struct terms {
   unsigned flags = 0;
-  std::uint64_t owner = LOCK_OWNER_DEFAULT;  // Of a request.
+  std::uint64_t owner = LOCK_OWNER_DEFAULT;  // For requests only.
   std::chrono::milliseconds patience{0};
   notify_function notify;
-  std::optional<value_block> value;  // To write, of a conversion.
-  unsigned slots = 0;                // Of a request: the lock is one of so many of a semaphore.
+  std::optional<value_block> value;  // The value that a conversion writes.
+  unsigned slots = 0;                // For requests: the number of permits of a semaphore.
 };
 
 namespace detail {
@@ -56,8 +55,8 @@ inline int milliseconds(std::chrono::milliseconds time) {
   return static_cast<int>(std::clamp<std::chrono::milliseconds::rep>(time.count(), 0, INT_MAX));
 }
 
-// Whom the locks of one client tell what happens to them. By the lock's id, so that a callback that
-// comes late finds nobody, and not somebody who is gone.
+// The listeners of one client's locks. They are looked up by lock id, so that a late callback
+// cannot reach a destroyed object.
 class listeners {
  public:
   void add(std::uint64_t id, notify_function notify) {
@@ -85,10 +84,10 @@ class listeners {
     return losses_.token(client, grant);
   }
 
-  // Before the client is closed.
+  // Must be called before the client is closed.
   void close(lock_client* client) { losses_.close(client); }
 
-  // Whoever waits for the lock may be told in another thread before its taker knows its id.
+  // Another thread may dispatch a notification before the acquiring thread has registered the id.
   static void on_blocked(lock_client*, const lock_grant* grant, enum lock_mode wanted, void* arg) {
     auto& all = *static_cast<listeners*>(arg);
     notify_function notify;
@@ -105,7 +104,7 @@ class listeners {
   struct entry {
     notify_function notify;
     bool known = false;
-    std::vector<mode> before;  // What was told before it was known.
+    std::vector<mode> before;  // Notifications that arrived before add().
   };
 
   losses losses_;
@@ -115,7 +114,7 @@ class listeners {
 
 }  // namespace detail
 
-// A lock that is given back when this goes out of scope.
+// A lock that is released when this object is destroyed.
 class held {
  public:
   held() = default;
@@ -136,37 +135,38 @@ class held {
   }
   ~held() { drop(); }
 
-  // The fencing token, for whatever the lock protects; another one after each conversion.
+  // Returns the fencing token for the protected resource. Each conversion changes it.
   std::uint64_t token() const { return grant_.token; }
 
   mode how() const { return mode_; }
 
-  // Bits LOCK_NOTE_* of how it was granted or converted last, and the value if that read it.
+  // The LOCK_NOTE_* bits of the last grant or conversion, and the value block if it was read.
   unsigned notes() const { return notes_; }
   const std::optional<value_block>& value() const { return value_; }
 
-  // How long it is certainly still held; zero if it was lost, released or moved from.
+  // Returns the guaranteed remaining time, or zero if the lock was lost, released or moved from.
   std::chrono::nanoseconds valid_for() const {
     if (client_ == nullptr) return std::chrono::nanoseconds(0);
     return std::chrono::nanoseconds(lock_valid_for_ns(client_, &grant_));
   }
   bool is_held() const { return valid_for() > std::chrono::nanoseconds(0); }
 
-  // Held, but nobody prolongs it: a time to bring work to an end (lock_health() in lock.h).
+  // Returns true if the lock is held but is not being renewed. See lock_health().
   bool in_jeopardy() const {
     return client_ != nullptr && lock_health(client_, &grant_) == LOCK_HEALTH_JEOPARDY;
   }
 
-  // Stopped when it is lost, from a thread of its own: callbacks on it run there. What must not
-  // happen without the lock asks is_held() right before.
+  // Returns a token that is stopped when the lock is lost. Stop callbacks run in a background
+  // thread. You must still call is_held() immediately before each action that requires the lock.
   std::stop_token lost_token() const {
     return listeners_ ? listeners_->lost_token(client_, grant_) : std::stop_token();
   }
 
-  // To another mode; waits without end. Throws, and is held as it was but for LOCK_NOTE_DEMOTED.
+  // Converts the lock, and waits indefinitely. If the call throws, the lock keeps its mode unless
+  // LOCK_NOTE_DEMOTED is set.
   void convert(mode wanted, const terms& how = {}) { check_conversion(change(wanted, how, -1)); }
 
-  // False if it can not be converted now, or was not in time.
+  // These return false if the lock cannot be converted immediately, or within the time-out.
   bool try_convert(mode wanted, const terms& how = {}) {
     return convert_for(wanted, std::chrono::milliseconds(0), how);
   }
@@ -177,10 +177,10 @@ class held {
     return true;
   }
 
-  // Gives it back and waits for the daemon's word; errc::lost if it had been lost before.
+  // Releases the lock and waits for confirmation. Returns errc::lost if it had been lost.
   std::error_code release() noexcept { return release(0, nullptr); }
 
-  // The same, and leaves a value behind if the mode is PW or EX.
+  // Releases the lock, and writes the value block if the mode is PW or EX.
   std::error_code release(const value_block& value) noexcept {
     return release(LOCK_FLAG_VALUE, value.data());
   }
@@ -192,7 +192,7 @@ class held {
     return code_of(lock_release_with(std::exchange(client_, nullptr), &grant_, flags, value));
   }
 
-  // Of a lock that still converts, too: its caller has left by an exception.
+  // Uses FORCE, because an exception may have left a conversion pending.
   void drop() noexcept {
     if (client_ == nullptr) return;
     forget();

@@ -1,4 +1,4 @@
-/* Cluster locks from C. The whole of a program that takes one:
+/* The C interface to cluster locks. This complete program acquires and releases a lock:
 
 #include <liblock/lock.h>
 #include <stdio.h>
@@ -15,45 +15,54 @@ int main(void) {
   return error != 0;
 }
 
- * Work as long as you like between the calls: a thread of the library keeps your locks meanwhile.
- * It runs only while something is held or waited for, calls none of your code, and blocks all
- * signals.
+ * A program can work for any length of time between calls, because a background thread renews its
+ * locks. The thread runs only while the client holds or waits for something. It never calls your
+ * code, and it blocks all signals.
  *
- * A lock can be lost all the same: the daemon of this machine may die, or the machine may be cut
- * off from the others. So a lock is held until a deadline that moves on while the daemon answers.
- *  - Before each effect that the lock is to protect, ask lock_is_held(). It compares the deadline
- *    with the clocks in your own thread, so it is also right after the program was stopped.
- *  - To hear of a loss while you wait or work, poll lock_lost_fd().
- *  - Give the fencing token to whatever the lock protects, and let it refuse tokens below the
- *    highest it has seen. That holds even when this whole machine was frozen.
- * A lock that is lost stays lost: acquire it anew, and expect that others had it meanwhile.
+ * A lock can still be lost, for example if the local daemon dies or the machine is cut off from the
+ * cluster. Each lock therefore has a deadline, which is extended as long as the daemon responds.
+ *  - Call lock_is_held() before each action that the lock protects. It reads the clocks in the
+ *    calling thread, so the result is correct even after the program has been suspended.
+ *  - Poll lock_lost_fd() to be notified of a loss while you wait or work.
+ *  - Pass the fencing token to the protected resource, and have the resource reject tokens below
+ *    the highest that it has seen. This is safe even if the whole machine freezes.
  *
- * A program that hangs keeps its locks as long as it exists. To limit that, set silence_ms in
- * lock_options. "lockctl show NAME" says when a holder last made a call; to end its lock, end the
- * process.
+ * A lost lock is never restored. Acquire it again, and assume that other programs have held it in
+ * the meantime.
  *
- * Programs with an event loop call lock_dispatch() when lock_fd() is readable and when
- * lock_timeout_ms() has passed. Callbacks run there and nowhere else. A program that does this all
- * the time can do without the thread: set no_thread in lock_options, or LIBLOCK_NO_THREAD=1 in its
- * environment. Then it loses its locks if it makes no call for a lease (2 s).
+ * A hung program keeps its locks until it exits, unless it has set silence_ms in lock_options.
+ * `lockctl show NAME` reports when a holder last called the library. To free its lock, terminate
+ * the process.
  *
- * Threads: any call may be made from any thread at any time, except lock_close(), which must be the
- * last.
- * Signals: only lock_interrupt() and lock_wake() may be called in a signal handler. Blocking calls
- * go on after a signal, unless the handler called lock_interrupt().
- * Fork: the parent goes on, the child owns nothing. The child's calls answer LOCK_ERROR_FORKED; it
- * may lock_close() its copy. When the parent ends, its locks are free once the last copy of the
- * connection is closed. A child that lives on without exec or lock_close() has such a copy: then
- * they are free when their lease is over.
- * Exec: it closes the connection, so all locks are given back. To hold a lock while another program
- * runs, start that program as a child, or use "lockctl run".
- * Errors: functions that return int return 0 or a negative enum lock_error.
+ * A program with an event loop calls lock_dispatch() when lock_fd() is readable or
+ * lock_timeout_ms() has elapsed. Callbacks run only in that call. A program that dispatches
+ * continuously can disable the background thread with no_thread in lock_options, or with
+ * LIBLOCK_NO_THREAD=1 in the environment. It then loses its locks if it makes no call for one lease
+ * period (2 s).
  *
- * Conversions, values, notifications, several locks at once and deadlocks are in liblock/request.h,
- * members of lockspaces in liblock/lockspace.h, barriers in liblock/barrier.h, questions in
- * liblock/query.h.
+ * Threads: any thread may call any function at any time, except that lock_close() must be the last
+ * call.
  *
- * This header is C99 and C++11. The library's ABI only grows: structs carry their size.
+ * Signals: only lock_interrupt() and lock_wake() may be called from a signal handler. Blocking
+ * calls continue after a signal unless the handler calls lock_interrupt().
+ *
+ * Fork: the parent keeps its locks, and the child holds none. Calls in the child return
+ * LOCK_ERROR_FORKED, but the child may pass its copy of the client to lock_close(). When the parent
+ * exits, its locks are released as soon as the last copy of the connection is closed. If a child
+ * keeps running without calling exec or lock_close(), they are released when the lease expires.
+ *
+ * Exec: the connection is closed, which releases all locks. To hold a lock while another program
+ * runs, start that program as a child process or use `lockctl run`.
+ *
+ * Errors: unless stated otherwise, a function that returns int returns 0 on success and a negative
+ * enum lock_error on failure. Lists of errors omit the common prefix of the names.
+ *
+ * See liblock/request.h for conversions, value blocks, notifications, multi-lock requests and
+ * deadlocks, liblock/lockspace.h for lockspace membership, liblock/barrier.h for barriers, and
+ * liblock/query.h for queries.
+ *
+ * This header requires C99 or C++11. The ABI stays backward compatible, because structs that can
+ * grow carry their size.
  */
 #ifndef LIBLOCK_LOCK_H
 #define LIBLOCK_LOCK_H
@@ -67,11 +76,18 @@ extern "C" {
 
 #define LOCK_API __attribute__((visibility("default")))
 
-/* A connection with the session behind it, which outlives reconnects. */
+/* A connection to the daemon, and its session. The session survives reconnects. */
 typedef struct lock_client lock_client;
 
-/* What fits with what: NL with all; CR all but EX; CW with NL CR CW; PR with NL CR PR; PW with NL
- * CR; EX with NL. Most programs need LOCK_MODE_EX (alone) and LOCK_MODE_PR (shared by readers). */
+/* Lock modes. Most programs need only LOCK_MODE_EX (exclusive) and LOCK_MODE_PR (shared by
+ * readers). Two locks can be held together if their modes are compatible:
+ *  - NL (null) is compatible with all modes.
+ *  - CR (concurrent read) is compatible with all modes except EX.
+ *  - CW (concurrent write) is compatible with NL, CR and CW.
+ *  - PR (protected read) is compatible with NL, CR and PR.
+ *  - PW (protected write) is compatible with NL and CR.
+ *  - EX (exclusive) is compatible with NL.
+ */
 enum lock_mode {
   LOCK_MODE_NL = 0,
   LOCK_MODE_CR = 1,
@@ -82,232 +98,312 @@ enum lock_mode {
 };
 
 enum lock_error {
-  LOCK_ERROR_BUSY = -1,      /* Somebody else has it, and you did not want to wait. */
-  LOCK_ERROR_TIMEOUT = -2,   /* You waited as long as you wanted to. */
-  LOCK_ERROR_CANCELLED = -3, /* You cancelled it. */
-  LOCK_ERROR_NOT_QUORATE =
-      -4, /* The daemon is not in a majority of the cluster: try later, or elsewhere. */
-  LOCK_ERROR_NO_DAEMON =
-      -5, /* Nobody answers at the socket: is lockd running, is the path right? */
-  LOCK_ERROR_DAEMON_GONE =
-      -6, /* The daemon did not answer in time, or is gone; the library goes on trying. */
-  LOCK_ERROR_LOST = -7,        /* The lock was lost: its lease ran out, or the session has ended. */
-  LOCK_ERROR_NOT_HELD = -8,    /* There is no such grant (any more). */
-  LOCK_ERROR_INVALID = -9,     /* A name or argument out of its range. */
-  LOCK_ERROR_LIMIT = -10,      /* A limit is reached: lock_advice() says which. */
-  LOCK_ERROR_PERMISSION = -11, /* The socket, or the daemon, refuses this user. */
-  LOCK_ERROR_VERSION = -12,    /* Daemon and library do not speak the same version. */
-  LOCK_ERROR_PROTOCOL = -13,   /* What answers at the socket does not speak our language. */
-  LOCK_ERROR_FORKED = -14,     /* This client belongs to the parent process. */
-  LOCK_ERROR_SYSTEM = -15,     /* Out of memory or of file descriptors. */
-  LOCK_ERROR_TRY_AGAIN = -16,  /* liblock/evs.h: no room at the moment. */
-  LOCK_ERROR_TOO_SLOW = -17,   /* liblock/evs.h: this program did not dispatch in time. */
-  LOCK_ERROR_NOT_JOINED = -18, /* No such group, or lockspace, was joined. */
-  LOCK_ERROR_STALE = -19,      /* liblock/fence.h: a higher token was seen. */
-  LOCK_ERROR_IN_USE = -20,     /* liblock/fence.h: others have the file, or are inside. */
-  LOCK_ERROR_DAMAGED = -21,    /* liblock/fence.h: the file is not what was written. */
-  LOCK_ERROR_FILE = -22,       /* liblock/fence.h: the file is missing, or cannot be used. */
-  LOCK_ERROR_DEADLOCK = -23, /* To wait for it is to wait for yourself: lock_deadlock() says how. */
-  LOCK_ERROR_IN_PROGRESS = -24, /* The lock waits, or is being converted. */
-  LOCK_ERROR_NOT_FOUND = -25,   /* There is no such lockspace, barrier, orphan or deadlock. */
-  LOCK_ERROR_EXISTS = -26,      /* This node is in that lockspace already. */
-  LOCK_ERROR_BROKEN = -27,      /* liblock/barrier.h: it was broken; the outcome says why. */
-  LOCK_ERROR_DIFFERENT = -28    /* liblock/barrier.h: it is there, created otherwise. */
+  LOCK_ERROR_BUSY = -1,         /* The lock is not available, and the call does not wait. */
+  LOCK_ERROR_TIMEOUT = -2,      /* The time-out expired. */
+  LOCK_ERROR_CANCELLED = -3,    /* The request was cancelled. */
+  LOCK_ERROR_NOT_QUORATE = -4,  /* The daemon has no quorum. Try later or on another node. */
+  LOCK_ERROR_NO_DAEMON = -5,    /* No daemon is listening. Check lockd and the socket path. */
+  LOCK_ERROR_DAEMON_GONE = -6,  /* The daemon is not responding. The library keeps trying. */
+  LOCK_ERROR_LOST = -7,         /* The lock was lost: its lease expired or its session ended. */
+  LOCK_ERROR_NOT_HELD = -8,     /* The lock or request does not exist. */
+  LOCK_ERROR_INVALID = -9,      /* A name or another argument is out of range. */
+  LOCK_ERROR_LIMIT = -10,       /* A limit was reached. lock_advice() reports which one. */
+  LOCK_ERROR_PERMISSION = -11,  /* The socket or the daemon denies this user access. */
+  LOCK_ERROR_VERSION = -12,     /* The versions of daemon and library are incompatible. */
+  LOCK_ERROR_PROTOCOL = -13,    /* The peer on the socket does not follow the protocol. */
+  LOCK_ERROR_FORKED = -14,      /* The client belongs to the parent process. */
+  LOCK_ERROR_SYSTEM = -15,      /* The process is out of memory or file descriptors. */
+  LOCK_ERROR_TRY_AGAIN = -16,   /* A buffer is temporarily full (liblock/evs.h). */
+  LOCK_ERROR_TOO_SLOW = -17,    /* The program dispatched too slowly (liblock/evs.h). */
+  LOCK_ERROR_NOT_JOINED = -18,  /* The group or lockspace has not been joined. */
+  LOCK_ERROR_STALE = -19,       /* The fence has seen a higher token (liblock/fence.h). */
+  LOCK_ERROR_IN_USE = -20,      /* The fence or its file is in use (liblock/fence.h). */
+  LOCK_ERROR_DAMAGED = -21,     /* The fence file is damaged (liblock/fence.h). */
+  LOCK_ERROR_FILE = -22,        /* The fence file is missing or unusable (liblock/fence.h). */
+  LOCK_ERROR_DEADLOCK = -23,    /* Waiting would deadlock. lock_deadlock() returns the cycle. */
+  LOCK_ERROR_IN_PROGRESS = -24, /* The lock is still waiting or being converted. */
+  LOCK_ERROR_NOT_FOUND = -25,   /* The lockspace, barrier, orphan or deadlock does not exist. */
+  LOCK_ERROR_EXISTS = -26,      /* This node has already joined the lockspace. */
+  LOCK_ERROR_BROKEN = -27,      /* The barrier was broken. Its outcome gives the reason. */
+  LOCK_ERROR_DIFFERENT = -28    /* The barrier already exists with different settings. */
 };
 
-/* One sentence, also for 0; never NULL; static. Never blocks. */
+/* Returns a static message for an error code, or for 0. It never returns NULL or blocks. */
 LOCK_API const char* lock_strerror(int error);
 
 typedef struct lock_options {
   size_t size; /* sizeof(lock_options). */
 
-  /* NULL: the environment's LOCKD_SOCKET, or /run/lockd/lockd.sock. Up to 8 paths with ':' between
-   * them are daemons of one cluster: when one is gone, the session goes on at the next that takes
-   * the connection, and keeps what it holds if that is done within the lease. One that is stopped,
-   * or that has no quorum, is stayed with. */
+  /* The daemon's socket. NULL selects LOCKD_SOCKET from the environment, or else
+   * /run/lockd/lockd.sock. You can list up to 8 daemons of one cluster, separated by ':'. If the
+   * connection is lost, the session resumes at the next daemon that accepts it, and keeps its locks
+   * if that happens within the lease. The client does not leave a daemon that is suspended or has
+   * no quorum. */
   const char* socket_path;
 
-  /* What people see as the holder, up to 64 bytes are kept. NULL: this process' command line, which
-   * all users of the cluster's daemons can read then. */
+  /* The label that identifies the holder in listings, truncated to 64 bytes. NULL selects the
+   * command line of the process, which all users of the cluster can then read. */
   const char* command;
 
-  /* How long to wait for the daemon's word in lock_connect(), lock_try(), lock_release() and
-   * queries. 0: 5000. */
+  /* How long lock_connect(), lock_try(), lock_release() and queries wait for the daemon's reply. 0
+   * selects the default of 5000. */
   int answer_timeout_ms;
 
-  /* Not 0: no session, queries only (liblock/query.h). Connects also without a quorum. */
+  /* If nonzero, the client opens no session and can only make queries (liblock/query.h). Such a
+   * client can connect without a quorum. */
   int query_only;
 
-  /* Not 0: lock_connect() does not wait for a quorum, but answers NOT_QUORATE as soon as the daemon
-   * says that there is none. */
+  /* If nonzero, lock_connect() returns NOT_QUORATE as soon as the daemon reports that it has no
+   * quorum, instead of waiting for one. */
   int quorum_now;
 
-  int unused; /* Not read: older programs have anything here. */
+  int unused; /* Ignored, because older programs leave it uninitialised. */
 
-  /* Not 0: the library has no thread, and keeps the locks only inside its calls: see above. Setting
-   * LIBLOCK_NO_THREAD in the environment, to anything but 0, does the same for all clients. */
+  /* If nonzero, the library starts no background thread and renews locks only during its calls.
+   * Setting LIBLOCK_NO_THREAD in the environment to anything but 0 does the same for all clients.
+   */
   int no_thread;
 
-  /* How long the program may go without any call to this client before its locks are lost, in
-   * milliseconds. 0: no limit. lock_is_held() and lock_valid_for_ns() are calls too, and one that
-   * blocks lasts until it returns. */
+  /* The locks are lost if the program makes no call on this client for this many milliseconds. 0
+   * means no limit. lock_is_held() and lock_valid_for_ns() count as calls, and a blocking call
+   * counts until it returns. */
   int silence_ms;
 
-  /* Not 0: each lock is in the table of all nodes before it is granted, so that it outlives a
-   * daemon that is killed. Without it the daemon may grant locks by itself that its node uses again
-   * and again, which is several times faster (docs/locks.md, "Rights"). */
+  /* If nonzero, the client uses no cached locks ("rights"). Each lock is then replicated to all
+   * nodes before it is granted, so it survives if the daemon is killed. By default the daemon may
+   * grant locally a lock that its node uses repeatedly, which is several times faster
+   * (docs/locks.md). */
   int no_rights;
 } lock_options;
 
-/* Connects and opens a session. `options` may be NULL for all defaults. Blocks up to
- * answer_timeout_ms. On error *client is NULL, and: NO_DAEMON (at once), PERMISSION, NOT_QUORATE,
- * DAEMON_GONE, LIMIT, VERSION, PROTOCOL, INVALID (path too long), SYSTEM. Afterwards the library
- * reconnects by itself, and resumes the session, whenever it is called. */
+/* Connects to the daemon and opens a session. `options` may be NULL to use the defaults. The call
+ * blocks for up to answer_timeout_ms, and sets *client to NULL on failure. Once connected, the
+ * library reconnects and resumes the session automatically.
+ *
+ * Errors:
+ *  - NO_DAEMON: no daemon is listening on the socket. This is reported immediately.
+ *  - PERMISSION: the user lacks permission.
+ *  - NOT_QUORATE: the daemon has no quorum.
+ *  - DAEMON_GONE: the daemon did not reply in time.
+ *  - LIMIT: a limit was reached.
+ *  - VERSION: the daemon's version is incompatible.
+ *  - PROTOCOL: the daemon sent an invalid reply.
+ *  - INVALID: the socket path is too long.
+ *  - SYSTEM: the process is out of memory or file descriptors.
+ */
 LOCK_API int lock_connect(const lock_options* options, lock_client** client);
 
-/* Ends the session: what it holds is released, at the latest when the daemon sees the connection
- * end. Waits for nothing, except that no other call may be under way. Callbacks that were due are
- * not called. NULL is fine. */
+/* Closes the session without blocking. Its locks are released, at the latest when the daemon sees
+ * the connection close. No other call on the client may be in progress. Pending callbacks are
+ * discarded. `client` may be NULL. */
 LOCK_API void lock_close(lock_client* client);
 
-/* A file descriptor to wait for: when it is readable, or lock_timeout_ms() has passed, call
- * lock_dispatch(). The same for the client's whole life, also while the daemon is away. Yours to
- * poll, not to read or close. */
+/* Returns a file descriptor to poll. Call lock_dispatch() when it is readable or when
+ * lock_timeout_ms() has elapsed. The descriptor stays the same for the lifetime of the client, even
+ * while the daemon is down. Do not read or close it. */
 LOCK_API int lock_fd(lock_client* client);
 
-/* Milliseconds until lock_dispatch() is wanted, rounded up; -1: nothing is awaited. Ask again
- * before each poll. */
+/* Returns the number of milliseconds, rounded up, until lock_dispatch() must be called, or -1 if no
+ * timer is pending. Call it again before each poll. */
 LOCK_API int lock_timeout_ms(lock_client* client);
 
-/* Does what is due (reads, writes, keep-alives, reconnects) and runs the callbacks that are due, in
- * this thread and without holding anything: a callback may call every function but lock_close().
- * Never blocks. FORKED, PROTOCOL, VERSION; without a daemon or a quorum it is no error. */
+/* Performs pending reads, writes, keep-alives and reconnects, and runs pending callbacks in the
+ * calling thread. No internal mutex is held during a callback, so it may call any function except
+ * lock_close(). The call never blocks. A missing daemon or quorum is not an error.
+ *
+ * Errors:
+ *  - FORKED: the handle belongs to the parent process.
+ *  - PROTOCOL: the daemon sent an invalid reply.
+ *  - VERSION: the daemon's version is incompatible.
+ */
 LOCK_API int lock_dispatch(lock_client* client);
 
-/* A lock that was granted. Filled by the library; copy it as you like. */
+/* A granted lock. The library fills it in, and you may copy it. */
 typedef struct lock_grant {
-  uint64_t id;    /* Names the lock within this client. */
-  uint64_t token; /* The fencing token: unique, and higher than those of all who had the lock
-                     before, also across restarts of all. */
+  uint64_t id; /* Identifies the lock within this client. */
+  /* The fencing token. It is unique and higher than the token of every earlier holder, even after a
+   * restart of the whole cluster. */
+  uint64_t token;
 } lock_grant;
 
-/* Takes the lock `name` (1 to 255 arbitrary bytes) of `lockspace` (1 to 64 bytes and a 0; NULL:
- * "default"). Blocks up to timeout_ms (negative: without end; 0: like lock_try()), also through
- * loss of the daemon or of the quorum. Requests are served in the order in which they came. Each
- * grant is a lock of its own. Waiting counts as the calling thread's: if, by a ring of such waits
- * in whatever processes, it would wait for a lock that it took itself, it gets DEADLOCK at once,
- * also if timeout_ms has an end; lock_deadlock() tells the ring, by grant->id. That is wrong of a
- * lock that another thread is to give back: take it by lock_acquire_with() (liblock/request.h), for
- * LOCK_OWNER_NONE. TIMEOUT (somebody has it), NOT_QUORATE or DAEMON_GONE (what stood in the way
- * when the time was over), LOST (granted, but when we heard of it its lease was over), DEADLOCK,
- * CANCELLED (lock_interrupt()), PERMISSION, INVALID, LIMIT, FORKED, VERSION, PROTOCOL, SYSTEM. */
+/* Acquires the lock `name` (1 to 255 arbitrary bytes) in `lockspace` (a string of 1 to 64 bytes, or
+ * NULL for "default"). The call blocks for up to timeout_ms, even while the daemon or the quorum is
+ * unavailable. A negative time-out waits indefinitely, and 0 behaves like lock_try(). Requests are
+ * granted in order of arrival, and each grant is a separate lock.
+ *
+ * For deadlock detection, the calling thread owns the lock. If the thread would wait for a lock
+ * that it acquired itself, directly or through waiters in any process, the call fails immediately,
+ * even with a finite time-out. If another thread will release the lock, acquire it with
+ * lock_acquire_with() and LOCK_OWNER_NONE instead (liblock/request.h).
+ *
+ * Errors:
+ *  - TIMEOUT: the lock was still held when the time-out expired.
+ *  - NOT_QUORATE: the daemon had no quorum when the time-out expired.
+ *  - DAEMON_GONE: the daemon was not responding when the time-out expired.
+ *  - LOST: the lock was granted, but its lease expired before the client saw the grant.
+ *  - DEADLOCK: waiting would deadlock. Pass grant->id to lock_deadlock() to get the cycle.
+ *  - CANCELLED: lock_interrupt() was called.
+ *  - PERMISSION: the user lacks permission.
+ *  - INVALID: an argument is out of range.
+ *  - LIMIT: a limit was reached.
+ *  - FORKED: the handle belongs to the parent process.
+ *  - VERSION: the daemon's version is incompatible.
+ *  - PROTOCOL: the daemon sent an invalid reply.
+ *  - SYSTEM: the process is out of memory or file descriptors.
+ */
 LOCK_API int lock_acquire(lock_client* client, const char* lockspace, const void* name,
                           size_t name_len, enum lock_mode mode, int timeout_ms, lock_grant* grant);
 
-/* The same without a place in the queue: BUSY at once if it is not free or others wait for it;
- * NOT_QUORATE at once if the daemon knows that it is not in a majority; blocks up to
- * answer_timeout_ms for the answer. */
+/* Acquires a lock like lock_acquire(), but does not queue for it. The call blocks for up to
+ * answer_timeout_ms for the daemon's reply. It reports these errors without waiting:
+ *  - BUSY: the lock is held, or other requests are waiting for it.
+ *  - NOT_QUORATE: the daemon knows that it has no quorum.
+ */
 LOCK_API int lock_try(lock_client* client, const char* lockspace, const void* name, size_t name_len,
                       enum lock_mode mode, lock_grant* grant);
 
-/* Gives the lock back; from the call on it is not held. Blocks up to answer_timeout_ms for the
- * daemon's word. LOST: it had been lost before. DAEMON_GONE, NOT_QUORATE: no word yet; the library
- * goes on telling the daemon. NOT_HELD: no such grant, or released before. IN_PROGRESS: it is being
- * converted (liblock/request.h). FORKED. */
+/* Releases a lock. The lock counts as released from the start of the call, which blocks for up to
+ * answer_timeout_ms for the daemon's confirmation.
+ *
+ * Errors:
+ *  - LOST: the lock had already been lost.
+ *  - DAEMON_GONE: the daemon has not confirmed yet. The library keeps trying.
+ *  - NOT_QUORATE: the daemon has no quorum. The library keeps trying.
+ *  - NOT_HELD: the grant is unknown or was already released.
+ *  - IN_PROGRESS: the lock is being converted (liblock/request.h).
+ *  - FORKED: the handle belongs to the parent process.
+ */
 LOCK_API int lock_release(lock_client* client, const lock_grant* grant);
 
-/* Nanoseconds for which the lock is certainly still held, by the clocks as read in this call; 0 if
- * it is not held. Never blocks, and asks nobody. In a forked child 0. */
+/* Returns the number of nanoseconds for which the lock is guaranteed to remain held. The result is
+ * 0 if the lock is not held, and in a forked child. The call only reads the clocks, so it never
+ * blocks or contacts the daemon. */
 LOCK_API uint64_t lock_valid_for_ns(lock_client* client, const lock_grant* grant);
 
-/* Whether that is more than nothing: 1 or 0. */
+/* Returns 1 if lock_valid_for_ns() is greater than zero, and 0 otherwise. */
 LOCK_API int lock_is_held(lock_client* client, const lock_grant* grant);
 
-/* How a lock stands. JEOPARDY: it is held, but nobody prolongs it: the daemon does not answer, or
- * is not in a majority. Either that ends, or the lock is lost when lock_valid_for_ns() has run out:
- * a time to bring work to an end, and not to begin any. */
+/* The health of a lock. A lock in JEOPARDY is held but is not being renewed, because the daemon is
+ * not responding or has no quorum. Unless the daemon recovers, the lock is lost when
+ * lock_valid_for_ns() reaches zero. Finish the current work, and do not start more. */
 typedef enum lock_health_state {
   LOCK_HEALTH_LOST = 0, /* Lost, released, or never granted. */
   LOCK_HEALTH_JEOPARDY = 1,
   LOCK_HEALTH_HELD = 2
 } lock_health_state;
 
-/* As known in this call, an enum lock_health_state. Never blocks. In a forked child LOST. */
+/* Returns the current enum lock_health_state without blocking. In a forked child it is LOST. */
 LOCK_API int lock_health(lock_client* client, const lock_grant* grant);
 
-/* A descriptor that becomes readable when a lock of this client is lost. Poll it, also from another
- * thread; do not read or close it. It needs no lock_dispatch(), and stays readable until
- * lock_next_lost() has answered 0. The same descriptor for the client's whole life. SYSTEM (no
- * descriptor left), FORKED. */
+/* Returns a file descriptor that becomes readable when this client loses a lock, and stays readable
+ * until lock_next_lost() returns 0. It works without lock_dispatch(), and stays the same for the
+ * lifetime of the client. Any thread may poll it. Do not read or close it.
+ *
+ * Errors:
+ *  - SYSTEM: the process is out of file descriptors.
+ *  - FORKED: the handle belongs to the parent process.
+ */
 LOCK_API int lock_lost_fd(lock_client* client);
 
-/* Takes the next lock off the list of those that were lost: returns 1, and *grant says which. 0:
- * there is none. The list keeps the last 65,536. Never blocks. FORKED. */
+/* Removes the next entry from the list of lost locks, stores it in *grant and returns 1. Returns 0
+ * if the list is empty. The list keeps the last 65,536 losses. The call never blocks.
+ *
+ * Errors:
+ *  - FORKED: the handle belongs to the parent process.
+ */
 LOCK_API int lock_next_lost(lock_client* client, lock_grant* grant);
 
-/* Ends waits, from another thread or a signal handler. With `on` not 0, calls of this client that
- * wait for a lock, a conversion or a barrier answer CANCELLED, those that wait now and those that
- * come later, until it is called with 0. Releases, tries and questions go on as usual. What is
- * granted all the same is given back. Async-signal-safe. */
+/* Interrupts waits from another thread or a signal handler. After a call with nonzero `on`, current
+ * and future waits of this client for a lock, conversion or barrier return CANCELLED, until the
+ * function is called with 0. Releases, tries and queries are not affected. A lock that is granted
+ * despite the interruption is released. The function is async-signal-safe. */
 LOCK_API void lock_interrupt(lock_client* client, int on);
 
-/* Has waiting calls look at the `stop` of their request (liblock/request.h). Async-signal-safe. */
+/* Makes waiting calls check the `stop` flag of their request (liblock/request.h). The function is
+ * async-signal-safe. */
 LOCK_API void lock_wake(lock_client* client);
 
-/* The grant's fencing token. */
+/* Returns the fencing token of a grant. */
 LOCK_API uint64_t lock_token(const lock_grant* grant);
 
-/* Called once for each lock that is lost, before any other callback that is due; then, if the
- * session has ended too, with a NULL grant (the library opens a new one). Runs in lock_dispatch().
- * NULL: nobody is called. */
+/* Sets the callback for lost locks, or removes it if `callback` is NULL. It runs in lock_dispatch()
+ * once for each lost lock, before all other pending callbacks. If the session has ended too, it
+ * then runs once more with a NULL grant, and the library opens a new session. */
 typedef void lock_lost_fn(lock_client* client, const lock_grant* grant, void* arg);
 LOCK_API int lock_on_lost(lock_client* client, lock_lost_fn* callback, void* arg);
 
-/* Called with 1 when the locks of this client come into jeopardy (see lock_health()), and with 0
- * when they are out of it; losses are told by lock_on_lost() alone, which comes first. Runs in
- * lock_dispatch(); of several changes between two dispatches only the last is told. NULL: nobody is
- * called. FORKED. */
+/* Sets the callback for jeopardy (see lock_health()), or removes it if `callback` is NULL. It runs
+ * in lock_dispatch(), with 1 when the client's locks enter jeopardy and with 0 when they leave it.
+ * Only the last change between two dispatches is reported. Losses are reported only to the
+ * lock_on_lost() callback, which runs first.
+ *
+ * Errors:
+ *  - FORKED: the handle belongs to the parent process.
+ */
 typedef void lock_jeopardy_fn(lock_client* client, int in_jeopardy, void* arg);
 LOCK_API int lock_on_jeopardy(lock_client* client, lock_jeopardy_fn* callback, void* arg);
 
-/* What became of an asynchronous call: `error` as the blocking twin would return it, `grant` set by
- * an acquire that succeeded. Called exactly once, in lock_dispatch(). */
+/* Receives the result of an asynchronous call, exactly once, in lock_dispatch(). `error` is what
+ * the blocking form would return. `grant` is set after a successful acquisition. */
 typedef void lock_done_fn(lock_client* client, int error, const lock_grant* grant, void* arg);
 
 enum lock_flag {
-  LOCK_FLAG_TRY = 1 /* No place in the queue. */
+  LOCK_FLAG_TRY = 1 /* Fail instead of waiting in the queue. */
 };
 
-/* Asks for a lock and returns at once. On success *request names it for lock_cancel() (NULL is
- * fine), and the callback follows; on error (INVALID, LIMIT, FORKED, SYSTEM) it does not. Waits
- * through loss of the daemon or of the quorum; a try is answered NOT_QUORATE. */
+/* Requests a lock and returns immediately. On success the callback runs later, and *request
+ * identifies the request for lock_cancel(). `request` may be NULL. On failure the callback does not
+ * run. The request keeps waiting while the daemon or the quorum is unavailable, except that a try
+ * completes with NOT_QUORATE.
+ *
+ * Errors:
+ *  - INVALID: an argument is out of range.
+ *  - LIMIT: a limit was reached.
+ *  - FORKED: the handle belongs to the parent process.
+ *  - SYSTEM: the process is out of memory or file descriptors.
+ */
 LOCK_API int lock_acquire_async(lock_client* client, const char* lockspace, const void* name,
                                 size_t name_len, enum lock_mode mode, unsigned flags,
                                 lock_done_fn* callback, void* arg, uint64_t* request);
 
-/* Takes a request back that still waits, or a conversion of the lock: its callback follows, with
- * CANCELLED, or with the outcome if that came first in the order, which can be a grant. NOT_HELD:
- * no such request (any more), FORKED. */
+/* Cancels a waiting request or conversion. Its callback still runs, either with CANCELLED or with a
+ * result that the cluster decided first, which can be a grant.
+ *
+ * Errors:
+ *  - NOT_HELD: the request is unknown or has already completed.
+ *  - FORKED: the handle belongs to the parent process.
+ */
 LOCK_API int lock_cancel(lock_client* client, uint64_t request);
 
-/* Gives a lock back and returns at once: from the call on it is not held. NOT_HELD, LOST,
- * IN_PROGRESS, FORKED: then the callback, which may be NULL, does not follow. */
+/* Releases a lock and returns immediately. The lock counts as released from the start of the call.
+ * `callback` may be NULL, and does not run if the call fails.
+ *
+ * Errors:
+ *  - NOT_HELD: the grant is unknown or was already released.
+ *  - LOST: the lock had already been lost.
+ *  - IN_PROGRESS: the lock is being converted.
+ *  - FORKED: the handle belongs to the parent process.
+ */
 LOCK_API int lock_release_async(lock_client* client, const lock_grant* grant,
                                 lock_done_fn* callback, void* arg);
 
 enum lock_client_state {
-  LOCK_STATE_CONNECTING = 0,  /* No daemon, or it has not answered yet. */
-  LOCK_STATE_NOT_QUORATE = 1, /* Connected, but nothing is granted at present. */
+  LOCK_STATE_CONNECTING = 0,  /* The daemon is down or has not replied yet. */
+  LOCK_STATE_NOT_QUORATE = 1, /* The client is connected, but no locks can be granted. */
   LOCK_STATE_READY = 2
 };
 
-/* What was last heard, an enum lock_client_state. Never blocks. FORKED. */
+/* Returns the last known enum lock_client_state without blocking.
+ *
+ * Errors:
+ *  - FORKED: the handle belongs to the parent process.
+ */
 LOCK_API int lock_state(lock_client* client);
 
-/* Copies the reason of the last refusal (after INVALID, LIMIT, PERMISSION, VERSION, NO_DAEMON,
- * SYSTEM) as text with a 0, cut to `size`. Returns its length without the 0; empty if there is
- * none. A NULL client: what was advised when lock_connect() last failed in this thread. Never
- * blocks. */
+/* Copies the explanation of the last INVALID, LIMIT, PERMISSION, VERSION, NO_DAEMON or SYSTEM error
+ * into `text`, NUL-terminated and truncated to `size`. Returns its length without the NUL. The text
+ * is empty if there is no explanation. If `client` is NULL, it explains the last failure of
+ * lock_connect() in this thread. The call never blocks. */
 LOCK_API size_t lock_advice(lock_client* client, char* text, size_t size);
 
 #ifdef __cplusplus

@@ -1,24 +1,23 @@
-// Cluster locks from C++20, header-only over liblock/lock.h, which says what each call means, what
-// can go wrong and what a lock is worth when the network is broken.
+// Cluster locks for C++20. This is a header-only wrapper for liblock/lock.h, which documents the
+// behaviour and errors of each call, and the guarantees during a network failure.
 //
 //   ringlock::client client;
 //   {
-//     ringlock::held job = client.acquire("jobs");  // Given back at the end of the scope.
-//     work_for_hours(job.lost_token());             // Held meanwhile; stopped if it is lost.
+//     ringlock::held job = client.acquire("jobs");  // Released at the end of the scope.
+//     work_for_hours(job.lost_token());             // The token is stopped if the lock is lost.
 //   }
 //
-//   // Several at one moment. This cannot deadlock, and is faster than one after the other.
+//   // Acquiring several locks atomically cannot deadlock, and is faster than one at a time.
 //   ringlock::scoped_lock accounts(client, {"account/7", "account/9"});
 //
-//   // Or as the standard library has it.
+//   // The standard lock guards work too.
 //   ringlock::mutex mutex(client, "jobs");
 //   std::lock_guard guard(mutex);
 //
-// Calls that fail throw std::system_error with a code of ringlock::category(), which compares with
-// ringlock::errc; a deadlock, ringlock::deadlock. A client may be used by several threads at once,
-// and must outlive what was taken with it. A thread of the library keeps the locks while the
-// program works, and another one stops the tokens of locks that were lost. Notifications come while
-// somebody calls dispatch().
+// A failed call throws std::system_error with a code in ringlock::category(), which can be compared
+// with ringlock::errc. A deadlock throws ringlock::deadlock. Several threads may share a client,
+// which must outlive its locks. One background thread renews the locks, and another signals the
+// stop tokens of lost locks. Notifications are delivered in dispatch().
 #ifndef LIBLOCK_LOCK_HPP
 #define LIBLOCK_LOCK_HPP
 #if __cplusplus <= 201703L

@@ -1,12 +1,22 @@
-/* Lockspaces as things that nodes join and leave, and whose members users are told of. Locks can be
- * taken in a lockspace that nobody has joined; who has to know which nodes use it, and when the
- * locks of one that failed are about to be given to others, joins it (docs/locks.md). A lockspace
- * outlives the processes that joined it: it is left by lock_leave_lockspace() only.
+/* Lockspace membership. A program can acquire locks in a lockspace without joining it. Join it to
+ * learn which nodes use it, and when the locks of a failed node are about to be granted to others
+ * (docs/locks.md). A node remains a member after the joining process has exited, until
+ * lock_leave_lockspace() is called.
  *
- * A client can have 64 joins. When its session is lost, the next one repeats them, before it asks
- * for locks. Errors of all calls: INVALID, LIMIT, FORKED, SYSTEM; of blocking ones, which take up
- * to answer_timeout_ms, also DAEMON_GONE and NOT_QUORATE (no word yet; the library goes on asking),
- * VERSION, PROTOCOL.
+ * A client can have up to 64 joins. If its session is lost, the new session repeats them before it
+ * requests locks.
+ *
+ * Every call can return:
+ *  - INVALID: an argument is out of range.
+ *  - LIMIT: a limit was reached.
+ *  - FORKED: the handle belongs to the parent process.
+ *  - SYSTEM: the process is out of memory or file descriptors.
+ *
+ * Blocking calls wait for up to answer_timeout_ms, and can also return:
+ *  - DAEMON_GONE: the daemon has not replied yet. The library keeps trying.
+ *  - NOT_QUORATE: the daemon has no quorum. The library keeps trying.
+ *  - VERSION: the daemon's version is incompatible.
+ *  - PROTOCOL: the daemon sent an invalid reply.
  */
 #ifndef LIBLOCK_LOCKSPACE_H
 #define LIBLOCK_LOCKSPACE_H
@@ -18,23 +28,35 @@ extern "C" {
 #endif
 
 enum lock_join_kind {
-  LOCK_JOIN_OPEN = 0,      /* Only if this node is in it: else NOT_FOUND. */
-  LOCK_JOIN_CREATE = 1,    /* This node joins, or is in it once more. */
-  LOCK_JOIN_CREATE_NEW = 2 /* Only if this node is not in it: else EXISTS. */
+  LOCK_JOIN_OPEN = 0,      /* Fail with NOT_FOUND unless this node is a member. */
+  LOCK_JOIN_CREATE = 1,    /* Make this node a member, or add a reference if it is one. */
+  LOCK_JOIN_CREATE_NEW = 2 /* Like CREATE, but fail with EXISTS if this node is a member. */
 };
 
-/* Makes this client a user of `lockspace` (1 to 64 bytes and a 0). `permissions`: of its owner,
- * group and others, as of a file; 0: 0600. NOT_FOUND, EXISTS, PERMISSION. */
+/* Makes this client a user of `lockspace`, a string of 1 to 64 bytes. `permissions` has bits for
+ * owner, group and others, like a file mode. 0 selects 0600.
+ *
+ * Errors:
+ *  - NOT_FOUND: with LOCK_JOIN_OPEN, this node is not a member.
+ *  - EXISTS: with LOCK_JOIN_CREATE_NEW, this node is already a member.
+ *  - PERMISSION: the user lacks permission.
+ */
 LOCK_API int lock_join_lockspace(lock_client* client, const char* lockspace,
                                  enum lock_join_kind kind, unsigned permissions);
 LOCK_API int lock_join_lockspace_async(lock_client* client, const char* lockspace,
                                        enum lock_join_kind kind, unsigned permissions,
                                        lock_done_fn* callback, void* arg);
 
-/* Undoes one create of this node. The last one takes the node out of the lockspace: BUSY if
- * a user of it on this node, or this client, has locks; with `force` not 0, the sessions of its
- * other users on this node end, and they are told that their locks are lost. Others get those locks
- * when the lease is over. NOT_FOUND, PERMISSION; LOST: the session ended before there was a word.
+/* Undoes one creating join of this node. Undoing the last one removes the node from the lockspace.
+ * If `force` is nonzero, that terminates the sessions of the lockspace's other users on this node.
+ * They are notified that their locks are lost, and the locks become available when the lease
+ * expires.
+ *
+ * Errors:
+ *  - BUSY: the node would leave, but this client or another user on this node has locks.
+ *  - NOT_FOUND: this node is not a member.
+ *  - PERMISSION: the user lacks permission.
+ *  - LOST: the session ended before the daemon replied.
  */
 LOCK_API int lock_leave_lockspace(lock_client* client, const char* lockspace, int force);
 LOCK_API int lock_leave_lockspace_async(lock_client* client, const char* lockspace, int force,
@@ -42,32 +64,38 @@ LOCK_API int lock_leave_lockspace_async(lock_client* client, const char* lockspa
 
 typedef struct lock_lockspace_member {
   uint32_t node;
-  uint32_t slot; /* From 1; a node's own while it is a member. */
+  uint32_t slot; /* A number from 1 that the node keeps while it is a member. */
 } lock_lockspace_member;
 
-/* Borrowed: ends with the callback. */
+/* The state of a lockspace. It is valid only during the callback. */
 typedef struct lock_lockspace_info {
-  size_t size; /* The library's. */
+  size_t size; /* Set by the library. */
   const char* lockspace;
-  int error;           /* Not 0: a new session could not join it again, and nothing else here is
-                          set; the client is not a user of it any more. */
-  uint64_t generation; /* Grows with each change of members. */
-  int recovered;       /* No locks of failed members are left; also when none has failed. */
+  /* Nonzero if a new session could not rejoin the lockspace. The client has then stopped being a
+   * user of it, and the remaining fields are not set. */
+  int error;
+  uint64_t generation; /* Increases with each membership change. */
+  int recovered;       /* Nonzero if no locks of failed members remain, or none has failed. */
   const lock_lockspace_member* members;
   size_t members_len;
-  const lock_lockspace_member* failed; /* Since the last generation that was recovered. */
+  const lock_lockspace_member* failed; /* Failures since the last recovered generation. */
   size_t failed_len;
 } lock_lockspace_info;
 
-/* Called when a lockspace was joined, and whenever its members change; after a reconnect, once
- * more. When members fail, it is called with those in `failed`, whose locks are still held, and
- * then in one of two ways. With `recovered`: the locks are free, and nobody relies on them. Or with
- * a member in `members` again, in its old slot: only its daemon or its network was gone, its
- * programs have kept their locks, and nothing is to be recovered. (While a member of the cluster
- * runs a version from before format 3, `lockctl members`, it is called with `recovered` there, too,
- * though such programs hold their locks.) Runs in lock_dispatch(), after losses and before
- * notifications; of several changes between two dispatches the last is told, with all that failed
- * and did not come back so. NULL: nobody is called. */
+/* Sets the callback for membership changes, or removes it if `callback` is NULL. It runs after a
+ * join, after each membership change, and after a reconnect.
+ *
+ * When members fail, the callback first lists them in `failed`, while their locks are still held. A
+ * later call reports one of two results:
+ *  - `recovered` is set. The locks have been released, and no program relies on them.
+ *  - The node is back in `members`, in its old slot. Only its daemon or network was down, so its
+ *    programs have kept their locks and there is nothing to recover. Below cluster format 3 (see
+ *    `lockctl members`), `recovered` is set in this case too, although the locks are still held.
+ *
+ * The callback runs in lock_dispatch(), after losses and before notifications. Only the last change
+ * between two dispatches is reported, with all members that have failed and have not returned with
+ * their locks.
+ */
 typedef void lock_lockspace_fn(lock_client* client, const lock_lockspace_info* info, void* arg);
 LOCK_API int lock_on_lockspace(lock_client* client, lock_lockspace_fn* callback, void* arg);
 

@@ -1,5 +1,5 @@
-// Stops the std::stop_token of each lock that was lost, from a thread of its own: what a program
-// does then keeps neither the library nor the program's event loop waiting (liblock/lock.hpp).
+// Signals the std::stop_token of each lost lock. It uses a separate thread, so that stop callbacks
+// delay neither the library nor the program's event loop. See liblock/lock.hpp.
 #ifndef LIBLOCK_LOSSES_HPP
 #define LIBLOCK_LOSSES_HPP
 #if __cplusplus <= 201703L
@@ -27,7 +27,7 @@ namespace ringlock::detail {
 
 class losses {
  public:
-  // The thread begins with the first token that is asked for.
+  // The first call starts the thread.
   std::stop_token token(lock_client* client, const lock_grant& grant) {
     std::stop_source source = source_of(client, grant.id);
     if (lock_is_held(client, &grant) == 0) source.request_stop();
@@ -39,9 +39,9 @@ class losses {
     watch_->sources.erase(id);
   }
 
-  // Before the client is closed. The thread may be in a callback: it ends after that.
+  // Must be called before the client is closed. The thread exits after any running callback.
   void close(lock_client* client) {
-    if (lock_fd(client) == LOCK_ERROR_FORKED) return;  // It is not in this process.
+    if (lock_fd(client) == LOCK_ERROR_FORKED) return;  // The thread belongs to the parent.
     const std::lock_guard guard(watch_->mutex);
     if (watch_->client == nullptr) return;
     watch_->client = nullptr;

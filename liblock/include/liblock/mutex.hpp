@@ -1,5 +1,5 @@
-// Cluster locks as the standard library has mutexes, and a guard for several at once
-// (liblock/lock.hpp).
+// Cluster locks with the interfaces of the standard mutexes, and a guard for several locks. See
+// liblock/lock.hpp.
 #ifndef LIBLOCK_MUTEX_HPP
 #define LIBLOCK_MUTEX_HPP
 #if __cplusplus <= 201703L
@@ -31,15 +31,15 @@ inline thread_local int mutexes_held = 0;
 
 }  // namespace detail
 
-// Several locks at one moment, given back together at the end of the scope. It waits without end,
-// and cannot deadlock with others that do the same, in whatever order they name their locks.
+// Acquires several locks atomically, and releases them at the end of the scope. It waits
+// indefinitely. Such guards cannot deadlock with each other, whatever the order of their names.
 class scoped_lock {
  public:
   scoped_lock(client& owner, const std::vector<resource>& what, mode how = mode::ex,
               const terms& on = {})
       : held_(owner.acquire_all(what, how, on)) {}
 
-  // How long all of them are certainly still held; zero if one was lost.
+  // Returns the shortest guaranteed remaining time, which is zero if any lock was lost.
   std::chrono::nanoseconds valid_for() const {
     std::chrono::nanoseconds least = std::chrono::nanoseconds::max();
     for (const held& one : held_) least = std::min(least, one.valid_for());
@@ -47,7 +47,7 @@ class scoped_lock {
   }
   bool is_held() const { return valid_for() > std::chrono::nanoseconds(0); }
 
-  // In the order in which they were named.
+  // The locks are in the order in which they were passed to the constructor.
   std::size_t size() const { return held_.size(); }
   const held& operator[](std::size_t index) const { return held_[index]; }
 
@@ -55,17 +55,18 @@ class scoped_lock {
   std::vector<held> held_;
 };
 
-// Meets SharedTimedMutex: for std::unique_lock, std::shared_lock, std::scoped_lock. As in the
-// standard library the thread that locks unlocks, and no thread locks again what it has locked.
+// Meets the SharedTimedMutex requirements, so it works with std::unique_lock, std::shared_lock and
+// std::scoped_lock. The thread that locks it must unlock it, and it is not recursive.
 //
-// lock() waits through an outage of the daemon or of the quorum, and throws what cannot be waited
-// for, such as a deadlock. The try functions answer false then, in time, and throw only for
-// mistakes: a wrong name, a missing permission. unlock() never throws, and says nothing if the lock
-// was lost before: ask valid_for() while it matters.
+// lock() keeps waiting while the daemon or the quorum is unavailable, and throws on errors that
+// waiting cannot resolve, such as a deadlock. In both cases the try functions return false within
+// their time-out. They throw only for mistakes such as an invalid name or a missing permission.
+// unlock() never throws and does not report a lost lock, so check valid_for() while you rely on the
+// lock.
 //
-// std::scoped_lock takes several of these one after the other; ringlock::scoped_lock is faster.
-// While a thread holds one, its try_lock() of another waits for up to 20 ms, before those who hold
-// nothing, unless that is a deadlock: so threads that take them in opposite order get on.
+// std::scoped_lock acquires several mutexes one at a time, so ringlock::scoped_lock is faster. If a
+// thread already holds a cluster mutex, try_lock() waits at the head of the queue for up to 20 ms,
+// unless that would deadlock. This lets threads that lock in opposite orders make progress.
 class shared_mutex {
  public:
   shared_mutex(client& owner, resource what) : client_(owner), resource_(std::move(what)) {}
@@ -96,7 +97,7 @@ class shared_mutex {
   }
   void unlock_shared() noexcept { drop(); }
 
-  // Of the calling thread's lock; zero if it has none.
+  // These describe the calling thread's lock, and return zero if it has none.
   std::uint64_t token() const {
     const std::lock_guard guard(mutex_);
     const auto mine = held_.find(std::this_thread::get_id());
@@ -118,7 +119,7 @@ class shared_mutex {
     const bool holds_another = detail::mutexes_held > 0;
     terms on;
     on.flags = holds_another ? unsigned{LOCK_FLAG_HEAD_OF_QUEUE} : unsigned{LOCK_FLAG_TRY};
-    // Of one that does not wait, the time is for the daemon's answer.
+    // With TRY, the time-out only limits the wait for the daemon's reply.
     return attempt(how, std::chrono::milliseconds(holds_another ? 20 : 250), on);
   }
 
@@ -137,7 +138,7 @@ class shared_mutex {
     }
   }
 
-  // By thread, so that one whose lock was lost does not unlock that of the next.
+  // Locks are stored per thread, so that a thread that lost its lock cannot unlock its successor's.
   void keep(held mine) {
     const std::lock_guard guard(mutex_);
     const auto [kept, added] = held_.insert_or_assign(std::this_thread::get_id(), std::move(mine));
@@ -159,7 +160,7 @@ class shared_mutex {
   std::map<std::thread::id, held> held_;
 };
 
-// Meets TimedMutex. Exclusive, and otherwise as shared_mutex.
+// Meets the TimedMutex requirements. It is the exclusive part of shared_mutex.
 class mutex {
  public:
   mutex(client& owner, resource what) : shared_(owner, std::move(what)) {}
@@ -183,12 +184,12 @@ class mutex {
   shared_mutex shared_;
 };
 
-// Meets TimedMutex, as std::recursive_timed_mutex: the thread that holds it may lock it again, and
-// the last unlock() gives it back. Other threads wait. unlock() by another thread than the one that
-// locked throws std::system_error with std::errc::operation_not_permitted.
+// Meets the TimedMutex requirements, like std::recursive_timed_mutex. The holding thread may lock
+// it again, and the last unlock() releases it. In any other thread, unlock() throws
+// std::system_error with std::errc::operation_not_permitted.
 //
-// A lock that was lost stays so for each of its levels: valid_for() is zero, and lock() throws
-// errc::lost, until all of them are unlocked. The try functions answer false.
+// A lost lock stays lost until all levels are unlocked. Until then valid_for() returns zero, lock()
+// throws errc::lost, and the try functions return false.
 class recursive_mutex {
  public:
   recursive_mutex(client& owner, resource what) : mutex_(owner, std::move(what)) {}
@@ -226,7 +227,7 @@ class recursive_mutex {
     mutex_.unlock();
   }
 
-  // Of the calling thread's lock; zero if it has none.
+  // These describe the calling thread's lock, and return zero if it has none.
   std::uint64_t token() const { return mutex_.token(); }
   std::chrono::nanoseconds valid_for() const { return mutex_.valid_for(); }
 
@@ -249,7 +250,7 @@ class recursive_mutex {
 
   mutex mutex_;
   mutable std::mutex guard_;
-  // Of several threads, if some have lost the lock and not yet left all levels.
+  // This has several entries if threads have lost the lock and not yet unlocked all levels.
   std::map<std::thread::id, std::size_t> levels_;
 };
 

@@ -1,17 +1,24 @@
-/* All that can be asked of a lock beside taking it and giving it back (liblock/lock.h, which says
- * what holds for every call: threads, deadlines, losses): conversions from mode to mode, the value
- * that a resource keeps for those who lock it, notifications that a lock stands in somebody's way,
- * several locks at one moment, orphans, and why a wait was a deadlock. What each flag does to the
- * order of grants is docs/locks.md.
+/* Advanced lock requests: mode conversions, the value block of a resource, notifications that a
+ * lock is blocking another request, multi-lock requests, orphans and deadlock reports. The rules of
+ * liblock/lock.h for threads, deadlines and lost locks apply. docs/locks.md describes how each flag
+ * affects the order of grants.
  *
- * Each call has a blocking form, and an asynchronous one whose callback comes exactly once, in
- * lock_dispatch(). Structs are given with their `size` and are the caller's; what they point to is
- * read before the call returns. Zero means the default in each field.
+ * Operations have a blocking form, and an asynchronous form whose callback runs exactly once, in
+ * lock_dispatch(). The caller owns the structs and must set their `size`. The library reads the
+ * data that they point to before the call returns. Zero selects the default for each field.
  *
- * Errors that all calls can answer, and that are not named again: INVALID, FORKED, LIMIT (a client
- * has 65,536 locks, with those it waits for; or a limit of the daemon: lock_advice()), and SYSTEM.
- * Blocking calls also: DAEMON_GONE and NOT_QUORATE (no word in time, and what stood in the way),
- * VERSION, PROTOCOL.
+ * In addition to its own errors, every call can return:
+ *  - INVALID: an argument is out of range.
+ *  - FORKED: the handle belongs to the parent process.
+ *  - LIMIT: the client holds or waits for 65,536 locks, or the daemon has reached a limit. See
+ *    lock_advice().
+ *  - SYSTEM: the process is out of memory or file descriptors.
+ *
+ * Blocking calls can also return:
+ *  - DAEMON_GONE: the daemon did not reply in time.
+ *  - NOT_QUORATE: the daemon had no quorum when the time-out expired.
+ *  - VERSION: the daemon's version is incompatible.
+ *  - PROTOCOL: the daemon sent an invalid reply.
  */
 #ifndef LIBLOCK_REQUEST_H
 #define LIBLOCK_REQUEST_H
@@ -22,225 +29,292 @@
 extern "C" {
 #endif
 
-/* Bytes of the value that each resource keeps for those who lock it. */
+/* The size in bytes of the value block that each resource stores for its holders. */
 #define LOCK_VALUE_SIZE 32
 
-/* Locks that lock_acquire_all() takes at one moment, at most. */
+/* The maximum number of locks in one call of lock_acquire_all(). */
 #define LOCK_PARTS_MAX 64
+
+/* The maximum number of permits of a semaphore. */
 #define LOCK_SLOTS_MAX 65535
 
 /* The longest time for lock_keep(), which is 24 hours. */
 #define LOCK_KEEP_MS_MAX 86400000
 
-/* Steps of a deadlock that are told, at most: of a longer ring the first ones. */
+/* The maximum number of steps in a deadlock report. A longer cycle is truncated. */
 #define LOCK_DEADLOCK_STEPS_MAX 64
 
-/* Who waits, for the detection of deadlocks: somebody who does nothing else while a request of his
- * waits. Who, by this reckoning, waits for himself gets LOCK_ERROR_DEADLOCK. Any other number is
- * an owner of yours, say, a transaction; it means something within this client only. */
-#define LOCK_OWNER_DEFAULT                                              \
-  UINT64_C(0) /* Blocking calls: the thread. Asynchronous ones: nobody. \
-               */
+/* Owners are the unit of deadlock detection. An owner is assumed to do nothing else while one of
+ * its requests waits, so a request that would wait for its own owner fails with
+ * LOCK_ERROR_DEADLOCK. Any number other than these constants names an owner that you define, such
+ * as a transaction, and is local to the client. The default is the calling thread for blocking
+ * calls, and no owner for asynchronous calls. */
+#define LOCK_OWNER_DEFAULT UINT64_C(0)
 #define LOCK_OWNER_THREAD (UINT64_MAX - 1) /* The calling thread. */
-#define LOCK_OWNER_NONE UINT64_MAX         /* Nobody: what it waits for is no part of a deadlock. */
+#define LOCK_OWNER_NONE UINT64_MAX         /* No owner: its waits never count as a deadlock. */
 
-/* Numbers of libdlm, where it has them. LOCK_FLAG_TRY, which is 1, is in lock.h. Which go with
- * what: R a request, C a conversion, A lock_acquire_all(), L a release. */
+/* Request flags, with the same values as in libdlm where it has them. LOCK_FLAG_TRY (1) is defined
+ * in lock.h. The letters show where a flag is allowed: R in a request, C in a conversion, A in
+ * lock_acquire_all(), and L in a release. */
 enum lock_request_flag {
-  /* RCAL: read the value, or write it. A request reads; a conversion reads or writes by its two
-   * modes: from PW to PW or below, and from EX to any, it writes, to a higher mode it reads, else
-   * neither; a release of PW or EX writes. */
+  /* RCAL: read or write the value block. A request reads it. A conversion writes it when going from
+   * PW to PW or lower, or from EX to any mode, reads it when going to a higher mode, and otherwise
+   * does neither. A release of PW or EX writes it. */
   LOCK_FLAG_VALUE = 0x8,
-  LOCK_FLAG_QUEUE_CONVERT = 0x10,      /* C: not before conversions that wait. To more only. */
-  LOCK_FLAG_INVALIDATE_VALUE = 0x20,   /* RCL: where it would write, mark the value invalid. */
-  LOCK_FLAG_DEMOTE_ON_DEADLOCK = 0x40, /* C, not with TRY: rather than refuse a conversion that
-                                          stands against another, take its mode: NL. */
-  LOCK_FLAG_PERSISTENT = 0x80,         /* RCA: outlives this process, as an orphan. */
-  LOCK_FLAG_NO_DEADLOCK_WAIT = 0x100,  /* RCA: its wait is no part of a deadlock, */
-  LOCK_FLAG_NO_DEADLOCK_BLOCK = 0x200, /* RCA: and it is nobody's obstacle in one. */
-  LOCK_FLAG_EXPEDITE = 0x400,          /* R, of NL, not with TRY: granted whatever waits. */
-  LOCK_FLAG_TRY_NOTIFY = 0x800,        /* RC: a TRY that is refused notifies the holders. */
-  LOCK_FLAG_HEAD_OF_QUEUE = 0x1000,    /* RC: waits in front of all others. */
-  LOCK_FLAG_NO_ORDER = 0x2000,         /* RC: granted when it fits, whatever waits. */
-  LOCK_FLAG_ORPHAN = 0x4000,           /* R: takes over an orphan of exactly this mode. */
-  LOCK_FLAG_OR_PR = 0x8000,            /* RC: PR is as good, */
-  LOCK_FLAG_OR_CW = 0x10000,           /* RC: CW is as good. */
-  LOCK_FLAG_FORCE = 0x20000,           /* L: also a lock that waits or converts. */
-  LOCK_FLAG_NOTIFY = 0x1000000         /* RCA: set by the library where there is a `notify`. */
+  /* C: queue behind waiting conversions. This is allowed only when converting to a higher mode. */
+  LOCK_FLAG_QUEUE_CONVERT = 0x10,
+  /* RCL: mark the value block as invalid where it would otherwise be written. */
+  LOCK_FLAG_INVALIDATE_VALUE = 0x20,
+  /* C, without TRY: resolve a deadlock between conversions by demoting this lock to NL instead of
+   * failing the conversion. */
+  LOCK_FLAG_DEMOTE_ON_DEADLOCK = 0x40,
+  /* RCA: keep the lock as an orphan after this process has exited or died. */
+  LOCK_FLAG_PERSISTENT = 0x80,
+  /* RCA: ignore this lock as a waiter when searching for deadlocks. */
+  LOCK_FLAG_NO_DEADLOCK_WAIT = 0x100,
+  /* RCA: ignore this lock as a blocker when searching for deadlocks. */
+  LOCK_FLAG_NO_DEADLOCK_BLOCK = 0x200,
+  /* R, in mode NL and without TRY: grant the lock even if other requests are waiting. */
+  LOCK_FLAG_EXPEDITE = 0x400,
+  /* RC: notify the holders even if the request is a TRY that is refused. */
+  LOCK_FLAG_TRY_NOTIFY = 0x800,
+  /* RC: wait at the head of the queue, in front of all other waiters. */
+  LOCK_FLAG_HEAD_OF_QUEUE = 0x1000,
+  /* RC: grant the lock as soon as it is compatible, even if others are waiting. */
+  LOCK_FLAG_NO_ORDER = 0x2000,
+  LOCK_FLAG_ORPHAN = 0x4000,   /* R: adopt an orphan that has exactly this mode. */
+  LOCK_FLAG_OR_PR = 0x8000,    /* RC: accept PR as an alternative mode. */
+  LOCK_FLAG_OR_CW = 0x10000,   /* RC: accept CW as an alternative mode. */
+  LOCK_FLAG_FORCE = 0x20000,   /* L: release even a waiting or converting lock. */
+  LOCK_FLAG_NOTIFY = 0x1000000 /* RCA: set by the library if `notify` is not NULL. */
 };
 
-/* How a grant came about: bits of lock_outcome.notes, the first also of a conversion that failed.
- */
+/* The bits of lock_outcome.notes, which describe a grant. DEMOTED can also be set after a failed
+ * conversion. */
 enum lock_note {
-  LOCK_NOTE_DEMOTED = 1,       /* It lost its mode while it waited to convert: others may have had
-                                  the lock. */
-  LOCK_NOTE_VALUE_INVALID = 2, /* Whoever could write the value last did not finish. */
-  LOCK_NOTE_OTHER_MODE = 4     /* Not the mode asked for, but the one as good. */
+  /* The lock was demoted while it waited to convert, so other programs may have held it. */
+  LOCK_NOTE_DEMOTED = 1,
+  LOCK_NOTE_VALUE_INVALID = 2, /* The last holder that could write the value did not finish. */
+  LOCK_NOTE_OTHER_MODE = 4     /* The lock was granted in the alternative mode. */
 };
 
-/* Somebody waits for `mode`, and `grant`, by its mode, keeps it from him. Comes again only for a
- * mode that excludes more, or after the lock was converted. Runs in lock_dispatch(), before
- * completions that are due, but after the one that granted what it is about; never for a lock that
- * was given back, lost or converted since. */
+/* Reports that `grant` is blocking a request for `mode`. The notification is repeated only for a
+ * more restrictive mode, or after the lock has been converted. It runs in lock_dispatch(), after
+ * the completion that granted the lock but before other pending completions. It does not run if the
+ * lock has since been released, lost or converted. */
 typedef void lock_notify_fn(lock_client* client, const lock_grant* grant, enum lock_mode mode,
                             void* arg);
 
 typedef struct lock_request {
   size_t size;           /* sizeof(lock_request). */
-  const char* lockspace; /* 1 to 64 bytes and a 0; NULL: "default". */
+  const char* lockspace; /* A string of 1 to 64 bytes, or NULL for "default". */
   const void* name;      /* 1 to 255 arbitrary bytes. */
   size_t name_len;
   enum lock_mode mode;
-  unsigned flags;         /* LOCK_FLAG_TRY, and of enum lock_request_flag. */
-  uint64_t owner;         /* LOCK_OWNER_*, or a number of yours. */
-  unsigned patience_ms;   /* How long it may stand in the queue, watched by the daemon from when it
-                             stands there: then TIMEOUT. 0: without end. */
-  lock_notify_fn* notify; /* NULL: this lock's holder is not notified. */
+  unsigned flags; /* LOCK_FLAG_TRY and bits of enum lock_request_flag. */
+  uint64_t owner; /* LOCK_OWNER_*, or a number that you choose. */
+  /* The wait time-out, which the daemon measures from when the request is queued. When it expires,
+   * the request fails with TIMEOUT. 0 means no limit. */
+  unsigned patience_ms;
+  lock_notify_fn* notify; /* NULL disables notifications for this lock. */
   void* notify_arg;
 
-  /* Ends the wait of a blocking call, with CANCELLED: set *stop to something else than 0, then call
-   * lock_wake(). NULL: nothing of the kind. lock_acquire_all() reads that of the first request. */
+  /* An optional cancellation flag. To make a blocking call return CANCELLED, set *stop to a nonzero
+   * value and call lock_wake(). lock_acquire_all() uses the flag of the first request. */
   const int* stop;
 
-  /* Of a semaphore: at most so many hold this name while this lock does, each with a token of his
-   * own. 0 or 1: a usual lock. The mode must be LOCK_MODE_EX; of the flags only TRY and those about
-   * notifying and deadlocks are allowed, and the lock can not be converted. Holders may name
-   * different numbers: then the smallest counts. lock_acquire_all() takes no semaphores. */
+  /* The number of permits of a semaphore, or 0 or 1 for an ordinary lock. While this lock is held,
+   * the name has at most this many holders, each with its own token. If holders give different
+   * numbers, the smallest is the limit. The mode must be LOCK_MODE_EX, and only TRY and the
+   * notification and deadlock flags are allowed. A permit cannot be converted, or acquired with
+   * lock_acquire_all(). */
   unsigned slots;
 } lock_request;
 
 typedef struct lock_outcome {
-  size_t size;      /* sizeof(lock_outcome); of callbacks, the library's. */
-  int error;        /* 0 or an enum lock_error. */
-  lock_grant grant; /* Its id also names what failed, for lock_deadlock(); the token is 0 if nothing
-                       is held. After a conversion that failed, the lock as it is still held. */
-  enum lock_mode mode; /* Held now. */
-  unsigned notes;      /* Of enum lock_note. */
-  int has_value;       /* The value was read. */
+  size_t size; /* sizeof(lock_outcome). In callbacks the library sets it. */
+  int error;   /* 0 or an enum lock_error. */
+  /* The lock. After a failure, its id identifies the request for lock_deadlock(), and its token is
+   * 0 if nothing is held. After a failed conversion, it is the lock that is still held. */
+  lock_grant grant;
+  enum lock_mode mode; /* The mode that is currently held. */
+  unsigned notes;      /* Bits of enum lock_note. */
+  int has_value;       /* Nonzero if the value block was read. */
   unsigned char value[LOCK_VALUE_SIZE];
 } lock_outcome;
 
+/* Receives the outcome of an asynchronous request or conversion. */
 typedef void lock_outcome_fn(lock_client* client, const lock_outcome* outcome, void* arg);
 
-/* lock_acquire() with everything: takes a lock, waits up to timeout_ms (negative: without end; 0:
- * as if TRY were among the flags). Returns outcome->error; `outcome` may not be NULL. Its grant.id
- * is there before the call waits, so another thread can read it and call lock_cancel(). Beside the
- * errors of lock_acquire(): BUSY (TRY only; ORPHAN: there is one of another mode), DEADLOCK,
- * TIMEOUT also when patience_ms were over, CANCELLED (by another thread), PERMISSION, NOT_FOUND
- * (ORPHAN: there is none). A wait with an end is a wait too: DEADLOCK does not wait for the end. */
+/* Acquires a lock like lock_acquire(), with all the options of lock_request. The call blocks for up
+ * to timeout_ms. A negative time-out waits indefinitely, and 0 implies TRY. It returns
+ * outcome->error, and `outcome` must not be NULL. outcome->grant.id is set before the wait begins,
+ * so another thread can pass it to lock_cancel().
+ *
+ * The errors are those of lock_acquire(), and:
+ *  - BUSY: with TRY, the lock is not available. With ORPHAN, the orphan has a different mode.
+ *  - DEADLOCK: waiting would deadlock. This is reported without waiting for a time-out.
+ *  - TIMEOUT: timeout_ms or patience_ms expired.
+ *  - CANCELLED: another thread cancelled the request.
+ *  - PERMISSION: the user lacks permission.
+ *  - NOT_FOUND: with ORPHAN, there is no orphan to adopt.
+ */
 LOCK_API int lock_acquire_with(lock_client* client, const lock_request* request, int timeout_ms,
                                lock_outcome* outcome);
 
-/* *id (NULL is fine) names the request for lock_cancel() and lock_release_with(). */
+/* The asynchronous form of lock_acquire_with(). *id identifies the request for lock_cancel() and
+ * lock_release_with(). `id` may be NULL. */
 LOCK_API int lock_acquire_with_async(lock_client* client, const lock_request* request,
                                      lock_outcome_fn* callback, void* arg, uint64_t* id);
 
-/* Takes 1 to LOCK_PARTS_MAX locks at one moment, or none of them: nobody can hold one and wait for
- * another by it. On as many different resources; `flags` (of those marked A, and TRY), `owner` and
- * `patience_ms` are alike in all. outcomes[i] is that of requests[i]; what is returned is the error
- * of all. Each grant is a lock of its own afterwards. Errors as of lock_acquire_with(). */
+/* Acquires 1 to LOCK_PARTS_MAX locks atomically, so the caller never holds some of them while it
+ * waits for the rest. The requests must name different resources, and have the same `flags` (TRY
+ * and those marked A), `owner` and `patience_ms`. outcomes[i] receives the outcome of requests[i],
+ * and the return value applies to all of them. Once granted, the locks are independent. The errors
+ * are those of lock_acquire_with(). */
 LOCK_API int lock_acquire_all(lock_client* client, const lock_request* requests, size_t count,
                               int timeout_ms, lock_outcome* outcomes);
 
+/* Receives the outcomes of lock_acquire_all_async(). */
 typedef void lock_outcomes_fn(lock_client* client, const lock_outcome* outcomes, size_t count,
                               void* arg);
 
-/* The ids are *first (NULL is fine) and those that follow it; cancelling one cancels all. */
+/* The asynchronous form of lock_acquire_all(). The requests get consecutive ids that start at
+ * *first. `first` may be NULL. Cancelling one request cancels all of them. */
 LOCK_API int lock_acquire_all_async(lock_client* client, const lock_request* requests, size_t count,
                                     lock_outcomes_fn* callback, void* arg, uint64_t* first);
 
 typedef struct lock_conversion {
   size_t size; /* sizeof(lock_conversion). */
   enum lock_mode mode;
-  unsigned flags;       /* They replace those that the lock has, at once. */
-  unsigned patience_ms; /* As in lock_request. */
-  const void* value;    /* LOCK_VALUE_SIZE bytes to leave behind where VALUE writes; NULL: none. */
-  lock_notify_fn* notify; /* Replaces the one that the lock has, at once: NULL ends it. */
+  unsigned flags;         /* These replace the lock's flags immediately. */
+  unsigned patience_ms;   /* As in lock_request. */
+  const void* value;      /* LOCK_VALUE_SIZE bytes for VALUE to write, or NULL. */
+  lock_notify_fn* notify; /* Replaces the lock's callback immediately. NULL removes it. */
   void* notify_arg;
   const int* stop; /* As in lock_request. */
 } lock_conversion;
 
-/* Another mode for a lock that is held: the same id, and a new token. Until it is granted, the lock
- * is held at its old mode, with its old token and its deadline; so it is if the conversion fails,
- * but with the note DEMOTED it is held at NL; with DEMOTE_ON_DEADLOCK that can be so from the call
- * on: rely on nothing until the outcome. A conversion goes before requests that wait. To a
- * mode that excludes less it is granted at once. Two that convert against each other are a
- * deadlock, whoever owns them; for any other one the owner of the lock counts.
- * Returns outcome->error: BUSY (TRY), TIMEOUT, DEADLOCK, CANCELLED, IN_PROGRESS (it converts
- * already), LOST, NOT_HELD. After DAEMON_GONE and NOT_QUORATE the library goes on asking for the
- * conversion's end and tells nobody how it ended: rely on nothing but what both modes allow; until
- * then other conversions are IN_PROGRESS, and releases without FORCE. */
+/* Converts a held lock to another mode. The lock keeps its id and gets a new token. While the
+ * conversion waits, and if it fails, the lock keeps its old mode, token and deadline. The exception
+ * is DEMOTE_ON_DEADLOCK, which can demote the lock to NL at any time after the call. With that
+ * flag, do not rely on the lock until the outcome arrives, and check for the note DEMOTED.
+ *
+ * Conversions take priority over waiting requests, and a conversion to a less restrictive mode is
+ * granted immediately. Two conversions that block each other are a deadlock regardless of their
+ * owners. Other deadlocks are detected through the owner of the lock.
+ *
+ * After DAEMON_GONE or NOT_QUORATE, the library keeps trying to cancel the conversion but does not
+ * report the result, so rely only on what both modes allow. Until the conversion is settled,
+ * further conversions and releases without FORCE return IN_PROGRESS.
+ *
+ * The call returns outcome->error:
+ *  - BUSY: with TRY, the mode is not available.
+ *  - TIMEOUT: timeout_ms or patience_ms expired.
+ *  - DEADLOCK: waiting would deadlock.
+ *  - CANCELLED: the conversion was cancelled.
+ *  - IN_PROGRESS: the lock is already being converted.
+ *  - LOST: the lock was lost.
+ *  - NOT_HELD: the grant is unknown or was released.
+ */
 LOCK_API int lock_convert(lock_client* client, const lock_grant* grant,
                           const lock_conversion* conversion, int timeout_ms, lock_outcome* outcome);
 
-/* At once LOST, NOT_HELD, IN_PROGRESS; then the callback does not follow. lock_cancel() with the
- * lock's id takes the conversion back while it waits: then its outcome is CANCELLED. */
+/* The asynchronous form of lock_convert(). To cancel a waiting conversion, pass the lock's id to
+ * lock_cancel(). The outcome is then CANCELLED. These errors are returned immediately, and the
+ * callback does not run:
+ *  - LOST: the lock was lost.
+ *  - NOT_HELD: the grant is unknown or was released.
+ *  - IN_PROGRESS: the lock is already being converted.
+ */
 LOCK_API int lock_convert_async(lock_client* client, const lock_grant* grant,
                                 const lock_conversion* conversion, lock_outcome_fn* callback,
                                 void* arg);
 
-/* lock_release() with flags VALUE (writes `value`, LOCK_VALUE_SIZE bytes, if the mode is PW or EX),
- * INVALIDATE_VALUE, and FORCE: also a request that waits, named by grant->id alone, and a lock that
- * converts; their own outcome is CANCELLED, and comes first. IN_PROGRESS: it converts, and there is
- * no FORCE. */
+/* Releases a lock like lock_release(), with these flags:
+ *  - VALUE writes LOCK_VALUE_SIZE bytes from `value` to the value block if the mode is PW or EX.
+ *  - INVALIDATE_VALUE marks the value block as invalid instead.
+ *  - FORCE also releases a converting lock, or a waiting request that grant->id alone identifies.
+ *    That operation completes first, with CANCELLED.
+ *
+ * Errors:
+ *  - IN_PROGRESS: the lock is being converted, and FORCE is not set.
+ */
 LOCK_API int lock_release_with(lock_client* client, const lock_grant* grant, unsigned flags,
                                const void* value);
 LOCK_API int lock_release_with_async(lock_client* client, const lock_grant* grant, unsigned flags,
                                      const void* value, lock_done_fn* callback, void* arg);
 
 /* Sets a minimum hold on an exclusive lock. If the lock is released or lost within duration_ms, or
- * its process ends, the cluster keeps the resource locked for the rest of that time. The hold
+ * its process exits, the cluster keeps the resource locked for the rest of that time. The hold
  * counts against the user's locks, cannot be ended early, and does not survive a restart of the
- * whole cluster. Blocks up to answer_timeout_ms. LOST: the lock is not held. INVALID: it is shared
- * or a slot of a semaphore, the time is 0 or above LOCK_KEEP_MS_MAX, or another node is older than
- * 0.8.0. VERSION: this node is. */
+ * whole cluster. The call blocks for up to answer_timeout_ms.
+ *
+ * Errors:
+ *  - LOST: the lock is not held.
+ *  - INVALID: the lock is shared or a permit of a semaphore, the time is 0 or above
+ *    LOCK_KEEP_MS_MAX, or another node is older than 0.8.0.
+ *  - VERSION: this node is older than 0.8.0.
+ */
 LOCK_API int lock_keep(lock_client* client, const lock_grant* grant, unsigned duration_ms);
 LOCK_API int lock_keep_async(lock_client* client, const lock_grant* grant, unsigned duration_ms,
                              lock_done_fn* callback, void* arg);
 
-/* Ends the orphans that processes of `node` (0: this daemon's) left behind, of process `pid` or, if
- * that is 0, of all; their values become invalid if they could write them. Only one's own user's,
- * unless one is root or the daemon's user: PERMISSION. Blocks up to answer_timeout_ms. LOST: the
- * session ended before there was a word. */
+/* Releases the orphans that process `pid` left on `node`. A `pid` of 0 selects all processes, and a
+ * `node` of 0 selects the daemon's own node. Value blocks that the orphans could write become
+ * invalid. The call blocks for up to answer_timeout_ms.
+ *
+ * Errors:
+ *  - PERMISSION: only root and the daemon's user may drop the orphans of other users.
+ *  - LOST: the session ended before the daemon replied.
+ */
 LOCK_API int lock_drop_orphans(lock_client* client, uint32_t node, uint32_t pid);
 LOCK_API int lock_drop_orphans_async(lock_client* client, uint32_t node, uint32_t pid,
                                      lock_done_fn* callback, void* arg);
 
-/* The same in one lockspace. VERSION: a daemon before 0.3.0 does not know it. While such a daemon
- * is anywhere in the cluster, it drops them in all lockspaces, as lock_drop_orphans does. */
+/* Releases orphans like lock_drop_orphans(), but only in one lockspace. If any other daemon in the
+ * cluster is older than 0.3.0, the call drops them in all lockspaces.
+ *
+ * Errors:
+ *  - VERSION: this daemon is older than 0.3.0.
+ */
 LOCK_API int lock_drop_orphans_in(lock_client* client, const char* lockspace, uint32_t node,
                                   uint32_t pid);
 
-/* A lock in a deadlock, as others see it. */
+/* A lock that is part of a deadlock. */
 typedef struct lock_deadlock_lock {
   uint64_t session;
-  uint64_t id; /* Names it within its client. */
+  uint64_t id; /* Identifies the lock within its client. */
   uint32_t node;
-  uint32_t pid; /* 0: not known. */
+  uint32_t pid; /* 0 if unknown. */
   char command[256];
 } lock_deadlock_lock;
 
 typedef struct lock_deadlock_step {
-  size_t size; /* sizeof(lock_deadlock_step), set in the first one. */
+  size_t size; /* sizeof(lock_deadlock_step). Set it in the first element. */
   lock_deadlock_lock waits;
   enum lock_mode wants;
-  lock_deadlock_lock blocker; /* Who has that, or comes before, waits too: that is the next step. */
+  /* The lock that is held, or is ahead in the queue. Its owner is the waiter of the next step. */
+  lock_deadlock_lock blocker;
   enum lock_mode has;
   char lockspace[65];
   size_t name_len;
-  char name[256]; /* With a 0 behind. */
+  char name[256]; /* NUL-terminated. */
 } lock_deadlock_step;
 
-/* The ring of waits that the request or conversion of lock `id` (of lock_acquire_all(): the first;
- * 0: the last one of this client) would have closed, as told with DEADLOCK: each step waits for the
- * lock of the next, the last for the first. Copies up to `count` steps (`steps` may be NULL if that
- * is 0), and returns how many there are. NOT_FOUND: none is known; the last 64 are kept. Never
- * blocks. */
+/* Returns the cycle that made the request or conversion `id` fail with DEADLOCK. For
+ * lock_acquire_all(), pass the first id. An `id` of 0 selects the client's latest deadlock. Each
+ * step waits for the next, and the last waits for the first. The call copies up to `count` steps
+ * and returns the total number, without blocking. `steps` may be NULL if `count` is 0.
+ *
+ * Errors:
+ *  - NOT_FOUND: the deadlock is not among the last 64, which the client keeps.
+ */
 LOCK_API int lock_deadlock(lock_client* client, uint64_t id, lock_deadlock_step* steps,
                            size_t count);
 
-/* The same in one line, for logs, cut to `size`, with a 0. Returns its length without the 0; 0 if
- * none is known. */
+/* Formats the cycle of lock_deadlock() as one line for a log, NUL-terminated and truncated to
+ * `size`. Returns its length without the NUL, or 0 if the deadlock is unknown. */
 LOCK_API size_t lock_deadlock_text(lock_client* client, uint64_t id, char* text, size_t size);
 
 #ifdef __cplusplus

@@ -2,14 +2,14 @@
  *
  * In a language with asynchronous exceptions and garbage collection, callbacks and raw pointers are
  * unsafe. This interface has neither. A ticket is a number that names one operation:
- *  - The caller draws the number first and starts the operation afterwards. So it can always clean
- *    up, even if it was interrupted before it saw the result of a call.
+ *  - The caller obtains the number first and starts the operation afterwards, so it can always
+ * clean up, even if it was interrupted before it saw the result of a call.
  *  - The library never calls the program. The program asks for the status of a ticket, which is
  *    LOCK_TICKET_PENDING, 0 for success, or an enum lock_error.
  *  - Only lock_ticket_wait() blocks. Any thread may make any call at any time, also with a ticket
  *    that another thread is closing or has freed.
  *
- * A ticket that was never started, or was freed, has the status NOT_HELD. So has every ticket of
+ * A ticket that was never started, or was freed, has the status NOT_HELD. So does every ticket of
  * the parent in a forked child, where the library also closes the parent's connections.
  *
  * A call that starts an operation returns its status. It returns NOT_HELD and starts nothing if the
@@ -66,10 +66,10 @@ LOCK_API int lock_ticket_connect(lock_ticket ticket, lock_ticket client,
 /* Ends and frees all tickets that belong to `client`, including granted locks. */
 LOCK_API void lock_ticket_close(lock_ticket client);
 
-/* Requests one lock, or several as lock_acquire_all() does. The requests may not have `notify`.
+/* Requests one lock, or several as lock_acquire_all() does. The requests must not set `notify`.
  * `waiter` is the owner that is blocked meanwhile, or 0. If that is not the owner of the request
- * and has locks on this connection, deadlock detection counts the wait as the waiter's, and the
- * granted lock as nobody's. The status of a granted lock changes to LOST when it is lost. */
+ * and has locks on this connection, deadlock detection attributes the wait to `waiter`, and the
+ * granted lock has no owner. The status of a granted lock changes to LOST when it is lost. */
 LOCK_API int lock_ticket_acquire(lock_ticket ticket, lock_ticket connection,
                                  const lock_request* requests, size_t count, uint64_t waiter);
 
@@ -91,7 +91,7 @@ LOCK_API uint64_t lock_ticket_valid_for_ns(lock_ticket lock);
 enum lock_ticket_item_kind {
   LOCK_ITEM_HOLDER = 0,      /* A holder or leader, with its label. */
   LOCK_ITEM_WAITER = 1,      /* A waiting request, with its label. */
-  LOCK_ITEM_NO_LEADER = 2,   /* Nobody leads, or the leader is unknown. */
+  LOCK_ITEM_NO_LEADER = 2,   /* There is no leader, or the leader is unknown. */
   LOCK_ITEM_PARTICIPANT = 3, /* Another participant of a barrier, with its value. */
   LOCK_ITEM_SELF = 4,        /* The caller as a participant, with its value. */
   LOCK_ITEM_MESSAGE = 5,     /* A message to the group. */
@@ -115,19 +115,23 @@ typedef struct lock_ticket_item {
 typedef struct lock_ticket_process {
   uint32_t node;
   uint32_t pid;
-  int32_t change; /* 1: it has joined. 0: it stays. -1: it has left. */
+  int32_t change; /* 1 if it has joined, -1 if it has left, and otherwise 0. */
   char name[68];
 } lock_ticket_process;
 
-/* Removes the next item of a ticket, and copies it and its data. NOT_FOUND: there is none. LIMIT:
- * the data needs item->data_len bytes, and the item stays. */
+/* Removes the next item of a ticket, and copies it and its data.
+ *
+ * Errors:
+ *  - NOT_FOUND: there is no item.
+ *  - LIMIT: the data needs item->data_len bytes. The item has not been removed.
+ */
 LOCK_API int lock_ticket_read(lock_ticket ticket, lock_ticket_item* item, void* data, size_t size);
 
 /* Arrives at a barrier with one step. The items are the participants. */
 LOCK_API int lock_ticket_arrive(lock_ticket ticket, lock_ticket connection,
                                 const lock_barrier* barrier, const void* value, size_t value_len);
 
-/* Asks who holds a lock and who waits for it. The items are programs and minimum holds. */
+/* Queries the holders and waiters of a lock. The items are programs and minimum holds. */
 LOCK_API int lock_ticket_show(lock_ticket ticket, lock_ticket connection, const char* lockspace,
                               const void* name, size_t name_len);
 
@@ -143,8 +147,11 @@ LOCK_API int lock_ticket_watch_leader(lock_ticket ticket, lock_ticket connection
 LOCK_API int lock_ticket_enter_group(lock_ticket ticket, lock_ticket client,
                                      const char* socket_path, const char* group, const char* name);
 
-/* Sends a message as lock_evs_multicast() does. TRY_AGAIN: there is no room, or the group has not
- * been entered yet. */
+/* Sends a message as lock_evs_multicast() does.
+ *
+ * Errors:
+ *  - TRY_AGAIN: the send buffer is full, or the group has not been entered yet.
+ */
 LOCK_API int lock_ticket_send(lock_ticket group, enum lock_evs_guarantee guarantee,
                               const void* message, size_t message_len);
 

@@ -1,7 +1,7 @@
-/* What happens to the locks of the cluster, as a stream of events: for people, monitoring and
- * scripts. It is what the daemon that was asked does to its own table, in the one order in which
- * all daemons do it. Who wants to act under a lock asks for the lock: what is told here may be old
- * when it comes, and events can be missing, which is said.
+/* A stream of lock events for operators, monitoring and scripts. It reports the changes that the
+ * daemon applies to its table, in the order in which all daemons apply them. An event may be out of
+ * date when it arrives, and events can be dropped, which the stream reports. A watch is therefore
+ * no substitute for holding a lock.
  */
 #ifndef LIBLOCK_WATCH_H
 #define LIBLOCK_WATCH_H
@@ -15,23 +15,23 @@
 extern "C" {
 #endif
 
-/* LOCK_WATCH_RESYNC and LOCK_WATCH_LOST come whatever was asked for. */
+/* The kinds of events. LOCK_WATCH_RESYNC and LOCK_WATCH_LOST cannot be filtered out. */
 enum lock_watch_kind {
   LOCK_WATCH_GRANTED = 0,
   LOCK_WATCH_CONVERTED = 1,
-  LOCK_WATCH_WAITS = 2,     /* A request or a conversion is queued. */
-  LOCK_WATCH_CANCELLED = 3, /* It is queued no more and was not granted: `reason`. */
-  LOCK_WATCH_DENIED = 4,    /* It was not even queued: `reason`. */
-  LOCK_WATCH_RELEASED = 5,  /* Given back, or freed after its session had ended. */
+  LOCK_WATCH_WAITS = 2,     /* A request or conversion was queued. */
+  LOCK_WATCH_CANCELLED = 3, /* It left the queue without a grant. See `reason`. */
+  LOCK_WATCH_DENIED = 4,    /* It was refused without being queued. See `reason`. */
+  LOCK_WATCH_RELEASED = 5,  /* A lock was released, or freed after its session ended. */
   LOCK_WATCH_DEADLOCK = 6,
   LOCK_WATCH_SESSION = 7,
-  LOCK_WATCH_LOCKSPACE = 8,     /* Its members changed, or what failed ones had is freed. */
-  LOCK_WATCH_CONFIGURATION = 9, /* Of the ring. */
-  LOCK_WATCH_QUORUM = 10,       /* Comes first, and whenever the daemon's state changes. */
-  LOCK_WATCH_RESYNC = 11, /* The stream begins here, first or again: what happened before was not
-                             told. Again after a new connection, or when the daemon has loaded
-                             another table. */
-  LOCK_WATCH_LOST = 12    /* `lost` events were not told: this program did not read in time. */
+  LOCK_WATCH_LOCKSPACE = 8,     /* Members changed, or the locks of failed ones were freed. */
+  LOCK_WATCH_CONFIGURATION = 9, /* The ring changed. */
+  LOCK_WATCH_QUORUM = 10,       /* Sent at the start, and when the daemon's state changes. */
+  /* The stream starts here, and earlier events were not reported. This is sent again after a
+   * reconnect, or when the daemon has loaded another table. */
+  LOCK_WATCH_RESYNC = 11,
+  LOCK_WATCH_LOST = 12 /* `lost` events were dropped, because the program read too slowly. */
 };
 
 /* Bits of lock_watch_options.kinds. */
@@ -40,49 +40,52 @@ enum lock_watch_kind {
 enum lock_watch_session_change {
   LOCK_WATCH_OPENED = 0,
   LOCK_WATCH_RESUMED = 1,
-  LOCK_WATCH_ORPHANED = 2, /* Its daemon or its connection is gone: what it holds is held until the
-                              wait for its lease is over. */
-  LOCK_WATCH_CLOSED = 3,   /* By its client, or since its process ended. */
-  LOCK_WATCH_EXPIRED = 4   /* That wait is over. */
+  /* The session has lost its daemon or connection. It keeps its locks while the cluster waits for
+   * its lease to expire. */
+  LOCK_WATCH_ORPHANED = 2,
+  LOCK_WATCH_CLOSED = 3, /* The client closed the session, or its process exited. */
+  LOCK_WATCH_EXPIRED = 4 /* The wait for the lease has ended. */
 };
 
-/* One event. `size` is the library's; what `kind` does not name is 0. Borrowed: ends with the
- * callback. */
+/* An event, which is valid only during the callback. The library sets `size`. Fields that do not
+ * apply to `kind` are 0. */
 typedef struct lock_watch_event {
   size_t size;
   enum lock_watch_kind kind;
-  uint32_t second; /* Of 1970, by the clock of the node that ordered it; of the last four kinds, by
-                      that of the daemon that was asked. 0: not known. */
+  /* The Unix time, or 0 if unknown. It comes from the node that submitted the operation or, for the
+   * last four kinds, from the watched daemon. */
+  uint32_t second;
 
-  /* GRANTED to RELEASED. */
-  lock_bytes lockspace; /* Also of LOCKSPACE. */
+  /* The fields from here to `reason` apply to the kinds GRANTED to RELEASED. */
+  lock_bytes lockspace; /* This one also applies to LOCKSPACE. */
   lock_bytes name;
-  enum lock_mode mode;  /* Held from now on, or until now; of what holds nothing, asked for. */
-  enum lock_mode wants; /* Of what waits or waited. */
-  uint64_t token;       /* 0: nothing is held. */
+  enum lock_mode mode;  /* The granted or released mode, or else the requested mode. */
+  enum lock_mode wants; /* The mode that is or was waited for. */
+  uint64_t token;       /* 0 if nothing is held. */
   int reason;           /* An enum lock_error. */
 
-  /* Whose it is: of these and of SESSION; of DEADLOCK session and request of the victim. */
+  /* The fields from here to `command` identify the client, for GRANTED to RELEASED and for SESSION.
+   * For DEADLOCK, `session` and `request` identify the victim. */
   uint64_t session;
-  uint64_t request; /* The number of the acquire. */
-  uint32_t node;    /* 0: not known any more, nor is the rest. */
+  uint64_t request; /* The number of the acquire request. */
+  uint32_t node;    /* 0 if the node, pid, uid and command are unknown. */
   uint32_t pid;
   uint32_t uid;
   lock_bytes command;
 
-  const lock_deadlock_step* steps; /* DEADLOCK. */
+  const lock_deadlock_step* steps; /* For DEADLOCK. */
   size_t steps_len;
-  enum lock_watch_session_change change; /* SESSION. */
+  enum lock_watch_session_change change; /* For SESSION. */
 
-  /* LOCKSPACE. */
+  /* The fields from here to `failed_len` apply to LOCKSPACE. */
   uint64_t generation;
-  int recovered;                        /* No locks of failed members are left. */
-  const lock_lockspace_member* members; /* None: nobody is in it any more. */
+  int recovered;                        /* Nonzero if no locks of failed members remain. */
+  const lock_lockspace_member* members; /* Empty after the last member has left. */
   size_t members_len;
   const lock_lockspace_member* failed;
   size_t failed_len;
 
-  /* CONFIGURATION. */
+  /* The fields from here to `joined_len` apply to CONFIGURATION. */
   int transitional;
   uint64_t ring_sequence;
   uint32_t ring_representative;
@@ -94,46 +97,58 @@ typedef struct lock_watch_event {
   const uint32_t* joined;
   size_t joined_len;
 
-  /* QUORUM. */
-  int primary; /* Locks are granted. */
+  /* The fields from here to `state` apply to QUORUM. */
+  int primary; /* Nonzero if locks can be granted. */
   uint64_t epoch;
   uint32_t votes;
   uint32_t quorum;
-  lock_bytes state; /* A word, as in lock_status(). */
+  lock_bytes state; /* One word, as in lock_status(). */
 
-  uint64_t lost; /* LOST. */
+  uint64_t lost; /* For LOST: the number of dropped events. */
 } lock_watch_event;
 
 typedef struct lock_watch_options {
   size_t size;    /* sizeof(lock_watch_options). */
-  uint32_t kinds; /* LOCK_WATCH_BIT of those that are wanted; 0: all. */
+  uint32_t kinds; /* LOCK_WATCH_BIT of each wanted kind, or 0 for all kinds. */
 
-  /* Narrow GRANTED to DEADLOCK, and LOCKSPACE by its name; the other kinds come all the same.
-   * NULL: all lockspaces; NULL with length 0: all names. */
+  /* `lockspace` and `name` filter the kinds GRANTED to DEADLOCK, and `lockspace` also filters
+   * LOCKSPACE. Other kinds are not affected. A NULL `lockspace` selects all lockspaces, and a NULL
+   * `name` of length 0 selects all names. */
   const char* lockspace;
   const void* name;
   size_t name_len;
-  int prefix; /* Not 0: all names that begin so. */
+  int prefix; /* If nonzero, match all names that start with `name`. */
 
-  /* The callback is called with no event when nothing came for so long. 0: never. */
+  /* After this long without an event, the callback runs with NULL. 0 disables this. */
   int idle_ms;
 
-  /* Ends the watch, with CANCELLED: set *stop to something else than 0, then call lock_wake().
-   * NULL: nothing of the kind. */
+  /* An optional cancellation flag. To make the watch return CANCELLED, set *stop to a nonzero value
+   * and call lock_wake(). */
   const int* stop;
 } lock_watch_options;
 
-/* `event` is NULL when idle_ms have passed. Return 0 to go on; anything else ends the watch, and is
- * returned by it. May make other calls of this client, but no second lock_watch(). */
+/* Receives an event, or NULL when idle_ms has elapsed. Return 0 to continue. Any other value stops
+ * the watch, which returns that value. The callback may use the client, but must not call
+ * lock_watch(). */
 typedef int lock_watch_fn(lock_client* client, const lock_watch_event* event, void* arg);
 
-/* Tells what happens, in the calling thread, until the callback says that it is enough: blocks all
- * the time. `options` may be NULL. Works without a quorum, where little happens. When the daemon is
- * gone it waits for it, and the stream goes on with RESYNC; idle_ms helps who will not wait.
- * A client has one watch at a time; a daemon serves 64. What the callback is slow to take waits: at
- * the daemon up to 128 KiB, in this process 4096 events; more is dropped, and counted by LOST.
- * Errors: LIMIT, INVALID, PERMISSION, FORKED, VERSION, PROTOCOL (also of a daemon that is too old
- * to know this), SYSTEM. */
+/* Reports events in the calling thread, and blocks until the callback stops the watch. `options`
+ * may be NULL. The watch also works without a quorum. If the daemon goes down, the call waits for
+ * it, and the stream resumes with RESYNC. Use idle_ms to limit that wait.
+ *
+ * A client can have one watch at a time, and a daemon serves 64. If the callback is slow, the
+ * daemon buffers up to 128 KiB and the library up to 4096 events. Further events are dropped, and a
+ * LOST event gives their number.
+ *
+ * Errors:
+ *  - LIMIT: a limit was reached.
+ *  - INVALID: an argument is out of range.
+ *  - PERMISSION: the user lacks permission.
+ *  - FORKED: the handle belongs to the parent process.
+ *  - VERSION: the daemon's version is incompatible.
+ *  - PROTOCOL: the daemon sent an invalid reply, or is too old to support watches.
+ *  - SYSTEM: the process is out of memory or file descriptors.
+ */
 LOCK_API int lock_watch(lock_client* client, const lock_watch_options* options,
                         lock_watch_fn* callback, void* arg);
 

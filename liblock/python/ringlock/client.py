@@ -47,7 +47,7 @@ class Client(Connectable):
 
     def lock_all(self, names: typing.Iterable[str | bytes], *, shared: bool = False, lockspace: str = "default",
                  timeout: Timeout = None) -> Lock:
-        """Returns a lock that takes all names at one moment, or none. Their order cannot cause a deadlock."""
+        """Returns a lock that acquires all names atomically. Their order cannot cause a deadlock."""
         if isinstance(names, (str, bytes)):
             raise TypeError("lock_all() takes a list of names; use lock() for a single name")
         unique = [*dict.fromkeys(names)]
@@ -56,9 +56,9 @@ class Client(Connectable):
         return Lock(self, unique[0], shared, lockspace, timeout, more_names=unique[1:])
 
     def semaphore(self, name: str | bytes, slots: int, *, lockspace: str = "default", timeout: Timeout = None) -> Lock:
-        """Returns a lock that up to `slots` callers can hold at once, each with its own token."""
+        """Returns a lock that up to `slots` callers can hold at the same time, each with its own token."""
         if not 1 <= operator.index(slots) <= library.SLOTS_MAX:
-            raise ValueError(f"a semaphore has 1 to {library.SLOTS_MAX} slots, not {slots}")
+            raise ValueError(f"a semaphore must have 1 to {library.SLOTS_MAX} slots, not {slots}")
         return Lock(self, name, False, lockspace, timeout, slots)
 
     def rlock(self, name: str | bytes, *, lockspace: str = "default", timeout: Timeout = None) -> RLock:

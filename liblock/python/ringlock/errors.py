@@ -16,7 +16,7 @@ class LockError(Exception):
 
 
 class LockTimeoutError(LockError, TimeoutError):
-    """The cluster works, but the lock, the other participants or a message did not come in time."""
+    """The cluster works, but the lock, the other participants or a message did not arrive in time."""
 
 
 class BusyError(LockTimeoutError):

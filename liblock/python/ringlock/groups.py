@@ -81,7 +81,7 @@ class Group:
     def _send(self, data: bytes, safe: bool, timeout: Timeout) -> Steps[None]:
         data, deadline = bytes(memoryview(data)), time.monotonic() + seconds_of(timeout)
         if len(data) > library.MESSAGE_BYTES_MAX:
-            raise ValueError(f"a message can have {library.MESSAGE_BYTES_MAX} bytes, but this one has {len(data)}")
+            raise ValueError(f"a message can have at most {library.MESSAGE_BYTES_MAX} bytes, but this one has {len(data)}")
         while status := liblock.lock_ticket_send(self._ticket.number, library.SAFE if safe else library.AGREED, data, len(data)):
             if status != library.TRY_AGAIN:
                 raise self._error(status)
@@ -99,7 +99,7 @@ class Group:
 
     def _event(self, item: library.Item | int, end: type[Exception] | None = None) -> Message | View:
         if item == library.TIMEOUT:
-            raise _error(library.TIMEOUT, "no message or view came in time", LockTimeoutError)
+            raise _error(library.TIMEOUT, "no message or view arrived in time", LockTimeoutError)
         if end and item == library.CANCELLED:
             raise end
         if isinstance(item, int):

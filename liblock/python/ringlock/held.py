@@ -73,7 +73,7 @@ class Held:
 
     @property
     def valid_for(self) -> float:
-        """The number of seconds for which the lock is certainly still held. It is renewed while the daemon answers."""
+        """The number of seconds for which the lock is guaranteed to remain held. It is renewed while the daemon answers."""
         return int(liblock.lock_ticket_valid_for_ns(self._ticket.number)) / 1e9
 
     def is_held(self) -> bool:

@@ -39,7 +39,7 @@ def leader_of(holder: LockInfo) -> Leader:
 
 
 class Election(Lock):
-    """A lock whose holder leads. Each use of the object is a candidate of its own."""
+    """A lock whose holder leads. Each use of the object is a separate candidate."""
 
     def __init__(self, client: Connectable, name: str | bytes, value: str, lockspace: str, timeout: Timeout) -> None:
         super().__init__(client, name, False, lockspace, timeout)
@@ -59,7 +59,7 @@ class Election(Lock):
 class Leaders:
     """An iterator for `for` and `async for`, which yields the current leader and then each change.
 
-    None means that nobody leads, or that the node has lost its majority. A slow reader gets the last 1,000 changes."""
+    None means that there is no leader, or that the node has lost its majority. A slow reader gets the last 1,000 changes."""
 
     def __init__(self, session: Session, lockspace: str, name: str | bytes) -> None:
         self._ticket, encoded = Ticket(), encode_name(name)

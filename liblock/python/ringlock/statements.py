@@ -1,4 +1,4 @@
-"""Finds out which `with` statement a call belongs to, and who runs it."""
+"""Finds out which `with` statement a call belongs to, and which thread or task runs it."""
 
 from __future__ import annotations
 
@@ -77,7 +77,7 @@ def current_task() -> typing.Hashable:
 
 
 class Requester:
-    """Says who asks for a lock, for deadlock detection (docs/python.md, "Deadlocks").
+    """Identifies the owner and the waiter of a request, for deadlock detection (docs/python.md, "Deadlocks").
 
     Addresses are safe as numbers here, because an object that owns a `with` block outlives the block."""
 

@@ -40,7 +40,7 @@ class Daemon:
             self._process, self._cleanup = process, stack.pop_all()
 
     def client(self) -> Client:
-        """Returns a new client, which can play another machine. It is closed with the daemon."""
+        """Returns a new client, which can stand in for another machine. It is closed with the daemon."""
         return self._cleanup.enter_context(Client(self.socket))
 
     @contextlib.contextmanager
@@ -54,7 +54,7 @@ class Daemon:
             self._process.send_signal(signal.SIGCONT)
 
     def lose_locks(self) -> None:
-        """Pauses the daemon until all held locks are lost, also those of other processes. This takes a few seconds."""
+        """Pauses the daemon until all held locks are lost, including those of other processes. This takes a few seconds."""
         with Client(self.socket, rights=False) as client:
             probe = client.lock("probe", lockspace="ringlock.testing", timeout=_TIMEOUT)
             with contextlib.suppress(LostError), probe as held, self.paused():
