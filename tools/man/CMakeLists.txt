@@ -1,4 +1,4 @@
-# The manual pages, and what completes the command line of lockctl in shells.
+# The manual pages, and shell completion for lockctl.
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 set(pages ${CMAKE_CURRENT_BINARY_DIR}/pages)
 set(headers ${PROJECT_SOURCE_DIR}/liblock/include/liblock)
@@ -17,7 +17,7 @@ set_property(TARGET installed APPEND PROPERTY RINGLOCK_FILES "\"${pages}/man1/lo
 install(DIRECTORY ${pages}/ DESTINATION ${CMAKE_INSTALL_MANDIR})
 
 # Debian's zsh looks into zsh/vendor-completions for packages.
-set(RINGLOCK_ZSH_DIR ${CMAKE_INSTALL_DATADIR}/zsh/site-functions CACHE STRING "Where zsh looks for functions of programs")
+set(RINGLOCK_ZSH_DIR ${CMAKE_INSTALL_DATADIR}/zsh/site-functions CACHE STRING "Directory for zsh completion functions")
 set(shells ${PROJECT_SOURCE_DIR}/tools/lockctl/completion)
 foreach(program lockctl lockd)
   install(FILES ${shells}.bash DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-completion/completions RENAME ${program})

@@ -1,4 +1,4 @@
-"""The manual pages of the C library, from its public headers: what they declare, each thing with its comment."""
+"""Parses the declarations and comments of the public C headers, and builds the library's manual pages from them."""
 
 import os
 import re
@@ -13,7 +13,7 @@ PART = re.compile(r"/\*.*?\*/|#(?:[^\n]*\\\n)*[^\n]*|[a-z](?:/\*.*?\*/|\{(?:/\*.
 CODE_WIDTH = 75  # With the two blanks in front.
 COMMENT = re.compile(r"/\*.*?\*/", re.S)
 MEMBER = re.compile(r"/\*.*?\*/|[^;,/\s][^;,/]*[;,]?", re.S)
-DECLARED = re.compile(r"#define (LOCK\w+)|(lock_\w+)\(|(?:struct|enum) (\w+)")
+DECLARED = re.compile(r"#define (LOCK\w+)|(lock_\w+)\(|(?:struct|enum|typedef uintptr_t) (\w+)")
 
 
 @dataclass
@@ -37,6 +37,16 @@ class Declaration:
 class Header:
     about: str
     declarations: list[Declaration]
+
+    def groups(self) -> list[list[Declaration]]:
+        """Groups adjacent declarations that share one comment."""
+        groups: list[list[Declaration]] = []
+        for declaration in self.declarations:
+            if declaration.goes_on and groups:
+                groups[-1].append(declaration)
+            else:
+                groups.append([declaration])
+        return groups
 
 
 def fitted(line: str) -> Iterator[str]:
@@ -124,58 +134,58 @@ def read_header(path: str) -> Header:
 PAGES = {
     "lock": {
         "lock_connect lock_close": "connect to the lock daemon",
-        "lock_acquire lock_try lock_release lock_token": "take a lock and give it back",
-        "lock_is_held lock_valid_for_ns lock_health": "ask whether a lock is still held",
-        "lock_on_lost lock_lost_fd lock_next_lost lock_on_jeopardy": "hear that a lock is lost",
-        "lock_interrupt lock_wake": "end waits from another thread or a signal handler",
+        "lock_acquire lock_try lock_release lock_token": "acquire and release a lock",
+        "lock_is_held lock_valid_for_ns lock_health": "check whether a lock is still held",
+        "lock_on_lost lock_lost_fd lock_next_lost lock_on_jeopardy": "detect lost locks",
+        "lock_interrupt lock_wake": "interrupt waits from another thread or a signal handler",
         "lock_dispatch lock_fd lock_timeout_ms lock_state": "use cluster locks in an event loop",
-        "lock_acquire_async lock_release_async lock_cancel": "take a lock without blocking",
-        "lock_strerror lock_advice": "say why a call has failed",
+        "lock_acquire_async lock_release_async lock_cancel": "acquire and release a lock without blocking",
+        "lock_strerror lock_advice": "describe an error",
     },
     "request": {
-        "lock_acquire_with lock_acquire_with_async": "take a lock, with all that can be asked for",
-        "lock_acquire_all lock_acquire_all_async": "take several locks at one moment",
+        "lock_acquire_with lock_acquire_with_async": "acquire a lock with options",
+        "lock_acquire_all lock_acquire_all_async": "acquire several locks atomically",
         "lock_convert lock_convert_async": "change the mode of a lock",
-        "lock_release_with lock_release_with_async": "give a lock back and leave a value behind",
-        "lock_keep lock_keep_async": "have the cluster keep a lock for a minimum time",
-        "lock_drop_orphans lock_drop_orphans_async lock_drop_orphans_in": "end locks of processes that have ended",
-        "lock_deadlock lock_deadlock_text": "tell who waits for whom in a deadlock",
+        "lock_release_with lock_release_with_async": "release a lock and write its value block",
+        "lock_keep lock_keep_async": "keep a lock for a minimum time",
+        "lock_drop_orphans lock_drop_orphans_async lock_drop_orphans_in": "release orphaned locks",
+        "lock_deadlock lock_deadlock_text": "report the cycle of a deadlock",
     },
     "lockspace": {
         "lock_join_lockspace lock_join_lockspace_async lock_leave_lockspace lock_leave_lockspace_async lock_on_lockspace":
-            "join lockspaces and hear of their members",
+            "join lockspaces and track their members",
     },
     "barrier": {
         "lock_barrier_wait lock_barrier_arrive lock_barrier_await lock_barrier_leave lock_barrier_outcome_free":
-            "wait until several programs have come to the same place",
+            "wait for other programs at a barrier",
         "lock_barrier_wait_async lock_barrier_leave_async lock_barrier_withdraw lock_on_barrier_broken":
             "use barriers without blocking",
-        "lock_barrier_create lock_barrier_change lock_barrier_cancel lock_barrier_delete": "keep barriers, and end them",
+        "lock_barrier_create lock_barrier_change lock_barrier_cancel lock_barrier_delete": "manage barriers",
         "lock_barriers lock_barrier_uses": "list barriers",
     },
     "evs": {
-        "lock_evs_open lock_evs_close lock_evs_self lock_evs_current lock_evs_advice": "take part in group communication",
+        "lock_evs_open lock_evs_close lock_evs_self lock_evs_current lock_evs_advice": "open and inspect an instance",
         "lock_evs_dispatch lock_evs_fd": "receive messages and configurations",
         "lock_evs_join lock_evs_leave lock_evs_group_of": "join groups of processes",
-        "lock_evs_enter lock_evs_exit": "take part in a group whose members know each other",
+        "lock_evs_enter lock_evs_exit": "enter a group with membership views",
         "lock_evs_multicast lock_evs_multicast_joined lock_evs_flush": "send messages to groups of processes",
     },
     "fence": {
         "lock_fence_enter lock_fence_leave lock_fence_create lock_fence_open lock_fence_close lock_fence_seen lock_fence_advice":
-            "refuse holders of a lock whose turn is over",
+            "reject stale fencing tokens",
     },
     "query": {
-        "lock_list lock_show lock_last_call": "ask who holds locks and who waits",
-        "lock_status lock_members": "ask how the daemon and its cluster are",
-        "lock_ring_status lock_ring_log lock_why": "ask how the ring is, and why it has changed",
-        "lock_past_deadlock": "ask for the last deadlocks of the cluster",
+        "lock_list lock_show lock_last_call": "list holders and waiters",
+        "lock_status lock_members": "get the status of the daemon and the cluster",
+        "lock_ring_status lock_ring_log lock_why": "get the status and history of the ring",
+        "lock_past_deadlock": "get recent deadlocks",
         "lock_lockspaces": "list lockspaces",
     },
     "members": {
         "lock_change_members lock_cluster": "add, remove and replace members of the cluster",
     },
     "watch": {
-        "lock_watch": "hear what happens to the locks of the cluster",
+        "lock_watch": "receive lock events",
     },
     "ticket": {
         "lock_ticket_new lock_ticket_wait lock_ticket_obstacle lock_ticket_advice lock_ticket_read lock_ticket_end "
@@ -190,10 +200,10 @@ PAGES = {
 }
 TITLES = {
     "lock": "cluster locks from C",
-    "request": "all that can be asked of a cluster lock",
+    "request": "advanced lock requests",
     "barrier": "barriers for programs on several machines",
-    "evs": "messages to groups of programs, in one order everywhere",
-    "query": "questions to the lock daemon",
+    "evs": "totally ordered group messaging",
+    "query": "queries about locks and the cluster",
     "ticket": "cluster locks for language bindings",
 }
 CXX = {"lock": "lock", "request": "lock", "barrier": "barrier", "evs": "evs", "fence": "fence"}  # Headers for C++.
@@ -242,7 +252,7 @@ class Library:
             there = {declaration.name for declaration in header.declarations if is_function(declaration)}
             listed = {function for functions in PAGES.get(name, {}) for function in functions.split()}
             for function in sorted(there ^ listed):
-                wrong = "has no manual page: add it to" if function in there else "is not there: remove it from"
+                wrong = "has no manual page: add it to" if function in there else "does not exist: remove it from"
                 sys.exit(f"{function} of liblock/{name}.h {wrong} PAGES in tools/man/library.py")
 
     def places_of(self, text: str) -> set[int]:
@@ -264,14 +274,7 @@ class Library:
         return [self.all[place] for place in sorted(found - on_every_page) if not is_function(self.all[place])]
 
     def add_functions(self, page: Page, header: Header, names: set[str]) -> None:
-        """What has one comment has one text."""
-        groups: list[list[Declaration]] = []
-        for declaration in header.declarations:
-            if declaration.goes_on and groups:
-                groups[-1].append(declaration)
-            else:
-                groups.append([declaration])
-        for group in groups:
+        for group in header.groups():
             if any(one.name in names for one in group) and any(one.text or is_function(one) for one in group):
                 tags = [bold(one.name) + ("()" if is_function(one) else "") for one in group if one.name in names]
                 page.item([", ".join(tags)], blocks_of("\n\n".join(one.text for one in group if one.text)))
@@ -280,8 +283,8 @@ class Library:
         if types:
             page.heading("Types and constants")
         for declaration in types:
-            if declaration.code.startswith("typedef") and not declaration.members:
-                continue  # What it is made of is the library's own business.
+            if declaration.code.startswith("typedef") and not declaration.members and not declaration.text:
+                continue
             page.item([bold(declaration.code.removeprefix("typedef ").rstrip(";"))], blocks_of(declaration.text))
             if declaration.members:
                 page.begin_inner()
@@ -325,7 +328,7 @@ class Library:
     def add_notes(self, page: Page, header: str) -> None:
         name = CXX.get(header)
         page.heading("Notes")
-        page.paragraph("Link with `-llock`." + (f" C++20 has `#include <liblock/{name}.hpp>`." if name else ""))
+        page.paragraph("Link with `-llock`." + (f" For C++20, use `#include <liblock/{name}.hpp>`." if name else ""))
 
     def overview_page(self, header: str) -> Page:
         """What holds for all functions of a header, and where they are."""

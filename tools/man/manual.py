@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""Writes the manual pages of everything that is installed. The texts are those of the help, of the sample of the
-configuration, and of the comments in the public headers."""
+"""Writes the manual pages of everything that is installed. The text comes from the help output, the sample
+configuration, and the comments in the public headers."""
 
 import argparse
 import datetime
@@ -18,7 +18,7 @@ LINE = re.compile(r"# ?(?P<comment>.*)|(?P<table>\[.*\])|(?P<key>\w+ = .*?)(?: +
 
 
 def today() -> str:
-    """Or the day that a package says, so that the same sources give the same package."""
+    """Honours SOURCE_DATE_EPOCH, so that builds are reproducible."""
     seconds = int(os.environ.get("SOURCE_DATE_EPOCH", time.time()))
     return datetime.datetime.fromtimestamp(seconds, datetime.timezone.utc).strftime("%Y-%m-%d")
 
@@ -47,7 +47,7 @@ def add_keys(page: Page, lines: list[str]) -> None:
     for line in [*lines, ""]:
         match = LINE.fullmatch(line)
         if not match:
-            sys.exit(f"the sample of lockd.toml has a line that is no comment, no table and no key: {line}")
+            sys.exit(f"the sample lockd.toml has a line that is not a comment, a table or a key: {line}")
         if match["table"]:
             again = match["table"] in known
             known.add(match["table"])
@@ -82,9 +82,9 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--version", required=True)
     parser.add_argument("--program", nargs=2, action="append", default=[], metavar=("PATH", "SECTION"))
-    parser.add_argument("--headers", required=True, help="the folder of the public headers")
+    parser.add_argument("--headers", required=True, help="the directory of the public headers")
     parser.add_argument("--sample", required=True, help="the configuration with all keys")
-    parser.add_argument("folder", help="what is in it is replaced")
+    parser.add_argument("folder", help="the output directory, whose contents are replaced")
     arguments = parser.parse_args()
     library = Library(arguments.headers)
     programs = [program.page_of(path, int(section)) for path, section in arguments.program]

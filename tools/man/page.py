@@ -1,5 +1,4 @@
-"""A manual page, made of what people write as plain text in help texts and comments: paragraphs, lists, and lines that stay
-as they are."""
+"""Parses the plain text of help output and comments into paragraphs, lists and examples, and formats them as a manual page."""
 
 import re
 import textwrap

@@ -1,4 +1,4 @@
-"""The page of a program: all that its --help says, of itself and of each of its commands."""
+"""Builds the manual page of a program from the --help output of the program and its subcommands."""
 
 import itertools
 import os
@@ -19,7 +19,7 @@ OPTION = re.compile(r"(-\S+)(?: ([A-Z]+(?::[A-Z]+)?)(?:=[^ :]+)?(?::\S+)?)?"
 
 @dataclass
 class Help:
-    """What a program says of itself, or of one of its commands."""
+    """The parsed help of a program or subcommand."""
 
     name: str
     about: str
@@ -79,7 +79,7 @@ def add_footer(page: Page, footer: str, of_all: str) -> None:
     for block in blocks_of(footer):
         if codes_follow and isinstance(block, Items):
             if own := [item for item in block.items if item not in known]:
-                page.paragraph("Exit codes, beside those of all commands:")
+                page.paragraph("Exit codes, in addition to the common ones:")
                 page.items(own)
         elif block != EXIT_CODES:
             page.block(block)
