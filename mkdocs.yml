@@ -1,0 +1,57 @@
+# tools/site builds the site. It first copies the pages to docs_dir, in the layout of the repository.
+site_name: Ringlock
+docs_dir: build-site/source
+site_dir: build-site/html
+use_directory_urls: false
+strict: true
+theme:
+  name: readthedocs
+  highlightjs: false
+  navigation_depth: 2
+extra_css: [docs/site.css]
+plugins: [search]
+nav:
+  - Getting started:
+      - Introduction: README.md
+      - How it works: docs/overview.md
+      - Comparison with other systems: docs/comparison.md
+      - Locks tutorial: docs/tutorials/locks.md
+      - Barriers tutorial: docs/tutorials/barriers.md
+      - Groups tutorial: docs/tutorials/groups.md
+      - Journal recovery tutorial: docs/tutorials/journal-recovery.md
+      - Examples: examples/README.md
+  - Guides:
+      - Operating a cluster: docs/operating.md
+      - Commands under a lock: docs/commands.md
+      - Python: docs/python.md
+      - Python recipes: docs/python-recipes.md
+      - Containers: docs/containers.md
+      - Agents: docs/agents.md
+      - Networks: docs/networks.md
+      - Moving from corosync: docs/corosync.md
+      - Drop-in libraries: docs/tutorials/drop-ins.md
+      - Building: docs/building.md
+      - Security: SECURITY.md
+  - Reference:
+      - Locks: docs/locks.md
+      - Barriers: docs/barriers.md
+      - Configuration: docs/lockd.sample.toml.md
+      - C: docs/reference/c.md
+      - C++: docs/reference/cpp.md
+      - Python: docs/reference/python.md
+      - Go: liblock/go/README.md
+      - Java: liblock/java/README.md
+      - Node.js: liblock/node/README.md
+      - HTTP: docs/http.md
+      - Performance: docs/performance.md
+      - Glossary: docs/glossary.md
+      - Changelog: CHANGELOG.md
+  - Internals:
+      - Contributing: CONTRIBUTING.md
+      - Architecture: ARCHITECTURE.md
+      - Style: STYLE.md
+      - Ring protocol: docs/protocol.md
+      - Safety argument: docs/safety.md
+      - Wire and disk formats: docs/wire.md
+      - History files: docs/histories.md
+      - Testing: docs/testing.md
