@@ -56,7 +56,7 @@ inline constexpr LockFlags force = 0x20000;  // FORCEUNLOCK: ends the lock, howe
 inline constexpr LockFlags notify = 0x1000000;
 
 // What no client says, in the order alone: a release that leaves its node the right to the lock,
-// and the lock which is such a right (docs/locks.md, "Rights").
+// and the lock which is such a right (docs/locks.md, "Cached locks").
 inline constexpr LockFlags keep = 0x2000000;
 inline constexpr LockFlags right = 0x4000000;
 inline constexpr LockFlags busy = 0x8000000;       // With either: it comes with more tokens.

@@ -1,4 +1,4 @@
-// The rules of granting, those of the kernel's lock manager (docs/locks.md, "Who is granted what").
+// The rules of granting, those of the kernel's lock manager (docs/locks.md, "Grant order").
 #include <algorithm>
 #include <utility>
 

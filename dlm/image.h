@@ -1,5 +1,5 @@
 // What writer and loader of a table's image have in common; the bytes are those of docs/wire.md,
-// "Image of the locks".
+// "Lock snapshots".
 #pragma once
 
 #include <cstddef>

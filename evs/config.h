@@ -39,7 +39,7 @@ struct Config {
   Votes votes;
 
   // The members exchange heartbeats, and use them to remove sick nodes and to put them on probation
-  // (docs/protocol.md, "Sick nodes"). Every configured node must be able to read heartbeats.
+  // (docs/protocol.md, "Unhealthy nodes"). Every configured node must be able to read heartbeats.
   bool heartbeats = false;
 
   // The network loses nearly all datagrams, so heartbeats would prove nothing and are never used.
@@ -98,7 +98,7 @@ struct Config {
   std::uint32_t acknowledge_packets_max = 4;
 
   // The floor, the right to number packets, may leave the token where members are far apart
-  // (docs/protocol.md, "The floor"). All members must be able to read the messages for it.
+  // (docs/protocol.md, "The sequencer role"). All members must be able to read the messages for it.
   bool floor_moves = false;
 
   // In a ring of at least this size, a member that asks collects the acknowledgements and announces

@@ -1,5 +1,6 @@
 // Judges the other nodes by their heartbeats: which candidate fails when the ring is in trouble,
-// and which nodes the ring ignores (docs/protocol.md, "Sick nodes"). The member forms the new ring.
+// and which nodes the ring ignores (docs/protocol.md, "Unhealthy nodes"). The member forms the new
+// ring.
 #pragma once
 
 #include <optional>

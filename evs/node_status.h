@@ -51,7 +51,7 @@ struct PeerStatus {
   std::optional<base::Processor> member;  // Of the regular configuration, if it is one.
   std::uint64_t acknowledged = 0;         // Of a member: it is known to have everything up to here.
   std::optional<base::Duration> heard;    // So long ago; none if never, and for this node.
-  bool barred = false;             // Not heard for a while (docs/protocol.md, "Coming back").
+  bool barred = false;             // Not heard for a while (docs/protocol.md, "Readmission").
   std::optional<LinkStatus> link;  // Absent for this node, and without heartbeats.
   std::optional<ProbationStatus> probation;
 };

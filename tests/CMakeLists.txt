@@ -34,6 +34,8 @@ add_test(NAME lint_finds_planted_faults COMMAND ${Python3_EXECUTABLE} ${CMAKE_CU
 set_tests_properties(lint_finds_planted_faults PROPERTIES SKIP_RETURN_CODE 77)
 set(documents_test ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/documents_test.py)
 add_test(NAME readme_names COMMAND ${documents_test} names)
+add_test(NAME references COMMAND ${Python3_EXECUTABLE} -B ${PROJECT_SOURCE_DIR}/tools/man/reference.py --check)
+add_test(NAME file_names COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/file_names_test.py)
 add_test(NAME rule_table COMMAND ${documents_test} rules)
 add_test(NAME manual
   COMMAND ${documents_test} manual

@@ -2,21 +2,22 @@
 """Checks that the source files and pages that are named in a page or a comment exist."""
 
 import re
-import subprocess
 import sys
 from pathlib import Path
+
+from layers_test import tracked_files
 
 ROOT = Path(__file__).resolve().parent.parent
 NAME = re.compile(r"(?<![\w./*<>}$-])(?:[\w-]+/)*[\w-]+\.(?:cc|h|hpp|py|md|scenario)\b")
 COMMENT = re.compile(r'//.*|/\*(?s:.*?)\*/|# .*|^ *"""(?s:.*?)"""', re.M)
 CODE_BLOCK = re.compile(r"^ *```.*?^ *```", re.M | re.S)
 
-# These belong to other projects, or stand for a file of the reader.
-FOREIGN = set()
+# These belong to other projects, or are placeholders.
+FOREIGN = {"errno.h", "uv.h", "foo.h", "foo.cc", "path/file.cc", "planted.cc"}
 
 
 def main():
-    files = subprocess.check_output(["git", "ls-files"], cwd=ROOT, text=True).splitlines()
+    files = list(tracked_files(str(ROOT)))
     known = FOREIGN | {file.split("/", depth)[-1] for file in files for depth in range(file.count("/") + 1)}
     missing = []
     for file in files:

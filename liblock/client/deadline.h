@@ -1,5 +1,5 @@
 // Until when a client may rely on what its daemon promised. The arithmetic of docs/safety.md,
-// "Client hand-over": an instant of the client's own, taken before the daemon read its clock, plus
+// "Clocks": an instant of the client's own, taken before the daemon read its clock, plus
 // a duration.
 #pragma once
 

@@ -1,5 +1,5 @@
 // The image of a state as it is at one moment, written in steps while the state goes on. It is what
-// a snapshot carries; the bytes are those of docs/wire.md, "Image of the state".
+// a snapshot carries; the bytes are those of docs/wire.md, "State snapshots".
 #pragma once
 
 #include <cstddef>

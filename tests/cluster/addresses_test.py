@@ -37,7 +37,7 @@ def test_a_node_with_a_new_address_returns_under_its_old_name(set_hosts, network
         cluster.spawn(3, last_octet=octet)
         cluster.await_service([3])
     # The others log this if they cannot answer a node for ten seconds.
-    assert "not let into the ring" not in cluster.log(1)
+    assert "cannot be admitted to the ring" not in cluster.log(1)
 
 
 class LinkLocalCluster(harness.Cluster):

@@ -19,12 +19,12 @@ def admits_agents(site, node, port=5600):
 def test_the_first_agent_opens_all_members_without_a_restart(admin_site):
     site = admin_site(3)
     site.stop(3)
-    fail(REFUSED, "node 3 is away", "invite", "--agent", "db7", *site.on(1))
+    fail(REFUSED, "node 3 is unreachable", "invite", "--agent", "db7", *site.on(1))
     assert not admits_agents(site, 1)
     site.start(3)
     site.add_agent("db7", by=2)
-    site.await_audit("the authority of agents was installed", "root on node 2")
-    site.await_audit("agent db7 got the certificate")
+    site.await_audit("the certificate authority for agents was installed", "root on node 2")
+    site.await_audit("agent db7 was issued certificate")
     assert not succeed("agents", "enable", *site.on(1))["changed"]
 
     # The next agent needs only a majority. A restarted node and a new one admit agents too.
@@ -72,7 +72,7 @@ def test_a_ban_holds_on_every_node_also_on_one_that_was_away(admin_site, by):
     assert [succeed("agents", "ban", word, *site.at(node))["changed"] for node in (1, 2)] == [True, False]
     site.start(3)
     site.await_audit(f"agent {word} was banned by root on node 1")
-    site.await_audit("agent not let in", f"lockctl agents unban {word}")
+    site.await_audit("agent connection refused", f"lockctl agents unban {word}")
     assert not any(site.counter(node, "agents") for node in site.nodes)
     Path(site.path("export")).write_text(site.lockctl(3, "export").stdout)
 
@@ -87,7 +87,7 @@ def test_a_new_authority_shuts_out_the_agents_of_the_old_one(admin_site):
     site = admin_site(2)
     site.add_agent("db7")
     succeed("agents", "enable", "--new-authority", *site.on(2))
-    site.agents["db7"].await_log("no link to a node", "not correctly signed")
+    site.agents["db7"].await_log("cannot connect to a node", "not correctly signed")
     site.add_agent("db7")
 
 

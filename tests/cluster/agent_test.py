@@ -164,7 +164,7 @@ def test_an_agent_is_refused_and_let_in_again():
                 os.kill(site.pid(node), signal.SIGHUP)
 
         refuse([NAME])
-        wait_until(lambda: f"refuse has {NAME}" in read(site.path("agent.log")), "the agent hears why")
+        wait_until(lambda: f"refuse lists {NAME}" in read(site.path("agent.log")), "the agent hears why")
         wait_until(lambda: site.where() is None, "it is out")
         check(site.held(1, "precious")[0][0] == holder.token, "the lock waits for its deadline")
         refuse([])
@@ -193,7 +193,7 @@ def test_without_a_cluster_a_program_hears_why():
         try:
             wait_until(lambda: os.path.exists(site.outside), "the agent listens")
             answer = site.ask_outside("status")
-            check(answer.returncode == 69 and "reaches no node" in answer.stderr, f"{answer}")
+            check(answer.returncode == 69 and "cannot reach any node" in answer.stderr, f"{answer}")
         finally:
             agent.kill()
             agent.wait()

@@ -489,9 +489,9 @@ def test_sockets_that_are_no_daemons():
                 check(ended.returncode == code and why in ended.stderr, f"{path}, {verb}: {ended}")
                 check(path in ended.stderr or path == long, f"it names the path: {ended}")
 
-        refused(folder, 69, "folder")
+        refused(folder, 69, "is a directory")
         refused(at("file"), 69, "not a socket")
-        refused(at("dead"), 69, "nobody listens")
+        refused(at("dead"), 69, "no process is listening")
         refused(at("missing"), 69, "no such socket")
         refused(long, 64, "at most 107 bytes")
         with server(at("http"), lambda _: b"HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\n"):

@@ -97,13 +97,13 @@ def test_good_files():
 def test_configurations():
     cases = [
         ("key_file", "keyfile", ":2:1: ", "unknown key", 'did you mean "key_file"?'),
-        ('name = "test"', 'name = "test"\nlease_ms = 5', ":8:1: ", "it belongs into [timing]"),
-        ("id = 2", 'id = "two"', ":15:6: ", "has to be a whole number", "not a string"),
-        ("id = 2", "id = 1", ":15:6: ", "is taken by the node of line 11"),
+        ('name = "test"', 'name = "test"\nlease_ms = 5', ":8:1: ", "it belongs in [timing]"),
+        ("id = 2", 'id = "two"', ":15:6: ", "must be a whole number", "not a string"),
+        ("id = 2", "id = 1", ":15:6: ", "is already used by the node on line 11"),
         ("node_id = 1", "node_id = 4", ":1:11: ", "no [[node]] entry has this id"),
         ('"127.3.2.1:7002"', '"host"', ":16:14: ", "with a UDP port"),
         ("[cluster]", "two_node = 1\n[cluster]", ":6:1: ", "two_node: refused"),
-        ("[cluster]", "[cluster", ":6:", "is not TOML"),
+        ("[cluster]", "[cluster", ":6:", "is not valid TOML"),
         ("node_id = 1\n", "", "node_id is missing"),
     ]
     with Node() as node:
@@ -131,7 +131,7 @@ def test_state_folders():
     with Node() as node:
         record = node.path("state/record")
         again = h.run(h.LOCKD, "init", "--config", node.config)
-        check(again.returncode == 0 and "exists already" in again.stdout, f"init: {again}")
+        check(again.returncode == 0 and "already exists" in again.stdout, f"init: {again}")
         if os.geteuid() != 0:  # Permissions do not hold root back.
             os.chmod(record, 0o400)
             node.refused_by_check(record, "cannot be opened for writing", "Permission denied")
@@ -150,9 +150,9 @@ def test_state_folders():
 def test_another_node_s_record():
     with Node() as node:
         node.write(GOOD.replace("node_id = 1", "node_id = 2"))
-        node.refused_by_check("is of node 1")
+        node.refused_by_check("belongs to node 1")
         node.write(GOOD.replace("5f0c6a1e", "5f0c6a1f"))
-        node.refused_by_check("is of another cluster")
+        node.refused_by_check("belongs to another cluster")
 
 
 def test_addresses_in_use():

@@ -109,7 +109,7 @@ def test_who_waits_too_long(start_cluster):
     check(barriers(cluster) == {}, "nobody is there")
     with Job(cluster, 1, "b", "-p", "2") as early:
         wait_for_arrivals(cluster, "b", 1)
-        fails(cluster.lockctl(2, "barrier", "b", "-p", "3"), 64, "agree")
+        fails(cluster.lockctl(2, "barrier", "b", "-p", "3"), 64, "must use the same")
         check(cluster.lockctl(2, "barrier", "b", "-p", "2", "--wait", "0").returncode == 0, "all are there: no waiting")
         early.end(0)
     # Of a patience all are told.
@@ -164,7 +164,7 @@ def test_the_death_of_a_daemon_is_told(cluster):
         outcome = told_the_same([job.outcome(79) for job in jobs[:2]])
         check(outcome["ending"] == "died" and [one["node"] for one in outcome["lost"]] == [3], outcome)
         # The one at the dead daemon can not know.
-        check("not known" in jobs[2].end(69)[1]["error"], "it says so")
+        check("unknown whether" in jobs[2].end(69)[1]["error"], "it says so")
 
 
 def test_a_restart_of_a_daemon_is_waited_for(start_cluster):
@@ -198,7 +198,7 @@ def test_without_a_daemon_or_a_quorum(cluster):
         listed = cluster.lockctl(1, "ls", "--barriers")
         check(listed.returncode == 0 and "no quorum" in listed.stdout and "1 there, 1 missing" in listed.stdout, listed)
         out, complaint = waits.end(69)
-        check(out is None and "not known" in complaint["error"], complaint)
+        check(out is None and "unknown whether" in complaint["error"], complaint)
 
 
 def test_operators_end_barriers(start_cluster):
@@ -209,7 +209,7 @@ def test_operators_end_barriers(start_cluster):
         wait_for_arrivals(cluster, "b", 2)
         check(cluster.lockctl(1, "barrier", "b", "--cancel").returncode == 0, "cancelled")
         check(told_the_same([job.outcome(79) for job in both])["ending"] == "cancelled", "told so")
-    fails(cluster.lockctl(1, "barrier", "b", "--cancel"), 79, "nobody is there")
+    fails(cluster.lockctl(1, "barrier", "b", "--cancel"), 79, "has no participants")
     check(barriers(cluster)["b"]["kept"] and barriers(cluster)["b"]["entering"] is None, "it was kept")
     with Jobs(cluster, [1, 2], "b", "-p", "3") as both:
         wait_for_arrivals(cluster, "b", 2)
@@ -278,7 +278,7 @@ class Joined:
 def test_all_nodes_of_a_lockspace(cluster):
     dynamic = ("b", "-p", "all", "--nodes", "--lockspace", "web")
     with Joined(cluster, 1, "web"):
-        fails(cluster.lockctl(2, "barrier", *dynamic), 64, "joined the lockspace")
+        fails(cluster.lockctl(2, "barrier", *dynamic), 64, "no program on this node has joined")
         with Joined(cluster, 2, "web"), Job(cluster, 1, *dynamic) as first:
             wait_for_arrivals(cluster, "b", 1)
             # Who joins is waited for from then on.

@@ -124,7 +124,7 @@ def test_all_that_it_started_ends_with_the_lock(cluster):
                 alive, code = lose(cluster, path, process)
                 check(alive == [], f"{name}: the next has the lock, and {alive} of {numbers(path)} live")
                 check(code == LOST, f"{name}: {code}")
-                check("ended in time" in process.stderr.read(), "it says so")
+                check("terminated in time" in process.stderr.read(), "it says so")
         cluster.start(3)
 
 
@@ -172,7 +172,7 @@ def test_an_interactive_shell_takes_its_jobs_along(cluster):
                 wait_until(lambda: waiters(cluster, 1, "a"), "another waits")
                 cluster.kill(3)
                 check(line(other) == "alive", "its background job is dead")
-            terminal.read_until("ended in time")
+            terminal.read_until("terminated in time")
             terminal.type("echo co''de-$?\n")  # The terminal is the first shell's again.
             terminal.read_until("code-79")
 

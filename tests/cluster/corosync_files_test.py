@@ -153,7 +153,7 @@ def test_a_wrong_file_is_refused_and_does_not_disturb_the_cluster(switched):
                          (grown.replace("127.0.1.5", "2001:db8::5"), "node 5: "),
                          (grown.replace("db3", "other"), "renames db3"),
                          (grown.replace(": ha", ": shop"), "describes the cluster shop"),
-                         (grown.replace("300", "soon"), "line 4: token"), (grown[:-2], "has no } at its end")):
+                         (grown.replace("300", "soon"), "line 4: token"), (grown[:-2], "has no closing }")):
         code, output = switched.reload(text)
         assert code != 0 and reason in output
     assert "cannot change the authkey" in switched.reload(good, key="n" * 256)[1]
@@ -175,7 +175,7 @@ def test_a_wrong_file_is_refused_and_does_not_disturb_the_cluster(switched):
 def test_a_node_without_a_record_founds_nothing_alone_and_has_no_vote(switched):
     switched.give((1, 2, 3), conf((1, 2, 3)))
     switched.boot(1, 2)
-    h.wait_until(lambda: "node 3 was not there" in (switched.ask(1, "status") or {}).get("advice", ""), "two nodes have met")
+    h.wait_until(lambda: "node 3 has not joined" in (switched.ask(1, "status") or {}).get("advice", ""), "two nodes have met")
     assert tool(switched, 1, "corosync-quorumtool", "-e", "2")[0] != 0 and not switched.status(1)["corosync"]["quorate"]
     switched.boot(3)
     switched.await_voters(1, 2, 3)

@@ -215,7 +215,7 @@ def test_a_program_ends_daemons(cluster):
         pid = cluster.pid(3)
         one.expect("f.kill_node(3, b'its dlm_controld has gone')", OK)
         h.wait_until(lambda: not is_running(pid), "node 3 ends")
-        check("told to end" in cluster.log(3) and "its dlm_controld has gone" in cluster.log(3), "the log says why")
+        check("shutdown requested" in cluster.log(3) and "its dlm_controld has gone" in cluster.log(3), "the log says why")
 
         # Who listens is asked, but for the one who asks. A second handle counts too.
         listener.ask("f, g = Cfg(yes=0), Cfg(yes=1)")

@@ -223,7 +223,7 @@ def test_disk_fails(start_cluster):
     for _ in range(8):
         ended = cluster.lockctl(1, "evs", "send", "chat", input="message\n" * 500)
         check(ended.returncode == 0, f"evs send: {ended}")
-    cluster.await_log(1, "the trace of the ring can not be written")
+    cluster.await_log(1, "cannot write the ring trace")
     check(cluster.lockctl(1, "run", "-n", "lock", "--", "true").returncode == 0, "the daemon goes on")
     cluster.end(1, signal.SIGTERM)
     violations, _ = evs_judge.judge_files([cluster.trace(1)])

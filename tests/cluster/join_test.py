@@ -91,7 +91,7 @@ def test_bad_tokens_are_refused_with_a_remedy(admin_site):
     assert not os.listdir(site.path("3"))
 
     # These mistakes do not use the token up.
-    fail(USAGE, "not one of this machine", "join", good, "--address", "192.0.2.9", *site.on(3))
+    fail(USAGE, "does not belong to this machine", "join", good, "--address", "192.0.2.9", *site.on(3))
     fail(REFUSED, "lockctl invite --replace 1", "join", good, "--address", site.address(1), *site.on(3))
     assert succeed(*site.joining(3, good))["node"] == 3
     assert site.token(1)
@@ -209,8 +209,8 @@ def test_a_second_network_is_not_dropped_by_mistake(admin_site):
     succeed("members", "set-name", 1, "db1", *site.at(1))
     change = (*site.at(1), "members", "set-addresses", "db1")
     succeed(*change, site.address(1), "127.0.2.1:5500")
-    fail(REFUSED, "Name both", *change, site.address(11))
-    fail(REFUSED, "no member is called db2", *site.at(1), "members", "remove", "db2")
+    fail(REFUSED, "Specify both", *change, site.address(11))
+    fail(REFUSED, "no member is named db2", *site.at(1), "members", "remove", "db2")
     assert "will have only one network" in h.run(h.LOCKCTL, *change, site.address(1)).stderr
     assert not site.answer(1, "members")["members"][0]["second_address"]
 
@@ -219,7 +219,7 @@ def test_a_cluster_is_founded_without_a_machine_that_never_comes(admin_site):
     site = admin_site(0)
     succeed("setup", site.address(1), site.address(2), "--id", 1, *site.on(1))
     before = site.read(1, "lockd.toml")
-    fail(USAGE, "looks like 1=", "set-nodes", site.address(1), *site.on(1))
+    fail(USAGE, "such as 1=", "set-nodes", site.address(1), *site.on(1))
     for wrong in (f"2={site.address(2)}", '1=a"b'):
         fail(CONFIG, "would refuse", "set-nodes", wrong, *site.on(1))
     assert [succeed("set-nodes", f"1={site.address(1)}", *site.on(1))["changed"] for _ in range(2)] == [True, False]

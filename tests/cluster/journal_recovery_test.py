@@ -41,8 +41,8 @@ def mount_all(crew_, **options):
 def go_on(nodes, since):
     for node, mark in zip(nodes, since):
         node.wait_for("recovery", mark)
-        node.wait_for("is over", mark)
-        mark = next(i for i in range(mark, len(node.said)) if "is over" in node.said[i])
+        node.wait_for("is complete", mark)
+        mark = next(i for i in range(mark, len(node.said)) if "is complete" in node.said[i])
         node.wait_for("is done", mark)
 
 
@@ -280,7 +280,7 @@ class Builder:
 def recovered(crew, since, nodes=(1, 3)):
     """When the recovery of node 2's journal is over for these."""
     for node, mark in zip(nodes, since):
-        crew.nodes[node].wait_for("is over", mark)
+        crew.nodes[node].wait_for("is complete", mark)
 
 
 def marks(crew, nodes=(1, 3)):
@@ -337,7 +337,7 @@ def one_recovers_slowly(crew):
 
 
 PLANTS = [
-    ("the disk looks at no token", it_wakes, "was let in after one with",
+    ("the disk looks at no token", it_wakes, "was accepted after one with",
      [("disk_server.cc", "if (!inside) {", "if (false) {")]),
     ("one recovers, and the others go on", one_recovers_slowly, "is committed while journal/2 is being recovered",
      [("recovery.cc", "const lock_barrier where = barrier();", "round_ = Round{volume_.generation + 1, {\n"
@@ -345,7 +345,7 @@ PLANTS = [
       ("recovery.cc", "void Recovery::leave() {", "void Recovery::leave() {\n  return;"),
       ("node.cc", "} else if (!watch_.orphaned().empty()) {",
        "} else if (!watch_.orphaned().empty() && (volume_.journal == 1 || !volume_.owned.is_held())) {")]),
-    ("what a lock's value says of its last owner is ignored", others_want_its_blocks, "in the place of",
+    ("what a lock's value says of its last owner is ignored", others_want_its_blocks, "over version",
      [("transfer.cc", "if ((lock.notes() & LOCK_NOTE_VALUE_INVALID) != 0) return false;", "(void)lock;"),
       ("transfer.cc", "kPatience(500)", "kPatience(60'000)")]),
     ("each recovers what others have recovered", after_the_commit, "is recovered a second time",
@@ -354,13 +354,13 @@ PLANTS = [
       ("recovery.cc", "|| header->state == State::recovered)", "|| false)")]),
     ("what was not committed is replayed", before_the_commit, "was not committed",
      [("journal.cc", "++replay.dropped;", "replay.committed.push_back(*intent);")]),
-    ("a replay adds instead of writing what was to be", after_the_commit, "had announced something else",
+    ("a replay adds instead of writing what was to be", after_the_commit, "differs from its intent",
      [("recovery.cc", "text_of(block));", "text_of(Block{block.number, block.balance + 1, block.version + 1, block.by}));")]),
     ("blocks are written before the commit", after_the_commit, "was not committed",
      [("transfer.cc", 'volume.write("commit", volume.owned, journal, mark_at, text_of(Mark{intent.name, false}));',
        'volume.write("early", from_lock, block_region(transfer.from), 0, text_of(intent.from));\n'
        '  volume.write("commit", volume.owned, journal, mark_at, text_of(Mark{intent.name, false}));')]),
-    ("a journal is never replayed", after_the_commit, "what was replayed or dropped is not what was open",
+    ("a journal is never replayed", after_the_commit, "the replayed and dropped counts do not match",
      [("recovery.cc", "const Replay replay = replay_of(dead.header, sectors);", "const Replay replay;")]),
 ]
 

@@ -54,7 +54,7 @@ def test_all_members_get_a_new_key_and_a_node_with_the_old_one_has_a_way_back(ad
     site.stop(3)
     Path(site.file(3, "key")).write_text(old)
     site.spawn(3)
-    site.await_log(3, "can not be opened")
+    site.await_log(3, "cannot be decrypted")
     assert "new disk" not in site.lockctl(3, "members").stdout
     succeed("join", site.invite(1, "--replace", 3), *site.on(3))
     site.spawn(3)
@@ -65,7 +65,7 @@ def test_nothing_changes_unless_every_member_is_ready(admin_site):
     site = admin_site(3)
     before = key_files(site)
     site.stop(3)
-    fail(REFUSED, "node 3 is away; start it or remove it", *ROTATE, *site.at(1))
+    fail(REFUSED, "node 3 is unreachable; start it or remove it", *ROTATE, *site.at(1))
     site.start(3)
     h.call("mount", "--bind", "-o", "ro", site.file(3, "key"), site.file(3, "key"))
     try:
@@ -91,7 +91,7 @@ def test_a_change_stops_if_a_node_has_joined_meanwhile(admin_site):
     with stuck_rotation(site) as first:
         succeed(*site.joining(4, site.invite(1)))
         os.remove(site.path("slow"))
-        assert first.wait(h.DEADLINE) == REFUSED and "members have changed" in first.stderr.read()
+        assert first.wait(h.DEADLINE) == REFUSED and "membership changed" in first.stderr.read()
     assert not any("use 2" in text for text in key_files(site))
 
 

@@ -97,7 +97,7 @@ def names_come_late(cluster):
     cluster.spawn(3)
     cluster.wait_for_all()
     for node in (1, 2):
-        check(cluster.log(node).count("a host name can not be looked up") == 1, f"told once: {cluster.log(node)}")
+        check(cluster.log(node).count("cannot resolve a host name") == 1, f"told once: {cluster.log(node)}")
 
 
 def files_are_read_again(cluster, programs):
@@ -106,7 +106,7 @@ def files_are_read_again(cluster, programs):
     for node in (3, 1, 2):
         cluster.list_node_3_at("node3.ring:5600", in_file_of=node)
         cluster.daemons[node].send_signal(signal.SIGHUP)
-        wait_until(lambda n=node: "addresses reread" in cluster.log(n), "the file is read")
+        wait_until(lambda n=node: "addresses reloaded" in cluster.log(n), "the file is read")
         programs.wait_for_more()
     check(cluster.members(1) == ring, "the ring stays")
     check("node3.ring:5600" in cluster.lockctl(1, "members").stdout, "the address is shown")
@@ -115,10 +115,10 @@ def files_are_read_again(cluster, programs):
     good = config.read_text()
     config.write_text(good + "[timing\n")
     cluster.daemons[1].send_signal(signal.SIGHUP)
-    wait_until(lambda: "configuration not reread" in cluster.log(1), "a spoilt file is told")
+    wait_until(lambda: "configuration not reloaded" in cluster.log(1), "a spoilt file is told")
     config.write_text(good + "[log]\nlevel = \"debug\"\n")
     cluster.daemons[1].send_signal(signal.SIGHUP)
-    wait_until(lambda: "takes effect at the next start" in cluster.log(1), "other keys are named")
+    wait_until(lambda: "take effect only after a restart" in cluster.log(1), "other keys are named")
     check('keys="[log] level"' in cluster.log(1), cluster.log(1))
     config.write_text(good)
     check(cluster.members(1) == ring, "the ring stays")
@@ -131,11 +131,11 @@ def second_links(cluster, programs):
 
     first, second = "node2.ring:5500", f"{NETWORKS[2]}2:5500"
     for at, addresses, why in ((1, (first, second), "run this on node 2"),
-                               (2, ("nobody.ring:5500",), "add it to the name service"),
-                               (2, (first, f"{NETWORKS[2]}9:5500"), "is not one of this machine"),
-                               (2, (first, first), "name one on each network"),
+                               (2, ("nobody.ring:5500",), "add it to DNS"),
+                               (2, (first, f"{NETWORKS[2]}9:5500"), "does not belong to this machine"),
+                               (2, (first, first), "specify one on each network"),
                                (2, ("node1.ring:5500",), "node 1 has the address"),
-                               (2, ("node2.ring",), "expected a number or a host name with a port")):
+                               (2, ("node2.ring",), "expected an IP address or a host name with a port")):
         refused = set_addresses(at, 2, *addresses)
         check(refused.returncode == 75 and why in refused.stderr, f"{addresses}: {refused}")
 
@@ -162,11 +162,11 @@ def either_network(cluster, programs):
         check(f"link {link} to node 2" in cluster.lockctl(1, "status").stdout, "the status names it")
         check(f"link {link} to node 2" in cluster.lockctl(1, "why").stdout, "the reasons name it")
         told = f"node=2 link={link}"
-        broken = f"a link is broken, and the other one goes on {told}"
+        broken = f"a link has failed; traffic continues on the other link {told}"
         wait_until(lambda t=broken: t in cluster.log(1), "the log has it")
         cluster.networks.heal()
         wait_until(lambda: not any(cluster.broken(node) for node in NODES), "both links work again")
-        wait_until(lambda t=told: f"a link works again {t}" in cluster.log(1), "the log has it")
+        wait_until(lambda t=told: f"a link has recovered {t}" in cluster.log(1), "the log has it")
     check(cluster.members(1) == ring, "the ring stays")
 
 
@@ -214,7 +214,7 @@ def machine_moves(cluster, programs):
     cluster.spawn(3, [1], last_octet=33)
     cluster.wait_for_all()
     programs.wait_for_more()
-    check("none of the addresses that the cluster knows" in cluster.log(3), "it is told")
+    check("none of the addresses that the cluster has stored" in cluster.log(3), "it is told")
     shown = cluster.lockctl(3, "members").stdout
     check(moved in shown and f"{NETWORKS[2]}3:5500" not in shown, shown)
 

@@ -19,7 +19,7 @@ def test_a_lock_outlives_its_command(start_cluster):
     shown = cluster.answer(2, "show", "jobs")["holders"]
     check([(one["token"], one["mode"], one["node"]) for one in shown] == [(token, "EX", 1)], shown)
     check(shown[0]["command"].startswith(f"lockctl lock, for {os.getpid()}: "), shown)
-    fails(cluster.of("b", 2, "lock", "jobs", "-n"), 75, "somebody else")
+    fails(cluster.of("b", 2, "lock", "jobs", "-n"), 75, "already held")
     fails(cluster.of("b", 2, "lock", "jobs", "--wait", "200ms"), 75)
     fails(cluster.of("b", 2, "unlock", "jobs"), 79)
     fails(cluster.of("a", 1, "lock", "jobs"), 64, "already")
@@ -62,7 +62,7 @@ def test_who_waits_is_told_why(start_cluster):
     cluster = start_cluster(2, kind=ScriptCluster)
     check(cluster.lockctl(1, "why", "jobs").stdout == "jobs is free.\n", "free")
     succeeds(cluster.of("a", 1, "lock", "jobs", "-m", "PR"))
-    check(cluster.lockctl(1, "why", "jobs").stdout == "Nobody waits for jobs.\n", "nobody waits")
+    check(cluster.lockctl(1, "why", "jobs").stdout == "No request is waiting for jobs.\n", "nobody waits")
     succeeds(cluster.of("b", 2, "lock", "jobs", "-m", "PR"))
     with waiting(cluster, "c", 2, "lock", "jobs") as request, waiting(cluster, "a", 1, "convert", "jobs", "-m", "EX") as up:
         def rules():
@@ -71,7 +71,7 @@ def test_who_waits_is_told_why(start_cluster):
         with waiting(cluster, "d", 1, "lock", "jobs", "-m", "NL"):
             wait_until(lambda: rules()[2:] == [("request_before", "NL")], "behind the request")
             lines = cluster.lockctl(2, "why", "jobs").stdout.splitlines()
-            check(len(lines) == 3 and "waits to convert it to EX, which does not go with the PR of node 2" in lines[0], lines)
+            check(len(lines) == 3 and "waits to convert it to EX, which conflicts with the PR of node 2" in lines[0], lines)
             text = cluster.lockctl(2, "show", "jobs").stdout
             check("converts 1" in text and "PR to EX" in text and "waits 2" in text, text)
             dot = cluster.lockctl(1, "deadlocks", "--dot").stdout
@@ -105,10 +105,18 @@ def test_a_deadlock_is_told(start_cluster):
         check(len(told) == 1 and [step["wants"] for step in told[0]["steps"]] == ["EX", "EX"], told)
         check({step["waits"]["node"] for step in told[0]["steps"]} == {1, 2}, told)
         text = cluster.lockctl(2, "deadlocks").stdout
-        check(text.startswith("the last one: request ") and text.count(" waits for EX on jobs, which node ") == 2, text)
+        check(text.startswith("latest deadlock: request ") and text.count(" waits for EX on jobs, which node ") == 2, text)
         check("color=red" in cluster.lockctl(2, "deadlocks", "--dot").stdout, "in the graph, too")
         succeeds(cluster.of("b", 2, "unlock", "jobs"))
         check(first.wait(timeout=h.DEADLINE) == 0, "the other one goes on")
+
+
+def test_quiet_hides_a_busy_lock_but_not_a_deadlock(start_cluster):
+    cluster = start_cluster(1, kind=ScriptCluster)
+    succeeds(cluster.of("a", 1, "lock", "taken"))
+    busy = cluster.sh("lockctl run --quiet --try taken -- true")
+    assert (busy.returncode, busy.stderr) == (75, "")
+    fails(cluster.sh("lockctl run jobs -- lockctl run --quiet jobs -- true"), 75, "deadlock")
 
 
 def test_a_lock_ends_with_its_shell(start_cluster):
@@ -144,7 +152,7 @@ def test_a_lock_that_nobody_was_told_of_is_given_back(start_cluster):
     with open("/dev/full", "w", encoding="ascii") as full:
         ended = subprocess.run([LOCKCTL, "lock", "jobs", "--detach"], stdout=full, stderr=subprocess.PIPE, text=True,
                                env=cluster.user_environment(1, "a"), check=False)
-    check(ended.returncode == 70 and "given back" in ended.stderr, ended)
+    check(ended.returncode == 70 and "was released" in ended.stderr, ended)
     cluster.wait_for_free("jobs")
     # Killed while it waits.
     with h.holder(cluster, 1, "jobs"), waiting(cluster, "a", 1, "lock", "jobs") as process:
@@ -191,7 +199,7 @@ def test_its_folder_is_the_users_own(start_cluster):
     folder = os.path.join(cluster.parent, "lockctl")
     os.mkdir(folder, 0o755)
     os.chmod(folder, 0o755)
-    fails(cluster.of("a", 1, "lock", "jobs"), 77, "nobody else can enter")
+    fails(cluster.of("a", 1, "lock", "jobs"), 77, "not a private directory")
     os.rmdir(folder)
     os.symlink("/tmp", folder)
     fails(cluster.of("a", 1, "lock", "jobs"), 77)

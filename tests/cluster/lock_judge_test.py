@@ -974,19 +974,19 @@ ACQUIRE = '{"at":2,"client":"a","event":"invoke","op":1,"call":"acquire","lock":
 FAULT = '{"at":5,"event":"fault","kind":"load","id":1}\n'
 
 MALFORMED = [
-    ("nothing to judge", {}),
-    ("nothing to judge", {"r": RESOURCE % 1}),
-    ("a.jsonl:2: is no JSON", {"a": BEGIN + '{"at":\n'}),
-    ("a.jsonl:2: is no JSON", {"a": BEGIN + "\n"}),
-    ("a.jsonl:2: is no JSON", {"a": BEGIN + "[" * 100_000 + "\n"}),
-    ("a.jsonl:2: is no JSON object", {"a": BEGIN + "7\n"}),
-    ("a.jsonl:1: is no JSON", {"a": '{"at":\n' + BEGIN}),
-    ("a.jsonl:1: the first line is neither", {"a": '{"at":1,"client":"a","event":"end"}\n'}),
+    ("nothing to check", {}),
+    ("nothing to check", {"r": RESOURCE % 1}),
+    ("a.jsonl:2: is not valid JSON", {"a": BEGIN + '{"at":\n'}),
+    ("a.jsonl:2: is not valid JSON", {"a": BEGIN + "\n"}),
+    ("a.jsonl:2: is not valid JSON", {"a": BEGIN + "[" * 100_000 + "\n"}),
+    ("a.jsonl:2: is not a JSON object", {"a": BEGIN + "7\n"}),
+    ("a.jsonl:1: is not valid JSON", {"a": '{"at":\n' + BEGIN}),
+    ("a.jsonl:1: the first line does not begin", {"a": '{"at":1,"client":"a","event":"end"}\n'}),
     ("a.jsonl:1: `client` is not a name", {"a": '{"at":1,"client":3,"event":"begin"}\n'}),
     ("a.jsonl:1: `at` is not a time", {"a": '{"client":"a","event":"begin"}\n'}),
     ("a.jsonl:2: `at` is not a time", {"a": BEGIN + '{"at":2.5,"client":"a","event":"end"}\n'}),
     ("a.jsonl:2: `at` is 1 ns before", {"a": BEGIN + '{"at":0,"client":"a","event":"end"}\n'}),
-    ("a.jsonl:2: `begin` is the first line", {"a": BEGIN + BEGIN}),
+    ("a.jsonl:2: `begin` must appear on the first line", {"a": BEGIN + BEGIN}),
     ("a.jsonl:2: is not a line of client a", {"a": BEGIN + '{"at":2,"client":"b","event":"end"}\n'}),
     ("a.jsonl:3: follows the end", {"a": BEGIN + '{"at":2,"client":"a","event":"end"}\n' * 2}),
     ("a.jsonl:2: `event` is 'sleep'", {"a": BEGIN + '{"at":2,"client":"a","event":"sleep"}\n'}),
@@ -994,33 +994,34 @@ MALFORMED = [
     ("a.jsonl:2: `event` is 'fault'", {"a": BEGIN + '{"at":2,"client":"a","event":"fault","kind":"load","id":1}\n'}),
     ("a.jsonl:2: `event` is ['end']", {"a": BEGIN + '{"at":2,"client":"a","event":["end"]}\n'}),
     ("a.jsonl:2: `call` is 'get'", {"a": BEGIN + ACQUIRE.replace("acquire", "get")}),
-    ("a.jsonl:2: `mode` can not be 'XX'", {"a": BEGIN + ACQUIRE.replace("EX", "XX")}),
-    ("a.jsonl:2: there is no `mode`", {"a": BEGIN + ACQUIRE.replace("mode", "node")}),
-    ("a.jsonl:2: `op` can not be True", {"a": BEGIN + ACQUIRE.replace('"op":1', '"op":true')}),
-    ("a.jsonl:3: there was an operation 1", {"a": BEGIN + ACQUIRE * 2}),
-    ("a.jsonl:3: `result` can not be 'OK'", {
+    ("a.jsonl:2: `mode` cannot be 'XX'", {"a": BEGIN + ACQUIRE.replace("EX", "XX")}),
+    ("a.jsonl:2: `mode` is missing", {"a": BEGIN + ACQUIRE.replace("mode", "node")}),
+    ("a.jsonl:2: `op` cannot be True", {"a": BEGIN + ACQUIRE.replace('"op":1', '"op":true')}),
+    ("a.jsonl:3: duplicate operation 1", {"a": BEGIN + ACQUIRE * 2}),
+    ("a.jsonl:3: `result` cannot be 'OK'", {
         "a": BEGIN + ACQUIRE + '{"at":3,"client":"a","event":"return","op":1,"result":"OK"}\n'}),
-    ("a.jsonl:3: what is granted has a `token`", {
+    ("a.jsonl:3: a grant must have a `token`", {
         "a": BEGIN + ACQUIRE + '{"at":3,"client":"a","event":"return","op":1,"result":"ok","until":9}\n'}),
-    ("a.jsonl:3: what is granted has a `token`", {
+    ("a.jsonl:3: a grant must have a `token`", {
         "a": BEGIN + ACQUIRE + '{"at":3,"client":"a","event":"return","op":1,"result":"ok","token":0,"until":9}\n'}),
-    ("a.jsonl:2: `token` can not be 0", {
+    ("a.jsonl:2: `token` cannot be 0", {
         "a": BEGIN + '{"at":2,"client":"a","event":"lost","lock":"k","token":0}\n'}),
-    ("b.jsonl:1: there is a client a in a.jsonl", {"a": BEGIN, "b": BEGIN}),
-    ("r.jsonl:1: `checks` can not be 1", {"a": BEGIN, "r": (RESOURCE % 1).replace("true", "1")}),
-    ("s.jsonl:1: r.jsonl has a life", {"a": BEGIN, "r": RESOURCE % 1, "s": RESOURCE % 1}),
-    ("s.jsonl:1: begins before the life", {"a": BEGIN, "r": RESOURCE % 1 + '{"at":9,"resource":"r","event":"refused",'
+    ("b.jsonl:1: client a already appears in a.jsonl", {"a": BEGIN, "b": BEGIN}),
+    ("r.jsonl:1: `checks` cannot be 1", {"a": BEGIN, "r": (RESOURCE % 1).replace("true", "1")}),
+    ("s.jsonl:1: r.jsonl has an incarnation", {"a": BEGIN, "r": RESOURCE % 1, "s": RESOURCE % 1}),
+    ("s.jsonl:1: begins before the incarnation", {
+        "a": BEGIN, "r": RESOURCE % 1 + '{"at":9,"resource":"r","event":"refused",'
                                            '"call":"read","lock":"k","token":1,"client":"a","op":1}\n',
                                            "s": RESOURCE % 2}),
-    ("r.jsonl:2: `call` can not be 'acquire'", {
+    ("r.jsonl:2: `call` cannot be 'acquire'", {
         "a": BEGIN, "r": RESOURCE % 1 + '{"at":9,"resource":"r","event":"refused","call":"acquire"}\n'}),
-    ("f.jsonl:2: there was a fault 1", {"a": BEGIN, "f": FAULT * 2}),
+    ("f.jsonl:2: duplicate fault 1", {"a": BEGIN, "f": FAULT * 2}),
     ("f.jsonl:2: no fault 2", {"a": BEGIN, "f": FAULT + '{"at":5,"event":"heal","id":2}\n'}),
-    ("f.jsonl:1: `from` can not be 6", {"a": BEGIN, "f": FAULT.replace("}", ',"from":6}')}),
-    ("f.jsonl:1: there is no `client`", {"a": BEGIN, "f": FAULT.replace("load", "kill_client")}),
-    ("f.jsonl:1: `kind` can not be 'a b'", {"a": BEGIN, "f": FAULT.replace("load", "a b")}),
+    ("f.jsonl:1: `from` cannot be 6", {"a": BEGIN, "f": FAULT.replace("}", ',"from":6}')}),
+    ("f.jsonl:1: `client` is missing", {"a": BEGIN, "f": FAULT.replace("load", "kill_client")}),
+    ("f.jsonl:1: `kind` cannot be 'a b'", {"a": BEGIN, "f": FAULT.replace("load", "a b")}),
     ("f.jsonl:2: there is a second finish", {"a": BEGIN, "f": '{"at":5,"event":"finish"}\n' * 2}),
-    ("g.jsonl: f.jsonl has faults", {"a": BEGIN, "f": FAULT, "g": FAULT}),
+    ("g.jsonl: f.jsonl already contains the faults", {"a": BEGIN, "f": FAULT, "g": FAULT}),
 ]
 
 
@@ -1105,7 +1106,7 @@ def test_as_program():
         code, output, _ = called(folder, "--json", report)
         assert code == 1 and output.splitlines()[0] == (
             "ME: lock k: token 5 (a, EX) from 2.000 ms to 100.000 ms (deadline), and token 6 (b, EX) from 100.000 ms "
-            "to 200.000 ms (deadline): both believe for 0.000001 ms [a.jsonl:3, b.jsonl:3]"), output
+            "to 200.000 ms (deadline): both relied on the lock for 0.000001 ms [a.jsonl:3, b.jsonl:3]"), output
         with open(report, encoding="utf-8") as file:
             told = json.load(file)
         assert told["counters"]["violations"] == 1 and told["violations"][0]["tokens"] == [5, 6], told

@@ -95,7 +95,7 @@ def test_the_advice_for_a_refused_worker_works(start_cluster):
     cluster = start_cluster(1, kind=ScriptCluster)
     worker = "( %slockctl lock q --wait 60s > /dev/null && echo had it; lockctl unlock q ) &"
     ended = cluster.sh(f"lockctl lock q > /dev/null\n{worker % ''}\nwait $!")
-    check(ended.stdout == "" and "needs a LOCKCTL_SESSION of its own" in ended.stderr, ended)
+    check(ended.stdout == "" and "give the subshell its own LOCKCTL_SESSION" in ended.stderr, ended)
     ended = cluster.sh(f"lockctl lock q > /dev/null\n{worker % 'LOCKCTL_SESSION=one; export LOCKCTL_SESSION; '}\n"
                        "lockctl unlock q; wait $!")
     check(ended.stdout == "had it\n" and ended.stderr == "", ended)

@@ -36,7 +36,7 @@ def test_the_survivors_begin_with_the_newest_settings_once_all_have_agreed(admin
     lose(site)
     fail(USAGE, "name it among the survivors", "recover", 2, *site.on(1))
     fail(USAGE, "needs --folder", "recover", 1, 2, *site.at(2), *site.on(1))
-    fail(USAGE, "7 is no member", "recover", 1, 7, *site.on(1))
+    fail(USAGE, "7 is not a member", "recover", 1, 7, *site.on(1))
     fail(REFUSED, "node 2 is running", "recover", 1, *site.on(1))
     fail(REFUSED, "are a majority", "recover", 1, 2, 3, *site.on(1))
 
@@ -65,14 +65,14 @@ def test_the_new_cluster_and_its_agents_refuse_the_old_nodes(admin_site):
     h.wait_until(lambda: "generation = 1" in site.read("db7", "agent-db7.state"), "the agent has stored the generation")
 
     site.start(2, 3)  # The warning is true: they are the old cluster again.
-    site.await_log(1, "can not be opened")
+    site.await_log(1, "cannot be decrypted")
     assert site.status(1)["votes_configured"] == 1 and site.status(2)["votes"] == 2
     site.stop(1)
     site.agents["db7"].end()
     os.remove(site.path("db7.log"))
     site.start_agent("db7")
-    site.agents["db7"].await_log("no link to a node", "wipe the node")
-    assert "linked to a node" not in site.agents["db7"].log()
+    site.agents["db7"].await_log("cannot connect to a node", "wipe the node")
+    assert "connected to a node" not in site.agents["db7"].log()
 
     site.start(1)
     succeed(*site.joining(2, site.invite(1)), "--force")

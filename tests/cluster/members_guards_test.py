@@ -45,7 +45,7 @@ def test_a_restored_record_does_not_vote(site):
                     site.replace(3, by=1)
                 else:
                     site.stop(3)
-                    check("counts for node 3" in site.init(3, "--moved"), "init says what it did")
+                    check("is now valid for node 3" in site.init(3, "--moved"), "init says what it did")
                     site.spawn(3)
                     site.await_service([3])
                 wait_until(lambda: votes(site, 1, 3), "node 3 votes again")
@@ -213,7 +213,7 @@ def one_of_two_wins(cluster, version):
         ended = list(pool.map(lambda node, words: cluster.lockctl(node, "members", *words), (3, 4), wish))
     check(sorted(one.returncode for one in ended) == [0, 75], f"{ended}")
     lost = next(one for one in ended if one.returncode == 75)
-    check(f"Look at version {version + 1} and try again" in lost.stderr, f"{lost}")
+    check(f"Review version {version + 1} and try again" in lost.stderr, f"{lost}")
     for node in (3, 4):
         cluster.change(1, "set-votes", str(node), "1")
 
@@ -236,7 +236,7 @@ def test_names_belong_to_the_cluster(site):
         site.spawn(node)
     site.await_service([1, 2, 3])
     check(names(2) == {1: "db1", 2: "db2", 3: "db"}, f"what each file says of its own node: {names(2)}")
-    site.refuses(1, "node 1 has the name db1", "set-name", "3", "DB1")
+    site.refuses(1, "node 1 already has the name db1", "set-name", "3", "DB1")
     site.change(1, "set-name", "3", "db3")
     site.join(4, 2, "--name", "db4")
     for by in (1, 2, 3, 4):
@@ -258,7 +258,7 @@ def test_changes_that_can_not_be(site):
     one_of_two_wins(site, site.members(1)["members_version"])
     site.kill(4, 5)
     site.await_service([1, 2, 3])
-    site.refuses(1, "Start the nodes 4 and 5", "remove", "3")
+    site.refuses(1, "Start nodes 4 and 5", "remove", "3")
     site.refuses(1, "lockd init --join", "replace", "5")
     site.refuses(1, "lockctl members add", "replace", "9")
     site.kill(3)

@@ -36,7 +36,7 @@ def test_a_change_under_way_outlasts_a_lost_majority(site):
     site.found([1, 2, 3])
     command = [h.LOCKCTL, "--socket", site.socket(1), "members", "add", "4", site.address(4), "--wait", "100s"]
     with subprocess.Popen(command, stderr=subprocess.PIPE, text=True) as adding:
-        check(any("did not come yet" in line for line in adding.stderr), "it waits for node 4")
+        check(any("has not joined yet" in line for line in adding.stderr), "it waits for node 4")
         site.kill(2, 3)
         check(any("no majority here" in line for line in adding.stderr), "it says why it waits")
         site.write(4, [1, 2, 3, 4])

@@ -62,7 +62,7 @@ def test_guard_refuses():
         refused("is not covered", *node.within(*GUARD_OF, "/proc/version"))
         refused("not with an ordinary empty file", *node.within(*GUARD_OF, "/etc/passwd"))
         outside = [word for word in node.within(*GUARD) if not word.startswith("--pid=")]
-        refused("/proc is that of another PID namespace", *outside)
+        refused("/proc belongs to another PID namespace", *outside)
     finally:
         node.end()
         interfaces.end()
@@ -124,12 +124,12 @@ def test_service_moves(system):
     lost = re.search(r"^(node\d) is cut off", said, re.MULTILINE)[1]
     place = re.findall(r"the service runs on (node\d)", said)
     check(len(place) == 2 and place[0] == lost and place[1] != lost, "the service ran there, and runs elsewhere")
-    check(f"the service runs no more on {lost}" in said, "and nowhere else")
+    check(f"the service has stopped on {lost}" in said, "and nowhere else")
 
 
 def test_interrupted(system):
     with Demonstration(system) as demonstration:
-        while "Pacemaker starts" not in (line := demonstration.process.stdout.readline()):
+        while "starting Pacemaker" not in (line := demonstration.process.stdout.readline()):
             check(line, "the demonstration begins")
         check(len(demonstration.left()) > len(NODES), "there are daemons")
         demonstration.process.terminate()

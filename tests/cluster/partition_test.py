@@ -43,7 +43,7 @@ def test_the_story_is_told_as_it_was():
             (Moment(NEXT, 14 * SECOND, 15 * SECOND, 8), "only then, 1.00 s later, the program on node 4 got the lock, with", ""),
             (Moment(NEXT, 12 * SECOND, 15 * SECOND, 8), "got the lock 1.00 s before the one on node 1 stopped", "at once"),
             (Moment(NEXT, 14 * SECOND, 15 * SECOND, 6), "got the lock.", "should be higher"),
-            (None, "nobody got the lock", "did not")):
+            (None, "no other program got the lock", "did not")):
         told = story.tell([first, *([then] if then else [])], 11 * SECOND, True)
         check([step["at"] for step in told["steps"][:2]] == [0, 1], f"measured: {told}")
         check(words in told["steps"][2]["text"], f"{words}: {told['steps'][2]}")
@@ -69,7 +69,7 @@ def test_the_sick_story_is_told_as_it_was():
     check(all(words in told["steps"][1]["text"] for words in ("node 2 stops", "93 %", "0.70 s", "lost no lock", "0.4 s after")),
           f"the figures are told: {told}")
     told = sick_story.tell([calm, good._replace(lost=[3, 5], back=None)])
-    check("lost on nodes 3 and 5" in told["steps"][1]["text"] and "served again" not in told["steps"][1]["text"], f"{told}")
+    check("lost on nodes 3 and 5" in told["steps"][1]["text"] and "in service" not in told["steps"][1]["text"], f"{told}")
     check("lost its lock" in told["wrong"] and "Not all nodes" in told["wrong"], f"what went wrong is said: {told}")
     holders = [holder["node"] for lock in told["steps"][1]["network"]["locks"] for holder in lock["holders"]]
     check(holders == [1, 4], f"who still holds a lock: {holders}")
@@ -198,7 +198,7 @@ def shows_sick_story(browser, data):
 def is_explored(browser):
     """Zoom, and details by pointer, touch and keyboard."""
     whole = browser.text(".ticks")
-    browser.run("[...document.querySelectorAll('button')].find((one) => one.textContent === 'Story').click();"
+    browser.run("[...document.querySelectorAll('button')].find((one) => one.textContent === 'Partition').click();"
                 "document.querySelector('.plot').scrollIntoView({ block: 'center' })")
     browser.settle()
     check(browser.text(".ticks") != whole, "the story is looked at closely")
@@ -266,7 +266,7 @@ def is_harmless(browser):
           "all of it")
     check(f"token {TOKEN}" in browser.text(".locks"), "a token is not rounded")
     check("Two programs relied on the same lock at once." in browser.text(".alarm"), "what went wrong is said")
-    check("two holders" in browser.text(".fault-names") and "two holders at once" in browser.text(".score .bad"), "and counted")
+    check("two holders" in browser.text(".fault-names") and "between holders" in browser.text(".score .bad"), "and counted")
     browser.run("document.querySelectorAll('.plot')[1].focus()")
     browser.press("ArrowRight")
     check(HOSTILE in browser.text(".details") and TOKEN in browser.text(".details"), "in details too")

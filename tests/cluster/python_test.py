@@ -319,7 +319,7 @@ def test_barriers(start_cluster):
 
 
 def test_errors_say_what_to_do():
-    check("lockd running" in str(raises(ConnectionError, ringlock.Client, "/nobody/there")), "no daemon")
+    check("lockd is running" in str(raises(ConnectionError, ringlock.Client, "/nobody/there")), "no daemon")
     with h.Cluster(1) as cluster:
         client = ringlock.Client(cluster.socket(1))
         waits = threading.Thread(target=lambda: raises(ringlock.LockError, client.barrier("alone", 2).wait))

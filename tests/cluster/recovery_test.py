@@ -29,7 +29,7 @@ def test_disks_are_full_for_a_while(site):
         resource.prlimit(pid, resource.RLIMIT_FSIZE, (resource.RLIM_INFINITY, resource.RLIM_INFINITY))
     site.await_service([1, 2, 3])
     for node in (2, 3):
-        wait_until(lambda n=node: "record written again" in site.log(n), "the log says so")
+        wait_until(lambda n=node: "record written after retrying" in site.log(n), "the log says so")
 
 
 def test_it_is_told_whether_locks_are_granted(site):
@@ -49,9 +49,9 @@ def test_it_is_told_whether_locks_are_granted(site):
     site.kill(2, 3)
     wait_until(lambda: site.lockctl(1, "ready").returncode == 69, "the majority is gone")
     told = site.lockctl(1, "ready")
-    check("1 of 3 votes are here, and 2 are needed" in told.stderr, f"{told}")
+    check("1 of 3 votes are present, and 2 are needed" in told.stderr, f"{told}")
     check(site.lockctl(1, "status").returncode == 0, "the status is an answer all the same")
-    wait_until(lambda: "no quorum: nothing is granted" in site.log(1), "if it lasts it is an alarm")
+    wait_until(lambda: "no quorum: no locks are granted" in site.log(1), "if it lasts it is an alarm")
 
 
 @pytest.mark.parametrize("change, advice", [({"key_file": "other"}, "copy the key file"),
@@ -105,7 +105,8 @@ def test_large_datagrams_get_lost(site):
                 check(all(f"node {other} ({address})" in told for other, address in others) and
                       "set datagram_bytes = 1184 in [network]" in told, told)
             for other, address in others:
-                line = f"large datagrams get lost, and small ones arrive node={other} address={address} datagram_bytes=1404"
+                line = ("large datagrams are being dropped, but small ones arrive "
+                        f"node={other} address={address} datagram_bytes=1404")
                 wait_until(lambda n=node, t=line: t in site.log(n), f"the log of node {node} has it")
                 check(site.log(node).count(line) == 1, "once")
 
@@ -114,8 +115,8 @@ def test_large_datagrams_get_lost(site):
             site.daemons[node].send_signal(signal.SIGHUP)
         for node in nodes:
             wait_until(lambda n=node: narrow(site, n) == [], f"it is over for node {node}")
-            wait_until(lambda n=node: site.log(n).count("large datagrams arrive again") == 2, "the log has it")
-            check("takes effect at the next start" not in site.log(node), site.log(node))
+            wait_until(lambda n=node: site.log(n).count("large datagrams are arriving again") == 2, "the log has it")
+            check("take effect only after a restart" not in site.log(node), site.log(node))
         site.stop(3)
         site.spawn(3)
         site.await_service([3])
@@ -162,10 +163,10 @@ def test_a_daemon_that_is_killed(cluster):
     cluster.kill(3)
     for node in (1, 2):
         text = wait_for_why(cluster, node, 3, "left")
-        check("nothing was heard of it for " in text, text)
+        check("nothing was received from it for " in text, text)
     told = [one for node in (1, 2) for one in changes(cluster, node) if one["nodes"] == [1, 2]]
     check(all(one["took_seconds"] > 0 for one in told), told)
-    check(any("the token did not come for " in one["trigger"] for one in told), f"why it began: {told}")
+    check(any("the token did not arrive for " in one["trigger"] for one in told), f"why it began: {told}")
     check(len(cluster.answer(1, "why")["changes"]) == 1, "without --all it is the last change")
     lines = cluster.lockctl(1, "why", "--all").stdout.splitlines()
     check(lines[0].startswith("ring ") and lines[0].endswith(": nodes 1 2"), lines)
@@ -176,10 +177,10 @@ def test_a_daemon_that_is_killed(cluster):
     for node in (1, 2):
         text = wait_for_why(cluster, node, 3, "came")
         after = incarnation(cluster, 3).lstrip("0")
-        check(text == f"its daemon was started again (boot {after}, before: boot {before.lstrip('0')})", text)
+        check(text == f"its daemon restarted (boot {after}, previously boot {before.lstrip('0')})", text)
     for of in (1, 2):
         text = wait_for_why(cluster, 3, of, "came")
-        check(text.startswith("this daemon has started, and found it (boot "), text)
+        check(text.startswith("this daemon discovered it at start-up (boot "), text)
 
 
 @pytest.mark.why
@@ -188,8 +189,8 @@ def test_a_daemon_that_ends(cluster):
     for node in (1, 2):
         text = wait_for_why(cluster, node, 3, "left")
         # The farewell may be overtaken by the news of it.
-        check(text == "it said so" or text.startswith(f"node {3 - node} took it to have failed"), text)
-    check(any(one["trigger"] == "node 3 took its leave" for node in (1, 2) for one in changes(cluster, node)),
+        check(text == "it announced that it was leaving" or text.startswith(f"node {3 - node} declared it failed"), text)
+    check(any(one["trigger"] == "node 3 announced that it was leaving" for node in (1, 2) for one in changes(cluster, node)),
           "whoever heard it first says so")
 
 
@@ -200,13 +201,13 @@ def test_a_daemon_that_stands_still(cluster):
     try:
         for node in (1, 3):
             text = wait_for_why(cluster, node, 2, "left")
-            check("nothing was heard of it for " in text, text)
+            check("nothing was received from it for " in text, text)
     finally:
         os.kill(stopped, signal.SIGCONT)
     wait_until(lambda: all(cluster.status(node)["votes"] == 3 for node in (1, 2, 3)), "all are together")
     for node in (1, 3):
         text = wait_for_why(cluster, node, 2, "came")
-        check(text.startswith("it is back (boot ") and "it was cut off, or stood still" in text, text)
+        check(text.startswith("it is back (boot ") and "it was disconnected or stalled" in text, text)
 
 
 @pytest.mark.why
@@ -261,7 +262,7 @@ def test_a_daemon_that_is_new(cluster):
     for node in (1, 2):
         text = wait_for_why(cluster, node, 3, "came")
         boot = incarnation(cluster, 3).lstrip("0")
-        check(text == f"its daemon started (boot {boot}), and had been alone", text)
+        check(text == f"its daemon started (boot {boot}) and had not yet joined another node", text)
 
 
 @pytest.mark.why

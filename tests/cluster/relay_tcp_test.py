@@ -280,7 +280,7 @@ def test_mistakes():
     with tempfile.TemporaryDirectory() as folder, socket.create_server(("127.0.0.1", 0)) as taken:
         command = [relay, "run", "--tcp", "--control", os.path.join(folder, "relay.sock")]
         same = h.run(*command, "--node", "1=127.0.0.1:1", "--node", "2=127.0.0.2:7", "--node", "3=127.0.0.3:7")
-        check(same.returncode == 1 and "a port of its own" in same.stderr, f"nodes of one port: {same}")
+        check(same.returncode == 1 and "its own port" in same.stderr, f"nodes of one port: {same}")
         port = h.run(*command, "--node", "1=127.0.0.1:1", "--node", "2=127.0.0.1:2", "--base-port",
                      str(taken.getsockname()[1]))
         check(port.returncode == 1 and "address already in use" in port.stderr, f"a port that is taken: {port}")

@@ -81,7 +81,7 @@ def test_carries_and_cuts():
             send(1, 2, b"found")
             arrives(two, b"found")
             ctl = h.run(RELAY, "ctl", control, "set", "1", "7", "loss=0")
-            check(ctl.returncode == 1 and "'7' is no node here" in ctl.stderr, "a wrong command is refused")
+            check(ctl.returncode == 1 and "'7' is not a known node" in ctl.stderr, "a wrong command is refused")
 
             # A second relay does not take the first one's place; the socket of a dead one is nobody's.
             second = h.run(RELAY, "run", "--control", control, "--node", "1=127.0.0.1:1",

@@ -59,7 +59,7 @@ def site(start_cluster):
 def test_the_log_says_who_changed_a_rule_and_whose_request_was_denied(site):
     site.change("add", "deny", f"user:{ALICE}", "lock", "web/*", node=2)
     for node in NODES:
-        site.await_log(node, "these members and rules are in force", "rule 1 was added by root on node 2")
+        site.await_log(node, "members and rules in effect", "rule 1 was added by root on node 2")
     site.may_not(ALICE, 3, "rule 1", "run", "web/a", "--", "true")
     site.await_log(3, "request denied", f"uid={ALICE}", "web/a")
 

@@ -52,7 +52,7 @@ def test_alone():
         codes = [h.run(*init, *more).returncode for more in ([], ["--join"], ["--above", "7"])]
         check(codes == [0, EX_CANNOT_CREATE, EX_CANNOT_CREATE], f"only the same init can be repeated: {codes}")
         again = setup("--alone", "--name", "other", "--folder", folder)
-        check(again.returncode == EX_CONFIG and "set up already" in again.stderr, f"nothing is overwritten: {again}")
+        check(again.returncode == EX_CONFIG and "already set up" in again.stderr, f"nothing is overwritten: {again}")
         with Daemon(folder) as daemon:
             ready = daemon.lockctl("ready", "--wait", "1m")
             check(ready.returncode == 0, f"{ready}")
@@ -91,7 +91,7 @@ def test_mistakes():
             (["a b", "--id", "1"], EX_CONFIG, "addresses"),
             (["127.0.0.9", "127.0.0.9", "--id", "1"], EX_CONFIG, "127.0.0.9:5500"),
             (["198.51.100.1", "198.51.100.2", "--id", "1"], EX_CONFIG, "198.51.100.1:5500"),
-            (["--from", parent], EX_USAGE, "lockd.toml can not be read"),
+            (["--from", parent], EX_USAGE, "lockd.toml cannot be read"),
             (["--alone", "--id", "2"], EX_USAGE, "--id 2"),
         ]
         for words, code, said in cases:
@@ -197,7 +197,7 @@ def test_a_configuration_that_somebody_else_writes_stays():
             change(config)
             before = read(config), os.path.islink(config)
             said = agent("db7", "--folder", node, "--force", cwd=parent)
-            check("write into" in said and "listen = \"0.0.0.0:5600\"" in said, f"{name}: it says what is missing: {said}")
+            check("  add to " in said and "listen = \"0.0.0.0:5600\"" in said, f"{name}: it says what is missing: {said}")
             check("127.0.0.1" in said and "--node" in said, f"{name}: nobody reaches that address: {said}")
             check((read(config), os.path.islink(config)) == before, f"{name}: unchanged")
 
@@ -215,15 +215,15 @@ def test_mistakes_with_agents():
                 (["../x", "--folder", node], EX_USAGE, "letters"),
                 (["db7", "--folder", nowhere], EX_CONFIG, "on a member"),
                 (["db7", "--folder", node, "--file", "no/such/folder"], EX_CANNOT_CREATE, "no/such/folder"),
-                (["--from", "missing", "--folder", nowhere], EX_USAGE, "missing can not be read"),
-                (["--from", "other", "--folder", nowhere], EX_CONFIG, "not the file of an agent")):
+                (["--from", "missing", "--folder", nowhere], EX_USAGE, "missing cannot be read"),
+                (["--from", "other", "--folder", nowhere], EX_CONFIG, "not an agent configuration file")):
             answer = agent(*words, code=code, cwd=parent)
             check(said in answer, f"{words}: {answer}")
             check(sorted(os.listdir(parent)) == ["node", "other"], f"{words}: nothing is left behind: {os.listdir(parent)}")
             check(read(node, "lockd.toml") == before and "agents.pem" not in os.listdir(node), f"{words}: no change")
         agent("db7", "--folder", node, cwd=parent)
         answer = agent("--from", "db7.agent.toml", "--folder", node, cwd=parent, code=EX_CONFIG)
-        check("is a node" in answer, f"it has locks already: {answer}")
+        check("is a cluster node" in answer, f"it has locks already: {answer}")
         answer = agent("--from", "node/agents.pem", "--folder", nowhere, cwd=parent, code=EX_USAGE)
         check("for members" in answer, f"an agent signs nothing: {answer}")
 
@@ -245,7 +245,7 @@ def test_what_systemd_hears():
 
         with Daemon(folder, NOTIFY_SOCKET=address, WATCHDOG_USEC="200000") as daemon:
             hear("READY=1")
-            hear("WATCHDOG=1", "STATUS=locks are granted; 1 votes here, 1 needed")
+            hear("WATCHDOG=1", "STATUS=locks are granted; 1 votes present, 1 needed")
             daemon.send_signal(signal.SIGHUP)
             hear("RELOADING=1")
             hear("READY=1")
@@ -288,13 +288,13 @@ def test_a_cluster_of_corosync_is_taken_over():
         shown = h.run(h.LOCKD, "--print-config", new)
         for line in ("node_id = 9", "name = 'ha'", "id = 7", "name = 'db7'", "votes = 2"):
             check(shown.returncode == 0 and f"\n{line}  #" in "\n" + shown.stdout, f"lockd accepts it, with {line}: {shown}")
-        check("is there" in import_corosync(old, "--output", new, code=EX_CANNOT_CREATE).stderr, "it overwrites nothing")
+        check("already exists" in import_corosync(old, "--output", new, code=EX_CANNOT_CREATE).stderr, "it overwrites nothing")
         made = setup("--config", new, "--id", "7", "--folder", folder)
         check(made.returncode == 0 and "lockctl setup --from" in made.stdout, f"{made}")
         check("node_id = 7\n" in read(folder, "lockd.toml") and 'name = "db7"' in read(folder, "lockd.toml"), "it is node 7")
         # Nothing is written if it can not be taken over.
         fresh = os.path.join(parent, "fresh.toml")
-        for text, words, code, said in ((None, [], EX_USAGE, "can not be read"), ("x = 1\n", [], EX_CONFIG, "line 1: "),
+        for text, words, code, said in ((None, [], EX_USAGE, "cannot be read"), ("x = 1\n", [], EX_CONFIG, "line 1: "),
                                         (COROSYNC.format("192.0.2"), ["--node", "8"], EX_USAGE, "it has 7, 9"),
                                         (COROSYNC.format("192.0.2").replace("nodeid: 7", "nodeid: x"), [], EX_CONFIG, "nodeid")):
             write(old, text) if text else os.remove(old)

@@ -46,10 +46,10 @@ def test_a_restart_waits_for_the_disk_and_costs_no_lock(cluster):
         systemd.settimeout(h.DEADLINE)
         with h.holder(cluster, 3, "local job"), cluster.slow_disk():
             cluster.daemons[3].terminate()
-            cluster.await_log(3, "the stop waits for a slow disk", "node 2")
+            cluster.await_log(3, "shutdown is waiting for a slow disk", "node 2")
             systemd.bind(cluster.path("systemd"))
             heard = b""
-            while b"EXTEND_TIMEOUT_USEC=" not in heard or b"STATUS=the stop waits for the slow disk of node 2" not in heard:
+            while b"EXTEND_TIMEOUT_USEC=" not in heard or b"STATUS=shutdown is waiting for the slow disk of node 2" not in heard:
                 heard += systemd.recv(4096)
             wait_until(lambda: cluster.ask(2, "status")["counters"]["disk_sync_microseconds"] > LEASE * 1e6,
                        "the write has taken longer than a lease")
@@ -63,9 +63,9 @@ def test_a_second_signal_ends_the_wait_and_the_log_names_the_disk(cluster):
     with wire.session(cluster, 1):
         with cluster.slow_disk():
             cluster.daemons[3].terminate()
-            cluster.await_log(3, "the stop waits for a slow disk")
+            cluster.await_log(3, "shutdown is waiting for a slow disk")
             cluster.stop(3)
-            cluster.await_log(1, "no locks are granted or renewed until a slow disk answers", "node 2")
+            cluster.await_log(1, "no locks are granted or renewed until a slow disk responds", "node 2")
         cluster.await_service([1, 2])
 
 

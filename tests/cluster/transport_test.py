@@ -81,9 +81,9 @@ def keys(cluster, node, *change):
 
 
 def reread(cluster, node):
-    told = cluster.log(node).count("keys reread")
+    told = cluster.log(node).count("keys reloaded")
     os.kill(cluster.pid(node), signal.SIGHUP)
-    wait_until(lambda: cluster.log(node).count("keys reread") == told + 1, f"node {node} rereads its keys")
+    wait_until(lambda: cluster.log(node).count("keys reloaded") == told + 1, f"node {node} rereads its keys")
 
 
 def used(cluster, node):
@@ -128,7 +128,7 @@ def test_a_file_that_is_broken(start_cluster):
     with open(cluster.path("key"), "wb") as file:
         file.write(b"ringlock keys\nuse 1\nkey 1 broken\n")
     os.kill(cluster.pid(1), signal.SIGHUP)
-    wait_until(lambda: "keys not reread" in cluster.log(1), "it complains")
+    wait_until(lambda: "keys not reloaded" in cluster.log(1), "it complains")
     check("line 3 needs 64 hexadecimal digits" in cluster.log(1), "with the line")
     os.kill(cluster.pid(1), signal.SIGHUP)
     cluster.check_well()

@@ -256,7 +256,7 @@ def offered(cluster, *words):
 def test_names_come_from_the_cluster(start_cluster):
     cluster = start_cluster(1)
     with held(cluster, ["jobs/1", "jobs/2", "other"]):
-        for waiting, where, there in ((["barrier", "start", "--parties", "2"], ["barrier"], {"start": "1 there, 1 missing"}),
+        for waiting, where, there in ((["barrier", "start", "--parties", "2"], ["barrier"], {"start": "1 arrived, 1 missing"}),
                                       (["evs", "join", "chat", "news"], ["evs", "send", "-m", "a"], {"chat": "", "news": ""})):
             command = [LOCKCTL, "--socket", cluster.socket(1), *waiting]
             with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as process:

@@ -291,7 +291,7 @@ class LeaderWatcher:
 def test_the_next_one_leads(cluster):
     with contextlib.ExitStack() as stack:
         nobody = cluster.lockctl(3, "leader", "web")
-        check(nobody.returncode == 1 and nobody.stdout == "" and "nobody leads web" in nobody.stderr, f"{nobody}")
+        check(nobody.returncode == 1 and nobody.stdout == "" and "there is no leader for web" in nobody.stderr, f"{nobody}")
         watchers = [stack.enter_context(LeaderWatcher(cluster, node, "web")) for node in (2, 3)]
         programs = stack.enter_context(LeaderWatcher(cluster, 3, "web", "--json"))
         check([watcher.next() for watcher in watchers] == ["", ""], "nobody leads, and that is said first")

@@ -70,7 +70,7 @@ def test_what_it_tells():
         check(locks["locks"][0]["holders"][0]["token"].isdigit(), "a token is text")
         check(web.api("locks?search=BACK")["found"] == 1 and web.api("locks?search=nobody")["found"] == 0, "search")
         check(len(web.api("locks?limit=1&offset=1")["locks"]) == 1, "pages")
-        check("does not go with" in web.api("lock?name=backup")["why"]["waits"][0]["sentence"], "why somebody waits")
+        check("conflicts with" in web.api("lock?name=backup")["why"]["waits"][0]["sentence"], "why somebody waits")
         for path in "overview status members changes deadlocks barriers lockspaces ring-log events".split():
             web.api(path)
         check(web.get("api/v1/lock")[0] == 400 and web.get("nothing")[0] == 404, "mistakes")
@@ -92,7 +92,7 @@ def test_what_it_tells():
 def test_without_a_daemon():
     with Web("/nonexistent/lockd.sock") as web:
         check(web.get("health/live")[0] == web.get("api/v1/status")[0] == 503, "not alive")
-        check(web.get("metrics") == (200, "# HELP ringlock_up Whether the daemon answers.\n"
+        check(web.get("metrics") == (200, "# HELP ringlock_up Whether the daemon is responding.\n"
                                           "# TYPE ringlock_up gauge\nringlock_up 0\n"),
               "monitoring hears it")
 
@@ -196,7 +196,7 @@ def test_certificates(start_cluster):
                           stdin=subprocess.DEVNULL)
             check(("CN" in ended.stdout) == is_accepted, f"{version}: {ended}")
     refused = h.run(WEB, "--listen", "127.0.0.1:0", *options[:-1], cluster.path("purpose"))
-    check(refused.returncode == 78 and "has no certificate" in refused.stderr, f"{refused}")
+    check(refused.returncode == 78 and "contains no certificate" in refused.stderr, f"{refused}")
 
 
 def test_the_same_in_a_terminal():
@@ -238,13 +238,13 @@ def test_the_live_page():
             check(HOSTILE in page.text(".lock-table"), "names stay text")
             check(page.overlaps() == [], f"{width}: {page.overlaps()}")
             page.picture(f"live-{width}{'-dark' if dark else ''}")
-        check("Locks are granted" in page.text("h1"), page.text("h1"))
+        check("Locks are being granted" in page.text("h1"), page.text("h1"))
 
         page.press("/", *"backup")
         page.wait_for("return document.querySelectorAll('.lock-table li').length === 1", "a search")
         page.press("Tab", "Tab")
         page.run("document.activeElement.click()")
-        page.wait_for("return document.querySelector('.reasons').innerText.includes('does not go with')", "who waits for whom")
+        page.wait_for("return document.querySelector('.reasons').innerText.includes('conflicts with')", "who waits for whom")
 
         cluster.kill(2)
         page.wait_for("return document.querySelector('.members').innerText.includes('absent')", "a member is gone")
@@ -255,14 +255,14 @@ def test_the_live_page():
         check(page.overlaps() == [], f"{page.overlaps()}")
         check(web.metric('member_on_probation{member="2"}') == 1, "the metrics show the probation")
         cluster.kill(3)
-        page.wait_for("return document.querySelector('h1').innerText === 'No locks are granted here'", "no quorum")
+        page.wait_for("return document.querySelector('h1').innerText === 'This node is not granting locks'", "no quorum")
         page.picture("live-no-quorum")
         check(page.overlaps() == [], f"{page.overlaps()}")
         errors = [error for error in page.errors() if "503" not in error]
         check(errors == [], f"{errors}")
         for node in (2, 3):
             cluster.start(node)
-        page.wait_for("return document.querySelector('h1').innerText === 'Locks are granted'", "all is well again")
+        page.wait_for("return document.querySelector('h1').innerText === 'Locks are being granted'", "all is well again")
 
 
 # ---- Monitoring ----

@@ -29,7 +29,7 @@ def test_pods_start_before_any_name_resolves_and_found_a_cluster_only_together(p
         pods.await_log(node, "lockd started", f"node={node}")
     pods.publish({1: 1, 2: 2})
     pods.await_ring(1, 2)
-    pods.await_advice(1, "no cluster yet: node 3 was not there")
+    pods.await_advice(1, "no cluster yet: node 3 has not joined")
     assert pods.lockctl(1, "ready").returncode == 69
 
     pods.spawn_all(3)
@@ -62,7 +62,7 @@ def test_lost_volumes_found_no_cluster_while_one_record_is_left(founded):
     founded.lose_volume(2, 3)
     founded.spawn_all(2, 3)
     founded.await_ring(2, 3)
-    founded.await_advice(2, "no cluster yet: node 1 was not there")
+    founded.await_advice(2, "no cluster yet: node 1 has not joined")
 
     founded.spawn(1)
     founded.await_ring(1, 2, 3)
@@ -112,4 +112,4 @@ def test_a_node_that_binds_elsewhere_can_advertise_an_address_that_it_does_not_h
     pods.start(1)
     pods.answer(1, "members", "set-addresses", "1", "203.0.113.7:5500")
     assert pods.answer(1, "members")["members"][0]["address"] == "203.0.113.7:5500"
-    assert pods.token(1) > 0 and "keeps an address" not in pods.log(1)
+    assert pods.token(1) > 0 and "keeps the old address" not in pods.log(1)

@@ -91,7 +91,7 @@ def test_it_neither_joins_nor_takes_anything_from_a_real_node(start_cluster, sta
     assert lockctl(path, "ready").returncode == 0
     for change in (["set-addresses", "1"], ["add", "2"]):
         refused = lockctl(path, "members", *change, cluster.address(1))
-        assert refused.returncode == 75 and "stays alone" in refused.stdout + refused.stderr
+        assert refused.returncode == 75 and "no other node can join" in refused.stdout + refused.stderr
     cluster.start(1)
 
 

@@ -53,7 +53,7 @@ def test_a_single_container_needs_lockd_init_and_runs_as_an_unprivileged_process
     podman("exec", "node", "sh", "-c", "lockctl lock job && lockctl unlock job")
     children = f"/proc/{status['Pid'][0]}/task/{status['Pid'][0]}/children"
     h.wait_until(lambda: not h.call("cat", children), "the process that kept the lock leaves no zombie")
-    assert stop(podman, "node") == 0 and "lockd ended" in podman.log("node")
+    assert stop(podman, "node") == 0 and "lockd stopped" in podman.log("node")
     print(f"The image has {int(podman('image', 'inspect', '--format={{.Size}}', IMAGE)) / 1e6:.0f} MB.")
 
 

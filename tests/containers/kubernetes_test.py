@@ -67,7 +67,7 @@ def test_the_pods_form_a_cluster_and_one_with_a_new_volume_is_not_ready(kubectl,
     for node in nodes:
         kubelet.await_probe(*node, "readinessProbe")
     first, last = kubelet.name(*nodes[0]), kubelet.name(*nodes[2])
-    assert "not safe" not in podman.log(first)
+    assert "unsafe permissions" not in podman.log(first)
 
     applications = pods_of(kubectl, "example")
     for pod in applications:

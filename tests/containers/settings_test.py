@@ -75,7 +75,7 @@ def test_flags_outlast_a_reload(start_cluster):
     with h.Daemon(command, cluster.path("1.log")) as daemon:
         daemon.wait_until(lambda: cluster.serves(1), "the node grants locks")
         daemon.send_signal(signal.SIGHUP)
-        daemon.await_log("addresses reread")
+        daemon.await_log("addresses reloaded")
         assert cluster.answer(1, "members")["members"][0]["address"] == cluster.address(1)
 
 

@@ -131,7 +131,7 @@ def test_an_old_node_keeps_the_rules_and_serves_no_caller(start_cluster, start_w
 def test_tokens_change_without_a_loss(web):
     held = web.hold("a")
     new = {"Authorization": "Bearer the-next-token-of-alice"}
-    for text, line in (("\ufeff# new\r\n\r\nalice\tthe-next-token-of-alice # since May", "read again"), ("alice", "line 1")):
+    for text, line in (("\ufeff# new\r\n\r\nalice\tthe-next-token-of-alice # since May", "reloaded"), ("alice", "line 1")):
         write(web.callers, text)
         web.process.send_signal(signal.SIGHUP)
         web.process.await_log(line)
@@ -140,7 +140,7 @@ def test_tokens_change_without_a_loss(web):
 
 
 @pytest.mark.parametrize("text, mode, advice", [
-    (b"alice SECRET\n", 0o600, "16 to 256"), (b"a:b SECRET-0123456789\n", 0o600, "name of a caller"),
+    (b"alice SECRET\n", 0o600, "16 to 256"), (b"a:b SECRET-0123456789\n", 0o600, "a caller name must"),
     (b"a SECRET-0123456789\nb SECRET-0123456789\n", 0o600, "line 2"), (b"a = SECRET-0123456789\n", 0o600, "a name and a token"),
     ("a SECRET-0123456789\n".encode("utf-16"), 0o600, "UTF-8"), (b"#\ra SECRET-0123456789\r", 0o600, "CR"),
     (b"a SECRET-0123456789\n", 0o644, "chmod")])

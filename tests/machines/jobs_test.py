@@ -66,7 +66,7 @@ def test_the_service_runs_on_one_machine_at_a_time(lab):
 
     # Without a majority the program is ended, and it starts again with the majority.
     lab.networks.part(1, [int(first.name[-1])])
-    first.await_output("journalctl -u reports", "the lock was lost; the command was ended")
+    first.await_output("journalctl -u reports", "the lock was lost; the command was terminated")
     lab.networks.heal()
     assert await_start(4) is first
 
@@ -120,6 +120,6 @@ def test_a_lost_lock_ends_processes_of_other_users_in_a_unit_with_limits(node):
     assert "/lockctl-" not in node.do("cat /proc/$(pgrep -u root -x sleep)/cgroup")
     node.do("systemctl stop lockd")
     output = job.stdout.readline()
-    assert "the lock was lost; the command was ended in time" in output or "ended too late" in output, output
+    assert "the lock was lost; the command was terminated in time" in output or "terminated too late" in output, output
     job.communicate()
     node.do("pgrep -u root -x sleep", code=1)

@@ -153,7 +153,7 @@ def test_a_stop_waits_for_a_slow_disk_beyond_the_time_out_of_the_unit(lab):
     with holding(first):
         (lab.share / "slow").touch()
         third.do("systemctl stop --no-block lockd")
-        third.await_output("systemctl status lockd", "the stop waits for the slow disk of node 2")
+        third.await_output("systemctl status lockd", "shutdown is waiting for the slow disk of node 2")
         # This service ignores SIGTERM, so its stop ends only after a time-out that is longer than that of lockd.
         third.do("systemd-run --unit deaf --service-type exec -p TimeoutStopSec=4s -p KillSignal=CONT sleep infinity;"
                  "systemctl stop deaf")

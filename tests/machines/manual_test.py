@@ -61,8 +61,8 @@ def lose_two_machines(lab):
 
 EVENTS = {
     "## Give a node a new record": on([1], "lockctl members remove node4"),
-    "The disk or the folder is lost": on([3], "systemctl stop lockd; rm -r /var/lib/lockd"),
-    "You moved the folder to another disk yourself": on(
+    "The disk or the directory is lost": on([3], "systemctl stop lockd; rm -r /var/lib/lockd"),
+    "If you moved the directory to another disk": on(
         [3], "systemctl stop lockd; cp -a /var/lib/lockd moved; rm -r /var/lib/lockd; mv moved /var/lib/lockd"),
     "## Update": lambda lab: offer([lab[1], lab[2], lab[3]], "newer"),
     "Give the machine its new address": on([3], "ip address add 192.0.2.33/24 dev eth1"),
@@ -101,12 +101,12 @@ lockd init
 
 # For each message of the page, the commands that make the mistake on node 3, and those that undo it.
 MISTAKES = {
-    "is not TOML: ...": (f"head -c 300 good >{CONFIG}", f"cp good {CONFIG}"),
+    "is not valid TOML: ...": (f"head -c 300 good >{CONFIG}", f"cp good {CONFIG}"),
     "unknown key; did you mean ...": (f"printf '[network]\\ndatagram_byte = 1300\\n' >>{CONFIG}", f"cp good {CONFIG}"),
-    "is in use: another daemon or program has this UDP port": (OTHER_DAEMON, "systemctl stop other"),
-    "is not one of this machine": ("ip address flush dev eth1", "ip address add 192.0.2.3/24 dev eth1"),
+    "is in use: another daemon or program is bound to this UDP port": (OTHER_DAEMON, "systemctl stop other"),
+    "does not belong to this machine": ("ip address flush dev eth1", "ip address add 192.0.2.3/24 dev eth1"),
     "key file /etc/lockd/key: cannot be opened: Permission denied": ("chown root /etc/lockd/key", "chown lockd /etc/lockd/key"),
-    "key file /etc/lockd/key: can be used by other users": ("chmod 644 /etc/lockd/key", "chmod 600 /etc/lockd/key"),
+    "key file /etc/lockd/key: contains a secret but is accessible to other users": ("chmod 644 /etc/lockd/key", "chmod 600 /etc/lockd/key"),
     "record /var/lib/lockd/record is missing": (
         "mv /var/lib/lockd /var/lib/away", "rmdir /var/lib/lockd; mv /var/lib/away /var/lib/lockd"),
     "record /var/lib/lockd/record cannot be opened for writing": (
@@ -114,16 +114,16 @@ MISTAKES = {
 }
 LATE_MISTAKES = {
     "No space left on device": (FULL_DISK, "umount /var/lib/lockd"),
-    "datagrams from another machine can not be opened": (
+    "datagrams from another machine cannot be decrypted": (
         "cp /etc/lockd/key .; head -c 32 /dev/urandom >/etc/lockd/key", "cp key /etc/lockd/key"),
     "no cluster yet: ...": (SECOND_NODE_2, f"cp good {CONFIG}; rm -r /var/lib/lockd; mv /var/lib/away /var/lib/lockd"),
 }
 OF_THE_CLOCK = "the clock is not synchronised"  # That depends on the host, so start_check_test.cc tests it.
-OF_THE_OTHERS = "another machine is not let into the ring"  # The others say this about the second node 2.
+OF_THE_OTHERS = "another machine cannot be admitted to the ring"  # The others say this about the second node 2.
 
 
 def test_operating_mistakes(lab):
-    listed = set(re.findall(r"^\| `(.*?)`", pages.section(OPERATING, "## Mistakes"), re.M))
+    listed = set(re.findall(r"^\| `(.*?)`", pages.section(OPERATING, "## Troubleshooting"), re.M))
     assert listed == {*MISTAKES, *LATE_MISTAKES, OF_THE_CLOCK, OF_THE_OTHERS}
     first, _, third = lab.cluster(3)
     third.do(f"cp {CONFIG} good; systemctl stop lockd")
@@ -179,7 +179,7 @@ def test_agents(lab):
     agent.do("systemctl restart ringlock-agent")
     first.await_output("journalctl -u lockd", "validity has expired")
     agent.await_output(journal, "lockctl setup agent db7")
-    assert "has expired on" in agent.do("cp /etc/lockd/agent.toml old.toml; lockctl setup agent --from old.toml", code=78)
+    assert "expired on" in agent.do("cp /etc/lockd/agent.toml old.toml; lockctl setup agent --from old.toml", code=78)
     assert '"new_authority":false' in first.do("lockctl setup agent db7 --json; scp db7.agent.toml root@192.0.2.7:")
     agent.do("lockctl setup agent --from db7.agent.toml; lockctl ready --wait 1m")
 

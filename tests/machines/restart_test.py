@@ -114,7 +114,7 @@ def test_witnesses_take_turns_like_all_other_nodes(lab):
     assert on_all_at_once(lab, "lockd-restart") == [5] * 5
     for first, second in (1, 2), (1, 4), (4, 1), (4, 5):
         with about_to_restart(lab[first]):
-            check_refuses(lab[second], "another node restarts")
+            check_refuses(lab[second], "another node is restarting")
     assert "witness" in lab[4].do("lockctl lock restart --lockspace lockd --try", code=69)
 
 

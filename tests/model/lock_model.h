@@ -1,6 +1,6 @@
 // A slow model of one lockspace, written from the rules of the kernel's lock manager and VMS alone:
 // what the lock table is compared with. It does not know how the lock table works and shares no
-// code with it. Numbers as 2.6 are sections of the reference of lock semantics, named in
+// code with it. Numbers such as 2.6 refer to the topics that are listed under "Models" in
 // docs/testing.md.
 //
 // Decisions, where those rules are open or contradict each other:

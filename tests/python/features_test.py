@@ -141,7 +141,7 @@ def test_bad_arguments(call, error, message):
 
 
 def test_the_reference_names_everything_and_its_examples_run():
-    page = pathlib.Path(h.ROOT, "docs", "python.md").read_text()
+    page = pathlib.Path(h.ROOT, "docs", "reference", "python.md").read_text()
     assert [name for name in ringlock.__all__ if not re.search(rf"`{name}\b", page)] == []
     for example in examples_of("python.md"):
         assert run_program(example).splitlines() == re.findall(r"print\(.*\)  # (.*)$", example, re.M)

@@ -86,7 +86,7 @@ def test_an_old_daemon_refuses_the_job_and_still_serves_locks(start_cluster):
             return old
 
     with ringlock.Client(start_cluster(1, kind=OldCluster).socket(1)) as client:
-        with pytest.raises(ringlock.LockError, match="does not know minimum holds"):
+        with pytest.raises(ringlock.LockError, match="does not support minimum holds"):
             client.once("job")(pytest.fail)()
         with client.lock("job", timeout=0):
             assert client.lock("job").locked()

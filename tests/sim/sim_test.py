@@ -77,7 +77,7 @@ SLOW_COUNTERS = ["plan.far", "plan.busy", "plan.lossy", "sick.single_pause"]
 # The sizes of the workload `links`, and whether a link can be dead in one direction only.
 GRAPHS = [(3, True), (4, True), (5, False)]
 
-# A sample over the layers, each found within few seeds; docs/testing.md tells of all.
+# A sample over the layers, each found within few seeds; tests/sim/mutants.cc lists them all.
 SAMPLE_MUTANTS = [
     "safe_when_received_here", "before_gap_only_from_deliver", "gap_ignored", "seal_no_replay_window",
     "barrier_released_early", "state_barrier_death_untold", "gateway_end_frees_locks", "announced_before_all_answered",

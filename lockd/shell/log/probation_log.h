@@ -1,5 +1,5 @@
 // Writes one line to the log when a node goes on probation, and one when its probation ends. The
-// ring member decides on probation (docs/operating.md, "Sick nodes").
+// ring member decides on probation (docs/operating.md, "Unhealthy nodes").
 #pragma once
 
 #include <chrono>

@@ -59,22 +59,23 @@ TEST_CASE("what is wrong with a file of keys is said with its line") {
   CHECK(error_of("") == "is neither 32 bytes long nor a list of keys");
   CHECK(error_of(std::string(33, 'x')) == "is neither 32 bytes long nor a list of keys");
   CHECK(error_of("ringlock keys\nkey 1 " + kDigits + "\n") ==
-        "says with no \"use\" line which of its keys is in use");
-  CHECK(error_of(kOne + "use 1\n") == "line 4 is the second \"use\"");
-  CHECK(error_of(kOne + "\n") == "line 4 has to begin with \"use\" or \"key\"");
+        "has no \"use\" line that names one of its keys");
+  CHECK(error_of(kOne + "use 1\n") == "line 4 is a second \"use\" line");
+  CHECK(error_of(kOne + "\n") == "line 4 must begin with \"use\" or \"key\"");
   CHECK(error_of(kOne + "key 0 " + kDigits) == "line 4 needs a key id from 1 to 65535");
   CHECK(error_of(kOne + "key 65536 " + kDigits) == "line 4 needs a key id from 1 to 65535");
-  CHECK(error_of(kOne + "key 1 " + kDigits) == "line 4 has no larger id than the key before");
+  CHECK(error_of(kOne + "key 1 " + kDigits) ==
+        "line 4 must have a larger id than the previous key");
   CHECK(error_of(kOne + "key 2 " + kDigits + "a") ==
         "line 4 needs 64 hexadecimal digits, in lower case");
   CHECK(error_of(kOne + "key 2 A" + kDigits.substr(1)) ==
         "line 4 needs 64 hexadecimal digits, in lower case");
-  CHECK(error_of("ringlock keys\nuse 1 2\n") == "line 2 has something behind the id");
+  CHECK(error_of("ringlock keys\nuse 1 2\n") == "line 2 has extra text after the id");
   std::string many = "ringlock keys\nuse 1\n";
   for (std::size_t id = 1; id <= base::kKeysMax + 1; ++id) {
     many += "key " + std::to_string(id) + " " + kDigits + "\n";
   }
-  CHECK(error_of(many) == "line 11 is one key too many; there can be 8");
+  CHECK(error_of(many) == "line 11 exceeds the limit of 8 keys");
 }
 
 TEST_CASE("each truncation of a file of keys is refused, but for the end of the last line") {

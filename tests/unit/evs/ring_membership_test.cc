@@ -295,7 +295,7 @@ TEST_CASE("a ring that is asked to forms anew of all its members, within a few r
   CHECK(ring.now().boot - asked < ring.config.join_interval);
   CHECK(ring.changes(1).back().joined.empty());
   const Explanation why = explain(ring.config.nodes, ring.node(2).recorder().records(), 0);
-  CHECK(why.trigger == "the members of the cluster are to change");
+  CHECK(why.trigger == "a membership change was requested");
 }
 
 TEST_CASE("a node that is alone gets another ring when it asks") {
@@ -349,7 +349,7 @@ TEST_CASE("a node that is none of the configured ones any more is left out, and 
   const Explanation why = explain(ring.node(1).config().nodes, records, 0);
   CHECK(why.trigger == "the members of the cluster have changed");
   REQUIRE(why.changes.size() == 1);
-  CHECK(why.changes[0].why == "it is no member of the cluster any more");
+  CHECK(why.changes[0].why == "it is no longer a member of the cluster");
   CHECK(why.members == std::vector{base::NodeId{1}, base::NodeId{3}});
 }
 

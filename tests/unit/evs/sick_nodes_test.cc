@@ -1,4 +1,5 @@
-// A healthy majority stays together, whatever a sick node does (docs/protocol.md, "Sick nodes").
+// A healthy majority stays together, whatever a sick node does (docs/protocol.md, "Unhealthy
+// nodes").
 #include <doctest/doctest.h>
 
 #include <algorithm>

@@ -194,11 +194,12 @@ TEST_CASE("a token that nobody answers is told with who should have") {
   const auto awaited = told(ring, 2, TraceEvent::token_awaited);
   REQUIRE(awaited.size() == 1);
   CAPTURE(awaited[0]);
-  CHECK(awaited[0].find("none for 300ms, not answered by node 3, sent again 149 times") == 0);
-  CHECK(told(ring, 1, TraceEvent::token_lost) == std::vector<std::string>{"none for 300ms"});
+  CHECK(awaited[0].find(
+            "no token for 300ms, not acknowledged by node 3, retransmitted 149 times") == 0);
+  CHECK(told(ring, 1, TraceEvent::token_lost) == std::vector<std::string>{"no token for 300ms"});
   const auto failed = told(ring, 1, TraceEvent::candidate_failed);
   REQUIRE(failed.size() == 1);
-  CHECK(failed[0].find("node 3: it has not agreed in time") == 0);
+  CHECK(failed[0].find("node 3: it did not agree in time") == 0);
 }
 
 TEST_CASE("an acknowledgement that stands still is told long before the member is named") {
@@ -213,21 +214,21 @@ TEST_CASE("an acknowledgement that stands still is told long before the member i
   const auto stands = [&] { return told(ring, 1, TraceEvent::acknowledgement_stands); };
   REQUIRE(ring.run_until([&] { return !stands().empty(); }));
   CHECK(ring.node(1).statistics().failures_to_receive == 0);
-  CHECK(stands()[0].find("node 3: stands still at ") == 0);
+  CHECK(stands()[0].find("node 3: stuck at ") == 0);
   SUBCASE("it moves on") {
     ring.fate = nullptr;
     REQUIRE(
         ring.run_until([&] { return !told(ring, 1, TraceEvent::acknowledgement_moves).empty(); }));
-    CHECK(told(ring, 1, TraceEvent::acknowledgement_moves)[0].find("node 3: moves on to ") == 0);
+    CHECK(told(ring, 1, TraceEvent::acknowledgement_moves)[0].find("node 3: advanced to ") == 0);
     CHECK(stands().size() == 1);
   }
   SUBCASE("it does not") {
     REQUIRE(ring.run_until([&] { return ring.formed({1, 2}); }));
     const auto failed = told(ring, 1, TraceEvent::candidate_failed);
     REQUIRE_FALSE(failed.empty());
-    CHECK((failed[0].find("node 3: a member fails to receive") == 0 ||
+    CHECK((failed[0].find("node 3: a member is not receiving messages") == 0 ||
            told(ring, 2, TraceEvent::candidate_failed)[0].find(
-               "node 3: a member fails to receive") == 0));
+               "node 3: a member is not receiving messages") == 0));
   }
 }
 
@@ -287,17 +288,19 @@ TEST_CASE("a member that dies with the token left because the token was not pass
   ring.kill(3);
   CHECK(ring.multicast(1, Service::agreed, "the token is under way"));
   REQUIRE(ring.run_until([&] { return ring.formed({1, 2}); }));
-  begins(left(ring, 2, 3),
-         "token not passed on for 300ms, sent again 149 times, nothing was heard of it for ");
-  CHECK(left(ring, 2, 3).find(", its acknowledgement stood still at ") != std::string::npos);
+  begins(
+      left(ring, 2, 3),
+      "token not passed on for 300ms, retransmitted 149 times, nothing was received from it for ");
+  CHECK(left(ring, 2, 3).find(", its acknowledgement was stuck at ") != std::string::npos);
   CHECK(left(ring, 2, 3).find(", 1 behind") != std::string::npos);
   // It is only the one before in the ring who knows that.
-  begins(left(ring, 1, 3), "the token did not come for 300ms, nothing was heard of it for ");
+  begins(left(ring, 1, 3), "the token did not arrive for 300ms, nothing was received from it for ");
   const Explanation explained = ask(ring, 2);
   CHECK(explained.trigger ==
-        "node 1 asked for a new ring; here the token did not come for 300ms; node 3 did not answer "
-        "to it, sent again 149 times");
-  CHECK(ask(ring, 1).trigger == "the token did not come for 300ms");
+        "node 1 asked for a new ring; on this node, the token did not arrive for 300ms; node 3 did "
+        "not "
+        "acknowledge it, retransmitted 149 times");
+  CHECK(ask(ring, 1).trigger == "the token did not arrive for 300ms");
   CHECK(explained.members == std::vector<base::NodeId>{base::NodeId{1}, base::NodeId{2}});
   CHECK(explained.ring == ring.node(2).regular().id);
   CHECK(explained.took > milliseconds(300));
@@ -310,9 +313,9 @@ TEST_CASE("a member that takes its leave said so, to all who hear it") {
   form(ring, {1, 2, 3});
   ring.leave(3);
   REQUIRE(ring.run_until([&] { return ring.formed({1, 2}); }));
-  CHECK(left(ring, 1, 3) == "it said so");
-  CHECK(left(ring, 2, 3) == "it said so");
-  CHECK(ask(ring, 1).trigger == "node 3 took its leave");
+  CHECK(left(ring, 1, 3) == "it announced that it was leaving");
+  CHECK(left(ring, 2, 3) == "it announced that it was leaving");
+  CHECK(ask(ring, 1).trigger == "node 3 announced that it was leaving");
 }
 
 TEST_CASE("a farewell that comes after the news of it still says why") {
@@ -330,7 +333,8 @@ TEST_CASE("a farewell that comes after the news of it still says why") {
   const std::string text = left(ring, 2, 3);
   CAPTURE(text);
   // Should the ring be formed by then, it is too late.
-  CHECK((text == "it said so" || text.find("node 1 took it to have failed") == 0));
+  CHECK(
+      (text == "it announced that it was leaving" || text.find("node 1 declared it failed") == 0));
 }
 
 TEST_CASE("a farewell that never came: a quiet member is not said to have been silent") {
@@ -345,14 +349,14 @@ TEST_CASE("a farewell that never came: a quiet member is not said to have been s
   REQUIRE(ring.run_until([&] { return ring.formed({1, 2}); }));
   const std::string text = left(ring, 2, 3);
   CAPTURE(text);
-  CHECK(text.find("node 1 took it to have failed") == 0);
+  CHECK(text.find("node 1 declared it failed") == 0);
 }
 
 TEST_CASE("who starts came because its daemon started; for itself it has found the others") {
   TestRing ring(3);
   form(ring, {1, 2});
   ring.run_for(std::chrono::milliseconds(500));
-  CHECK(came(ring, 1, 2).find("this daemon has started, and found it") == 0);
+  CHECK(came(ring, 1, 2).find("this daemon discovered it at start-up") == 0);
   ring.start(3);
   REQUIRE(ring.run_until([&] { return ring.formed({1, 2, 3}); }));
   for (Number number : {1U, 2U}) {
@@ -360,9 +364,9 @@ TEST_CASE("who starts came because its daemon started; for itself it has found t
     begins(why(explained, 3, true), "its daemon started (boot ");
     CHECK(explained.changes.size() == 1);
   }
-  CHECK(ask(ring, 1).trigger == "node 3 was heard, which was in another ring");
-  begins(came(ring, 3, 1), "this daemon has started, and found it (boot ");
-  begins(came(ring, 3, 2), "this daemon has started, and found it (boot ");
+  CHECK(ask(ring, 1).trigger == "node 3 was discovered in another ring");
+  begins(came(ring, 3, 1), "this daemon discovered it at start-up (boot ");
+  begins(came(ring, 3, 2), "this daemon discovered it at start-up (boot ");
 }
 
 TEST_CASE("two rings that meet do not know why they had not met before") {
@@ -374,8 +378,10 @@ TEST_CASE("two rings that meet do not know why they had not met before") {
   REQUIRE(ring.run_until([&] { return ring.formed({1, 2}) && ring.formed({3, 4}); }));
   ring.mend_all();
   REQUIRE(ring.run_until([&] { return ring.formed({1, 2, 3, 4}); }));
-  begins(came(ring, 1, 3), "not known why: its daemon started, or it had been cut off (boot ");
-  begins(came(ring, 4, 2), "not known why: its daemon started, or it had been cut off (boot ");
+  begins(came(ring, 1, 3),
+         "reason unknown: either its daemon started or it had been disconnected (boot ");
+  begins(came(ring, 4, 2),
+         "reason unknown: either its daemon started or it had been disconnected (boot ");
 }
 
 TEST_CASE("a fast restart is told as the end of one life and the start of another") {
@@ -383,8 +389,8 @@ TEST_CASE("a fast restart is told as the end of one life and the start of anothe
   form(ring, {1, 2, 3});
   ring.start(3);
   REQUIRE(ring.run_until([&] { return ring.formed({1, 2, 3}); }));
-  begins(left(ring, 1, 3), "its daemon had ended: it was heard to be started again");
-  begins(came(ring, 1, 3), "its daemon was started again (boot ");
+  begins(left(ring, 1, 3), "its daemon exited and was restarted");
+  begins(came(ring, 1, 3), "its daemon restarted (boot ");
   CHECK(came(ring, 1, 3).find(", before: boot ") != std::string::npos);
 }
 
@@ -393,7 +399,7 @@ TEST_CASE("a member that stood still is back with the boot of before") {
   form(ring, {1, 2, 3});
   ring.stop(3);
   REQUIRE(ring.run_until([&] { return ring.formed({1, 2}); }));
-  CHECK(left(ring, 1, 3).find("nothing was heard of it for ") != std::string::npos);
+  CHECK(left(ring, 1, 3).find("nothing was received from it for ") != std::string::npos);
   ring.run_for(seconds(1));
   ring.go_on(3);
   REQUIRE(ring.run_until([&] { return ring.formed({1, 2, 3}); }));
@@ -419,14 +425,14 @@ TEST_CASE("a member that receives nothing is told with where its acknowledgement
   };
   CHECK(ring.multicast(1, Service::agreed, "one"));
   REQUIRE(ring.run_until([&] { return ring.formed({1, 2}); }));
-  const std::string stood = "it did not receive: its acknowledgement stood still at ";
+  const std::string stood = "it was not receiving messages: its acknowledgement was stuck at ";
   const bool one_says = left(ring, 1, 3).find(stood) == 0;
   const bool two_says = left(ring, 2, 3).find(stood) == 0;
   CHECK((one_says || two_says));
   for (Number number : {1U, 2U}) {
     const std::string text = left(ring, number, 3);
     CAPTURE(text);
-    CHECK((text.find(stood) == 0 || text.find("took it to have failed") != std::string::npos));
+    CHECK((text.find(stood) == 0 || text.find("declared it failed") != std::string::npos));
   }
 }
 
@@ -546,8 +552,8 @@ TEST_CASE("the reason for a change names the sick node and its link") {
     gather.reason = Reason::member_leaves;
     failed.reason = Reason::said_so;
     const Explanation explained = explain_change({gather, failed, lossy, departed});
-    CHECK(explained.trigger == "node 3 took its leave");
-    CHECK(why(explained, 3, false) == "it said so");
+    CHECK(explained.trigger == "node 3 announced that it was leaving");
+    CHECK(why(explained, 3, false) == "it announced that it was leaving");
   }
   SUBCASE("on a node that only received a Join") {
     gather = about(2, TraceEvent::enter_gather);
@@ -586,9 +592,9 @@ TEST_CASE("what is not recorded is called not known") {
   Explanation explained = explain(
       nodes, {record(600, TraceEvent::member_departed), record(601, TraceEvent::install_regular)});
   CHECK(explained.changed);
-  CHECK(explained.trigger == "not known");
+  CHECK(explained.trigger == "unknown");
   CHECK(explained.took == Duration::zero());
-  CHECK(why(explained, 3, false) == "not known why");
+  CHECK(why(explained, 3, false) == "reason unknown");
 
   // A stranger of whom nothing says since when it runs.
   FlightRecord joined = record(602, TraceEvent::member_joined);
@@ -596,14 +602,14 @@ TEST_CASE("what is not recorded is called not known") {
   explained = explain(nodes, {record(601, TraceEvent::install_regular), joined,
                               record(603, TraceEvent::install_regular)});
   CHECK(why(explained, 3, true) ==
-        "not known why: its daemon started, or it had been cut off (boot 5)");
+        "reason unknown: either its daemon started or it had been disconnected (boot 5)");
 
   // One that missed a ring and came back at once.
   joined.what.reason = Reason::back_again;
   explained = explain(
       nodes, {record(601, TraceEvent::install_regular), record(602, TraceEvent::member_departed),
               joined, record(604, TraceEvent::install_regular)});
-  CHECK(why(explained, 3, false) == "it was in another ring for a while, and is back");
+  CHECK(why(explained, 3, false) == "it was temporarily in another ring and has returned");
 }
 
 }  // namespace

@@ -133,10 +133,10 @@ TEST_CASE("the self-test fails closed on each broken AEAD") {
   for (const Cipher cipher : {Cipher::chacha20_poly1305, Cipher::aes_256_gcm}) {
     const std::string name = cipher == Cipher::aes_256_gcm ? "AES-256-GCM" : "ChaCha20-Poly1305";
     CHECK(verdict(Broken::How::wrong_cipher, cipher) == "the AEAD does not compute " + name);
-    CHECK(verdict(Broken::How::accepts_all, cipher) == "the AEAD accepts a changed datagram");
-    CHECK(verdict(Broken::How::refuses_all, cipher) == "the AEAD does not open what it sealed");
+    CHECK(verdict(Broken::How::accepts_all, cipher) == "the AEAD accepts a modified datagram");
+    CHECK(verdict(Broken::How::refuses_all, cipher) == "the AEAD cannot decrypt what it encrypted");
     CHECK(verdict(Broken::How::constant_key, cipher) ==
-          "the key derivation gives one key for two purposes");
+          "the key derivation returns the same key for two purposes");
   }
 }
 

@@ -180,7 +180,7 @@ TEST_CASE_FIXTURE(Two, "an address that can not be bound is refused, and the old
   REQUIRE_FALSE(refused.has_value());
   CHECK(refused.error().find("is in use") != std::string::npos);
   CHECK(one->member->wrong_own_address(at[1], 0).find("is in use") != std::string::npos);
-  CHECK(one->member->wrong_own_address("192.0.2.1:7", 0).find("not one of this machine") !=
+  CHECK(one->member->wrong_own_address("192.0.2.1:7", 0).find("does not belong to this machine") !=
         std::string::npos);
   CHECK(one->member->wrong_own_address(at[5], 0).empty());
   exchange();

@@ -202,11 +202,11 @@ TEST_CASE("a multicast group that is none is refused, with what one is") {
   const auto addresses = free_addresses(1);
   MemberConfig config = config_of(1, addresses);
   config.multicast = "192.0.2.1:7001";
-  CHECK(has(refusal_of(loop, config), "192.0.2.1:7001 is no group"));
+  CHECK(has(refusal_of(loop, config), "192.0.2.1:7001 is not a multicast address"));
   config.multicast = "[ff02::1]:7001";
-  CHECK(has(refusal_of(loop, config), "one is IPv4 and the other IPv6"));
+  CHECK(has(refusal_of(loop, config), "mix IPv4 and IPv6"));
   config.multicast = "somewhere";
-  CHECK(has(refusal_of(loop, config), "expected a number address"));
+  CHECK(has(refusal_of(loop, config), "expected a numeric address"));
 }
 
 TEST_CASE("members with different ciphers do not hear each other, and count it") {
@@ -533,7 +533,7 @@ TEST_CASE("an address in use is named, with what to do about it") {
 TEST_CASE("an address of another machine is named, with what to do about it") {
   Loop loop;
   const std::string error = refusal_of(loop, config_of(1, {"192.0.2.1:7001"}));
-  CHECK(has(error, "192.0.2.1:7001 is not one of this machine"));
+  CHECK(has(error, "192.0.2.1:7001 does not belong to this machine"));
 }
 
 TEST_CASE("addresses that can not work together are refused, and both nodes named") {

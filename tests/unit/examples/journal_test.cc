@@ -180,7 +180,7 @@ TEST_CASE("what was not committed is dropped") {
     disk.apply(disk.intent({2, 1, 1}, 1, 2).from, 30);
     disk.recovered(2, 1, 30, 29, 1, 0);
     complains(disk, "block/1: transaction 2.1.1 was not committed");
-    complains(disk, "what was replayed or dropped is not what was open");
+    complains(disk, "the replayed and dropped counts do not match the open transaction");
   }
 }
 
@@ -196,7 +196,7 @@ TEST_CASE("each damaged sector is found") {
   }
   Disk shorter = disk;
   shorter.image.pop_back();
-  complains(shorter, "another length");
+  complains(shorter, "the wrong size");
 }
 
 TEST_CASE("money that is made or lost is found") {
@@ -206,16 +206,16 @@ TEST_CASE("money that is made or lost is found") {
   Block block = disk.block(3);
   ++block.balance;
   disk.image.replace(*offset_of(kSuperblock, "block/3", 0), kSectorBytes, padded(text_of(block)));
-  complains(disk, "the blocks have 401 together, and not 400");
-  complains(disk, "is not as it was last written");
+  complains(disk, "the balances add up to 401 instead of 400");
+  complains(disk, "differs from the last write");
 }
 
 TEST_CASE("a journal that nobody has recovered is found") {
   Intent intent;
   const Disk disk = orphaned(1, intent);
-  complains(disk, "journal/2: was left by its owner of life 1, and not recovered");
+  complains(disk, "journal/2: was abandoned in incarnation 1 and not recovered");
   complains(disk, "2.1.1 was committed and never reached block/2");
-  complains(disk, "the blocks have 390 together");
+  complains(disk, "the balances add up to 390 instead");
 }
 
 TEST_CASE("planted faults of a recovery are found") {
@@ -225,7 +225,7 @@ TEST_CASE("planted faults of a recovery are found") {
     Plant plant;
   };
   const Planted planted[] = {
-      {"life 1: is recovered a second time",
+      {"incarnation 1: is recovered a second time",
        [](Disk& disk, const Intent& intent) {
          recover(disk, intent);
          disk.recovering(2, 1, 40, 39);
@@ -235,7 +235,7 @@ TEST_CASE("planted faults of a recovery are found") {
          disk.recovering(2, 1, 30, 29);
          disk.recovered(2, 1, 30, 29, 1, 0);
        }},
-      {"had announced something else",
+      {"wrote data that differs from its intent",
        [](Disk& disk, const Intent& intent) {
          disk.recovering(2, 1, 30, 29);
          Block twice = intent.from;
@@ -243,7 +243,7 @@ TEST_CASE("planted faults of a recovery are found") {
          disk.apply(twice, 30);
        }},
       // Somebody has used the block as it was, and now loses what he has done.
-      {"block/2: transaction 2.1.1 puts version 1 in the place of 1",
+      {"block/2: transaction 2.1.1 writes version 1 over version 1",
        [](Disk& disk, const Intent& intent) {
          disk.transaction({1, 1, 2}, 10, 2, 3, 25);
          recover(disk, intent);
@@ -261,49 +261,49 @@ TEST_CASE("planted faults of a recovery are found") {
          recover(disk, intent);
          disk.refuse("block/0", 0, 25, text_of(other.from));
        }},
-      {"journal/1: is written by 1.1.2, who does not own it",
+      {"journal/1: is written by 1.1.2, which does not own it",
        [](Disk& disk, const Intent&) {
          const Intent other = disk.intent({1, 1, 2}, 0, 3);
          disk.refuse("journal/1", intent_sector(kSuperblock, 2), 10, text_of(other));
          disk.begin(other, 10);
        }},
-      {"journal/1, life 1: is left by who was shut out",
+      {"journal/1, incarnation 1: is unmounted by a process that was fenced off",
        [](Disk& disk, const Intent&) {
          disk.refuse("journal/1", mark_sector(kSuperblock, 1), 10, text_of(Mark{{1, 1, 1}, true}));
          disk.leave(1, 1, 10);
        }},
-      {"block/1: a write with token 21 was let in after one with 30",
+      {"block/1: a write with token 21 was accepted after one with 30",
        [](Disk& disk, const Intent& intent) {
          recover(disk, intent);
          disk.apply(intent.from, 21);
        }},
-      {"journal/2: is written by 2.1.1, who does not own it",
+      {"journal/2: is written by 2.1.1, which does not own it",
        [](Disk& disk, const Intent& intent) {
          recover(disk, intent);
          disk.mark(intent.name, 11, true);
        }},
-      {"an older generation recovers it",
+      {"is recovered by an older generation",
        [](Disk& disk, const Intent& intent) {
          recover(disk, intent);
          disk.recovering(1, 1, 40, 28);
        }},
-      {"life 2: begins before the life before it was recovered",
+      {"incarnation 2: begins before the previous incarnation was recovered",
        [](Disk& disk, const Intent&) { disk.mount(2, 2, 30); }},
-      {"life 3: comes after life 1",
+      {"incarnation 3: follows incarnation 1",
        [](Disk& disk, const Intent& intent) {
          recover(disk, intent);
          disk.mount(2, 3, 40);
        }},
-      {"is recovered by who did not begin with it",
+      {"is marked recovered by a process that did not start the recovery",
        [](Disk& disk, const Intent&) {
          disk.recovering(2, 1, 30, 29);
          disk.recovered(2, 1, 31, 29, 1, 0);
        }},
-      {"life 1: is left in the middle of a transaction",
+      {"incarnation 1: is unmounted in the middle of a transaction",
        [](Disk& disk, const Intent&) { disk.leave(2, 1, 11); }},
-      {"life 1: is left by who does not own it",
+      {"incarnation 1: is unmounted by a process that does not own it",
        [](Disk& disk, const Intent&) { disk.leave(2, 1, 12); }},
-      {"has the token of somebody else",
+      {"has another writer's token",
        [](Disk& disk, const Intent&) {
          disk.write("journal/2", 0, 31, text_of(Header{2, State::recovering, 1, 30, 29, 0, 0}));
        }},
@@ -329,27 +329,27 @@ TEST_CASE("planted faults of an owner are found") {
          disk.begin(disk.intent({1, 1, 2}, 1, 2), 10);
          disk.begin(disk.intent({1, 1, 2}, 1, 2), 10);
        }},
-      {"1.1.3: is out of its turn",
+      {"1.1.3: is out of sequence",
        [](Disk& disk) {
          disk.begin(disk.intent({1, 1, 3}, 1, 2), 10);
        }},
-      {"1.1.2: has not seen block/1 as it is",
+      {"1.1.2: is based on a stale copy of block/1",
        [](Disk& disk) {
          const Intent old = disk.intent({1, 1, 2}, 1, 2);
          disk.transaction({2, 1, 1}, 11, 1, 3, 22);
          disk.begin(old, 10);
        }},
-      {"1.1.2: makes or loses money",
+      {"1.1.2: creates or loses money",
        [](Disk& disk) {
          Intent intent = disk.intent({1, 1, 2}, 1, 2);
          ++intent.to.balance;
          disk.begin(intent, 10);
        }},
-      {"1.1.2: is committed out of its turn",
+      {"1.1.2: is committed out of sequence",
        [](Disk& disk) {
          disk.mark({1, 1, 2}, 10, false);
        }},
-      {"1.1.2: is called done, and its blocks are not written",
+      {"1.1.2: is marked done before its blocks are written",
        [](Disk& disk) {
          const Intent intent = disk.intent({1, 1, 2}, 1, 2);
          disk.begin(intent, 10);
@@ -363,8 +363,8 @@ TEST_CASE("planted faults of an owner are found") {
          disk.begin(intent, 10);
          disk.apply(intent.from, 22);
        }},
-      {"block/1: is no block", [](Disk& disk) { disk.write("block/1", 0, 22, "torn"); }},
-      {"journal/1: is no header", [](Disk& disk) { disk.write("journal/1", 0, 22, "torn"); }},
+      {"block/1: invalid block", [](Disk& disk) { disk.write("block/1", 0, 22, "torn"); }},
+      {"journal/1: invalid header", [](Disk& disk) { disk.write("journal/1", 0, 22, "torn"); }},
       {"there is no such sector",
        [](Disk& disk) {
          disk.trace.push_back({false, {"block/9", 0, 1, "text"}});

@@ -169,13 +169,13 @@ TEST_CASE("a request that is refused before it is sent says why") {
   std::vector<lock_outcome> outcomes(65, no_outcome());
   CHECK(lock_acquire_all(client.get(), requests.data(), 2, 0, outcomes.data()) ==
         LOCK_ERROR_INVALID);
-  CHECK(advice() == "\"account/7\" is named twice: name each lock once.");
+  CHECK(advice() == "\"account/7\" is listed twice: list each lock only once.");
   CHECK(lock_acquire_all(client.get(), requests.data(), 0, 0, outcomes.data()) ==
         LOCK_ERROR_INVALID);
-  CHECK(advice() == "No lock is named.");
+  CHECK(advice() == "The list of locks is empty.");
   CHECK(lock_acquire_all(client.get(), requests.data(), 65, 0, outcomes.data()) ==
         LOCK_ERROR_INVALID);
-  CHECK(advice().find("65 locks are named; at most 64") == 0);
+  CHECK(advice().find("65 locks were requested; at most 64") == 0);
 }
 
 // Threads that ask with a time-out, again and again, while nobody can be granted anything.

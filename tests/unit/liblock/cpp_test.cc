@@ -364,11 +364,12 @@ TEST_CASE("an error names the lock, and says why") {
     return "nothing was thrown";
   };
   const ringlock::held job = client.acquire("jobs");
-  CHECK(text_of([&] { client.acquire("jobs"); }).find("lock_acquire \"jobs\": a deadlock") == 0);
+  CHECK(text_of([&] { client.acquire("jobs"); }).find("lock_acquire \"jobs\": deadlock detected") ==
+        0);
   CHECK(text_of([&] {
           client.acquire_all({"a", "a"});
-        }).find("\"a\" is named twice") != std::string::npos);
-  CHECK(text_of([&] { client.acquire_all({}); }).find("No lock is named") != std::string::npos);
+        }).find("\"a\" is listed twice") != std::string::npos);
+  CHECK(text_of([&] { client.acquire_all({}); }).find("locks is empty") != std::string::npos);
   CHECK(text_of([&] { client.acquire("x\ny", ringlock::mode(9)); }).find('\n') ==
         std::string::npos);
 }

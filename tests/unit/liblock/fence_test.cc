@@ -289,7 +289,7 @@ TEST_CASE("a file is made once, and a missing one is not made anew") {
   CHECK(folder.files() == 0);
   CHECK(lock_fence_create(folder.file().c_str(), kLocks) == 0);
   CHECK(lock_fence_create(folder.file().c_str(), kLocks) == LOCK_ERROR_FILE);
-  CHECK(mentions(advice(nullptr), "exists already"));
+  CHECK(mentions(advice(nullptr), "already exists"));
   CHECK(folder.files() == 1);
   CHECK(lock_fence_create((folder.file() + "/absent").c_str(), 0) == LOCK_ERROR_FILE);
   CHECK(try_open(folder.file() + "/..", fence) == LOCK_ERROR_FILE);

@@ -765,7 +765,7 @@ TEST_CASE("an older daemon gets no message about rules, and the caller is told t
       const auto* answer = answered ? std::get_if<protocol::Refused>(&answered->answer) : nullptr;
       if (answer == nullptr) continue;
       ++refused;
-      CHECK(answer->advice.find("does not know rules: update it") != std::string::npos);
+      CHECK(answer->advice.find("does not support rules: update it") != std::string::npos);
     }
     CHECK(refused == (knows ? 0U : 2U));
   }

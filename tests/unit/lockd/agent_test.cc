@@ -179,7 +179,8 @@ TEST_CASE("an agent signs no certificates") {
   const Authority authority = new_authority();
   const Identity agent = issue(authority);
   CHECK(!is_authority(*Parsed(agent.certificate).get()));
-  CHECK(has(read_error(agent.key + agent.certificate), "not that of a cluster's authority"));
+  CHECK(has(read_error(agent.key + agent.certificate),
+            "not belong to a cluster's certificate authority"));
   Parsed own(agent.authority);
   CHECK(is_authority(*own.get()));
 #if MBEDTLS_VERSION_MAJOR >= 3
@@ -234,7 +235,7 @@ TEST_CASE("a name is never more than a name") {
     CAPTURE(name);
     const auto issued = authority.issue(Role::agent, name, now(), 1);
     REQUIRE(!issued);
-    CHECK(has(issued.error(), "1 to 64 letters"));
+    CHECK(has(issued.error(), "1 to 64 ASCII letters"));
     CHECK(!Authority::create(name));
   }
   CHECK(!authority.issue(Role::agent, std::string("a\0b", 3), now(), 1));
@@ -249,10 +250,10 @@ TEST_CASE("a file that is no authority is refused with the reason") {
   const std::string certificate = issue(authority).authority;
   const std::string key = pem.substr(0, pem.find("-----BEGIN CERTIFICATE"));
   const std::string other = new_authority().pem();
-  CHECK(has(read_error(""), "no certificate"));
-  CHECK(has(read_error(key), "no certificate"));
-  CHECK(has(read_error(certificate), "no key"));
-  CHECK(has(read_error(pem.substr(0, pem.size() / 2)), "no certificate"));
+  CHECK(has(read_error(""), "no readable certificate"));
+  CHECK(has(read_error(key), "no readable certificate"));
+  CHECK(has(read_error(certificate), "no readable key"));
+  CHECK(has(read_error(pem.substr(0, pem.size() / 2)), "no readable certificate"));
   CHECK(has(read_error(other.substr(0, other.find("-----BEGIN CERTIFICATE")) + certificate),
             "does not belong"));
 }

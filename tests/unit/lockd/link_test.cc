@@ -355,5 +355,5 @@ TEST_CASE("an end that sends beyond its room, or does not read, is given up") {
   for (std::size_t sent = 0; sent <= Link::kUnsentMax && !other.agent.link.over();
        sent += much.size())
     other.agent.link.write(other.agent.link.open({}), base::bytes_of(much));
-  CHECK(other.agent.link.over() == "the other end does not read");
+  CHECK(other.agent.link.over() == "the peer is not reading its data");
 }

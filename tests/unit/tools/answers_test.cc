@@ -72,10 +72,10 @@ TEST_CASE("the status tells how the ring is in a few lines") {
   const std::string text = text_of(a_ring());
   for (const char* line :
        {"ring      16.1:ab, operational: nodes 1 2, without 3\n",
-        "token     210us a rotation, the longest 3ms\n",
-        "lost      1 token; sent again 6 tokens and 7 packets of 900\n",
-        "windows   41 packets a visit, 21 of them after the token; 121 a rotation, 1025 that not "
-        "all have\n",
+        "token     210us per rotation, longest 3ms\n",
+        "lost      1 token; retransmitted 6 tokens and 7 packets of 900\n",
+        "windows   41 packets per visit, 21 of them after the token; 121 per rotation, 1025 not "
+        "yet received by all\n",
         "queues    2 messages (300 bytes) for the token, 1 datagram for the socket; 10 packets "
         "kept\n",
         "keys      1: nodes 1; 2: nodes 2; not heard: 3\n"}) {
@@ -158,7 +158,8 @@ TEST_CASE("what happened to the ring is a line each, and what came again is coun
 
 TEST_CASE("why the ring changed is told in sentences") {
   Reasons reasons;
-  CHECK(text_of(reasons) == "Nothing has changed since this daemon started: it is alone.\n");
+  CHECK(text_of(reasons) ==
+        "The ring has not changed since this daemon started; it is the only node in it.\n");
   CHECK(json::parse(json_of(reasons))["changes"].empty());
   protocol::Why again;
   again.ring = {20, NodeId{2}, 4};
@@ -173,11 +174,11 @@ TEST_CASE("why the ring changed is told in sentences") {
   reasons.changes = {again, fewer};
   CHECK(text_of(reasons) ==
         "ring 20.2, formed 12s ago: nodes 1 2\n"
-        "the ring before ended: the token did not come for 300ms\n"
-        "nobody left, and nobody came\n"
+        "the previous ring ended: the token did not come for 300ms\n"
+        "no node left or joined\n"
         "\n"
         "ring 16.2, formed 12s ago in 700ms: nodes 1 2\n"
-        "the ring before ended: the token did not come for 300ms\n"
+        "the previous ring ended: the token did not come for 300ms\n"
         "node 3 left: it said so\n"
         "node 2 came: it is back\n");
   const json told = json::parse(json_of(reasons))["changes"];
@@ -248,7 +249,7 @@ TEST_CASE("members are listed with what their cluster knows of them, and who ask
   forming.members.front().state = protocol::MemberState::member;
   CHECK(text_of(forming).find("new disk") == std::string::npos);
   CHECK(out.find(" 198.51.100.2:5500 (link 2 is broken)\n") != std::string::npos);
-  CHECK(out.find("asks to be let in: node 5 from 192.0.2.5:5500, version 0.1.9\n") !=
+  CHECK(out.find("asking to join: node 5 from 192.0.2.5:5500, version 0.1.9\n") !=
         std::string::npos);
   CHECK(out.find("version 8 of the members, format 2: node 4 was removed by root on node 1\n") !=
         std::string::npos);

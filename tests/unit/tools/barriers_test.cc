@@ -63,7 +63,7 @@ TEST_CASE("a barrier that was broken is told with the reason, and who died") {
   CHECK(reason_of(died) == "broken in generation 17: session 9 at node 2, node 3 died");
   died.losses = 100;
   CHECK(reason_of(died) == "broken in generation 17: session 9 at node 2, node 3 and 98 more died");
-  CHECK(reason_of(outcome("timed_out")).find("patience") != std::string::npos);
+  CHECK(reason_of(outcome("timed_out")).find("time-out") != std::string::npos);
   CHECK(reason_of(outcome("cancelled")).find("cancelled") != std::string::npos);
   CHECK(reason_of(outcome("deleted")).find("deleted") != std::string::npos);
 }
@@ -76,8 +76,8 @@ TEST_CASE("who is refused a barrier is told the limit, who uses it up, and what 
   const std::string text = reason_of({barriers, places});
   CHECK(text.find("53000 of 65536 barriers are taken, about 52000 of them by uid 1000 at node 2") !=
         std::string::npos);
-  CHECK(text.find("90 of 100 places of participants are taken.") != std::string::npos);
-  CHECK(text.find("Delete barriers") != std::string::npos);
+  CHECK(text.find("90 of 100 participant places are taken.") != std::string::npos);
+  CHECK(text.find("Delete unused barriers") != std::string::npos);
   CHECK(reason_of({bytes}).find("Try again") != std::string::npos);
 }
 
@@ -124,10 +124,9 @@ TEST_CASE("all holders in the way are named, the others are not") {
   const Blocking blocking = only(showing({holder(1, LockMode::nl), holder(2, LockMode::pr),
                                           holder(3, LockMode::pr), waiter(4, LockMode::ex, 1)}));
   CHECK(blocking.blockers == Places{1, 2});
-  CHECK(
-      blocking.sentence ==
-      "node 4 pid 4 (p4) waits for EX, which does not go with the PR of node 2 pid 2 (p2) and of 1 "
-      "more.");
+  CHECK(blocking.sentence ==
+        "node 4 pid 4 (p4) waits for EX, which conflicts with the PR of node 2 pid 2 (p2) and of 1 "
+        "more.");
 }
 
 TEST_CASE(
@@ -138,7 +137,7 @@ TEST_CASE(
   CHECK(blockings[0].rule == BlockRule::held_mode);
   CHECK(blockings[0].blockers == Places{1});
   CHECK(blockings[0].sentence ==
-        "node 1 pid 1 (p1) holds PR, waits to convert it to EX, which does not go with the PR of "
+        "node 1 pid 1 (p1) holds PR, waits to convert it to EX, which conflicts with the PR of "
         "node "
         "2 pid 2 (p2).");
   CHECK(blockings[1].blockers == Places{0});
@@ -154,7 +153,7 @@ TEST_CASE("a conversion that would fit waits for the one before it") {
   CHECK(blockings[1].blockers == Places{0});
   CHECK(blockings[1].sentence ==
         "node 2 pid 2 (p2) holds NL, waits to convert it to PR, and the conversion of node 1 pid 1 "
-        "(p1) to EX was asked for before.");
+        "(p1) to EX was requested earlier.");
 }
 
 TEST_CASE("a request that would fit waits for the conversions") {
@@ -176,10 +175,10 @@ TEST_CASE("a request that would fit waits for the one before it in the queue") {
   REQUIRE(blockings.size() == 2);
   CHECK(blockings[1].rule == BlockRule::request_before);
   CHECK(blockings[1].blockers == Places{1});
-  CHECK(
-      blockings[1].sentence ==
-      "node 3 pid 3 (p3) waits for PR, and is behind node 2 pid 2 (p2), who waits for EX as number "
-      "1 of the queue.");
+  CHECK(blockings[1].sentence ==
+        "node 3 pid 3 (p3) waits for PR, and is behind node 2 pid 2 (p2), which waits for EX at "
+        "position "
+        "1 in the queue.");
 }
 
 TEST_CASE("who waits without order is kept by modes only") {
@@ -208,17 +207,15 @@ TEST_CASE("a mode that is as good counts too") {
 TEST_CASE("a holder that can not give the lock back is said to be gone") {
   ShownLock gone = holder(1, LockMode::ex);
   gone.orphaned = true;
-  CHECK(
-      only(showing({gone, waiter(2, LockMode::ex, 1)})).sentence.find("its lease has to run out") !=
-      std::string::npos);
+  CHECK(only(showing({gone, waiter(2, LockMode::ex, 1)})).sentence.find("its lease must expire") !=
+        std::string::npos);
   ShownLock orphan = holder(1, LockMode::ex);
   orphan.orphan = true;
   CHECK(only(showing({orphan, waiter(2, LockMode::ex, 1)})).sentence.find("adopted or dropped") !=
         std::string::npos);
   ShownLock nobody = holder(0, LockMode::ex);
-  CHECK(
-      only(showing({nobody, waiter(2, LockMode::ex, 1)})).sentence.find("the leases from before") !=
-      std::string::npos);
+  CHECK(only(showing({nobody, waiter(2, LockMode::ex, 1)})).sentence.find("earlier leases") !=
+        std::string::npos);
 }
 
 TEST_CASE("conversions are told before requests, each queue in its order") {

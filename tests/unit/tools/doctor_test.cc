@@ -73,7 +73,7 @@ TEST_CASE("the doctor finds each fault, and nothing else") {
        }},
       {"packet_size ", "large datagrams",
        [](Examination& seen) { seen.status.narrow_paths.emplace_back(); }},
-      {"configuration ", "other time-outs",
+      {"configuration ", "different time-outs",
        [](Examination& seen) { seen.status.health.links[0].other_timeouts = true; }},
       {"configuration ", "reload",
        [](Examination& seen) {
@@ -115,7 +115,7 @@ TEST_CASE("an export keeps every byte, and a damaged one is refused") {
   CHECK(has(error_with("512", "16385"), "up to 16384"));
   CHECK(has(error_with("\"read\"", "\"write\""), "what cannot be \"write\""));
   CHECK(has(error_with("web3", std::string(65, 'x')), "longer than 64"));
-  CHECK(has(error_with("db1", "d b"), "name of a node"));
+  CHECK(has(error_with("db1", "d b"), "not a valid node name"));
   CHECK(has(error_with("\"rules\"", "\"rulez\""), "'rules' not found"));
 }
 

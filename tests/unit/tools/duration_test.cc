@@ -32,7 +32,7 @@ TEST_CASE("what is not a duration is refused with an example of one") {
     CAPTURE(text);
     const auto answer = parse_duration(text);
     REQUIRE(!answer.has_value());
-    CHECK(answer.error().find("write for example 500ms") != std::string::npos);
+    CHECK(answer.error().find("use for example 500ms") != std::string::npos);
   }
 }
 
@@ -42,7 +42,7 @@ TEST_CASE("more than a year is refused, however large the number") {
     CAPTURE(text);
     const auto answer = parse_duration(text);
     REQUIRE(!answer.has_value());
-    CHECK(answer.error().find("over a year") != std::string::npos);
+    CHECK(answer.error().find("longer than a year") != std::string::npos);
   }
   CHECK(parse_duration("365d").value() == 24h * 365);
 }

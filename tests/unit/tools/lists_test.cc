@@ -133,7 +133,7 @@ TEST_CASE("every JSON answer is one line, whatever bytes are in it") {
 }
 
 TEST_CASE("lockspaces are told with their members, slots and permissions") {
-  CHECK(text_of(LockspaceList{}) == "No lockspace was joined.\n");
+  CHECK(text_of(LockspaceList{}) == "No lockspace has been joined.\n");
   protocol::LockspaceItem web;
   web.state.lockspace = "web";
   web.state.generation = 3;
@@ -308,7 +308,7 @@ TEST_CASE("a value is read back as it was written") {
 }
 
 TEST_CASE("a lock that is held back for the leases from before is said to be nobody's") {
-  CHECK(text_of(showing({holder(0, LockMode::ex)})).find("nobody; the leases from before") !=
+  CHECK(text_of(showing({holder(0, LockMode::ex)})).find("unknown; earlier leases") !=
         std::string::npos);
 }
 
@@ -316,24 +316,26 @@ TEST_CASE("why somebody waits is a sentence for people and a rule for programs")
   const Showing shown = showing({holder(1, LockMode::ex), waiter(2, LockMode::pr, 1)});
   const Blockings blockings{shown, blockings_of(shown)};
   CHECK(text_of(blockings) ==
-        "node 2 pid 2 (p2) waits for PR, which does not go with the EX of node 1 pid 1 (p1).\n");
+        "node 2 pid 2 (p2) waits for PR, which conflicts with the EX of node 1 pid 1 (p1).\n");
   const json told = json::parse(json_of(blockings));
   CHECK(told["waits"][0]["rule"] == "held_mode");
   CHECK(told["waits"][0]["blockers"][0]["session"] == 1);
   CHECK(told["waits"][0]["wants"] == "PR");
   CHECK(text_of(Blockings{showing({}), {}}) == "jobs is free.\n");
-  CHECK(text_of(Blockings{showing({holder(1, LockMode::ex)}), {}}) == "Nobody waits for jobs.\n");
+  CHECK(text_of(Blockings{showing({holder(1, LockMode::ex)}), {}}) ==
+        "No request is waiting for jobs.\n");
 }
 
 TEST_CASE("a deadlock is told step by step") {
   CHECK(text_of(Deadlocks{}) == "No deadlocks.\n");
   const Deadlocks deadlocks{{two_against_each_other()}};
-  CHECK(
-      text_of(deadlocks) ==
-      "the last one: request 9 of session 2, node 2 pid 22 (b), came to nothing\n"
-      "  node 2 pid 22 (b) waits for EX on left, which node 1 pid 11 (a) has or awaits in PR\n"
-      "  node 1 pid 11 (a) waits for EX on right in web, which node 2 pid 22 (b) has or awaits in "
-      "EX\n");
+  CHECK(text_of(deadlocks) ==
+        "latest deadlock: request 9 of session 2, node 2 pid 22 (b), was denied\n"
+        "  node 2 pid 22 (b) waits for EX on left, which node 1 pid 11 (a) holds or has requested "
+        "in PR\n"
+        "  node 1 pid 11 (a) waits for EX on right in web, which node 2 pid 22 (b) holds or has "
+        "requested in "
+        "EX\n");
   const json told = json::parse(json_of(deadlocks));
   CHECK(told["deadlocks"][0]["request"] == 9);
   CHECK(told["deadlocks"][0]["steps"][1]["blocker"]["pid"] == 22);
@@ -349,7 +351,7 @@ TEST_CASE("the graph has an arrow from each who waits, and the deadlocks in red"
   CHECK(dot.find("s2 -> s1 [label=\"jobs: PR against EX\"]") != std::string::npos);
   CHECK(dot.find("s3 -> s2 [label=\"jobs: NL behind PR\"]") != std::string::npos);
   CHECK(dot.find("say \\\"hi\\\"") != std::string::npos);
-  CHECK(dot.find("4 locks more") != std::string::npos);
+  CHECK(dot.find("4 more locks") != std::string::npos);
   CHECK(dot.find("s1 -> s2 [label=\"web:right: deadlock, EX against EX\", color=red") !=
         std::string::npos);
 }

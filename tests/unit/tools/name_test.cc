@@ -21,14 +21,14 @@ TEST_CASE("a name is readable UTF-8 of 1 to 255 bytes") {
 }
 
 TEST_CASE("an empty name and one over the limit are refused") {
-  CHECK(check_name("").error() == "the name of a lock must not be empty");
+  CHECK(check_name("").error() == "a lock name must not be empty");
   CHECK(check_name(std::string(256, 'x')).error() ==
-        "the name of a lock has at most 255 bytes, this one has 256");
+        "a lock name can have at most 255 bytes, but this one has 256");
 }
 
 TEST_CASE("control characters in a name are refused and shown harmlessly") {
   CHECK(check_name("a\nb").error() ==
-        "the name of a lock must not have control characters; byte 2 of \"a\\x0ab\" is one");
+        "a lock name must not contain control characters; byte 2 of \"a\\x0ab\" is one");
   for (const std::string& name : {std::string("\t"), std::string("a\x7f"), std::string("\x1b[2J"),
                                   std::string("\0", 1), std::string("\xc2\x85")}) {
     CHECK(!check_name(name).has_value());

@@ -24,7 +24,8 @@ TEST_CASE("narrow paths are found among the counters, and told with what to do")
   REQUIRE(paths.size() == 1);
   paths[0].address = "192.0.2.2:5500";
   CHECK(in_words(paths) ==
-        "datagrams of 1404 bytes get lost between this node and node 2 (192.0.2.2:5500), and small "
+        "datagrams of 1404 bytes are being lost between this node and node 2 (192.0.2.2:5500), "
+        "although small "
         "ones arrive: set datagram_bytes = 1184 in [network] of lockd.toml on every node, and send "
         "SIGHUP to each lockd");
   CHECK((paths[0].to && paths[0].from));
@@ -35,9 +36,10 @@ TEST_CASE("narrow paths are found among the counters, and told with what to do")
   REQUIRE(paths.size() == 2);
   CHECK((!paths[1].to && paths[1].from && paths[1].link == 2));
   const std::string text = in_words(paths);
-  CHECK(text.find("of 1404 bytes get lost between this node and node 2 and node 31, and") !=
+  CHECK(text.find(
+            "of 1404 bytes are being lost between this node and node 2 and node 31, although") !=
         std::string::npos);
-  CHECK(text.find("look after the network") != std::string::npos);
+  CHECK(text.find("check the network") != std::string::npos);
 }
 
 TEST_CASE("broken links are found among the counters, and told in words") {

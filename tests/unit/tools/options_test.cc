@@ -82,7 +82,7 @@ TEST_CASE("--hold-at-least goes only with a shorter wait, and says why") {
                             parse({"run", "j", "-w", "30s", "--hold-at-least", "30s", "true"})}) {
     REQUIRE_FALSE(wrong.has_value());
     CHECK(wrong.error().exit_code == kUsage);
-    CHECK(wrong.error().text.find("runs again") != std::string::npos);
+    CHECK(wrong.error().text.find("run again") != std::string::npos);
   }
 }
 
@@ -276,8 +276,8 @@ TEST_CASE("who is nobody can have no rule, and is told what would be right") {
   for (const char* who : {"alice", "user:", "group", "everyone:1", "host:a"}) {
     CHECK(why_not(who).find("user:NAME-OR-ID") != std::string::npos);
   }
-  CHECK(why_not("user:no such user").find("knows no user") != std::string::npos);
-  CHECK(why_not("group:no such group").find("knows no group") != std::string::npos);
+  CHECK(why_not("user:no such user").find("has no user") != std::string::npos);
+  CHECK(why_not("group:no such group").find("has no group") != std::string::npos);
   CHECK(why_not("user:root").find("never refused") != std::string::npos);
   CHECK(why_not("user:alice@db7").find("user:1000@web3") != std::string::npos);
   CHECK(why_not("agent:").find("1 to 64") != std::string::npos);

@@ -195,7 +195,7 @@ TEST_CASE("the file of an agent is read as it was written") {
   CHECK(read->certificate == kAgent.certificate);
   CHECK(read->key == kAgent.key);
   CHECK(read->authority == kAgent.authority);
-  CHECK(has(agent_in("name = 3").error(), "not the file of an agent"));
+  CHECK(has(agent_in("name = 3").error(), "not an agent configuration file"));
   CHECK(has(agent_in("a = 1\nname =").error(), "line 2: "));
 }
 
@@ -272,7 +272,7 @@ quorum {
   CHECK(cluster->nodes == nodes);
   CHECK(has(said_of(*cluster, "nodelist.node.ring1_addr"),
             "lockctl members set-addresses 20 db2.example:5500 198.51.100.2:5500"));
-  CHECK(has(said_of(*cluster, "nodelist.node.ring2_addr"), "two links at most"));
+  CHECK(has(said_of(*cluster, "nodelist.node.ring2_addr"), "at most two links"));
   CHECK(has(said_of(*cluster, "nodelist"), "both nodes are needed"));
   CHECK(has(said_of(*cluster, "totem.token"), "3000 ms"));
   CHECK(cluster->left_out.size() == 4);
@@ -295,11 +295,11 @@ TEST_CASE("each setting without a counterpart is named, with what to do instead"
       {"quorum.two_node", ""},
       {"quorum.wait_for_all", ""},
       {"quorum.auto_tie_breaker", ""},
-      {"quorum.expected_votes", "which are 2"},
+      {"quorum.expected_votes", "which is 2"},
       {"quorum.device", "takes the place of the quorum device. Let arbiter vote"},
       {"logging.debug", ""},
       {"logging.to_syslog", "journalctl"},
-      {"nozzle.name", "nothing like it"},
+      {"nozzle.name", "no equivalent"},
   };
   for (const auto& [key, words] : expected) {
     const std::string said = said_of(*cluster, key);
@@ -346,19 +346,19 @@ TEST_CASE("a file of corosync means the same however it was saved") {
 TEST_CASE("what can not be taken over from corosync is refused, with the line and the remedy") {
   const std::string totem = "totem {\ncluster_name: a\n}\n";
   const std::pair<std::string, const char*> wrong[] = {
-      {"", "is no corosync.conf"},
+      {"", "is not a corosync.conf"},
       {"node_id = 1\n", "line 1: expected a section"},
       {"<cluster name=\"a\"/>\n", "is this a corosync.conf?"},
       {std::string("t\0o\0", 4), "save it as UTF-8"},
-      {"totem {\nversion: 2\n", "line 1: this section has no }"},
-      {"totem {\n}\n}\n", "line 3: this } ends no section"},
-      {"totem { version: 2 }\n", "line 1: what is behind \"{\""},
+      {"totem {\nversion: 2\n", "line 1: this section has no closing }"},
+      {"totem {\n}\n}\n", "line 3: this } does not close any section"},
+      {"totem { version: 2 }\n", "line 1: the text after \"{\""},
       {totem, "no nodelist"},
       {totem + nodelist({"nodeid: 0\n"}), "line 6: nodeid is \"0\""},
       {totem + nodelist({"nodeid: 1 # one\n"}), "a number from 1 to 4294967295"},
       {totem + nodelist({"nodeid: 1\nring0_addr: 192.0.2\n"}), "line 7: ring0_addr is"},
       {totem + nodelist({"nodeid: 1\nring0_addr: a:5405\n"}), "line 7: ring0_addr is"},
-      {totem + kTwoNodes + kTwoNodes, "as the node in line 6"},
+      {totem + kTwoNodes + kTwoNodes, "as does the node in line 6"},
       {totem + "totem {\ncluster_name: b\n}\n" + kTwoNodes, "two clusters, \"a\" and \"b\""},
       {totem + nodelist({"nodeid: 1\nring0_addr: a\n", "nodeid: 2\nring0_addr: a\n"}),
        "the same address"},

@@ -152,7 +152,7 @@ TEST_CASE("a command that does not exist is named, with what is near") {
       {"acquire", "lock"},    {"ringlog", "ring-log"}};
   for (const auto& [typed, meant] : near) {
     const std::string error = error_of({typed, "x"});
-    CHECK(has(error, "no command \"" + typed + "\""));
+    CHECK(has(error, "unknown command \"" + typed + "\""));
     CHECK(has(error, "Did you mean \"" + meant + "\"?"));
   }
   CHECK_FALSE(has(error_of({"frobnicate"}), "Did you mean"));
@@ -165,12 +165,12 @@ TEST_CASE("an option that does not exist is named, with what is near") {
   CHECK(has(error_of({"lock", "x", "--timeout", "5"}), "Did you mean \"--wait\"?"));
   CHECK(has(error_of({"run", "x", "--nonblock", "--", "true"}), "Did you mean \"--try\"?"));
   CHECK(has(error_of({"ls", "--jsno"}), "Did you mean \"--json\"?"));
-  CHECK(has(error_of({"lock", "-Z"}), "no option \"-Z\""));
-  CHECK(has(error_of({"lock", "-Z"}), "behind \"--\""));
+  CHECK(has(error_of({"lock", "-Z"}), "unknown option \"-Z\""));
+  CHECK(has(error_of({"lock", "-Z"}), "after \"--\""));
   CHECK(has(error_of({"--wait", "5s", "lock", "x"}), "lockctl run --wait"));
   CHECK(has(error_of({"lock", "x", "--wait"}), "--wait needs a value"));
-  CHECK(has(error_of({"lock", "x", "-w1", "--wait=2"}), "--wait is there twice"));
-  CHECK(has(error_of({"lock", "x", "y"}), "\"y\" is one word too many"));
+  CHECK(has(error_of({"lock", "x", "-w1", "--wait=2"}), "--wait was given twice"));
+  CHECK(has(error_of({"lock", "x", "y"}), "\"y\" is an unexpected argument"));
 }
 
 TEST_CASE("lockctl alone shows examples first") {
@@ -206,7 +206,7 @@ TEST_CASE("a wait is a time, and none that is empty or negative") {
       CHECK(has(error, "500ms"));
     }
   }
-  CHECK(has(error_of({"lock", "x", "--wait", "-1"}), "without end"));
+  CHECK(has(error_of({"lock", "x", "--wait", "-1"}), "indefinitely"));
   for (const std::string option : {"--grace", "--hold-at-least"}) {
     CHECK(has(error_of({"run", "x", "-n", option, "", "--", "true"}), "500ms"));
   }

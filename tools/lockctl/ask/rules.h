@@ -1,4 +1,4 @@
-// Lists and edits the access rules (docs/locks.md, "Who may do what").
+// Lists and edits the access rules (docs/locks.md, "Access rules").
 #pragma once
 
 #include <cstdint>

@@ -106,7 +106,7 @@ Failure failure(int error, bool connected, const std::string& advice, const std:
   std::string message = sentence_of(error, connected, advice, socket);
   const int exit_code = exit_code_of(error);
   if (exit_code != kBusy && exit_code != kUsage) message += " (socket " + printable(socket) + ")";
-  return {exit_code, message};
+  return {exit_code, message, error};
 }
 
 }  // namespace

@@ -12,6 +12,7 @@ namespace tools::lockctl {
 struct Failure {
   int exit_code;
   std::string message;
+  int error = 0;  // The liblock error that caused it, if any.
 };
 
 // The failure of a call of liblock, with the daemon's advice. `client` is null if lock_connect()

@@ -112,7 +112,7 @@ base::Result<RunReport, Failure> run(const RunOptions& options, const std::strin
     if (failure.exit_code == kBusy) {
       failure.exit_code = options.busy_code;
       // That somebody else has it is no error: the exit code tells. A deadlock is one.
-      const bool deadlock = failure.message.starts_with(lock_strerror(LOCK_ERROR_DEADLOCK));
+      const bool deadlock = failure.error == LOCK_ERROR_DEADLOCK;
       if (options.quiet && !json && !deadlock) failure.message.clear();
     }
     return base::error(failure);

@@ -305,7 +305,7 @@ class Setup {
     fs::remove(fresh);
     report_.said.push_back("wrote " + config_ + " and " + folder_ + "/key");
     // What comes next is said below.
-    report_.said.push_back(joins() ? told.substr(0, told.find("; ")) : told);
+    report_.said.push_back(joins() ? "created a voting record in " + record : told);
     return {};
   }
 

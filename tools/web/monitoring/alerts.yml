@@ -1,6 +1,6 @@
 # Alerts on lockd-web's metrics. In prometheus.yml:
 #   rule_files: [/usr/share/ringlock/alerts.yml]
-# docs/operating.md, "Alarms", says what to do about each.
+# docs/operating.md, "Alerts", says what to do about each.
 # The label job or cluster distinguishes clusters. Each job name must begin with "ringlock".
 groups:
   - name: ringlock

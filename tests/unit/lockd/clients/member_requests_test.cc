@@ -79,6 +79,21 @@ TEST_CASE("members are told by name, in a cluster with older versions too") {
   CHECK(world.requests->answer(now(), somebody, wish).outcome == ChangeOutcome::refused);
 }
 
+TEST_CASE("both old and new versions of lockctl can recognise a refusal for lack of a majority") {
+  Asked world;
+  world.crash(2);
+  world.crash(3);
+  world.install({1});
+  world.settle();
+  const auto now = world.now(world[1]);
+  const auto answer = world.requests->answer(now, Peer{}, ChangeMember{});
+  CHECK(answer.outcome == ChangeOutcome::refused);
+  // Versions up to 0.8.0 match this prefix. Later ones look at the two fields below.
+  CHECK(answer.text.starts_with("no majority here"));
+  CHECK(world.replica(1).table() == nullptr);
+  CHECK(world.requests->answer(now, liblock::protocol::ClusterQuery{}).waits.empty());
+}
+
 TEST_CASE("a node of another cluster is not added") {
   Asked world;
   Notice notice;

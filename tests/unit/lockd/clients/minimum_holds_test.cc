@@ -98,7 +98,7 @@ TEST_CASE("an older cluster refuses a minimum hold, and says why") {
   Cluster cluster(3, false, feature::minimum_holds.format - 1);
   const protocol::Reply refused = lock_and_keep(cluster, 1000);
   CHECK(refused.answer == protocol::Answer::invalid);
-  CHECK(refused.advice.find("minimum holds need format 10") != std::string::npos);
+  CHECK(refused.advice.find("minimum holds need cluster format 10") != std::string::npos);
 }
 
 }  // namespace

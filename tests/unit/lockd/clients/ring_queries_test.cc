@@ -111,7 +111,7 @@ TEST_CASE_FIXTURE(Fixture, "why the ring changed is answered for each change tha
   CHECK(why.ring == node.regular().id);
   CHECK(why.ago == seconds(2));
   CHECK(why.took >= node.config().consensus_timeout);
-  CHECK(why.trigger == "node 2 was heard, which was in another ring; node 2 failed to join");
+  CHECK(why.trigger == "node 2 was discovered in another ring; node 2 failed to join");
   CHECK(why.members == std::vector<base::NodeId>{kSelf});
   CHECK(why.changes.empty());
   CHECK(answer(now, queries, protocol::WhyQuery{1, 1}).changed);

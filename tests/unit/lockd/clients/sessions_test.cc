@@ -781,6 +781,13 @@ TEST_CASE("opens of clients that do not wait are bounded while there is no quoru
   CHECK(cluster.open(0).next<protocol::Welcome>().has_value());
 }
 
+TEST_CASE("a witness refuses with the phrase that an older lockd-restart searches for") {
+  Cluster cluster(3, true);
+  cluster.form_all();
+  const auto refused = cluster.open(2).next<protocol::Refused>().value();
+  CHECK(refused.advice.starts_with("this node is a witness"));
+}
+
 TEST_CASE("a witness refuses programs, and answers queries") {
   Cluster cluster(3, true);
   cluster.form_all();

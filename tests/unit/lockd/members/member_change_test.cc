@@ -63,7 +63,7 @@ TEST_CASE("a new member is listed first, and has no vote before it has the table
   cluster.membership.in_force = std::make_shared<const MemberSet>(*plan.set);
   CHECK(cluster.plan(Kind::add, 4).outcome == Outcome::under_way);
   cluster.here.push_back({base::NodeId{4}, store(4)});
-  CHECK(cluster.plan(Kind::add, 4).text == "node 4 is in and loads the table");
+  CHECK(cluster.plan(Kind::add, 4).text == "node 4 has joined and is loading the lock table");
   CHECK_FALSE(next_by_itself(cluster.membership, {}, cluster.here).has_value());
   const auto next = next_by_itself(cluster.membership, cluster.here, cluster.here);
   REQUIRE(next.has_value());
@@ -79,15 +79,15 @@ TEST_CASE(
   const ChangePlan without = cluster.plan(Kind::remove, 3);
   CHECK(without.outcome == Outcome::refused);
   CHECK(without.text ==
-        "without node 3 there are 4 votes and 3 are needed, but only the nodes 1 and 2 are here "
-        "with a vote. Start the nodes 4 and 5 first, or remove one of them");
+        "without node 3 there would be 4 votes with 3 needed, but only nodes 1 and 2 are present "
+        "and able to vote. Start nodes 4 and 5 first, or remove one of them");
   CHECK(cluster.plan(Kind::remove, 4).outcome == Outcome::possible);
   CHECK(cluster.plan(Kind::set_votes, 4, 9).outcome == Outcome::refused);
 
   const Cluster alone(1, {1});
   CHECK(alone.plan(Kind::remove, 1).text.find("is the only member") != std::string::npos);
   CHECK(alone.plan(Kind::set_votes, 1, 0).text ==
-        "then no member has a vote; give one to another node first");
+        "no member would have a vote; give one to another node first");
 }
 
 TEST_CASE("a change of another version than the one looked at is refused [safety rule 34]") {
@@ -100,7 +100,7 @@ TEST_CASE("a change of another version than the one looked at is refused [safety
   const ChangePlan plan = plan_change(wish, cluster.membership, cluster.here, true);
   CHECK(plan.outcome == Outcome::refused);
   CHECK(plan.text ==
-        "the members have changed since version 6: node 9 was removed by root on node 1. Look at "
+        "the members have changed since version 6: node 9 was removed by root on node 1. Review "
         "version 7 and try again");
 }
 
@@ -135,7 +135,7 @@ TEST_CASE("no more members than a ring can have, and no more text than a record 
   set.members.pop_back();
   for (Member& member : set.members) member.addresses = {std::string(240, 'a')};
   cluster.membership.in_force = std::make_shared<const MemberSet>(set);
-  CHECK(cluster.plan(Kind::add, 99).text.find("too long together") != std::string::npos);
+  CHECK(cluster.plan(Kind::add, 99).text.find("of all members are too long") != std::string::npos);
 }
 
 TEST_CASE("the rules of who may do what change as a whole, and say what has changed") {
@@ -156,7 +156,7 @@ TEST_CASE("the rules of who may do what change as a whole, and say what has chan
     const ChangePlan next = plan();
     REQUIRE(next.outcome == Outcome::possible);
     CHECK(next.set->settings.rules == wish.rules);
-    CHECK(next.text.starts_with("then there "));
+    CHECK(next.text.starts_with("after this change, there "));
     cluster.membership.in_force = std::make_shared<const MemberSet>(*next.set);
     CHECK(plan().outcome == Outcome::fulfilled);
     return next.set->change;
@@ -243,10 +243,10 @@ TEST_CASE("the addresses of a member change, and those of another one are refuse
   wish.node = base::NodeId{2};
   CHECK(address_clash(wish, *cluster.membership.in_force).find("node 3 has the address") == 0);
   wish.address = wish.second_address;
-  CHECK(address_clash(wish, *cluster.membership.in_force).find("name one on each network") !=
+  CHECK(address_clash(wish, *cluster.membership.in_force).find("specify one on each network") !=
         std::string::npos);
   wish.node = base::NodeId{9};
-  CHECK(plan().text.find("is no member") != std::string::npos);
+  CHECK(plan().text.find("is not a member") != std::string::npos);
 }
 
 TEST_CASE("a member gets a name, and no two have the same") {
@@ -268,15 +268,15 @@ TEST_CASE("a member gets a name, and no two have the same") {
   wish.node = base::NodeId{3};
   wish.name = "DB2";
   CHECK(plan().text ==
-        "node 2 has the name db2; choose another one, or change that of node 2 first");
+        "node 2 already has the name db2; choose another one, or rename node 2 first");
   wish.kind = Kind::add;
   wish.node = base::NodeId{4};
   wish.address = "192.0.2.4:5500";
-  CHECK(plan().text.find("node 2 has the name db2") == 0);
+  CHECK(plan().text.find("node 2 already has the name db2") == 0);
   wish.name = "db4";
   CHECK(plan().set->find(wish.node)->name == "db4");
   wish.node = base::NodeId{2};
-  CHECK(plan().text == "node 2 is a member already; to change its name, use set-name");
+  CHECK(plan().text == "node 2 is already a member; to change its name, use set-name");
   wish.kind = Kind::set_name;
   for (const std::string& bad : {std::string(), std::string("db 2"), std::string("db\n"),
                                  std::string("b\u00fcro"), std::string(65, 'x')}) {
@@ -285,7 +285,7 @@ TEST_CASE("a member gets a name, and no two have the same") {
     CHECK(plan().text.find("1 to 64 printable ASCII characters") != std::string::npos);
   }
   wish.node = base::NodeId{9};
-  CHECK(plan().text.find("is no member") != std::string::npos);
+  CHECK(plan().text.find("is not a member") != std::string::npos);
 }
 
 TEST_CASE("the name that a node tells counts if it has none, and nobody else has that") {
@@ -340,10 +340,10 @@ TEST_CASE("how many may fail is told for the worst case") {
   CHECK(outlook(set, cluster.here) == "9 votes, 5 needed. No voting node can fail");
   cluster.here.pop_back();
   CHECK(outlook(*cluster.membership.in_force, cluster.here) ==
-        "5 votes, 3 needed. One node can fail while node 5 is away");
+        "5 votes, 3 needed. One node can fail while node 5 is absent");
   cluster.here.back().store.back() ^= 1;
   CHECK(outlook(*cluster.membership.in_force, cluster.here) ==
-        "5 votes, 3 needed. No voting node can fail while node 5 is away. "
+        "5 votes, 3 needed. No voting node can fail while node 5 is absent. "
         "The new disk of node 4 has no vote; see lockctl members replace");
 }
 

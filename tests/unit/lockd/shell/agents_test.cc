@@ -131,7 +131,7 @@ TEST_CASE("who shows a wrong certificate is at no end of a link") {
     REQUIRE(judge.failure());
     CHECK_MESSAGE(has(*judge.failure(), one.why), *judge.failure());
     REQUIRE(judged.failure());
-    CHECK(has(*judged.failure(), "does not accept"));
+    CHECK(has(*judged.failure(), "rejected this machine's certificate"));
   }
 }
 
@@ -185,7 +185,7 @@ TEST_CASE("a session ticket ends with the certificate in it") {
     CHECK(has(resumed.node.failure().value(), "expired"));
     // The agent itself makes a full handshake, and so hears that it is refused.
     CHECK(has(Ends(expiring, node, first.agent.resumption()).agent.failure().value(),
-              "does not accept"));
+              "rejected this machine's certificate"));
     return;
   }
 }
@@ -212,9 +212,9 @@ TEST_CASE("an agent uses a renewed certificate only if it is its own, valid, and
   CHECK(objection(renewed_at(now).value()).empty());
   CHECK(subject_of(renewed_at(now).value()).value().expires == now + 100 * kSecondsOfDay);
   CHECK(has(objection(renewed_at(now + 2 * kSecondsOfDay).value()), "compare the clocks"));
-  CHECK(has(objection(old.certificate), "does not end later"));
+  CHECK(has(objection(old.certificate), "does not expire later"));
   CHECK(has(objection(identity_of(Role::agent, "db7").certificate), "does not belong"));
-  CHECK(has(objection("nonsense"), "can not be read"));
+  CHECK(has(objection("nonsense"), "cannot be read"));
   CHECK(has(renewed_at(now + 21 * kSecondsOfDay).error(), "expired"));
   CHECK_FALSE(the_authority().renew(identity_of(Role::node, "1").certificate, now));
 }
@@ -495,7 +495,7 @@ TEST_CASE_FIXTURE(Place, "an agent follows the members, and remembers them") {
   nodes.erase(1);
   REQUIRE(run_until([&] { return where() == 2; }));
   start_agent(identity);
-  REQUIRE(run_until([&] { return has(agent->status(), "linked to node 2"); }));
+  REQUIRE(run_until([&] { return has(agent->status(), "connected to node 2"); }));
 
   CHECK(stored(identity_of(Role::agent, "db7")).members.empty());
   folder.write("state", "members = [");
@@ -528,7 +528,7 @@ TEST_CASE_FIXTURE(Place, "a certificate is renewed in its last third, and a ban 
   REQUIRE(run_until([&] { return !stored(identity).certificate.empty(); }));
   CHECK(start_of(agent_config(identity)).identity->subject().expires > old.expires);
   nodes[1]->refuse({old.serial});
-  REQUIRE(run_until([&] { return has(agent->status(), "refuse has"); }));
+  REQUIRE(run_until([&] { return has(agent->status(), "refuse lists"); }));
 }
 
 TEST_CASE_FIXTURE(Place, "clients wait at the agent until there is a node") {
@@ -551,7 +551,7 @@ TEST_CASE_FIXTURE(Place, "an agent leaves a node that grants no locks for one th
   Program program(socket);
   program.say("hello");
   REQUIRE(run_until([&] { return is_linked() && !daemons[where()].text.empty(); }));
-  CHECK(has(agent->status(), "grants no locks"));  // Better than none.
+  CHECK(has(agent->status(), "is not granting locks"));  // Better than none.
   const std::uint32_t first = where();
   nodes[3 - first]->set_serves(true);
   REQUIRE(run_until([&] { return where() == 3 - first; }));
@@ -573,7 +573,7 @@ TEST_CASE_FIXTURE(Place, "an agent that is refused hears why, and one that is le
   nodes[1]->refuse({"db7"});
   REQUIRE(run_until([&] { return daemon.ends.contains(daemon.last); }));
   CHECK(daemon.ends[daemon.last] == HangUp::broken);
-  REQUIRE(run_until([&] { return has(agent->status(), "refuse has db7"); }));
+  REQUIRE(run_until([&] { return has(agent->status(), "refuse lists db7"); }));
   REQUIRE(run_until([&] { return counter(1, "agents_refused") > 0; }));
   CHECK(nodes[1]->agents() == 0);
   nodes[1]->refuse({});
@@ -589,13 +589,13 @@ TEST_CASE_FIXTURE(Place, "machines that share one certificate leave links for ot
     socket += "x";
     agents.push_back(Agent::start(loop, agent_config(identity_of(Role::agent, name)), log).value());
     const auto says = [&](const char* words) { return has(agents.back()->status(), words); };
-    REQUIRE(run_until([&] { return says("linked to node") || says("does not let"); }));
-    return says("linked to node");
+    REQUIRE(run_until([&] { return says("connected to node") || says("refused this agent"); }));
+    return says("connected to node");
   };
   CHECK(is_let_in("web"));
   CHECK(is_let_in("web"));
   CHECK_FALSE(is_let_in("web"));
-  CHECK(has(agents.back()->status(), "kept for others"));
+  CHECK(has(agents.back()->status(), "reserved for other agents"));
   CHECK(is_let_in("db7"));
   CHECK_FALSE(is_let_in("db8"));
 }
@@ -674,14 +674,14 @@ TEST_CASE_FIXTURE(Written,
     return config ? "" : config.error();
   };
   CHECK(has(error_of(text_of_agent(good), 0640), "chmod 600"));
-  CHECK(has(error_of(text_of_agent(identity_of(Role::agent, "db8"))), "is that of \"db8\""));
-  CHECK(has(error_of(text_of_agent(identity_of(Role::node, "1"))), "that of a node"));
+  CHECK(has(error_of(text_of_agent(identity_of(Role::agent, "db8"))), "was issued to \"db8\""));
+  CHECK(has(error_of(text_of_agent(identity_of(Role::node, "1"))), "belongs to a node"));
   Identity mixed = good;
   mixed.key = identity_of(Role::agent, "db7").key;
   CHECK(has(error_of(text_of_agent(mixed)), "does not belong"));
   CHECK(has(error_of(text_of_agent(good, "sokket = \"a\"\n")), "did you mean \"socket\""));
-  CHECK(has(error_of("name = \"db7\"\nnodes = [\"here\"]\n"), "nodes has \"here\" in it"));
-  CHECK(has(error_of("name = "), "is not TOML"));
+  CHECK(has(error_of("name = \"db7\"\nnodes = [\"here\"]\n"), "nodes contains \"here\""));
+  CHECK(has(error_of("name = "), "is not valid TOML"));
   CHECK(has(load_agent_config(path() + "/none").error(), "lockctl setup agent NAME"));
 }
 
@@ -689,8 +689,8 @@ TEST_CASE("the end of a certificate is told 30 days before") {
   const Subject subject{Role::agent, "db7", "1", 100 * kSecondsOfDay, -630 * kSecondsOfDay};
   CHECK(advice_on_end(subject, 69 * kSecondsOfDay).empty());
   CHECK(has(advice_on_end(subject, 71 * kSecondsOfDay),
-            "ends in 29 days; run \"lockctl setup agent db7\""));
-  CHECK(has(advice_on_end(subject, 101 * kSecondsOfDay), "has ended"));
+            "expires in 29 days; run \"lockctl setup agent db7\""));
+  CHECK(has(advice_on_end(subject, 101 * kSecondsOfDay), "has expired"));
 }
 
 }  // namespace

@@ -136,7 +136,7 @@ TEST_CASE("the token is never held for more than an eighth of the lease") {
   REQUIRE_MESSAGE(config, config.error());
   CHECK(config->token_hold == milliseconds(100));
   CHECK(has(error_of(kHead + kClusterTable + timing + "token_hold_ms = 300\n" + kNodes),
-            "lockd.toml:9:17: [timing] token_hold_ms is 300; it has to be from 1 to 100"));
+            "lockd.toml:9:17: [timing] token_hold_ms is 300; it must be from 1 to 100"));
 }
 
 TEST_CASE("an unknown key is named with its place and the nearest match") {
@@ -153,38 +153,37 @@ TEST_CASE("an unknown key is named with its place and the nearest match") {
 
 TEST_CASE("a key in the wrong table is sent to the right one") {
   CHECK(has(error_of(kHead + "lease_ms = 3000\n" + kClusterTable + kNodes),
-            ":4:1: lease_ms: unknown key here; it belongs into [timing]"));
+            ":4:1: lease_ms: unknown key here; it belongs in [timing]"));
   CHECK(has(error_of(kHead + kClusterTable + "socket = \"x\"\n" + kNodes),
             ":7:1: [cluster] socket: unknown key here; it belongs before the first table"));
 }
 
 TEST_CASE("a key that is like no other is told which there are") {
   CHECK(has(error_of(kHead + kClusterTable + "[log]\nzzzzzzzzzzzz = 1\n" + kNodes),
-            "zzzzzzzzzzzz: unknown key; there are level, format"));
+            "zzzzzzzzzzzz: unknown key; the valid keys are level, format"));
 }
 
 TEST_CASE("an ill-typed value is named with its place and what it has to be") {
   CHECK(error_of("node_id = \"two\"\nkey_file = \"k\"\n" + kClusterTable + kNodes) ==
-        "/etc/lockd/lockd.toml:1:11: node_id has to be a whole number from 1 to 4294967295, not a "
+        "/etc/lockd/lockd.toml:1:11: node_id must be a whole number from 1 to 4294967295, not a "
         "string");
   CHECK(has(error_of(kHead + kClusterTable + "[timing]\nlease_ms = 2.5\n" + kNodes),
-            ":8:12: [timing] lease_ms has to be a whole number from 100 to 600000, not a number "
-            "with a fraction"));
+            ":8:12: [timing] lease_ms must be a whole number from 100 to 600000, not a "
+            "floating-point number"));
   CHECK(has(error_of(kHead + "socket = 7\n" + kClusterTable + kNodes),
-            "socket has to be the path of the socket, a string, not a whole number"));
-  CHECK(
-      has(error_of(kHead + kClusterTable + "[log]\nlevel = \"loud\"\n" + kNodes),
-          "[log] level is \"loud\"; it has to be one of \"error\" \"warning\" \"info\" \"debug\""));
-  CHECK(has(error_of(kHead + "cluster = 5\n" + kNodes), "cluster has to be a table"));
+            "socket must be the path of the socket (a string), not a whole number"));
+  CHECK(has(error_of(kHead + kClusterTable + "[log]\nlevel = \"loud\"\n" + kNodes),
+            "[log] level is \"loud\"; it must be one of \"error\" \"warning\" \"info\" \"debug\""));
+  CHECK(has(error_of(kHead + "cluster = 5\n" + kNodes), "cluster must be a table"));
   CHECK(has(error_of(kHead + "node = 5\n" + kClusterTable),
-            "node has to be entries that begin with"));
+            "node must be a list of entries that each begin with"));
   CHECK(has(error_of(kHead + "socket_mode = \"rw\"\n" + kClusterTable + kNodes),
-            "socket_mode is \"rw\"; it has to be permissions in octal"));
+            "socket_mode is \"rw\"; it must be permissions in octal"));
 }
 
 TEST_CASE("a value out of range is named with the range") {
   CHECK(has(error_of("node_id = 0\nkey_file = \"k\"\n" + kClusterTable + kNodes),
-            "node_id is 0; it has to be from 1 to 4294967295"));
+            "node_id is 0; it must be from 1 to 4294967295"));
   CHECK(has(error_of(kHead + kClusterTable + "[timing]\nlease_ms = -1\n" + kNodes),
             "lease_ms is -1"));
 }
@@ -202,14 +201,14 @@ TEST_CASE("missing keys are named, all at once, in the order of the file") {
 TEST_CASE("a file that is not TOML is named with the place") {
   CHECK(has(error_of("node_id = \n"), "/etc/lockd/lockd.toml:1:"));
   CHECK(has(error_of(kHead + "node_id = 3\n"), "lockd.toml:4:"));
-  CHECK(has(error_of("\xff\xfe"), "is not TOML"));
+  CHECK(has(error_of("\xff\xfe"), "is not valid TOML"));
 }
 
 TEST_CASE("duplicate node ids are refused with both places") {
   CHECK(error_of(kHead + kClusterTable + kNodes +
                  "[[node]]\nid = 1\naddresses = [\"10.0.0.9:1\"]\n") ==
-        "/etc/lockd/lockd.toml:17:6: [node] id is 1, which is taken by the node of line 11; every "
-        "node has an id of its own");
+        "/etc/lockd/lockd.toml:17:6: [node] id is 1, which is already used by the node on line 11; "
+        "node ids must be unique");
 }
 
 TEST_CASE("nodes may have names, each one of its own") {
@@ -222,10 +221,9 @@ TEST_CASE("nodes may have names, each one of its own") {
   const auto again = parse_config(print_config(*config), "f");
   REQUIRE_MESSAGE(again, again.error());
   CHECK(again->own().name == "db2");
-  CHECK(
-      has(error_of(named + "[[node]]\nid = 4\naddresses = [\"10.0.0.4:1\"]\nname = \"DB2\"\n"),
-          ":20:8: [node] name is \"DB2\", which is taken by the node of line 16; every node has a "
-          "name of its own"));
+  CHECK(has(error_of(named + "[[node]]\nid = 4\naddresses = [\"10.0.0.4:1\"]\nname = \"DB2\"\n"),
+            ":20:8: [node] name is \"DB2\", which is already used by the node on line 16; "
+            "node names must be unique"));
   for (const std::string bad : {"db 2", "db\\t2", "b\u00fcro"}) {
     CHECK(has(error_of(kHead + kClusterTable + kNodes + "name = \"" + bad + "\"\n"),
               "1 to 64 printable ASCII characters"));
@@ -261,14 +259,14 @@ TEST_CASE("addresses are numbers or host names, and have a port") {
     const std::string nodes = "[[node]]\nid = 2\naddresses = [\"" + bad + "\"]\n";
     INFO(bad);
     CHECK(has(error_of(kHead + kClusterTable + nodes),
-              "/etc/lockd/lockd.toml:9:14: [node] addresses has \"" + bad + "\" in it"));
+              "/etc/lockd/lockd.toml:9:14: [node] addresses contains \"" + bad + "\""));
   }
   CHECK(has(error_of(kHead + kClusterTable + "[[node]]\nid = 2\naddresses = []\n"),
-            "has to have 1 to 8 entries"));
+            "must have 1 to 8 entries"));
   CHECK(has(error_of(kHead + kClusterTable + "[[node]]\nid = 2\naddresses = \"1.2.3.4:5\"\n"),
-            "has to be a list of addresses"));
+            "must be a list of addresses"));
   CHECK(has(error_of(kHead + kClusterTable + "[[node]]\nid = 2\naddresses = [5]\n"),
-            "something else"));
+            "a value that is not a string"));
 }
 
 TEST_CASE("a uuid is a uuid, and not empty of bits") {
@@ -294,7 +292,7 @@ TEST_CASE("the nodes choose their cipher, unless one of two is named") {
   CHECK(cipher_of("cipher = \"chacha20-poly1305\"\n") == Cipher::chacha20_poly1305);
   CHECK(cipher_of("cipher = \"aes-256-gcm\"\n") == Cipher::aes_256_gcm);
   CHECK(has(error_of(kHead + kClusterTable + "cipher = \"none\"\n" + kNodes),
-            "[cluster] cipher is \"none\"; it has to be one of"));
+            "[cluster] cipher is \"none\"; it must be one of"));
 }
 
 TEST_CASE("the size of datagrams, and offload, are the node's to choose") {
@@ -327,7 +325,7 @@ TEST_CASE("a multicast group is one, with a port, or none") {
   for (const std::string bad : {"192.0.2.1:5501", "239.192.0.1", "[2001:db8::1]:5501", "x"}) {
     INFO(bad);
     CHECK(has(error_of(kHead + kClusterTable + "multicast = \"" + bad + "\"\n" + kNodes),
-              "[cluster] multicast is \"" + bad + "\"; it has to be \"none\" or a"));
+              "[cluster] multicast is \"" + bad + "\"; it must be \"none\" or a"));
   }
 }
 
@@ -350,7 +348,7 @@ addresses = ["127.0.0.1:5502"]
   REQUIRE_MESSAGE(config, config.error());
   REQUIRE(config->vote_warnings.size() == 1);
   CHECK(has(config->vote_warnings[0], "f:7:1: "));
-  CHECK(has(config->vote_warnings[0], "two nodes alone cannot both survive a split"));
+  CHECK(has(config->vote_warnings[0], "only two nodes: if either fails or the network splits"));
   const auto witnessed =
       parse_config(kHead + kClusterTable + two +
                        "[[node]]\nid = 3\naddresses = [\"127.0.0.1:5503\"]\nwitness = true\n",
@@ -372,7 +370,7 @@ TEST_CASE("a lease that a failure elsewhere can end is pointed out") {
       parse_config(kHead + kClusterTable + "[timing]\nlease_ms = 600\n" + kNodes, "f");
   REQUIRE_MESSAGE(config, config.error());
   REQUIRE(config->warnings.size() == 1);
-  CHECK(has(config->warnings[0], "f:8:12: [timing] lease_ms is short"));
+  CHECK(has(config->warnings[0], "f:8:12: [timing] lease_ms is too short"));
 }
 
 TEST_CASE("a socket path that the system can not take is refused") {
@@ -407,7 +405,7 @@ TEST_CASE("a file can be missing, a folder, or too long") {
   CHECK(has(load_config(folder.path() + "/none").error(), "is missing"));
   CHECK(has(load_config(folder.path()).error(), "is not a file"));
   folder.write("long", std::string(1024 * 1024 + 1, '#'));
-  CHECK(has(load_config(folder.path() + "/long").error(), "is longer than 1 MiB"));
+  CHECK(has(load_config(folder.path() + "/long").error(), "is larger than 1 MiB"));
 }
 
 TEST_CASE("the sample has every key and parses") {

@@ -64,7 +64,7 @@ TEST_CASE("init never touches a record, not even a damaged one") {
   folder.write("record", "damaged");
   const auto made = initialize(folder.path(), kCluster, kSelf, RecordRole::voter);
   REQUIRE(!made);
-  CHECK(made.error().find("exists already") != std::string::npos);
+  CHECK(made.error().find("already exists") != std::string::npos);
   std::ifstream in(record_path(folder.path()));
   CHECK(std::string(std::istreambuf_iterator<char>(in), {}) == "damaged");
 }

@@ -22,7 +22,7 @@ TEST_CASE_FIXTURE(Loop, "a name has its number after a moment, and a number at o
   CHECK(names.find("localhost:5500").number == "127.0.0.1:5500");
   names.refresh();
   CHECK(names.find("localhost:5500").number == "127.0.0.1:5500");
-  CHECK(names.find("no address").wrong.find("expected a number or a host name") !=
+  CHECK(names.find("no address").wrong.find("expected an IP address or a host name") !=
         std::string::npos);
   const auto now = NameResolver::look_up(base::Address{"localhost", 7});
   REQUIRE(now.has_value());

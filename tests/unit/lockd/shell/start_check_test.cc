@@ -75,11 +75,11 @@ TEST_CASE("what would make the start fail is found before it") {
   }
   SUBCASE("a key that the world can read") {
     chmod(config.key_file.c_str(), 0644);
-    CHECK(has(files.check(), "can be used by other users"));
+    CHECK(has(files.check(), "is accessible to other users"));
   }
   SUBCASE("addresses of two kinds") {
     files.write("[::1]:7471", "127.83.0.2:7471");
-    CHECK(has(files.check(), "use one kind"));
+    CHECK(has(files.check(), "use one address family"));
   }
   SUBCASE("one address twice") {
     files.write("127.83.0.2:7471", "127.83.0.2:7471");
@@ -87,11 +87,11 @@ TEST_CASE("what would make the start fail is found before it") {
   }
   SUBCASE("the address of another machine") {
     files.write("127.83.0.1:7471", "192.0.2.7:7471");
-    CHECK(has(files.check(), "is not one of this machine"));
+    CHECK(has(files.check(), "does not belong to this machine"));
   }
   SUBCASE("no folder for the socket") {
     files.write("127.83.0.1:7471", "127.83.0.2:7471", "none/sock");
-    CHECK(has(files.check(), "its folder must exist"));
+    CHECK(has(files.check(), "its directory must exist"));
   }
   SUBCASE("a folder in the place of the record") {
     std::filesystem::remove(record_path(config.state_dir));

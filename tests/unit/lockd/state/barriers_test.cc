@@ -411,7 +411,7 @@ TEST_CASE("who waits everywhere leaves places to others") {
   CHECK(taken >= 45);
   CHECK(taken <= 52);
   const std::string advice = LimitAdvice().on_barriers({}, bench.state);
-  CHECK(advice.find("user 1000 on node 1 has most of them") != std::string::npos);
+  CHECK(advice.find("user 1000 on node 1 has the most") != std::string::npos);
   Client modest = bench.client(kOne, 100, 1001);
   CHECK(wait_all(modest, "m") >= 5);
 }

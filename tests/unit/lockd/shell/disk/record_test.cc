@@ -215,7 +215,7 @@ TEST_CASE("a folder without a record says what to run") {
 TEST_CASE("the record of another node or cluster is refused") {
   StateFolder state;
   CHECK(state.error(kCluster, base::NodeId{3}).trouble == RecordFile::Trouble::foreign);
-  CHECK(state.error(kCluster, base::NodeId{3}).text.find("of node 2") != std::string::npos);
+  CHECK(state.error(kCluster, base::NodeId{3}).text.find("belongs to node 2") != std::string::npos);
   CHECK(state.error(ClusterId{9}).trouble == RecordFile::Trouble::foreign);
 }
 

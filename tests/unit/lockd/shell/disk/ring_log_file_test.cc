@@ -68,7 +68,8 @@ TEST_CASE("a failed CHECK leaves what happened to the ring in a file, and the lo
   parts.recorder.record(base::Duration(3), install(8, 3));
   const std::string said = parts.die();
   CHECK(said.starts_with(kFailure + "\n"));
-  CHECK(has(said, "is left in a file failure=\"" + kFailure + "\" file=" + parts.path(1) + "\n"));
+  CHECK(has(said, "saving the ring log to a file failure=\"" + kFailure +
+                      "\" file=" + parts.path(1) + "\n"));
 
   const auto lines = lines_of(parts.path(1));
   REQUIRE(lines.size() == 6);
@@ -87,7 +88,7 @@ TEST_CASE("the first failures are kept and the last one is, in so many files") {
   Parts parts;
   for (std::uint64_t life = 1; life <= 6; ++life) {
     parts.recorder.record(base::Duration(1), install(100 + life, 1));
-    CHECK(has(parts.die(), "is left in a file"));
+    CHECK(has(parts.die(), "saving the ring log to a file"));
   }
   const std::filesystem::directory_iterator files(parts.folder.path());
   CHECK(std::distance(files, {}) == RingLogFile::kFilesMax);
@@ -123,7 +124,7 @@ TEST_CASE("where no file can be written, the log says why, and the process ends 
   SUBCASE("there is no folder") {
     const std::string said = parts.die(parts.folder.path() + "/none");
     CHECK(said.starts_with(kFailure + "\n"));
-    CHECK(has(said, "can not be written failure=\"" + kFailure +
+    CHECK(has(said, "cannot write the ring log failure=\"" + kFailure +
                         "\" file=" + RingLogFile::path(parts.folder.path() + "/none", 1) +
                         " cause=\"No such file or directory\""));
   }
@@ -141,7 +142,7 @@ TEST_CASE("where no file can be written, the log says why, and the process ends 
   SUBCASE("something else has the last name") {
     for (int number = 1; number < RingLogFile::kFilesMax; ++number) parts.die();
     REQUIRE(mkfifo(parts.path(RingLogFile::kFilesMax).c_str(), 0600) == 0);
-    CHECK(has(parts.die(), "can not be written"));
+    CHECK(has(parts.die(), "cannot write the ring log"));
   }
 }
 

@@ -159,14 +159,15 @@ TEST_CASE("a narrow path is told once with what to do, and when it is over") {
   CHECK(fixture.told(0s, Passage::wide).empty());
   CHECK(
       fixture.told(1s, Passage::narrow) ==
-      "warning  large datagrams get lost, and small ones arrive node=2 address=192.0.2.2:5500 "
+      "warning  large datagrams are being dropped, but small ones arrive node=2 "
+      "address=192.0.2.2:5500 "
       "datagram_bytes=1404 advice=\"set datagram_bytes = 1184 in [network] of lockd.toml on every "
       "node, and send SIGHUP to each lockd\"\n");
   CHECK(fixture.told(2h, Passage::narrow).empty());
   CHECK(fixture.told(2h, Passage::unknown).empty());  // The node is away.
   CHECK(fixture.told(3h, Passage::narrow).empty());
   CHECK(fixture.told(4h, Passage::wide) ==
-        "info     large datagrams arrive again node=2 address=192.0.2.2:5500\n");
+        "info     large datagrams are arriving again node=2 address=192.0.2.2:5500\n");
   CHECK(fixture.told(4h, Passage::wide).empty());
 }
 
@@ -184,8 +185,7 @@ TEST_CASE("one that comes and goes is told once in a while, and one that stays i
 TEST_CASE("if no size fits it is for the network to be mended") {
   Fixture fixture;
   fixture.path.fits = 0;
-  CHECK(fixture.told(0s, Passage::narrow).find("advice=\"look after the network") !=
-        std::string::npos);
+  CHECK(fixture.told(0s, Passage::narrow).find("advice=\"check the network") != std::string::npos);
 }
 
 TEST_CASE("the log has one line when a probation begins and one when it ends") {
@@ -239,7 +239,8 @@ TEST_CASE("a machine with the id of another one is named, and one that has just 
   for (int second = 60; second < 70; ++second)
     CHECK(told(std::chrono::seconds(second), "192.0.2.8:5500").empty());
   const std::string line = told(70s, "192.0.2.8:5500");
-  CHECK(line.find("another machine is not let into the ring from=192.0.2.8:5500") != line.npos);
+  CHECK(line.find("another machine cannot be admitted to the ring from=192.0.2.8:5500") !=
+        line.npos);
   CHECK(line.find("node_id") != line.npos);
   CHECK(told(71s, "192.0.2.8:5500").empty());
 }
@@ -340,7 +341,7 @@ TEST_CASE("a node's next life is appended, and a line that death cut off is mark
 TEST_CASE("what is no trace, or another process writes, is left alone") {
   File file;
   file.folder.write("1.evs", "the only copy of something\n");
-  CHECK(file.error().find("name a new file") != std::string::npos);
+  CHECK(file.error().find("specify a new file") != std::string::npos);
   CHECK(file.content() == "the only copy of something\n");
 
   File written;
