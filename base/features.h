@@ -51,7 +51,7 @@ inline constexpr Feature semaphores{5, 3, "semaphores"};
 inline constexpr Feature access_rules{5, 3, "rules"};
 inline constexpr Feature many_agents{5, 1, "session limits for agents"};
 inline constexpr Feature process_groups{5, 4, "process groups"};
-inline constexpr Feature node_names{2, 4, "names of nodes"};
+inline constexpr Feature node_names{2, 4, "node names"};
 
 // The library waits for the margin before it releases a lost lock [safety rule 13].
 inline constexpr Feature client_margin{1, 5, "margins in the client"};
@@ -80,14 +80,14 @@ inline constexpr Feature heartbeats{7, 1, "heartbeats"};
 inline constexpr Feature prompt_epochs{7, 1, "epochs that do not wait for slow disks"};
 
 // The daemon reports the quality of its links and the nodes on probation.
-inline constexpr Feature link_health{1, 6, "the health of links"};
+inline constexpr Feature link_health{1, 6, "link health reports"};
 
 // The member set lists the banned agents, and the nodes that were removed last.
-inline constexpr Feature agent_bans{8, 7, "bans of agents"};
+inline constexpr Feature agent_bans{8, 7, "agent bans"};
 inline constexpr Feature former_members{8, 1, "former members"};
 
 // lockctl reaches the daemons of other nodes through the ring (lockd/admin/tunnels.h).
-inline constexpr Feature tunnels{8, 7, "the administration of other nodes"};
+inline constexpr Feature tunnels{8, 7, "remote node administration"};
 
 // A cluster that is re-created from its survivors inherits their settings [safety rule 73].
 inline constexpr Feature inherited_settings{8, 1, "inherited settings"};
@@ -96,7 +96,7 @@ inline constexpr Feature inherited_settings{8, 1, "inherited settings"};
 inline constexpr Feature whole_labels{8, 1, "whole labels behind agents"};
 
 // Programs written for corosync have a quorum of their own (lockd/clients/corosync/vote_quorum.h).
-inline constexpr Feature vote_quorum{9, 8, "the quorum of corosync's programs"};
+inline constexpr Feature vote_quorum{9, 8, "quorum for corosync applications"};
 
 // The cluster keeps a lock for a time after its holder has gone (lockd/state/minimum_holds.h).
 inline constexpr Feature minimum_holds{10, 9, "minimum holds"};

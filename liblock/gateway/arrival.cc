@@ -29,8 +29,8 @@ void Arrival::on(Instant, const BarrierEnded& ended) {
   if (outcome.ending != protocol::BarrierEnding::released) {
     const bool died = outcome.ending == protocol::BarrierEnding::participant_died;
     return refuse_pending(
-        {Error::broken, died ? "a participant has died; all must arrive again"
-                             : "the barrier was cancelled; all must arrive again"});
+        {Error::broken, died ? "a participant has died; all participants must arrive again"
+                             : "the barrier was cancelled; all participants must arrive again"});
   }
   Passed passed;
   for (const protocol::BarrierMember& member : outcome.members) {

@@ -76,7 +76,7 @@ void CallerSession::on(Instant now, const Refused& refused) {
   if (refused.refusal == protocol::Refusal::malformed)
     return refuse_pending(
         now, {Error::unavailable,
-              "lockd does not understand this server; update lockd to version 0.9.0 or later"});
+              "lockd is too old for this server; update lockd to version 0.9.0 or later"});
   refuse_pending(now,
                  {refused.refusal == protocol::Refusal::limit ? Error::limit : Error::unavailable,
                   refused.advice});
@@ -95,8 +95,7 @@ void CallerSession::watch_lease(Instant now) {
   if (!give_up_at_) give_up_at_ = now.boot + kOutageMax;
   if (now.boot < *give_up_at_) return;
   refuse_pending(
-      now, {Error::unavailable,
-            "lockd does not answer this server, or is not in a majority; try another server"});
+      now, {Error::unavailable, "lockd is not responding or has no quorum; try another server"});
 }
 
 void CallerSession::close_if_unused(Instant now) {

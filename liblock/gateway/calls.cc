@@ -15,17 +15,18 @@ Refusal refusal_of(Failure failure, const std::string& advice) {
     case Failure::not_quorate:
       return refusal(Error::unavailable, "this node is not in a majority; try another server");
     case Failure::lost:
-      return refusal(Error::unavailable, "this server has lost its lease; try again");
+      return refusal(Error::unavailable, "this server's lease from lockd was lost; try again");
     case Failure::limit:
       return refusal(Error::limit, "this caller has too many locks; release some");
     case Failure::not_permitted:
     case Failure::disabled:
-      return refusal(Error::denied, "the daemon denies this request; see \"lockctl rules\"");
+      return refusal(Error::denied, "lockd denied this request; see \"lockctl rules\"");
     case Failure::different:
       return refusal(Error::conflict,
-                     "the barrier exists with other settings; give all participants the same ones");
+                     "the barrier already exists with different settings; all participants must "
+                     "use the same ones");
     default:
-      return refusal(Error::invalid, "the daemon does not accept this request; check its fields");
+      return refusal(Error::invalid, "lockd rejected this request as invalid; check its fields");
   }
 }
 

@@ -11,7 +11,8 @@ constexpr Duration kJobRetryInterval = std::chrono::milliseconds(100);
 
 Refusal hold_is_gone() {
   return {Error::gone,
-          "this caller holds no lock with this id here; stop the work, and take the lock again"};
+          "this caller holds no lock with this id on this server; stop using the protected "
+          "resource, and take the lock again"};
 }
 
 Holds::Hold* Holds::find(CallId call) {
@@ -71,7 +72,9 @@ void Holds::start(Instant now, CallId call, const Keep& keep) {
 void Holds::start(Instant now, CallId call, const Release& release) {
   Hold* hold = find(release.hold);
   if (hold != nullptr && std::holds_alternative<Waiting>(hold->state)) {
-    refuse(now, *hold, {Error::gone, "the request was released while it waited"});
+    refuse(now, *hold,
+           {Error::gone,
+            "the request was cancelled because its id was released before the lock was granted"});
   } else if (hold != nullptr) {
     if (std::holds_alternative<Holding>(hold->state))
       replies_.push_back({hold->call, Ended{false}});

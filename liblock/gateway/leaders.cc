@@ -22,7 +22,7 @@ void Leaders::start(Instant now, CallId call, const FindLeader& find) {
   if (find.watch && is_new && watched_.size() >= kWatchedMax) {
     return replies_.push_back(
         {call, Refusal{Error::limit, "this caller watches " + std::to_string(kWatchedMax) +
-                                         " elections, which is the limit; end some watches"}});
+                                         " elections, which is the limit; stop watching some"}});
   }
   calls_.emplace(call, find.election);
   if (find.watch) {

@@ -175,8 +175,9 @@ void Clients::on(Instant now, ConnectionId id, const protocol::ActFor& request) 
   Connection& connection = *connections_.find(id);
   if (!connection.is<stage::Greeting>() || connection.wire.is_gateway() ||
       !base::is_caller_name(request.caller)) {
-    return connections_.refuse(now, id, protocol::Refusal::malformed,
-                               "a gateway must name one valid caller, before Hello");
+    return connections_.refuse(
+        now, id, protocol::Refusal::malformed,
+        "a gateway must send a valid caller name exactly once, before Hello");
   }
   connection.wire.act_for(request.caller);
   check_gateway(now, id, connection.wire);

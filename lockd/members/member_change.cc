@@ -186,7 +186,9 @@ ChangePlan replace(const MemberWish& wish, const MemberSet& set, std::span<const
                    "and try again");
   }
   if (disk->store == member->store) {
-    return {Outcome::fulfilled, node_text(wish.node) + " votes with its current disk", {}};
+    return {Outcome::fulfilled,
+            node_text(wish.node) + " is already registered with its current disk",
+            {}};
   }
   MemberSet next = successor_of(set);
   find(next, wish.node)->store = disk->store;

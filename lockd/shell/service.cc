@@ -400,7 +400,7 @@ void Service::watch_clocks(Instant now) {
   if (clock_watch_.agree() == agreed) return;
   daemon_->set_clocks_agree(!agreed);
   if (agreed) {
-    log_.error("this machine's clocks differ in rate by a fifth: locks are not renewed",
+    log_.error("this machine's clocks differ in rate by more than 20%: locks are not renewed",
                {{"advice", "check CLOCK_BOOTTIME and CLOCK_MONOTONIC_RAW"}});
   } else {
     log_.info("this machine's clocks agree again: locks are renewed");

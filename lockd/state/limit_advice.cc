@@ -27,8 +27,8 @@ std::string heaviest_user(const State& table) {
 }
 
 std::string shared_by_all(const BarrierUse& use) {
-  constexpr const char* kNames[] = {"barriers", "places at barriers",
-                                    "bytes of values at barriers"};
+  constexpr const char* kNames[] = {"barriers", "participant places at barriers",
+                                    "bytes of barrier values"};
   std::string text = "the cluster allows " + std::to_string(use.most) + " " +
                      kNames[base::value(use.limit)] + ", and " + std::to_string(use.taken) +
                      " are in use";

@@ -35,7 +35,7 @@ def test_the_survivors_begin_with_the_newest_settings_once_all_have_agreed(admin
     site.start(1)
     lose(site)
     fail(USAGE, "name it among the survivors", "recover", 2, *site.on(1))
-    fail(USAGE, "needs --folder", "recover", 1, 2, *site.at(2), *site.on(1))
+    fail(USAGE, "use --folder instead", "recover", 1, 2, *site.at(2), *site.on(1))
     fail(USAGE, "7 is not a member", "recover", 1, 7, *site.on(1))
     fail(REFUSED, "node 2 is running", "recover", 1, *site.on(1))
     fail(REFUSED, "are a majority", "recover", 1, 2, 3, *site.on(1))

@@ -41,7 +41,7 @@ def test_the_read_token_does_not_write(node, start_web):
     web = start_web(node, "--token-file", node.path("token"))
     assert web.take("a", headers={"Authorization": "Bearer the-token-for-reading"}).refusal == UNKNOWN
     write(node.path("token"), TOKENS["bob"])
-    assert "only allows reading" in refusal_to_start(node, "--token-file", node.path("token"), "--callers", web.callers)
+    assert "read-only access" in refusal_to_start(node, "--token-file", node.path("token"), "--callers", web.callers)
 
 
 def test_certificates(node, start_web, tmp_path):
@@ -52,7 +52,7 @@ def test_certificates(node, start_web, tmp_path):
         return context
 
     options = tls_options(tmp_path)
-    assert "only allow reading" in refusal_to_start(node, *options, "--client-ca", tmp_path / "ca.pem")
+    assert "read-only access" in refusal_to_start(node, *options, "--client-ca", tmp_path / "ca.pem")
     certify(tmp_path, "readers", "readers", "ca", is_authority=True)
     certify(tmp_path, "reader", "carol", "readers")
     write(tmp_path / "reader.pem", (tmp_path / "reader.pem").read_text() + (tmp_path / "readers.pem").read_text())

@@ -158,7 +158,7 @@ CLI::App* AdminVerbs::add_ban_change(const std::string& name, const std::string&
 }
 
 void AdminVerbs::add_agents(CLI::App& app) {
-  agents_ = app.add_subcommand("agents", "Ban agents, and let the members admit agents");
+  agents_ = app.add_subcommand("agents", "Enable, ban or unban agents");
   agents_->footer(kAgentsFooter);
   agents_->require_subcommand(0, 1);
   ban_ = add_ban_change("ban", "Make all nodes refuse an agent");
@@ -180,7 +180,9 @@ void AdminVerbs::add_recover(CLI::App& app) {
       app.add_subcommand("recover", "Recover from the permanent loss of a majority of the nodes");
   recover_->footer(kRecoverFooter);
   add_words(*recover_, "ID", "The ids or names of all survivors, including this node")->required();
-  recover_->add_option("--above", recover_options_.above, "Start above this fencing token")
+  recover_
+      ->add_option("--above", recover_options_.above,
+                   "Start the recovered cluster's fencing tokens above this value")
       ->type_name("TOKEN")
       ->check(CLI::Range(std::uint64_t{0}, std::uint64_t{1} << 62U));
   add_folder_option(*recover_, recover_options_.folder);

@@ -115,7 +115,7 @@ base::Result<MembersChanged, Failure> restore(Query& query, const RestoreOptions
     result->version = done->version;
     result->changed |= done->changed;
   }
-  result->text = (result->changed ? "the rules, the names and the limit were restored"
+  result->text = (result->changed ? "the rules, node names and session limit were restored"
                                   : "the cluster already has these settings") +
                  skipped;
   return result;

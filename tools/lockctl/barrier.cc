@@ -241,7 +241,7 @@ class Wait {
     const int error = ready ? LOCK_ERROR_DAEMON_GONE : unavailable_error(client_.get());
     Failure why = failure_of(error, client_.get(), socket_);
     why.message += "; it is unknown whether the other participants of " + printable(options_.name) +
-                   " were released with this job counted";
+                   " were released with this job counted as having arrived";
     if (signal != 0) why.exit_code = kSignal + signal;
     return {{}, std::move(why), signal};
   }

@@ -295,7 +295,8 @@ class Parser {
         };
       };
       if (!options_.socket.empty() && std::visit(uses_folder, options_.verb))
-        throw CLI::ValidationError("--socket", "this command needs --folder instead");
+        throw CLI::ValidationError("--socket",
+                                   "does not apply to this command; use --folder instead");
     } else if (rotate_key_) {
       options_.verb = RotateKeyOptions{};
     } else if (run_->parsed()) {

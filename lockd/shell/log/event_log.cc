@@ -110,7 +110,7 @@ void write_one(Log& log, const PhaseChanged& event) {
       break;
   }
   if (to.record_full)
-    log.error("the voting record is full: this node can no longer take part in activations");
+    log.error("the voting record is full: this node can no longer vote to activate a new epoch");
 }
 
 void write_one(Log& log, const QuorumRuleChanged& event) {

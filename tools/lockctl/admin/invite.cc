@@ -131,7 +131,9 @@ base::Result<SetupReport, Failure> invite_founders(const SetupOptions& options,
   const auto self = std::ranges::find(nodes, report.node, &ClusterNode::id);
   const auto has_no_address = [](const ClusterNode& one) { return one.addresses.empty(); };
   if (self == nodes.end() || std::ranges::any_of(nodes, has_no_address))
-    return refuse(kConfig, node->config + " lacks an address; run \"lockd --check-config\"");
+    return refuse(
+        kConfig,
+        node->config + " does not list an address for every node; run \"lockd --check-config\"");
   const base::Duration valid_for = InviteOptions{}.valid_for;
   for (const ClusterNode& other : nodes) {
     if (other.id == self->id) continue;

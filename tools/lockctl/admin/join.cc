@@ -155,8 +155,8 @@ class Joiner {
   base::Result<void, Failure> check_machine(Invitation::Kind kind, const Json& offer) const {
     const std::string id = offer.at("node").dump();
     if (kind != Invitation::Kind::node && !options_.addresses.empty())
-      return refuse(kUsage,
-                    "the cluster knows the addresses of node " + id + "; leave out --address");
+      return refuse(kUsage, "the cluster has already assigned addresses to node " + id +
+                                "; leave out --address");
     if (kind != Invitation::Kind::node && !offer.at("members").contains(id))
       return refuse(kBusy,
                     "node " + id + " has been removed; run \"lockctl invite\" to add it again");

@@ -45,7 +45,8 @@ class Recovery {
     const bool all_survive = survivors_.size() == old_nodes_.size();
     if (uuid == node_.cluster.uuid ||
         (all_survive && old_.uuid == node_.cluster.uuid && old_.generation > 0))
-      return AdminReport{false, {"this node already belongs to the cluster of these survivors"}};
+      return AdminReport{
+          false, {"this node already belongs to the cluster recovered from these survivors"}};
     if (Step done = check_majority_is_lost(); !done) return base::error(done.error());
 
     // The survivors may disagree on the old votes, and a founding needs equal lists.
@@ -120,7 +121,7 @@ class Recovery {
     if (std::ranges::all_of(survivors_, &ClusterNode::witness))
       return refuse(
           kUsage,
-          "witnesses alone cannot be a cluster; run \"lockctl export\", and set up a new one");
+          "witnesses alone cannot form a cluster; run \"lockctl export\", and set up a new one");
     return {};
   }
 

@@ -285,7 +285,9 @@ base::Result<void, Failure> Query::use_settings(const protocol::CorosyncSettings
   if (answer->outcome == protocol::NodeOutcome::done) return {};
   if (answer->outcome == protocol::NodeOutcome::not_permitted)
     return base::error(Failure{kPermission, "only root and lockd's user may do this"});
-  return base::error(Failure{kBusy, "another change came first; try again"});
+  return base::error(Failure{
+      kBusy,
+      "lockd did not accept the new settings, possibly because of a concurrent change; try again"});
 }
 
 protocol::Health Query::health() const {

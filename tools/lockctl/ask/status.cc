@@ -178,8 +178,9 @@ std::string corosync_quorum(const FullStatus& full) {
   const std::string expected = "the expected votes were set to " + n(votes.expected);
   if (!votes.quorate) {
     if (votes.ring != full.status.ring) return "";
-    return "locks have a majority, but programs written for corosync have no quorum, because " +
-           (votes.wait_for_all ? "wait_for_all waits for the other nodes" : expected) + "\n";
+    return "the lock service has a majority, but programs written for corosync have no quorum, "
+           "because " +
+           (votes.wait_for_all ? "wait_for_all is waiting for the other nodes" : expected) + "\n";
   }
   // With a majority present, the two differ only while a ring forms.
   if (2 * votes.present > full.status.votes_configured) return "";

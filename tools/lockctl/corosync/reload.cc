@@ -30,7 +30,8 @@ class Reload {
       if (*is_finished) return report_;
       std::this_thread::sleep_for(kInterval);
     }
-    return base::error(with_progress({kBusy, "the cluster did not finish in time; reload again"}));
+    return base::error(with_progress(
+        {kBusy, "timed out waiting for the cluster to apply the changes; reload again"}));
   }
 
  private:

@@ -73,8 +73,8 @@ void CommandOptions::add_to(CLI::App& verb) {
                 "Keep the lock until every process that the command started has exited, including "
                 "background processes");
   verb.add_option("--grace", grace_,
-                  "How long the command has to exit if the lock is lost; this time lies within the "
-                  "lease (default: 300ms)")
+                  "How long the command has to exit if the lock is lost; this period ends before "
+                  "the lease expires (default: 300ms)")
       ->type_name("D")
       ->check(checked_duration);
   verb.add_option(

@@ -392,8 +392,8 @@ class Translation {
       leave_out("quorum.device", "a witness takes the place of the quorum device. " + witness);
     } else if (two && cluster_.options.two_node) {
       leave_out("quorum.two_node",
-                "it applies to programs written for corosync, because they fence. Ringlock's own "
-                "locks still need both nodes. " +
+                "it applies only to programs written for corosync, because they rely on node "
+                "fencing. Ringlock's own locks still need both nodes. " +
                     witness);
     } else if (two) {
       leave_out("nodelist",

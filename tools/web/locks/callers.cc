@@ -53,7 +53,7 @@ std::string Callers::add(const std::string& line) {
   if (line.find('\0') != std::string::npos) return "the file is not plain text; save it as UTF-8";
   if (line.find('\r') < line.find_last_not_of("\r \t") &&
       line.find_first_not_of("\r \t") != std::string::npos)
-    return "the lines end with CR alone; save the file with LF or CR LF";
+    return "the file has CR line endings; save it with LF or CR LF";
   std::string name;
   std::string token;
   std::string rest;

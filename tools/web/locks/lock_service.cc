@@ -50,13 +50,15 @@ base::Result<std::unique_ptr<LockService>, lockctl::Failure> LockService::start(
   };
   const std::string& authority = options.http.client_authority;
   if (!authority.empty() && !has_certificate(authority))
-    return wrong("the file of --caller-ca has no certificate; give that of the authority, in PEM");
+    return wrong(
+        "the --caller-ca file contains no certificate; specify the CA certificate in PEM format");
   if (!authority.empty() && authority == options.read_authority)
     return wrong(
-        "certificates of --client-ca only allow reading; give --caller-ca another authority");
+        "certificates signed by --client-ca are for read-only access; use a different CA for "
+        "--caller-ca");
   auto sockets = liblock::socket_paths(options.socket.c_str());
   if (!sockets)
-    return wrong("the path of lockd's socket is too long; give a shorter one with --socket");
+    return wrong("the path of lockd's socket is too long; specify a shorter one with --socket");
 
   LockOptions limited = options;
   const std::size_t connections = connections_for(options.holders_max);
@@ -67,7 +69,8 @@ base::Result<std::unique_ptr<LockService>, lockctl::Failure> LockService::start(
     return base::error(lockctl::Failure{lockctl::kUnavailable, listening.error()});
   if (limited.holders_max < options.holders_max)
     std::fprintf(stderr,
-                 "lockd-web: the limit of open files allows %zu holders; raise it for more\n",
+                 "lockd-web: the limit on open files allows only %zu holders; raise it to reach "
+                 "--max-holders\n",
                  limited.holders_max);
   if (options.http.certificate.empty() && !is_loopback(options.http.host))
     std::fputs(
@@ -89,8 +92,8 @@ base::Result<void, std::string> LockService::load_callers() {
   auto callers = Callers::read(options_.callers_file);
   if (!callers) return base::error(callers.error());
   if (const auto name = callers->name_of(options_.read_token))
-    return base::error("the token of --token-file only allows reading; give the caller " + *name +
-                       " another one");
+    return base::error("the token in --token-file is for read-only access; give the caller " +
+                       *name + " another one");
   const std::lock_guard lock(callers_mutex_);
   callers_ = std::move(*callers);
   return {};
@@ -154,8 +157,8 @@ base::Result<std::string, ApiResponse> LockService::authenticate(const ApiReques
     return std::move(*name);
   return base::error(
       error_response(401, "unauthorized",
-                     "the caller is not known; send \"Authorization: Bearer TOKEN\" with a token "
-                     "from --callers, or a certificate of --caller-ca"));
+                     "unknown caller; send \"Authorization: Bearer TOKEN\" with a token from "
+                     "--callers, or present a certificate signed by --caller-ca"));
 }
 
 }  // namespace tools::web

@@ -58,8 +58,8 @@ class BodyFields {
   // A misspelled "wait_ms" or "lockspace" must not silently change what is locked.
   void finish() const {
     if (!left_.empty())
-      throw std::invalid_argument("this request has no field \"" + left_.begin().key() +
-                                  "\"; see /v1/openapi.json");
+      throw std::invalid_argument("this request does not accept the field \"" +
+                                  left_.begin().key() + "\"; see /v1/openapi.json");
   }
 
  private:
@@ -225,8 +225,8 @@ base::Result<gateway::Call, ApiResponse> parse_request(const ApiRequest& request
     return base::error(
         error_response(404, "not_found", "this path does not exist; see /v1/openapi.json"));
   if (request.method != route->method) {
-    ApiResponse response = error_response(
-        405, "method_not_allowed", std::string("this path needs the method ") + route->method);
+    ApiResponse response = error_response(405, "method_not_allowed",
+                                          std::string("this path accepts only ") + route->method);
     response.allow = route->method;
     return base::error(std::move(response));
   }
