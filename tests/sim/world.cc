@@ -605,11 +605,10 @@ void World::act_in_groups() {
 bool World::at_rest() const {
   if (!whole() || !members_right_ || format_rises()) return false;
   const std::vector<std::size_t> resting = this->resting();
-  const evs::Node& first = machines_[resting.front()]->node();
   for (std::size_t i : resting) {
     const auto& machine = machines_[i];
-    if (machine->node().send_room() != first.send_room()) return false;
     const evs::NodeStatus order = machine->node().status(machine->clock().at(now_));
+    if (order.waiting_messages != 0) return false;
     if (order.stable != order.highest || order.delivered != order.highest) return false;
     if (!with_daemons()) continue;
     const lockd::ReplicaStatus status = machine->daemon().status(machine->clock().at(now_));
