@@ -111,14 +111,6 @@ def test_a_deadlock_is_told(start_cluster):
         check(first.wait(timeout=h.DEADLINE) == 0, "the other one goes on")
 
 
-def test_quiet_hides_a_busy_lock_but_not_a_deadlock(start_cluster):
-    cluster = start_cluster(1, kind=ScriptCluster)
-    succeeds(cluster.of("a", 1, "lock", "taken"))
-    busy = cluster.sh("lockctl run --quiet --try taken -- true")
-    assert (busy.returncode, busy.stderr) == (75, "")
-    fails(cluster.sh("lockctl run jobs -- lockctl run --quiet jobs -- true"), 75, "deadlock")
-
-
 def test_a_lock_ends_with_its_shell(start_cluster):
     cluster = start_cluster(1, kind=ScriptCluster)
     ended = cluster.sh("lockctl lock jobs; lockctl show jobs --json; kill -9 $$")

@@ -391,7 +391,7 @@ TEST_CASE("a fast restart is told as the end of one life and the start of anothe
   REQUIRE(ring.run_until([&] { return ring.formed({1, 2, 3}); }));
   begins(left(ring, 1, 3), "its daemon exited and was restarted");
   begins(came(ring, 1, 3), "its daemon restarted (boot ");
-  CHECK(came(ring, 1, 3).find(", before: boot ") != std::string::npos);
+  CHECK(came(ring, 1, 3).find(", previously boot ") != std::string::npos);
 }
 
 TEST_CASE("a member that stood still is back with the boot of before") {

@@ -5,6 +5,7 @@
 #include <liblock/lock.h>
 #include <poll.h>
 
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <filesystem>
@@ -43,7 +44,13 @@ inline int try_connect(const std::string& path, int answer_timeout_ms) {
 inline Client connected(const FakeDaemon& daemon, int answer_timeout_ms = 10'000) {
   const lock_options options = options_for(daemon.path(), answer_timeout_ms);
   lock_client* client = nullptr;
-  REQUIRE(lock_connect(&options, &client) == 0);
+  // On a busy machine, a short time-out can expire before the daemon's thread has run.
+  int error = LOCK_ERROR_DAEMON_GONE;
+  for (int waited = 0; error == LOCK_ERROR_DAEMON_GONE && waited < 10'000;
+       waited += std::max(answer_timeout_ms, 1)) {
+    error = lock_connect(&options, &client);
+  }
+  REQUIRE(error == 0);
   return Client(client);
 }
 
