@@ -5,10 +5,9 @@ site_dir: build-site/html
 use_directory_urls: false
 strict: true
 theme:
-  name: readthedocs
-  highlightjs: false
-  navigation_depth: 2
-extra_css: [docs/site.css]
+  name: material
+  font: false  # The site loads nothing from other hosts.
+  features: [navigation.sections]
 plugins: [search]
 nav:
   - Getting started:
