@@ -7,7 +7,7 @@ strict: true
 theme:
   name: material
   font: false  # The site loads nothing from other hosts.
-  features: [navigation.sections]
+  features: [navigation.sections, toc.integrate]
 plugins: [search]
 nav:
   - Getting started:
