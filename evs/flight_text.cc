@@ -80,8 +80,8 @@ std::string why_came(const TraceRecord& joined) {
 }
 
 std::string link_in_words(const TraceRecord& lossy) {
-  std::string text = number(lossy.sequence) + "% loss in";
-  if (lossy.index != kUnknownLoss) text += ", " + number(lossy.index) + "% out";
+  std::string text = number(lossy.sequence) + "% inbound loss";
+  if (lossy.index != kUnknownLoss) text += ", " + number(lossy.index) + "% outbound";
   if (lossy.span != kNever) text += ", round trip " + in_words(lossy.span);
   return text;
 }

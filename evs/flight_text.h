@@ -32,7 +32,8 @@ std::string not_heard(const TraceRecord& departed);
 std::string sent_again(const TraceRecord& lost);
 std::string why_came(const TraceRecord& joined);
 
-// The measurements of a link_lossy record, such as "75% loss in, 0% out, round trip 210us".
+// The measurements of a link_lossy record, such as "75% inbound loss, 0% outbound, round trip
+// 210us".
 std::string link_in_words(const TraceRecord& lossy);
 
 // Why a node dropped out of the ring. Programs and metrics rely on the keywords.

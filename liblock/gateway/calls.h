@@ -23,6 +23,7 @@ struct Name {
   std::string lockspace;
   std::string name;
 
+  // NOLINTNEXTLINE(modernize-use-nullptr): clang-tidy 14 misreads the generated comparison.
   friend auto operator<=>(const Name&, const Name&) = default;
 };
 

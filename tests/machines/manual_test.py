@@ -106,7 +106,8 @@ MISTAKES = {
     "is in use: another daemon or program is bound to this UDP port": (OTHER_DAEMON, "systemctl stop other"),
     "does not belong to this machine": ("ip address flush dev eth1", "ip address add 192.0.2.3/24 dev eth1"),
     "key file /etc/lockd/key: cannot be opened: Permission denied": ("chown root /etc/lockd/key", "chown lockd /etc/lockd/key"),
-    "key file /etc/lockd/key: contains a secret but is accessible to other users": ("chmod 644 /etc/lockd/key", "chmod 600 /etc/lockd/key"),
+    "key file /etc/lockd/key: contains a secret but is accessible to other users":
+        ("chmod 644 /etc/lockd/key", "chmod 600 /etc/lockd/key"),
     "record /var/lib/lockd/record is missing": (
         "mv /var/lib/lockd /var/lib/away", "rmdir /var/lib/lockd; mv /var/lib/away /var/lib/lockd"),
     "record /var/lib/lockd/record cannot be opened for writing": (

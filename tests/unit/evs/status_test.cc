@@ -543,10 +543,10 @@ TEST_CASE("the reason for a change names the sick node and its link") {
     const Explanation explained = explain_change({failed, gather, lossy, departed});
     CHECK(explained.trigger ==
           "node 3 held up the ring while its links were worse than the majority's; the link to "
-          "node 3 had 75% loss in, 0% out, round trip 2ms");
+          "node 3 had 75% inbound loss, 0% outbound, round trip 2ms");
     CHECK(why(explained, 3, false) ==
           "it disrupted the ring while its links were worse than the majority's; the link to it "
-          "had 75% loss in, 0% out, round trip 2ms");
+          "had 75% inbound loss, 0% outbound, round trip 2ms");
   }
   SUBCASE("unless the node left on purpose") {
     gather.reason = Reason::member_leaves;
@@ -565,7 +565,7 @@ TEST_CASE("the reason for a change names the sick node and its link") {
     lossy.index = kUnknownLoss;
     lossy.span = kNever;
     CHECK(explain_change({gather, failed, lossy, departed}).trigger ==
-          "node 2 asked for a new ring without node 3; the link to node 3 had 75% loss in");
+          "node 2 asked for a new ring without node 3; the link to node 3 had 75% inbound loss");
     CHECK(explain_change({gather, about(2, TraceEvent::link_lossy), lossy}).trigger ==
           "node 2 asked for a new ring; the links to nodes 2 and 3 were losing heartbeats");
     CHECK(explain_change({gather, about(2, TraceEvent::member_joined)}).trigger ==
@@ -573,7 +573,8 @@ TEST_CASE("the reason for a change names the sick node and its link") {
     CHECK(explain_change({gather, about(3, TraceEvent::member_joined)}).trigger ==
           "node 2 asked for a new ring with node 3");
     CHECK(explain_change({gather, failed, failed, lossy}).trigger ==
-          "node 2 asked for a new ring; node 3 failed to join; the link to node 3 had 75% loss in");
+          "node 2 asked for a new ring; node 3 failed to join; the link to node 3 had 75% inbound "
+          "loss");
   }
 }
 

@@ -80,6 +80,9 @@ struct Words {
 
   Told operator()(const protocol::QuorumWatched& news) const {
     if (news.primary) return Happening{0, news.second, Weight::news, "Locks are granted here"};
+    if (news.votes >= news.quorum)
+      return Happening{0, news.second, Weight::trouble,
+                       "No locks are granted here until the new ring is active"};
     return Happening{0, news.second, Weight::trouble,
                      "No locks are granted here: " + std::to_string(news.votes) +
                          " votes are present, and " + std::to_string(news.quorum) + " are needed"};
