@@ -71,7 +71,7 @@ TEST_CASE("the line tells cycles and hand-overs by the second, and times in micr
   CHECK(line_of(found) ==
         "cycles_per_second=100.0 handovers_per_second=25.0 acquire_p50_us=50.0 "
         "acquire_p99_us=99.0 cycle_p50_us=100.0 cycle_p99_us=198.0 load_percent=25.0 "
-        "kernel_us=3000.0 user_us=1000.0");
+        "kernel_us=3000.0 user_us=1000.0 all_cycles=0.0");
 }
 
 TEST_CASE("a service that serves nobody has no figures") {

@@ -123,7 +123,7 @@ def test_mounted_secrets_need_the_setting_and_must_not_be_writable(node, secret)
             assert "LOCKD_MOUNTED_SECRETS=1" in refused.stderr
     for mode in (0o660, 0o602):
         os.chmod(path, mode)
-        for variables, remedy in (({}, "chmod 600"), (MOUNTED, "mode 0440")):
+        for variables, remedy in (({}, "chmod 600"), (MOUNTED, "mode to 0440")):
             refused = check_config(node, secret, variables)
             [line] = refused.stderr.splitlines()
             assert refused.returncode == 78 and f"{path}: can be written by other users" in line and remedy in line
