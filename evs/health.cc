@@ -168,6 +168,7 @@ bool Health::on_probation(Duration now, base::NodeId node) const {
 bool Health::ignores(Duration now, base::NodeId node) const {
   if (on_probation(now, node)) return true;
   if (config_.uses_heartbeats() && has_majority()) return false;
+  if (config_.uses_heartbeats() && readmission_.throttled(now, node)) return true;
   return readmission_.barred(now, node, ring_->size()) &&
          (!find_core(now).exists() || MUTANT("fragments_bar_each_other"));
 }

@@ -59,4 +59,13 @@ bool Readmission::barred(Duration now, base::NodeId node, std::size_t members) c
   return now - found->second.last_strike < pause;
 }
 
+// A round can end as soon as it begins, and its Joins start rounds at other nodes. Without a limit
+// on their rate, the Joins of a large cluster can multiply faster than they are consumed.
+bool Readmission::throttled(Duration now, base::NodeId node) const {
+  constexpr std::uint32_t kStormStrikes = 16;
+  const auto found = records_.find(node);
+  return found != records_.end() && found->second.strikes > kStormStrikes &&
+         now - found->second.last_strike < config_.join_interval;
+}
+
 }  // namespace evs

@@ -24,6 +24,10 @@ class Readmission {
   // Whether a ring of `members` is still to be left alone by `node`.
   bool barred(Duration now, base::NodeId node, std::size_t members) const;
 
+  // Whether the node has been left out of so many rings in a row that it must be ignored briefly,
+  // however good its links are.
+  bool throttled(Duration now, base::NodeId node) const;
+
  private:
   struct Record {
     std::uint32_t strikes = 0;

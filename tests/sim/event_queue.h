@@ -84,6 +84,7 @@ class EventQueue {
     heap_.push({at, next_order_++, place});
   }
 
+  std::size_t size() const { return heap_.size(); }
   bool empty() const { return heap_.empty(); }
   Duration next_at() const { return heap_.top().at; }
 

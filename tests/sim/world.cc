@@ -286,6 +286,9 @@ void World::step_to_next() {
   now_ = next.at;
   ++events_;
   step(std::move(next));
+  constexpr std::size_t kPendingMax = 500'000;
+  if (queue_.size() > kPendingMax)
+    violations_.push_back({"storm", "datagrams multiply without a bound"});
 }
 
 void World::step(Occurrence occurrence) {
