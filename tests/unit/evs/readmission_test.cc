@@ -41,6 +41,15 @@ struct Readmitting {
 };
 
 TEST_CASE_FIXTURE(Readmitting,
+                  "a node that is left out of many rings is ignored for one Join interval") {
+  for (int i = 0; i < 16; ++i) strike();
+  CHECK_FALSE(readmission.throttled(now, kStranger));
+  strike();
+  CHECK(readmission.throttled(now, kStranger));
+  CHECK_FALSE(readmission.throttled(now + config.join_interval, kStranger));
+}
+
+TEST_CASE_FIXTURE(Readmitting,
                   "who broke two rings is heard, who breaks more is not for a growing pause") {
   CHECK_FALSE(readmission.barred(now, kStranger, kMajority));
   strike();
