@@ -1,4 +1,5 @@
-/* Drives the C library for the counter test. tests/http/client_drivers.py describes the commands. */
+/* Drives the C library for the counter test. tests/http/client_drivers.py describes the commands.
+ */
 #include <liblock/lock.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -24,7 +25,8 @@ int main(void) {
     const char* command = strtok(line, " \n");
     const char* first = strtok(NULL, " \n");
     const char* name = strtok(NULL, " \n");
-    if (strcmp(command, "take") == 0 && lock_acquire(client, NULL, name, strlen(name), LOCK_MODE_EX, -1, &grant) == 0) {
+    if (strcmp(command, "take") == 0 &&
+        lock_acquire(client, NULL, name, strlen(name), LOCK_MODE_EX, -1, &grant) == 0) {
       printf("%llu\n", (unsigned long long)grant.token);
     } else if (strcmp(command, "valid") == 0) {
       printf("%llu\n", (unsigned long long)lock_valid_for_ns(client, &grant) / 1000000);
