@@ -116,13 +116,17 @@ def test_each_mistake_has_its_code(start_cluster):
 
 def test_the_socket_is_readable_as_long_as_events_wait(start_cluster):
     cluster = start_cluster(1)
-    with programs(cluster, 1) as (one,):
-        one.ask("c = Cpg()")
-        one.expect("peer(c)", [cluster.pid(1), os.getuid()])
-        # A message that is no event can follow the view. The answer to a question comes behind it.
-        one.expect("(c.enter('chat'), c.dispatch(ONE), len(c.found()), is_readable(c, 0))", [OK, OK, 1, False])
+    with programs(cluster, 1, 1) as (one, observer):
+        for each in (observer, one):
+            each.ask("c = Cpg()")
+            each.expect("c.enter('chat')", OK)
+        one.expect("c.dispatch(ONE)", OK)
         one.expect("[c.send(text) for text in 'abc']", [OK] * 3)
-        one.expect("len(c.found())", 1)
+        observer.watch_until("c", done=is_text("c"))
+        # Until the program asks for the descriptor, a query shares the socket with the events. Its answer follows the three
+        # messages, so they are now queued in the library.
+        one.expect("len(c.found())", 2)
+        one.expect("peer(c)", [cluster.pid(1), os.getuid()])
         for _ in range(3):
             one.expect(f"(is_readable(c, {h.DEADLINE}), c.dispatch(ONE))", [True, OK])
         one.expect("(is_readable(c, 0), c.dispatch(NONBLOCKING))", [False, TRY_AGAIN])
