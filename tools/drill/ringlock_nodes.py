@@ -8,6 +8,7 @@ import shutil
 import socket
 import subprocess
 import threading
+import time
 import typing
 import uuid
 
@@ -117,6 +118,7 @@ class MemberChanges(threading.Thread):
         self.nodes = nodes
         self.wanted = {node: 1 for node in nodes.ids}  # Its votes, or OUT.
         self.empty: set[int] = set()  # Were removed, and have had their records made anew since.
+        self.next_init: dict[int, float] = {}  # When a refused "lockd init" may be repeated.
         self.busy: set[int] = set()  # Are out, or on their way; nobody else may stop or start them.
         self.over = threading.Event()
 
@@ -161,14 +163,16 @@ class MemberChanges(threading.Thread):
             return
 
     def let_in(self, by: int, node: int) -> None:
-        told = self.nodes.ask(node, "status") if self.nodes.runs(node) else None
-        if node not in self.empty or told is not None and "was removed" in told["advice"]:
-            # A record that does not know yet that its node was removed stays; it is made anew when it does.
+        if node not in self.empty and time.monotonic() >= self.next_init.get(node, 0):
+            # "lockd init" refuses to replace the record until the daemon has learned of its removal.
             self.nodes.kill(node)
-            subprocess.run([self.nodes.lockd(), "init", "--join", "--config", self.nodes.config(node)],
-                           capture_output=True, check=False)
+            init = subprocess.run([self.nodes.lockd(), "init", "--join", "--config", self.nodes.config(node)],
+                                  capture_output=True, check=False)
             self.nodes.start(node)
-            self.empty.add(node)
+            if init.returncode == 0:
+                self.empty.add(node)
+            else:
+                self.next_init[node] = time.monotonic() + ASK_SECONDS
         self.ask(by, "add", node, self.nodes.own[node])
 
     def ask(self, by: int, *words: object) -> None:
