@@ -212,7 +212,7 @@ constexpr Mutant kMutants[] = {
      "onset"},
     {"lossy_node_may_slow_the_ring", "a lossy node stays while it delays every request", "staged"},
     {"news_of_a_restart_is_an_accusation",
-     "a member fails because it is the first to hear of a restart", "onset"},
+     "a member fails because it is the first to hear of a restart", "staged"},
     {"no_probation", "a node that dropped out is admitted at once", "sick"},
     {"nodes_count_as_votes", "a majority is counted in nodes, not in votes", "onset"},
     {"heartbeats_stay_small", "no heartbeat tests whether large datagrams arrive", "sick"},

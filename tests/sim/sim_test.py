@@ -82,7 +82,7 @@ SAMPLE_MUTANTS = [
     "safe_when_received_here", "before_gap_only_from_deliver", "gap_ignored", "seal_no_replay_window",
     "barrier_released_early", "state_barrier_death_untold", "gateway_end_frees_locks", "announced_before_all_answered",
     "dlm_token_repeats", "dlm_grant_incompatible", "state_departure_frees_at_once", "wait_two_percent_short",
-    "file_has_a_say", "right_is_no_obstacle", "core_is_blamed", "stalls_are_free",
+    "file_has_a_say", "right_is_no_obstacle", "core_is_blamed", "stalls_are_free", "news_of_a_restart_is_an_accusation",
 ]
 
 # For each rule of the judge of process groups a bug that it has to report by this rule.

@@ -177,6 +177,27 @@ FaultPlan bystander(base::Random& random) {
   return stage.plan;
 }
 
+// A node restarts while the others still trust its heartbeats, and at first reaches only a member
+// that has missed a few of its own. That member reports the restart, and must not be removed for
+// it.
+FaultPlan reported_restart(base::Random& random) {
+  Stage stage(random, "reported_restart", 5, seconds(3));
+  stage.probe_seldom();
+  const std::size_t reporter = stage.sick[0];
+  const std::size_t restarted = stage.sick[1];
+  const NodeSet others = stage.plan.judged();
+  stage.plan.promise.majorities[0] |= only(reporter);
+  const Duration from = stage.onset();
+  stage.add_absences("single_pause", reporter, from, Absence::pause, stage.between_ms(130, 150),
+                     seconds(60));
+  const Duration crash = from + stage.between_ms(1000, 1500);
+  const Duration down = stage.between_ms(5, 20);
+  stage.add_absences("restarts", restarted, crash, Absence::crash, down, seconds(60)).links =
+      LinkFault::cut_from(others);
+  stage.add("well", restarted, crash + stage.between_ms(60, 100));
+  return stage.plan;
+}
+
 // A long pause uses up most of the stall budget. Later another node pauses for less than the token
 // time-out, and must not be removed for that.
 FaultPlan second_pause(base::Random& random) {
@@ -239,9 +260,9 @@ FaultPlan frequent_changes(base::Random& random) {
 
 FaultPlan draw_staged_plan(std::uint64_t number, base::Random& random) {
   constexpr FaultPlan (*kPlans[])(base::Random&) = {
-      wakes_up,       removed_returns,       needed_again,  bystander,
-      hasty_accuser,  short_pauses,          one_good_link, frequent_changes,
-      one_lossy_link, loss_on_busy_machines, inbound_loss,  second_pause};
+      wakes_up,     removed_returns, needed_again,     bystander,      hasty_accuser,
+      short_pauses, one_good_link,   frequent_changes, one_lossy_link, loss_on_busy_machines,
+      inbound_loss, second_pause,    reported_restart};
   return kPlans[(number - 1) % std::size(kPlans)](random);
 }
 
