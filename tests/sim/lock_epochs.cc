@@ -102,8 +102,9 @@ void LockChecker::Impl::begin_epoch(TrueTime at, Epoch& epoch) {
 }
 
 void LockChecker::Impl::begin_empty() {
-  // A right that nobody was told of may have reached further than the records do.
-  if (format_ >= kFormatOfRights) highest_ordered_ = highest_ok_;
+  // In every format, the table can be ahead of the ceiling on the disks. Such tokens are never
+  // reported, so a cold start may use them again.
+  highest_ordered_ = highest_ok_;
   lockspaces_.clear();
   failed_.clear();
   failed_members_.clear();
