@@ -157,7 +157,7 @@ LOCK_API void lock_barrier_outcome_free(lock_barrier_outcome* outcome);
  *  - DIFFERENT: the barrier already exists with different settings.
  *  - IN_PROGRESS: this client is already waiting at the barrier or is inside it.
  *  - NOT_JOINED: the barrier is for all members of the lockspace, and the caller is not one.
- *  - BUSY: all parties have already arrived, and are waiting for those inside to leave.
+ *  - BUSY: the next generation is full, and is waiting for the previous one to leave.
  *  - LOST: the session has ended.
  */
 LOCK_API int lock_barrier_wait(lock_client* client, const lock_barrier* barrier, const void* value,

@@ -231,8 +231,8 @@ typedef struct lock_grant {
  * unavailable. A negative time-out waits indefinitely, and 0 behaves like lock_try(). Requests are
  * granted in order of arrival, and each grant is a separate lock.
  *
- * For deadlock detection, the calling thread owns the lock. If the thread would wait for a lock
- * that it acquired itself, directly or through waiters in any process, the call fails immediately,
+ * For deadlock detection, the calling thread owns the lock. If the thread would wait, directly or
+ * through waiters in any process, for a lock that it acquired itself, the call fails immediately,
  * even with a finite time-out. If another thread will release the lock, acquire it with
  * lock_acquire_with() and LOCK_OWNER_NONE instead (liblock/request.h).
  *

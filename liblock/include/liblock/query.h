@@ -67,7 +67,7 @@ typedef struct lock_show_item {
   uint32_t uid;
   lock_bytes command;
   int stale;
-  int waiting;          /* Nonzero if waiting. A granted lock waits for a conversion. */
+  int waiting;          /* Nonzero if a request or a conversion is waiting. */
   enum lock_mode wants; /* The mode that it is waiting for. */
   uint32_t flags;       /* The flags of liblock/request.h. */
   uint32_t position;    /* The position, from 1, in the conversion or request queue. */

@@ -6,6 +6,7 @@
  * Operations have a blocking form, and an asynchronous form whose callback runs exactly once, in
  * lock_dispatch(). The caller owns the structs and must set their `size`. The library reads the
  * data that they point to before the call returns. Zero selects the default for each field.
+ * Always set `mode`, however: zero is NL, which excludes no other holder.
  *
  * In addition to its own errors, every call can return:
  *  - INVALID: an argument is out of range.

@@ -3,7 +3,7 @@
  * In a language with asynchronous exceptions and garbage collection, callbacks and raw pointers are
  * unsafe. This interface has neither. A ticket is a number that names one operation:
  *  - The caller obtains the number first and starts the operation afterwards, so it can always
- * clean up, even if it was interrupted before it saw the result of a call.
+ *    clean up, even if it was interrupted before it saw the result of a call.
  *  - The library never calls the program. The program asks for the status of a ticket, which is
  *    LOCK_TICKET_PENDING, 0 for success, or an enum lock_error.
  *  - Only lock_ticket_wait() blocks. Any thread may make any call at any time, also with a ticket
@@ -57,8 +57,8 @@ LOCK_API int lock_ticket_end(lock_ticket ticket);
  * lock_ticket_end() or lock_ticket_close(). A connection stays open while an operation uses it. */
 LOCK_API void lock_ticket_free(lock_ticket ticket);
 
-/* Connects as lock_connect() does. The ticket may be given again, which repeats an attempt that has
- * failed and otherwise returns the status. The connection and all its operations belong to
+/* Connects as lock_connect() does. Calling it again with the same ticket repeats a failed
+ * attempt, and otherwise returns the status. The connection and all its operations belong to
  * `client`, which is any number from lock_ticket_new(). */
 LOCK_API int lock_ticket_connect(lock_ticket ticket, lock_ticket client,
                                  const lock_options* options);
