@@ -16,8 +16,8 @@ using Format = std::uint16_t;
 // The feature level of one daemon towards its clients, which it states in its Welcome.
 using ProtocolVersion = std::uint16_t;
 
-inline constexpr Format kNewestFormat = 11;
-inline constexpr ProtocolVersion kNewestProtocolVersion = 10;
+inline constexpr Format kNewestFormat = 12;
+inline constexpr ProtocolVersion kNewestProtocolVersion = 11;
 
 struct Feature {
   Format format;
@@ -103,6 +103,21 @@ inline constexpr Feature minimum_holds{10, 9, "minimum holds"};
 
 // The sender of a packet collects its acknowledgements (evs/fast/direct_acknowledgements.h).
 inline constexpr Feature collected_acknowledgements{11, 1, "collected acknowledgements"};
+
+// The table stores the notes of a grant, so that it can repeat the whole result.
+inline constexpr Feature stored_results{12, 1, "stored results"};
+
+// A node's orphan locks and lockspaces survive a short absence of its daemon.
+inline constexpr Feature node_returns{12, 1, "orphans and lockspaces that survive a restart"};
+
+// An administrator can change the permissions of a lockspace.
+inline constexpr Feature lockspace_permissions{12, 11, "changes of lockspace permissions"};
+
+// Fencing tokens follow the wall clock, and an administrator can raise them.
+inline constexpr Feature clock_tokens{12, 11, "raising fencing tokens"};
+
+// The largest clock drift that any node was configured with determines the wait.
+inline constexpr Feature shared_drift{12, 1, "a cluster-wide clock drift"};
 
 }  // namespace feature
 

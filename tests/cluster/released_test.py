@@ -26,7 +26,7 @@ LAST_TOKEN = {"08ab684": 4294967302, "392f7d5": 3145730, "6117cbc": 3145730, "e0
 # Whose records know the files that they lie in.
 KNOWS_COPIES = [commit for commit in LAST_TOKEN if commit != "08ab684"]
 
-FORMAT = 11  # To which today's daemons raise a cluster.
+FORMAT = 12  # To which today's daemons raise a cluster.
 
 STALE, WRITE = -19, 2  # LOCK_ERROR_STALE, LOCK_FENCE_WRITE
 
