@@ -16,6 +16,7 @@ ringlock_library(liblock_core MUTABLE
     client/questions.cc
     client/requests.cc
     client/session.cc
+    client/succession.cc
     client/unconfirmed_locks.cc
     evs/evs_machine.cc
   LINKS liblock_protocol base)
@@ -44,6 +45,7 @@ add_library(liblock_objects OBJECT
   api/deadlock_log.cc
   api/defaults.cc
   api/due.cc
+  api/holder_queries.cc
   api/link.cc
   api/lock.cc
   api/lockspace.cc

@@ -17,8 +17,9 @@ namespace liblock {
 // Passes the reply to `take` if it has the expected type. Otherwise lock_advice() has the reason,
 // if one is known.
 template <typename Answer, typename Take>
-int ask(lock_client* client, const protocol::Request& question, Take take) {
-  const auto answer = client->client.query(question);
+int ask(lock_client* client, const protocol::Request& question, Take take,
+        Client::Timeout timeout = {}) {
+  const auto answer = client->client.query(question, timeout);
   if (!answer) return answer.error();
   if (const auto* refused = std::get_if<protocol::Refused>(&*answer)) {
     return client->client.refuse(error_of_refusal(refused->error), refused->advice);
@@ -33,15 +34,19 @@ int ask(lock_client* client, const protocol::Request& question, Take take) {
   return take(*expected);
 }
 
-enum class Since : std::size_t { members, shares };
+enum class Since : std::size_t { members, shares, meters };
+
+inline bool is_before(const protocol::Status& status, Since since) {
+  constexpr std::array<std::string_view, 3> kBefore = {"0.1.0", "0.2.0", "0.3.0"};
+  const auto last = kBefore.begin() + static_cast<std::size_t>(since) + 1;
+  return std::find(kBefore.begin(), last, status.daemon) != last;
+}
 
 // Returns an enum lock_error, which is VERSION if the daemon is too old.
 inline int check_daemon(lock_client* client, Since since) {
   using protocol::Status;
-  constexpr std::array<std::string_view, 2> kBefore = {"0.1.0", "0.2.0"};
   const auto judge = [&](const Status& status) {
-    const auto last = kBefore.begin() + static_cast<std::size_t>(since) + 1;
-    return std::find(kBefore.begin(), last, status.daemon) != last ? int{LOCK_ERROR_VERSION} : 0;
+    return is_before(status, since) ? int{LOCK_ERROR_VERSION} : 0;
   };
   return ask<Status>(client, protocol::StatusQuery{}, judge);
 }

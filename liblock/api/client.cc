@@ -97,6 +97,7 @@ void Client::connect_if_wanted() {
   const auto connected = link_.connect(options_.socket_paths);
   connect_errno_ = connected ? 0 : connected.error();
   if (connected) {
+    if (share_socket_) share_socket_(link_.socket());
     machine_.handle_connected(read_clocks());
   } else {
     machine_.handle_disconnected(read_clocks());
@@ -206,6 +207,17 @@ bool Client::is_queued(std::uint64_t request) {
   return machine_.is_queued(read_clocks(), RequestId{request});
 }
 
+std::optional<protocol::SessionId> Client::session() {
+  Call lock(*this);
+  return machine_.session();
+}
+
+int Client::share_sockets(std::function<void(int)> share) {
+  Call lock(*this);
+  share_socket_ = std::move(share);
+  return link_.socket();
+}
+
 int Client::refuse(int error, std::string advice) {
   Call lock(*this);
   advice_ = std::move(advice);
@@ -223,13 +235,13 @@ DeadlockSteps Client::deadlock(std::uint64_t lock) {
   return steps == nullptr ? DeadlockSteps{} : *steps;
 }
 
-base::Result<protocol::Response, int> Client::query(protocol::Request question) {
+base::Result<protocol::Response, int> Client::query(protocol::Request question, Timeout timeout) {
   Call lock(*this);
   const auto asked = machine_.query(read_clocks(), std::move(question));
   if (!asked) return base::error(error_of(asked.error()));
   const std::uint32_t id = *asked;
   answers_[id];
-  wait(lock, read_clocks().boot + options_.answer_timeout,
+  wait(lock, read_clocks().boot + timeout.value_or(options_.answer_timeout),
        [&] { return answers_[id].has_value() || disabled_ != 0; });
   const std::optional<protocol::Response> answer = std::move(answers_[id]);
   answers_.erase(id);

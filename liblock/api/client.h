@@ -146,13 +146,18 @@ class Client {
   std::optional<Duration> timeout();
   lock_client_state state();
   bool is_queued(std::uint64_t request);
+  std::optional<protocol::SessionId> session();
   std::string advice();
+
+  // Returns the socket to the daemon, or -1. From now on, `share` receives each new socket before
+  // anything is sent on it. It must not call the client, and may be empty.
+  int share_sockets(std::function<void(int)> share);
 
   // Of this lock, or the last one; empty if none is known.
   DeadlockSteps deadlock(std::uint64_t lock);
 
-  // Asks, and waits for the answer.
-  base::Result<protocol::Response, int> query(protocol::Request question);
+  // Asks, and waits for the answer. The default time-out is that of the options.
+  base::Result<protocol::Response, int> query(protocol::Request question, Timeout timeout = {});
 
   // Gives what a watch tells to `tell`, one by one and without holding anything, until that answers
   // something else than 0; nothing when `idle` has passed. Returns that answer, or an error.
@@ -303,6 +308,7 @@ class Client {
   std::mutex mutex_;  // Guards all below.
   Polling polling_;
   Link link_;
+  std::function<void(int)> share_socket_;
   ClientMachine machine_;
   bool something_read_ = false;  // Since pass_on().
   int connect_errno_ = 0;        // Of the last attempt; 0 if it succeeded.

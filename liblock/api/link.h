@@ -26,6 +26,7 @@ class Link {
   // errno of the last that failed.
   base::Result<void, int> connect(const std::vector<std::string>& paths);
   void disconnect();
+  int socket() const { return socket_.get(); }
   bool connected() const { return static_cast<bool>(socket_); }
 
   // What has arrived, borrowed until the next call; less than this if that is all, empty if it is

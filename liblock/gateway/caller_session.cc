@@ -9,7 +9,7 @@ CallerSession::CallerSession(ClientConfig config, Duration linger, Replies& repl
     : machine_(std::move(config)),
       lookups_(machine_),
       holds_(machine_, lookups_, replies),
-      leaders_(lookups_, replies),
+      leaders_(machine_, lookups_, replies),
       arrival_(machine_, replies),
       linger_(linger) {}
 

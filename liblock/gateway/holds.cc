@@ -1,13 +1,6 @@
 #include "liblock/gateway/holds.h"
 
-#include <chrono>
-
 namespace liblock::gateway {
-namespace {
-
-constexpr Duration kJobRetryInterval = std::chrono::milliseconds(100);
-
-}  // namespace
 
 Refusal hold_is_gone() {
   return {Error::gone,
@@ -147,19 +140,23 @@ void Holds::on(Instant now, const Failed& failed) {
   refuse(now, *hold, refusal_of(failed.failure, failed.advice));
 }
 
-// After a cold start the cluster refuses every try until old leases have expired. If all machines
-// took that for a running job, nobody would run it.
+void Holds::skip_or_retry(Instant now, CallId call, const auto& answer) {
+  Hold* job = find(call);
+  if (job == nullptr) return;
+  if (std::get<Waiting>(job->state).check.is_busy(answer))
+    return refuse(now, *job, {Error::busy, "the job is running elsewhere, or has just run"});
+  timers_.emplace(now.boot + BusyCheck::kRetryInterval, call);
+}
+
 void Holds::check_refused_job(Instant now, const Hold& hold) {
   const LockRequest& lock = std::get<Waiting>(hold.state).lock;
-  lookups_.show(
-      now, {lock.lockspace, lock.resource},
-      [this, call = hold.call](Instant then, const protocol::ShowPage& page) {
-        Hold* job = find(call);
-        if (job == nullptr) return;
-        if (first_holder(page) != nullptr || !page.refusal.empty())
-          return refuse(then, *job, {Error::busy, "the job is running elsewhere, or has just run"});
-        timers_.emplace(then.boot + kJobRetryInterval, call);
-      });
+  const auto on_page = [this, call = hold.call](Instant then, const protocol::ShowPage& page) {
+    if (page.refusal.empty()) return skip_or_retry(then, call, page);
+    lookups_.status(then, [this, call](Instant later, const protocol::Status& status) {
+      skip_or_retry(later, call, status);
+    });
+  };
+  lookups_.show(now, {lock.lockspace, lock.resource}, on_page);
 }
 
 // The hold stays, because the session must not be closed within the margin.

@@ -10,6 +10,7 @@
 #include <variant>
 
 #include "base/minimum_wait.h"
+#include "liblock/client/busy_check.h"
 #include "liblock/gateway/calls.h"
 #include "liblock/gateway/lookups.h"
 
@@ -47,6 +48,7 @@ class Holds {
   struct Waiting {
     LockRequest lock;
     bool once = false;
+    BusyCheck check = BusyCheck();
   };
   struct Holding {
     base::MinimumWait promise;  // The last reported deadline, plus the margin.
@@ -66,6 +68,7 @@ class Holds {
   Hold* find(const std::string& secret);
   void acquire(Instant now, Hold& hold);
   void check_refused_job(Instant now, const Hold& hold);
+  void skip_or_retry(Instant now, CallId call, const auto& answer);
   Duration promise(Instant now, Hold& hold);
   void let_expire(Instant now, Hold& hold);
   void refuse(Instant now, Hold& hold, const Refusal& refusal);

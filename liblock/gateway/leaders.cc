@@ -2,17 +2,20 @@
 
 #include <chrono>
 
-#include "base/agents.h"
+#include "liblock/client/succession.h"
 
 namespace liblock::gateway {
 namespace {
 
 constexpr Duration kLeaderPollInterval = std::chrono::milliseconds(100);
 
-Leader leader_in(const protocol::ShowPage& page) {
-  const protocol::ShowLock* holder = first_holder(page);
-  if (holder == nullptr || holder->mode != protocol::Mode::ex) return {};
-  return {holder->token, base::label_of_session(holder->uid, holder->command)};
+// Returns nothing if the leader is unknown.
+std::optional<Leader> leader_in(const protocol::ShowPage& page, bool has_lease) {
+  Succession succession;
+  succession.take(page);
+  const Leadership& found = succession.evaluate(has_lease);
+  if (found.unknown) return std::nullopt;
+  return found.leader ? Leader{found.leader->token, found.leader->value()} : Leader{};
 }
 
 }  // namespace
@@ -30,34 +33,35 @@ void Leaders::start(Instant now, CallId call, const FindLeader& find) {
     if (is_new) poll(now, find.election);
     return;
   }
-  lookups_.show(now, find.election, [this, call](Instant, const protocol::ShowPage& page) {
+  lookups_.show(now, find.election, [this, call](Instant then, const protocol::ShowPage& page) {
     if (calls_.erase(call) == 0) return;
     if (!page.refusal.empty())
       return replies_.push_back({call, Refusal{Error::denied, page.refusal}});
-    if (page.stale) return replies_.push_back({call, refusal_of(Failure::not_quorate)});
-    replies_.push_back({call, leader_in(page)});
+    const auto leader = leader_in(page, machine_.has_lease(then));
+    if (!leader) return replies_.push_back({call, refusal_of(Failure::not_quorate)});
+    replies_.push_back({call, *leader});
   });
 }
 
 void Leaders::poll(Instant now, const Name& election) {
   lookups_.show(now, election, [this, election](Instant then, const protocol::ShowPage& page) {
-    report(watched_.at(election), page);
+    report(then, watched_.at(election), page);
     polls_.emplace_back(then.boot + kLeaderPollInterval, election);
   });
 }
 
-void Leaders::report(Watchers& watchers, const protocol::ShowPage& page) {
+void Leaders::report(Instant now, Watchers& watchers, const protocol::ShowPage& page) {
   if (!page.refusal.empty()) {
     for (const auto& [call, reported] : std::exchange(watchers, {})) {
       calls_.erase(call);
       replies_.push_back({call, Refusal{Error::denied, page.refusal}});
     }
   }
-  if (page.stale) return;  // The watch ends if the node stays without a majority.
-  const Leader leader = leader_in(page);
+  const auto leader = leader_in(page, machine_.has_lease(now));
+  if (!leader) return;  // The watch ends if the node stays without a majority.
   for (auto& [call, reported] : watchers) {
-    if (std::exchange(reported, leader.token) != leader.token)
-      replies_.push_back({call, leader, false});
+    if (std::exchange(reported, leader->token) != leader->token)
+      replies_.push_back({call, *leader, false});
   }
 }
 

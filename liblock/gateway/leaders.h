@@ -16,7 +16,8 @@ class Leaders {
  public:
   static constexpr std::size_t kWatchedMax = 1024;
 
-  Leaders(Lookups& lookups, Replies& replies) : lookups_(lookups), replies_(replies) {}
+  Leaders(const ClientMachine& machine, Lookups& lookups, Replies& replies)
+      : machine_(machine), lookups_(lookups), replies_(replies) {}
 
   void start(Instant now, CallId call, const FindLeader& find);
   void abandon(CallId call);
@@ -35,8 +36,9 @@ class Leaders {
       std::map<CallId, std::optional<Token>>;  // With the token that was reported last.
 
   void poll(Instant now, const Name& election);
-  void report(Watchers& watchers, const protocol::ShowPage& page);
+  void report(Instant now, Watchers& watchers, const protocol::ShowPage& page);
 
+  const ClientMachine& machine_;
   Lookups& lookups_;
   Replies& replies_;
   std::map<CallId, Name> calls_;

@@ -1,16 +1,34 @@
 #include "liblock/gateway/lookups.h"
 
+#include "liblock/client/holders.h"
+
 namespace liblock::gateway {
 
-void Lookups::show(Instant now, const Name& name, Callback callback) {
-  queued_.emplace_back(name, std::move(callback));
+void Lookups::show(Instant now, const Name& name, Callback callback, std::uint32_t skip) {
+  auto handler = [this, name, skip, done = std::move(callback)](Instant then,
+                                                                const protocol::Response& answer) {
+    const auto* page = std::get_if<protocol::ShowPage>(&answer);
+    if (page == nullptr) return;
+    if (!holders_follow(*page)) return done(then, *page);
+    show(then, name, done, skip + static_cast<std::uint32_t>(page->locks.size()));
+  };
+  queued_.emplace_back(protocol::Show{0, name.lockspace, name.name, skip, true},
+                       std::move(handler));
+  send_queued(now);
+}
+
+void Lookups::status(Instant now, StatusCallback callback) {
+  auto handler = [done = std::move(callback)](Instant then, const protocol::Response& answer) {
+    if (const auto* node = std::get_if<protocol::Status>(&answer)) done(then, *node);
+  };
+  queued_.emplace_back(protocol::StatusQuery{}, std::move(handler));
   send_queued(now);
 }
 
 void Lookups::send_queued(Instant now) {
   while (!queued_.empty()) {
-    auto& [name, callback] = queued_.front();
-    const auto query = machine_.query(now, protocol::Show{0, name.lockspace, name.name, 0, true});
+    auto& [question, callback] = queued_.front();
+    const auto query = machine_.query(now, question);
     if (!query) return;
     sent_.emplace(*query, std::move(callback));
     queued_.pop_front();
@@ -19,25 +37,13 @@ void Lookups::send_queued(Instant now) {
 
 void Lookups::on(Instant now, const QueryAnswered& answered) {
   const auto question = sent_.extract(answered.query);
-  const auto* page = std::get_if<protocol::ShowPage>(&answered.answer);
-  if (question && page != nullptr) question.mapped()(now, *page);
+  if (question) question.mapped()(now, answered.answer);
   send_queued(now);
 }
 
 void Lookups::clear(Instant now) {
   queued_.clear();
   for (const auto& [query, callback] : std::exchange(sent_, {})) machine_.forget_query(now, query);
-}
-
-const protocol::ShowLock* first_holder(const protocol::ShowPage& page) {
-  for (const protocol::ShowLock& lock : page.locks) {
-    // The cached lock of a failed node has no pid. Neither has a program in another PID namespace.
-    const bool is_program = lock.pid != 0 || (!lock.command.empty() && lock.command != "lockd");
-    if (lock.granted && lock.mode != protocol::Mode::nl && lock.session != protocol::SessionId{} &&
-        is_program)
-      return &lock;
-  }
-  return nullptr;
 }
 
 }  // namespace liblock::gateway

@@ -15,24 +15,26 @@ namespace liblock::gateway {
 class Lookups {
  public:
   using Callback = std::function<void(Instant, const protocol::ShowPage&)>;
+  using StatusCallback = std::function<void(Instant, const protocol::Status&)>;
 
   explicit Lookups(ClientMachine& machine) : machine_(machine) {}
 
-  void show(Instant now, const Name& name, Callback callback);
+  // The callback receives the first page that has anything but NL locks.
+  void show(Instant now, const Name& name, Callback callback, std::uint32_t skip = 0);
+  void status(Instant now, StatusCallback callback);
   void on(Instant now, const QueryAnswered& answered);
 
   // Drops all questions. Their callbacks are never called.
   void clear(Instant now);
 
  private:
+  using Handler = std::function<void(Instant, const protocol::Response&)>;
+
   void send_queued(Instant now);
 
   ClientMachine& machine_;
-  std::list<std::pair<Name, Callback>> queued_;
-  std::map<std::uint32_t, Callback> sent_;
+  std::list<std::pair<protocol::Request, Handler>> queued_;
+  std::map<std::uint32_t, Handler> sent_;
 };
-
-// Returns the first lock that a program or a minimum hold has, or null.
-const protocol::ShowLock* first_holder(const protocol::ShowPage& page);
 
 }  // namespace liblock::gateway

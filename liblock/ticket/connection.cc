@@ -88,7 +88,15 @@ void Connecting::start(const lock_options& options) {
     given.socket_path = socket.get();
     given.command = command.get();
     lock_client* handle = nullptr;
-    int error = unlocked(lock, [&] { return lock_connect(&given, &handle); });
+    const auto connect = [&] { return lock_connect(&given, &handle); };
+    // The first attempt does not wait for a quorum, so that obstacle() knows the reason for a wait.
+    const bool may_wait = std::exchange(given.quorum_now, 1) == 0;
+    int error = unlocked(lock, connect);
+    if (error == LOCK_ERROR_NOT_QUORATE && may_wait) {
+      if (const auto waiting = ticket.lock()) waiting->awaits_quorum_ = true;
+      given.quorum_now = 0;
+      error = unlocked(lock, connect);
+    }
     const auto connection = error == 0 ? std::make_shared<Connection>(handle) : nullptr;
     if (connection && !connection->is_usable()) error = LOCK_ERROR_SYSTEM;
     const auto self = ticket.lock();
@@ -96,7 +104,12 @@ void Connecting::start(const lock_options& options) {
     if (error == 0) self->connection_ = connection;
     self->finish_call(error, nullptr);
   });
+  awaits_quorum_ = false;
   await_callback(nullptr);
+}
+
+int Connecting::obstacle() const {
+  return awaits_quorum_ ? int{LOCK_ERROR_NOT_QUORATE} : Operation::obstacle();
 }
 
 }  // namespace liblock::ticket

@@ -63,12 +63,14 @@ class Connecting : public Operation {
 
   void start(const lock_options& options);
   void end() override { connection_.reset(); }
+  int obstacle() const override;
 
   // This is null until the attempt has succeeded.
   const std::shared_ptr<Connection>& connection() const { return connection_; }
 
  private:
   std::shared_ptr<Connection> connection_;
+  bool awaits_quorum_ = false;
 };
 
 // A copy of a C string that may be null, for a background thread.

@@ -37,7 +37,7 @@ class Operation {
 
   virtual int status() const { return status_; }
   bool is_pending() const { return status() == LOCK_TICKET_PENDING; }
-  int obstacle() const;
+  virtual int obstacle() const;
 
   // This may be called any number of times.
   virtual void end() {}

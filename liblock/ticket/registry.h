@@ -55,9 +55,9 @@ void run_in_background(std::function<void(Lock&)> job);
 
 // Makes a blocking call without the lock.
 template <typename Call>
-int unlocked(Lock& lock, Call call) noexcept {
+auto unlocked(Lock& lock, Call call) noexcept {
   lock.unlock();
-  const int result = call();
+  auto result = call();
   lock.lock();
   return result;
 }

@@ -1,35 +1,80 @@
 #include "liblock/ticket/showing.h"
 
+#include <liblock/query.h>
+
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "liblock/client/holders.h"
+
 namespace liblock::ticket {
 namespace {
 
-int collect(const lock_show_item* item, void* argument) {
-  ShownLock lock = holder_of(*item, item->since);
-  if (item->granted == 0) lock.item.fields.kind = LOCK_ITEM_WAITER;
-  lock.stale = item->stale != 0;
-  // The cached lock of a failed node has no pid. Neither has a program in another PID namespace.
-  const bool is_program = item->pid != 0 || (!lock.item.data.empty() && lock.item.data != "lockd");
-  if (item->session != 0 && is_program)
-    static_cast<std::vector<ShownLock>*>(argument)->push_back(std::move(lock));
+struct Process {
+  std::uint32_t pid;
+  std::string_view command;
+};
+
+int collect(const lock_show_item* lock, void* items) {
+  const Process process{lock->pid, {lock->command.data, lock->command.len}};
+  if (holder_kind(process) == HolderKind::daemon) return 0;
+  const auto kind = lock->granted != 0 ? LOCK_ITEM_HOLDER : LOCK_ITEM_WAITER;
+  static_cast<std::vector<Item>*>(items)->push_back(
+      {{0, kind, lock->mode, lock->node, lock->pid, lock->uid, lock->since, lock->token, 0},
+       std::string(process.command)});
   return 0;
 }
 
 }  // namespace
 
-int show(lock_client* client, const Resource& resource, std::vector<ShownLock>& locks) {
-  return lock_show(client, resource.lockspace.c_str(), resource.name.data(), resource.name.size(),
-                   collect, &locks);
+Item item_of(const Leadership& leadership) {
+  if (const auto& leader = leadership.leader) {
+    return {{0, LOCK_ITEM_HOLDER, LOCK_MODE_EX, value(leader->node), leader->pid, leader->uid,
+             leader->since, value(leader->token), 0},
+            leader->label};
+  }
+  Item nobody;
+  nobody.fields.kind = LOCK_ITEM_NO_LEADER;
+  return nobody;
 }
 
-void Showing::start(const std::shared_ptr<Connection>& connection, const Resource& resource) {
+void Showing::start(const std::shared_ptr<Connection>& connection, const QualifiedName& resource) {
   connection->enqueue([ticket = id(), resource](Lock& lock, lock_client* client) {
     const auto self = registry().find<Showing>(ticket);
     if (!self) return;
-    std::vector<ShownLock> locks;
-    const int error = unlocked(lock, [&] { return show(client, resource, locks); });
-    for (ShownLock& shown : locks) self->add_item(std::move(shown.item));
+    std::vector<Item> items;
+    const int error = unlocked(lock, [&] {
+      return lock_show(client, resource.lockspace.c_str(), resource.name.data(),
+                       resource.name.size(), collect, &items);
+    });
+    for (Item& item : items) self->add_item(std::move(item));
     self->finish_call(error, client);
   });
+}
+
+void LeaderQuery::start(const std::shared_ptr<Connection>& connection,
+                        const QualifiedName& election) {
+  connection->enqueue([ticket = id(), election](Lock& lock, lock_client* client) {
+    const auto self = registry().find<LeaderQuery>(ticket);
+    if (!self) return;
+    const auto found = unlocked(lock, [&] { return find_leader(client, election); });
+    if (!found) return self->finish_call(found.error(), client);
+    if (found->unknown) return self->finish(LOCK_ERROR_NOT_QUORATE);
+    self->add_item(item_of(*found));
+    self->finish(0);
+  });
+}
+
+void BusyQuery::start(const std::shared_ptr<Connection>& connection, const QualifiedName& job) {
+  connection->enqueue([ticket = id(), job](Lock& lock, lock_client* client) {
+    const auto self = registry().find<BusyQuery>(ticket);
+    if (!self) return;
+    const auto busy = unlocked(lock, [&] { return confirm_busy(client, job, self->check_); });
+    if (!busy) return self->finish_call(busy.error(), client);
+    self->finish(*busy ? 0 : int{LOCK_ERROR_TRY_AGAIN});
+  });
+  await_callback(nullptr);
 }
 
 }  // namespace liblock::ticket

@@ -3,6 +3,7 @@
 
 #include <atomic>
 #include <exception>
+#include <type_traits>
 #include <utility>
 
 #include "liblock/api/arguments.h"
@@ -80,7 +81,15 @@ template <typename Kind>
 int start_query(lock_ticket ticket, lock_ticket connection, const char* lockspace,
                 std::string_view name) {
   return with<Connecting>(connection, [&](const Connecting& connected) {
-    const Resource resource{std::string(liblock::lockspace_of(lockspace)), std::string(name)};
+    const liblock::QualifiedName resource{std::string(liblock::lockspace_of(lockspace)),
+                                          std::string(name)};
+    if constexpr (std::is_same_v<Kind, BusyQuery>) {
+      const auto earlier = registry().find<BusyQuery>(ticket);
+      if (earlier && !earlier->is_pending() && connected.connection()) {
+        earlier->start(connected.connection(), resource);
+        return earlier->status();
+      }
+    }
     return start_on<Kind>(ticket, connected, resource);
   });
 }
@@ -196,6 +205,16 @@ int lock_ticket_arrive(lock_ticket ticket, lock_ticket connection, const lock_ba
 int lock_ticket_show(lock_ticket ticket, lock_ticket connection, const char* lockspace,
                      const void* name, size_t name_len) {
   return start_query<Showing>(ticket, connection, lockspace, name_of(name, name_len));
+}
+
+LOCK_API int lock_ticket_confirm_busy(lock_ticket ticket, lock_ticket connection,
+                                      const char* lockspace, const void* name, size_t name_len) {
+  return start_query<BusyQuery>(ticket, connection, lockspace, name_of(name, name_len));
+}
+
+LOCK_API int lock_ticket_find_leader(lock_ticket ticket, lock_ticket connection,
+                                     const char* lockspace, const void* name, size_t name_len) {
+  return start_query<LeaderQuery>(ticket, connection, lockspace, name_of(name, name_len));
 }
 
 int lock_ticket_watch_leader(lock_ticket ticket, lock_ticket connection, const char* lockspace,

@@ -2,7 +2,7 @@ if(NOT TARGET lockd OR NOT TARGET lockctl)
   return()
 endif()
 
-foreach(name blocks features frameworks interruption lifetime once outage wheel)
+foreach(name blocks decorators features frameworks interruption lifetime once outage wheel)
   ringlock_pytest(python_${name} ${name}_test.py)
 endforeach()
 set_tests_properties(python_once PROPERTIES FIXTURES_REQUIRED released)

@@ -30,6 +30,16 @@ def test_every_call_reports_an_outage(cluster, outage):
             client.lock("free").acquire(h.DEADLINE).release()
 
 
+def test_a_first_call_names_the_missing_quorum(cluster):
+    cluster.kill(2, 3)
+    h.wait_until(lambda: not cluster.status(1)["primary"], "the node has no quorum")
+    for call in (lambda client: client.leader("web"), lambda client: client.lock("a").try_acquire()):
+        with ringlock.Client(cluster.socket(1), lazy=True) as client, pytest.raises(ringlock.UnavailableError) as raised:
+            client.answer_timeout = 1.5
+            call(client)
+        assert raised.value.code == ringlock.library.NOT_QUORATE
+
+
 def test_a_queued_request_reports_a_daemon_that_freezes(ringlock_daemon, other):
     other.lock("a").acquire()
     with ThreadPoolExecutor(1) as pool:

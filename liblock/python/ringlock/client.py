@@ -8,12 +8,12 @@ import operator
 import os
 import typing
 
-from . import holders, library
-from .arguments import Timeout, encode_name, encode_text
+from . import library
+from .arguments import Timeout
 from .barriers import Barrier
 from .groups import Group
 from .jobs import Once
-from .leaders import Election, Leader, Leaders, leader_of
+from .leaders import Election, Leader, Leaders, find_leader
 from .locks import Lock
 from .reentrant import RLock
 from .session import Connectable, Session
@@ -77,10 +77,8 @@ class Client(Connectable):
         return Election(self, name, value, lockspace, timeout)
 
     def leader(self, name: str | bytes, *, lockspace: str = "default") -> Leader | None:
-        """Returns the leader, or None. A node without a majority returns the last leader that it knew."""
-        found = run(holders.show(self._session, encode_text(lockspace, "a lockspace"), encode_name(name), library.HOLDER,
-                                 self._answer_deadline()))
-        return leader_of(found[0]) if found and not found[0].shared else None
+        """Returns the leader, or None. A node without a quorum raises UnavailableError."""
+        return run(find_leader(self._session, lockspace, name, self._answer_deadline()))
 
     def leaders(self, name: str | bytes, *, lockspace: str = "default") -> Leaders:
         """Returns an iterator over the current leader and each change. It has a connection of its own."""

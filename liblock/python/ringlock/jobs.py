@@ -7,12 +7,13 @@ import logging
 import math
 import time
 
-from . import holders, library
+from . import library
 from .arguments import encode_name, seconds_of
+from .decorators import Function, call, call_async, decorate
 from .errors import BusyError, SkippedError, UnavailableError
 from .held import Held
 from .library import liblock
-from .locks import Function, Lock, decorate
+from .locks import Lock
 from .session import Connectable
 from .statements import Requester
 from .tickets import Steps, Ticket
@@ -32,11 +33,10 @@ class Once(Lock):
             raise ValueError(f"at_least must be more than 0 and at most {library.KEEP_SECONDS_MAX} seconds, not {at_least!r}")
 
     def _take(self, held: Held, seconds: float, requester: Requester) -> Steps[Held]:
-        session, deadline = self._client._session, time.monotonic() + (seconds or self._client.answer_timeout)
+        check, deadline = Ticket(), time.monotonic() + (seconds or self._client.answer_timeout)
         while not (yield from self._try(held, deadline, requester)):
-            if (yield from holders.show(session, self._lockspace, encode_name(self.name), library.HOLDER, deadline)):
+            if (yield from self._is_busy(check, deadline)):
                 raise SkippedError(library.BUSY, f"the job {self.name!r} is running elsewhere, or has just run")
-            # No program has the lock. After a cold start the cluster refuses all locks until old leases have expired.
             if time.monotonic() + _RETRY_INTERVAL >= deadline:
                 raise UnavailableError(library.NOT_QUORATE, "the cluster is waiting for old leases to expire")
             yield 0, _RETRY_INTERVAL
@@ -44,6 +44,15 @@ class Once(Lock):
         status = liblock.lock_ticket_keep(keeping.number, held._ticket.number, math.ceil(self._at_least * 1000))
         yield from keeping.succeed(status, deadline)
         return held
+
+    def _is_busy(self, check: Ticket, deadline: float) -> Steps[bool]:
+        name = encode_name(self.name)
+        status = yield from self._client._session.start(liblock.lock_ticket_confirm_busy, check, deadline, self._lockspace,
+                                                        name, len(name))
+        status = yield from check.outcome(status, deadline)
+        if status not in (0, library.TRY_AGAIN, library.TIMEOUT):
+            raise check.error(status)
+        return status == 0
 
     def _try(self, held: Held, deadline: float, requester: Requester) -> Steps[bool]:
         try:
@@ -59,7 +68,7 @@ class Once(Lock):
             held = None
             try:
                 with self as held:
-                    return function(*arguments, **options)
+                    return call(function, *arguments, **options)
             except SkippedError as error:
                 return _skip(error, held)
 
@@ -67,7 +76,7 @@ class Once(Lock):
             held = None
             try:
                 async with self as held:
-                    return await function(*arguments, **options)
+                    return await call_async(function, *arguments, **options)
             except SkippedError as error:
                 return _skip(error, held)
 

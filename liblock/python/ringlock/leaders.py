@@ -11,7 +11,7 @@ from . import library
 from .arguments import Timeout, encode_name, encode_text
 from .errors import LockError
 from .held import Held
-from .holders import LockInfo, info_of
+from .holders import info_of
 from .library import liblock
 from .locks import Lock
 from .session import Connectable, Session
@@ -32,10 +32,21 @@ class Leader(typing.NamedTuple):
     since: datetime.datetime | None
 
 
-def leader_of(holder: LockInfo) -> Leader:
+def leader_of(item: library.Item | None) -> Leader | None:
+    if item is None or item.kind != library.HOLDER:
+        return None
+    holder = info_of(item)
     # Behind an agent, the label begins with the agent's name.
     value = holder.label.split(": ", 1)[-1] if holder.uid >= FIRST_UID_OF_AGENTS else holder.label
     return Leader(value, holder.node, holder.pid, holder.token, holder.since)
+
+
+def find_leader(session: Session, lockspace: str, name: str | bytes, deadline: float) -> Steps[Leader | None]:
+    ticket, encoded = Ticket(), encode_name(name)
+    status = yield from session.start(liblock.lock_ticket_find_leader, ticket, deadline, encode_text(lockspace, "a lockspace"),
+                                      encoded, len(encoded))
+    yield from ticket.succeed(status, deadline)
+    return leader_of(ticket.read())
 
 
 class Election(Lock):
@@ -68,7 +79,7 @@ class Leaders:
 
     def _leader(self, item: library.Item | int, end: type[Exception]) -> Leader | None:
         if not isinstance(item, int):
-            return leader_of(info_of(item)) if item.kind == library.HOLDER else None
+            return leader_of(item)
         if item == library.CANCELLED:
             raise end
         error = self._ticket.error(library.FORKED if item == library.NOT_HELD else item)

@@ -66,6 +66,8 @@ _FUNCTIONS: dict[str, tuple[object, tuple[object, ...]]] = {
     "lock_ticket_read": (c_int, (_TICKET, POINTER(Item), *_BYTES)),
     "lock_ticket_arrive": (c_int, (_TICKET, _TICKET, POINTER(Barrier), *_BYTES)),
     "lock_ticket_show": (c_int, (_TICKET, _TICKET, c_char_p, *_BYTES)),
+    "lock_ticket_confirm_busy": (c_int, (_TICKET, _TICKET, c_char_p, *_BYTES)),
+    "lock_ticket_find_leader": (c_int, (_TICKET, _TICKET, c_char_p, *_BYTES)),
     "lock_ticket_watch_leader": (c_int, (_TICKET, _TICKET, c_char_p, *_BYTES)),
     "lock_ticket_enter_group": (c_int, (_TICKET, _TICKET, c_char_p, c_char_p, c_char_p)),
     "lock_ticket_send": (c_int, (_TICKET, c_int, *_BYTES)),
@@ -86,7 +88,7 @@ def _load() -> ctypes.CDLL:
             function = getattr(library, name)
             function.restype, function.argtypes = result, arguments
     except (OSError, AttributeError) as error:
-        raise ImportError(f"{error}. Install the package liblock0 in version 0.8.0 or later, or set RINGLOCK_LIBRARY to the "
+        raise ImportError(f"{error}. Install the package liblock0 in version 0.10.0 or later, or set RINGLOCK_LIBRARY to the "
                           "path of the library.") from None
     return library
 

@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 import ctypes
-import functools
-import inspect
 import time
 import typing
 from types import FrameType
 
 from . import blocks, holders, library
 from .arguments import Default, Timeout, encode_name, encode_text, seconds_of
+from .decorators import Function, call, call_async, decorate
 from .errors import BusyError
 from .held import ExceptionType, Held, leave_async
 from .holders import LockInfo
@@ -20,7 +19,6 @@ from .statements import Requester, caller, callers, current_task, current_thread
 from .tickets import Steps
 from .waiting import run, run_async
 
-Function = typing.TypeVar("Function", bound=typing.Callable[..., typing.Any])
 _REQUEST_SIZE = ctypes.sizeof(library.Request)
 
 
@@ -146,11 +144,11 @@ class Lock:
         """Decorates a function or a coroutine function, so that each call runs under the lock."""
         def locked(*arguments: object, **options: object) -> object:
             with self:
-                return function(*arguments, **options)
+                return call(function, *arguments, **options)
 
         async def locked_async(*arguments: object, **options: object) -> object:
             async with self:
-                return await function(*arguments, **options)
+                return await call_async(function, *arguments, **options)
 
         return decorate(function, locked, locked_async)
 
@@ -174,12 +172,3 @@ class Lock:
 
     async def locked_async(self) -> bool:
         return bool(await self.holders_async())
-
-
-def decorate(function: Function, wrapper: typing.Callable[..., object], async_wrapper: typing.Callable[..., object]) -> Function:
-    """Returns the wrapper that fits the function."""
-    if not callable(function) or inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
-        raise TypeError("a lock can decorate only a function that does its work before it returns; "
-                        "in a generator, use a `with` statement")
-    is_async = inspect.iscoroutinefunction(function) or inspect.iscoroutinefunction(type(function).__call__)
-    return typing.cast(Function, functools.wraps(function)(async_wrapper if is_async else wrapper))

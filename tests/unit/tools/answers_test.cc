@@ -324,67 +324,13 @@ TEST_CASE("a configuration says who is there, who left and who joined") {
   CHECK(json::parse(members_json({2, 7}, regular))["self"]["node"] == 2);
 }
 
-namespace {
-
-protocol::LockWatched news_of(protocol::WatchedEvent event, const ShownLock& lock) {
-  protocol::LockWatched news;
-  news.event = event;
-  news.mode = lock.mode;
-  news.token = lock.token;
-  news.session = lock.session;
-  news.request = lock.request;
-  news.node = lock.node;
-  news.pid = lock.pid;
-  news.command = lock.command;
-  return news;
-}
-
-}  // namespace
-
-TEST_CASE("a succession has each leader in turn, whenever it begins to look") {
-  using protocol::WatchedEvent;
-  const ShownLock first = holder(1, base::LockMode::ex);
-  const ShownLock second = holder(2, base::LockMode::ex);
-  Succession succession;
-  succession.take(showing({first, waiter(2, base::LockMode::ex, 1)}));
-  REQUIRE(succession.now().leader.has_value());
-  CHECK(succession.now().leader->value == "p1");
-  // What happened before it was shown comes once more.
-  succession.take(news_of(WatchedEvent::released, holder(9, base::LockMode::ex)));
-  succession.take(news_of(WatchedEvent::granted, first));
-  CHECK(succession.now().leader->value == "p1");
-  succession.take(news_of(WatchedEvent::released, first));
-  CHECK_FALSE(succession.now().leader.has_value());
-  succession.take(news_of(WatchedEvent::granted, second));
-  CHECK(succession.now().leader->value == "p2");
-  succession.take(news_of(WatchedEvent::granted, first));
-  CHECK(succession.now().leader->value == "p2");
-  // Who shares the lock does not lead.
-  ShownLock shares = second;
-  shares.mode = base::LockMode::pr;
-  shares.token = protocol::Token{300};
-  succession.take(news_of(WatchedEvent::converted, shares));
-  CHECK_FALSE(succession.now().leader.has_value());
-  succession.take(showing({shares}));
-  CHECK_FALSE(succession.now().leader.has_value());
-}
-
-TEST_CASE("a node that keeps the right to a lock does not lead") {
-  ShownLock house = holder(1, base::LockMode::ex);
-  house.pid = 0;
-  house.command = "lockd";
-  Succession succession;
-  succession.take(showing({house}));
-  CHECK_FALSE(succession.now().leader.has_value());
-}
-
 TEST_CASE("what a leader says stays one line for people, and is whole for programs") {
   ShownLock lock = holder(1, base::LockMode::ex);
   lock.command = "a \"b\"\n\x1b[31m";
-  Succession succession;
-  succession.take(showing({lock}));
-  CHECK(text_of(succession.now()) == "a \"b\"\\x0a\\x1b[31m\n");
-  const json answer = json::parse(json_of("web", succession.now()));
+  const Leadership leadership{
+      liblock::ElectedLeader{lock.command, lock.node, lock.pid, lock.uid, lock.token}};
+  CHECK(text_of(leadership) == "a \"b\"\\x0a\\x1b[31m\n");
+  const json answer = json::parse(json_of("web", leadership));
   CHECK(answer["value"] == lock.command);
   CHECK(answer["token"] == 101);
   CHECK(text_of(Leadership{}) == "\n");

@@ -5,8 +5,11 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <thread>
 #include <utility>
 
+#include "liblock/api/handle.h"
+#include "liblock/api/holder_queries.h"
 #include "tools/lockctl/common/name.h"
 #include "tools/lockctl/run/patience.h"
 
@@ -28,6 +31,14 @@ int tell_holder(const lock_show_item* item, void*) {
                item->orphaned != 0 ? " (gone; its lease is expiring)" : "",
                printable({item->command.data, item->command.len}).c_str());
   return 1;
+}
+
+Failure no_holder() {
+  return {kUnavailable,
+          "the lock was not granted, although no running program is known to hold it. The cluster "
+          "may be waiting for old leases to expire after a restart or a node failure; try again, "
+          "or use a longer --wait",
+          LOCK_ERROR_NOT_QUORATE};
 }
 
 class Acquisition {
@@ -57,14 +68,22 @@ class Acquisition {
   base::Result<void, Failure> try_once(Outcome& outcome) {
     outcome.is.size = sizeof outcome.is;
     const lock_request wanted = request();
-    outcome.is.error = lock_acquire_with(client_.get(), &wanted, 0, &outcome.is);
-    return {};
+    for (liblock::BusyCheck check;;) {
+      outcome.is.error = lock_acquire_with(client_.get(), &wanted, 0, &outcome.is);
+      if (outcome.is.error != LOCK_ERROR_BUSY) return {};
+      const auto busy = is_busy(check);
+      if (!busy) return base::error(failure(busy.error()));
+      if (*busy) return {};
+      if (patience_.waited() >= kPatience) return base::error(no_holder());
+      tell("waiting for old leases to expire");
+      std::this_thread::sleep_for(liblock::BusyCheck::kRetryInterval);
+    }
   }
 
   base::Result<void, Failure> wait_for(Outcome& outcome) {
     const lock_request wanted = request();
     const int refused =
-        lock_acquire_with_async(client_.get(), &wanted, &note_outcome, &outcome, nullptr);
+        lock_acquire_with_async(client_.get(), &wanted, &note_outcome, &outcome, &request_id_);
     if (refused != 0) return base::error(failure(refused));
     for (;;) {
       const int broken = lock_dispatch(client_.get());
@@ -74,7 +93,8 @@ class Acquisition {
       patience_.note(ready);
       // Closing the session, which the caller does by going, withdraws the request.
       if (patience_.is_over()) {
-        return base::error(failure(ready ? time_out_error() : unavailable_error(client_.get())));
+        if (ready) return time_out(outcome);
+        return base::error(failure(unavailable_error(client_.get())));
       }
       tell(ready ? "waiting for the lock " + printable(wanted_.name) : "waiting for a quorum",
            ready);
@@ -82,17 +102,27 @@ class Acquisition {
     }
   }
 
-  // A request that has not come into the order at all is in nobody's queue: nobody is granted
-  // anything, though the daemon does not know it yet.
-  int time_out_error() const {
-    bool ordered = false;
-    const auto note = [](const lock_show_item*, void* arg) {
-      *static_cast<bool*>(arg) = true;
-      return 1;
-    };
-    const int error = lock_show(client_.get(), lockspace(), wanted_.name.data(),
-                                wanted_.name.size(), note, &ordered);
-    return error == 0 && !ordered ? LOCK_ERROR_NOT_QUORATE : LOCK_ERROR_TIMEOUT;
+  // Finds out why the wait has timed out. It succeeds if the outcome arrives in the meantime.
+  base::Result<void, Failure> time_out(const Outcome& outcome) {
+    liblock::BusyCheck check(client_->client.session());
+    auto busy = is_busy(check);
+    if (busy && !*busy) {
+      std::this_thread::sleep_for(liblock::BusyCheck::kRetryInterval);
+      busy = is_busy(check);
+    }
+    lock_dispatch(client_.get());
+    if (outcome.done) return {};
+    if (!busy) return base::error(failure(busy.error()));
+    if (*busy) return base::error(failure(LOCK_ERROR_TIMEOUT));
+    // A request that was never queued shows an outage that the daemon has not noticed yet.
+    return base::error(client_->client.is_queued(request_id_) ? no_holder()
+                                                              : failure(LOCK_ERROR_NOT_QUORATE));
+  }
+
+  base::Result<bool, int> is_busy(liblock::BusyCheck& check) const {
+    const liblock::QualifiedName job{wanted_.lockspace.empty() ? "default" : wanted_.lockspace,
+                                     wanted_.name};
+    return liblock::confirm_busy(client_.get(), job, check);
   }
 
   void sleep_until_news() {
@@ -135,6 +165,7 @@ class Acquisition {
   const Wanted& wanted_;
   Patience patience_;
   Client client_;
+  std::uint64_t request_id_ = 0;
   std::string told_;
 };
 

@@ -21,7 +21,8 @@ struct Wanted {
   lock_mode mode = LOCK_MODE_EX;
 
   // None: for our turn without end, but for a daemon or a quorum no longer than kPatience
-  // (patience.h). 0: not at all. Else so long for all of it.
+  // (patience.h). 0: only for old leases to expire, and no longer than kPatience. Else so long for
+  // all of it.
   std::optional<base::Duration> wait;
 
   // Tell a person what is waited for, when it takes a while.
