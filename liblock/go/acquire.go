@@ -9,6 +9,7 @@ import (
 	"errors"
 	"math"
 	"net/http"
+	"net/http/httptrace"
 	"sync/atomic"
 	"time"
 	"unicode/utf8"
@@ -19,6 +20,8 @@ const probeInterval = time.Second
 type request struct {
 	path string
 	wait *time.Duration
+	// If this is not nil, it is set when a failed attempt may have left a granted lock behind.
+	abandoned *bool
 
 	ID        string `json:"id"`
 	Name      string `json:"name"`
@@ -59,10 +62,14 @@ func (c *Client) Semaphore(ctx context.Context, name string, slots int, options 
 }
 
 // Once runs the job unless it is running elsewhere, or was started less than atLeast ago. It reports
-// whether the job ran. The job's context ends with ctx, or when the lock is lost.
+// whether the job ran. The job's context ends with ctx, or when the lock is lost. The lock ends
+// when the job returns, so the job must wait for the goroutines that it starts.
 func (c *Client) Once(ctx context.Context, name string, atLeast time.Duration, job func(context.Context, *Lock) error) (ran bool, err error) {
-	lock, err := c.acquire(ctx, request{path: "/v1/once", Name: name}, nil)
-	if errors.Is(err, ErrBusy) {
+	abandoned := false
+	lock, err := c.acquire(ctx, request{path: "/v1/once", Name: name, abandoned: &abandoned}, nil)
+	if errors.Is(err, ErrBusy) && abandoned {
+		return false, &Error{ErrUnavailable.Code, "the job may not have run: its lock is taken, possibly by an earlier attempt whose response was lost"}
+	} else if errors.Is(err, ErrBusy) {
 		return false, nil
 	} else if err != nil {
 		return false, err
@@ -117,6 +124,12 @@ func (c *Client) attempt(ctx context.Context, server string, r request, alive *a
 	}
 	r.ID = hex.EncodeToString(id[:])
 	lock := newLock(c, server+"/v1/holds/"+r.ID)
+	var connected atomic.Bool
+	if r.abandoned != nil {
+		lock.stream = httptrace.WithClientTrace(lock.stream, &httptrace.ClientTrace{
+			GotConn: func(httptrace.GotConnInfo) { connected.Store(true) },
+		})
+	}
 	granted := make(chan error, 1)
 	go lock.follow(server+r.path, r, granted)
 
@@ -130,7 +143,10 @@ func (c *Client) attempt(ctx context.Context, server string, r request, alive *a
 	if ctx.Err() != nil {
 		go lock.release()
 	} else if !isRefusal(err) {
-		lock.release()
+		released := lock.release()
+		if !released && connected.Load() && !errors.Is(err, ErrUnavailable) {
+			*r.abandoned = true
+		}
 	}
 	return nil, err
 }

@@ -9,6 +9,7 @@ A command is a line of percent-encoded words. Its answer is a line: the result, 
     loss                                  waits until the client signals the loss
     release
     once NAME MILLISECONDS                prints whether the job ran
+    generators NAME                       passes generators as work, and prints the error codes (Node.js only)
     leader NAME                           prints "TOKEN VALUE" or "none"
     watch NAME                            prints the same for each change, until the value is "last"
     increment FILE                        adds one to the number in the file if the lock is held, and prints the sum

@@ -113,6 +113,26 @@ def test_a_lost_response_leaves_no_lock_and_skips_no_job(client, web, start_prox
         assert client.ask("once", f"job {lost}", 600_000) == "true" and proxy.lose_next is None
 
 
+def test_a_job_is_not_skipped_because_of_the_clients_own_lost_grant(start_driver, node, web, start_proxy):
+    for language in LIBRARIES:
+        client, proxy = start_driver(language), start_proxy(web)
+        client.connect(proxy.url, web.url)
+        proxy.delivers.clear()
+        client.send("once", language, 600_000)
+        h.wait_until(lambda: node.answer(1, "show", language)["holders"], "the lock is granted")
+        proxy.close()
+        assert client.read() == "error unavailable"
+        client.connect(proxy.url, web.url)
+        assert client.ask("once", language, 600_000) == "false", "a server that was never reached has granted nothing"
+
+
+def test_node_refuses_a_generator_as_work(start_driver, web):
+    client = start_driver("node")
+    client.connect(web.url)
+    assert client.ask("generators", "a").split(",") == ["invalid"] * 8
+    web.hold("a", wait_ms=0)
+
+
 def test_waiters_and_watchers_leave_a_frozen_server(start_driver, node, web, start_web):
     second = start_web(node)
     held = second.hold("a")

@@ -1,3 +1,4 @@
+import { types } from "node:util";
 import { hasCode, RinglockError } from "./error.js";
 import type { Reply } from "./exchange.js";
 import { Hold, type Lock } from "./lock.js";
@@ -40,6 +41,7 @@ export class Client {
 
   /** Runs the work under a lock, and rejects with the code "lost" if the lock did not last. */
   async withLock<T>(name: string, work: Work<T>, options?: LockOptions): Promise<T> {
+    refuseGenerator(work);
     return runAndRelease(await this.lock(name, options), work);
   }
 
@@ -52,16 +54,23 @@ export class Client {
 
   /** Runs the job unless it is running elsewhere, or was started less than `atLeastMs` ago. */
   async once<T>(name: string, atLeastMs: number, job: Work<T>): Promise<OnceResult<T>> {
+    refuseGenerator(job);
     let hold: Hold;
+    let abandoned = false;
     try {
-      hold = await this.#acquire("/v1/once", { name }, {});
+      hold = await this.#acquire("/v1/once", { name }, {}, () => (abandoned = true));
     } catch (error) {
-      if (hasCode(error, "busy")) return { ran: false };
-      throw error;
+      if (!hasCode(error, "busy")) throw error;
+      if (!abandoned) return { ran: false };
+      throw new RinglockError(
+        "unavailable",
+        "the job may not have run: its lock is taken, " +
+          "possibly by an earlier attempt whose response was lost",
+      );
     }
     return runAndRelease(hold, async () => {
       await hold.keep(atLeastMs);
-      return { ran: true, value: await job(hold) };
+      return { ran: true, value: refuseGenerator(await job(hold)) };
     });
   }
 
@@ -117,6 +126,7 @@ export class Client {
     path: string,
     fields: object,
     { waitMs = Infinity, signal }: WaitOptions,
+    onAbandoned?: () => void,
   ): Promise<Hold> {
     if (typeof waitMs !== "number" || !(waitMs >= 0))
       throw new RinglockError("invalid", "waitMs must be a number, and not negative");
@@ -128,7 +138,8 @@ export class Client {
         lockspace: this.#lockspace,
         wait_ms: left === Infinity ? undefined : left,
       };
-      return new Hold(this.#servers, server, path, all).granted(alive, signal);
+      const hold = new Hold(this.#servers, server, path, all);
+      return hold.granted(alive, signal).finally(() => hold.abandoned && onAbandoned?.());
     };
     return this.#servers.withFailover(attempt, signal, until);
   }
@@ -141,13 +152,21 @@ export class Client {
 async function runAndRelease<T>(lock: Lock, work: Work<T>): Promise<T> {
   let value: T;
   try {
-    value = await work(lock);
+    value = refuseGenerator(await work(lock));
   } catch (error) {
     await lock.release().catch(() => undefined); // A loss must not hide the work's own error.
     throw error;
   }
   await lock.release();
   return value;
+}
+
+function refuseGenerator<T>(value: T): T {
+  if (!types.isGeneratorFunction(value) && !types.isGeneratorObject(value)) return value;
+  throw new RinglockError(
+    "invalid",
+    "a generator would run after the lock has been released; iterate over it inside the callback",
+  );
 }
 
 function leaderIn({ token, value = "" }: Reply): Leader | null {

@@ -18,9 +18,15 @@ export interface Reply {
 export class Exchange {
   readonly #request: ClientRequest;
   readonly replies: AsyncGenerator<Reply, undefined>;
+  /** Whether the request may have reached the server. */
+  connected = false;
 
   constructor(request: ClientRequest, timeoutMs?: number) {
     this.#request = request;
+    request.on("socket", (socket) => {
+      if (request.reusedSocket) this.connected = true;
+      else socket.once("connect", () => (this.connected = true));
+    });
     this.replies = readReplies(
       new Promise((resolve, reject) => request.on("response", resolve).on("error", reject)),
     );

@@ -32,6 +32,8 @@ export interface Lock {
 /** One request for a lock at one server, from the wait to the release. */
 export class Hold implements Lock {
   token = 0n;
+  /** Whether the request has failed, but may have left a granted lock behind. */
+  abandoned = false;
   readonly #servers: Servers;
   readonly #url: string;
   readonly #stream: Exchange;
@@ -59,7 +61,8 @@ export class Hold implements Lock {
       this.#stream.close();
       // The grant may be on its way. Without a release it would block others for a lease.
       if (signal?.aborted) void this.#sendRelease();
-      else if (!isRefusal(error)) await this.#sendRelease();
+      else if (!isRefusal(error) && !(await this.#sendRelease()))
+        this.abandoned = this.#stream.connected && !hasCode(error, "unavailable");
       throw error;
     } finally {
       stopProbing();

@@ -62,6 +62,20 @@ const commands = {
   },
   release: () => release(),
   once: async (name, time) => (await client.once(name, Number(time), () => 7)).value === 7,
+  async generators(name) {
+    const plain = function* () {
+      yield;
+    };
+    const asynchronous = async function* () {
+      yield;
+    };
+    const works = [plain, asynchronous, () => plain(), async () => asynchronous()];
+    const calls = works.flatMap((work, index) => [
+      client.withLock(name, work),
+      client.once(name + index, 1, work),
+    ]);
+    return (await Promise.allSettled(calls)).map((result) => result.reason?.code);
+  },
   leader: async (name) => describe(await client.leader(name)),
   async watch(name) {
     for await (const leader of client.watchLeader(name)) {

@@ -22,9 +22,16 @@ final class Exchange implements Flow.Subscriber<String>, AutoCloseable {
   private final CompletableFuture<Flow.Subscription> body = new CompletableFuture<>();
   private final Consumer<Map<String, String>> listener;
   private final CompletableFuture<?> response;
+  private final RequestBody requestBody;
   private volatile int status;
+  private volatile boolean refused;
 
-  Exchange(HttpClient http, HttpRequest request, Consumer<Map<String, String>> listener) {
+  Exchange(
+      HttpClient http,
+      HttpRequest request,
+      RequestBody requestBody,
+      Consumer<Map<String, String>> listener) {
+    this.requestBody = requestBody;
     this.listener = listener;
     response =
         http.sendAsync(
@@ -34,6 +41,10 @@ final class Exchange implements Flow.Subscriber<String>, AutoCloseable {
               return HttpResponse.BodySubscribers.fromLineSubscriber(this);
             });
     response.whenComplete((result, error) -> end(String.valueOf(error)));
+  }
+
+  boolean mayHaveSucceeded() {
+    return requestBody.wasSent() && !refused;
   }
 
   Exchange closeAfter(Duration timeout) {
@@ -75,6 +86,7 @@ final class Exchange implements Flow.Subscriber<String>, AutoCloseable {
   public void onNext(String line) {
     Map<String, String> reply = Json.read(line);
     if (reply.containsKey("error")) {
+      refused = true;
       first.completeExceptionally(new RinglockException(reply.get("error"), reply.get("message")));
     } else if (status == 200) {
       listener.accept(reply);

@@ -27,7 +27,8 @@ final class Hold {
     stream = servers.send("POST", server + path, body);
   }
 
-  Lock granted(AtomicBoolean alive) throws InterruptedException {
+  /** A failure sets {@code abandoned} if it may have left a granted lock behind. */
+  Lock granted(AtomicBoolean alive, AtomicBoolean abandoned) throws InterruptedException {
     try {
       return lockOf(awaitGrant(alive));
     } catch (InterruptedException e) {
@@ -37,8 +38,8 @@ final class Hold {
       throw e;
     } catch (RinglockException e) {
       stream.closeAfter(SHORT_TIMEOUT);
-      if (!e.isRefusal()) {
-        release().join();
+      if (!e.isRefusal() && !release().join() && stream.mayHaveSucceeded()) {
+        abandoned.set(true);
       }
       throw e;
     }

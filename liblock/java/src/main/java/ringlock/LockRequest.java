@@ -5,6 +5,7 @@ import java.util.HashMap;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.concurrent.atomic.AtomicBoolean;
 
 /** Describes a lock to take. It is immutable and reusable. Locks are not reentrant. */
 public final class LockRequest {
@@ -20,7 +21,7 @@ public final class LockRequest {
 
   /** Waits for the lock. */
   public Lock acquire() throws InterruptedException {
-    return take(null);
+    return take(null, new AtomicBoolean());
   }
 
   /** Takes the lock if it is free. */
@@ -39,9 +40,27 @@ public final class LockRequest {
     return new LockRequest(servers, path, more);
   }
 
-  Optional<Lock> takeUnlessBusy(Duration wait) throws InterruptedException {
+  /** Returns nothing only if somebody else has the job. */
+  Optional<Lock> takeJob() throws InterruptedException {
+    AtomicBoolean abandoned = new AtomicBoolean();
     try {
-      return Optional.of(take(wait));
+      return Optional.of(take(null, abandoned));
+    } catch (RinglockException e) {
+      if (!e.code().equals("busy")) {
+        throw e;
+      }
+      if (abandoned.get()) {
+        throw RinglockException.unavailable(
+            "the job may not have run: its lock is taken, "
+                + "possibly by an earlier attempt whose response was lost");
+      }
+      return Optional.empty();
+    }
+  }
+
+  private Optional<Lock> takeUnlessBusy(Duration wait) throws InterruptedException {
+    try {
+      return Optional.of(take(wait, new AtomicBoolean()));
     } catch (RinglockException e) {
       if (e.code().equals("busy") || e.code().equals("timeout")) {
         return Optional.empty();
@@ -50,7 +69,7 @@ public final class LockRequest {
     }
   }
 
-  private Lock take(Duration wait) throws InterruptedException {
+  private Lock take(Duration wait, AtomicBoolean abandoned) throws InterruptedException {
     long start = System.nanoTime();
     return servers.withFailover(
         wait,
@@ -59,7 +78,7 @@ public final class LockRequest {
               wait == null
                   ? this
                   : with("wait_ms", Math.max(0, Servers.left(wait, start).toMillis()));
-          return new Hold(servers, server, path, request.fields).granted(alive);
+          return new Hold(servers, server, path, request.fields).granted(alive, abandoned);
         });
   }
 }

@@ -60,7 +60,7 @@ public final class Ringlock {
    */
   public <E extends Exception> boolean once(String name, Duration atLeast, Job<E> job)
       throws E, InterruptedException {
-    try (Lock lock = request("/v1/once", name).takeUnlessBusy(null).orElse(null)) {
+    try (Lock lock = request("/v1/once", name).takeJob().orElse(null)) {
       if (lock == null) {
         return false;
       }
@@ -77,7 +77,7 @@ public final class Ringlock {
   /** Work that runs under a lock. */
   @FunctionalInterface
   public interface Job<E extends Exception> {
-    /** Does the work. */
+    /** Does the work. It must wait for the threads and futures that it starts. */
     void run(Lock lock) throws E, InterruptedException;
   }
 

@@ -50,10 +50,7 @@ final class Servers {
       String url,
       Map<String, Object> fields,
       Consumer<Map<String, String>> listener) {
-    var body =
-        fields.isEmpty()
-            ? HttpRequest.BodyPublishers.noBody()
-            : HttpRequest.BodyPublishers.ofString(Json.write(fields));
+    var body = new RequestBody(fields);
     var request =
         HttpRequest.newBuilder(URI.create(url))
             .method(method, body)
@@ -61,7 +58,7 @@ final class Servers {
     if (!token.isEmpty()) {
       request.header("Authorization", "Bearer " + token);
     }
-    return new Exchange(http, request.build(), listener);
+    return new Exchange(http, request.build(), body, listener);
   }
 
   /**
