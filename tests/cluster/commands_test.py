@@ -10,7 +10,10 @@ import subprocess
 import sys
 import time
 
+import pytest
+
 import harness as h
+from agent_site import AgentSite
 from harness import LOCKCTL, Cluster, check, wait_until
 from lockctl_users import Terminal, is_running, line, run, running, waiters
 
@@ -259,6 +262,114 @@ def test_the_lock_is_held_until_all_end(start_cluster):
                 check(process.wait(timeout=h.DEADLINE) == 3, "the command's own exit code")
                 check(not is_running(pid), "the daemon has ended")
             check(run(cluster, 1, "-n", "a", "--", "true").returncode == 0, "the lock is free")
+
+
+# ---- Interrupted jobs ----
+
+# Writes its pid, reports each SIGTERM, and works until its input ends.
+WORKER = """
+import os, signal, sys
+signal.signal(signal.SIGTERM, lambda *_: os.write(1, b"terminating\\n"))
+signal.signal(signal.SIGHUP, signal.SIG_IGN)
+with open(sys.argv[1], "a") as file:
+    print(os.getpid(), file=file)
+sys.stdin.read()
+"""
+
+
+@pytest.fixture(params=["run", "elect", "agent"])
+def job(request, start_cluster):
+    """Starts a shell that waits for a worker. The lease outlasts the test, so only lockctl can free the lock."""
+    class Job:
+        site = start_cluster(kind=AgentSite)
+        path = site.path("pids")
+
+        def start(self, before_shell=(), before_worker=()):
+            verb = ["elect", "--value", "me"] if request.param == "elect" else ["run"]
+            command = [LOCKCTL, "--socket", self.site.outside if self.agent else self.site.socket(3), *verb, "a", "--",
+                       *before_shell, "sh", "-c", '"$@"; true', "sh", *before_worker, sys.executable, "-c", WORKER, self.path]
+            earlier = len(numbers(self.path))
+            self.process = stack.enter_context(subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                                                                text=True, start_new_session=True))
+            stack.callback(self.process.kill)
+            self.worker, = wait_until(lambda: numbers(self.path)[earlier:], "the worker runs")
+            self.guard = below(self.process.pid)[-1]
+            self.shell, = below(self.guard)
+
+        def reconnect(self):
+            if self.agent:
+                self.agent.stop(signal.SIGTERM)
+                stack.enter_context(self.site.agent())
+            else:
+                self.site.stop(3)
+                self.site.start(3)
+            wait_until(lambda: any(self.site.counter(node, "sessions_resumed") for node in self.site.nodes), "lockctl resumes")
+
+        def check_held(self):
+            assert run(self.site, 1, "--wait", "300ms", "a", "--", "true").returncode == 75
+
+        def check_ends_before_next_holder(self):
+            assert run(self.site, 1, "a", "--", sys.executable, "-c", WHO_LIVES, self.path).stdout == "alive\n"
+
+    with noted(Job.site), contextlib.ExitStack() as stack:
+        Job.agent = stack.enter_context(Job.site.agent()) if request.param == "agent" else None
+        yield Job()
+
+
+def suspend(*pids):
+    for pid in pids:
+        os.kill(pid, signal.SIGSTOP)
+        wait_until(lambda p=pid: state(p) == "T", "it is stopped")
+
+
+def test_a_job_dies_when_lockctl_and_its_guard_are_both_killed(job):
+    for wrapper in ([], ["timeout", "1000"]):
+        job.start(before_shell=wrapper)
+        with open(f"/proc/{job.guard}/cmdline", encoding="ascii") as file:
+            title = file.read().rstrip("\0")
+        suspend(job.process.pid)
+        os.kill(job.guard, signal.SIGKILL)
+        job.process.kill()
+        job.check_ends_before_next_holder()
+        assert title == "lock-guard"
+
+
+def test_a_slow_guard_keeps_the_lock_after_a_reconnect(job):
+    job.start()
+    job.reconnect()
+    suspend(job.process.pid)
+    # SIGSTOP would not do, because the kernel continues a stopped process group that becomes orphaned.
+    ptrace, seize, interrupt, detach = ctypes.CDLL(None).ptrace, 0x4206, 0x4207, 17
+    if ptrace(seize, job.guard, None, None) != 0:
+        raise h.Unavailable("this user may not use ptrace")
+    try:
+        ptrace(interrupt, job.guard, None, None)
+        os.waitpid(job.guard, 0)
+        job.process.kill()
+        job.check_held()
+    finally:
+        ptrace(detach, job.guard, None, None)
+    job.check_ends_before_next_holder()
+
+
+def test_an_interrupted_job_keeps_the_lock_until_its_worker_exits(job):
+    for whom, number, wrapper in (("lockctl", signal.SIGTERM, []), ("lockctl", signal.SIGTERM, ["setsid"]),
+                                  ("lockctl", signal.SIGHUP, []), ("shell", signal.SIGKILL, []), ("shell", signal.SIGUSR1, [])):
+        job.start(before_worker=wrapper)
+        os.kill(job.process.pid if whom == "lockctl" else job.shell, number)
+        wait_until(lambda: not is_running(job.shell), "the shell has exited")
+        job.check_held()
+        assert line(job.process) == "terminating"
+        job.process.stdin.close()
+        assert (job.process.wait(h.DEADLINE), job.process.stdout.read()) == (128 + number, "")
+
+
+@pytest.mark.parametrize("job", ["run"], indirect=True)
+def test_the_worker_of_an_interrupted_job_is_killed_in_the_end(job):
+    job.start()
+    job.process.terminate()
+    job.check_ends_before_next_holder()
+    assert job.process.wait(h.DEADLINE) == 128 + signal.SIGTERM
 
 
 # ---- Signals ----

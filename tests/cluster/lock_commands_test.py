@@ -186,6 +186,15 @@ def test_a_killed_keeper_gives_its_lock_back(start_cluster):
     succeeds(cluster.of("a", 1, "unlock", "jobs"))
 
 
+def test_a_keeper_outlasts_termination_signals_while_its_owner_runs(start_cluster):
+    cluster = start_cluster(1, kind=ScriptCluster)
+    succeeds(cluster.of("a", 1, "lock", "jobs"))
+    for number in (signal.SIGHUP, signal.SIGINT, signal.SIGQUIT, signal.SIGTERM):
+        os.kill(cluster.answer(1, "show", "jobs")["holders"][0]["pid"], number)
+        succeeds(cluster.of("a", 1, "held", "jobs"))
+    succeeds(cluster.of("a", 1, "unlock", "jobs"))
+
+
 def test_its_folder_is_the_users_own(start_cluster):
     cluster = start_cluster(1, kind=ScriptCluster)
     folder = os.path.join(cluster.parent, "lockctl")

@@ -16,6 +16,7 @@
 
 #include "base/os/clocks.h"
 #include "tools/lockctl/common/failure.h"
+#include "tools/lockctl/run/signals.h"
 
 namespace tools::lockctl {
 namespace {
@@ -127,6 +128,11 @@ class Keeper {
     const bool told = ::recv(starter_, &word, 1, MSG_DONTWAIT) == 1;
     if (told) {
       ::prctl(PR_SET_PDEATHSIG, 0);
+      // A service manager signals all processes together, and the owner may still have work to
+      // finish.
+      if (plan_.followed) {
+        for (const int signal : Signals::kToEnd) ::signal(signal, SIG_IGN);
+      }
       ::send(starter_, &word, 1, MSG_NOSIGNAL);
     }
     ::close(std::exchange(starter_, -1));

@@ -14,6 +14,7 @@
 #include <utility>
 
 #include "base/os/clocks.h"
+#include "base/os/shared_memory.h"
 #include "tools/lockctl/common/failure.h"
 #include "tools/lockctl/run/guard_process.h"
 
@@ -117,13 +118,27 @@ void Guard::pass_on(const Signal& signal) {
   give({GuardOrder::Kind::pass_on, {}, signal});
 }
 
+void Guard::keep_open(int connection) {
+  give({GuardOrder::Kind::keep_open, {}, {}}, connection);
+}
+
+void Guard::terminate_rest() {
+  give({GuardOrder::Kind::terminate_rest, {}, {}});
+}
+
+void Guard::kill_rest() {
+  give({GuardOrder::Kind::kill_rest, {}, {}});
+}
+
 void Guard::end() {
   give({GuardOrder::Kind::end, {}, {}});
 }
 
 // An error means that the guard is dead, which news() tells.
-void Guard::give(const GuardOrder& order) {
-  while (send(orders_, &order, sizeof order, MSG_NOSIGNAL) < 0 && errno == EINTR) {
+void Guard::give(const GuardOrder& order, int descriptor) {
+  const base::Bytes bytes = std::as_bytes(std::span(&order, 1));
+  while (base::send_with_descriptor(orders_, bytes, descriptor, MSG_NOSIGNAL) < 0 &&
+         errno == EINTR) {
   }
 }
 

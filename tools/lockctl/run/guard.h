@@ -25,7 +25,16 @@ namespace tools::lockctl {
 
 // From lockctl. Anything else, and the end of the connection, is the end of lockctl.
 struct GuardOrder {
-  enum class Kind : std::uint32_t { extend, lose, pass_on, end, leave };
+  enum class Kind : std::uint32_t {
+    extend,
+    lose,
+    pass_on,
+    end,
+    leave,
+    keep_open,
+    terminate_rest,
+    kill_rest
+  };
   Kind kind{};
   base::Instant until{};  // Of extend and lose.
   Signal signal{};        // Of pass_on.
@@ -37,7 +46,8 @@ struct GuardNews {
 
   // The command itself.
   bool ended = false;
-  int exit_code = 0;  // As a shell would say it: its own, or 128 + N if signal N ended it.
+  int exit_code = 0;       // As a shell would say it: its own, or 128 + N if signal N ended it.
+  bool signalled = false;  // A signal ended it.
   unsigned stops = 0;
   int stopped_by = 0;  // The signal of the last stop.
 
@@ -59,6 +69,7 @@ struct GuardTerms {
   base::Instant until{};    // When the lease runs out on this machine's clocks (base/os/clocks.h).
   base::Duration grace{0};  // From asking to end to the kill (OnLost::term); both before `until`.
   OnLost on_lost = OnLost::term;
+  int connection = -1;  // The socket to the daemon, if there is one.
 };
 
 // What became of it all.
@@ -94,6 +105,14 @@ class Guard {
   // To the command, or, once that has ended, to all that it has left behind.
   void pass_on(const Signal& signal);
 
+  // Replaces the connection that the guard keeps open, after lockctl has reconnected.
+  void keep_open(int connection);
+
+  // These send SIGTERM and SIGKILL to the processes that the command has left behind. The lock
+  // stays held, and `all_ended` reports their exit.
+  void terminate_rest();
+  void kill_rest();
+
   // Kills all now.
   void end();
 
@@ -119,7 +138,7 @@ class Guard {
   pid_t group() const { return group_; }
 
  private:
-  void give(const GuardOrder& order);
+  void give(const GuardOrder& order, int descriptor = -1);
   Ending take_over();
   void let_go_of_group();
   void adopt(bool adopt);

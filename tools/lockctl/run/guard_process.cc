@@ -15,10 +15,13 @@
 #include <bit>
 #include <cerrno>
 #include <csignal>
+#include <cstring>
 
 #include "base/os/clocks.h"
+#include "base/os/shared_memory.h"
 #include "tools/lockctl/common/failure.h"
 #include "tools/lockctl/run/descendants.h"
+#include "tools/lockctl/run/process_title.h"
 
 namespace tools::lockctl {
 namespace {
@@ -91,6 +94,7 @@ void send_to(pid_t pid, const Signal& signal) {
 
 GuardProcess::GuardProcess(int orders, const GuardTerms& terms, const Cgroup* cgroup)
     : orders_(orders),
+      connection_(terms.connection),
       timer_(timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC)),
       children_(descriptor_of_children()),
       on_lost_(terms.on_lost),
@@ -100,7 +104,8 @@ GuardProcess::GuardProcess(int orders, const GuardTerms& terms, const Cgroup* cg
   // Not in the command's group: what is sent to that, also to stop it, must not reach the guard.
   setpgid(0, 0);
   prctl(PR_SET_CHILD_SUBREAPER, 1);
-  prctl(PR_SET_NAME, "lock-guard");
+  // Killing lockctl by its command line must not kill the guard too.
+  set_process_title("lock-guard");
   set_until(terms.until);
 }
 
@@ -111,6 +116,8 @@ void GuardProcess::run(const Start& start, pid_t group, int failure) {
   if (command_ < 0) _exit(kLeftAlone);
   // A pipeline that reads our output must see its end with the command's, not with ours.
   for (const int stream : {STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO}) close(stream);
+  first_group_switch_.arm(group_, connection_);
+  own_group_switch_.arm(command_, connection_);
   ignore_signals();
   setpriority(PRIO_PROCESS, 0, -20);  // Where it is allowed.
   if (timer_ < 0 || children_ < 0) kill();
@@ -141,12 +148,15 @@ void GuardProcess::watch() {
 
 void GuardProcess::take_order() {
   GuardOrder order{};
-  const ssize_t got = recv(orders_, &order, sizeof order, 0);
+  base::Buffer bytes(sizeof order);
+  int descriptor = -1;
+  const ssize_t got = base::receive_with_descriptor(orders_, bytes, descriptor);
   if (got < 0 && errno == EINTR) return;
   if (got != static_cast<ssize_t>(sizeof order)) {
     orphaned_ = true;
     kill();
   }
+  std::memcpy(&order, bytes.data(), sizeof order);
   switch (order.kind) {
     case GuardOrder::Kind::extend:
       if (!ending_) set_until(order.until);
@@ -159,22 +169,56 @@ void GuardProcess::take_order() {
     case GuardOrder::Kind::pass_on:
       pass_on(order.signal);
       break;
+    case GuardOrder::Kind::keep_open:
+      if (descriptor >= 0) keep_open(descriptor);
+      break;
+    case GuardOrder::Kind::terminate_rest:
+      if (!ending_) terminate_rest();
+      break;
+    case GuardOrder::Kind::kill_rest:
+      family_.kill(0);
+      break;
     case GuardOrder::Kind::end:
       kill();
     case GuardOrder::Kind::leave:
-      if (!ending_) _exit(kLeftAlone);
+      if (!ending_) leave();
       if (news_.frozen) kill();
       break;  // What is left has its grace.
   }
 }
 
+// The new connection takes the number of the old one, on which the kill switches rely.
+void GuardProcess::keep_open(int connection) {
+  if (connection_ < 0) {
+    connection_ = connection;
+    return;
+  }
+  dup2(connection, connection_);
+  close(connection);
+}
+
+// Many programs abandon their clean-up at a second SIGTERM.
+void GuardProcess::terminate_rest() const {
+  std::vector<Descendant> rest = descendants();
+  std::erase_if(rest, [this](const Descendant& one) { return one.group == terminated_group_; });
+  send_signal(rest, SIGTERM);
+  send_signal(rest, SIGCONT);
+}
+
+void GuardProcess::leave() const {
+  first_group_switch_.disarm();
+  own_group_switch_.disarm();
+  _exit(kLeftAlone);
+}
+
 // Once the command has ended, what it has left behind stands for it.
-void GuardProcess::pass_on(const Signal& signal) const {
+void GuardProcess::pass_on(const Signal& signal) {
   const pid_t group = group_of_command();
   if (command_ == 0) {
     send_signal(descendants(), signal.number);
   } else if (group > 0 && is_for_group(signal)) {
     ::kill(-group, signal.number);
+    if (signal.number == SIGTERM) terminated_group_ = group;
   } else {
     send_to(command_, signal);
   }
@@ -197,6 +241,7 @@ bool GuardProcess::reap() {
     }
     command_ = 0;
     news_.ended = true;
+    news_.signalled = WIFSIGNALED(status);
     news_.exit_code = WIFSIGNALED(status) ? kSignal + WTERMSIG(status) : WEXITSTATUS(status);
   }
   if (pid == 0) return false;

@@ -9,6 +9,7 @@
 #include "tools/lockctl/run/child.h"
 #include "tools/lockctl/run/family.h"
 #include "tools/lockctl/run/guard.h"
+#include "tools/lockctl/run/kill_switch.h"
 
 namespace tools::lockctl {
 
@@ -28,7 +29,10 @@ class GuardProcess {
  private:
   void watch();
   void take_order();
-  void pass_on(const Signal& signal) const;
+  void pass_on(const Signal& signal);
+  void keep_open(int connection);
+  void terminate_rest() const;
+  [[noreturn]] void leave() const;
   bool reap();
   void tell();
   void set_until(base::Instant until);
@@ -44,14 +48,18 @@ class GuardProcess {
   void name(const std::vector<pid_t>& pids);
 
   int orders_;
+  int connection_;
   int timer_;
   int children_;
   OnLost on_lost_;
   base::Duration grace_;
   const Cgroup* cgroup_;
   Family family_;
-  pid_t group_ = 0;    // The group in which the command was started.
-  pid_t command_ = 0;  // 0 once it is reaped.
+  pid_t group_ = 0;             // The group in which the command was started.
+  pid_t command_ = 0;           // 0 once it is reaped.
+  pid_t terminated_group_ = 0;  // The group that has already received SIGTERM.
+  KillSwitch first_group_switch_;
+  KillSwitch own_group_switch_;  // A command such as timeout(1) creates its own group.
   base::Instant until_{};
   base::Duration lease_{0};  // The time remaining at the last renewal.
   base::Instant look_at_{};

@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "base/os/clocks.h"
+#include "liblock/api/handle.h"
 #include "tools/lockctl/common/failure.h"
 #include "tools/lockctl/common/name.h"
 
@@ -19,6 +20,10 @@ namespace {
 
 // Shorter renewals are not worth telling the guard.
 constexpr base::Duration kRenewalStep = std::chrono::milliseconds(5);
+
+// The processes of an interrupted command have at least this long to exit after it.
+constexpr base::Duration kRestGraceMin = std::chrono::seconds(10);
+constexpr int kRestPollMs = 100;
 
 bool asks_to_end(int signal) {
   return std::ranges::find(Signals::kToEnd, signal) != Signals::kToEnd.end();
@@ -37,10 +42,13 @@ base::Result<Ran, Failure> Wrapped::run() {
   // Not to somebody whose output another program of the pipeline shows: that one wants the keys.
   if (isatty(STDIN_FILENO) == 1 && isatty(STDOUT_FILENO) == 1) terminal.lend();
   const base::Duration grace = std::min(options_.grace, (until_.boot - start.boot) / 2);
-  const auto started = guard_.start(command(), {until_, grace, options_.on_lost});
+  liblock::Client& client = held_.client->client;
+  const int connection = client.share_sockets([this](int socket) { guard_.keep_open(socket); });
+  const auto started = guard_.start(command(), {until_, grace, options_.on_lost, connection});
+  running_ = started.has_value();
+  while (running_ && !is_over()) attend(terminal);
+  client.share_sockets({});
   if (!started) return base::error(Failure{started.error().exit_code, started.error().reason});
-  running_ = true;
-  while (!is_over()) attend(terminal);
 
   const bool held = lock_is_held(held_.client.get(), &held_.grant) == 1;
   if (!held && !lost_) guard_.lose(until_);
@@ -89,7 +97,25 @@ Command Wrapped::command() const {
 
 bool Wrapped::is_over() const {
   if (guard_.has_ended()) return true;
-  return !lost_ && (options_.until_all_end ? news_.ended && news_.all_ended : news_.ended);
+  if (lost_ || !news_.ended) return false;
+  return news_.all_ended || !(options_.until_all_end || was_interrupted());
+}
+
+// A command that was interrupted has not waited for its workers, so they are still part of the job.
+bool Wrapped::was_interrupted() const {
+  return asked_to_end_ || news_.signalled || asks_to_end(news_.exit_code - kSignal) ||
+         news_.exit_code == kSignal + SIGKILL || (got_hangup_ && news_.exit_code != 0);
+}
+
+// The kill is repeated, because a process may fork just before it dies.
+void Wrapped::end_rest() {
+  const base::Duration now = base::read_clock(CLOCK_BOOTTIME);
+  if (!kill_rest_at_) {
+    kill_rest_at_ = now + std::max(options_.grace, kRestGraceMin);
+    guard_.terminate_rest();
+  } else if (now >= *kill_rest_at_) {
+    guard_.kill_rest();
+  }
 }
 
 // Waits for news and deals with them.
@@ -97,11 +123,14 @@ void Wrapped::attend(Terminal& terminal) {
   std::array<pollfd, 3> news = {{{lock_fd(held_.client.get()), POLLIN, 0},
                                  {signals_.fd(), POLLIN, 0},
                                  {guard_.fd(), POLLIN, 0}}};
-  ::poll(news.data(), news.size(), lock_timeout_ms(held_.client.get()));
+  int timeout = lock_timeout_ms(held_.client.get());
+  if (kill_rest_at_ && (timeout < 0 || timeout > kRestPollMs)) timeout = kRestPollMs;
+  ::poll(news.data(), news.size(), timeout);
   lock_dispatch(held_.client.get());  // An error is the end of the lease: renew() sees it.
   renew();
   while (const auto signal = signals_.next()) pass_on(*signal);
   if (const auto latest = guard_.news()) heed(*latest, terminal);
+  if (news_.ended && !lost_ && !options_.until_all_end && !is_over()) end_rest();
 }
 
 void Wrapped::heed(const GuardNews& news, Terminal& terminal) {
@@ -132,6 +161,7 @@ void Wrapped::pass_on(const Signal& signal) {
 // SIGHUP may mean a new configuration.
 void Wrapped::note(const Signal& signal) {
   if (asks_to_end(signal.number) && signal.number != SIGHUP) asked_to_end_ = true;
+  if (signal.number == SIGHUP) got_hangup_ = true;
 }
 
 // The command was stopped. If it wants the terminal, it gets it; else the shell has to see its job

@@ -50,6 +50,8 @@ class Wrapped {
   void attend(Terminal& terminal);
   void heed(const GuardNews& news, Terminal& terminal);
   bool is_over() const;
+  bool was_interrupted() const;
+  void end_rest();
   void pass_on(const Signal& signal);
   void note(const Signal& signal);
   void stop_like(int stopped_by, Terminal& terminal);
@@ -68,6 +70,8 @@ class Wrapped {
   bool lost_ = false;
   bool had_terminal_ = false;
   bool asked_to_end_ = false;
+  bool got_hangup_ = false;
+  std::optional<base::Duration> kill_rest_at_;  // Set once an interrupted command has exited.
   int asked_to_stop_ = 0;  // The stop signal received, which may have come from a terminal.
 };
 
