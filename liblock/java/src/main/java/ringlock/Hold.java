@@ -27,7 +27,7 @@ final class Hold {
     stream = servers.send("POST", server + path, body);
   }
 
-  /** A failure sets {@code abandoned} if it may have left a granted lock behind. */
+  // A failure sets `abandoned` if it may have left a granted lock behind.
   Lock granted(AtomicBoolean alive, AtomicBoolean abandoned) throws InterruptedException {
     try {
       return lockOf(awaitGrant(alive));
