@@ -104,7 +104,7 @@ inline constexpr Feature minimum_holds{10, 9, "minimum holds"};
 // The sender of a packet collects its acknowledgements (evs/fast/direct_acknowledgements.h).
 inline constexpr Feature collected_acknowledgements{11, 1, "collected acknowledgements"};
 
-// The table stores the notes of a grant, so that it can repeat the whole result.
+// The table stores the result of a queued request until the client has it [safety rule 84].
 inline constexpr Feature stored_results{12, 1, "stored results"};
 
 // A node's orphan locks and lockspaces survive a short absence of its daemon.

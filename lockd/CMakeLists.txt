@@ -25,6 +25,7 @@ ringlock_library(lockd_state MUTABLE
     state/rights.cc
     state/session_table.cc
     state/state.cc
+    state/stored_results.cc
     state/users.cc
   LINKS base dlm barrier liblock_protocol)
 ringlock_library(lockd_replica MUTABLE
@@ -72,6 +73,7 @@ ringlock_library(lockd_core MUTABLE
     clients/groups/instances.cc
     clients/locks/barrier_outcomes.cc
     clients/locks/deadlock_patrol.cc
+    clients/locks/missed_result.cc
     clients/locks/news.cc
     clients/locks/requests.cc
     clients/locks/waits.cc

@@ -11,8 +11,8 @@
 // id. Ids grow by one for the whole life of the client process, across its sessions too (a new
 // session does not begin at 1). Each request carries `acknowledged`: every id up to it has been
 // answered and will not be sent again, with one exception: an acquire or conversion answered
-// `queued` counts as answered. When such a one is repeated, the answer comes from the lock table
-// (granted: `granted` again; waiting: `queued` again; neither: `stale`).
+// `queued` counts as answered. When such a one is repeated, the answer is its result, `queued`
+// if it is still waiting, or `stale` if the table no longer knows it.
 // `arrived` counts as answered, too; the outcome is confirmed by a message of its own.
 //
 // The messages that carry the work are in lock_messages.h, barrier_messages.h, query_messages.h,

@@ -143,9 +143,9 @@ class Clients {
   Slots slots_;
   Connections connections_;
   Answers answers_;
+  News news_;
   Requests requests_;
   BarrierOutcomes barriers_;
-  News news_;
   Sessions sessions_;
   WatcherClients watcher_clients_;
   InstanceClients instance_clients_;

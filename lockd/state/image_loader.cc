@@ -49,6 +49,8 @@ void State::Loader::read_head() {
   if (version != image::kVersion) state_.set_membership(read_membership(head));
   if (shares) read_drops(head);
   if (state_.has(feature::minimum_holds)) state_.holds_ = MinimumHolds::deserialize(head);
+  if (state_.has(feature::stored_results))
+    state_.results_ = StoredResults::deserialize(head, state_.sessions_);
   if (state_.has(feature::shares) != shares) head.fail();
   failed_ = !barriers || !head.finish();
   if (barriers) state_.barriers_ = std::move(*barriers);

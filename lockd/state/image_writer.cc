@@ -64,6 +64,7 @@ void State::write_head(base::Buffer& out) const {
     }
   }
   if (has(feature::minimum_holds)) holds_.serialize(writer);
+  if (has(feature::stored_results)) results_.serialize(writer);
   set_length(out, begin);
 }
 

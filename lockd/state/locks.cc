@@ -197,7 +197,8 @@ void State::on(const Step& step, const Cancel& cancel) {
   });
   if (own != changes_.end()) {
     std::iter_swap(changes_.begin(), own);
-    correct(cancel.request.session, end_of_wait(changes_.front()));
+    store_result(*sessions_.find(cancel.request.session), cancel.lock,
+                 end_of_wait(changes_.front()));
   } else if (changes_.front().status == dlm::Status::already_granted) {
     const std::optional<dlm::LockView> held = find_lock(cancel.request.session, cancel.lock);
     changes_.front().mode = held->mode;
@@ -240,9 +241,13 @@ void State::answer_with_changes(const Step& step, const Request& request, std::s
   settle(outcomes, step.effects);
 }
 
-void State::correct(SessionId id, const Reply& reply) {
-  const Session* session = sessions_.find(id);
-  if (session && session->reply(reply.request)) sessions_.remember(id, reply);
+void State::store_result(const Session& session, RequestId lock, const Reply& result) {
+  if (session.reply(result.request)) sessions_.remember(session.id, result);
+  // The usual result costs nothing, because the lock itself shows all of it.
+  const bool plain_grant = result.status == Status::granted && result.request == lock &&
+                           result.notes == 0 && !result.value;
+  if (plain_grant || !has(feature::stored_results) || MUTANT("result_not_stored")) return;
+  results_.add(session, result);
 }
 
 void State::settle(std::size_t first, Effects& effects) {
@@ -270,7 +275,7 @@ void State::settle_one(const Session& session, const dlm::Effect& change, Effect
     case dlm::Effect::Kind::reverted:
     case dlm::Effect::Kind::released: {
       const Reply reply = end_of_wait(change);
-      correct(session.id, reply);
+      store_result(session, change.lock.acquired_by, reply);
       effects.push_back(
           Settled{session.at, session.id, session.generation, change.lock.acquired_by, reply});
       return;
@@ -290,6 +295,7 @@ void State::tell_deadlocks(Effects& effects) {
     if (const Session* session = sessions_.find(deadlock.victim.session)) {
       effects.push_back(Deadlocked{session->at, session->id, session->generation, deadlock});
     }
+    if (has(feature::stored_results)) results_.add(deadlock);
     if (deadlocks_.size() == kDeadlocksKept) deadlocks_.pop_front();
     SeenDeadlock seen;
     for (const dlm::DeadlockStep& step : deadlock.steps) {

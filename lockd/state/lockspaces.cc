@@ -150,6 +150,7 @@ void State::evict(const Step& step, const Session& session) {
   step.effects.push_back(
       SessionEnded{session.at, session.id, session.generation, SessionEnded::Reason::closed});
   end_at_barriers(session, step.effects);
+  results_.remove(session.id);
   sessions_.evict(session.id, step.ring);
   if (!waited) step.effects.push_back(BecameOrphan{session.at, *session.mark()});
 }

@@ -65,18 +65,6 @@ std::uint64_t digest_of(const Session& session) {
   return dlm::mix(session.digest, base::value(session.acknowledged));
 }
 
-std::uint64_t digest_of(SessionId session, const Reply& reply) {
-  return Digest(2)
-      .word(base::value(session))
-      .word(base::value(reply.request))
-      .word(static_cast<std::uint64_t>(reply.status))
-      .word(static_cast<std::uint64_t>(reply.mode))
-      .word(base::value(reply.token))
-      .word(reply.notes)
-      .bytes(reply.value ? base::Bytes(*reply.value) : base::Bytes())
-      .value();
-}
-
 std::uint64_t digest_of(const Processor& daemon, OpenNumber highest) {
   return Digest(3).processor(daemon).word(base::value(highest)).value();
 }
@@ -104,15 +92,7 @@ void put_session(base::ByteWriter& out, const Session& session, bool with_groups
   }
   out.u64(base::value(session.acknowledged));
   out.u16(static_cast<std::uint16_t>(session.replies.size()));
-  for (const Reply& reply : session.replies) {
-    out.u64(base::value(reply.request));
-    out.u8(static_cast<std::uint8_t>(reply.status));
-    out.u8(static_cast<std::uint8_t>(reply.mode));
-    out.u64(base::value(reply.token));
-    out.u8(reply.notes);
-    out.u8(reply.value ? 1 : 0);
-    if (reply.value) out.bytes(*reply.value);
-  }
+  for (const Reply& reply : session.replies) write_reply(out, reply);
 }
 
 Standing standing_of(base::ByteReader& in) {
@@ -131,24 +111,6 @@ Standing standing_of(base::ByteReader& in) {
       in.fail();
       return Dead{};
   }
-}
-
-Reply read_reply(base::ByteReader& in) {
-  Reply reply;
-  reply.request = RequestId{in.u64()};
-  reply.status =
-      Status{static_cast<std::uint8_t>(in.count8(static_cast<std::uint32_t>(kLastStatus)))};
-  std::optional<dlm::Mode> mode = dlm::mode_of(in.u8());
-  if (!mode) in.fail();
-  reply.mode = mode.value_or(dlm::Mode::nl);
-  reply.token = Token{in.u64()};
-  reply.notes = in.u8();
-  if (in.count8(1) == 1) {
-    const base::Bytes bytes = in.bytes(dlm::ValueBlock().size());
-    reply.value.emplace();
-    std::copy(bytes.begin(), bytes.end(), reply.value->begin());
-  }
-  return reply;
 }
 
 Session read_session(base::ByteReader& in, const SessionLimits& limits, bool with_groups) {
@@ -185,6 +147,46 @@ Session read_session(base::ByteReader& in, const SessionLimits& limits, bool wit
 }
 
 }  // namespace
+
+std::uint64_t reply_digest(SessionId session, const Reply& reply) {
+  return Digest(2)
+      .word(base::value(session))
+      .word(base::value(reply.request))
+      .word(static_cast<std::uint64_t>(reply.status))
+      .word(static_cast<std::uint64_t>(reply.mode))
+      .word(base::value(reply.token))
+      .word(reply.notes)
+      .bytes(reply.value ? base::Bytes(*reply.value) : base::Bytes())
+      .value();
+}
+
+void write_reply(base::ByteWriter& out, const Reply& reply) {
+  out.u64(base::value(reply.request));
+  out.u8(static_cast<std::uint8_t>(reply.status));
+  out.u8(static_cast<std::uint8_t>(reply.mode));
+  out.u64(base::value(reply.token));
+  out.u8(reply.notes);
+  out.u8(reply.value ? 1 : 0);
+  if (reply.value) out.bytes(*reply.value);
+}
+
+Reply read_reply(base::ByteReader& in) {
+  Reply reply;
+  reply.request = RequestId{in.u64()};
+  reply.status =
+      Status{static_cast<std::uint8_t>(in.count8(static_cast<std::uint32_t>(kLastStatus)))};
+  std::optional<dlm::Mode> mode = dlm::mode_of(in.u8());
+  if (!mode) in.fail();
+  reply.mode = mode.value_or(dlm::Mode::nl);
+  reply.token = Token{in.u64()};
+  reply.notes = in.u8();
+  if (in.count8(1) == 1) {
+    const base::Bytes bytes = in.bytes(dlm::ValueBlock().size());
+    reply.value.emplace();
+    std::copy(bytes.begin(), bytes.end(), reply.value->begin());
+  }
+  return reply;
+}
 
 const RingId* Session::ring_of_orphan() const {
   if (const auto* orphan = std::get_if<Orphaned>(&standing)) return &orphan->ring;
@@ -274,7 +276,7 @@ void SessionTable::add(Session session) {
   CHECK(added);
   enter(at->second);
   opened_.emplace(at->second.opened_by, at->second.number, id);
-  for (const Reply& reply : at->second.replies) digest_ += digest_of(id, reply);
+  for (const Reply& reply : at->second.replies) digest_ += reply_digest(id, reply);
 }
 
 void SessionTable::attach(SessionId id, const Processor& at, Generation generation) {
@@ -310,7 +312,7 @@ void SessionTable::kill(SessionId id, dlm::Ending how) {
 }
 
 void SessionTable::forget_replies(Session& session) {
-  for (const Reply& reply : session.replies) digest_ -= digest_of(session.id, reply);
+  for (const Reply& reply : session.replies) digest_ -= reply_digest(session.id, reply);
   session.replies.clear();
 }
 
@@ -347,7 +349,7 @@ void SessionTable::acknowledge(SessionId id, RequestId up_to) {
   digest_ += digest_of(session);
   auto last = session.replies.begin();
   for (; last != session.replies.end() && last->request <= up_to; ++last) {
-    digest_ -= digest_of(id, *last);
+    digest_ -= reply_digest(id, *last);
   }
   session.replies.erase(session.replies.begin(), last);
 }
@@ -358,12 +360,12 @@ void SessionTable::remember(SessionId id, const Reply& reply) {
   std::vector<Reply>& replies = found->second.replies;
   auto at = std::lower_bound(replies.begin(), replies.end(), reply.request, kByRequest);
   if (at != replies.end() && at->request == reply.request) {
-    digest_ -= digest_of(id, *at);
+    digest_ -= reply_digest(id, *at);
     *at = reply;
   } else {
     replies.insert(at, reply);
   }
-  digest_ += digest_of(id, reply);
+  digest_ += reply_digest(id, reply);
 }
 
 void SessionTable::serialize(base::ByteWriter& out, bool with_groups) const {

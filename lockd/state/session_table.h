@@ -76,6 +76,10 @@ struct Reply {
   friend bool operator==(const Reply&, const Reply&) = default;
 };
 
+std::uint64_t reply_digest(SessionId session, const Reply& reply);
+void write_reply(base::ByteWriter& out, const Reply& reply);
+Reply read_reply(base::ByteReader& in);
+
 struct Attached {
   friend bool operator==(const Attached&, const Attached&) = default;
 };

@@ -205,6 +205,7 @@ Resumed::Outcome State::resume_session(const Step& step, const Resume& resume) {
       MUTANT("state_resume_keeps_generation") ? session->generation : resume.generation;
   const Processor before = session->at;
   sessions_.attach(session->id, step.origin, generation);
+  results_.on_resume(*session);
   return_to_lockspaces(session->id, before, step.effects);
   settle_lockspaces(step.effects);
   return Resumed::Outcome::resumed;
@@ -241,6 +242,7 @@ void State::end_session(const Session& session, SessionEnded::Reason reason, dlm
                         Effects& effects) {
   effects.push_back(SessionEnded{session.at, session.id, session.generation, reason});
   end_at_barriers(session, effects);
+  results_.remove(session.id);
   sessions_.kill(session.id, how);
 }
 
@@ -315,6 +317,7 @@ std::optional<Reply> State::reply_instead(const Step& step, const Request& reque
     if (request.generation != session->generation) return refusal(Status::stale_generation);
     if (!session->attached() || session->at != step.origin) return refusal(Status::not_attached);
   }
+  results_.acknowledge(*session, request.acknowledged);
   sessions_.acknowledge(session->id, request.acknowledged);
   if (request.id <= session->acknowledged && !MUTANT("state_acknowledged_executed")) {
     return refusal(Status::already_answered);
@@ -410,7 +413,7 @@ StateCounts State::counts() const {
 }
 
 std::uint64_t State::digest() const {
-  std::uint64_t digest = dlm::mix(locks_.digest(), sessions_.digest());
+  std::uint64_t digest = dlm::mix(locks_.digest(), sessions_.digest() + results_.digest());
   digest = dlm::mix(digest, lockspaces_.digest());
   digest = dlm::mix(digest, barriers_.digest());
   digest = dlm::mix(digest, static_cast<std::uint64_t>(longest_lease_.count()));

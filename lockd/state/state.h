@@ -29,6 +29,7 @@
 #include "lockd/state/lockspace_table.h"
 #include "lockd/state/minimum_holds.h"
 #include "lockd/state/session_table.h"
+#include "lockd/state/stored_results.h"
 #include "lockd/state/work.h"
 
 namespace lockd {
@@ -191,6 +192,8 @@ class State {
 
   const MinimumHolds& minimum_holds() const { return holds_; }
 
+  const StoredResults& stored_results() const { return results_; }
+
   // The last that were found here, newest last: for people. Not part of the state: who has loaded a
   // snapshot knows those that came after.
   const std::deque<SeenDeadlock>& deadlocks() const { return deadlocks_; }
@@ -297,8 +300,8 @@ class State {
   // them, and settles the rest.
   void answer_with_changes(const Step& step, const Request& request, std::size_t outcomes = 1);
 
-  // Lets a remembered `queued` say what has become of it since.
-  void correct(SessionId id, const Reply& reply);
+  // Records how a queued request for `lock` has ended, so that a retry gets the same result.
+  void store_result(const Session& session, RequestId lock, const Reply& result);
 
   // Tells what changes_ from `first` on mean for others than who sent the command. What a dead
   // session is granted goes on to the next in the queue at once.
@@ -372,6 +375,7 @@ class State {
   LockspaceTable lockspaces_;
   barrier::Table barriers_;
   MinimumHolds holds_;
+  StoredResults results_;
   std::optional<RingId> cold_;
 
   // What ended sessions have left in these lockspaces is being freed.

@@ -11,7 +11,17 @@ void News::on(Instant now, SessionSlot& slot, const Blocked& blocked) {
 }
 
 void News::on(Instant now, SessionSlot& slot, const Deadlocked& deadlocked) {
+  slot.last_deadlock = deadlocked.deadlock.request;
   answers_.tell(now, slot, queries_.describe(deadlocked.deadlock));
+}
+
+void News::repeat_deadlock(Instant now, SessionSlot& slot, RequestId request) {
+  if (slot.last_deadlock == request || MUTANT("deadlock_report_not_repeated")) return;
+  const dlm::Deadlock* stored = replica_.table()->stored_results().find_deadlock(slot.id, request);
+  if (stored == nullptr) return;
+  protocol::Deadlock report = queries_.describe(*stored);
+  report.request = slot.last_deadlock = request;
+  answers_.tell(now, slot, report);
 }
 
 void News::on(Instant now, SessionSlot& slot, const LockspaceChanged& changed) {

@@ -19,6 +19,9 @@ class News {
   void on(Instant now, SessionSlot& slot, const Deadlocked& deadlocked);
   void on(Instant now, SessionSlot& slot, const LockspaceChanged& changed);
 
+  // Reports the deadlock that ended this request, unless the client has that report.
+  void repeat_deadlock(Instant now, SessionSlot& slot, RequestId request);
+
   // These resend the current state after a resume.
   void tell_blocks(Instant now, SessionSlot& slot);
   void tell_lockspaces(Instant now, SessionSlot& slot);

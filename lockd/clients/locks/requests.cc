@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "base/mutant.h"
+#include "lockd/clients/locks/missed_result.h"
 
 namespace lockd {
 
@@ -40,6 +41,14 @@ RequestId lock_meant(const Command::Body& body, RequestId request) {
   const bool acquires =
       std::holds_alternative<Acquire>(body) || std::holds_alternative<AcquireAll>(body);
   return acquires ? request : RequestId{};
+}
+
+dlm::Mode mode_wanted(const Unanswered::value_type& unanswered, RequestId request) {
+  const auto& [first, body] = unanswered;
+  if (const auto* acquire = std::get_if<Acquire>(&body)) return acquire->mode;
+  if (const auto* convert = std::get_if<Convert>(&body)) return convert->mode;
+  const auto* all = std::get_if<AcquireAll>(&body);
+  return all ? all->parts.at(base::value(request) - base::value(first)).mode : dlm::Mode::nl;
 }
 
 bool is_try(const Command::Body& body) {
@@ -310,12 +319,13 @@ Requests::Next Requests::on(Instant now, SessionSlot& slot, const Reply& reply) 
   }
   const RequestId request = reply.request;
   const RequestId lock = lock_meant(found->second, request);
+  const WantedLock wanted{lock, mode_wanted(*found, request)};
   const auto* cancel = std::get_if<Cancel>(&found->second);
   const bool cancels = cancel != nullptr;
   if (cancels && status == Status::cancelled) {
-    const std::map<RequestId, RequestId> waiting = slot.waiting;
+    const auto waiting = slot.waiting;
     for (const auto& [waits, of] : waiting) {
-      if (of != cancel->lock) continue;
+      if (of.lock != cancel->lock) continue;
       waits_.end(slot, waits);
       LockTimes::deny(slot.times, waits);
     }
@@ -334,19 +344,20 @@ Requests::Next Requests::on(Instant now, SessionSlot& slot, const Reply& reply) 
   const bool published = refused && lock == request && !MUTANT("retry_of_cached_lock_refused") &&
                          replica_.table()->find_lock(slot.id, lock).has_value();
   if (published || (status == Status::already_answered && lock != RequestId{})) {
-    answer_from_table(now, slot, request, lock);
+    answer_from_table(now, slot, request, wanted);
     return {};
   }
   if (barrier && (status == Status::arrived || status == Status::already_answered)) {
     return ArrivalAnswered{*barrier, status};
   }
   if (status == Status::queued) {
-    waits_.begin(now, slot, request, lock);
+    waits_.begin(now, slot, request, wanted);
     const bool retry = slot.repeats_up_to && request <= *slot.repeats_up_to;
     if (retry && !MUTANT("retried_wait_not_searched"))
       search_again(now, {{slot.id, lock}, request});
     if (tries) return {};  // For a right that is on its way back, no longer.
   }
+  if (status == Status::deadlock) news_.repeat_deadlock(now, slot, request);
   answers_.answer(now, slot, reply, answer_to(status, cancels), advice);
   return {};
 }
@@ -369,10 +380,14 @@ void Requests::note_times(Instant now, SessionSlot& slot, const Reply& reply, Re
 
 void Requests::on(Instant now, SessionSlot& slot, const Settled& settled) {
   const auto waits = slot.waiting.find(settled.reply.request);
-  const RequestId lock = waits == slot.waiting.end() ? RequestId{} : waits->second;
-  if (!waits_.end(slot, settled.reply.request)) return;
-  note_times(now, slot, settled.reply, lock, nullptr);
-  answers_.answer(now, slot, settled.reply, answer_to(settled.reply.status, false));
+  const RequestId lock = waits == slot.waiting.end() ? RequestId{} : waits->second.lock;
+  if (waits_.end(slot, settled.reply.request)) answer_wait(now, slot, settled.reply, lock);
+}
+
+void Requests::answer_wait(Instant now, SessionSlot& slot, const Reply& result, RequestId lock) {
+  note_times(now, slot, result, lock, nullptr);
+  if (result.status == Status::deadlock) news_.repeat_deadlock(now, slot, result.request);
+  answers_.answer(now, slot, result, answer_to(result.status, false));
 }
 
 // The feature that this request needs and the cluster does not have yet, or null.
@@ -424,27 +439,15 @@ std::string Requests::advice_on(Instant now, const SessionSlot& slot, const Comm
 
 // A repeated acquire or conversion that counts as answered: how does it stand now?
 void Requests::answer_from_table(Instant now, SessionSlot& slot, RequestId request,
-                                 RequestId lock) {
-  const auto view = replica_.table()->find_lock(slot.id, lock);
-  const bool waits = view && view->waiting && view->request == request;
-  if (!view || (!waits && !view->granted)) {
-    LockTimes::deny(slot.times, request);
-    return answers_.answer(now, slot, request, protocol::Answer::stale);
+                                 WantedLock wanted) {
+  Reply result = missed_result(*replica_.table(), slot.id, request, wanted);
+  if (MUTANT("missed_grant_loses_notes")) result.notes &= base::grant_note::value_invalid;
+  if (result.status != Status::already_answered) ++statistics_.told_from_table;
+  if (result.status == Status::queued) {
+    waits_.begin(now, slot, request, wanted);
+    search_again(now, {{slot.id, wanted.lock}, request});
   }
-  ++statistics_.told_from_table;
-  Reply reply{request, {}, view->mode, view->token};
-  if (waits && !MUTANT("sessions_waiting_told_granted")) {
-    waits_.begin(now, slot, request, lock);
-    search_again(now, {{slot.id, lock}, request});
-    return answers_.answer(now, slot, reply, protocol::Answer::queued);
-  }
-  if (view->flags & base::lock_flag::value_block) {
-    const auto resource = replica_.table()->locks().find(view->on);
-    reply.value = resource->value ? *resource->value : dlm::ValueBlock{};
-    if (resource->value_invalid) reply.notes |= base::grant_note::value_invalid;
-  }
-  times_.grant(now, slot.times, request, lock);
-  answers_.answer(now, slot, reply, protocol::Answer::granted);
+  answer_wait(now, slot, result, wanted.lock);
 }
 
 // That its search was not finished may have been told to another daemon, or to nobody.
@@ -459,15 +462,15 @@ void Requests::tell_waiting(Instant now, SessionSlot& slot) {
     const RequestId lock = lock_meant(body, request);
     if (lock != RequestId{}) search_again(now, {{slot.id, lock}, request});
   }
-  const std::map<RequestId, RequestId> waiting = slot.waiting;
-  for (const auto& [request, lock] : waiting) {
-    const auto view = replica_.table()->find_lock(slot.id, lock);
+  const auto waiting = slot.waiting;
+  for (const auto& [request, wanted] : waiting) {
+    const auto view = replica_.table()->find_lock(slot.id, wanted.lock);
     if (view && view->waiting && view->request == request) {
-      search_again(now, {{slot.id, lock}, request});
+      search_again(now, {{slot.id, wanted.lock}, request});
       continue;
     }
     waits_.end(slot, request);
-    answer_from_table(now, slot, request, lock);
+    answer_from_table(now, slot, request, wanted);
   }
 }
 
@@ -475,8 +478,8 @@ void Requests::end_waits(Instant now) {
   while (const auto due = waits_.poll_due(now)) {
     const SessionSlot& slot = *slots_.find(due->session);
     if (slot.phase != Phase::attached || MUTANT("sessions_patience_without_end")) continue;
-    outbox_.submit(now,
-                   TimeOut{slot.id, slot.generation, slot.waiting.at(due->request), due->request});
+    outbox_.submit(
+        now, TimeOut{slot.id, slot.generation, slot.waiting.at(due->request).lock, due->request});
   }
   const auto found = waits_.poll_deadlock(now);
   const SessionSlot* slot = found ? slots_.find(found->victim.session) : nullptr;

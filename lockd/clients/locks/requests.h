@@ -13,6 +13,7 @@
 #include "lockd/clients/connections/connections.h"
 #include "lockd/clients/locks/barrier_outcomes.h"
 #include "lockd/clients/locks/lock_times.h"
+#include "lockd/clients/locks/news.h"
 #include "lockd/clients/locks/waits.h"
 #include "lockd/clients/sessions/answers.h"
 #include "lockd/clients/sessions/old_libraries.h"
@@ -29,7 +30,8 @@ class Requests {
  public:
   Requests(base::Processor self, Replica& replica, const AccessRules& access, Outbox& outbox,
            Rights& rights, Waits& waits, Slots& slots, Connections& connections, Answers& answers,
-           OldLibraries& old_libraries, SessionsStatistics& statistics, LockTimes& times)
+           News& news, OldLibraries& old_libraries, SessionsStatistics& statistics,
+           LockTimes& times)
       : self_(self),
         replica_(replica),
         permissions_(self.node, replica, access, connections),
@@ -39,6 +41,7 @@ class Requests {
         slots_(slots),
         connections_(connections),
         answers_(answers),
+        news_(news),
         old_libraries_(old_libraries),
         statistics_(statistics),
         times_(times) {}
@@ -113,7 +116,8 @@ class Requests {
   const Feature* missing_feature(const Command::Body& asked) const;
   void note_times(Instant now, SessionSlot& slot, const Reply& reply, RequestId lock,
                   const Release* release);
-  void answer_from_table(Instant now, SessionSlot& slot, RequestId request, RequestId lock);
+  void answer_from_table(Instant now, SessionSlot& slot, RequestId request, WantedLock wanted);
+  void answer_wait(Instant now, SessionSlot& slot, const Reply& result, RequestId lock);
   void search_again(Instant now, const dlm::Wait& wait);
   std::string advice_on(Instant now, const SessionSlot& slot, const Command::Body& asked,
                         Status status);
@@ -127,6 +131,7 @@ class Requests {
   Slots& slots_;
   Connections& connections_;
   Answers& answers_;
+  News& news_;
   OldLibraries& old_libraries_;
   SessionsStatistics& statistics_;
   LockTimes& times_;

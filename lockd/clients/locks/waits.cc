@@ -8,10 +8,10 @@
 
 namespace lockd {
 
-void Waits::begin(Instant now, SessionSlot& slot, RequestId request, RequestId lock) {
+void Waits::begin(Instant now, SessionSlot& slot, RequestId request, WantedLock wanted) {
   end(slot, request);
-  slot.waiting[request] = lock;
-  const auto view = replica_.table()->find_lock(slot.id, lock);
+  slot.waiting[request] = wanted;
+  const auto view = replica_.table()->find_lock(slot.id, wanted.lock);
   if (!view || !view->waiting || view->request != request || view->patience == 0) return;
   const base::Duration end = now.boot + std::chrono::milliseconds(view->patience);
   slot.patience[request] = end;

@@ -18,8 +18,8 @@ class Waits {
  public:
   explicit Waits(const Replica& replica) : replica_(replica) {}
 
-  // Starts the time-out of a request that has entered the queue for `lock`.
-  void begin(Instant now, SessionSlot& slot, RequestId request, RequestId lock);
+  // Starts the time-out of a request that has entered the queue.
+  void begin(Instant now, SessionSlot& slot, RequestId request, WantedLock wanted);
 
   // False if it did not wait.
   bool end(SessionSlot& slot, RequestId request);

@@ -29,6 +29,12 @@ struct PendingOpen {
   Open command;
 };
 
+// The lock that an acquire or conversion is for, named by its acquire, and the requested mode.
+struct WantedLock {
+  base::RequestId lock{};
+  dlm::Mode mode{};
+};
+
 struct SessionSlot {
   enum class Phase : std::uint8_t {
     attached,  // The table shows it attached to this daemon with `generation`, as far as we were
@@ -81,9 +87,11 @@ struct SessionSlot {
   // Requests without an answer, as commands.
   std::map<base::RequestId, Command::Body> unanswered;
 
-  // Acquires and conversions that were answered `queued`: the lock each is for, named by its
-  // acquire.
-  std::map<base::RequestId, base::RequestId> waiting;
+  // Acquires and conversions that were answered `queued`.
+  std::map<base::RequestId, WantedLock> waiting;
+
+  // The request whose deadlock was reported last on this connection. A client keeps one report.
+  base::RequestId last_deadlock{};
 
   // When the patience of these ends that have one, on the boot clock.
   std::map<base::RequestId, base::Duration> patience;

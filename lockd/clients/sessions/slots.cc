@@ -85,6 +85,7 @@ void Slots::forget_requests(SessionSlot& slot) {
   slot.unanswered.clear();
   slot.times.asked.clear();
   slot.told.clear();
+  slot.last_deadlock = {};
   waits_.end_all(slot);
 }
 
