@@ -107,7 +107,7 @@ inline constexpr Feature collected_acknowledgements{11, 1, "collected acknowledg
 // The table stores the result of a queued request until the client has it [safety rule 84].
 inline constexpr Feature stored_results{12, 1, "stored results"};
 
-// A node's orphan locks and lockspaces survive a short absence of its daemon.
+// A node's orphan locks and lockspaces survive a short absence of its daemon [safety rule 85].
 inline constexpr Feature node_returns{12, 1, "orphans and lockspaces that survive a restart"};
 
 // An administrator can change the permissions of a lockspace.

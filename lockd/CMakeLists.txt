@@ -22,6 +22,8 @@ ringlock_library(lockd_state MUTABLE
     state/lockspace_table.cc
     state/lockspaces.cc
     state/minimum_holds.cc
+    state/node_boots.cc
+    state/node_returns.cc
     state/rights.cc
     state/session_table.cc
     state/state.cc

@@ -68,6 +68,8 @@ void Daemon::handle_delivery(Instant now, evs::Delivery&& delivery) {
       tell_instances();
     }
     replica_.handle_event(now, std::move(delivery));
+    for (ExpiredOrphans& expired : replica_.take_expired_orphans())
+      events_.emplace_back(std::move(expired));
     clients_.watchers().tell();
   } else if (kind == static_cast<std::byte>(PayloadKind::group)) {
     delivery.payload.pop_back();

@@ -87,6 +87,9 @@ struct ReplicaConfig {
   // people who ask since when a lock is held.
   std::uint32_t booted_at = 0;
 
+  // All daemons on one boot of a machine have the same value [safety rule 85].
+  std::uint64_t boot_id = 0;
+
   // Fencing tokens reserved by an activation; more are reserved when half of them are used. From
   // the second format on there are at most kTokenRangeOfSets, so that tokens stay below those which
   // `lockd init` begins with later [safety rule 39].

@@ -25,6 +25,10 @@ void Expiry::on_effect(Instant now, const Effect& effect) {
     // still there and wait for the end of the lease.
     const Session* session = epoch_.table->state.find(ended->session);
     if (session == nullptr || !session->orphaned()) waits_.remove(ended->session);
+    if (session != nullptr && ended->reason == SessionEnded::Reason::expired)
+      report_orphans(*session);
+  } else if (const auto* returned = std::get_if<OrphansReturned>(&effect)) {
+    waits_.remove(returned->owner);
   } else if (const auto* resumed = std::get_if<Resumed>(&effect)) {
     if (resumed->outcome == Resumed::Outcome::resumed && waits_.remove(resumed->session)) {
       ++statistics_.orphans_resumed;
@@ -36,6 +40,15 @@ void Expiry::on_effect(Instant now, const Effect& effect) {
   } else if (const auto* changed = std::get_if<HoldChanged>(&effect)) {
     reset_hold_timer(now, changed->hold);
   }
+}
+
+void Expiry::report_orphans(const Session& expired) {
+  const State& table = epoch_.table->state;
+  const std::size_t orphans = table.locks().orphans_of(expired.id);
+  if (orphans == 0) return;
+  const dlm::ResourceName one = table.locks_of(expired.id, 1).front().on;
+  expired_orphans_.push_back({expired.at.node, expired.pid, expired.program, orphans,
+                              base::text_of(one.lockspace), base::text_of(one.resource)});
 }
 
 void Expiry::restart(Instant now) {

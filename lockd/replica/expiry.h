@@ -4,9 +4,12 @@
 #pragma once
 
 #include <optional>
+#include <utility>
+#include <vector>
 
 #include "lockd/replica/barrier_clocks.h"
 #include "lockd/replica/epoch_state.h"
+#include "lockd/replica/expired_orphans.h"
 #include "lockd/replica/lease.h"
 
 namespace lockd {
@@ -26,6 +29,8 @@ class Expiry : private ReplicaContext {
   void order_due(Instant now);
   std::optional<Duration> next_timeout() const;
 
+  std::vector<ExpiredOrphans> take_expired_orphans() { return std::exchange(expired_orphans_, {}); }
+
   // The longest time for which a promise of any node can last.
   Duration promises_last() const;
 
@@ -41,6 +46,7 @@ class Expiry : private ReplicaContext {
   };
 
   void restart(Instant now);
+  void report_orphans(const Session& expired);
   void freeze(Instant now, const Mark& mark);
   void start_barrier_clock(Instant now, barrier::OutcomeKey key);
   void reset_hold_timer(Instant now, SessionId id);
@@ -52,6 +58,7 @@ class Expiry : private ReplicaContext {
   Duration stagger() const;
 
   OrphanWaits waits_;
+  std::vector<ExpiredOrphans> expired_orphans_;  // A delivery adds at most one.
   BarrierClocks barrier_clocks_;
   Timers<SessionId> hold_timers_;
   std::optional<ColdWait> cold_wait_;

@@ -131,6 +131,8 @@ void Replica::Impl::confirm_epoch() {
   epoch_.active->confirmed = true;
   members_.on_epoch_confirmed();
   activation_.confirm(ceiling_.value());
+  if (activation_.format() >= feature::node_returns.format)
+    ring_.send_command(NodePresent{config_.boot_id});
   if (epoch_.follows()) {
     ++table_version_;
   } else {

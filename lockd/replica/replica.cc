@@ -41,6 +41,9 @@ std::optional<RecordWrite> Replica::poll_record_write() {
 std::optional<Effect> Replica::poll_effect() {
   return impl_->poll_effect();
 }
+std::vector<ExpiredOrphans> Replica::take_expired_orphans() {
+  return impl_->expiry_.take_expired_orphans();
+}
 bool Replica::tokens_reserved() const {
   return impl_->tokens_reserved();
 }

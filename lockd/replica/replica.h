@@ -27,6 +27,7 @@
 #include "lockd/record/record.h"
 #include "lockd/record/record_keeper.h"
 #include "lockd/replica/config.h"
+#include "lockd/replica/expired_orphans.h"
 #include "lockd/replica/ring_message.h"
 #include "lockd/state/command.h"
 #include "lockd/state/state.h"
@@ -192,6 +193,9 @@ class Replica {
   // must still be live at the send: lease_left(). What is not taken may be discarded by later
   // events.
   std::optional<Effect> poll_effect();
+
+  // Call this after each delivery.
+  std::vector<ExpiredOrphans> take_expired_orphans();
 
   // Whether a majority has reserved all tokens that table() shows. It can be ahead of the outcomes,
   // so nobody may be answered from it until then.

@@ -10,6 +10,7 @@
 #include <csignal>
 #include <cstdlib>
 #include <cstring>
+#include <fstream>
 #include <utility>
 
 #include "base/check.h"
@@ -48,6 +49,15 @@ std::uint32_t booted_at() {
   const auto since_boot =
       std::chrono::duration_cast<std::chrono::seconds>(base::read_clocks().boot);
   return static_cast<std::uint32_t>(wall.tv_sec - since_boot.count());
+}
+
+// The first 64 bits of the kernel's boot id. Without /proc it is 0, and a reboot then looks like a
+// restart of the daemon, which frees fewer locks.
+std::uint64_t read_boot_id() {
+  std::string text;
+  std::ifstream("/proc/sys/kernel/random/boot_id") >> text;
+  std::erase(text, '-');
+  return std::strtoull(text.substr(0, 16).c_str(), nullptr, 16);
 }
 
 // A user who has all descriptors would shut out the others.
@@ -162,6 +172,7 @@ base::Result<void, std::string> Service::open(const Config& config, evs::net::Ke
     if (!inherited) return base::error(inherited.error());
     settings.replica.inherited = *inherited;
   }
+  settings.replica.boot_id = read_boot_id();
   settings.replica.program = RINGLOCK_VERSION;
   settings.replica.founding_unconfirmed = record_.is_founding_unconfirmed();
   settings.replica.name = config.own().name.empty() ? host_name() : config.own().name;

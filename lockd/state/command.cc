@@ -44,6 +44,7 @@ template <> constexpr std::uint8_t kKind<EndDeadlock> = 28;
 template <> constexpr std::uint8_t kKind<Publish> = 30;
 template <> constexpr std::uint8_t kKind<KeepLock> = 32;
 template <> constexpr std::uint8_t kKind<HoldTick> = 33;
+template <> constexpr std::uint8_t kKind<NodePresent> = 34;
 
 // A command that has grown has a second kind for its new form.
 template <typename Body> constexpr std::uint8_t kGrownKind = 0;

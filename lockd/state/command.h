@@ -293,13 +293,23 @@ struct HoldTick {
   friend bool operator==(const HoldTick&, const HoldTick&) = default;
 };
 
+// Each daemon's first command in an epoch [safety rule 85]. `boot` identifies the current boot of
+// its machine.
+struct NodePresent {
+  std::uint64_t boot = 0;
+
+  static void fields(auto& io, auto& v) { io("boot", v.boot); }
+
+  friend bool operator==(const NodePresent&, const NodePresent&) = default;
+};
+
 struct Command {
   using Body =
       std::variant<Open, Resume, Detached, Close, Acquire, Release, Cancel, Expire, Purge, ColdEnd,
                    AcquireAll, Convert, TimeOut, DropOrphans, JoinLockspace, LeaveLockspace,
                    BarrierCreate, BarrierChange, BarrierArrive, BarrierLeave, BarrierWithdraw,
                    BarrierCancel, BarrierDelete, BarrierAcknowledge, BarrierTimeOut, ChangeMembers,
-                   EndDeadlock, Publish, KeepLock, HoldTick>;
+                   EndDeadlock, Publish, KeepLock, HoldTick, NodePresent>;
 
   // The regular configuration in which it was multicast, as its RingMessage says. Numbered in
   // another, it is dropped by all.

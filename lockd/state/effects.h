@@ -166,6 +166,14 @@ struct BecameOrphan {
   friend bool operator==(const BecameOrphan&, const BecameOrphan&) = default;
 };
 
+// The node of this closed session has returned, so its orphan locks no longer expire.
+struct OrphansReturned {
+  Processor at;
+  SessionId owner{};
+
+  friend bool operator==(const OrphansReturned&, const OrphansReturned&) = default;
+};
+
 // A session has ended permanently.
 struct SessionEnded {
   enum class Reason : std::uint8_t { closed, expired };
@@ -179,7 +187,7 @@ struct SessionEnded {
 
 using Effect = std::variant<Opened, Resumed, Replied, Settled, Superseded, BecameOrphan,
                             SessionEnded, Blocked, Deadlocked, LockspaceChanged, BarrierEnded,
-                            BarrierOpened, Unsearched, HoldChanged>;
+                            BarrierOpened, Unsearched, HoldChanged, OrphansReturned>;
 using Effects = std::vector<Effect>;
 
 }  // namespace lockd

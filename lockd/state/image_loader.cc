@@ -51,6 +51,7 @@ void State::Loader::read_head() {
   if (state_.has(feature::minimum_holds)) state_.holds_ = MinimumHolds::deserialize(head);
   if (state_.has(feature::stored_results))
     state_.results_ = StoredResults::deserialize(head, state_.sessions_);
+  if (state_.has(feature::node_returns)) state_.boots_ = NodeBoots::deserialize(head);
   if (state_.has(feature::shares) != shares) head.fail();
   failed_ = !barriers || !head.finish();
   if (barriers) state_.barriers_ = std::move(*barriers);
@@ -90,6 +91,7 @@ bool State::consistent() const {
   std::size_t owners = locks_.count_of(kNobody) > 0 ? 1 : 0;
   for (const auto& [id, session] : sessions_.sessions()) {
     if (base::value(id) >= locks_.next_token()) return false;
+    if (session.awaits_node() && !has(feature::node_returns)) return false;
     if (locks_.count_of(id) > 0) ++owners;
   }
   for (const auto& [id, hold] : holds_.all()) {

@@ -65,6 +65,7 @@ void State::write_head(base::Buffer& out) const {
   }
   if (has(feature::minimum_holds)) holds_.serialize(writer);
   if (has(feature::stored_results)) results_.serialize(writer);
+  if (has(feature::node_returns)) boots_.serialize(writer);
   set_length(out, begin);
 }
 

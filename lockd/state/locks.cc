@@ -103,7 +103,7 @@ void State::on(const Step& step, const Acquire& acquire) {
     return answer(step, acquire.request, Status::invalid);
   }
   if (acquire.flags & adopt_orphan) {
-    const auto orphan = find_orphan(step.origin.node, name, acquire.mode);
+    const auto orphan = find_orphan(step.origin.node, session.uid, name, acquire.mode);
     if (!orphan) return answer(step, acquire.request, orphan.error());
     dlm::LockFlags flags = acquire.flags;
     if (has(feature::checked_adoption)) {
@@ -263,6 +263,8 @@ void State::settle(std::size_t first, Effects& effects) {
       // The program of an evicted session may still rely on a lock that it was converting.
       const bool converted = change.request != change.lock.acquired_by;
       if (converted && session->orphaned() && !MUTANT("evicted_conversion_frees_lock")) continue;
+      // A persistent lock must last until PURGE makes it an orphan.
+      if (converted && session->leaves_orphans() && has(feature::node_returns)) continue;
       locks_.release({change.lock, change.token, 0, std::nullopt}, changes_);
     }
   }
@@ -331,13 +333,13 @@ bool State::reserve(const dlm::ResourceName& name) {
   return effects.front().kind == dlm::Effect::Kind::granted;
 }
 
-base::Result<dlm::LockName, Status> State::find_orphan(base::NodeId node,
+base::Result<dlm::LockName, Status> State::find_orphan(base::NodeId node, std::uint32_t uid,
                                                        const dlm::ResourceName& name,
                                                        dlm::Mode mode) const {
   const auto found = locks_.find_orphan(name, mode, [&](SessionId id) {
     const Session* session = sessions_.find(id);
     return session && session->bequeathed() &&
-           (session->at.node == node || MUTANT("state_adopts_from_any_node"));
+           (is_on_machine_of(*session, node, uid) || MUTANT("state_adopts_from_any_node"));
   });
   if (found.lock) return *found.lock;
   return base::error(found.other_mode ? Status::busy : Status::not_found);

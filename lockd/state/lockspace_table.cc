@@ -62,6 +62,12 @@ const LockspaceMember* Lockspace::member(base::NodeId node) const {
   return found == members.end() ? nullptr : &*found;
 }
 
+std::uint32_t Lockspace::joins_of_gone(const Processor& daemon) const {
+  std::uint32_t joins = 0;
+  for (const LockspaceMember& one : gone) joins += one.processor == daemon ? one.uses : 0;
+  return joins;
+}
+
 bool Lockspace::lets(std::uint32_t by_uid, bool in_group) const {
   constexpr unsigned kWrite = 2;
   const unsigned shift = by_uid == uid ? 6 : in_group ? 3 : 0;
@@ -133,10 +139,15 @@ void LockspaceTable::join(const std::string& name, const Processor& processor, s
     digest_ += digest_of(name, made);
     lockspaces_.emplace(name, std::move(made));
   }
+  add_joins(name, processor, 1);
+}
+
+void LockspaceTable::add_joins(const std::string& name, const Processor& processor,
+                               std::uint32_t joins) {
   edit(name, [&](Lockspace& lockspace) {
     for (LockspaceMember& member : lockspace.members) {
       if (member.processor == processor) {
-        ++member.uses;
+        member.uses += joins;
         return;
       }
     }
@@ -151,7 +162,7 @@ void LockspaceTable::join(const std::string& name, const Processor& processor, s
            std::any_of(lockspace.gone.begin(), lockspace.gone.end(), inherited)) {
       ++slot;
     }
-    enter(lockspace, {processor, slot, 1});
+    enter(lockspace, {processor, slot, joins});
   });
 }
 

@@ -40,6 +40,9 @@ struct Lockspace {
 
   const LockspaceMember* member(base::NodeId node) const;
 
+  // The join count that this departed daemon has left, and that no member has inherited yet.
+  std::uint32_t joins_of_gone(const Processor& daemon) const;
+
   // Whether its mode bits let this user lock in it.
   bool lets(std::uint32_t uid, bool in_group) const;
 
@@ -65,6 +68,9 @@ class LockspaceTable {
   // permissions.
   void join(const std::string& name, const Processor& processor, std::uint32_t uid,
             std::uint32_t gid, std::uint16_t permissions);
+
+  // Raises the join count of a node in an existing lockspace. A new member gets a free slot.
+  void add_joins(const std::string& name, const Processor& processor, std::uint32_t joins);
 
   // One use less. The last member takes the lockspace with it.
   void leave(const std::string& name, base::NodeId node);

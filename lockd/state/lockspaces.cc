@@ -1,6 +1,7 @@
 // The third part of lockd/state/state.h: who is in which lockspace, and what ended processes left
 // behind.
 #include <algorithm>
+#include <iterator>
 #include <set>
 
 #include "base/mutant.h"
@@ -23,10 +24,15 @@ void State::on(const Step& step, const DropOrphans& drop) {
   const bool in_one = has(feature::shares) && !drop.lockspace.empty();
   std::vector<SessionId> dropped;
   bool permitted = true;
-  for (const SessionId id : sessions_.bequeathed()) {
+  std::vector<SessionId> closed(sessions_.bequeathed().begin(), sessions_.bequeathed().end());
+  std::ranges::copy_if(sessions_.orphans(), std::back_inserter(closed),
+                       [&](SessionId id) { return sessions_.find(id)->awaits_node(); });
+  for (const SessionId id : closed) {
     ++work_.others;
     const Session& session = *sessions_.find(id);
-    if (session.at.node != drop.node) continue;
+    const bool named = drop.node == by.at.node ? is_on_machine_of(session, drop.node, by.uid)
+                                               : session.at.node == drop.node;
+    if (!named) continue;
     if (drop.pid != 0 && session.pid != drop.pid) continue;
     if (may_speak_for(by, session.uid)) {
       dropped.push_back(id);
@@ -39,11 +45,17 @@ void State::on(const Step& step, const DropOrphans& drop) {
     if (in_one && !MUTANT("state_orphans_dropped_everywhere")) {
       drops_.emplace(id, drop.lockspace);
     } else {
-      sessions_.kill(id, dlm::Ending::purged);
+      drop_all(*sessions_.find(id), step.effects);
     }
   }
   answer(step, drop.request, permitted ? Status::done : Status::not_permitted);
   on(step, Purge{});
+}
+
+void State::drop_all(const Session& session, Effects& effects) {
+  if (!session.awaits_node()) return sessions_.kill(session.id, dlm::Ending::purged);
+  // The effect stops the timers that wait for the node.
+  end_session(session, SessionEnded::Reason::closed, dlm::Ending::purged, effects);
 }
 
 // One that is left nothing has ended for good. The number of changes, at least 1.
@@ -51,13 +63,13 @@ std::size_t State::drop_some(std::size_t budget, Effects& effects) {
   const auto [id, lockspace] = *drops_.begin();
   const std::size_t before = changes_.size();
   const Session* session = sessions_.find(id);
-  const bool there = session && session->bequeathed();
+  const bool there = session && (session->bequeathed() || session->awaits_node());
   const bool all =
       !there || locks_.release_orphans(id, base::bytes_of(lockspace), budget, changes_);
   const std::size_t used = changes_.size() - before;
   settle(before, effects);
   if (all) drops_.erase({id, lockspace});
-  if (all && there && locks_.count_of(id) == 0) sessions_.kill(id, dlm::Ending::purged);
+  if (all && there && locks_.count_of(id) == 0) drop_all(*session, effects);
   return std::max<std::size_t>(used, 1);
 }
 
@@ -80,7 +92,8 @@ void State::on(const Step& step, const JoinLockspace& wanted) {
 Status State::join(const Step& step, const Session& session, const JoinLockspace& wanted) {
   const Lockspace* lockspace = lockspaces_.find(wanted.lockspace);
   const LockspaceMember* member = lockspace ? lockspace->member(step.origin.node) : nullptr;
-  if (wanted.kind == JoinLockspace::Kind::open && !member) return Status::not_found;
+  const bool joined = member || (lockspace && is_returning(*lockspace, step.origin));
+  if (wanted.kind == JoinLockspace::Kind::open && !joined) return Status::not_found;
   if (wanted.kind == JoinLockspace::Kind::create_new && member) return Status::exists;
   if (lockspace && !lockspace->lets(session.uid, session.is_in(lockspace->gid)))
     return Status::not_permitted;
@@ -174,6 +187,11 @@ void State::tell_lockspace(const std::string& name, Effects& effects) {
   }
 }
 
+void State::tell_members(const std::string& name, Effects& effects) {
+  tell_lockspace(name, effects);
+  change_barrier_members(name, {}, effects);
+}
+
 void State::depart_from_lockspaces(const std::vector<Processor>& failed, Effects& effects) {
   std::set<std::string> changed;
   for (const Processor& processor : failed) {
@@ -226,10 +244,10 @@ void State::return_to_lockspaces(SessionId id, const Processor& before, Effects&
       const bool locks = locks_.holds_in(id, base::bytes_of(name));
       if (!locks && lockspaces_.find(name)->users.count(id) == 0) continue;
       const bool at_home = now.node == life.node || MUTANT("lockspace_return_from_anywhere");
-      if (at_home && !MUTANT("lockspace_return_forgotten") &&
-          lockspaces_.bring_back(name, life, now)) {
-        tell_lockspace(name, effects);
-        change_barrier_members(name, {}, effects);
+      const std::optional<Processor> home = at_home ? now : boots_.successor_of(life);
+      if (home && !MUTANT("lockspace_return_forgotten") &&
+          lockspaces_.bring_back(name, life, *home)) {
+        tell_members(name, effects);
       } else if (locks && !MUTANT("lockspace_keepers_forgotten")) {
         lockspaces_.keep(life, id);
       }
@@ -254,6 +272,7 @@ bool State::is_waited_for(const Processor& gone) {
 void State::settle_lockspaces(Effects& effects) {
   for (const Processor& processor : lockspaces_.gone()) {
     if (is_waited_for(processor)) continue;
+    rejoin_lockspaces(processor, effects);
     for (const std::string& name : lockspaces_.settle(processor)) {
       tell_lockspace(name, effects);
       // The last one takes the lockspace with it, and whoever still used it is in none.

@@ -107,6 +107,8 @@ Standing standing_of(base::ByteReader& in) {
       return Bequeathed{};
     case 4:
       return BequeathedOrphan{in.ring()};
+    case 5:
+      return AwaitsNode{in.ring()};
     default:
       in.fail();
       return Dead{};
@@ -190,6 +192,7 @@ Reply read_reply(base::ByteReader& in) {
 
 const RingId* Session::ring_of_orphan() const {
   if (const auto* orphan = std::get_if<Orphaned>(&standing)) return &orphan->ring;
+  if (const auto* awaits = std::get_if<AwaitsNode>(&standing)) return &awaits->ring;
   const auto* bequeathed = std::get_if<BequeathedOrphan>(&standing);
   return bequeathed ? &bequeathed->ring : nullptr;
 }
@@ -328,6 +331,15 @@ void SessionTable::bequeath(SessionId id) {
   CHECK(session.dead());
   withdraw(session);
   session.standing = Bequeathed{};
+  enter(session);
+}
+
+void SessionTable::move_closed(SessionId id, const Processor& at, const Standing& standing) {
+  Session& session = sessions_.at(id);
+  CHECK(session.leaves_orphans());
+  withdraw(session);
+  session.at = at;
+  session.standing = standing;
   enter(session);
 }
 

@@ -112,7 +112,14 @@ struct BequeathedOrphan {
   friend bool operator==(const BequeathedOrphan&, const BequeathedOrphan&) = default;
 };
 
-using Standing = std::variant<Attached, Orphaned, Dead, Bequeathed, BequeathedOrphan>;
+// With feature::node_returns, a closed session waits in this state when its node departs. It keeps
+// its orphan locks if the node returns before the EXPIRE [safety rule 85].
+struct AwaitsNode {
+  RingId ring;
+  friend bool operator==(const AwaitsNode&, const AwaitsNode&) = default;
+};
+
+using Standing = std::variant<Attached, Orphaned, Dead, Bequeathed, BequeathedOrphan, AwaitsNode>;
 
 struct Session {
   SessionId id{};
@@ -147,10 +154,17 @@ struct Session {
   bool orphaned() const { return ring_of_orphan() != nullptr; }
   bool dead() const { return std::holds_alternative<Dead>(standing); }
   bool bequeathed() const { return std::holds_alternative<Bequeathed>(standing); }
+  bool awaits_node() const { return std::holds_alternative<AwaitsNode>(standing); }
+
+  // Whether it has ended in a way that turns its persistent locks into orphans.
+  bool leaves_orphans() const {
+    return bequeathed() || awaits_node() || standing == Standing(Dead{dlm::Ending::closed});
+  }
 
   // Nobody speaks for it any more, or ever will.
   bool ended() const {
-    return dead() || bequeathed() || std::holds_alternative<BequeathedOrphan>(standing);
+    return dead() || bequeathed() || awaits_node() ||
+           std::holds_alternative<BequeathedOrphan>(standing);
   }
 
   // The ring that its node was missed in. Null if nobody waits for it.
@@ -227,6 +241,9 @@ class SessionTable {
   void kill_again(SessionId id, dlm::Ending how);  // Dead, with another end for what it has left.
   void bequeath(SessionId id);
   void remove(SessionId id);
+
+  // Assigns a session that leaves orphans to this daemon.
+  void move_closed(SessionId id, const Processor& at, const Standing& standing);
 
   // Raises the acknowledged mark and forgets the replies up to it.
   void acknowledge(SessionId id, RequestId up_to);

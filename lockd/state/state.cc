@@ -105,6 +105,7 @@ void State::apply_departures(const RingId& ring, std::span<const Departure> depa
   barriers_.set_ring(ring);
   if (MUTANT("departures_forgotten")) return;
   for (const Departure& departure : departures) {
+    if (has(feature::node_returns)) await_return(departure, effects);
     for (SessionId id : left_at(departure.processor)) {
       ++work_.others;
       // What a dead one has not given up yet stays with nobody any more.
@@ -235,7 +236,7 @@ void State::on(const Step& step, const Close& close) {
 void State::on(const Step& step, const Expire& expire) {
   const Session* session = sessions_.find(expire.mark.session);
   if (!session || !hits(expire.mark, *session)) return;
-  end_session(*session, SessionEnded::Reason::expired, dlm::Ending::node_gone, step.effects);
+  end_session(*session, SessionEnded::Reason::expired, ending_at_expiry(*session), step.effects);
 }
 
 void State::end_session(const Session& session, SessionEnded::Reason reason, dlm::Ending how,
@@ -414,7 +415,7 @@ StateCounts State::counts() const {
 
 std::uint64_t State::digest() const {
   std::uint64_t digest = dlm::mix(locks_.digest(), sessions_.digest() + results_.digest());
-  digest = dlm::mix(digest, lockspaces_.digest());
+  digest = dlm::mix(digest, lockspaces_.digest() + boots_.digest());
   digest = dlm::mix(digest, barriers_.digest());
   digest = dlm::mix(digest, static_cast<std::uint64_t>(longest_lease_.count()));
   if (!holds_.all().empty()) digest = dlm::mix(digest, holds_.digest());

@@ -28,6 +28,7 @@
 #include "lockd/state/effects.h"
 #include "lockd/state/lockspace_table.h"
 #include "lockd/state/minimum_holds.h"
+#include "lockd/state/node_boots.h"
 #include "lockd/state/session_table.h"
 #include "lockd/state/stored_results.h"
 #include "lockd/state/work.h"
@@ -142,8 +143,10 @@ class State {
   // The marks of all orphans, sorted.
   std::vector<Mark> orphans() const;
 
-  // The orphan that a process of this node would adopt on a resource, or why there is none.
-  base::Result<dlm::LockName, Status> find_orphan(base::NodeId node, const dlm::ResourceName& name,
+  // The orphan that a process of this node and user would adopt on a resource, or why there is
+  // none.
+  base::Result<dlm::LockName, Status> find_orphan(base::NodeId node, std::uint32_t uid,
+                                                  const dlm::ResourceName& name,
                                                   dlm::Mode mode) const;
 
   // True while the orphan of exactly this mark waits.
@@ -328,14 +331,30 @@ class State {
   Status join(const Step& step, const Session& session, const JoinLockspace& join);
   Status leave(const Step& step, const Session& session, const LeaveLockspace& leave);
   void evict(const Step& step, const Session& session);
+  void drop_all(const Session& session, Effects& effects);
   std::size_t drop_some(std::size_t budget, Effects& effects);
   std::uint64_t generation_of(const std::string& name) const;
   void tell_lockspace(const std::string& name, Effects& effects);
+  void tell_members(const std::string& name, Effects& effects);
   void depart_from_lockspaces(const std::vector<Processor>& failed, Effects& effects);
   void keep_earlier_lives(const Processor& gone);
   void return_to_lockspaces(SessionId id, const Processor& before, Effects& effects);
   bool is_waited_for(const Processor& gone);
   void settle_lockspaces(Effects& effects);
+
+  // Short absences of a daemon: node_returns.cc.
+  void await_return(const Departure& departure, Effects& effects);
+  void on(const Step& step, const NodePresent& present);
+  void return_orphans(const Step& step);
+  void return_lockspaces(const Step& step);
+  dlm::Ending ending_at_expiry(const Session& session) const;
+  bool is_on_machine_of(const Session& owner, base::NodeId node, std::uint32_t uid) const;
+
+  // Gives a node that has returned new slots, just before its old ones are reported as recovered.
+  void rejoin_lockspaces(const Processor& gone, Effects& effects);
+
+  // Whether the node is back, and only waits for the recovery of its old slot.
+  bool is_returning(const Lockspace& lockspace, const Processor& daemon) const;
 
   // Barriers: barriers.cc.
   void on(const Step& step, const BarrierCreate& create);
@@ -376,6 +395,7 @@ class State {
   barrier::Table barriers_;
   MinimumHolds holds_;
   StoredResults results_;
+  NodeBoots boots_;
   std::optional<RingId> cold_;
 
   // What ended sessions have left in these lockspaces is being freed.

@@ -15,7 +15,7 @@ bool Permissions::adopts_of_another(const SessionSlot& slot,
   const State* table = replica_.last_table();
   if (slot.uid == 0 || table == nullptr) return false;
   const dlm::ResourceName name{base::bytes_of(acquire.lockspace), base::bytes_of(acquire.resource)};
-  const auto orphan = table->find_orphan(node_, name, acquire.mode);
+  const auto orphan = table->find_orphan(node_, slot.uid, name, acquire.mode);
   const Session* left_by = orphan ? table->find(orphan->session) : nullptr;
   return left_by != nullptr && left_by->uid != slot.uid;
 }

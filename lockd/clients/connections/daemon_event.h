@@ -72,8 +72,8 @@ struct EventsDropped {
   std::uint64_t count = 0;
 };
 
-using DaemonEvent =
-    std::variant<ClientRefused, ClientDropped, RequestDenied, SessionLost, ConfigurationChanged,
-                 PhaseChanged, QuorumRuleChanged, DaemonStopping, DaemonFailed, EventsDropped>;
+using DaemonEvent = std::variant<ClientRefused, ClientDropped, RequestDenied, SessionLost,
+                                 ConfigurationChanged, PhaseChanged, QuorumRuleChanged,
+                                 DaemonStopping, DaemonFailed, EventsDropped, ExpiredOrphans>;
 
 }  // namespace lockd

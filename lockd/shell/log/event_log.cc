@@ -69,6 +69,16 @@ void write_one(Log& log, const SessionLost& event) {
                {{"cause", event.why}, {"session", base::value(event.session)}, {"uid", event.uid}});
 }
 
+void write_one(Log& log, const ExpiredOrphans& event) {
+  log.warning("orphan locks were freed because their node failed",
+              {{"node", base::value(event.node)},
+               {"pid", event.pid},
+               {"program", event.program},
+               {"locks", event.locks},
+               {"lockspace", event.lockspace},
+               {"name", event.resource}});
+}
+
 void write_one(Log& log, const ConfigurationChanged& event) {
   const evs::Configuration& to = event.change.configuration;
   const std::string ring = base::to_string(to.id);

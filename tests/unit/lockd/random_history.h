@@ -599,6 +599,7 @@ class History {
   void on(std::uint32_t, const BarrierEnded&) {}
   void on(std::uint32_t, const BarrierOpened&) {}
   void on(std::uint32_t, const HoldChanged&) {}
+  void on(std::uint32_t, const OrphansReturned&) {}
   void on(std::uint32_t, const Unsearched&) {}
 
   // ---- Judgement
