@@ -67,6 +67,7 @@ ringlock_library(lockd_core MUTABLE
     clients/cache/rights.cc
     clients/clients.cc
     clients/connections/client_connection.cc
+    clients/connections/client_scheduler.cc
     clients/connections/connections.cc
     clients/corosync/corosync_clients.cc
     clients/corosync/vote_quorum.cc

@@ -161,7 +161,7 @@ void Daemon::handle_connect(Instant now, ConnectionId connection, const Peer& pe
 }
 
 void Daemon::handle_bytes(Instant now, ConnectionId connection, base::Bytes bytes) {
-  clients_.receive(now, connection, bytes);
+  while (!bytes.empty()) bytes = bytes.subspan(handle_request(now, connection, bytes));
 }
 
 void Daemon::handle_hang_up(Instant now, ConnectionId connection, HangUp how) {

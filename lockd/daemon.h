@@ -127,6 +127,11 @@ class Daemon {
   void handle_bytes(Instant now, ConnectionId connection, base::Bytes bytes);
   void handle_hang_up(Instant now, ConnectionId connection, HangUp how);
 
+  // Like handle_bytes(), but stops after the first request. Returns the number of bytes consumed.
+  std::size_t handle_request(Instant now, ConnectionId connection, base::Bytes bytes) {
+    return clients_.receive_one(now, connection, bytes);
+  }
+
   // A word about readers may be due once they have read: poll_multicast() is wanted after writing.
   bool waits_for_readers() const { return instances_.waits_for_readers(); }
 

@@ -93,7 +93,7 @@ DOORS = {
                     "table_watcher"],
     "lockd/replica": ["replica", "config", "clock_watch", "member_advice", "ring_policy"],
     "lockd/paths": ["sizes"],
-    "lockd/clients": ["clients", "connections/client_connection", "connections/daemon_event", "connections/fair_share",
+    "lockd/clients": ["clients", "connections/client_scheduler", "connections/client_connection", "connections/daemon_event", "connections/fair_share",
                       "groups/instances", "admin/member_requests", "queries/queries", "queries/watchers"],
     "lockd": ["daemon"],
     "lockd/agent": ["link"],

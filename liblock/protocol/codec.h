@@ -4,6 +4,7 @@
 #pragma once
 
 #include <optional>
+#include <utility>
 
 #include "base/bytes.h"
 #include "base/result.h"
@@ -41,9 +42,10 @@ class FrameCutter {
 
   void append(base::Bytes bytes);
 
-  // The same without a copy. The bytes are borrowed until next() has no frame. Who stops before
-  // that must not use the cutter again.
+  // The same without a copy. The bytes are borrowed until next() has no frame. A caller that
+  // stops sooner must call give_back(), which returns the number of bytes that were not consumed.
   void lend(base::Bytes bytes);
+  std::size_t give_back() { return std::exchange(lent_, {}).size(); }
 
   // The next frame's content, borrowed until the next call; none if it is not complete; an error if
   // its length is 0 or over the limit, and then for ever.

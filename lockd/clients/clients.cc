@@ -51,21 +51,19 @@ void Clients::connect(Instant now, ConnectionId id, const Peer& peer) {
   connections_.add(now, id, peer);
 }
 
-void Clients::receive(Instant now, ConnectionId id, base::Bytes bytes) {
-  if (Connection* connection = connections_.find(id)) {
-    if (connection->is<stage::CutOff>()) return;
-    connection->wire.frames().lend(bytes);
+std::size_t Clients::receive_one(Instant now, ConnectionId id, base::Bytes bytes) {
+  Connection* connection = connections_.find(id);
+  if (connection == nullptr || connection->is<stage::CutOff>()) return bytes.size();
+  protocol::FrameCutter& frames = connection->wire.frames();
+  frames.lend(bytes);
+  const auto frame = frames.next();
+  const std::size_t consumed = bytes.size() - frames.give_back();
+  if (!frame || (frame->has_value() && !take_request(now, id, **frame))) {
+    ++statistics_.malformed;
+    connections_.refuse(now, id, protocol::Refusal::malformed,
+                        "the data received is not a valid request in Ringlock's client protocol");
   }
-  while (Connection* connection = connections_.find(id)) {
-    const auto frame = connection->wire.frames().next();
-    if (frame && !frame->has_value()) return;
-    if (!frame || !take_request(now, id, **frame)) {
-      ++statistics_.malformed;
-      connections_.refuse(now, id, protocol::Refusal::malformed,
-                          "the data received is not a valid request in Ringlock's client protocol");
-      return;
-    }
-  }
+  return consumed;
 }
 
 // False if it is none.

@@ -41,7 +41,7 @@ class Clients {
           std::function<Secret()> draw_secret);
 
   void connect(Instant now, ConnectionId connection, const Peer& peer);
-  void receive(Instant now, ConnectionId connection, base::Bytes bytes);
+  std::size_t receive_one(Instant now, ConnectionId connection, base::Bytes bytes);
   void hang_up(Instant now, ConnectionId connection, HangUp how);
 
   // Returns the next connection that has new output or must be closed. Bytes that the socket does

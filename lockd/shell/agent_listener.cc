@@ -324,13 +324,14 @@ void AgentListener::on(Guest& guest, const ChannelOpened& opened) {
   listener_.on_connect(id, peer_behind(guest.carrier->peer().name, opened.by.uid, opened.by.pid));
 }
 
-// The daemon takes all at once.
 void AgentListener::on(Guest& guest, const ChannelBytes& bytes) {
   const auto found = guest.clients.find(bytes.channel);
   if (found == guest.clients.end()) return;
-  const std::size_t size = bytes.bytes.size();
+  Client& client = clients_.at(found->second);
+  client.withheld += bytes.bytes.size();
   listener_.on_bytes(found->second, bytes.bytes);
-  guest.carrier->link().make_room(bytes.channel, size);
+  if (client.reading)
+    guest.carrier->link().make_room(bytes.channel, std::exchange(client.withheld, 0));
 }
 
 void AgentListener::on(Guest& guest, const ChannelWritable& writable) {
@@ -370,6 +371,17 @@ std::size_t AgentListener::write(ConnectionId id, base::Bytes bytes) {
   if (found == clients_.end()) return 0;
   unflushed_.insert(found->second.guest->carrier.get());
   return found->second.guest->carrier->link().write(found->second.channel, bytes);
+}
+
+// The link itself is always read, because it carries other clients too.
+void AgentListener::set_reading(ConnectionId id, bool on) {
+  const auto found = clients_.find(id);
+  if (found == clients_.end()) return;
+  Client& client = found->second;
+  client.reading = on;
+  if (!on) return;
+  client.guest->carrier->link().make_room(client.channel, std::exchange(client.withheld, 0));
+  unflushed_.insert(client.guest->carrier.get());
 }
 
 void AgentListener::close(ConnectionId id) {

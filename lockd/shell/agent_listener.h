@@ -62,6 +62,7 @@ class AgentListener : private Carrier::Listener {
 
   // These behave like the methods of ClientServer. flush() sends what was written.
   std::size_t write(ConnectionId connection, base::Bytes bytes);
+  void set_reading(ConnectionId connection, bool on);
   void close(ConnectionId connection);
   void flush();
 
@@ -98,6 +99,8 @@ class AgentListener : private Carrier::Listener {
   struct Client {
     Guest* guest = nullptr;
     ChannelId channel{};
+    bool reading = true;
+    std::size_t withheld = 0;  // Received bytes for which the window has not reopened.
   };
 
   AgentListener(uv_loop_t& loop, const Config& config, ClientServer::Listener& clients, Log& log);

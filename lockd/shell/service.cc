@@ -202,6 +202,7 @@ base::Result<void, std::string> Service::open(const Config& config, evs::net::Ke
     if (reload_failed_) counters.push_back({"reload_failed", 1});
     if (const std::uint64_t malformed = administration_->tunnels().malformed(); malformed != 0)
       counters.push_back({"admin_messages_malformed", malformed});
+    counters.push_back({"client_budget_exhausted", scheduler_.full_turns()});
     if (agents_ != nullptr) agents_->add_counters(counters);
     add_counters(*member_, counters);
     counters.push_back({"record_writes_failed", writer_.failures()});
@@ -312,20 +313,38 @@ void Service::on_refusal(Instant now, evs::net::Refusal why, const std::string& 
 }
 
 void Service::on_connect(ConnectionId connection, const Peer& peer) {
+  scheduler_.add(connection, peer);
   daemon_->handle_connect(base::read_clocks(), connection, peer);
   unsettled_ = true;
 }
 
 void Service::on_bytes(ConnectionId connection, base::Bytes bytes) {
-  daemon_->handle_bytes(base::read_clocks(), connection, bytes);
+  scheduler_.receive(connection, bytes);
   if (daemon_->reads_much(connection)) clients_->read_much(connection);
   polling_.count_client();
-  unsettled_ = true;
 }
 
 void Service::on_hang_up(ConnectionId connection, HangUp how) {
-  daemon_->handle_hang_up(base::read_clocks(), connection, how);
+  scheduler_.hang_up(connection, how);
+}
+
+Instant Service::read_clocks() {
+  return base::read_clocks();
+}
+
+std::size_t Service::serve_request(Instant now, ConnectionId connection, base::Bytes bytes) {
   unsettled_ = true;
+  return daemon_->handle_request(now, connection, bytes);
+}
+
+void Service::serve_hang_up(Instant now, ConnectionId connection, HangUp how) {
+  unsettled_ = true;
+  daemon_->handle_hang_up(now, connection, how);
+}
+
+void Service::set_reading(ConnectionId connection, bool on) {
+  if (AgentListener::owns(connection)) return agents_->set_reading(connection, on);
+  clients_->set_reading(connection, on);
 }
 
 void Service::on_writable(ConnectionId connection) {
@@ -337,6 +356,7 @@ void Service::on_writable(ConnectionId connection) {
 // Runs last in each turn, before the loop waits.
 void Service::before_waiting() {
   if (ended_) return;
+  scheduler_.finish_turn();
   const Instant now = base::read_clocks();
   watch_clocks(now);
   if (const auto due = daemon_->next_timeout(); due && *due <= now.boot) {
@@ -370,7 +390,8 @@ void Service::before_waiting() {
   // Rounded up: the loop's clock is another one, so before_waiting() asks again.
   const base::Duration due =
       std::min(steward_->next_timeout(), daemon_->next_timeout().value_or(base::Duration::max()));
-  const auto left = std::max(base::Duration::zero(), due - now.boot);
+  const auto left = scheduler_.has_backlog() ? base::Duration::zero()
+                                             : std::max(base::Duration::zero(), due - now.boot);
   uv_timer_start(
       timer_, [](uv_timer_t*) {},
       static_cast<std::uint64_t>(std::chrono::ceil<std::chrono::milliseconds>(left).count()), 0);
@@ -457,6 +478,7 @@ void Service::flush() {
         output.bytes.empty() ? 0 : server.write(output.connection, output.bytes);
     if (output.close) {
       server.close(output.connection);
+      scheduler_.remove(output.connection);
     } else {
       daemon_->handle_written(output.connection, taken);
     }

@@ -12,6 +12,7 @@
 #include "base/result.h"
 #include "evs/net/keyring.h"
 #include "evs/net/member.h"
+#include "lockd/clients/connections/client_scheduler.h"
 #include "lockd/daemon.h"
 #include "lockd/replica/clock_watch.h"
 #include "lockd/shell/admin/administration.h"
@@ -38,6 +39,7 @@ namespace lockd {
 
 class Service : private evs::net::Member::Listener,
                 private ClientServer::Listener,
+                private ClientScheduler::Driver,
                 private Administration::Node {
  public:
   // Binds everything and joins the ring; `loop`, `log`, `record` and `trace`, which may be null,
@@ -95,6 +97,10 @@ class Service : private evs::net::Member::Listener,
   void on_bytes(ConnectionId connection, base::Bytes bytes) override;
   void on_hang_up(ConnectionId connection, HangUp how) override;
   void on_writable(ConnectionId connection) override;
+  Instant read_clocks() override;
+  std::size_t serve_request(Instant now, ConnectionId connection, base::Bytes bytes) override;
+  void serve_hang_up(Instant now, ConnectionId connection, HangUp how) override;
+  void set_reading(ConnectionId connection, bool on) override;
 
   // What lockctl changes from any node.
   const Config& config() const override { return config_; }
@@ -143,6 +149,7 @@ class Service : private evs::net::Member::Listener,
   std::optional<AdviceLog> advice_;
   std::optional<SlowDiskLog> slow_disks_;
   ProbationLog probation_log_{log_};
+  ClientScheduler scheduler_{*this};
   std::unique_ptr<ClientServer> clients_;
   std::unique_ptr<AgentListener> agents_;  // Null: none is let in.
   std::optional<DlmTree> tree_;

@@ -1,0 +1,119 @@
+#include "lockd/clients/connections/client_scheduler.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/mutant.h"
+
+namespace lockd {
+
+void ClientScheduler::Share::enqueue() {
+  if (parent == nullptr || place) return;
+  used = std::max(used, parent->virtual_time);
+  place = parent->waiting.emplace(used, this);
+  parent->enqueue();
+}
+
+void ClientScheduler::Share::dequeue() {
+  if (!place) return;
+  parent->waiting.erase(*std::exchange(place, std::nullopt));
+  if (parent->waiting.empty()) parent->dequeue();
+}
+
+void ClientScheduler::Share::charge(base::Duration time) {
+  if (parent == nullptr) return;
+  parent->virtual_time = used;
+  used += time;
+  parent->waiting.erase(*place);
+  place = parent->waiting.emplace(used, this);
+  parent->charge(time);
+}
+
+void ClientScheduler::add(ConnectionId connection, const Peer& peer) {
+  const std::uint64_t user = MUTANT("time_shared_by_connection") ? 0 : peer.uid;
+  Share* share = &root_;
+  for (const std::uint64_t key : {user, std::uint64_t{peer.claimed_uid}, base::value(connection)}) {
+    Share& child = share->children[key];
+    child.key = key;
+    child.parent = std::exchange(share, &child);
+  }
+  inputs_[connection].share = share;
+}
+
+void ClientScheduler::remove(ConnectionId connection) {
+  const auto input = inputs_.extract(connection);
+  if (!input) return;
+  Share* share = input.mapped().share;
+  share->dequeue();
+  while (share != &root_ && share->children.empty()) {
+    const std::uint64_t key = share->key;
+    share = share->parent;
+    share->children.erase(key);
+  }
+}
+
+void ClientScheduler::receive(ConnectionId connection, base::Bytes bytes) {
+  if (!has_backlog()) {
+    const bool unlimited = MUTANT("clients_without_time_budget");
+    bytes = bytes.subspan(
+        serve(connection, bytes, unlimited ? base::Duration::max() : kTurnBudget - spent_));
+  }
+  if (bytes.empty()) return;
+  Input& input = inputs_.at(connection);
+  input.bytes.insert(input.bytes.end(), bytes.begin(), bytes.end());
+  input.share->enqueue();
+  if (input.bytes.size() >= kBufferedBytesMax && std::exchange(input.reading, false))
+    driver_.set_reading(connection, false);
+}
+
+void ClientScheduler::hang_up(ConnectionId connection, HangUp how) {
+  Input& input = inputs_.at(connection);
+  input.hang_up = how;
+  input.share->enqueue();
+}
+
+void ClientScheduler::finish_turn() {
+  while (has_backlog() && spent_ < kTurnBudget) serve_slice();
+  if (has_backlog()) ++full_turns_;
+  spent_ = {};
+}
+
+std::size_t ClientScheduler::serve(ConnectionId connection, base::Bytes bytes,
+                                   base::Duration limit) {
+  base::Instant now = driver_.read_clocks();
+  const base::Duration start = now.raw;
+  std::size_t served = 0;
+  while (served < bytes.size() && now.raw - start < limit) {
+    served += driver_.serve_request(now, connection, bytes.subspan(served));
+    now = driver_.read_clocks();
+  }
+  spent_ += now.raw - start;
+  return served;
+}
+
+void ClientScheduler::serve_slice() {
+  Share* share = &root_;
+  while (!share->waiting.empty()) share = share->waiting.begin()->second;
+  const ConnectionId connection{share->key};
+  Input& input = inputs_.at(connection);
+
+  const base::Duration before = spent_;
+  const bool ends = input.served == input.bytes.size();
+  if (ends) {
+    const base::Instant now = driver_.read_clocks();
+    driver_.serve_hang_up(now, connection, *input.hang_up);
+    spent_ += driver_.read_clocks().raw - now.raw;
+  } else {
+    input.served += serve(connection, base::Bytes(input.bytes).subspan(input.served), kSlice);
+  }
+  share->charge(std::min(spent_ - before, kChargeMax));
+
+  if (ends) return remove(connection);
+  if (input.served < input.bytes.size() || input.hang_up) return;
+  share->dequeue();
+  input.bytes = base::Buffer();
+  input.served = 0;
+  if (!std::exchange(input.reading, true)) driver_.set_reading(connection, true);
+}
+
+}  // namespace lockd

@@ -1,0 +1,104 @@
+// Limits the time that the daemon spends on requests in one turn of its loop, so that no client can
+// keep it from serving the ring. Input beyond that budget waits here, and users share the time
+// fairly (docs/protocol.md, "Limits and shares of a node").
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+
+#include "base/bytes.h"
+#include "base/time.h"
+#include "lockd/clients/connections/client_connection.h"
+
+namespace lockd {
+
+class ClientScheduler {
+ public:
+  // A request is never interrupted, so the last one of a turn or a slice can exceed these.
+  static constexpr base::Duration kTurnBudget = std::chrono::milliseconds(1);
+  static constexpr base::Duration kSlice = std::chrono::microseconds(100);
+
+  // A slice counts for at most this long, because the whole process may have been paused.
+  static constexpr base::Duration kChargeMax = std::chrono::milliseconds(20);
+
+  // A connection is no longer read while this much of its input is buffered.
+  static constexpr std::size_t kBufferedBytesMax = 4096;
+
+  // None of these may call the scheduler.
+  class Driver {
+   public:
+    virtual ~Driver() = default;
+    virtual base::Instant read_clocks() = 0;
+
+    // Handles at most one request, and returns the number of bytes that it has consumed.
+    virtual std::size_t serve_request(base::Instant now, ConnectionId connection,
+                                      base::Bytes bytes) = 0;
+    virtual void serve_hang_up(base::Instant now, ConnectionId connection, HangUp how) = 0;
+    virtual void set_reading(ConnectionId connection, bool on) = 0;
+  };
+
+  explicit ClientScheduler(Driver& driver) : driver_(driver) {}
+  ClientScheduler(const ClientScheduler&) = delete;
+  ClientScheduler& operator=(const ClientScheduler&) = delete;
+
+  void add(ConnectionId connection, const Peer& peer);
+
+  // The bytes are served at once, without a copy, as long as no other input is waiting.
+  void receive(ConnectionId connection, base::Bytes bytes);
+
+  // The hang-up is served after the connection's remaining input.
+  void hang_up(ConnectionId connection, HangUp how);
+
+  // Discards the input of a connection that the daemon has closed, if it is still known.
+  void remove(ConnectionId connection);
+
+  // Spends the rest of this turn's budget on waiting input, and begins the next turn.
+  void finish_turn();
+
+  // The loop must not sleep while this is true.
+  bool has_backlog() const { return !root_.waiting.empty(); }
+
+  // The number of turns that have ended with a backlog.
+  std::uint64_t full_turns() const { return full_turns_; }
+
+ private:
+  // A node in a tree for start-time fair queuing. The first level has the local users and the
+  // agents, the second the users behind each agent, and the third the connections.
+  struct Share {
+    using Queue = std::multimap<base::Duration, Share*>;
+
+    std::uint64_t key = 0;
+    Share* parent = nullptr;
+    std::map<std::uint64_t, Share> children;
+    Queue waiting;                         // The children that have input, by their used time.
+    std::optional<Queue::iterator> place;  // In the parent's queue.
+    base::Duration used{};
+    base::Duration virtual_time{};  // A child that was idle starts here, so it cannot save up time.
+
+    void enqueue();
+    void dequeue();
+    void charge(base::Duration time);
+  };
+
+  struct Input {
+    Share* share = nullptr;
+    base::Buffer bytes;
+    std::size_t served = 0;
+    std::optional<HangUp> hang_up;
+    bool reading = true;
+  };
+
+  std::size_t serve(ConnectionId connection, base::Bytes bytes, base::Duration limit);
+  void serve_slice();
+
+  Driver& driver_;
+  Share root_;
+  std::map<ConnectionId, Input> inputs_;
+  base::Duration spent_{};  // In this turn.
+  std::uint64_t full_turns_ = 0;
+};
+
+}  // namespace lockd
