@@ -119,6 +119,9 @@ inline constexpr Feature clock_tokens{12, 11, "raising fencing tokens"};
 // The largest clock drift that any node was configured with determines the wait.
 inline constexpr Feature shared_drift{12, 1, "a cluster-wide clock drift"};
 
+// The daemon detects a program that reaches it through a forwarding process [safety rule 86].
+inline constexpr Feature process_ids{1, 11, "process ids"};
+
 }  // namespace feature
 
 }  // namespace base

@@ -98,7 +98,7 @@ void Client::connect_if_wanted() {
   connect_errno_ = connected ? 0 : connected.error();
   if (connected) {
     if (share_socket_) share_socket_(link_.socket());
-    machine_.handle_connected(read_clocks());
+    machine_.handle_connected(read_clocks(), link_.pid_seen_by_peer());
   } else {
     machine_.handle_disconnected(read_clocks());
   }

@@ -5,6 +5,7 @@
 #include <sys/eventfd.h>
 #include <sys/socket.h>
 #include <sys/un.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
@@ -64,6 +65,14 @@ base::Result<void, int> Link::connect_to(const std::string& path) {
   disconnect();
   socket_ = std::move(*fd);
   return {};
+}
+
+std::uint32_t Link::pid_seen_by_peer() const {
+  ucred peer{};
+  socklen_t size = sizeof peer;
+  const bool visible =
+      ::getsockopt(socket_.get(), SOL_SOCKET, SO_PEERCRED, &peer, &size) == 0 && peer.pid != 0;
+  return visible ? static_cast<std::uint32_t>(::getpid()) : 0;
 }
 
 // Closing takes the socket out of the epoll set too, unless a forked child still has it.

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <memory>
 #include <optional>
 #include <string>
@@ -28,6 +29,9 @@ class Link {
   void disconnect();
   int socket() const { return socket_.get(); }
   bool connected() const { return static_cast<bool>(socket_); }
+
+  // Returns 0 if the peer is outside this process's pid namespace, where the id is a different one.
+  std::uint32_t pid_seen_by_peer() const;
 
   // What has arrived, borrowed until the next call; less than this if that is all, empty if it is
   // nothing; none at the end of the connection.

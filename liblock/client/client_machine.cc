@@ -69,9 +69,10 @@ void ClientMachine::begin(Instant now) {
 
 // ---- The connection ----
 
-void ClientMachine::handle_connected(Instant now) {
+void ClientMachine::handle_connected(Instant now, std::uint32_t pid) {
   begin(now);
   connection_.begin();
+  connection_.state().pid = pid;
   // What was given up is not asked for again: the releases that follow it end it wherever it got.
   Requests& requests = common_.requests;
   for (const RequestId id : requests.ids()) {

@@ -56,8 +56,9 @@ class ClientMachine {
   // long as a grant is relied upon, and for the margin after that [safety rule 11].
   bool wants_connection() const { return connection_.wanted(held() > 0 || session_.in_margin()); }
 
-  // Only while wants_connection() says so.
-  void handle_connected(Instant now);
+  // Only while wants_connection() says so. `pid` is the id by which the other end of the socket
+  // knows this process, or 0 if that cannot be determined.
+  void handle_connected(Instant now, std::uint32_t pid = 0);
   void handle_bytes(Instant now, base::Bytes bytes);
 
   // The connection ended, or could not be opened.

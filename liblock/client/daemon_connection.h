@@ -20,6 +20,7 @@ class DaemonConnection {
     protocol::FrameCutter cutter{protocol::kResponseBytesMax};
     Instant first_stamp;  // No stamp outside these two can be an echo of this connection.
     Instant last_stamp;
+    std::uint32_t pid = 0;
     bool resuming = false;
     bool heard = false;
     bool welcomed = false;

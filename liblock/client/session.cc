@@ -48,6 +48,8 @@ void Session::on(const protocol::Welcome& welcome) {
     id_ = welcome.session;
     secret_ = welcome.secret;
     generation_ = welcome.generation;
+    if (state.pid != 0 && connection_.knows(base::feature::process_ids))
+      connection_.send(protocol::ProcessId{state.pid});
     if (connection_.knows(base::feature::client_margin)) {
       const ClientConfig& config = common_.config;
       connection_.send(

@@ -153,6 +153,16 @@ struct Capabilities {
   friend bool operator==(const Capabilities&, const Capabilities&) = default;
 };
 
+// The client's process id, which precedes Capabilities if the daemon has feature::process_ids. If
+// the kernel reports another one, the connection is forwarded [safety rule 86].
+struct ProcessId {
+  std::uint32_t pid = 0;
+
+  static void fields(auto& io, auto& v) { io("pid", v.pid); }
+
+  friend bool operator==(const ProcessId&, const ProcessId&) = default;
+};
+
 using Request =
     std::variant<Hello, Acquire, Release, Cancel, Keepalive, Close, List, Show, StatusQuery,
                  MembersQuery, EvsJoin, EvsLeave, EvsMulticast, EvsGroupsQuery, RingStatusQuery,
@@ -163,7 +173,7 @@ using Request =
                  ClusterQuery, ChangeMember, MetersQuery, UnderRights, RulesQuery, EvsEnter,
                  EvsExit, EvsFollow, EvsProcessesQuery, StopNode, ChangeKey, KeysQuery, NamesQuery,
                  NameMember, EvsPosted, Capabilities, ConfirmHold, HealthQuery, ChangeBan,
-                 BansQuery, AdminCall, CorosyncCall, KeepLock, ActFor>;
+                 BansQuery, AdminCall, CorosyncCall, KeepLock, ActFor, ProcessId>;
 
 // ---- Daemon to client ----
 

@@ -83,6 +83,10 @@ void Clients::hang_up(Instant now, ConnectionId id, HangUp how) {
   SessionSlot* slot = connections_.slot_of(*connection);
   // A gateway's callers outlive it, and still rely on their locks [safety rule 74].
   if (connection->wire.is_gateway() && !MUTANT("gateway_end_frees_locks")) how = HangUp::broken;
+  // A client outlives a forwarding process. One that has just resumed holds locks before it can say
+  // which process it is [safety rule 86].
+  const bool may_be_forwarded = connection->forwarded || (slot != nullptr && !slot->repeats_up_to);
+  if (may_be_forwarded && !MUTANT("forwarder_end_frees_locks")) how = HangUp::broken;
   if (slot != nullptr && how == HangUp::closed_by_client && !slot->may_be_served_elsewhere()) {
     // Every process that had the socket has closed it: the client's own end [safety rule 10].
     slot->connection.reset();
@@ -179,6 +183,12 @@ void Clients::on(Instant now, ConnectionId id, const protocol::ActFor& request) 
   }
   connection.wire.act_for(request.caller);
   check_gateway(now, id, connection.wire);
+}
+
+void Clients::on(Instant, ConnectionId id, const protocol::ProcessId& client) {
+  Connection& connection = *connections_.find(id);
+  const std::uint32_t at_socket = connection.wire.process().pid;  // It is 0 in another container.
+  connection.forwarded = at_socket != 0 && at_socket != client.pid;
 }
 
 void Clients::check_gateway(Instant now, ConnectionId id, const ClientConnection& wire) {

@@ -61,6 +61,7 @@ struct Connection {
   Stage stage = stage::Greeting{};
   Instant since;
   liblock::protocol::Stamp stamp;  // The client's clocks, as last reported.
+  bool forwarded = false;          // The process at the socket is not the client itself.
   bool closing = false;
   bool has_output = false;
 };
