@@ -41,6 +41,7 @@ ringlock_library(lockctl_parts
     lockctl/hold/ancestry.cc
     lockctl/hold/hold_verbs.cc
     lockctl/hold/keeper_place.cc
+    lockctl/lockspace_verb.cc
     lockctl/members.cc
     lockctl/members_verb.cc
     lockctl/rules_verb.cc
@@ -91,6 +92,7 @@ ringlock_program(lockctl
     lockctl/hold/hold.cc
     lockctl/hold/keeper.cc
     lockctl/hold/process_file.cc
+    lockctl/lockspaces.cc
     lockctl/main.cc
     lockctl/run/acquire.cc
     lockctl/run/patience.cc

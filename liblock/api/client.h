@@ -111,6 +111,7 @@ class Client {
   int join(std::string_view lockspace, protocol::JoinKind kind, std::uint16_t permissions,
            std::optional<Callback> callback);
   int leave(std::string_view lockspace, bool force, std::optional<Callback> callback);
+  int set_permissions(std::string_view lockspace, std::uint16_t permissions);
 
   // Without a callback the outcome waits for await_barrier().
   int arrive(const BarrierArrival& arrival, std::optional<BarrierCallback> callback,

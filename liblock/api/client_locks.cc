@@ -347,6 +347,12 @@ int Client::join(std::string_view lockspace, protocol::JoinKind kind, std::uint1
   return finish(lock, machine_.join(read_clocks(), lockspace, kind, permissions), callback);
 }
 
+int Client::set_permissions(std::string_view lockspace, std::uint16_t permissions) {
+  Call lock(*this);
+  return finish(lock, machine_.set_permissions(read_clocks(), lockspace, permissions),
+                std::nullopt);
+}
+
 int Client::leave(std::string_view lockspace, bool force, std::optional<Callback> callback) {
   Call lock(*this);
   return finish(lock, machine_.leave(read_clocks(), lockspace, force), callback);

@@ -51,6 +51,14 @@ int lock_leave_lockspace_async(lock_client* client, const char* lockspace, int f
   });
 }
 
+int lock_chmod_lockspace(lock_client* client, const char* lockspace, unsigned permissions) {
+  if (permissions > kPermissions) return LOCK_ERROR_INVALID;
+  return guarded(client, [&] {
+    return client->client.set_permissions(liblock::lockspace_of(lockspace),
+                                          static_cast<std::uint16_t>(permissions));
+  });
+}
+
 int lock_on_lockspace(lock_client* client, lock_lockspace_fn* callback, void* arg) {
   return guarded(client, [&] {
     client->client.on_lockspace(callback, arg);

@@ -136,6 +136,8 @@ void ClientMachine::flush() {
                                  ": install a newer version.";
       if (const auto* keep = std::get_if<KeepCommand>(outgoing->command)) {
         common_.done(outgoing->id, keep->reported, Failure::too_old, advice);
+      } else if (const auto* change = std::get_if<PermissionsCommand>(outgoing->command)) {
+        common_.done(outgoing->id, change->reported, Failure::too_old, advice);
       } else {
         locks_.fail(outgoing->id, Failure::too_old, advice);
       }
@@ -324,6 +326,8 @@ void ClientMachine::end_commands_of_session(Failure failure) {
       if (keep->reported) common_.tell(Done{id, failure, ""});
     } else if (const auto* leave = std::get_if<LeaveCommand>(command)) {
       if (leave->reported) common_.tell(Done{id, failure, ""});
+    } else if (const auto* change = std::get_if<PermissionsCommand>(command)) {
+      if (change->reported) common_.tell(Done{id, failure, ""});
     } else if (!std::holds_alternative<CancelCommand>(*command)) {
       continue;
     }

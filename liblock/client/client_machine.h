@@ -184,6 +184,9 @@ class ClientMachine {
   Asked leave(Instant now, std::string_view lockspace, bool force) {
     return call(now, [&] { return lockspaces_.leave(lockspace, force); });
   }
+  Asked set_permissions(Instant now, std::string_view lockspace, std::uint16_t permissions) {
+    return call(now, [&] { return lockspaces_.set_permissions(lockspace, permissions); });
+  }
 
   // ---- Barriers ----
 

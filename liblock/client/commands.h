@@ -78,6 +78,11 @@ struct LeaveCommand : operations::LeaveLockspace {
   bool reported = true;
 };
 
+struct PermissionsCommand : operations::SetPermissions {
+  using What = operations::SetPermissions;
+  bool reported = true;
+};
+
 struct BarrierArriveCommand : operations::BarrierArrive {
   using What = operations::BarrierArrive;
   Caller caller = Caller::waits;
@@ -101,9 +106,9 @@ struct BarrierCommand {
   bool reported = true;
 };
 
-using Command =
-    std::variant<AcquireCommand, AcquireAllCommand, ConvertCommand, ReleaseCommand, CancelCommand,
-                 DropOrphansCommand, JoinCommand, LeaveCommand, BarrierArriveCommand,
-                 BarrierLeaveCommand, BarrierWithdrawCommand, BarrierCommand, KeepCommand>;
+using Command = std::variant<AcquireCommand, AcquireAllCommand, ConvertCommand, ReleaseCommand,
+                             CancelCommand, DropOrphansCommand, JoinCommand, LeaveCommand,
+                             BarrierArriveCommand, BarrierLeaveCommand, BarrierWithdrawCommand,
+                             BarrierCommand, KeepCommand, PermissionsCommand>;
 
 }  // namespace liblock

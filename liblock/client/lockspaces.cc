@@ -43,8 +43,13 @@ base::Result<RequestId, CallError> Lockspaces::leave(std::string_view lockspace,
   return operate(is_lockspace(lockspace), LeaveCommand{{force, std::string(lockspace)}});
 }
 
-void Lockspaces::on_outcome(const protocol::Reply& reply, DropOrphansCommand& command) {
-  const bool reported = command.reported;
+base::Result<RequestId, CallError> Lockspaces::set_permissions(std::string_view lockspace,
+                                                               std::uint16_t permissions) {
+  return operate(is_lockspace(lockspace),
+                 PermissionsCommand{{permissions, std::string(lockspace)}});
+}
+
+void Lockspaces::finish(const protocol::Reply& reply, bool reported) {
   common_.done(
       reply.request, reported,
       reply.answer == Answer::done ? std::nullopt : std::optional(failure_of(reply.answer)),

@@ -21,8 +21,15 @@ class Lockspaces {
   base::Result<RequestId, CallError> join(std::string_view lockspace, protocol::JoinKind kind,
                                           std::uint16_t permissions);
   base::Result<RequestId, CallError> leave(std::string_view lockspace, bool force);
+  base::Result<RequestId, CallError> set_permissions(std::string_view lockspace,
+                                                     std::uint16_t permissions);
 
-  void on_outcome(const protocol::Reply& reply, DropOrphansCommand& command);
+  void on_outcome(const protocol::Reply& reply, DropOrphansCommand& command) {
+    finish(reply, command.reported);
+  }
+  void on_outcome(const protocol::Reply& reply, PermissionsCommand& command) {
+    finish(reply, command.reported);
+  }
   void on_outcome(const protocol::Reply& reply, JoinCommand& command);
   void on_outcome(const protocol::Reply& reply, LeaveCommand& command);
   void on(const protocol::LockspaceState& state);
@@ -33,6 +40,7 @@ class Lockspaces {
 
  private:
   base::Result<RequestId, CallError> operate(bool valid, Command command);
+  void finish(const protocol::Reply& reply, bool reported);
   bool joining(const std::string& lockspace);
 
   Common& common_;

@@ -133,6 +133,7 @@ template <> constexpr std::uint8_t kType<KeyChanged> = 120;
 template <> constexpr std::uint8_t kType<KeepLock> = 128;
 template <> constexpr std::uint8_t kType<ActFor> = 129;
 template <> constexpr std::uint8_t kType<ProcessId> = 130;
+template <> constexpr std::uint8_t kType<SetPermissions> = 131;
 
 // A message that has grown has a second type for its new form: a program that does not know the new
 // one takes the old one as it always was.

@@ -46,6 +46,7 @@ using KeepLock = Asked<operations::KeepLock>;
 using DropOrphans = Asked<operations::DropOrphans>;
 using JoinLockspace = Asked<operations::JoinLockspace>;
 using LeaveLockspace = Asked<operations::LeaveLockspace>;
+using SetPermissions = Asked<operations::SetPermissions>;
 
 // Asks whether a cached lock from an earlier connection has reached the table. The daemon answers
 // with HoldSettled, and changes nothing.

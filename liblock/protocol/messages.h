@@ -173,7 +173,7 @@ using Request =
                  ClusterQuery, ChangeMember, MetersQuery, UnderRights, RulesQuery, EvsEnter,
                  EvsExit, EvsFollow, EvsProcessesQuery, StopNode, ChangeKey, KeysQuery, NamesQuery,
                  NameMember, EvsPosted, Capabilities, ConfirmHold, HealthQuery, ChangeBan,
-                 BansQuery, AdminCall, CorosyncCall, KeepLock, ActFor, ProcessId>;
+                 BansQuery, AdminCall, CorosyncCall, KeepLock, ActFor, ProcessId, SetPermissions>;
 
 // ---- Daemon to client ----
 

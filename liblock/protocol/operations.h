@@ -227,6 +227,23 @@ struct LeaveLockspace {
   friend bool operator==(const LeaveLockspace&, const LeaveLockspace&) = default;
 };
 
+// Changes the permissions of a joined lockspace. Answers: done, not_found, invalid, not_permitted.
+struct SetPermissions {
+  static constexpr std::uint16_t kPermissionsMax = 0777;
+
+  std::uint16_t permissions = 0;
+  std::string lockspace;
+
+  static const base::Feature* feature() { return &base::feature::lockspace_permissions; }
+
+  static void fields(auto& io, auto& v) {
+    io("permissions", v.permissions);
+    io.name("lockspace", v.lockspace, kLockspaceBytesMax);
+  }
+
+  friend bool operator==(const SetPermissions&, const SetPermissions&) = default;
+};
+
 // ---- Barriers ----
 
 // Every barrier operation can be answered with limit, invalid, not_permitted or stale.

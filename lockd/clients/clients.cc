@@ -388,6 +388,8 @@ void Clients::review(Instant now) {
     rights_.review(now);
     sessions_.review(now);
   }
+  const std::uint64_t restrictions = replica_.table()->lockspaces().restrictions();
+  if (std::exchange(reviewed_restrictions_, restrictions) != restrictions) new_rules_ = true;
   // Who is lent a lock takes it without asking: so new rules find nothing lent.
   if (std::exchange(new_rules_, false) && !MUTANT("rules_spare_loans")) rights_.publish_all(now);
 }

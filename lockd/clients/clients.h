@@ -154,6 +154,7 @@ class Clients {
   CorosyncClients corosync_clients_;
 
   std::uint64_t reviewed_version_ = 0;
+  std::uint64_t reviewed_restrictions_ = 0;
   bool recheck_waiting_ = false;
   MemberSetPtr rules_of_;   // The member set from which the rules were last read.
   bool new_rules_ = false;  // The rules changed since cached locks were last returned.

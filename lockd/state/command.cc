@@ -45,6 +45,7 @@ template <> constexpr std::uint8_t kKind<Publish> = 30;
 template <> constexpr std::uint8_t kKind<KeepLock> = 32;
 template <> constexpr std::uint8_t kKind<HoldTick> = 33;
 template <> constexpr std::uint8_t kKind<NodePresent> = 34;
+template <> constexpr std::uint8_t kKind<SetPermissions> = 35;
 
 // A command that has grown has a second kind for its new form.
 template <typename Body> constexpr std::uint8_t kGrownKind = 0;
@@ -115,6 +116,15 @@ Bits bits_of(base::ByteReader& in) {
   return value;
 }
 
+// A request that the nodes of an older format answer with `invalid`.
+OlderForm refused_without(const Feature& feature, const Request& request, const char* name) {
+  Acquire refused;
+  refused.request = request;
+  refused.lockspace = refused.resource = name;
+  refused.flags = base::lock_flag::right;
+  return {feature.format, refused};
+}
+
 }  // namespace
 
 Secret secret_of(base::ByteReader& in) {
@@ -158,13 +168,11 @@ std::optional<OlderForm> older_form(const Command::Body& body) {
     plain.flags &= ~base::lock_flag::any_user;
     return OlderForm{feature::checked_adoption.format, plain};
   }
-  if (const auto* keep = std::get_if<KeepLock>(&body)) {
-    Acquire refused;
-    refused.request = keep->request;
-    refused.lockspace = refused.resource = "minimum hold";
-    refused.flags = base::lock_flag::right;
-    return OlderForm{feature::minimum_holds.format, refused};
-  }
+  if (const auto* keep = std::get_if<KeepLock>(&body))
+    return refused_without(feature::minimum_holds, keep->request, "minimum hold");
+  if (const auto* change = std::get_if<SetPermissions>(&body))
+    return refused_without(feature::lockspace_permissions, change->request,
+                           "lockspace permissions");
   const auto* release = std::get_if<Release>(&body);
   if (release != nullptr && (release->flags & base::lock_flag::keep) != 0) {
     if (MUTANT("right_asked_of_old_nodes")) return std::nullopt;

@@ -163,6 +163,7 @@ using DropOrphans =
     SessionCommand<liblock::operations::DropOrphans>;  // `lockspace` from kFormatOfShares on.
 using JoinLockspace = SessionCommand<liblock::operations::JoinLockspace>;
 using LeaveLockspace = SessionCommand<liblock::operations::LeaveLockspace>;
+using SetPermissions = SessionCommand<liblock::operations::SetPermissions>;
 using liblock::operations::AcquirePart;
 
 // The patience of what `waiting` asked for is at an end, by the clock of the sender, who serves the
@@ -309,7 +310,7 @@ struct Command {
                    AcquireAll, Convert, TimeOut, DropOrphans, JoinLockspace, LeaveLockspace,
                    BarrierCreate, BarrierChange, BarrierArrive, BarrierLeave, BarrierWithdraw,
                    BarrierCancel, BarrierDelete, BarrierAcknowledge, BarrierTimeOut, ChangeMembers,
-                   EndDeadlock, Publish, KeepLock, HoldTick, NodePresent>;
+                   EndDeadlock, Publish, KeepLock, HoldTick, NodePresent, SetPermissions>;
 
   // The regular configuration in which it was multicast, as its RingMessage says. Numbered in
   // another, it is dropped by all.

@@ -135,9 +135,9 @@ void LockspaceTable::join(const std::string& name, const Processor& processor, s
     Lockspace made;
     made.uid = uid;
     made.gid = gid;
-    made.permissions = permissions;
     digest_ += digest_of(name, made);
     lockspaces_.emplace(name, std::move(made));
+    set_permissions(name, permissions);
   }
   add_joins(name, processor, 1);
 }
@@ -185,6 +185,12 @@ void LockspaceTable::drop_if_unused(const std::string& name) {
   for (const SessionId user : found->second.users) used_by_.erase({user, name});
   digest_ -= whole_digest_of(name, found->second);
   lockspaces_.erase(found);
+}
+
+void LockspaceTable::set_permissions(const std::string& name, std::uint16_t permissions) {
+  constexpr unsigned kAllWrite = 0222;
+  edit(name, [&](Lockspace& lockspace) { lockspace.permissions = permissions; });
+  if ((permissions & kAllWrite) != kAllWrite) ++restrictions_;
 }
 
 void LockspaceTable::add_user(const std::string& name, SessionId session) {

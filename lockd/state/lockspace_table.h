@@ -75,6 +75,11 @@ class LockspaceTable {
   // One use less. The last member takes the lockspace with it.
   void leave(const std::string& name, base::NodeId node);
 
+  void set_permissions(const std::string& name, std::uint16_t permissions);
+
+  // Counts the changes that may have taken a lockspace away from a user. It is not replicated.
+  std::uint64_t restrictions() const { return restrictions_; }
+
   void add_user(const std::string& name, SessionId session);
 
   // From all; the lockspaces stay. Returns their number.
@@ -133,6 +138,7 @@ class LockspaceTable {
   std::uint64_t digest_ = 0;
   bool digest_of_each_user_ = false;
   std::uint64_t work_ = 0;
+  std::uint64_t restrictions_ = 0;
 };
 
 }  // namespace lockd

@@ -152,6 +152,18 @@ Status State::leave(const Step& step, const Session& session, const LeaveLockspa
   return Status::done;
 }
 
+void State::on(const Step& step, const SetPermissions& change) {
+  if (!has(feature::lockspace_permissions) || !admit(step, change.request)) return;
+  if (change.permissions > SetPermissions::kPermissionsMax)
+    return answer(step, change.request, Status::invalid);
+  const Lockspace* lockspace = lockspaces_.find(change.lockspace);
+  if (!lockspace) return answer(step, change.request, Status::not_found);
+  if (!may_speak_for(*sessions_.find(change.request.session), lockspace->uid))
+    return answer(step, change.request, Status::not_permitted);
+  lockspaces_.set_permissions(change.lockspace, change.permissions);
+  answer(step, change.request, Status::done);
+}
+
 // The session ends at once, but its program may rely on its locks until their deadline. So they
 // wait like those of an orphan [safety rule 72].
 void State::evict(const Step& step, const Session& session) {

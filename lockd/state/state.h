@@ -328,6 +328,7 @@ class State {
   void on(const Step& step, const DropOrphans& drop);
   void on(const Step& step, const JoinLockspace& join);
   void on(const Step& step, const LeaveLockspace& leave);
+  void on(const Step& step, const SetPermissions& change);
   Status join(const Step& step, const Session& session, const JoinLockspace& join);
   Status leave(const Step& step, const Session& session, const LeaveLockspace& leave);
   void evict(const Step& step, const Session& session);

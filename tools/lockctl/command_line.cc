@@ -13,6 +13,7 @@
 #include "tools/lockctl/common/words.h"
 #include "tools/lockctl/evs_verbs.h"
 #include "tools/lockctl/hold/hold_verbs.h"
+#include "tools/lockctl/lockspace_verb.h"
 #include "tools/lockctl/members_verb.h"
 #include "tools/lockctl/rules_verb.h"
 #include "tools/lockctl/run/run_verb.h"
@@ -195,6 +196,7 @@ class Parser {
         "Print the current wait-for graph for Graphviz, with recent deadlocks in red");
     members_verb_.add_to(app_);
     rules_verb_.add_to(app_);
+    lockspace_verb_.add_to(app_);
   }
 
   void add_administration() {
@@ -278,6 +280,8 @@ class Parser {
       options_.verb = std::move(*members);
     } else if (auto rules = rules_verb_.options()) {
       options_.verb = std::move(*rules);
+    } else if (auto lockspace = lockspace_verb_.options()) {
+      options_.verb = std::move(*lockspace);
     } else if (auto evs = evs_verbs_.options()) {
       options_.verb = std::move(*evs);
     } else if (auto agent = setup_verb_.agent_options()) {
@@ -377,6 +381,7 @@ class Parser {
   EvsVerbs evs_verbs_;
   MembersVerb members_verb_;
   RulesVerb rules_verb_;
+  LockspaceVerb lockspace_verb_;
   SetupVerb setup_verb_;
   AdminVerbs admin_verbs_;
   ListOptions list_options_;

@@ -31,6 +31,7 @@
 #include "tools/lockctl/corosync/reload.h"
 #include "tools/lockctl/evs.h"
 #include "tools/lockctl/hold/hold.h"
+#include "tools/lockctl/lockspaces.h"
 #include "tools/lockctl/run/run.h"
 #include "tools/lockctl/run/signals.h"
 #include "tools/lockctl/setup/agent.h"
@@ -53,9 +54,12 @@ base::Result<Examination, Failure> examine(const std::string& socket) {
   if (!status) return base::error(status.error());
   auto members = query->members();
   if (!members) return base::error(members.error());
+  auto lockspaces = query->lockspaces();
+  if (!lockspaces) return base::error(lockspaces.error());
   timex clock{};  // Without modes, adjtimex() only reads.
   const bool synchronised = adjtimex(&clock) < 0 || (clock.status & STA_UNSYNC) == 0;
-  return Examination{std::move(*status), std::move(*members), std::time(nullptr), synchronised};
+  return Examination{std::move(*status), std::move(*members), std::time(nullptr), synchronised,
+                     std::move(lockspaces->lockspaces)};
 }
 
 // Does one verb; answers the exit code.
@@ -212,6 +216,13 @@ class Main {
     return ask([](Query& query) { return query.rules(); });
   }
   int operator()(const ChangeRulesOptions& verb) const { return change(verb); }
+
+  int operator()(const LeaveLockspaceOptions& verb) const {
+    return tell(leave_lockspace(verb, socket_));
+  }
+  int operator()(const ChmodLockspaceOptions& verb) const {
+    return tell(chmod_lockspace(verb, socket_));
+  }
 
   int operator()(const DoctorOptions&) const {
     const auto seen = examine(socket_);

@@ -154,6 +154,7 @@ PAGES = {
     "lockspace": {
         "lock_join_lockspace lock_join_lockspace_async lock_leave_lockspace lock_leave_lockspace_async lock_on_lockspace":
             "join lockspaces and track their members",
+        "lock_chmod_lockspace": "change the permissions of a lockspace",
     },
     "barrier": {
         "lock_barrier_wait lock_barrier_arrive lock_barrier_await lock_barrier_leave lock_barrier_outcome_free":

@@ -62,6 +62,17 @@ LOCK_API int lock_leave_lockspace(lock_client* client, const char* lockspace, in
 LOCK_API int lock_leave_lockspace_async(lock_client* client, const char* lockspace, int force,
                                         lock_done_fn* callback, void* arg);
 
+/* Changes the permissions of a joined lockspace on all nodes. Locks that are held or queued are not
+ * affected. The caller must be allowed to join lockspaces, and be root or the lockspace's owner.
+ *
+ * Errors:
+ *  - NOT_FOUND: no node has joined the lockspace.
+ *  - PERMISSION: the user lacks permission.
+ *  - INVALID: the cluster still has nodes older than version 0.10.0.
+ *  - LOST: the session ended before the daemon replied.
+ */
+LOCK_API int lock_chmod_lockspace(lock_client* client, const char* lockspace, unsigned permissions);
+
 typedef struct lock_lockspace_member {
   uint32_t node;
   uint32_t slot; /* A number from 1 that the node keeps while it is a member. */

@@ -279,6 +279,15 @@ void Requests::on(Instant now, ConnectionId id, const protocol::LeaveLockspace& 
   take(now, *slot, leave);
 }
 
+void Requests::on(Instant now, ConnectionId id, const protocol::SetPermissions& change) {
+  SessionSlot* slot = hear(now, id, change);
+  if (slot == nullptr) return;
+  if (const auto why = permissions_.why_no_administrator(id, change.lockspace)) {
+    return deny(now, *slot, change.request, *why);
+  }
+  take(now, *slot, change);
+}
+
 // The session was resumed before the client could ask. PUBLISH adds no lock to it after that, so
 // the answer is final [safety rule 67].
 void Requests::on(Instant now, ConnectionId id, const protocol::ConfirmHold& confirm) {
@@ -425,6 +434,8 @@ std::string Requests::advice_on(Instant now, const SessionSlot& slot, const Comm
       return "the flags conflict with each other or with the mode; see the documentation of the "
              "call";
     case Status::not_permitted:
+      if (std::holds_alternative<SetPermissions>(asked))
+        return "only root and the owner of a lockspace can change its permissions";
       if (const auto* acquire = std::get_if<Acquire>(&asked);
           acquire != nullptr && (acquire->flags & base::lock_flag::adopt_orphan) != 0) {
         return "the orphan lock belongs to another user, or the lockspace denies access to this "

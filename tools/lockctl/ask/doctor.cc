@@ -28,6 +28,7 @@ class Doctor {
     check_networks();
     check_versions();
     check_certificates();
+    check_default_lockspace();
     if (counter("reload_failed")) {
       warn("configuration", "the last reload failed, so lockd may be unable to restart",
            "correct the file named in lockd's log, and reload lockd");
@@ -156,6 +157,16 @@ class Doctor {
          "the certificate of an agent, or of the certificate authority, has " +
              std::to_string(std::max<std::int64_t>(days, 0)) + " days left",
          "renew the certificate named in this node's log");
+  }
+
+  // libdlm before version 0.10.0 sets exactly these permissions. Others are taken as deliberate.
+  void check_default_lockspace() {
+    for (const protocol::LockspaceItem& one : examination_.lockspaces) {
+      if (one.state.lockspace != "default" || one.permissions != 0600) continue;
+      warn("lockspaces",
+           "only its owner can use the default lockspace, probably because of an older libdlm",
+           "run \"lockctl lockspace chmod 666 default\", or set 700 if this is intended");
+    }
   }
 
   const protocol::ClusterNode* known(const protocol::Member& member) const {

@@ -31,6 +31,7 @@ struct Examination {
   MemberList members;
   std::int64_t now = 0;  // Seconds since 1970.
   bool clock_is_synchronised = true;
+  std::vector<protocol::LockspaceItem> lockspaces{};
 };
 
 Diagnosis diagnose(const Examination& examination);

@@ -284,6 +284,16 @@ struct SetNodesOptions {
   std::vector<std::pair<std::uint32_t, std::string>> nodes;  // Each has an id and an address.
 };
 
+struct LeaveLockspaceOptions {
+  std::string name;
+  bool force = false;
+};
+
+struct ChmodLockspaceOptions {
+  std::string name;
+  unsigned permissions = 0;
+};
+
 struct ListBansOptions {};
 
 struct BanOptions {
@@ -294,16 +304,15 @@ struct BanOptions {
   base::Duration wait = std::chrono::seconds(60);
 };
 
-using Verb =
-    std::variant<RunOptions, LockOptions, ConvertOptions, UnlockOptions, HeldOptions,
-                 BarrierOptions, LeaderOptions, ListOptions, ShowOptions, StatusOptions,
-                 ReadyOptions, RingLogOptions, WhyOptions, DeadlocksOptions, MembersOptions,
-                 ChangeMembersOptions, RulesOptions, ChangeRulesOptions, WatchOptions,
-                 EvsJoinOptions, EvsSendOptions, EvsMembersOptions, EvsGroupsOptions, KeygenOptions,
-                 KeysOptions, SetupOptions, AgentSetupOptions, ImportOptions, TopOptions,
-                 DoctorOptions, ExportOptions, RestoreOptions, RotateKeyOptions, InviteOptions,
-                 JoinOptions, EnableAgentsOptions, RecoverOptions, ListBansOptions, BanOptions,
-                 SetNodesOptions, CorosyncConfigureOptions, CorosyncReloadOptions>;
+using Verb = std::variant<
+    RunOptions, LockOptions, ConvertOptions, UnlockOptions, HeldOptions, BarrierOptions,
+    LeaderOptions, ListOptions, ShowOptions, StatusOptions, ReadyOptions, RingLogOptions,
+    WhyOptions, DeadlocksOptions, MembersOptions, ChangeMembersOptions, RulesOptions,
+    ChangeRulesOptions, WatchOptions, EvsJoinOptions, EvsSendOptions, EvsMembersOptions,
+    EvsGroupsOptions, KeygenOptions, KeysOptions, SetupOptions, AgentSetupOptions, ImportOptions,
+    TopOptions, DoctorOptions, ExportOptions, RestoreOptions, RotateKeyOptions, InviteOptions,
+    JoinOptions, EnableAgentsOptions, RecoverOptions, ListBansOptions, BanOptions, SetNodesOptions,
+    CorosyncConfigureOptions, CorosyncReloadOptions, LeaveLockspaceOptions, ChmodLockspaceOptions>;
 
 struct Options {
   std::string socket;
