@@ -51,12 +51,11 @@
 namespace {
 
 using compat::Handle;
+using compat::kDefaultLockspace;
 using compat::LockCall;
 using compat::Waiter;
 using HandlePtr = std::shared_ptr<Handle>;
 
-constexpr const char* kDefaultLockspace = "default";
-constexpr unsigned kDefaultPermissions = 0600;
 constexpr std::uint64_t kPatienceMax = 4'000'000'000;
 
 #ifdef DLM_THREADED
@@ -123,7 +122,9 @@ class Handles {
     if (const dlm_lshandle_t open = ordinary()) return open;
     HandlePtr handle = Handle::open(kDefaultLockspace, LOCK_JOIN_OPEN, 0);
     if (!handle && errno == ENOENT) {
-      handle = Handle::open(kDefaultLockspace, LOCK_JOIN_CREATE, kDefaultPermissions);
+      handle = Handle::open(kDefaultLockspace, LOCK_JOIN_CREATE, 0);
+      // An ordinary user cannot join a lockspace, but can lock in one that nobody has joined.
+      if (!handle && errno == EPERM) handle = Handle::open(kDefaultLockspace, std::nullopt, 0);
     }
     const dlm_lshandle_t ls = add(handle);
     const std::lock_guard guard(mutex_);

@@ -118,6 +118,12 @@ base::Duration now() {
   return base::read_clock(CLOCK_MONOTONIC);
 }
 
+// The default lockspace also has the locks of programs that do not use libdlm, so it stays open to
+// all users. A join never changes the permissions of an existing lockspace.
+unsigned permissions_for(std::string_view lockspace, unsigned requested) {
+  return lockspace == kDefaultLockspace ? 0666 : requested;
+}
+
 void raise(int event) {
   const std::uint64_t one = 1;
   (void)!write(event, &one, sizeof one);
@@ -144,12 +150,13 @@ int connect_to_daemon(bool query_only, lock_client** client) {
   }
 }
 
-std::shared_ptr<Handle> Handle::open(const char* name, lock_join_kind kind, unsigned permissions) {
+std::shared_ptr<Handle> Handle::open(const char* name, std::optional<lock_join_kind> kind,
+                                     unsigned permissions) {
   lock_client* client = nullptr;
   int error = connect_to_daemon(false, &client);
-  if (error == 0) {
+  if (error == 0 && kind) {
     do {
-      error = lock_join_lockspace(client, name, kind, permissions);
+      error = lock_join_lockspace(client, name, *kind, permissions_for(name, permissions));
     } while (error == LOCK_ERROR_NOT_QUORATE || error == LOCK_ERROR_DAEMON_GONE);
   }
   const int ready = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
@@ -233,7 +240,7 @@ void Handle::asked() {
 void Handle::on_lockspace(lock_client* client, const lock_lockspace_info* info, void*) {
   if (info->error != LOCK_ERROR_NOT_FOUND) return;
   lock_join_lockspace_async(
-      client, info->lockspace, LOCK_JOIN_CREATE, 0,
+      client, info->lockspace, LOCK_JOIN_CREATE, permissions_for(info->lockspace, 0),
       [](lock_client*, int, const lock_grant*, void*) {}, nullptr);
 }
 

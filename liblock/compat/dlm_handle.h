@@ -57,10 +57,13 @@ struct LockCall {
 // As lock_connect(); a session waits for a quorum, however long that takes.
 int connect_to_daemon(bool query_only, lock_client** client);
 
+inline constexpr const char* kDefaultLockspace = "default";
+
 class Handle : public std::enable_shared_from_this<Handle> {
  public:
-  // Connects, waiting for a quorum, and joins. Null, with errno.
-  static std::shared_ptr<Handle> open(const char* name, lock_join_kind kind, unsigned permissions);
+  // Connects, waiting for a quorum, and joins unless `kind` is empty. Null, with errno.
+  static std::shared_ptr<Handle> open(const char* name, std::optional<lock_join_kind> kind,
+                                      unsigned permissions);
   ~Handle();
   Handle(const Handle&) = delete;
   Handle& operator=(const Handle&) = delete;
