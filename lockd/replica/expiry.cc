@@ -160,7 +160,8 @@ void Expiry::start_barrier_clock(Instant now, barrier::OutcomeKey key) {
 void Expiry::reset_hold_timer(Instant now, SessionId id) {
   const MinimumHold* hold = epoch_.table->state.minimum_holds().find(id);
   if (hold == nullptr) return hold_timers_.stop(id);
-  hold_timers_.set(id, now.boot + std::chrono::milliseconds(hold->interval_milliseconds()));
+  const std::chrono::milliseconds interval(hold->interval_milliseconds());
+  hold_timers_.set(id, now.boot + (MUTANT("hold_ends_early") ? interval / 2 : interval));
 }
 
 void Expiry::tick_holds(Instant now) {

@@ -1,6 +1,7 @@
 // The commands of lockd/state/state.h that begin and end minimum holds.
 #include <string>
 
+#include "base/mutant.h"
 #include "lockd/state/shares.h"
 #include "lockd/state/state.h"
 
@@ -35,10 +36,8 @@ Status State::begin_hold(const KeepLock& keep, Effects& effects) {
   const std::string resource(base::text_of(lock->on.resource));
   const dlm::ResourceName name{base::bytes_of(lockspace), base::bytes_of(resource)};
   const SessionId id{base::value(locks_.draw_token())};
-  locks_.acquire(
-      dlm::Acquire{
-          {id, kRequestOfHold}, name, dlm::Mode::ex, base::lock_flag::head_of_queue, {}, 0},
-      changes_);
+  const base::LockFlags flags = MUTANT("hold_queues_last") ? 0 : base::lock_flag::head_of_queue;
+  locks_.acquire(dlm::Acquire{{id, kRequestOfHold}, name, dlm::Mode::ex, flags, {}, 0}, changes_);
   if (locks_.count_of(id) == 0) return Status::too_many_locks;
   holds_.add(id, {session.at.node, session.uid, session.pid, keep.milliseconds});
   effects.emplace_back(HoldChanged{{}, id});

@@ -25,8 +25,8 @@ ringlock_test(evs_checker_test SOURCES evs_checker_test.cc LINKS sim_evs_checker
 
 # The judge of locks and replicas: needs the types of dlm and evs, none of their code.
 add_library(sim_lock_checker STATIC
-  lock_beliefs.cc lock_checker.cc lock_epochs.cc lock_order.cc lock_queues.cc lock_spaces.cc
-  lock_values.cc)
+  lock_absences.cc lock_beliefs.cc lock_checker.cc lock_epochs.cc lock_holds.cc lock_order.cc lock_queues.cc
+  lock_results.cc lock_spaces.cc lock_values.cc)
 target_link_libraries(sim_lock_checker PUBLIC base PRIVATE ringlock_warnings)
 ringlock_test(lock_checker_test SOURCES lock_checker_test.cc LINKS sim_lock_checker)
 

@@ -194,7 +194,7 @@ void World::connect_to_agent(std::size_t index) {
   link->peers.push_back(peer_of(client));
   link->channels[connection] = channel;
   link_of_[connection] = *agents_[*client.agent].link;
-  client.wire().handle_connected(now);
+  client.wire().handle_connected(now, client.pid());
 }
 
 // Its connection can be one of an earlier link, whose end it has not heard of.

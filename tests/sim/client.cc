@@ -123,6 +123,7 @@ void Client::hear(Duration now, const liblock::Event& event) {
     end(released->request);
   } else if (const auto* done = std::get_if<liblock::Done>(&event)) {
     answered(now, done->operation);
+    if (session_ && !done->failure) checker_.client_kept(now, name_of(done->operation));
   } else if (const auto* space = std::get_if<liblock::LockspaceChanged>(&event)) {
     last_event = "lockspace " + std::to_string(space->state.generation);
     ++lockspace_changes;
@@ -159,6 +160,7 @@ void Client::failed(Duration now, const liblock::Failed& failed) {
   const auto found = requests_.find(failed.request);
   if (found == requests_.end()) return;
   const Request request = found->second;
+  if (!request.abandoned) check_failure(now, failed.request, failed.failure, 0, failed.deadlock);
   const bool again = request.timed_out && failed.failure == liblock::Failure::cancelled;
   if (!again && is_of_transaction(request)) end_transaction();
   const std::size_t parts = request.parts;
@@ -194,6 +196,7 @@ void Client::not_converted(Duration now, const liblock::ConversionFailed& failed
   answered(now, failed.operation);
   const auto found = requests_.find(failed.lock.request);
   if (found == requests_.end() || found->second.releasing) return;
+  check_failure(now, failed.operation, failed.failure, failed.lock.notes, failed.deadlock);
   last_event = "not converted " + found->second.resource;
   if (failed.failure == liblock::Failure::deadlock) ++deadlocks;
   if (is_of_transaction(found->second)) end_transaction();
@@ -202,6 +205,28 @@ void Client::not_converted(Duration now, const liblock::ConversionFailed& failed
   found->second.act_at = now + random_.between(milliseconds(1), milliseconds(150));
   checker_.client_not_converted(now, name_of(failed.lock.request), failed.operation,
                                 told_of(failed.lock));
+}
+
+void Client::check_failure(Duration now, base::RequestId request, liblock::Failure failure,
+                           dlm::GrantNotes notes, const liblock::DeadlockSteps& cycle) {
+  // The daemon or the library can decide on the other failures without the order.
+  static const std::map<liblock::Failure, dlm::Status> kReasons = {
+      {liblock::Failure::busy, dlm::Status::would_block},
+      {liblock::Failure::cancelled, dlm::Status::withdrawn},
+      {liblock::Failure::timed_out, dlm::Status::timed_out},
+      {liblock::Failure::deadlock, dlm::Status::deadlock},
+      {liblock::Failure::lost, dlm::Status::unknown_lock}};
+  if (!session_ || wire_.session() != session_ || !kReasons.contains(failure)) return;
+  ToldFailure told{kReasons.at(failure), notes};
+  for (const liblock::protocol::DeadlockStep& step : cycle) {
+    told.cycle.push_back({{step.waits.session, step.waits.acquire},
+                          step.wants,
+                          {step.blocker.session, step.blocker.acquire},
+                          step.has,
+                          step.lockspace,
+                          step.resource});
+  }
+  checker_.client_refused(now, name_of(request), told);
 }
 
 void Client::operates(base::RequestId operation) {
@@ -268,13 +293,13 @@ void Client::end(base::RequestId id) {
 }
 
 void Client::die(Duration now) {
-  if (session_ && !is_gateway()) checker_.client_closed(now, *session_);
+  if (session_ && !outlives_socket()) checker_.client_closed(now, *session_);
   checker_.client_gone(number_);
   if (barriers_) barriers_->die();
 }
 
 void Client::hang_up() {
-  if (session_ && !is_gateway()) checker_.client_hangs_up(*session_);
+  if (session_ && !outlives_socket()) checker_.client_hangs_up(*session_);
 }
 
 std::vector<LeftBehind> Client::left_behind() const {

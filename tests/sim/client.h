@@ -71,7 +71,10 @@ class Client {
   std::size_t machine() const { return machine_; }
   liblock::ClientMachine& wire() { return wire_; }
 
-  // The deadlines of a gateway are judged even after it has died [safety rule 74].
+  // The deadlines of a gateway or a forwarded client are judged even after the process at the
+  // daemon's socket has died [safety rules 74, 86]. That process has the id 1.
+  bool outlives_socket() const { return is_gateway() || forwarded_; }
+  std::uint32_t pid() const { return forwarded_ ? 2 : 1; }
   bool is_gateway() const { return !wire_.config().caller.empty(); }
   bool is_old() const { return wire_.config().version < base::feature::client_margin.version; }
 
@@ -171,6 +174,7 @@ class Client {
     bool patient = false;    // Waits as long as it takes.
     bool timed_out = false;  // So it is being cancelled.
     bool granted = false;
+    bool abandoned = false;  // It was released while it waited.
     bool releasing = false;
     bool blocked = false;  // Somebody waits for it.
     base::Token token{};
@@ -195,6 +199,7 @@ class Client {
   void act_on_granted(Duration now, base::RequestId id);
   bool keeps(Duration now, Request& request);
   void convert(Duration now, base::RequestId id, dlm::Mode mode);
+  void ask_for_hold(Duration now, base::RequestId id);
   void release(Duration now, base::RequestId id);
   void use(Duration now, base::RequestId id, const Request& request);
   std::uint32_t draw_patience();
@@ -219,6 +224,8 @@ class Client {
   void failed(Duration now, const liblock::Failed& failed);
   void converted(Duration now, const liblock::Converted& converted);
   void not_converted(Duration now, const liblock::ConversionFailed& failed);
+  void check_failure(Duration now, base::RequestId request, liblock::Failure failure,
+                     dlm::GrantNotes notes, const liblock::DeadlockSteps& cycle);
   void answered(Duration now, base::RequestId operation);
   void operates(base::RequestId operation);
   void on_session(Duration now);
@@ -236,6 +243,7 @@ class Client {
   const Traffic traffic_;
   const std::uint64_t number_;
   liblock::ClientMachine wire_;
+  const bool forwarded_ = traffic_.gateways && !is_gateway() && !is_old() && random_.chance(1, 2);
   std::optional<BarrierScript> barriers_;
   std::optional<base::SessionId> session_;
   std::map<base::RequestId, Request> requests_;

@@ -78,6 +78,7 @@ void Client::act_on_waiting(Duration now, base::RequestId id) {
   own.act_at = now + milliseconds(500);
   if (traffic_.force && random_.chance(1, 2) && own.parts == 1) {
     if (own.granted) return release(now, id);
+    own.abandoned = true;
     (void)wire_.release(clock_now(now), id, force);
     return;
   }
@@ -87,6 +88,7 @@ void Client::act_on_waiting(Duration now, base::RequestId id) {
 void Client::act_on_granted(Duration now, base::RequestId id) {
   use(now, id, requests_.at(id));
   Request& own = requests_.at(id);
+  if (traffic_.holds && !winding_down_ && random_.chance(1, 12)) ask_for_hold(now, id);
   if (keeps(now, own)) return;
   const bool ends = winding_down_ || random_.chance(1, 3);
   switch (own.role) {
@@ -110,6 +112,19 @@ void Client::act_on_granted(Duration now, base::RequestId id) {
       break;
   }
   release(now, id);
+}
+
+// The table refuses the hold unless the lock is exclusive.
+void Client::ask_for_hold(Duration now, base::RequestId id) {
+  const auto length = static_cast<std::uint32_t>(1 + random_.below(600));
+  const auto operation = wire_.keep(clock_now(now), {id, length});
+  if (!operation) return;
+  operates(*operation);
+  counters.add("client.minimum_holds");
+  // Good clocks drift by less than one percent.
+  const Duration least =
+      traffic_.good_clocks ? Duration(milliseconds(length)) * 99 / 100 : Duration(0);
+  checker_.client_keeps(name_of(id), *operation, now + least);
 }
 
 // Whether it goes on as it is.
@@ -419,6 +434,7 @@ void Client::drop_orphans(Duration now, base::NodeId node) {
 }
 
 void Client::note_use(const Request& request) {
+  if ((request.flags & (or_pr | or_cw)) != 0) counters.add("client.alternate_mode_grants");
   if (forbidden && request.resource.starts_with(*forbidden)) trespassed = true;
   if ((request.flags & value_block) != 0) counters.add("client.value_grants");
   if ((request.flags & persistent) != 0) counters.add("client.persistent_grants");

@@ -141,7 +141,7 @@ void World::connect(std::size_t index) {
   if (client.server != client.machine()) coverage_.add("client.elsewhere");
   machine.connect(now_, lockd::ConnectionId{connection}, peer_of(client));
   after_machine(client.server);
-  if (client.connection) client.wire().handle_connected(now);
+  if (client.connection) client.wire().handle_connected(now, client.pid());
 }
 
 void World::disconnect(std::size_t index) {

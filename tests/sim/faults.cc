@@ -103,7 +103,7 @@ void World::went_down(std::size_t node) {
   }
   cut_links_of(node);
   if (processes_) processes_->cut(node);
-  const Duration down = random_.chance(1, 3)
+  const Duration down = random_.chance(1, 3) || options_.quick_restarts
                             ? random_.between(milliseconds(0), milliseconds(50))
                             : random_.between(milliseconds(50), milliseconds(2000));
   if (down < evs::Config().token_timeout) coverage_.add("fault.restart_before_token_loss");
@@ -175,6 +175,19 @@ void World::fail_client(std::size_t index) {
   kill_client(index);
 }
 
+// The connection breaks just before it would carry the result of a queued request.
+void World::lose_result(const lockd::Settled& settled) {
+  if (!options_.lost_results || healed_ || settled.at != machines_[acting_]->processor()) return;
+  const bool plain = settled.reply.status == lockd::Status::granted && settled.reply.notes == 0;
+  for (std::size_t i = 0; i < clients_.size(); ++i) {
+    Client& client = *clients_[i];
+    if (client.wire().session() != settled.session || !client.connection || client.agent) continue;
+    if (!random_.chance(plain ? 1 : 6, 8)) continue;
+    coverage_.add("fault.lost_result");
+    break_connection(i);
+  }
+}
+
 void World::break_connection(std::size_t index) {
   const Client& client = *clients_[index];
   coverage_.add("fault.client_connection");
@@ -194,7 +207,7 @@ void World::kill_client(std::size_t index) {
   count(client);
   client.die(now_);
   if (client.connection) {
-    if (!client.is_gateway()) wire_tap_.process_ended(now_, *client.connection);
+    if (!client.outlives_socket()) wire_tap_.process_ended(now_, *client.connection);
     disconnect(index);
   }
   const std::uint64_t timer_number = client.timer_number;

@@ -97,6 +97,7 @@ void LockChecker::Impl::client_granted(TrueTime at, LockName name, const Told& t
     if (lock.session_had_ended) wrong("NPG", "was granted when its session had ended");
     compare_told(at, name, told);
   }
+  compare_result(at, name, told);
   for (std::size_t other = 0; other < kModes; ++other) {
     const Token before = lock.highest_before[other];
     if (token > before || (format_ >= kFormatOfRights && !conflict(other, number(told.mode)))) {
@@ -187,6 +188,7 @@ void LockChecker::Impl::client_converted(TrueTime at, LockName name, RequestId o
                      std::to_string(base::value(lock.granted_by)));
   }
   compare_told(at, name, told);
+  compare_result(at, {name.session, operation}, told);
   lock.told_mode = told.mode;
   believe(at, name, bit(told.mode));
 }
@@ -213,7 +215,7 @@ void LockChecker::Impl::client_not_converted(TrueTime at, LockName name, Request
 void LockChecker::Impl::client_blocks(TrueTime at, LockName name, Token token, Mode mode) {
   const Lock& lock = locks_[name];
   if (lock.token != token) return;  // Converted meanwhile: the word is late.
-  if (!lock.told_of) {
+  if (!lock.modes_told_of.contains(mode)) {
     report("BLK", text(at) + text(name) + " is told that it stands against " + text(mode) +
                       ", but nobody waited");
   }

@@ -153,6 +153,15 @@ void LockChecker::client_not_released(TrueTime at, LockName lock) {
 void LockChecker::client_failed(TrueTime, LockName lock) {
   impl_->client_ended(lock);
 }
+void LockChecker::client_refused(TrueTime at, LockName request, const ToldFailure& told) {
+  impl_->client_refused(at, request, told);
+}
+void LockChecker::client_keeps(LockName lock, RequestId operation, TrueTime until) {
+  impl_->client_keeps(lock, operation, until);
+}
+void LockChecker::client_kept(TrueTime at, LockName request) {
+  impl_->client_kept(at, request);
+}
 void LockChecker::client_lost(TrueTime at, LockName lock) {
   impl_->client_lost(at, lock);
 }

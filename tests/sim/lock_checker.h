@@ -1,7 +1,7 @@
 // Judges a run of a whole cluster by what locks promise: ME, ME-T, TM, LIN, NPG, NLR, RX, FIFO, LF,
-// NFE, NLW, NLO, LVB, NDL, BLK, ALL, ONE, ORPHAN and SPACE for locks and lockspaces, E10 to E12 for
-// the replicas. It knows what clients, daemons and
-// replicas told, and nothing of how they work. The properties are stated in docs/testing.md.
+// NFE, NLW, NLO, LVB, NDL, BLK, ALL, ONE, RES, HOLD, ORPHAN and SPACE for locks and lockspaces, E10
+// to E12 for the replicas. It knows what clients, daemons and replicas told, and nothing of how
+// they work. The properties are stated in docs/testing.md.
 //
 // Reports are made in the order of true time. Times are true time: the simulator's own clock, or
 // one boot clock where all processes run on one machine. Memory is a record a request, a session
@@ -82,6 +82,19 @@ struct Told {
   std::optional<dlm::ValueBlock> value{};
 };
 
+// Why a request or a conversion failed, as the program sees it.
+struct ToldFailure {
+  dlm::Status why{};
+  dlm::GrantNotes notes = 0;
+  std::vector<dlm::DeadlockStep> cycle{};
+};
+
+// A minimum hold begins. `request` names the session and the request that asked for it.
+struct OrderedHold {
+  dlm::LockName hold;
+  dlm::LockName request;
+};
+
 // Another mode for a lock, as its client asks for it.
 struct AskedConversion {
   dlm::RequestId operation{};
@@ -146,6 +159,18 @@ struct Applied {
   // The table has left grants or notifications to later steps (docs/locks.md, "Work of one
   // command").
   bool postponed = false;
+
+  // Counts the boots of the sender's machine. An ACTIVATE has none.
+  std::optional<std::uint64_t> sender_boot{};
+
+  bool drops_orphans = false;
+  std::optional<OrderedHold> hold{};
+
+  // The new sessions behind agents, with a number for each agent.
+  std::vector<std::pair<base::SessionId, std::uint32_t>> behind_agents{};
+
+  // If the command adopts an orphan: the sessions that are still closing or wait for their node.
+  std::vector<base::SessionId> unsettled{};
 };
 
 // The content of the command that makes an epoch active.
@@ -217,6 +242,13 @@ class LockChecker {
   // The request was refused, cancelled or given up, or the grant is lost. Final.
   void client_failed(TrueTime at, dlm::LockName lock);
   void client_lost(TrueTime at, dlm::LockName lock);
+
+  // `request` names the session and the acquire or conversion that failed.
+  void client_refused(TrueTime at, dlm::LockName request, const ToldFailure& told);
+
+  // The client asks for a minimum hold on `lock` until this time, and is then told that it has it.
+  void client_keeps(dlm::LockName lock, dlm::RequestId operation, TrueTime until);
+  void client_kept(TrueTime at, dlm::LockName request);
 
   // The client closed its session, or died.
   void client_closed(TrueTime at, base::SessionId session);

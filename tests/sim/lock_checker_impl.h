@@ -41,6 +41,12 @@ constexpr std::uint16_t kFormatOfRights = 4;
 // From this format on a forced leave keeps the promise too (docs/safety.md, "During an update").
 constexpr std::uint16_t kFormatOfEvictions = 6;
 
+// From this format on, a missed result arrives unchanged [safety rule 84].
+constexpr std::uint16_t kFormatOfResults = 12;
+
+// From this format on, orphans and lockspaces survive a short absence [safety rule 85].
+constexpr std::uint16_t kFormatOfAbsences = 12;
+
 std::size_t number(Mode mode);
 
 // Written again from the definition of the modes: the judge does not borrow the rule from the
@@ -118,6 +124,9 @@ class LockChecker::Impl {
   void client_released(TrueTime at, LockName name);
   void client_not_released(TrueTime at, LockName name);
   void client_lost(TrueTime at, LockName name);
+  void client_refused(TrueTime at, LockName request, const ToldFailure& told);
+  void client_keeps(LockName name, RequestId operation, TrueTime until);
+  void client_kept(TrueTime at, LockName request);
   void client_closed(SessionId id);
   void client_hangs_up(SessionId id) { sessions_[id].hung_up = true; }
   void client_deadline(TrueTime at, SessionId id, TrueTime until);
@@ -175,12 +184,12 @@ class LockChecker::Impl {
     std::size_t granted_on = 0;
     Mode granted_mode{};
     Token token{};
-    LockFlags ordered_flags = 0;  // Those of the last request or conversion.
-    RequestId granted_by{};       // The request or conversion of the last grant.
-    GrantNotes notes = 0;
+    LockFlags ordered_flags = 0;     // Those of the last request or conversion.
+    RequestId granted_by{};          // The request or conversion of the last grant.
     std::optional<ValueBlock> read;  // What it was granted with.
     std::optional<Mode> told_of;     // Since the last grant: the highest that it stands against.
     bool demoted = false;            // By a conversion that waits.
+    std::set<Mode> modes_told_of;
     RequestId waits_by{};
     Mode wants{};
     OrderedPlace queued_at;  // By this command it began to wait.
@@ -201,6 +210,27 @@ class LockChecker::Impl {
     OrderedPlace attached_by;  // since this command.
     OrderedPlace ended_by;     // If its end was not that of its node: persistent locks stay.
     std::vector<std::pair<OrderedPlace, Processor>> served;  // By whom, from when on.
+    std::optional<std::uint32_t> agent;
+    bool keeps_orphans = false;  // It has ended, and its persistent locks have to stay.
+  };
+
+  // How the order ended an acquire or a conversion.
+  struct Result {
+    dlm::Effect effect;
+    std::uint16_t format = 0;
+    std::vector<dlm::DeadlockStep> cycle{};
+  };
+
+  struct AskedHold {
+    std::size_t resource = 0;
+    TrueTime until{};
+    bool ordered = false;
+  };
+
+  // A node's last command, from kFormatOfAbsences on.
+  struct Presence {
+    std::uint64_t epoch = 0;
+    std::uint64_t boot = 0;
   };
 
   // Its node grants the lock by itself, with the tokens that follow.
@@ -240,6 +270,12 @@ class LockChecker::Impl {
     std::uint32_t slot = 0;
 
     friend auto operator<=>(const FailedMember&, const FailedMember&) = default;
+  };
+
+  struct Failure {
+    OrderedPlace since;
+    std::optional<std::uint64_t> boot;  // If the node returns on this boot, it is a member again.
+    bool joined_anew = false;
   };
 
   struct Epoch;
@@ -344,6 +380,22 @@ class LockChecker::Impl {
   std::optional<LockName> given_up_before(const dlm::Deadlock& deadlock);
   void check_deadlocks(const Applied& applied, const std::vector<std::vector<bool>>& before);
 
+  // What programs receive: lock_results.cc.
+  void note_results(const Applied& applied);
+  void compare_result(TrueTime at, LockName request, const Told& told);
+
+  // Minimum holds: lock_holds.cc.
+  void begin_hold(const Applied& applied, const OrderedHold& ordered);
+  void check_hold_freed(const Applied& applied, LockName name);
+
+  // Short absences of daemons: lock_absences.cc.
+  void note_presence(const Applied& applied);
+  bool is_present(base::NodeId node, std::optional<std::uint64_t> boot) const;
+  void decide_on_orphans(const Applied& applied, const OrderedEnd& end);
+  std::optional<std::uint64_t> boot_of(const Processor& daemon) const;
+  bool must_stay(LockName name) const;
+  bool may_adopt(const Applied& applied, SessionId adopter, SessionId owner);
+
   // Lockspaces: lock_spaces.cc.
   void lockspaces(const Applied& applied);
   void find_departed(const Applied& applied, const LockspaceSeen& before);
@@ -351,6 +403,8 @@ class LockChecker::Impl {
   void note_holders(const Applied& applied);
   void find_failed(const Applied& applied);
   void check_failed(const Applied& applied);
+  std::optional<LockName> unresumed_lock(const FailedMember& member,
+                                         const OrderedPlace& since) const;
   std::optional<LockName> left_of(const FailedMember& member, const OrderedPlace& since,
                                   std::optional<SessionId> by = std::nullopt) const;
   bool cold_for_nothing(const Activation& activation) const;
@@ -371,10 +425,10 @@ class LockChecker::Impl {
   std::map<std::string, LockspaceSeen> lockspaces_;           // The last in the order,
   std::uint64_t lockspaces_in_ = 0;                           // in this epoch.
   std::set<LockspaceSeen> lockspaces_seen_;
-  std::map<Processor, OrderedPlace> failed_;  // Members of lockspaces, not yet recovered.
-  std::map<FailedMember, OrderedPlace> failed_members_;  // The same from the third format on.
-  std::vector<LockspaceSeen> lockspaces_before_;         // All there were after the last command,
-  std::uint16_t format_ = 1;                             // After the last command.
+  std::map<Processor, OrderedPlace> failed_;        // Members of lockspaces, not yet recovered.
+  std::map<FailedMember, Failure> failed_members_;  // The same from the third format on.
+  std::vector<LockspaceSeen> lockspaces_before_;    // All there were after the last command,
+  std::uint16_t format_ = 1;                        // After the last command.
   Token highest_ok_{};
   std::map<Token, Right> rights_;           // All that were ever given.
   std::set<Token> published_;               // Those that the command ends which is looked at.
@@ -382,6 +436,13 @@ class LockChecker::Impl {
   Token highest_ordered_{};
   Token highest_before_{};  // Before the command that is looked at.
   std::uint64_t said_ = 0;  // By clients: what they asked for and gave up.
+
+  std::unordered_map<LockName, Result, LockHash> results_;  // By session and request.
+  std::map<LockName, AskedHold> asked_holds_;               // Likewise.
+  std::map<LockName, TrueTime> holds_until_;
+  std::map<base::NodeId, Presence> presence_;
+  std::map<Processor, std::uint64_t> boots_;  // Of the daemons that have had a Presence.
+  OrderedPlace last_drop_;
 
   std::map<std::uint64_t, Epoch> epochs_;
   std::map<Processor, Replica> replicas_;

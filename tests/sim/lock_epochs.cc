@@ -126,6 +126,13 @@ void LockChecker::Impl::begin_empty() {
       resource.holders[mode].clear();
     }
   }
+  // The ids of holds are such tokens.
+  for (const auto& [hold, until] : std::exchange(holds_until_, {})) {
+    locks_.erase(hold);
+    results_.erase(hold);
+  }
+  presence_.clear();
+  boots_.clear();
 }
 
 // Consecutive epochs share a processor, or a cold start lies between them. An epoch that was

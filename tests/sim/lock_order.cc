@@ -89,6 +89,9 @@ void LockChecker::Impl::apply_in_order(const Applied& applied) {
     sessions_[session].at = daemon;
     sessions_[session].attached_by = applied.place;
   }
+  note_presence(applied);
+  note_results(applied);
+  if (applied.hold) begin_hold(applied, *applied.hold);
   std::vector<std::vector<bool>> steps;
   for (const dlm::Deadlock& deadlock : applied.deadlocks) steps.push_back(true_steps(deadlock));
   for (const OrderedEnd& end : applied.ended) end_session(applied, end);
@@ -192,6 +195,8 @@ std::size_t LockChecker::Impl::right(const Applied& applied, const OrderedEffect
 void LockChecker::Impl::apply_after_cold(const Applied& applied) {
   order_.emplace(applied.place, outcome_of(applied));
   if (listener != nullptr) listener->ordered(applied);
+  note_results(applied);
+  if (applied.hold) asked_holds_[applied.hold->request].ordered = true;
   lockspaces_seen_.insert(applied.lockspaces.begin(), applied.lockspaces.end());
   for (const auto& [effect, resource, of_right, tokens] : applied.effects) {
     if (effect.kind != dlm::Effect::Kind::granted || of_right) continue;
@@ -207,6 +212,7 @@ void LockChecker::Impl::apply_after_cold(const Applied& applied) {
 
 void LockChecker::Impl::end_session(const Applied& applied, const OrderedEnd& end) {
   Session& session = sessions_[end.session];
+  decide_on_orphans(applied, end);
   if (!session.ended && !end.with_node) session.ended_by = applied.place;
   session.ended = true;
   if (end.how == OrderedEnd::How::forced) {
@@ -447,7 +453,7 @@ void LockChecker::Impl::enter(const Applied& applied, const dlm::Effect& effect)
   lock.granted_mode = mode;
   lock.token = effect.token;
   lock.granted_by = effect.request != RequestId{} ? effect.request : name.acquired_by;
-  lock.notes = effect.notes;
+  lock.modes_told_of.clear();
   lock.told_of.reset();
   lock.demoted = false;
   resource.holders[number(mode)].push_back(name);
@@ -459,6 +465,7 @@ void LockChecker::Impl::free(const Applied& applied, const dlm::Effect& effect) 
   Resource& resource = resources_[lock.granted_on];
   lock.gone = true;
   drop_from_queues(name);
+  check_hold_freed(applied, name);
   const auto wrong = [&](const char* property, const std::string& what) {
     report(property,
            text(applied.at) + text(name) + " is freed by " + text(applied.place) + ", " + what);
@@ -475,6 +482,8 @@ void LockChecker::Impl::free(const Applied& applied, const dlm::Effect& effect) 
   if (session.closed && session.ended_by == applied.place && !lock.session_had_ended &&
       (lock.ordered_flags & persistent) != 0) {
     wrong("ORPHAN", "with its process, which it should outlive");
+  } else if (must_stay(name)) {
+    wrong("ORPHAN", "although it is an orphan whose node has not failed");
   }
   // No effect reports the demotion of a conversion that is still waiting when its lock ends.
   const bool may_be_demoted =

@@ -90,9 +90,7 @@ void LockChecker::Impl::take_adopted(const Applied& applied, LockName name) {
   auto& holders = resources_[lock.granted_on].holders[number(lock.mode)];
   std::optional<LockName> orphan;
   for (const LockName holder : holders) {
-    const Session& session = sessions_[holder.session];
-    const bool left = session.ended_by != OrderedPlace{} &&
-                      session.at.node == applied.sender.node &&
+    const bool left = may_adopt(applied, name.session, holder.session) &&
                       (locks_[holder].ordered_flags & base::lock_flag::persistent) != 0;
     if (left && (!orphan || locks_[holder].token < locks_[*orphan].token)) orphan = holder;
   }
@@ -123,6 +121,7 @@ void LockChecker::Impl::block(const Applied& applied, const dlm::Effect& effect)
   if (!own && !conflict(number(lock.granted_mode), number(effect.mode))) {
     wrong("beside which it may stand");
   }
+  lock.modes_told_of.insert(effect.mode);
   lock.told_of = lock.told_of ? std::max(*lock.told_of, effect.mode) : effect.mode;
 }
 

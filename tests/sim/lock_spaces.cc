@@ -89,14 +89,17 @@ void LockChecker::Impl::find_failed(const Applied& applied) {
     const LockspaceSeen now = seen_in(applied, last.name);
     for (const auto& [node, slot] : last.members) {
       if (has_node(now.members, node)) continue;
-      failed_members_.try_emplace(FailedMember{last.name, node, slot}, applied.place);
+      Failure failure{applied.place, std::nullopt};
+      if (presence_.contains(node)) failure.boot = presence_.at(node).boot;
+      failed_members_.try_emplace(FailedMember{last.name, node, slot}, failure);
     }
   }
 }
 
 void LockChecker::Impl::check_failed(const Applied& applied) {
   for (auto one = failed_members_.begin(); one != failed_members_.end();) {
-    const auto& [member, since] = *one;
+    auto& [member, failure] = *one;
+    const OrderedPlace since = failure.since;
     const auto wrong = [&, &member = member](const std::string& what) {
       report("SPACE", text(applied.at) + base::to_string(member.node) + " of lockspace " +
                           member.lockspace + " " + what + " by " + text(applied.place));
@@ -106,8 +109,12 @@ void LockChecker::Impl::check_failed(const Applied& applied) {
     for (const auto& [session, daemon] : applied.attached) {
       if (daemon.node == member.node) came.push_back(session);
     }
+    const bool present = is_present(member.node, failure.boot);
+    failure.joined_anew |= has_node(now.members, member.node);
     if (contains(now.members, std::pair(member.node, member.slot))) {
-      if (came.empty()) wrong("is a member again, though nobody came back to it,");
+      if (came.empty() && !present) wrong("is a member again, though nobody came back to it,");
+      if (const auto held = applied.attached.empty() ? unresumed_lock(member, since) : std::nullopt)
+        wrong("has nothing to recover, though the holder of " + text(*held) + " is missing,");
     } else if (contains(now.failed, std::pair(member.node, member.slot))) {
       for (const SessionId session : came) {
         const auto held = left_of(member, since, session);
@@ -117,12 +124,24 @@ void LockChecker::Impl::check_failed(const Applied& applied) {
       ++one;
       continue;
     } else if (!has_node(now.failed, member.node)) {
+      if (present && !failure.joined_anew) wrong("is dropped, though it has returned in time,");
+      if (failure.boot && since == applied.place) wrong("is dropped without time to return");
       if (const auto held = left_of(member, since)) {
         wrong("is recovered, though " + text(*held) + " is held since before it failed,");
       }
     }
     one = failed_members_.erase(one);
   }
+}
+
+// A lock of a program that has neither resumed nor ended since its node failed.
+std::optional<LockName> LockChecker::Impl::unresumed_lock(const FailedMember& member,
+                                                          const OrderedPlace& since) const {
+  for (const auto& [id, session] : sessions_) {
+    if (session.ended || session.at.node != member.node || session.attached_by >= since) continue;
+    if (const auto held = left_of(member, since, id)) return held;
+  }
+  return std::nullopt;
 }
 
 // A lock that the node held when it failed, in that life or an earlier one, and that still is.
@@ -135,6 +154,8 @@ std::optional<LockName> LockChecker::Impl::left_of(const FailedMember& member,
     const Session& session = sessions_.at(name.session);
     // Whoever was closed there since then has left behind what its node keeps for others.
     if (session.ended_by >= since) continue;
+    // So has a session whose orphans have returned with the node.
+    if (session.keeps_orphans && presence_.at(session.at.node).epoch >= since.epoch) continue;
     const Processor* at = nullptr;
     for (const auto& [from, daemon] : session.served) {
       if (from < since) at = &daemon;

@@ -160,6 +160,7 @@ void Machine::start(Duration true_time) {
   if (options_.with_daemons()) {
     lockd::DaemonConfig config =
         lockd::DaemonConfig::from(replica_config(index_, options_, reads_, listed_));
+    config.replica.boot_id = boots();
     // In some runs a right is given early, and kept for long.
     lockd::RightsConfig& rights = config.sessions.rights;
     rights.uses.least = options_.seed % 5 == 0 ? 2 : 1;

@@ -43,6 +43,9 @@ class Machine : private evs::TraceSink {
   void start(Duration true_time);
   void crash();
 
+  // Every third start of the daemon follows a reboot.
+  std::uint64_t boots() const { return (lives_ + options_.seed + index_) / 3; }
+
   // An orderly stop has two steps, like Service::stop() and Service::end() in lockd/shell/.
   void stop(Duration true_time);
   bool leaving() const { return leaving_; }

@@ -23,12 +23,29 @@ std::uint64_t digest_of(base::Bytes bytes) {
   return hash;
 }
 
-bool leaves_by_force(base::Bytes payload) {
-  const auto message = lockd::decode_ring_message(payload);
-  const auto* ordered = message ? std::get_if<lockd::Ordered>(&message->body) : nullptr;
-  const auto* leave =
-      ordered ? std::get_if<lockd::LeaveLockspace>(&ordered->command.body) : nullptr;
+// An ACTIVATE is not a command.
+std::optional<lockd::Command::Body> command_in(base::Bytes payload) {
+  auto message = lockd::decode_ring_message(payload);
+  auto* ordered = message ? std::get_if<lockd::Ordered>(&message->body) : nullptr;
+  return ordered ? std::optional(std::move(ordered->command.body)) : std::nullopt;
+}
+
+bool leaves_by_force(const std::optional<lockd::Command::Body>& command) {
+  const auto* leave = command ? std::get_if<lockd::LeaveLockspace>(&*command) : nullptr;
   return leave && leave->force;
+}
+
+void read_orphans_and_holds(const lockd::Command::Body& command, const lockd::State& state,
+                            Applied& applied) {
+  applied.drops_orphans = std::holds_alternative<lockd::DropOrphans>(command);
+  const auto* keep = std::get_if<lockd::KeepLock>(&command);
+  if (keep && !state.changes().empty() && state.changes().front().status == dlm::Status::ok)
+    applied.hold = {state.changes().front().lock, {keep->request.session, keep->request.id}};
+  const auto* acquire = std::get_if<lockd::Acquire>(&command);
+  if (!acquire || (acquire->flags & base::lock_flag::adopt_orphan) == 0) return;
+  for (const auto& [id, session] : state.sessions()) {
+    if (session.dead() || session.orphaned()) applied.unsettled.push_back(id);
+  }
 }
 
 // Any table may be the one that a newcomer gets.
@@ -116,6 +133,7 @@ void World::on_transmit(std::size_t node, evs::NodeMask to, const base::Buffer& 
 
 void World::on_multicast(std::size_t node, evs::Service service, base::Bytes payload) {
   evs_checker_.taken(machines_[node]->processor(), service, payload);
+  boots_.try_emplace(machines_[node]->processor(), machines_[node]->boots());
 }
 
 void World::on_life_ends(std::size_t node) {
@@ -220,11 +238,16 @@ void World::applied(const lockd::Epoch& epoch, const evs::Delivery& delivery,
   told.state = state.digest();
   told.postponed = state.locks().has_postponed();
   if (told.postponed) coverage_.add("locks.steps_postponed");
+  const auto command = command_in(delivery.payload);
+  if (command) {
+    told.sender_boot = boots_.at(told.sender);
+    read_orphans_and_holds(*command, state, told);
+    if (told.hold) houses_.erase(told.hold->hold.session);
+  }
   check_work(state);
   if (told.by == told.sender) {
     check_table(state, told);
-    if (options_.traffic.force && leaves_by_force(delivery.payload))
-      coverage_.add("locks.forced_leaves");
+    if (options_.traffic.force && leaves_by_force(command)) coverage_.add("locks.forced_leaves");
   }
   if (traces_traffic()) {
     say(acting_, "applied " + std::to_string(delivery.sequence) + "/" +
@@ -272,7 +295,7 @@ void World::applied(const lockd::Epoch& epoch, const evs::Delivery& delivery,
     // The simulated clients never close: whatever ends a session must have waited for its last
     // promise, or ended it by force.
     if (const auto* ended = std::get_if<lockd::SessionEnded>(&effect)) {
-      const bool forced = leaves_by_force(delivery.payload);
+      const bool forced = leaves_by_force(command);
       if (forced) coverage_.add("locks.sessions_ended_by_force");
       const bool with_node = ended->reason == lockd::SessionEnded::Reason::expired;
       told.ended.push_back({ended->session,
@@ -280,6 +303,13 @@ void World::applied(const lockd::Epoch& epoch, const evs::Delivery& delivery,
                             with_node || forced});
     } else if (const auto* opened = std::get_if<lockd::Opened>(&effect)) {
       told.attached.emplace_back(opened->session, opened->at);
+      const lockd::Session* session = state.find(opened->session);
+      if (session && session->uid >= base::kFirstUidOfAgents)
+        told.behind_agents.emplace_back(session->id, session->uid);
+    } else if (const auto* settled = std::get_if<lockd::Settled>(&effect)) {
+      lose_result(*settled);
+    } else if (std::holds_alternative<lockd::OrphansReturned>(effect)) {
+      coverage_.add("locks.orphans_returned");
     } else if (const auto* resumed = std::get_if<lockd::Resumed>(&effect)) {
       if (resumed->outcome == lockd::Resumed::Outcome::resumed) {
         told.attached.emplace_back(resumed->session, resumed->at);

@@ -107,6 +107,7 @@ std::string text_of(const Traffic& traffic) {
   text += traffic.gateways ? " gateways" : "";
   text += traffic.old_libraries ? " old-libraries" : "";
   text += traffic.slots ? " slots" : "";
+  text += traffic.holds ? " holds" : "";
   return text;
 }
 
@@ -278,6 +279,7 @@ void reconcile(RunOptions& o) {
     o.faulty_time = milliseconds(8000);
   }
   if (o.limits) o.many_holders = 0;
+  o.traffic.good_clocks = o.clocks != Clocks::one_far && o.clocks != Clocks::astray;
   o.traffic.writers = o.many_holders > 0;
   if (o.clients > 0 && (o.liars || o.traffic.writers))
     o.clients = std::max<std::size_t>(o.clients, 3);
@@ -354,6 +356,8 @@ std::string RunOptions::to_string() const {
     text += witness ? " witness" : "";
     text += sluggish_disks ? " sluggish-disks" : slow_disks ? " slow-disks" : "";
     text += blackouts ? " blackouts" : "";
+    text += quick_restarts ? " quick-restarts" : "";
+    text += lost_results ? " lost-results" : "";
     text += nonsense ? " nonsense" : "";
     text += lease_margin > Duration(0) ? " margin" : "";
     text += from_last_format ? " updates-from-last" : updates ? " updates" : sets ? " sets" : "";

@@ -50,9 +50,11 @@ struct Traffic {
   bool own = false;           // Mostly one that a machine has for itself, and for a moment.
   bool alone = false;     // With `own`: each client has such a lock, and asks for one at a time.
   bool brief = false;     // With `own`: such a lock is seldom held for long, so it stays cached.
-  bool gateways = false;  // Some clients hold their locks for callers that outlive them.
+  bool gateways = false;  // Some clients are gateways, or connect through a forwarding process.
   bool old_libraries = false;   // Most clients, not only a few, act as an older library does.
   bool slots = false;           // Semaphores, also within transactions.
+  bool holds = false;           // Some holders ask for a minimum hold.
+  bool good_clocks = true;      // All clocks are within the drift, so a hold has to last its time.
   bool writers = false;         // Clients ask for an exclusive lock on the name that others hoard.
   bool large_requests = false;  // Some requests of a probe fill a datagram.
 
@@ -121,6 +123,8 @@ struct RunOptions {
   bool aimed_faults = false;    // Faults hit the moments that product code marks (aim.h).
   bool blackouts = false;       // A crash now and then takes all nodes at once.
   bool farewells = false;       // A node that goes down often leaves in good order.
+  bool quick_restarts = false;  // Every daemon that goes down is back within the lease.
+  bool lost_results = false;    // Connections break when a queued request ends.
   bool nonsense = false;        // Connections carry what is no message, now and then.
   bool disk_loss = false;       // The first node that crashes comes back without a record.
   std::size_t clients = 0;      // In all, spread over the machines.

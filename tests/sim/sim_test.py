@@ -39,6 +39,7 @@ NAMED_COUNTERS = [
     "replica.orphans_expired", "replica.orphans_resumed", "replica.digest_comparisons",
     "client.grants", "client.losses", "client.conversions", "client.conversion_deadlocks", "client.adoptions",
     "client.blocks", "client.lockspace_changes", "locks.deadlocks", "locks.held_back", "locks.steps_postponed",
+    "client.minimum_holds", "client.alternate_mode_grants", "locks.orphans_returned", "fault.lost_result",
     "rights.given", "rights.lent", "rights.granted_under", "rights.asked_back",
     "rights.published_lasting", "rights.published_needed",
     "rights.unused", "rights.doubted", "rights.locks_lost", "rights.placeholders",
@@ -83,6 +84,7 @@ SAMPLE_MUTANTS = [
     "barrier_released_early", "state_barrier_death_untold", "gateway_end_frees_locks", "announced_before_all_answered",
     "dlm_token_repeats", "dlm_grant_incompatible", "state_departure_frees_at_once", "wait_two_percent_short",
     "file_has_a_say", "right_is_no_obstacle", "core_is_blamed", "stalls_are_free", "news_of_a_restart_is_an_accusation",
+    "missed_grant_loses_notes", "orphans_lost_in_restart", "forwarder_end_frees_locks", "hold_ends_early",
 ]
 
 # For each rule of the judge of process groups a bug that it has to report by this rule.

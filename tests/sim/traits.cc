@@ -77,6 +77,15 @@ constexpr Trait kTraits[] = {
     {kFeature, "transactions", "client.transaction_grants", with_traffic<&Traffic::transactions>},
     {kFeature, "multiple_locks", "client.multiple_grants", with_traffic<&Traffic::several>},
     {kFeature, "persistent_locks", "client.persistent_grants", with_traffic<&Traffic::orphans>},
+    {kFeature, "orphans_in_restarts", "locks.orphans_returned",
+     [](RunOptions& o, Random& random) {
+       o.traffic.orphans = o.farewells = o.quick_restarts = true;
+       o.client_fault_every = every(random, 50, 250);
+       o.crash_every = every(random, 300, 1000);
+     }},
+    {kFeature, "grant_notes", "client.alternate_mode_grants",
+     [](RunOptions& o, Random&) { o.traffic.modes = o.traffic.jumps = o.lost_results = true; }},
+    {kFeature, "minimum_holds", "client.minimum_holds", with_traffic<&Traffic::holds>},
     {kFeature, "semaphores", "client.semaphore_grants", with_traffic<&Traffic::slots>},
     {kFeature, "lockspaces", "client.lockspace_changes", with_traffic<&Traffic::lockspaces>},
     {kFeature, "time_outs", "client.time_outs",
@@ -141,6 +150,8 @@ constexpr Trait kTraits[] = {
     {kFault, "daemon_pause", "fault.pause", with_pauses},
     {kFault, "client_pause", "fault.client_pause", with_pauses},
     {kFault, "broken_connection", "fault.client_connection", with_client_faults},
+    {kFault, "lost_result", "fault.lost_result",
+     [](RunOptions& o, Random&) { o.lost_results = true; }},
     {kFault, "client_death", "fault.client_death", with_client_faults},
     {kFault, "garbage", "fault.client_nonsense",
      [](RunOptions& o, Random& random) {
@@ -178,6 +189,7 @@ static_assert(std::size(kTraits) <= 8 * sizeof(TraitSet));
 constexpr std::pair<std::string_view, std::string_view> kImpossiblePairs[] = {
     {"updates", "wrong_files"},       // In the first format the files of all nodes must be equal.
     {"tiny_limits", "many_holders"},  // A session with room for four locks cannot hold many.
+    {"transactions", "grant_notes"},  // Deadlock detection ignores ALTPR and ALTCW requests.
 };
 
 void add_some(RunOptions& options, Random& random, Trait::Kind kind, std::size_t count) {

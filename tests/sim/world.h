@@ -76,6 +76,7 @@ class World : public MachineObserver, private base::MomentListener {
   void pause_client(std::size_t client, Duration how_long);
   void resume_client(std::size_t client);
   void fail_client(std::size_t client);
+  void lose_result(const lockd::Settled& settled);
   void break_connection(std::size_t client);
   void kill_client(std::size_t client);
   void end_write(std::size_t node, std::uint64_t id);
@@ -257,9 +258,10 @@ class World : public MachineObserver, private base::MomentListener {
   std::map<std::uint64_t, std::uint64_t> link_of_;  // Of a connection.
   std::uint64_t links_made_ = 0;
   std::map<dlm::LockName, std::string> lock_resources_;
-  std::set<base::SessionId> houses_;   // In whose names nodes have rights.
-  std::uint64_t highest_ceiling_ = 0;  // Of tokens, that was ever on a disk.
-  Duration disks_idle_from_{};         // When the last write that was begun is durable.
+  std::map<base::Processor, std::uint64_t> boots_;  // Of each daemon's machine.
+  std::set<base::SessionId> houses_;                // In whose names nodes have rights.
+  std::uint64_t highest_ceiling_ = 0;               // Of tokens, that was ever on a disk.
+  Duration disks_idle_from_{};  // When the last write that was begun is durable.
   std::uint64_t clients_made_ = 0;
   Duration now_{};
   std::size_t acting_ = 0;                    // The machine that is handling an input.

@@ -1,0 +1,56 @@
+// ORPHAN across restarts: an orphan lock stays unless it is dropped, or expires while its node is
+// away or has rebooted. A node counts as present once any command of it is ordered in this epoch.
+#include "tests/sim/lock_checker_impl.h"
+
+namespace sim {
+
+void LockChecker::Impl::note_presence(const Applied& applied) {
+  if (applied.drops_orphans) last_drop_ = applied.place;
+  for (const auto& [session, agent] : applied.behind_agents) sessions_[session].agent = agent;
+  if (applied.format < kFormatOfAbsences || !applied.sender_boot) return;
+  presence_[applied.sender.node] = {applied.place.epoch, *applied.sender_boot};
+  boots_[applied.sender] = *applied.sender_boot;
+}
+
+bool LockChecker::Impl::is_present(base::NodeId node, std::optional<std::uint64_t> boot) const {
+  const auto found = presence_.find(node);
+  return found != presence_.end() && found->second.epoch == frontier_.epoch &&
+         found->second.boot == boot;
+}
+
+void LockChecker::Impl::decide_on_orphans(const Applied& applied, const OrderedEnd& end) {
+  Session& session = sessions_[end.session];
+  const auto boot = boot_of(session.at);
+  if (end.how == OrderedEnd::How::forced) {
+    session.keeps_orphans = false;
+  } else if (!session.ended) {
+    session.keeps_orphans = end.with_node ? is_present(session.at.node, boot) : boot.has_value();
+    if (session.keeps_orphans) session.ended_by = applied.place;
+  } else if (end.with_node && !is_present(session.at.node, boot)) {
+    session.keeps_orphans = false;
+  }
+}
+
+std::optional<std::uint64_t> LockChecker::Impl::boot_of(const Processor& daemon) const {
+  const auto found = boots_.find(daemon);
+  return found == boots_.end() ? std::nullopt : std::optional(found->second);
+}
+
+bool LockChecker::Impl::must_stay(LockName name) const {
+  const Lock& lock = locks_.at(name);
+  const Session& session = sessions_.at(name.session);
+  return session.keeps_orphans && last_drop_ < session.ended_by && !lock.session_had_ended &&
+         (lock.ordered_flags & base::lock_flag::persistent) != 0;
+}
+
+bool LockChecker::Impl::may_adopt(const Applied& applied, SessionId adopter, SessionId owner) {
+  const Session& session = sessions_[owner];
+  if (session.ended_by == OrderedPlace{} || contains(applied.unsettled, owner)) return false;
+  const auto boot = boot_of(session.at);
+  if (boot && boot != presence_.at(session.at.node).boot) return false;
+  return session.at.node == applied.sender.node ||
+         (applied.format >= kFormatOfAbsences && session.agent &&
+          session.agent == sessions_[adopter].agent);
+}
+
+}  // namespace sim
