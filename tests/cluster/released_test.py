@@ -21,7 +21,8 @@ SAMPLES = os.path.join(h.BUILD, "tests", "cluster", "released")
 
 # The last fencing token of each stored cluster.
 LAST_TOKEN = {"08ab684": 4294967302, "392f7d5": 3145730, "6117cbc": 3145730, "e05dc84": 3145730, "7cd6cbb": 3145730,
-              "04d7fec": 3145730, "1a31d6f": 3145731, "2c4ce5e": 3145731, "129948a": 3145731, "f254080": 3145731}
+              "04d7fec": 3145730, "1a31d6f": 3145731, "2c4ce5e": 3145731, "129948a": 3145731, "f254080": 3145731,
+              "c52185b": 3145731}
 
 # Whose records know the files that they lie in.
 KNOWS_COPIES = [commit for commit in LAST_TOKEN if commit != "08ab684"]
@@ -146,7 +147,7 @@ def test_old_and_new_work_in_one_ring(commit):
 # ---- Updates; the judge of tools/drill finds nothing ----
 
 WITHOUT_MEMBER_SETS = ["08ab684"]  # Versions whose members are a list in a file.
-FORMAT_OF = {"7cd6cbb": 5}  # Later versions, with the highest format that each can read.
+FORMAT_OF = {"7cd6cbb": 5, "c52185b": 11}  # Later versions, with the highest format that each can read.
 
 
 def restart(cluster, load, node, version):
