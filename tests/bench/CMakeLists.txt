@@ -10,6 +10,8 @@ ringlock_library(load_parts
 ringlock_program(lock_load SOURCES lock_load/main.cc lock_load/ringlock_locks.cc LINKS load_parts liblock_static)
 ringlock_program(barrier_load SOURCES barrier_load/main.cc barrier_load/ringlock_party.cc LINKS load_parts liblock_static)
 ringlock_program(held_locks SOURCES held_locks.cc LINKS load_parts liblock_static)
+ringlock_program(request_flood SOURCES flood/floods.cc flood/main.cc LINKS liblock_protocol)
+add_test(NAME flood_types COMMAND request_flood)
 
 find_package(Threads REQUIRED)
 ringlock_program(two_mutexes SOURCES two_mutexes.cc LINKS liblock Threads::Threads)

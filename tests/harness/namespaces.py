@@ -65,3 +65,13 @@ def own_namespace():
             _succeed(_libc.unshare(CLONE_NEWNS))  # setns() refuses a process that shares its root folder with a thread.
             _succeed(_libc.setns(mounts.fileno(), CLONE_NEWNS))
             os.chdir(folder)
+
+
+@contextlib.contextmanager
+def effective_user(uid):
+    """A daemon takes the connections that are made inside the `with` for those of this user. It needs root."""
+    os.seteuid(uid)
+    try:
+        yield
+    finally:
+        os.seteuid(0)
