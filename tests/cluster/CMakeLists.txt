@@ -68,6 +68,8 @@ ringlock_pytest_pair(web monitoring web_test.py monitoring)
 # The planted faults show only when everything runs at its usual pace.
 ringlock_pytest_pair(journal_recovery journal_plants journal_recovery_test.py plants SERIAL ENVIRONMENT ${toolchain})
 
+ringlock_pytest(absences absences_test.py)
+ringlock_pytest(lockspaces lockspaces_test.py)
 ringlock_pytest(pacemaker_guard pacemaker_test.py -k guard)
 ringlock_pytest(pacemaker pacemaker_test.py -k "not guard")
 ringlock_pytest(long_job examples_test.py -k test_long_job)
@@ -76,10 +78,11 @@ ringlock_pytest(consumers examples_test.py -k test_consumers ENVIRONMENT ${toolc
 
 add_test(NAME released_programs COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/released/programs ${PROJECT_BINARY_DIR}/released)
 set_tests_properties(released_programs PROPERTIES FIXTURES_SETUP released SKIP_RETURN_CODE 77 PROCESSORS 2)
-set_tests_properties(released released_update promise PROPERTIES FIXTURES_REQUIRED released)
+set_tests_properties(released released_update promise absences lockspaces PROPERTIES FIXTURES_REQUIRED released)
 
 # These tests run alone. Their daemons have short time-outs, and a lock that is lost without a fault is an error.
 ringlock_pytest(sick_nodes sick_nodes_test.py SERIAL)
+ringlock_pytest(flood flood_test.py SERIAL)
 ringlock_pytest(browser partition_test.py -m browser SERIAL)
 foreach(system etcd redlock)
   ringlock_pytest(demo_against_${system} partition_test.py -k "test_against and ${system}" SERIAL)

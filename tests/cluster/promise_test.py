@@ -13,7 +13,7 @@ import pytest
 
 import harness as h
 from harness import check, wait_until
-from promise_contests import LIBRARIES, NODES, OLD_COMMIT, Contest, PromiseCluster, decide
+from promise_contests import LIBRARIES, NODES, OLD_COMMIT, TODAY, Contest, PromiseCluster, decide
 
 from ringlock_locks import LIMIT, MODES, Grant, Request
 from ringlock_nodes import OUTSIDE
@@ -94,6 +94,31 @@ def test_the_promise_outlives_a_killed_daemon(seconds):
         cluster.kill(1)
         cluster.resume(3)
         decide(contests)
+
+
+@pytest.mark.parametrize("node", [1, OUTSIDE])
+def test_the_promise_outlives_a_forwarding_process(node):
+    h.require_programs("socat")
+    with PromiseCluster(**SHORT) as cluster:
+        command = ["socat", "-d", "-d", f"UNIX-LISTEN:{cluster.socket('forwarded')}", f"UNIX-CONNECT:{cluster.socket(node)}"]
+        with h.Daemon(command, cluster.path("socat.log")) as socat:
+            socat.await_log("listening on")
+            contests = contests_at(cluster, ["forwarded"], 2, "forwarded", [TODAY])
+            take(contests)
+            socat.stop(signal.SIGKILL)
+            decide(contests)
+
+
+def test_a_program_in_a_pid_namespace_is_not_taken_for_a_forwarded_one():
+    """The daemon knows it by another process id. Its lock is free long before this lease ends."""
+    h.require_root("for a pid namespace")
+    with PromiseCluster(lease_ms=4000 * h.DEADLINE, margin_ms=500) as cluster:
+        command = ["unshare", "--pid", "--mount-proc", "--kill-child", h.LOCKCTL, "--socket", cluster.socket(1), "run", "job",
+                   "--", "sh", "-c", "echo held; exec sleep infinity"]
+        with h.Daemon(command, cluster.path("container.log")) as container:
+            container.await_log("held")
+            container.stop(signal.SIGKILL)
+        cluster.program(2).acquire("job")
 
 
 # ---- The margin ----

@@ -69,6 +69,8 @@ ringlock_test(lockd_test MUTABLE
     lockd/clients/session_locks_test.cc
     lockd/clients/sessions_test.cc
     lockd/clients/minimum_holds_test.cc
+    lockd/clients/missed_result_test.cc
+    lockd/clients/client_scheduler_test.cc
     lockd/clients/vote_quorum_test.cc
     lockd/clients/watchers_test.cc
     lockd/replica/own_commands_test.cc
@@ -77,6 +79,7 @@ ringlock_test(lockd_test MUTABLE
     lockd/state/history_test.cc
     lockd/state/locks_test.cc
     lockd/state/lockspaces_test.cc
+    lockd/state/node_returns_test.cc
     lockd/state/sessions_test.cc
     lockd/state/state_test.cc
     lockd/daemon_test.cc

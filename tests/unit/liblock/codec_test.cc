@@ -75,6 +75,8 @@ std::vector<Request> requests() {
       MetersQuery{10},
       UnderRights{RequestId{9}},
       Capabilities{RequestId{9}, true, true},
+      ProcessId{4711},
+      SetPermissions{RequestId{8}, RequestId{5}, kStamp, 0640, lockspace},
       ConfirmHold{RequestId{9}},
       ClusterQuery{11},
       ChangeMember{12, MemberChange::set_votes, NodeId{3}, 4, true, std::string(kTextBytesMax, 'a'),

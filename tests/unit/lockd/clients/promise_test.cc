@@ -101,6 +101,18 @@ struct Promise {
   base::Duration deadline{};
 };
 
+TEST_CASE("the end of a forwarder frees no lock before its deadline [safety rule 86]") {
+  Promise promise;
+  promise.holder->send(protocol::ProcessId{0x7fffffff});
+  promise.hold(false);
+  SUBCASE("on the first connection") {}
+  SUBCASE("before a resumed client has stated its process id") {
+    promise.resume_at(1);
+  }
+  promise.holder->hang_up();
+  promise.check_rival_waits();
+}
+
 TEST_CASE("a session whose connection broke is closed only after the margin [safety rule 10]") {
   for (const auto phase : {0ms, 60ms, 120ms, 180ms}) {
     Promise promise;

@@ -74,6 +74,8 @@ std::vector<Command> one_of_each() {
       {kRing, BarrierDelete{request(15), kBarrier, true}},
       {kRing, BarrierAcknowledge{{{SessionId{0x21}, kKey}, {SessionId{0x22}, kKey}}}},
       {kRing, BarrierTimeOut{kKey}},
+      {kRing, NodePresent{0x77}},
+      {kRing, SetPermissions{request(16), 0640, "l"}},
   };
 }
 

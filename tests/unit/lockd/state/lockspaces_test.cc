@@ -30,6 +30,25 @@ const Lockspace& space(const Bench& bench) {
 
 }  // namespace
 
+TEST_CASE("only root and the owner change the permissions of a lockspace") {
+  Bench bench;
+  bench.use(kNewestFormat);
+  Client owner = bench.client(kOne, 1, 1000);
+  Client other = bench.client(kTwo, 1, 1001);
+  const auto set = [&](Client& by, std::uint16_t permissions) {
+    return Bench::reply(
+               bench.apply(by.at, SetPermissions{by.request(by.next++), permissions, "space"}))
+        .status;
+  };
+  CHECK(set(owner, 0666) == Status::not_found);
+  join(bench, owner, Kind::create);
+  CHECK(set(other, 0666) == Status::not_permitted);
+  CHECK(set(owner, 01666) == Status::invalid);
+  CHECK(set(owner, 0666) == Status::done);
+  REQUIRE(bench.reload());
+  CHECK(acquire_in_space(bench, other, "x", dlm::Mode::ex).status == Status::granted);
+}
+
 TEST_CASE("a persistent lock outlives its process as an orphan, and is adopted in its own mode") {
   Bench bench;
   Client a = bench.client(kOne, 1);

@@ -50,6 +50,8 @@ class RandomCommands {
       const auto [id, hold] = one_of(state.minimum_holds().all());
       return {any_daemon(), HoldTick{id, hold.milliseconds_left}};
     }
+    if (state.has(feature::node_returns) && random_.chance(1, 20))
+      return {any_daemon(), NodePresent{random_.below(8) / 7}};
     if (random_.chance(1, 8)) return of_daemons(state, *one_of(clients));
     const Session& session = *one_of(clients);
     if (random_.chance(1, 8) && !state.houses().empty()) return publish(state, clients);
