@@ -35,12 +35,14 @@ bool is_last_part(const Unanswered::value_type& unanswered, RequestId request) {
   return base::value(request) - base::value(unanswered.first) == parts_of(unanswered.second) - 1;
 }
 
+bool is_acquire(const Command::Body& body) {
+  return std::holds_alternative<Acquire>(body) || std::holds_alternative<AcquireAll>(body);
+}
+
 // The lock that waits or is granted by it; none for what never waits.
 RequestId lock_meant(const Command::Body& body, RequestId request) {
   if (const auto* convert = std::get_if<Convert>(&body)) return convert->lock;
-  const bool acquires =
-      std::holds_alternative<Acquire>(body) || std::holds_alternative<AcquireAll>(body);
-  return acquires ? request : RequestId{};
+  return is_acquire(body) ? request : RequestId{};
 }
 
 dlm::Mode mode_wanted(const Unanswered::value_type& unanswered, RequestId request) {
@@ -66,7 +68,8 @@ bool is_try(const Command::Body& body) {
 void forget_withdrawn(SessionSlot& slot, const Release& release) {
   if ((release.flags & base::lock_flag::force) == 0) return;
   const auto found = find_unanswered(slot, release.lock);
-  if (found == slot.unanswered.end()) return;
+  // The client chooses the number, which can be that of any request, even of this release.
+  if (found == slot.unanswered.end() || !is_acquire(found->second)) return;
   for (std::size_t i = 0; i < parts_of(found->second); ++i)
     LockTimes::deny(slot.times, base::part_of(found->first, i));
   slot.unanswered.erase(found);

@@ -79,6 +79,31 @@ struct Pair {
 
 }  // namespace
 
+TEST_CASE("requests that name themselves or each other as their lock are all answered") {
+  Cluster cluster(1, false, kNewestFormat);
+  cluster.form_all();
+  cluster.pass(5s);
+  const auto requests = [&](std::uint64_t id, RequestId lock) -> std::vector<protocol::Request> {
+    const protocol::AskedHeader header{RequestId{id}, {}, cluster.now};
+    return {protocol::Release{header, {lock, {}, base::lock_flag::force}},
+            protocol::Cancel{header, {lock}}, protocol::Convert{header, {lock}},
+            protocol::KeepLock{header, {lock, 1}}};
+  };
+  for (const RequestId lock : {RequestId{1}, RequestId{2}}) {
+    for (const protocol::Request& first : requests(1, lock)) {
+      for (const protocol::Request& second : requests(2, lock)) {
+        Client& client = cluster.open(0);
+        base::Buffer both;
+        protocol::encode(first, both);
+        protocol::encode(second, both);
+        client.send_bytes(both);
+        CHECK(client.answer(RequestId{1}).has_value());
+        CHECK(client.answer(RequestId{2}).has_value());
+      }
+    }
+  }
+}
+
 TEST_CASE("a request whose patience is over, by the daemon's clock, is answered so") {
   Pair pair;
   pair.acquire(*pair.a, "x", protocol::Mode::ex);
