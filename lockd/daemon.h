@@ -141,6 +141,7 @@ class Daemon {
     clients_.wrote(connection, bytes);
   }
   void handle_writable(ConnectionId connection) { clients_.writable(connection); }
+  void handle_broken_pipe(ConnectionId connection) { clients_.drop_queries(connection); }
 
   // Whether this connection should be read in large portions.
   bool reads_much(ConnectionId connection) const { return clients_.reads_much(connection); }

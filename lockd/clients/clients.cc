@@ -112,6 +112,11 @@ bool Clients::reads_much(ConnectionId id) const {
   return found != connections_.all().end() && found->second.is<stage::Instance>();
 }
 
+void Clients::drop_queries(ConnectionId id) {
+  const Connection* connection = connections_.find(id);
+  if (connection != nullptr && connection->is<stage::Querying>()) connections_.close(id);
+}
+
 // ---- What clients say ----
 
 template <typename Request>

@@ -53,6 +53,10 @@ class Clients {
   // Whether this connection carries bulk traffic and should be read in large chunks.
   bool reads_much(ConnectionId connection) const;
 
+  // Closes the connection of a client that can no longer read, if it only sends queries. The
+  // requests of a session or an instance still have effects.
+  void drop_queries(ConnectionId connection);
+
   // Reconciles the sessions with the table [safety rule 7]. Call it after giving the replica its
   // evidence and before reporting any outcome.
   void review(Instant now);

@@ -103,6 +103,7 @@ struct ClientServer::Connection {
   std::weak_ptr<void> shared;
   std::size_t shared_bytes = 0;
   bool open = true;
+  bool broken_pipe = false;
   bool reads = true;
   bool writes = false;  // It waits for room.
 
@@ -335,6 +336,7 @@ std::size_t ClientServer::write(ConnectionId id, base::Bytes bytes) {
     connection.close_page();
     size = send(connection.fd, bytes.data(), bytes.size(), kFlags);
   }
+  if (size < 0 && errno == EPIPE) connection.broken_pipe = true;
   if (size > 0) connection.close_page();
   // A peer that is gone is noticed by the read, a peer that closed only its receiving side by the
   // bound of what waits for it; polling for room would spin.
@@ -342,6 +344,11 @@ std::size_t ClientServer::write(ConnectionId id, base::Bytes bytes) {
   const std::size_t taken = size < 0 ? 0 : static_cast<std::size_t>(size);
   if (taken < bytes.size()) watch(connection, true);
   return taken;
+}
+
+bool ClientServer::has_stopped_reading(ConnectionId id) const {
+  const auto found = connections_.find(id);
+  return found != connections_.end() && found->second->broken_pipe;
 }
 
 std::shared_ptr<void> ClientServer::share_memory(ConnectionId id, std::size_t bytes) {

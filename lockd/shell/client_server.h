@@ -61,6 +61,9 @@ class ClientServer {
   // it was less.
   std::size_t write(ConnectionId connection, base::Bytes bytes);
 
+  // Whether a write has shown that the client will never read again.
+  bool has_stopped_reading(ConnectionId connection) const;
+
   // Memory that the client is given too, with the next bytes that are written to it. Null if there
   // is none. If the kernel refuses to pass it on, the client gets the bytes alone.
   std::shared_ptr<void> share_memory(ConnectionId connection, std::size_t bytes);

@@ -488,6 +488,8 @@ void Service::flush() {
       hand_over(*agents_, *output);
     } else {
       hand_over(*clients_, *output);
+      if (clients_->has_stopped_reading(output->connection))
+        daemon_->handle_broken_pipe(output->connection);
     }
   }
   if (agents_ != nullptr) agents_->flush();

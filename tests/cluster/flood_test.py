@@ -1,8 +1,12 @@
 """A flood of requests costs nobody a lock, not even its own user. tests/bench/request_floods tries every request type."""
 
+import select
+from socket import SHUT_RD
+
 import pytest
 
 import harness as h
+from client_protocol import QUERY, Connection, hello
 from flood_site import USER, FloodSite
 
 TURNS = 2500  # Each takes at least a millisecond, so together they outlast a lease.
@@ -25,3 +29,12 @@ def test_a_flood_of_queries_is_slowed_down(start_cluster, behind_agent):
         h.wait_until(has_outlasted_a_lease, "the daemon has limited the flood for a lease")
     assert site.epoch() == epoch
     assert counts["connections"] == 40
+
+
+def test_the_queries_of_a_client_that_cannot_read_are_dropped(cluster):
+    with Connection(cluster.socket(1)) as connection:
+        connection.socket.shutdown(SHUT_RD)
+        connection.send(hello(QUERY))
+        hang_ups = select.poll()
+        hang_ups.register(connection.socket, select.POLLHUP)
+        assert hang_ups.poll(1000 * h.DEADLINE)
