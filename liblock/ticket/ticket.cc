@@ -207,13 +207,13 @@ int lock_ticket_show(lock_ticket ticket, lock_ticket connection, const char* loc
   return start_query<Showing>(ticket, connection, lockspace, name_of(name, name_len));
 }
 
-LOCK_API int lock_ticket_confirm_busy(lock_ticket ticket, lock_ticket connection,
-                                      const char* lockspace, const void* name, size_t name_len) {
+int lock_ticket_confirm_busy(lock_ticket ticket, lock_ticket connection, const char* lockspace,
+                             const void* name, size_t name_len) {
   return start_query<BusyQuery>(ticket, connection, lockspace, name_of(name, name_len));
 }
 
-LOCK_API int lock_ticket_find_leader(lock_ticket ticket, lock_ticket connection,
-                                     const char* lockspace, const void* name, size_t name_len) {
+int lock_ticket_find_leader(lock_ticket ticket, lock_ticket connection, const char* lockspace,
+                            const void* name, size_t name_len) {
   return start_query<LeaderQuery>(ticket, connection, lockspace, name_of(name, name_len));
 }
 

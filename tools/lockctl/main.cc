@@ -148,7 +148,6 @@ class Main {
     if (last && last->unknown) return fail({kUnavailable, unknown});
     if (!last || !last->leader)
       return fail({kNobody, "there is no leader for " + printable(verb.name)});
-    if (last->stale && !options_.json) print(stderr, kStaleNotice);
     print(stdout, options_.json ? json_of(verb.name, *last) : text_of(*last));
     return kOk;
   }

@@ -194,7 +194,8 @@ PAGES = {
         "lock_ticket_connect lock_ticket_close": "connect a language binding",
         "lock_ticket_acquire lock_ticket_share lock_ticket_keep lock_ticket_token lock_ticket_valid_for_ns":
             "take locks from a language binding",
-        "lock_ticket_arrive lock_ticket_show lock_ticket_watch_leader lock_ticket_enter_group lock_ticket_send":
+        "lock_ticket_arrive lock_ticket_show lock_ticket_confirm_busy lock_ticket_find_leader lock_ticket_watch_leader "
+        "lock_ticket_enter_group lock_ticket_send":
             "use barriers, queries and groups from a language binding",
         "lock_ticket_open_channel lock_ticket_subscribe lock_ticket_next": "wait for tickets in an event loop",
     },

@@ -135,6 +135,24 @@ LOCK_API int lock_ticket_arrive(lock_ticket ticket, lock_ticket connection,
 LOCK_API int lock_ticket_show(lock_ticket ticket, lock_ticket connection, const char* lockspace,
                               const void* name, size_t name_len);
 
+/* Checks whether a job may be skipped after a try for its lock has returned BUSY. The status is 0
+ * if a program or a minimum hold has the lock.
+ *
+ * Errors:
+ *  - TRY_AGAIN: nobody is known to have the job, for example during a cold start. Pause and repeat
+ *    the try. If that returns BUSY, call this function again with the same ticket.
+ */
+LOCK_API int lock_ticket_confirm_busy(lock_ticket ticket, lock_ticket connection,
+                                      const char* lockspace, const void* name, size_t name_len);
+
+/* Queries the program that holds a lock exclusively. The only item is a HOLDER or NO_LEADER.
+ *
+ * Errors:
+ *  - NOT_QUORATE: the leader is unknown, because the node has no quorum.
+ */
+LOCK_API int lock_ticket_find_leader(lock_ticket ticket, lock_ticket connection,
+                                     const char* lockspace, const void* name, size_t name_len);
+
 /* Follows the exclusive holder of a lock. The first item is the current one, and the last 1,000
  * changes are kept. The status is 0 while there is an item, and CANCELLED after the end. A
  * connection can have one watch. */
