@@ -2,11 +2,13 @@
 ringlock_library(lockd_state MUTABLE
   SOURCES
     members/address_book.cc
+    members/ancestry.cc
     members/member_change.cc
     members/member_set.cc
     members/membership.cc
     members/neighbours.cc
     members/notice.cc
+    members/relatives.cc
     record/epoch.cc
     record/record.cc
     record/set_codec.cc
@@ -80,6 +82,7 @@ ringlock_library(lockd_core MUTABLE
     clients/locks/news.cc
     clients/locks/requests.cc
     clients/locks/waits.cc
+    clients/queries/outsiders.cc
     clients/queries/queries.cc
     clients/queries/ring_queries.cc
     clients/queries/watchers.cc
@@ -91,6 +94,9 @@ ringlock_library(lockd_core MUTABLE
     daemon.cc
     paths/sizes.cc
   LINKS lockd_replica)
+
+# The decisions of lockctl recover, which the simulator runs too.
+ringlock_library(lockd_recovery MUTABLE SOURCES admin/recovery_check.cc LINKS base)
 
 # The certificates and the TLS that both the daemon and lockctl use.
 ringlock_library(lockd_authority
@@ -134,6 +140,7 @@ ringlock_library(lockd_shell
     shell/log/probation_log.cc
     shell/log/refusal_log.cc
     shell/ring/name_resolver.cc
+    shell/ring/relative_notices.cc
     shell/ring/ring_addresses.cc
     shell/ring/ring_counters.cc
     shell/ring/ring_member.cc

@@ -102,11 +102,13 @@ class Daemon {
   void handle_event(Instant now, evs::Event&& event);
   void handle_evidence(Instant now, const evs::TokenEvidence* evidence);
 
-  // See Replica::set_clocks_agree().
+  // See Replica::set_clocks_agree() and set_wall_clock().
   void set_clocks_agree(bool agree) { replica_.set_clocks_agree(agree); }
+  void set_wall_clock(Instant now, base::WallTime time) { replica_.set_wall_clock(now, time); }
 
   // Outside the order; see Replica::notice() and poll_new_ring().
   void handle_notice(Instant now, const Notice& notice) { replica_.handle_notice(now, notice); }
+  void handle_relative(Instant now, const Notice& notice) { replica_.handle_relative(now, notice); }
   bool poll_new_ring() { return replica_.poll_new_ring(); }
 
   // It changes only with Replica::member_set().

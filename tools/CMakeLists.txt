@@ -80,6 +80,7 @@ ringlock_program(lockctl
     lockctl/admin/key_rotation.cc
     lockctl/admin/node_entries.cc
     lockctl/admin/recover.cc
+    lockctl/admin/survivor_view.cc
     lockctl/admin/tunnel.cc
     lockctl/backup.cc
     lockctl/barrier.cc
@@ -100,7 +101,7 @@ ringlock_program(lockctl
     lockctl/run/wrapped.cc
     lockctl/setup/agent.cc
     lockctl/top/top.cc
-  LINKS lockctl_parts lockd_authority ncurses)
+  LINKS lockctl_parts lockd_authority lockd_recovery ncurses)
 set_target_properties(lockctl PROPERTIES PORTABLE ON)
 
 # Metrics, health checks and the live page, with its files inside.

@@ -179,10 +179,15 @@ void Member::use_heartbeats(bool use) {
   if (!in_turn_) wait();
 }
 
-void Member::notify(const std::vector<std::string>& addresses, base::Bytes text, std::size_t link) {
+void Member::notify(const std::vector<std::string>& addresses, base::Bytes text, std::size_t link,
+                    const std::optional<ClusterId>& ancestor) {
   UdpSocket& socket = links_->socket(link);
   base::Buffer datagram;
-  sealer_.seal(RecordType::notice, text, datagram);
+  if (ancestor) {
+    sealer_.seal_notice_for(*ancestor, text, datagram);
+  } else {
+    sealer_.seal(RecordType::notice, text, datagram);
+  }
   for (const std::string& one : addresses) {
     const auto address = Address::parse(one);
     if (!address || address->is_ipv6() != socket.is_ipv6()) continue;
@@ -249,6 +254,10 @@ void Member::receive(const Ear& ear) {
       if (links_->twofold() != 0) hear(ear, !opened && opened.error() == Refusal::replayed);
       send_handshakes();
       if (!opened || !*opened) continue;
+      if ((*opened)->of_ancestor) {
+        listener_.on_ancestor_notice(now_, (*opened)->plaintext);
+        continue;
+      }
       if ((*opened)->header.type == RecordType::notice) {
         if ((*opened)->plaintext.empty()) continue;  // A sign of life.
         listener_.on_notice(now_, (*opened)->sender(), (*opened)->plaintext);

@@ -85,6 +85,9 @@ class Member {
     // A holder of the cluster's key has something to tell outside the order; perhaps long ago.
     virtual void on_notice(Instant, base::NodeId /*from*/, base::Bytes /*text*/) {}
 
+    // The same for a notice that was sealed for one of the clusters of set_ancestors().
+    virtual void on_ancestor_notice(Instant, base::Bytes /*text*/) {}
+
     // A datagram from there was dropped, since it was sealed in another way. Not told of each: at
     // most of a few in a second.
     virtual void on_refusal(Instant, Refusal, const std::string& /*from*/) {}
@@ -169,8 +172,15 @@ class Member {
   void use_heartbeats(bool use);
   void set_votes(const Votes& votes) { node_.set_votes(votes); }
 
-  // Tells something to whoever listens at these addresses of a link, which may get lost.
-  void notify(const std::vector<std::string>& addresses, base::Bytes text, std::size_t link = 0);
+  // Tells something to whoever listens at these addresses of a link, which may get lost. With
+  // `ancestor`, the notice is sealed for that cluster instead of this one.
+  void notify(const std::vector<std::string>& addresses, base::Bytes text, std::size_t link = 0,
+              const std::optional<ClusterId>& ancestor = std::nullopt);
+
+  // See Opener::set_ancestors().
+  void set_ancestors(std::vector<ClusterId> clusters) {
+    opener_.set_ancestors(std::move(clusters));
+  }
 
   KeyId key_in_use() const { return sealer_.key_id(); }
 

@@ -110,12 +110,16 @@ base::Result<std::optional<Opened>, Refusal> Opener::of_notice(Aead& aead, const
                                                                const RecordHeader& header,
                                                                base::Bytes datagram) {
   plaintext_.resize(datagram.size() - kSealBytes);
-  const bool genuine =
-      aead.open(derive_key(aead, key, header), nonce_of(header), datagram.first(kHeaderBytes),
-                datagram.subspan(kHeaderBytes), plaintext_);
-  if (!genuine) return base::error(Refusal::forged);
-  heard_ = header.sender;
-  return Opened{header, plaintext_};
+  const auto opens_for = [&](const ClusterId& cluster) {
+    return aead.open(derive_key(aead, {key.master, key.id, cluster}, header), nonce_of(header),
+                     datagram.first(kHeaderBytes), datagram.subspan(kHeaderBytes), plaintext_);
+  };
+  if (opens_for(key.cluster)) {
+    heard_ = header.sender;
+    return Opened{header, plaintext_};
+  }
+  if (std::ranges::any_of(ancestors_, opens_for)) return Opened{header, plaintext_, true};
+  return base::error(Refusal::forged);
 }
 
 base::Result<std::optional<Opened>, Refusal> Opener::of_proved(const RecordHeader& header,

@@ -17,6 +17,7 @@
 #include <optional>
 #include <set>
 #include <span>
+#include <utility>
 #include <vector>
 
 #include "base/bytes.h"
@@ -36,7 +37,8 @@ namespace evs::net {
 // just opened, and had to wait for its sender's proof.
 struct Opened {
   RecordHeader header;
-  base::Bytes plaintext;  // Until the next open().
+  base::Bytes plaintext;     // Until the next open().
+  bool of_ancestor = false;  // See Opener::set_ancestors().
 
   base::NodeId sender() const { return header.sender; }
 };
@@ -61,6 +63,9 @@ class Opener {
 
   // From now on these keys open, and no others. What was proved and accepted stays so.
   void use(const Keyring& keys);
+
+  // Notices, and nothing else, also open if they were sealed for one of these clusters.
+  void set_ancestors(std::vector<ClusterId> clusters) { ancestors_ = std::move(clusters); }
 
   // The datagram is accepted, and brings a ring message or, if it is of the handshake, perhaps
   // none; or it is refused.
@@ -108,6 +113,7 @@ class Opener {
   Aead& aead_;
   Aead* offered_;
   Keyring keys_;
+  std::vector<ClusterId> ancestors_;
   base::NodeId self_;
   Salt salt_;
   std::set<base::NodeId> nodes_;

@@ -30,6 +30,14 @@ void Sealer::use(const ClusterKey& key) {
   derive_keys();
 }
 
+void Sealer::seal_notice_for(const ClusterId& cluster, base::Bytes plaintext,
+                             base::Buffer& datagram) {
+  const ClusterKey own = cluster_key_;
+  use({own.master, own.id, cluster});
+  seal(RecordType::notice, plaintext, datagram);
+  use(own);
+}
+
 void Sealer::seal(RecordType type, base::Bytes plaintext, base::Buffer& datagram, bool offered) {
   CHECK(plaintext.size() <= kPlaintextBytesMax);
   CHECK(!offered || offered_ != nullptr);

@@ -25,6 +25,9 @@ class Sealer {
   // them. With `offered` all receivers must have offered that cipher.
   void seal(RecordType type, base::Bytes plaintext, base::Buffer& datagram, bool offered = false);
 
+  // Seals a notice for another cluster that has the same key.
+  void seal_notice_for(const ClusterId& cluster, base::Bytes plaintext, base::Buffer& datagram);
+
   // Seals with this key from now on. The counter goes on, so a key that comes back is no danger.
   void use(const ClusterKey& key);
 

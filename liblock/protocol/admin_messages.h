@@ -1,4 +1,5 @@
-// The messages with which lockctl bans agents, and reaches the daemons of other nodes.
+// The messages with which lockctl bans agents, raises fencing tokens, and reaches the daemons of
+// other nodes.
 #pragma once
 
 #include <string>
@@ -47,6 +48,24 @@ struct Bans {
   }
 
   friend bool operator==(const Bans&, const Bans&) = default;
+};
+
+// Sets a lower bound for new fencing tokens. It is answered and repeated like ChangeMember, and
+// needs feature::clock_tokens.
+struct RaiseTokens {
+  std::uint32_t query = 0;
+  std::uint64_t above = 0;
+  std::uint32_t from = 0;
+  bool only_try = false;
+
+  static void fields(auto& io, auto& v) {
+    io("query", v.query);
+    io("above", v.above);
+    io("from", v.from);
+    io("only_try", v.only_try);
+  }
+
+  friend bool operator==(const RaiseTokens&, const RaiseTokens&) = default;
 };
 
 constexpr std::size_t kAdminBytesMax = std::size_t{16} * 1024;

@@ -130,10 +130,13 @@ template <> constexpr std::uint8_t kType<AdminAnswer> = 117;
 template <> constexpr std::uint8_t kType<VoteState> = 118;
 template <> constexpr std::uint8_t kType<CorosyncInfo> = 119;
 template <> constexpr std::uint8_t kType<KeyChanged> = 120;
+template <> constexpr std::uint8_t kType<Outsiders> = 121;
 template <> constexpr std::uint8_t kType<KeepLock> = 128;
 template <> constexpr std::uint8_t kType<ActFor> = 129;
 template <> constexpr std::uint8_t kType<ProcessId> = 130;
 template <> constexpr std::uint8_t kType<SetPermissions> = 131;
+template <> constexpr std::uint8_t kType<RaiseTokens> = 132;
+template <> constexpr std::uint8_t kType<OutsidersQuery> = 133;
 
 // A message that has grown has a second type for its new form: a program that does not know the new
 // one takes the old one as it always was.

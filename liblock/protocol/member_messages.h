@@ -114,6 +114,18 @@ struct NameMember {
   friend bool operator==(const NameMember&, const NameMember&) = default;
 };
 
+// Asks which daemons outside the ring have sent notices. It is answered with Outsiders, by daemons
+// whose Health has the counter kOutsidersCounter.
+struct OutsidersQuery {
+  std::uint32_t query = 0;
+
+  static void fields(auto& io, auto& v) { io("query", v.query); }
+
+  friend bool operator==(const OutsidersQuery&, const OutsidersQuery&) = default;
+};
+
+constexpr const char* kOutsidersCounter = "nodes_heard_outside_ring";
+
 // ---- Answers ----
 
 enum class ChangeOutcome : std::uint8_t {
@@ -187,6 +199,43 @@ struct ClusterView {
   }
 
   friend bool operator==(const ClusterView&, const ClusterView&) = default;
+};
+
+enum class OutsiderState : std::uint8_t {
+  no_cluster = 0,  // Its record is empty, or it was removed.
+  recovering = 1,  // It has run `lockctl recover`, and waits for the other survivors.
+  no_quorum = 2,
+  quorum = 3,
+};
+
+struct Outsider {
+  NodeId node{};
+  Duration heard_ago{0};
+  OutsiderState state = OutsiderState::no_cluster;
+  bool other_cluster = false;
+
+  static void fields(auto& io, auto& v) {
+    io("node", v.node);
+    io("heard_ago", v.heard_ago);
+    io.word("state", v.state, OutsiderState::no_cluster, OutsiderState::quorum);
+    io("other_cluster", v.other_cluster);
+  }
+
+  friend bool operator==(const Outsider&, const Outsider&) = default;
+};
+
+struct Outsiders {
+  std::uint32_t query = 0;
+  std::vector<Outsider> nodes;  // Those that were heard in the last five seconds.
+  std::string advice;           // It is empty unless a majority works without this node.
+
+  static void fields(auto& io, auto& v) {
+    io("query", v.query);
+    io.list("nodes", v.nodes, kClusterNodesMax);
+    io.text("advice", v.advice, kAdviceBytesMax);
+  }
+
+  friend bool operator==(const Outsiders&, const Outsiders&) = default;
 };
 
 struct Rules {

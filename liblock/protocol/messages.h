@@ -163,17 +163,16 @@ struct ProcessId {
   friend bool operator==(const ProcessId&, const ProcessId&) = default;
 };
 
-using Request =
-    std::variant<Hello, Acquire, Release, Cancel, Keepalive, Close, List, Show, StatusQuery,
-                 MembersQuery, EvsJoin, EvsLeave, EvsMulticast, EvsGroupsQuery, RingStatusQuery,
-                 RingLogQuery, WhyQuery, AcquireAll, Convert, DropOrphans, JoinLockspace,
-                 LeaveLockspace, DeadlockQuery, LockspacesQuery, Watch, BarrierCreate,
-                 BarrierChange, BarrierArrive, BarrierLeave, BarrierWithdraw, BarrierCancel,
-                 BarrierDelete, BarrierConfirm, BarrierMore, BarriersQuery, LastCallQuery,
-                 ClusterQuery, ChangeMember, MetersQuery, UnderRights, RulesQuery, EvsEnter,
-                 EvsExit, EvsFollow, EvsProcessesQuery, StopNode, ChangeKey, KeysQuery, NamesQuery,
-                 NameMember, EvsPosted, Capabilities, ConfirmHold, HealthQuery, ChangeBan,
-                 BansQuery, AdminCall, CorosyncCall, KeepLock, ActFor, ProcessId, SetPermissions>;
+using Request = std::variant<
+    Hello, Acquire, Release, Cancel, Keepalive, Close, List, Show, StatusQuery, MembersQuery,
+    EvsJoin, EvsLeave, EvsMulticast, EvsGroupsQuery, RingStatusQuery, RingLogQuery, WhyQuery,
+    AcquireAll, Convert, DropOrphans, JoinLockspace, LeaveLockspace, DeadlockQuery, LockspacesQuery,
+    Watch, BarrierCreate, BarrierChange, BarrierArrive, BarrierLeave, BarrierWithdraw,
+    BarrierCancel, BarrierDelete, BarrierConfirm, BarrierMore, BarriersQuery, LastCallQuery,
+    ClusterQuery, ChangeMember, MetersQuery, UnderRights, RulesQuery, EvsEnter, EvsExit, EvsFollow,
+    EvsProcessesQuery, StopNode, ChangeKey, KeysQuery, NamesQuery, NameMember, EvsPosted,
+    Capabilities, ConfirmHold, HealthQuery, ChangeBan, BansQuery, AdminCall, CorosyncCall, KeepLock,
+    ActFor, ProcessId, SetPermissions, RaiseTokens, OutsidersQuery>;
 
 // ---- Daemon to client ----
 
@@ -273,14 +272,13 @@ struct Margin {
   friend bool operator==(const Margin&, const Margin&) = default;
 };
 
-using Response =
-    std::variant<Welcome, Refused, Reply, State, Lost, ListPage, ShowPage, Status, Members,
-                 EvsWelcome, EvsDone, EvsCredit, EvsDelivery, EvsConfiguration, EvsGroups,
-                 RingStatus, RingLogPage, Why, Blocks, Deadlock, LockspaceState, DeadlockAnswer,
-                 LockspacesPage, WatchGap, LockWatched, DeadlockWatched, SessionWatched,
-                 LockspaceWatched, ConfigurationWatched, QuorumWatched, BarrierOutcome,
-                 BarriersPage, LastCall, ClusterView, ChangeAnswer, Meters, HoldSettled, Lent,
-                 Rules, EvsDenied, EvsView, EvsSettled, EvsQuorum, EvsProcesses, NodeAnswer, Keys,
-                 Names, Margin, Health, Bans, AdminAnswer, VoteState, CorosyncInfo, KeyChanged>;
+using Response = std::variant<
+    Welcome, Refused, Reply, State, Lost, ListPage, ShowPage, Status, Members, EvsWelcome, EvsDone,
+    EvsCredit, EvsDelivery, EvsConfiguration, EvsGroups, RingStatus, RingLogPage, Why, Blocks,
+    Deadlock, LockspaceState, DeadlockAnswer, LockspacesPage, WatchGap, LockWatched,
+    DeadlockWatched, SessionWatched, LockspaceWatched, ConfigurationWatched, QuorumWatched,
+    BarrierOutcome, BarriersPage, LastCall, ClusterView, ChangeAnswer, Meters, HoldSettled, Lent,
+    Rules, EvsDenied, EvsView, EvsSettled, EvsQuorum, EvsProcesses, NodeAnswer, Keys, Names, Margin,
+    Health, Bans, AdminAnswer, VoteState, CorosyncInfo, KeyChanged, Outsiders>;
 
 }  // namespace liblock::protocol

@@ -249,7 +249,7 @@ void Clients::on(Instant now, ConnectionId id, const protocol::Capabilities& cap
       capabilities.caches && capabilities.borrows && config_.rights.new_places != nullptr;
   slot->repeats_up_to = capabilities.last;
   old_libraries_.forget(slot->id);
-  answers_.tell(now, *slot, protocol::Margin{config_.margin});
+  answers_.tell(now, *slot, protocol::Margin{config_.margin + replica_.extra_margin()});
 }
 
 void Clients::on(Instant now, ConnectionId id, const protocol::LastCallQuery& query) {

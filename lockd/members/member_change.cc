@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/mutant.h"
+#include "base/token_clock.h"
 #include "evs/config.h"
 
 namespace lockd {
@@ -296,6 +297,25 @@ ChangePlan change_ban(const MemberWish& wish, const MemberSet& set, std::span<co
   return plan;
 }
 
+ChangePlan raise_tokens(const MemberWish& wish, const MemberSet& set, std::span<const Disk> here) {
+  if (set.format < feature::clock_tokens.format) {
+    return refused(
+        "a node runs an older version, which cannot raise fencing tokens: update all nodes first, "
+        "and see lockctl members");
+  }
+  if (wish.token_floor > base::kTokenFloorMax)
+    return refused("the lower bound must be at most " + std::to_string(base::kTokenFloorMax));
+  const std::string bound = std::to_string(wish.token_floor);
+  const std::string state = "new fencing tokens are above " + bound;
+  if (set.settings.token_floor >= wish.token_floor) return {Outcome::fulfilled, state, {}};
+  MemberSet next = successor_of(set);
+  next.settings.token_floor = wish.token_floor;
+  next.change = "the fencing tokens were raised above " + bound + " by " + wish.by;
+  ChangePlan plan = if_possible(set, std::move(next), here, "after this change");
+  if (plan.outcome == Outcome::possible) plan.text = "after this change, " + state;
+  return plan;
+}
+
 ChangePlan set_addresses(const MemberWish& wish, const MemberSet& set, std::span<const Disk> here) {
   const Member* member = set.find(wish.node);
   if (member == nullptr) {
@@ -360,6 +380,9 @@ ChangePlan plan_change(const MemberWish& wish, const Membership& membership,
       break;
     case MemberWish::Kind::set_name:
       plan = set_name(wish, set, here);
+      break;
+    case MemberWish::Kind::raise_tokens:
+      plan = raise_tokens(wish, set, here);
       break;
     case MemberWish::Kind::ban:
     case MemberWish::Kind::unban:

@@ -24,7 +24,8 @@ struct MemberWish {
     set_rules,
     set_name,
     ban,
-    unban
+    unban,
+    raise_tokens
   };
 
   Kind kind{};
@@ -36,6 +37,7 @@ struct MemberWish {
   std::string name;                     // For set_name, ban and unban; optional for add.
   std::uint32_t sessions = 0;           // For set_sessions: per user and node; 0 is the default.
   std::vector<base::AccessRule> rules;  // For set_rules: the complete new list.
+  std::uint64_t token_floor = 0;        // For raise_tokens.
   std::optional<std::uint32_t> from;    // If set, the version that must be current.
   std::string by;                       // The requester, such as "root on node 1".
 };

@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "base/fields.h"
 #include "base/mutant.h"
+#include "base/token_clock.h"
 #include "evs/config.h"
 
 namespace lockd {
@@ -63,9 +64,11 @@ void write_settings(base::ByteWriter& out, const ClusterSettings& settings, Form
   base::Buffer bytes;
   base::FieldWriter fields(bytes, base::Counts::one_byte);
   fields("sessions_per_user", settings.sessions_per_user);
-  const bool has_lists =
-      format >= feature::agent_bans.format &&
-      (!settings.bans.empty() || !settings.former_members.empty() || !settings.more.empty());
+  const bool has_floor = format >= feature::clock_tokens.format &&
+                         (settings.token_floor != 0 || !settings.more.empty());
+  const bool has_lists = format >= feature::agent_bans.format &&
+                         (!settings.bans.empty() || !settings.former_members.empty() || has_floor ||
+                          !settings.more.empty());
   const bool counted = !settings.rules.empty() || has_lists || !settings.more.empty();
   if (format >= kFormatOfSlots && counted) {
     fields.list("rules", settings.rules, base::kAccessRulesMax);
@@ -74,6 +77,7 @@ void write_settings(base::ByteWriter& out, const ClusterSettings& settings, Form
     fields.list("bans", settings.bans, base::kAgentBansMax);
     fields.list("former_members", settings.former_members, kFormerMembersMax);
   }
+  if (has_floor) fields("token_floor", settings.token_floor);
   fields.bytes().bytes(settings.more);
   out.bytes16(bytes);
 }
@@ -88,6 +92,10 @@ ClusterSettings read_settings(base::ByteReader& in, Format format) {
   if (format >= feature::agent_bans.format && fields.bytes().left() > 0) {
     fields.list("bans", settings.bans, base::kAgentBansMax);
     fields.list("former_members", settings.former_members, kFormerMembersMax);
+  }
+  if (format >= feature::clock_tokens.format && fields.bytes().left() > 0) {
+    fields("token_floor", settings.token_floor);
+    if (settings.token_floor > base::kTokenFloorMax) in.fail();
   }
   const base::Bytes more = fields.bytes().rest();
   settings.more.assign(more.begin(), more.end());

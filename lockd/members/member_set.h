@@ -58,6 +58,9 @@ struct ClusterSettings {
   std::vector<base::AgentBan> bans{};
   std::vector<base::NodeId> former_members{};  // The last one was removed last.
 
+  // All new fencing tokens are above this [safety rule 80]. It is 0 before feature::clock_tokens.
+  std::uint64_t token_floor = 0;
+
   friend bool operator==(const ClusterSettings&, const ClusterSettings&) = default;
 };
 

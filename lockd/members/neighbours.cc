@@ -14,7 +14,7 @@ void Neighbours::hear(base::Instant now, const Notice& notice) {
       return a.second.at.boot < b.second.at.boot;
     }));
   }
-  Heard heard{notice, now};
+  Heard heard{notice, now, false, notice.done};
   const auto before = heard_.find(notice.sender.node);
   if (before != heard_.end() && !MUTANT("done_is_forgotten")) {
     const Notice& last = before->second.notice;

@@ -2,6 +2,7 @@
 // does not depend on these decisions [safety rules 37, 44, 45].
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <map>
 #include <set>
@@ -35,7 +36,13 @@ class Neighbours {
   struct Heard {
     Notice notice;
     base::Instant at;
-    bool met = false;  // It has since shared a ring with this node, and reported more there.
+    bool met = false;         // It has since shared a ring with this node, and reported more there.
+    bool has_quorum = false;  // When it sent this notice.
+
+    // Notices are sent once a second, so the sender of an older one may be gone.
+    bool is_recent(base::Instant now) const {
+      return now.boot - at.boot <= std::chrono::seconds(5);
+    }
   };
 
   void hear(base::Instant now, const Notice& notice);

@@ -48,7 +48,7 @@ bool operator==(const Record& a, const Record& b) {
   const auto all_of = [&](const Record& record) {
     return std::tuple(record.cluster, record.store, record.node, record.generation, record.role,
                       record.last_active, record.attempts, record.token_ceiling, record.lease_max,
-                      set_of(record), record.overruled);
+                      set_of(record), record.overruled, record.drift_max_ppm);
   };
   return all_of(a) == all_of(b);
 }

@@ -29,6 +29,8 @@ constexpr std::size_t kRecordAttemptsMax = 8;
 constexpr std::size_t kRecordOverruledMax = 64;
 constexpr std::size_t kRecordSetsMax = 4;
 
+constexpr std::uint32_t kDriftPpmMax = 200'000;
+
 // A voter's record proves what it has promised. An amnesiac lost its record, or comes to a cluster
 // that is there: it has no vote, and gets one by a change of members only. Whoever is removed was a
 // member, and is none any more.
@@ -60,6 +62,10 @@ struct Record {
   // Attempts above last_active that never were active: without this an old disk would bring them
   // back. Sorted.
   std::vector<Overruled> overruled{};
+
+  // The largest clock drift of a node that has promised a lease [safety rule 81]. It is stored from
+  // feature::shared_drift on.
+  std::uint32_t drift_max_ppm = 0;
 
   // Whether it says anything that the first format can not.
   bool has_sets() const;

@@ -1,6 +1,7 @@
 #include "lockd/record/set_record.h"
 
 #include <algorithm>
+#include <chrono>
 
 #include "base/check.h"
 #include "base/crc32c.h"
@@ -22,6 +23,30 @@ std::array<std::uint8_t, 16> read_name(base::ByteReader& in) {
   std::array<std::uint8_t, 16> id{};
   for (std::uint8_t& byte : id) byte = in.u8();
   return id;
+}
+
+bool stores_drift(const Record& record) {
+  const auto has_it = [](const MemberSetPtr& set) {
+    return set != nullptr && set->format >= feature::shared_drift.format;
+  };
+  return has_it(record.set) || std::ranges::any_of(record.attempts, [&](const Attempt& attempt) {
+           return attempt.basis != nullptr && has_it(attempt.basis->set);
+         });
+}
+
+// Leases are whole milliseconds, so the drift takes the six digits below. With a field of its own,
+// an older lockd that is started by mistake would take the record for damaged and discard its vote.
+base::Duration lease_with_drift(const Record& record) {
+  if (!stores_drift(record)) return record.lease_max;
+  return std::chrono::ceil<std::chrono::milliseconds>(record.lease_max) +
+         base::Duration(record.drift_max_ppm);
+}
+
+void separate_drift(Record& record) {
+  if (!stores_drift(record)) return;
+  const base::Duration digits = record.lease_max % std::chrono::milliseconds(1);
+  record.lease_max -= digits;
+  record.drift_max_ppm = static_cast<std::uint32_t>(digits.count());
 }
 
 }  // namespace
@@ -50,7 +75,7 @@ base::Buffer encode_set_record(const Record& record, const FileMark& file) {
     out.u64(one.set);
   }
   out.u64(record.token_ceiling);
-  out.u64(static_cast<std::uint64_t>(record.lease_max.count()));
+  out.u64(static_cast<std::uint64_t>(lease_with_drift(record).count()));
   CHECK(writer.sets() <= kRecordSetsMax);
   writer.finish(to);
 
@@ -103,6 +128,8 @@ std::optional<SetRecord> decode_set_record(base::Bytes slot) {
     return std::nullopt;
   }
   record.role = static_cast<RecordRole>(role);
+  separate_drift(record);
+  if (record.drift_max_ppm > kDriftPpmMax) return std::nullopt;
   return found;
 }
 

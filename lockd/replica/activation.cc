@@ -8,6 +8,7 @@
 #include "base/mutant.h"
 #include "lockd/replica/digest_watch.h"
 #include "lockd/replica/mix.h"
+#include "lockd/replica/token_budget.h"
 
 namespace lockd {
 
@@ -39,6 +40,17 @@ Exchange Activation::exchange() const {
   m.delivered = delivered_;
   m.forgotten = forgotten_;
   return m;
+}
+
+ClockClaim Activation::clock_claim() const {
+  const std::optional<Record>& record = keeper_.durable();
+  const std::uint32_t stored = record && !MUTANT("drift_not_stored") ? record->drift_max_ppm : 0;
+  return {ring_.clock_ceiling(ring_.now()),
+          std::max({config_.clock_drift_ppm, config_.inherited_drift_ppm, stored})};
+}
+
+void Activation::on(const Processor& origin, ClockClaim&& m) {
+  if (round_) round_->add(origin, m);
 }
 
 void Activation::on(const Processor& origin, ExchangeWithSets&& m) {
@@ -96,8 +108,9 @@ void Activation::begin_persisting(Instant now) {
     record.attempts.push_back({choice.attempt, ring_.regular().members, choice.basis});
     std::sort(record.attempts.begin(), record.attempts.end(),
               [](const Attempt& a, const Attempt& b) { return a.epoch < b.epoch; });
-    record.token_ceiling = std::max(record.token_ceiling, choice.token_base + token_range() - 1);
+    record.token_ceiling = std::max(record.token_ceiling, first_token_ceiling());
     record.lease_max = std::max(record.lease_max, choice.lease_max);
+    record.drift_max_ppm = std::max(record.drift_max_ppm, choice.drift_ppm);
     keeper_.want(std::move(record));
   }
   if (MUTANT("persisted_before_written") || !may_write()) {
@@ -174,6 +187,7 @@ void Activation::confirm(std::uint64_t token_ceiling) {
     record.attempts.clear();
     record.token_ceiling = std::max(record.token_ceiling, token_ceiling);
     record.lease_max = std::max(record.lease_max, round_->choice()->lease_max);
+    record.drift_max_ppm = std::max(record.drift_max_ppm, choice()->drift_ppm);
     keeper_.want(std::move(record));
   }
 }
@@ -195,6 +209,11 @@ std::optional<Duration> Activation::next_timeout() const {
 
 std::uint64_t Activation::token_range() const {
   return choice()->basis ? std::min(config_.token_range, kTokenRangeOfSets) : config_.token_range;
+}
+
+std::uint64_t Activation::first_token_ceiling() const {
+  const TokenBudget budget(config_, choice()->clock_ceiling, choice()->token_base);
+  return choice()->token_base + budget.limit(token_range()) - 1;
 }
 
 Format Activation::format() const {

@@ -21,6 +21,8 @@ class Activation : private ReplicaContext {
   // The steps of a round, in their order.
   void begin_ring();
   Exchange exchange() const;
+  ClockClaim clock_claim() const;
+  void on(const Processor& origin, ClockClaim&& m);
   void on(const Processor& origin, ExchangeWithSets&& m);
   bool on(const Processor& origin, Exchange&& m);  // Returns true when all members have spoken.
   void begin_persisting(Instant now);
@@ -43,6 +45,7 @@ class Activation : private ReplicaContext {
   // These need a choice.
   Format format() const;
   std::uint64_t token_range() const;
+  std::uint64_t first_token_ceiling() const;
   bool is_observer(Instant now) const;
   std::vector<base::NodeId> voters_without(const std::set<Processor>& written) const;
 

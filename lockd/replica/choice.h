@@ -33,6 +33,10 @@ struct Choice {
   base::Duration lease_max{0};
   base::Duration cold_lease{0};
 
+  // Both are 0 before format 12.
+  std::uint64_t clock_ceiling = 0;  // By the median of the members' wall clocks.
+  std::uint32_t drift_ppm = 0;      // The largest one that a member knows.
+
   // What a voter writes besides the attempt: the last epoch known active, and whatever may have
   // been active since.
   Epoch last_active;

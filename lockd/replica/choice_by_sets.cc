@@ -41,6 +41,8 @@ class Electing {
     } else {
       go_on();
     }
+    if (basis_.set->format >= feature::clock_tokens.format) raise_token_base();
+    if (basis_.set->format >= feature::shared_drift.format) choose_drift();
     return finish();
   }
 
@@ -112,6 +114,7 @@ class Electing {
     }
     if (newest == nullptr || set.format < feature::inherited_settings.format) return set;
     set.settings = newest->settings;
+    if (set.format < feature::clock_tokens.format) set.settings.token_floor = 0;
     for (Member& member : set.members) {
       const Member* before = newest->find(member.id);
       if (before == nullptr) continue;
@@ -201,6 +204,44 @@ class Electing {
     // Who knows no sets can not read the table either.
     std::erase_if(choice_.holders,
                   [&](const Processor& holder) { return !exchanges_.at(holder).sets; });
+  }
+
+  // Of two middle values the lower one counts, because tokens can never be lowered again.
+  std::uint64_t median_clock_ceiling() const {
+    std::vector<std::uint64_t> ceilings;
+    for (const auto& [processor, told] : exchanges_) {
+      if (told.clock.token_ceiling != 0) ceilings.push_back(told.clock.token_ceiling);
+    }
+    if (ceilings.empty()) return 0;
+    std::ranges::sort(ceilings);
+    return MUTANT("fastest_clock_counts") ? ceilings.back() : ceilings[(ceilings.size() - 1) / 2];
+  }
+
+  // A node without a table may have been restored from a snapshot. If the majority depends on such
+  // nodes, there may have been epochs that no member knows [safety rule 79].
+  bool may_have_forgotten_tokens() const {
+    if (choice_.cold_lease == Duration::zero()) return false;  // After "lockd init --fresh".
+    if (!choice_.donor) return !MUTANT("cold_start_ignores_clock");
+    std::vector<Disk> with_table;
+    for (const auto& [processor, told] : exchanges_) {
+      if (writes(told) && told.table) with_table.push_back(disk_of(processor, told));
+    }
+    return !is_majority(*basis_.set, with_table) && !MUTANT("stale_table_ignores_clock");
+  }
+
+  void raise_token_base() {
+    choice_.clock_ceiling = median_clock_ceiling();
+    const std::uint64_t by_clock = may_have_forgotten_tokens() ? choice_.clock_ceiling : 0;
+    choice_.token_base =
+        std::max({choice_.token_base, by_clock + 1, basis_.set->settings.token_floor + 1});
+  }
+
+  // [safety rule 81]
+  void choose_drift() {
+    if (MUTANT("own_drift_only")) return;
+    for (const auto& [processor, told] : exchanges_) {
+      choice_.drift_ppm = std::max(choice_.drift_ppm, told.clock.drift_ppm);
+    }
   }
 
   std::vector<Disk> disks() const {

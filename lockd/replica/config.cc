@@ -23,7 +23,6 @@ std::uint64_t votes_in_all(const std::vector<ReplicaNode>& nodes) {
 }
 
 constexpr std::uint64_t kVotesMax = 1'000'000;
-constexpr std::uint32_t kDriftMax = 200'000;
 
 }  // namespace
 
@@ -52,8 +51,8 @@ base::Result<void, std::string> ReplicaConfig::validate() const {
   if (lease > std::chrono::hours(24)) {
     return wrong("lease: must not be longer than a day");
   }
-  if (clock_drift_ppm > kDriftMax) {
-    return wrong("clock_drift_ppm: must be at most " + std::to_string(kDriftMax));
+  if (clock_drift_ppm > kDriftPpmMax) {
+    return wrong("clock_drift_ppm: must be at most " + std::to_string(kDriftPpmMax));
   }
   if (persist_timeout <= Duration::zero()) {
     return wrong("persist_timeout: must be positive");
@@ -109,11 +108,12 @@ std::uint64_t ReplicaConfig::fingerprint() const {
   return mix(h, state_limits.fingerprint());
 }
 
-Duration ReplicaConfig::wait_for(Duration lease_promised) const {
+Duration ReplicaConfig::wait_for(Duration lease_promised, std::uint32_t drift_ppm) const {
+  const std::int64_t rho = std::max(clock_drift_ppm, drift_ppm);
   // A lease is at most a day, so that the product stays below 2^63: 8.64e13 ns times 1.2e6 needs
   // splitting.
-  const std::int64_t slow = 1'000'000 - std::int64_t{clock_drift_ppm};
-  const std::int64_t extra = 2 * std::int64_t{clock_drift_ppm};
+  const std::int64_t slow = 1'000'000 - rho;
+  const std::int64_t extra = 2 * rho;
   const std::int64_t whole = lease_promised.count() / slow * extra;
   const std::int64_t rest = (lease_promised.count() % slow * extra + slow - 1) / slow;
   return lease_promised + Duration(whole + rest);

@@ -11,6 +11,7 @@
 #include "base/ids.h"
 #include "base/result.h"
 #include "base/time.h"
+#include "base/token_clock.h"
 #include "lockd/members/member_set.h"
 #include "lockd/record/record.h"
 #include "lockd/state/state.h"
@@ -79,6 +80,7 @@ struct ReplicaConfig {
   // The last set of a cluster that has lost its majority, if this node is among its survivors. The
   // cluster that they found takes over its settings [safety rule 73].
   MemberSetPtr inherited;
+  std::uint32_t inherited_drift_ppm = 0;
 
   // A digest of the table is compared after this many deliveries.
   std::uint64_t digest_interval = 1024;
@@ -94,6 +96,7 @@ struct ReplicaConfig {
   // the second format on there are at most kTokenRangeOfSets, so that tokens stay below those which
   // `lockd init` begins with later [safety rule 39].
   std::uint64_t token_range = std::uint64_t{1} << 32;
+  base::TokenClock token_clock;
 
   // Commands of local sessions that may be under way; submit() answers try_again above it.
   std::size_t commands_max = 4096;
@@ -138,8 +141,8 @@ struct ReplicaConfig {
   std::uint64_t fingerprint() const;
 
   // W for leases of this length: lease (1 + rho) / (1 - rho), rounded up [docs/safety.md, the
-  // inequality].
-  Duration wait_for(Duration lease_promised) const;
+  // inequality]. Rho is the larger of `drift_ppm` and this node's own setting.
+  Duration wait_for(Duration lease_promised, std::uint32_t drift_ppm = 0) const;
 };
 
 }  // namespace lockd

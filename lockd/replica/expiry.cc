@@ -102,7 +102,7 @@ void Expiry::freeze(Instant now, const Mark& mark) {
 
 Duration Expiry::promises_last() const {
   const Duration longest = epoch_.table ? epoch_.table->state.longest_lease() : Duration::zero();
-  return config_.wait_for(std::max(config_.lease, longest));
+  return wait_for(std::max(config_.lease, longest));
 }
 
 Duration Expiry::orphan_wait() const {
@@ -179,7 +179,7 @@ void Expiry::end_cold(Instant now) {
     return;
   }
   const Instant since = MUTANT("cold_end_from_own_start") ? Instant{} : cold_wait_->since;
-  if (base::elapsed_at_least(since, now) >= config_.wait_for(cold_wait_->lease) + stagger()) {
+  if (base::elapsed_at_least(since, now) >= wait_for(cold_wait_->lease) + stagger()) {
     cold_end_sent_ = true;
     ring_.send_command(ColdEnd{*cold});
   }
@@ -194,8 +194,7 @@ std::optional<Duration> Expiry::next_timeout() const {
   }
   const std::optional<RingId> cold = epoch_.table->state.cold();
   if (cold && cold_wait_ && cold_wait_->ring == *cold && !cold_end_sent_) {
-    const base::MinimumWait wait(cold_wait_->since,
-                                 config_.wait_for(cold_wait_->lease) + stagger());
+    const base::MinimumWait wait(cold_wait_->since, wait_for(cold_wait_->lease) + stagger());
     evs::earliest(next, wait.due(ring_.now()));
   }
   return next;

@@ -19,6 +19,7 @@ class Expiry : private ReplicaContext {
   explicit Expiry(const ReplicaContext& context) : ReplicaContext(context) {}
 
   void begin_ring();
+  void set_drift(std::uint32_t ppm) { drift_ppm_ = ppm; }
   void on_effect(Instant now, const Effect& effect);
 
   // The table has been replaced.
@@ -33,6 +34,9 @@ class Expiry : private ReplicaContext {
 
   // The longest time for which a promise of any node can last.
   Duration promises_last() const;
+
+  // W for this lease, with the largest clock drift in the cluster [safety rule 81].
+  Duration wait_for(Duration lease) const { return config_.wait_for(lease, drift_ppm_); }
 
 #ifdef RINGLOCK_MUTABLE
   void plant_waits_from(Instant last_token);
@@ -63,6 +67,7 @@ class Expiry : private ReplicaContext {
   Timers<SessionId> hold_timers_;
   std::optional<ColdWait> cold_wait_;
   bool cold_end_sent_ = false;
+  std::uint32_t drift_ppm_ = 0;  // Of the last epoch.
 };
 
 }  // namespace lockd

@@ -163,14 +163,22 @@ void Replica::Impl::after_written() {
   if (!delayed) ceiling_.after_written();
 }
 
-base::Result<void, SubmitError> Replica::Impl::submit(const Command::Body& body) {
+base::Result<void, SubmitError> Replica::Impl::submit(Instant now, const Command::Body& body) {
   if (ring_.stop_reason()) {
     return base::error(SubmitError::stopped);
   }
   if (!own_.has_room() || held_.size() >= config_.held_effects_max) {
     return base::error(SubmitError::try_again);
   }
-  own_.add(body, ring_.second(ring_.now()));
+  const auto* release = std::get_if<Release>(&body);
+  if (release != nullptr && (release->flags & base::lock_flag::keep) != 0) {
+    Release limited = *release;
+    limited.flags = ceiling_.limit_caching(now, release->flags, own_.tokens_requested());
+    statistics_.cache_entries_limited += limited.flags != release->flags ? 1 : 0;
+    own_.add(limited, ring_.second(ring_.now()));
+  } else {
+    own_.add(body, ring_.second(ring_.now()));
+  }
   return {};
 }
 

@@ -26,7 +26,7 @@ class Replica::Impl {
   void handle_record_written(Instant now, std::uint64_t id, bool ok);
   void handle_timeout(Instant now);
   std::optional<Duration> next_timeout() const;
-  base::Result<void, SubmitError> submit(const Command::Body& body);
+  base::Result<void, SubmitError> submit(Instant now, const Command::Body& body);
   std::optional<base::Buffer> poll_multicast(std::size_t room);
   void prepare_stop(Instant now);
 

@@ -1,16 +1,12 @@
 #include "lockd/replica/member_advice.h"
 
 #include <algorithm>
-#include <chrono>
 #include <vector>
 
 #include "lockd/members/member_change.h"
 
 namespace lockd {
 namespace {
-
-// Who was not heard for so long may be another one by now.
-constexpr base::Duration kHeardLately = std::chrono::seconds(5);
 
 std::vector<base::NodeId> missing_of(std::span<const base::NodeId> listed,
                                      const evs::Configuration& ring) {
@@ -67,18 +63,77 @@ std::string about_disks(const MembersStatus& members) {
   return "";
 }
 
+// Returns the relative that matters most. A survivor that has yet to run `recover` is expected.
+const Neighbours::Heard* find_relative(Instant now, const Replica& replica) {
+  const Neighbours::Heard* found = nullptr;
+  for (const auto& [node, heard] : replica.relatives().heard()) {
+    if (!heard.is_recent(now)) continue;
+    if (heard.has_quorum) return &heard;
+    const bool is_awaited = replica.member_set() == nullptr && heard.notice.founded.sequence != 0 &&
+                            std::ranges::count(replica.ring_nodes(), node) != 0;
+    if (found == nullptr && !is_awaited) found = &heard;
+  }
+  return found;
+}
+
+std::string advice_on_relatives(Instant now, const Replica& replica) {
+  const Neighbours::Heard* other = find_relative(now, replica);
+  if (other == nullptr) return "";
+  const bool is_founded = replica.member_set() != nullptr;
+  std::string text = is_founded ? "" : "no cluster yet: ";
+  text += "lockctl recover has split the cluster in two: " +
+          nodes_in_words({&other->notice.sender.node, 1});
+  if (other->notice.founded.sequence == 0) {
+    std::vector<base::NodeId> survivors;
+    for (const Notice::Contact& contact : other->notice.members) survivors.push_back(contact.node);
+    text += " is waiting to form a new cluster of " + nodes_in_words(survivors);
+    text += replica.members().in_epoch
+                ? ". Add it to this cluster with lockctl invite and lockctl join --force"
+                : ". Run lockctl recover with the same list on all survivors";
+  } else if (is_founded) {
+    text +=
+        " belongs to the other one, and both may have granted the same locks. Stop lockd now on "
+        "all nodes of the cluster that should not exist";
+  } else if (other->has_quorum) {
+    text +=
+        " belongs to the other one, which is granting locks. Add this node to it with lockctl "
+        "invite and lockctl join --force";
+  } else {
+    text += " belongs to the other one. Name it among the survivors, or stop and wipe it";
+  }
+  return text + ". See \"Two clusters\" in operating.md";
+}
+
 }  // namespace
+
+std::string advice_on_probation(Instant now, const Replica& replica) {
+  const ReplicaStatus status = replica.status(now);
+  if (!status.no_quorum) return "";
+  const OwnCluster own = replica.own_cluster();
+  for (const auto& [node, heard] : replica.neighbours().heard()) {
+    const Notice& notice = heard.notice;
+    if (!heard.is_recent(now) || !heard.has_quorum || notice.founded != own.founded ||
+        notice.epoch <= own.epoch || !notice.names(own.self.node) ||
+        missing_of({&node, 1}, status.configuration).empty()) {
+      continue;
+    }
+    return "no quorum here, but " + nodes_in_words({&node, 1}) +
+           " reports that the majority is working. This node is on probation, or its datagrams do "
+           "not arrive. Run \"lockctl why\" there, and check this node's network and load";
+  }
+  return "";
+}
 
 std::string advice_on_other_cluster(Instant now, const Replica& replica) {
   const OwnCluster own = replica.own_cluster();
   const Notice* other = nullptr;
   for (const auto& [node, heard] : replica.neighbours().heard()) {
-    if (now.boot - heard.at.boot > kHeardLately || !is_of_another_cluster(own, heard.notice)) {
+    if (!heard.is_recent(now) || !is_of_another_cluster(own, heard.notice)) {
       continue;
     }
     if (other == nullptr || (other->removed && !heard.notice.removed)) other = &heard.notice;
   }
-  if (other == nullptr) return "";
+  if (other == nullptr) return advice_on_relatives(now, replica);
   const std::string found =
       "two clusters have the same uuid, and may have granted the same locks: " +
       nodes_in_words({&other->sender.node, 1}) + " belongs to the other one";
@@ -162,7 +217,7 @@ std::string advice_on_names(const MemberSet& members, std::span<const ReplicaNod
 std::string what_keeps_out(Instant now, const Replica& replica, base::NodeId node) {
   const auto& heard = replica.neighbours().heard();
   const auto found = heard.find(node);
-  if (found == heard.end() || now.boot - found->second.at.boot > kHeardLately) return "";
+  if (found == heard.end() || !found->second.is_recent(now)) return "";
   const Notice& notice = found->second.notice;
   const OwnCluster own = replica.own_cluster();
   if (notice.founded.sequence != 0 && notice.founded != own.founded) {

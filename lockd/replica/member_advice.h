@@ -10,8 +10,11 @@
 
 namespace lockd {
 
-// Empty unless a node of a second cluster with the same uuid was heard lately.
+// Empty unless a node of a second cluster with the same uuid or ancestor was heard lately.
 std::string advice_on_other_cluster(Instant now, const Replica& replica);
+
+// Says that a majority works without this node. The text is empty if none is heard.
+std::string advice_on_probation(Instant now, const Replica& replica);
 
 // `listed` has the nodes in this node's configuration file. Returns an empty string if no action is
 // needed.

@@ -35,7 +35,10 @@ void OwnCommands::add(const Command::Body& command, std::uint32_t second) {
     own.last = base::part_of(all->request.id, all->parts.size() - 1);
   } else if (const auto* release = std::get_if<Release>(&command)) {
     withdraw(*release);
+    if ((release->flags & base::lock_flag::keep) != 0)
+      own.tokens = dlm::tokens_of_right(release->flags);
   }
+  tokens_requested_ += own.tokens;
   bytes_ += own.command.size() + own.older.size();
   const std::uint64_t number = ++last_number_;
   commands_.emplace_hint(commands_.end(), number, std::move(own));
@@ -85,6 +88,7 @@ void OwnCommands::settle(std::uint64_t number) {
   const auto found = commands_.find(number);
   if (found != commands_.end()) {
     bytes_ -= found->second.command.size() + found->second.older.size();
+    tokens_requested_ -= found->second.tokens;
     commands_.erase(found);
     unsent_.erase(number);
   }

@@ -47,6 +47,9 @@ class OwnCommands {
   // Whether a change of the cluster's members is among them that was not applied yet.
   bool has_unapplied_change() const;
 
+  // The number of fencing tokens that these commands ask to reserve for cached locks.
+  std::uint64_t tokens_requested() const { return tokens_requested_; }
+
  private:
   struct Own {
     base::Buffer command;  // Its bytes, which are the same in every ring.
@@ -58,6 +61,7 @@ class OwnCommands {
     SessionId session{};
     RequestId first{};
     RequestId last{};
+    std::uint64_t tokens = 0;
     bool changes_members = false;
     bool sent_before = false;
     bool applied = false;
@@ -68,6 +72,7 @@ class OwnCommands {
   std::size_t commands_max_;
   std::size_t bytes_max_;
   std::size_t bytes_ = 0;
+  std::uint64_t tokens_requested_ = 0;
   std::uint64_t last_number_ = 0;
   std::uint64_t sent_again_ = 0;
   std::map<std::uint64_t, Own> commands_;

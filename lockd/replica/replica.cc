@@ -16,6 +16,9 @@ void Replica::handle_event(Instant now, evs::Event&& event) {
 void Replica::set_clocks_agree(bool agree) {
   impl_->clocks_agree_ = agree;
 }
+void Replica::set_wall_clock(Instant now, base::WallTime time) {
+  impl_->ring_.set_wall_clock(now, time);
+}
 
 void Replica::handle_evidence(Instant now, const evs::TokenEvidence* evidence) {
   impl_->handle_evidence(now, evidence);
@@ -26,8 +29,8 @@ void Replica::handle_record_written(Instant now, std::uint64_t id, bool ok) {
 void Replica::handle_timeout(Instant now) {
   impl_->handle_timeout(now);
 }
-base::Result<void, SubmitError> Replica::submit(Instant, const Command::Body& body) {
-  return impl_->submit(body);
+base::Result<void, SubmitError> Replica::submit(Instant now, const Command::Body& body) {
+  return impl_->submit(now, body);
 }
 bool Replica::awaits_change() const {
   return impl_->own_.has_unapplied_change();
@@ -65,6 +68,10 @@ const State* Replica::table() const {
 Duration Replica::promises_last() const {
   return impl_->expiry_.promises_last();
 }
+Duration Replica::extra_margin() const {
+  const ReplicaConfig& config = impl_->config_;
+  return impl_->expiry_.wait_for(config.lease) - config.wait_for(config.lease);
+}
 
 const State* Replica::last_table() const {
   return impl_->epoch_.table ? &impl_->epoch_.table->state : nullptr;
@@ -101,6 +108,12 @@ Notice Replica::notice() const {
 }
 void Replica::handle_notice(Instant now, const Notice& notice) {
   impl_->members_.handle_notice(now, notice);
+}
+void Replica::handle_relative(Instant now, const Notice& notice) {
+  impl_->members_.handle_relative(now, notice);
+}
+const Relatives& Replica::relatives() const {
+  return impl_->members_.relatives();
 }
 OwnCluster Replica::own_cluster() const {
   return impl_->members_.own_cluster();

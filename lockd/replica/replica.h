@@ -23,6 +23,7 @@
 #include "evs/event.h"
 #include "lockd/members/neighbours.h"
 #include "lockd/members/notice.h"
+#include "lockd/members/relatives.h"
 #include "lockd/record/epoch.h"
 #include "lockd/record/record.h"
 #include "lockd/record/record_keeper.h"
@@ -80,6 +81,7 @@ struct ReplicaStatus {
   bool cold = false;  // The table began empty; nothing is granted before the wait is over.
   std::size_t orphans = 0;
   bool lease_live = false;
+  std::uint64_t tokens_ahead_seconds = 0;  // Of the wall clock [safety rule 78].
 };
 
 // How often each rare thing happened: empty coverage must show.
@@ -107,7 +109,8 @@ struct ReplicaStatistics {
   std::uint64_t digest_comparisons = 0;
   std::uint64_t renewals = 0;
   std::uint64_t ceilings_raised = 0;
-  std::uint64_t changes_of_members = 0;  // That came into force.
+  std::uint64_t cache_entries_limited = 0;  // To keep the fencing tokens below the clock.
+  std::uint64_t changes_of_members = 0;     // That came into force.
   std::uint64_t malformed = 0;  // Messages of the ring that made no sense; each is a bug somewhere.
 };
 
@@ -166,6 +169,10 @@ class Replica {
   // first. While not, the lease is not renewed, and so runs out.
   void set_clocks_agree(bool agree);
 
+  // Only the choice of fencing tokens depends on the wall clock. Call this before the first event,
+  // and whenever the clock may have been set.
+  void set_wall_clock(Instant now, base::WallTime time);
+
   // There is never more than one under way. The write with this id is durable, or has failed for
   // good.
   void handle_record_written(Instant now, std::uint64_t id, bool ok);
@@ -220,6 +227,9 @@ class Replica {
   // After so long nobody relies on what any daemon has told a client by now.
   base::Duration promises_last() const;
 
+  // What must be added to this node's margin because another node has a larger clock drift.
+  base::Duration extra_margin() const;
+
   // The table, if this node holds it in an active epoch whose ring still stands; null otherwise.
   // What it shows may be told while the lease is live. Borrowed until the next input.
   const State* table() const;
@@ -271,6 +281,10 @@ class Replica {
   void handle_notice(Instant now, const Notice& notice);
   const Neighbours& neighbours() const;
   OwnCluster own_cluster() const;
+
+  // Notices from clusters that `lockctl recover` has separated from this one.
+  void handle_relative(Instant now, const Notice& notice);
+  const Relatives& relatives() const;
 
   ReplicaPhase phase() const;
   ReplicaStatus status(Instant now) const;

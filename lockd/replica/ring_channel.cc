@@ -42,6 +42,14 @@ std::uint32_t RingChannel::second(Instant now) const {
              std::chrono::duration_cast<std::chrono::seconds>(now.boot).count());
 }
 
+void RingChannel::set_wall_clock(Instant now, base::WallTime time) {
+  wall_at_boot_ = time - std::chrono::floor<base::WallTime>(now.boot);
+}
+
+std::uint64_t RingChannel::clock_ceiling(Instant now) const {
+  return config_.token_clock.ceiling(wall_at_boot_ + std::chrono::floor<base::WallTime>(now.boot));
+}
+
 void RingChannel::stop(std::string reason) {
   stop_reason_ = std::move(reason);
   control_.clear();

@@ -25,6 +25,10 @@ class RingChannel {
   // Seconds since 1970, for display only.
   std::uint32_t second(Instant now) const;
 
+  // The clock's ceiling for fencing tokens is 0 while the wall clock is unknown or implausible.
+  void set_wall_clock(Instant now, base::WallTime time);
+  std::uint64_t clock_ceiling(Instant now) const;
+
   void on_change(evs::ConfigurationChange&& change);
   void on_evidence(const evs::TokenEvidence* evidence);
   void on_token(Instant received) { stamps_.token(regular_.id, received); }
@@ -47,6 +51,7 @@ class RingChannel {
  private:
   const ReplicaConfig& config_;
   Instant now_;
+  base::WallTime wall_at_boot_{0};
   evs::Configuration configuration_;  // The last one that was announced.
   evs::Configuration regular_;
   bool in_transition_ = true;

@@ -17,9 +17,11 @@ void RingMembers::begin_ring() {
   done_ = confirmed_sent_ = change_sent_ = new_ring_asked_ = false;
   record_removal();
   if (!began_) began_ = ring_.now();
+  for (const Processor& member : ring_.regular().members) relatives_.forget(member.node);
   told_to_listen_ = listens_first();
   find_ring_nodes();
   if (config_.reads < kFormatOfSets) return ring_.send(activation_.exchange());
+  if (config_.reads >= feature::clock_tokens.format) ring_.send(activation_.clock_claim());
   ExchangeWithSets with_sets{activation_.exchange()};
   with_sets.exchange.sets = sets_claim();
   ring_.send(std::move(with_sets));
@@ -91,6 +93,11 @@ SetsClaim RingMembers::sets_claim() const {
 // members grant locks already [safety rule 27].
 bool RingMembers::listens_first() const {
   const std::optional<Record>& record = keeper_.durable();
+  // The lost nodes may have come back since `lockctl recover` listened for them [safety rule 82].
+  if (config_.inherited != nullptr && !knows_sets() && relatives_.any_has_quorum(ring_.now()) &&
+      !MUTANT("survivors_found_beside_majority")) {
+    return true;
+  }
   if (config_.listen_first == Duration::zero() || config_.nodes.size() != 1 || !record ||
       MUTANT("founds_without_listening")) {
     return false;

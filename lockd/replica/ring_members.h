@@ -29,9 +29,11 @@ class RingMembers : private ReplicaContext {
   // Notices are exchanged with nodes outside the ring.
   Notice notice() const;
   void handle_notice(Instant now, const Notice& notice);
+  void handle_relative(Instant now, const Notice& notice) { relatives_.hear(now, notice); }
 
   const std::vector<base::NodeId>& ring_nodes() const { return ring_nodes_; }
   const Neighbours& neighbours() const { return neighbours_; }
+  const Relatives& relatives() const { return relatives_; }
   OwnCluster own_cluster() const;
   MemberSetPtr member_set() const;
   MembersStatus members() const;
@@ -62,6 +64,7 @@ class RingMembers : private ReplicaContext {
   bool removed_ = false;  // A change that removes this node has completed.
   bool yielded_ = false;  // To another cluster. The node counts as removed.
   Neighbours neighbours_;
+  Relatives relatives_;
   std::vector<base::NodeId> ring_nodes_;  // The nodes allowed in this node's ring. Sorted.
   bool new_ring_asked_ = false;           // In this ring.
   std::optional<Instant> began_;          // Its first ring.

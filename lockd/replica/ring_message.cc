@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "base/token_clock.h"
 #include "evs/config.h"
 #include "lockd/record/set_codec.h"
 
@@ -28,6 +29,7 @@ enum class MessageKind : std::uint8_t {
   exchange_with_sets,
   activate_with_set,
   confirmed,
+  clock,
 };
 
 // Of member sets that an exchange may name: those of a record, and what a table wants.
@@ -409,6 +411,20 @@ void write_body(ByteWriter& out, base::Buffer&, const Confirmed&) {
   out.u8(static_cast<std::uint8_t>(MessageKind::confirmed));
 }
 
+void write_body(ByteWriter& out, base::Buffer&, const ClockClaim& m) {
+  out.u8(static_cast<std::uint8_t>(MessageKind::clock));
+  out.u64(m.token_ceiling);
+  out.u32(m.drift_ppm);
+}
+
+ClockClaim read_clock_claim(ByteReader& in) {
+  ClockClaim m;
+  m.token_ceiling = in.u64();
+  m.drift_ppm = in.u32();
+  if (m.token_ceiling >= base::kClockTokensMax || m.drift_ppm > kDriftPpmMax) in.fail();
+  return m;
+}
+
 std::optional<RingMessage::Body> read_body(const RingId& ring, ByteReader& in) {
   switch (static_cast<MessageKind>(in.u8())) {
     case MessageKind::exchange:
@@ -439,6 +455,8 @@ std::optional<RingMessage::Body> read_body(const RingId& ring, ByteReader& in) {
       return read_activate_with_set(in);
     case MessageKind::confirmed:
       return Confirmed{};
+    case MessageKind::clock:
+      return read_clock_claim(in);
   }
   return std::nullopt;
 }

@@ -76,6 +76,12 @@ struct SetsClaim {
   MemberSetPtr wanted;
 };
 
+// Precedes the EXCHANGE of a daemon that reads format 12. Older daemons drop it.
+struct ClockClaim {
+  std::uint64_t token_ceiling = 0;  // By the sender's wall clock, or 0 if that is implausible.
+  std::uint32_t drift_ppm = 0;      // The largest one in its configuration and its record.
+};
+
 struct Exchange {
   std::uint64_t fingerprint = 0;  // ReplicaConfig::fingerprint().
   base::Duration lease{0};        // That its clients will be promised.
@@ -88,6 +94,7 @@ struct Exchange {
   std::uint64_t forgotten = 0;
 
   std::optional<SetsClaim> sets;  // None: of a program that knows no member sets.
+  ClockClaim clock{};
 };
 
 // Goes before the EXCHANGE of a program that knows member sets, and says the same and more. One
@@ -180,7 +187,7 @@ struct Confirmed {};
 
 struct RingMessage {
   using Body = std::variant<Exchange, Persisted, Activate, Ordered, Want, Snapshot, Chunk, Ready,
-                            DigestVote, Raise, Raised, ExchangeWithSets, Confirmed>;
+                            DigestVote, Raise, Raised, ExchangeWithSets, Confirmed, ClockClaim>;
 
   RingId ring;
   Body body;

@@ -22,6 +22,9 @@ class Round {
   // What was said with sets counts instead of the plain EXCHANGE that follows it.
   bool add(const base::Processor& origin, Exchange&& exchange);
   void add(const base::Processor& origin, ExchangeWithSets&& exchange);
+  void add(const base::Processor& origin, const ClockClaim& clock) {
+    clocks_.try_emplace(origin, clock);
+  }
 
   // Counts a PERSISTED, if it is one of this choice.
   void add(const base::Processor& origin, const Persisted& persisted);
@@ -48,6 +51,7 @@ class Round {
   const ReplicaConfig& config_;
   evs::Configuration ring_;
   std::map<base::Processor, Exchange> with_sets_;  // Whose plain EXCHANGE has not come yet.
+  std::map<base::Processor, ClockClaim> clocks_;   // Likewise.
   Exchanges exchanges_;
   std::optional<base::Result<Choice, NoChoice>> outcome_;
   std::set<base::Processor> persisted_;

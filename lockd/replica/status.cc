@@ -65,6 +65,9 @@ ReplicaStatus Replica::Impl::status(Instant now) const {
     status.epoch = epoch_.table->lineage.label().epoch;
     status.cold = epoch_.table->state.cold().has_value();
     status.orphans = epoch_.table->state.counts().orphans;
+    const std::uint64_t next = epoch_.table->state.next_token();
+    status.tokens_ahead_seconds =
+        (next - std::min(next, ring_.clock_ceiling(now))) / config_.token_clock.per_second;
   }
   status.phase = phase();
   if (status.phase == ReplicaPhase::active || status.phase == ReplicaPhase::loading) {

@@ -17,7 +17,8 @@ void Replica::Impl::on(Instant now, const Processor&, Activate&& activate) {
   epoch_.active->voters = activate.voters;
   epoch_.active->holders.insert(choice.holders.begin(), choice.holders.end());
   epoch_.active->server = choice.holders.front();
-  ceiling_.on_activate(activate);
+  ceiling_.on_activate();
+  expiry_.set_drift(choice.drift_ppm);
   const Attempt& attempt = activation_.last_attempt();
   statistics_.activations_in_transition += ring_.in_transition() ? 1 : 0;
   if (observer_ != nullptr) {

@@ -3,10 +3,13 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/lock_flags.h"
+#include "lockd/replica/token_budget.h"
+
 namespace lockd {
 
-void TokenCeiling::on_activate(const Activate& activate) {
-  token_ceiling_ = activate.token_base + activation_.token_range() - 1;
+void TokenCeiling::on_activate() {
+  token_ceiling_ = activation_.first_token_ceiling();
   raise_to_ = 0;
   raised_.clear();
   raise_sent_ = raised_sent_ = false;
@@ -14,10 +17,27 @@ void TokenCeiling::on_activate(const Activate& activate) {
 
 void TokenCeiling::raise_if_near() {
   const std::uint64_t range = activation_.token_range();
-  if (!raise_sent_ && epoch_.table->state.next_token() > token_ceiling_ - range / 2) {
-    raise_sent_ = true;
-    ring_.send(Raise{std::max(token_ceiling_, epoch_.table->state.next_token()) + range});
+  const std::uint64_t next = epoch_.table->state.next_token();
+  const std::uint64_t left = token_ceiling_ - std::min(token_ceiling_, next);
+  if (raise_sent_ || left >= range / 2) return;
+  const bool by_clock = activation_.format() >= feature::clock_tokens.format;
+  const TokenBudget budget(config_, by_clock ? ring_.clock_ceiling(ring_.now()) : 0, next);
+  if (left >= budget.limit(range) / 2) return;
+  raise_sent_ = true;
+  ring_.send(Raise{next + budget.limit(left + range)});
+}
+
+// All members may be asking at the same moment, so each takes only its share.
+base::LockFlags TokenCeiling::limit_caching(Instant now, base::LockFlags flags,
+                                            std::uint64_t requested) const {
+  if (!epoch_.table || !epoch_.table->state.has(feature::clock_tokens)) return flags;
+  const TokenBudget budget(config_, ring_.clock_ceiling(now), epoch_.table->state.next_token());
+  for (const base::LockFlags dispensable : {base::lock_flag::busy, base::lock_flag::keep}) {
+    const std::uint64_t own = requested + dlm::tokens_of_right(flags);
+    if (budget.allows_caching(own * ring_.regular().members.size())) break;
+    flags &= ~dispensable;
   }
+  return flags;
 }
 
 bool TokenCeiling::on(const Raise& m) {

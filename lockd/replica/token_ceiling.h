@@ -14,11 +14,15 @@ class TokenCeiling : private ReplicaContext {
   TokenCeiling(const ReplicaContext& context, const Activation& activation, RecordKeeper& keeper)
       : ReplicaContext(context), activation_(activation), keeper_(keeper) {}
 
-  void on_activate(const Activate& activate);
+  void on_activate();
   void raise_if_near();
   bool on(const Raise& m);  // Returns whether it asks for more than any before it.
   void after_written();
   bool on(const Processor& origin, const Raised& m);  // Returns whether the ceiling has moved.
+
+  // Reduces the cache entry that a release asks for to what the clock allows [safety rule 78].
+  // `requested` is the number of tokens that this node's pending releases ask for.
+  base::LockFlags limit_caching(Instant now, base::LockFlags flags, std::uint64_t requested) const;
 
   // These need an active epoch.
   std::uint64_t value() const { return token_ceiling_; }

@@ -112,7 +112,7 @@ AgentListener::AgentListener(uv_loop_t& loop, const Config& config, ClientServer
       listener_(clients),
       log_(log),
       hello_{kLinkVersion, RINGLOCK_VERSION, config.self, config.lease, false, config.generation},
-      refused_names_(config.agents_refused),
+      bans_{config.agents_refused, {}},
       port_(base::parse_address(config.agents_listen).value_or(base::Address{}).port),
       hourly_(new uv_timer_t) {
   CHECK(uv_timer_init(&loop_, hourly_) == 0);
@@ -163,13 +163,7 @@ void AgentListener::take(HandshakeThread::Report report) {
 }
 
 std::string AgentListener::why_refused(const Subject& agent) const {
-  if (refused_names_.contains(agent.name)) return "[agents] refuse lists " + agent.name;
-  if (refused_names_.contains(agent.serial)) return "[agents] refuse lists " + agent.serial;
-  for (const base::AgentBan& ban : bans_) {
-    if (ban.name == agent.name || strcasecmp(ban.name.c_str(), agent.serial.c_str()) == 0)
-      return "the agent is banned; to admit it, run on a member: lockctl agents unban " + ban.name;
-  }
-  return "";
+  return bans_.why_refused(agent.name, agent.serial);
 }
 
 // Machines that use the same certificate count as one agent.
@@ -204,7 +198,8 @@ void AgentListener::on(Guest& guest, const LinkHello& hello) {
 }
 
 void AgentListener::set_members(const MemberSet& members, const AddressBook& book) {
-  if (std::exchange(bans_, members.settings.bans) != members.settings.bans) dismiss_refused();
+  if (std::exchange(bans_.of_cluster, members.settings.bans) != members.settings.bans)
+    dismiss_refused();
   std::vector<std::string> addresses;
   for (const Member& member : members.members) {
     if (member.witness) continue;
@@ -240,12 +235,12 @@ void AgentListener::add_counters(std::vector<liblock::protocol::Counter>& counte
 
 void AgentListener::refuse(const std::set<std::string>& refused) {
   for (const std::string& name : refused) {
-    if (!refused_names_.contains(name)) log_.info("an agent is banned", {{"agent", name}});
+    if (!bans_.configured.contains(name)) log_.info("an agent is banned", {{"agent", name}});
   }
-  for (const std::string& name : refused_names_) {
+  for (const std::string& name : bans_.configured) {
     if (!refused.contains(name)) log_.info("an agent is no longer banned", {{"agent", name}});
   }
-  refused_names_ = refused;
+  bans_.configured = refused;
   dismiss_refused();
 }
 

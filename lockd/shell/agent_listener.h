@@ -17,6 +17,7 @@
 #include "base/bytes.h"
 #include "base/result.h"
 #include "liblock/protocol/messages.h"
+#include "lockd/agent/bans.h"
 #include "lockd/clients/connections/client_connection.h"
 #include "lockd/members/address_book.h"
 #include "lockd/shell/agents/certificate_renewals.h"
@@ -128,8 +129,7 @@ class AgentListener : private Carrier::Listener {
   Log& log_;
   std::shared_ptr<const TlsIdentity> identity_;
   LinkHello hello_;
-  std::set<std::string> refused_names_;
-  std::vector<base::AgentBan> bans_;
+  AgentBans bans_;
   std::string authority_;
   std::size_t links_max_ = kAgentsMax;
   std::uint16_t port_ = 0;

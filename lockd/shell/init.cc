@@ -8,11 +8,11 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <ctime>
 #include <filesystem>
 #include <system_error>
 
 #include "base/check.h"
+#include "base/os/wall_clock.h"
 #include "liblock/api/descriptor.h"
 #include "lockd/shell/disk/record_file.h"
 #include "lockd/shell/disk/record_store.h"
@@ -90,12 +90,6 @@ bool was_removed(const std::string& state_dir, const ClusterId& cluster, base::N
 
 }  // namespace
 
-std::uint64_t first_ceiling(std::int64_t second) {
-  constexpr std::int64_t k2026 = 1'767'225'600;
-  constexpr std::uint64_t kOfSecond = (std::uint64_t{1} << 32) / 3600;
-  return static_cast<std::uint64_t>(std::max<std::int64_t>(0, second - k2026)) * kOfSecond;
-}
-
 base::Result<std::string, std::string> initialize(const std::string& state_dir,
                                                   const ClusterId& cluster, base::NodeId self,
                                                   RecordRole role, const Legacy& legacy) {
@@ -157,7 +151,7 @@ bool is_initialized(const Config& config, bool joins) {
 }
 
 Legacy assumed_legacy(const Config& config) {
-  return {first_ceiling(std::time(nullptr)), config.lease, true};
+  return {base::TokenClock().ceiling(base::read_wall_clock()), config.lease, true};
 }
 
 base::Result<bool, std::string> initialize_if_empty(const Config& config) {

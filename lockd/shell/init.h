@@ -6,24 +6,11 @@
 #include <string>
 
 #include "base/result.h"
+#include "lockd/record/legacy.h"
 #include "lockd/record/record.h"
 #include "lockd/shell/config.h"
 
 namespace lockd {
-
-// What others may still rely on from an earlier cluster: fencing tokens up to here, and leases of
-// this length [safety rule 39].
-struct Legacy {
-  std::uint64_t token_ceiling = 0;
-  base::Duration lease{0};
-
-  // Nobody has said that the earlier cluster is gone, so it may still be running [safety rule 27].
-  bool may_be_running = false;
-};
-
-// A ceiling above the tokens of earlier clusters, since each is newer than the one before: 2^32 for
-// each hour since 2026 at this time of 1970, and so below 2^53 for two centuries.
-std::uint64_t first_ceiling(std::int64_t second);
 
 // What is created, for the words to the user, or why it was not. A voter founds a cluster with
 // others; who comes to one that is there, or comes back without its record, is made an amnesiac. A

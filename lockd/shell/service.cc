@@ -16,6 +16,7 @@
 #include "base/check.h"
 #include "base/os/clocks.h"
 #include "base/os/shared_memory.h"
+#include "base/os/wall_clock.h"
 #include "evs/net/close.h"
 #include "evs/net/entropy.h"
 #include "lockd/members/member_change.h"
@@ -168,9 +169,10 @@ base::Result<void, std::string> Service::open(const Config& config, evs::net::Ke
   settings.members.addresses_of = [this](base::NodeId node) { return addresses_->book().of(node); };
   settings.members.forward = std::bind_front(&Tunnels::answer, &administration_->tunnels());
   if (record_.record().last_active.number == 0) {
-    const auto inherited = inherited_members(config);
+    const auto inherited = inherited_record(config);
     if (!inherited) return base::error(inherited.error());
-    settings.replica.inherited = *inherited;
+    settings.replica.inherited = inherited->set;
+    settings.replica.inherited_drift_ppm = inherited->drift_max_ppm;
   }
   settings.replica.boot_id = read_boot_id();
   settings.replica.program = RINGLOCK_VERSION;
@@ -222,6 +224,14 @@ base::Result<void, std::string> Service::open(const Config& config, evs::net::Ke
   };
   daemon_ =
       std::make_unique<Daemon>(settings, member_->node().self(), record_.record(), draw_secret);
+  daemon_->set_wall_clock(base::read_clocks(), base::read_wall_clock());
+
+  const auto ancestry = read_ancestry(config);
+  if (!ancestry)
+    log_.warning("this node will not notice if the lost nodes return",
+                 {{"cause", ancestry.error()}});
+  relatives_.emplace(*member_, *daemon_, *addresses_, config.cluster,
+                     ancestry.value_or(Ancestry()));
 
   steward_.emplace(*member_, *daemon_, *addresses_, RINGLOCK_VERSION, log_);
   advice_.emplace(daemon_->replica(), settings.replica.nodes, log_);
@@ -302,13 +312,20 @@ void Service::on_progress(Instant now) {
 
 void Service::on_notice(Instant now, base::NodeId from, base::Bytes text) {
   if (steward_ && !ended_) steward_->hear(now, from, text);
+  if (relatives_ && !ended_) relatives_->hear(now, text, false);
   unsettled_ = true;
+}
+
+void Service::on_ancestor_notice(Instant now, base::Bytes text) {
+  if (relatives_ && !ended_) relatives_->hear(now, text, true);
 }
 
 // ---- The clients. Their input is carried on once in a turn of the loop, so that many requests
 // share a packet. ----
 
 void Service::on_refusal(Instant now, evs::net::Refusal why, const std::string& from) {
+  // A relative's ring datagrams never open, and the log has better advice for that case.
+  if (why == evs::net::Refusal::forged && daemon_->replica().relatives().any_is_heard(now)) return;
   refusals_.tell(now, why, from);
 }
 
@@ -378,6 +395,7 @@ void Service::before_waiting() {
   if (daemon_->waits_for_readers()) pump(now);
   write_record();
   steward_->attend(now);
+  relatives_->attend(now);
   follow_members();
   advice_->attend(now);
   watch_disk(now);
@@ -427,6 +445,7 @@ void Service::obey() {
 }
 
 void Service::watch_clocks(Instant now) {
+  daemon_->set_wall_clock(now, base::read_wall_clock());
   const bool agreed = clock_watch_.agree();
   clock_watch_.observe(now, base::time_in_suspend());
   if (clock_watch_.agree() == agreed) return;

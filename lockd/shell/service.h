@@ -33,6 +33,7 @@
 #include "lockd/shell/log/log.h"
 #include "lockd/shell/log/probation_log.h"
 #include "lockd/shell/log/refusal_log.h"
+#include "lockd/shell/ring/relative_notices.h"
 #include "lockd/shell/ring/ring_steward.h"
 
 namespace lockd {
@@ -90,6 +91,7 @@ class Service : private evs::net::Member::Listener,
   void on_acknowledged() override;
   void on_progress(Instant now) override;
   void on_notice(Instant now, base::NodeId from, base::Bytes text) override;
+  void on_ancestor_notice(Instant now, base::Bytes text) override;
   void on_refusal(Instant now, evs::net::Refusal why, const std::string& from) override;
 
   // The clients.
@@ -146,6 +148,7 @@ class Service : private evs::net::Member::Listener,
   std::optional<RingLogFile> ring_log_;  // Reads what the member has recorded.
   std::unique_ptr<Daemon> daemon_;
   std::optional<RingSteward> steward_;
+  std::optional<RelativeNotices> relatives_;
   std::optional<AdviceLog> advice_;
   std::optional<SlowDiskLog> slow_disks_;
   ProbationLog probation_log_{log_};

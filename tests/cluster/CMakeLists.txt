@@ -45,7 +45,7 @@ if(NOT TARGET lockd OR NOT TARGET lockctl)
 endif()
 
 foreach(name addresses agent_admin bad_input_client barrier commands corosync corosync_files corosync_keys corosync_quorum
-    cpu_quota ctdb doctor evs evs_trace join key_rotation
+    cpu_quota ctdb doctor evs evs_trace fencing_tokens join key_rotation
     libcman libdlm links lock_commands lockctl lost_majority lvmlockd members members_guards promise python relay relay_tcp rules
     setup slow_disk)
   ringlock_pytest(${name} ${name}_test.py)

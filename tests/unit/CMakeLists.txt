@@ -105,6 +105,15 @@ ringlock_test(lockd_members_test MUTABLE
     lockd/replica/members_random_test.cc
     lockd/replica/members_test.cc
   LINKS lockd_core)
+ringlock_test(lockd_recovery_test MUTABLE
+  SOURCES
+    lockd/admin/recovery_check_test.cc
+    lockd/clients/cached_tokens_test.cc
+    lockd/replica/clocks_test.cc
+    lockd/replica/ideal_evs.cc
+    lockd/replica/relatives_test.cc
+    lockd/test_cluster.cc
+  LINKS lockd_core lockd_recovery)
 ringlock_test(lockd_replica_test MUTABLE
   SOURCES
     lockd/replica/ring_policy_test.cc

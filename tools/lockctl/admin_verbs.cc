@@ -1,7 +1,10 @@
 #include "tools/lockctl/admin_verbs.h"
 
+#include <charconv>
+
 #include "base/address.h"
 #include "base/agents.h"
+#include "base/token_clock.h"
 #include "tools/lockctl/common/shared_options.h"
 #include "tools/lockctl/common/words.h"
 
@@ -39,12 +42,22 @@ constexpr const char* kRecoverFooter =
 THIS IS DANGEROUS. If the lost nodes ever run together again, two clusters grant the same locks. Make
 sure that they are off, and wipe them.
 
-Run the command on every survivor, with the same list. The survivors form a new cluster in which each
-has one vote. All locks are lost. Rules, bans, names and limits are kept, and fencing tokens continue
-to increase.
+Run the command on every survivor, with the same list. It listens for at least five seconds, and
+refuses if it hears another node. The survivors form a new cluster in which each has one vote. All
+locks are lost. Rules, bans, names and limits are kept. Fencing tokens continue to increase, unless
+they were ahead of the clock; in that case, use --above.
 
 Exit codes: 75 refused; 69 no daemon; 73 a file cannot be written; 64 usage, 77 permission,
 78 configuration.)";
+
+constexpr const char* kRaiseTokensFooter = R"(Examples, on a member:
+  lockctl raise-tokens --above 90000000000000     A resource has seen this token
+  lockctl raise-tokens                            Use the bound that follows from the clock
+
+Use this if resources reject new holders, for example after the nodes were restored from snapshots.
+Locks that are held keep their tokens. Tokens can never be lowered again.
+
+Exit codes: 75 refused or timed out; 69 no daemon; 64 usage, 77 permission, 78 configuration.)";
 
 constexpr const char* kSetNodesFooter =
     R"(Example, on each node, after the addresses of all machines have changed:
@@ -70,6 +83,15 @@ std::string checked_agent_name(const std::string& text) {
              : "a name must consist of 1 to 64 letters, digits, '.', '-' and '_'";
 }
 
+// CLI11 would read a leading zero as octal, which would silently give a lower bound.
+std::string checked_token_floor(const std::string& text) {
+  std::uint64_t token = 0;
+  std::from_chars(text.data(), text.data() + text.size(), token);
+  return std::to_string(token) == text && token <= base::kTokenFloorMax
+             ? ""
+             : "expected a decimal number up to " + std::to_string(base::kTokenFloorMax);
+}
+
 void add_folder_option(CLI::App& verb, std::string& folder) {
   verb.add_option("--folder", folder, "The configuration directory (default: /etc/lockd)")
       ->type_name("DIR");
@@ -82,6 +104,7 @@ void AdminVerbs::add_to(CLI::App& app) {
   add_join(app);
   add_agents(app);
   add_recover(app);
+  add_raise_tokens(app);
   add_set_nodes(app);
   add_corosync(app);
 }
@@ -184,8 +207,21 @@ void AdminVerbs::add_recover(CLI::App& app) {
       ->add_option("--above", recover_options_.above,
                    "Start the recovered cluster's fencing tokens above this value")
       ->type_name("TOKEN")
-      ->check(CLI::Range(std::uint64_t{0}, std::uint64_t{1} << 62U));
+      ->check(CLI::Range(std::uint64_t{0}, base::kTokenFloorMax));
   add_folder_option(*recover_, recover_options_.folder);
+}
+
+void AdminVerbs::add_raise_tokens(CLI::App& app) {
+  raise_tokens_ = app.add_subcommand("raise-tokens", "Set a lower bound for new fencing tokens");
+  raise_tokens_->footer(kRaiseTokensFooter);
+  raise_tokens_
+      ->add_option("--above", raise_tokens_options_.above,
+                   "The highest token that any resource has seen (default: derived from the clock)")
+      ->type_name("TOKEN")
+      ->check(checked_token_floor);
+  raise_tokens_->add_flag("--force")->description("Accept a bound above 2^52");
+  add_change_terms(*raise_tokens_, raise_tokens_options_.dry_run, raise_tokens_options_.from,
+                   wait_);
 }
 
 void AdminVerbs::add_set_nodes(CLI::App& app) {
@@ -222,6 +258,18 @@ SetNodesOptions AdminVerbs::set_nodes_options() const {
   return options;
 }
 
+RaiseTokensOptions AdminVerbs::raise_tokens_options() const {
+  RaiseTokensOptions options = raise_tokens_options_;
+  options.wait = duration_of(wait_).value_or(options.wait);
+  if (options.above > base::kClockTokensMax && raise_tokens_->count("--force") == 0) {
+    throw CLI::ValidationError(
+        "--above",
+        "tokens could pass 2^53, which many JSON parsers cannot represent, and this "
+        "cannot be undone; check the number, and add --force if it is correct");
+  }
+  return options;
+}
+
 InviteOptions AdminVerbs::invite_options() const {
   InviteOptions options = invite_options_;
   options.nodes = invite_->get_option("--node")->results();
@@ -237,6 +285,7 @@ InviteOptions AdminVerbs::invite_options() const {
 
 std::optional<Verb> AdminVerbs::options() const {
   if (invite_->parsed()) return invite_options();
+  if (raise_tokens_->parsed()) return raise_tokens_options();
   if (set_nodes_->parsed()) return set_nodes_options();
   if (configure_->parsed()) return configure_options_;
   if (reload_->parsed()) return reload_options_;

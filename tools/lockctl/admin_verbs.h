@@ -1,4 +1,5 @@
-// The options of `lockctl invite`, `join`, `agents`, `recover`, `set-nodes` and `corosync`.
+// The options of `lockctl invite`, `join`, `agents`, `recover`, `raise-tokens`, `set-nodes` and
+// `corosync`.
 #pragma once
 
 #include <CLI/CLI.hpp>
@@ -22,9 +23,11 @@ class AdminVerbs {
   void add_agents(CLI::App& app);
   CLI::App* add_ban_change(const std::string& name, const std::string& help);
   void add_recover(CLI::App& app);
+  void add_raise_tokens(CLI::App& app);
   void add_set_nodes(CLI::App& app);
   void add_corosync(CLI::App& app);
   InviteOptions invite_options() const;
+  RaiseTokensOptions raise_tokens_options() const;
   SetNodesOptions set_nodes_options() const;
 
   CLI::App* invite_ = nullptr;
@@ -34,6 +37,7 @@ class AdminVerbs {
   CLI::App* unban_ = nullptr;
   CLI::App* enable_ = nullptr;
   CLI::App* recover_ = nullptr;
+  CLI::App* raise_tokens_ = nullptr;
   CLI::App* set_nodes_ = nullptr;
   CLI::App* configure_ = nullptr;
   CLI::App* reload_ = nullptr;
@@ -42,6 +46,7 @@ class AdminVerbs {
   BanOptions ban_options_;
   EnableAgentsOptions enable_options_;
   RecoverOptions recover_options_;
+  RaiseTokensOptions raise_tokens_options_;
   SetNodesOptions set_nodes_options_;
   CorosyncConfigureOptions configure_options_;
   CorosyncReloadOptions reload_options_;

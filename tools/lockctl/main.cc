@@ -331,6 +331,7 @@ class Main {
   }
   int operator()(const CorosyncReloadOptions& verb) const { return tell(reload_corosync(verb)); }
   int operator()(const BanOptions& verb) const { return change(verb); }
+  int operator()(const RaiseTokensOptions& verb) const { return change(verb); }
   int operator()(const ListBansOptions&) const {
     return ask([](Query& query) {
       return query.bans().map([](const auto& bans) { return BanList{bans}; });

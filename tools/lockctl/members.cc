@@ -7,6 +7,7 @@
 #include <thread>
 #include <utility>
 
+#include "base/os/wall_clock.h"
 #include "liblock/api/ask.h"
 #include "tools/lockctl/ask/query.h"
 #include "tools/lockctl/common/failure.h"
@@ -134,6 +135,24 @@ base::Result<MembersChanged, Failure> Query::change(const BanOptions& options,
                                                     const Progress& progress) {
   return carry_out(protocol::ChangeBan{0, {options.agent}, options.banned, 0, options.dry_run},
                    options.from, options.wait, progress);
+}
+
+base::Result<MembersChanged, Failure> Query::change(const RaiseTokensOptions& options,
+                                                    const Progress& progress) {
+  const std::uint64_t above =
+      options.above.value_or(base::TokenClock().ceiling(base::read_wall_clock()));
+  if (!options.above && above == 0)
+    return refuse(kConfig, "this machine's clock is wrong; set it, or use --above");
+  const auto list = members();
+  if (!list) return base::error(list.error());
+  if (!list->cluster || list->cluster->format < base::feature::clock_tokens.format) {
+    return refuse(
+        kBusy,
+        "refused: this needs a running cluster in which all nodes have version 0.10.0 or later; "
+        "see lockctl members");
+  }
+  return carry_out(protocol::RaiseTokens{0, above, 0, options.dry_run}, options.from, options.wait,
+                   progress);
 }
 
 // The wish has all rules as they are to be: asked again, it means the same.

@@ -264,6 +264,10 @@ std::string metrics_of(const Reading& reading) {
   for (const Row& row : kCounters) out.counter(row.metric, row.help, counter(status, row.counter));
   out.gauge("reload_failed", "Whether the last reload of the configuration or the keys has failed.",
             static_cast<double>(counter(status, "reload_failed")));
+  out.gauge("other_cluster_heard", "Whether this node hears a second cluster with the same origin.",
+            static_cast<double>(counter(status, "other_cluster_heard")));
+  out.gauge("tokens_ahead_seconds", "How far the fencing tokens are ahead of this node's clock.",
+            static_cast<double>(counter(status, "tokens_ahead_seconds")));
   add_agents(out, status);
   add_disk(out, status);
   add_refusals(out, status);

@@ -93,6 +93,15 @@ protocol::ChangeAnswer MemberRequests::answer(Instant now, const Peer& peer,
   return carry_out(now, peer, std::move(wish), request.query, request.only_try);
 }
 
+protocol::ChangeAnswer MemberRequests::answer(Instant now, const Peer& peer,
+                                              const protocol::RaiseTokens& request) {
+  MemberWish wish;
+  wish.kind = MemberWish::Kind::raise_tokens;
+  wish.token_floor = request.above;
+  if (request.from != 0) wish.from = request.from;
+  return carry_out(now, peer, std::move(wish), request.query, request.only_try);
+}
+
 protocol::AdminAnswer MemberRequests::answer(Instant now, const Peer& peer,
                                              const protocol::AdminCall& call) const {
   const auto refuse = [&](std::string why) {

@@ -57,6 +57,8 @@ class MemberRequests {
                                          const liblock::protocol::NameMember& wish);
   liblock::protocol::ChangeAnswer answer(Instant now, const Peer& peer,
                                          const liblock::protocol::ChangeBan& change);
+  liblock::protocol::ChangeAnswer answer(Instant now, const Peer& peer,
+                                         const liblock::protocol::RaiseTokens& request);
   liblock::protocol::AdminAnswer answer(Instant now, const Peer& peer,
                                         const liblock::protocol::AdminCall& call) const;
 

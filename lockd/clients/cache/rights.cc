@@ -30,6 +30,12 @@ std::string key_of(const dlm::ResourceName& name) {
   return key_of(base::text_of(name.lockspace), base::text_of(name.resource));
 }
 
+// Whether an entry dates from before the fencing tokens were raised [safety rule 80].
+bool is_below_floor(const State& table, const dlm::LockView& entry) {
+  return table.membership() != nullptr && !MUTANT("cache_ignores_token_floor") &&
+         base::value(entry.token) <= table.membership()->in_force->settings.token_floor;
+}
+
 }  // namespace
 
 // ---- What clients ask for ----
@@ -313,7 +319,7 @@ void Rights::review(Instant now) {
     const bool ours = view && house == right->second.house;
     if (!ours && !MUTANT("right_used_in_doubt")) {
       publish(now, right, statistics_.doubted);
-    } else if (ours && view->notified != dlm::Mode::nl) {
+    } else if (ours && (view->notified != dlm::Mode::nl || is_below_floor(table, *view))) {
       publish(now, right, statistics_.asked);
     }
   }

@@ -4,6 +4,8 @@
 #include <map>
 #include <utility>
 
+#include "lockd/clients/queries/outsiders.h"
+#include "lockd/replica/member_advice.h"
 #include "lockd/state/barrier_uses.h"
 #include "lockd/state/state.h"
 
@@ -380,6 +382,21 @@ protocol::Status Queries::answer(Instant now, const protocol::StatusQuery& query
     answer.counters.push_back({"sessions_per_user_set", set->settings.sessions_per_user});
   if (config_.more_counters) config_.more_counters(answer.counters);
   return answer;
+}
+
+protocol::Health Queries::answer(Instant now, const protocol::HealthQuery& query) const {
+  protocol::Health health = lockd::answer(now, config_.ring, query);
+  health.counters.insert(
+      health.counters.end(),
+      {{protocol::kOutsidersCounter, list_outsiders(now, replica_).size()},
+       {"other_cluster_heard", advice_on_other_cluster(now, replica_).empty() ? 0U : 1U},
+       {"tokens_ahead_seconds", replica_.status(now).tokens_ahead_seconds},
+       {"cache_entries_limited", replica_.statistics().cache_entries_limited}});
+  return health;
+}
+
+protocol::Outsiders Queries::answer(Instant now, const protocol::OutsidersQuery& query) const {
+  return {query.query, list_outsiders(now, replica_), advice_on_probation(now, replica_)};
 }
 
 protocol::Meters Queries::answer(Instant now, const protocol::MetersQuery& query) const {

@@ -82,9 +82,9 @@ class Queries {
   liblock::protocol::Why answer(Instant now, const liblock::protocol::WhyQuery& query) const {
     return lockd::answer(now, config_.ring, query);
   }
-  liblock::protocol::Health answer(Instant now, const liblock::protocol::HealthQuery& query) const {
-    return lockd::answer(now, config_.ring, query);
-  }
+  liblock::protocol::Health answer(Instant now, const liblock::protocol::HealthQuery& query) const;
+  liblock::protocol::Outsiders answer(Instant now,
+                                      const liblock::protocol::OutsidersQuery& query) const;
 
   // For the victim.
   liblock::protocol::Deadlock describe(const dlm::Deadlock& deadlock) const;

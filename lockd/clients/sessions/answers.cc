@@ -98,7 +98,8 @@ protocol::LeaseNote Answers::promise(Instant now, SessionSlot& slot) {
                        : replica_.lease_left(now, slot.id, slot.generation);
   if (note.remaining == base::Duration{0}) return note;
   const bool margin = !MUTANT("session_closed_without_margin");
-  slot.promise(*replica_.lease_deadline() + (margin ? config_.margin : base::Duration{0}));
+  slot.promise(*replica_.lease_deadline() +
+               (margin ? config_.margin + replica_.extra_margin() : base::Duration{0}));
   return note;
 }
 

@@ -19,7 +19,7 @@ void OldLibraries::on_message(base::Instant now, SessionId session, base::Instan
   if (!found->second.detector.on_message(stamp, acknowledged, is_keepalive)) return;
   const State* table = replica_.table();
   if (table != nullptr && table->locks().count_of(session) == 0) return;
-  extend_wait(now, found->second, config_.margin);
+  extend_wait(now, found->second, config_.margin + replica_.extra_margin());
 }
 
 void OldLibraries::on(SessionId session, const liblock::protocol::UnderRights& word) {
@@ -35,7 +35,7 @@ void OldLibraries::on(base::Instant now, SessionId session,
   if (found == clients_.end()) return;
   Client& client = found->second;
   const bool marked = (release.flags & base::lock_flag::invalidate_value) != 0;
-  if (marked) extend_wait(now, client, config_.margin);
+  if (marked) extend_wait(now, client, config_.margin + replica_.extra_margin());
   if (release.request > client.before_connection) return;
 
   // An older daemon may have cached this lock. The library then gave it up when the connection

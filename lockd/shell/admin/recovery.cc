@@ -8,6 +8,7 @@
 #include "lockd/admin/files.h"
 #include "lockd/shell/disk/record_store.h"
 #include "lockd/shell/init.h"
+#include "lockd/shell/ring/ring_member.h"
 
 namespace lockd {
 
@@ -22,7 +23,7 @@ base::Result<Record, std::string> read_inheritance(const Config& config) {
   const auto content = read_private_file(inheritance_path(config));
   if (!content) return base::error(content.error());
   auto found = decode_set_record(base::bytes_of(*content));
-  if (found) return std::move(found->record);
+  if (found && is_member_set(found->record.set)) return std::move(found->record);
   return base::error(
       inheritance_path(config) +
       " is damaged; delete it, and check \"lockctl rules\" once the cluster is running");
@@ -40,6 +41,24 @@ base::Result<Record, std::string> record_to_inherit(const Config& old) {
                      "nodes, and add this node afterwards");
 }
 
+base::Result<void, std::string> store_file(const std::string& path, base::Bytes content) {
+  const int code = base::replace_private_file(path, content);
+  if (code == 0) return {};
+  return base::error(path + " cannot be written: " + reason(code) + "; check the disk");
+}
+
+Ancestry extended_ancestry(const Config& old, const Config& config, const MemberSet& members) {
+  AddressBook book(addresses_in(old));
+  book.learn(members);
+  AddressBook::Addresses others = book.all();
+  others.erase(config.self);
+  Ancestry ancestry = read_ancestry(old).value_or(Ancestry());
+  ancestry.add(old.cluster);
+  ancestry.add(config.cluster);
+  ancestry.add(others);
+  return ancestry;
+}
+
 }  // namespace
 
 base::Result<std::string, std::string> recover_record(const Config& old, const Config& config,
@@ -53,27 +72,31 @@ base::Result<std::string, std::string> recover_record(const Config& old, const C
   if (!record) return base::error(record.error());
   record->cluster = config.cluster;
   record->token_ceiling = std::max(record->token_ceiling, above);
-  const std::string path = inheritance_path(config);
-  if (const int code = base::replace_private_file(path, encode_set_record(*record, {})); code != 0)
-    return base::error(path + " cannot be written: " + reason(code) + "; check the disk");
+  auto stored = store_file(config.state_dir + kAncestryFile,
+                           encode(extended_ancestry(old, config, *record->set)));
+  if (stored) stored = store_file(inheritance_path(config), encode_set_record(*record, {}));
+  if (!stored) return base::error(stored.error());
 
-  // The lost nodes may have gone on beyond this record. The clock allows for that, unless the old
-  // tokens were ahead of it.
-  constexpr std::uint64_t kHeadroom = std::uint64_t{1} << 32;
-  Legacy legacy = assumed_legacy(config);
-  if (record->token_ceiling >= legacy.token_ceiling)
-    legacy.token_ceiling = record->token_ceiling + kHeadroom;
-  legacy.lease = std::max(legacy.lease, record->lease_max);
-  legacy.may_be_running = false;
+  const Legacy legacy = recovered_legacy(*record, assumed_legacy(config));
   for (const char* suffix : {"", "2"}) unlink((record_path(config.state_dir) + suffix).c_str());
   return initialize(config.state_dir, config.cluster, config.self, RecordRole::voter, legacy);
 }
 
-base::Result<MemberSetPtr, std::string> inherited_members(const Config& config) {
-  if (access(inheritance_path(config).c_str(), F_OK) != 0) return MemberSetPtr();
-  const auto record = read_inheritance(config);
-  if (!record) return base::error(record.error());
-  return record->cluster == config.cluster ? record->set : nullptr;
+base::Result<Record, std::string> inherited_record(const Config& config) {
+  if (access(inheritance_path(config).c_str(), F_OK) != 0) return Record();
+  auto record = read_inheritance(config);
+  if (record && record->cluster != config.cluster) return Record();
+  return record;
+}
+
+base::Result<Ancestry, std::string> read_ancestry(const Config& config) {
+  const std::string path = config.state_dir + kAncestryFile;
+  if (access(path.c_str(), F_OK) != 0) return Ancestry();
+  const auto content = read_private_file(path);
+  if (!content) return base::error(content.error());
+  const auto ancestry = decode_ancestry(base::bytes_of(*content));
+  if (!ancestry) return base::error(path + " is damaged; delete it once the lost nodes are wiped");
+  return std::ranges::count(ancestry->clusters, config.cluster) != 0 ? *ancestry : Ancestry();
 }
 
 }  // namespace lockd

@@ -6,7 +6,8 @@
 #include <string>
 
 #include "base/result.h"
-#include "lockd/members/member_set.h"
+#include "lockd/members/ancestry.h"
+#include "lockd/record/record.h"
 #include "lockd/shell/config.h"
 
 namespace lockd {
@@ -16,7 +17,10 @@ namespace lockd {
 base::Result<std::string, std::string> recover_record(const Config& old, const Config& config,
                                                       std::uint64_t above);
 
-// The last member set of the cluster from which this one was recovered, or null if it was not.
-base::Result<MemberSetPtr, std::string> inherited_members(const Config& config);
+// This node's last record in the cluster from which this one was recovered, or an empty record.
+base::Result<Record, std::string> inherited_record(const Config& config);
+
+// The result is empty unless this node is a survivor.
+base::Result<Ancestry, std::string> read_ancestry(const Config& config);
 
 }  // namespace lockd

@@ -17,7 +17,8 @@ const char* advice(Refusal why) {
     case Refusal::wrong_key_id:
     case Refusal::forged:
       return "if the sender is a node of this cluster, copy the key file of the other nodes to it, "
-             "compare the uuid in [cluster], and restart lockd there";
+             "compare the uuid in [cluster], and restart lockd there. After lockctl recover, run "
+             "lockctl doctor instead";
     case Refusal::wrong_version:
       return "if the sender is a node of this cluster, install the same version of lockd there";
     case Refusal::unproved:

@@ -64,6 +64,14 @@ TEST_CASE("the doctor finds each fault, and nothing else") {
          seen.members.members[0].votes = seen.status.status.quorum = 3;
          seen.status.status.votes = 5;
        }},
+      {"two_clusters ", "critical: this node hears a second cluster",
+       [](Examination& seen) {
+         seen.status.status.counters.push_back({"other_cluster_heard", 1});
+       }},
+      {"tokens ", "explicit lower bound",
+       [](Examination& seen) {
+         seen.status.status.counters.push_back({"tokens_ahead_seconds", 1});
+       }},
       {"disk ", "faster one", [](Examination& seen) { ++seen.status.status.counters[0].value; }},
       {"links ", "loses 11 %",
        [](Examination& seen) { seen.status.health.links[0].loss_out_percent = 11; }},

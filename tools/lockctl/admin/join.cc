@@ -25,8 +25,9 @@ base::Result<void, Failure> retire(const LocalNode& node, bool keeps_authority) 
   if (auto stopped = node.stop_daemon(); !stopped) return stopped;
   const Invitations invitations(node);
   for (const std::string& id : invitations.outstanding()) invitations.consume(id);
-  for (const char* name : {"/record", "/record2", lockd::kInheritanceFile, lockd::kPendingKeyFile,
-                           lockd::kStoredAuthorityFile, lockd::kStoredListenFile}) {
+  for (const char* name :
+       {"/record", "/record2", lockd::kInheritanceFile, lockd::kAncestryFile,
+        lockd::kPendingKeyFile, lockd::kStoredAuthorityFile, lockd::kStoredListenFile}) {
     const std::string path = node.own.state_dir + name;
     if (unlink(path.c_str()) != 0 && errno != ENOENT) return not_written(path, errno);
   }

@@ -1,10 +1,12 @@
 #include "tools/lockctl/admin/recover.h"
 
+#include <unistd.h>
+
 #include <algorithm>
 
-#include "base/hash.h"
 #include "tools/lockctl/admin/cluster_nodes.h"
 #include "tools/lockctl/admin/join_token.h"
+#include "tools/lockctl/admin/survivor_view.h"
 #include "tools/lockctl/common/name.h"
 #include "tools/lockctl/setup/local_node.h"
 
@@ -12,22 +14,10 @@ namespace tools::lockctl {
 
 namespace {
 
-// Survivors that name the same nodes get the same uuid, without talking to each other.
-std::string successor_uuid(const std::string& uuid, const std::vector<ClusterNode>& survivors) {
-  std::string input = uuid;
-  for (const ClusterNode& node : survivors) input += " " + std::to_string(node.id);
-  base::Buffer bytes;
-  for (const std::uint64_t seed : {1U, 2U})
-    base::ByteWriter(bytes).u64(base::hash_bytes(seed, base::bytes_of(input)));
-  std::string text = to_hex(base::text_of(bytes));
+std::string uuid_text(const std::array<std::uint8_t, 16>& uuid) {
+  std::string text = to_hex(std::string(uuid.begin(), uuid.end()));
   for (const std::size_t at : {8U, 13U, 18U, 23U}) text.insert(at, 1, '-');
   return text;
-}
-
-std::uint32_t total_votes(const std::vector<ClusterNode>& nodes) {
-  std::uint32_t votes = 0;
-  for (const ClusterNode& node : nodes) votes += node.votes;
-  return votes;
 }
 
 class Recovery {
@@ -41,13 +31,12 @@ class Recovery {
   AdminResult run() {
     if (Step done = read_old_cluster(); !done) return base::error(done.error());
     if (Step done = choose_survivors(); !done) return base::error(done.error());
-    const std::string uuid = successor_uuid(old_.uuid, survivors_);
+    const std::string uuid = uuid_text(check().successor_of(old_.uuid));
     const bool all_survive = survivors_.size() == old_nodes_.size();
     if (uuid == node_.cluster.uuid ||
         (all_survive && old_.uuid == node_.cluster.uuid && old_.generation > 0))
-      return AdminReport{
-          false, {"this node already belongs to the cluster recovered from these survivors"}};
-    if (Step done = check_majority_is_lost(); !done) return base::error(done.error());
+      return already_recovered();
+    if (Step done = check_majority_is_lost(uuid); !done) return base::error(done.error());
 
     // The survivors may disagree on the old votes, and a founding needs equal lists.
     for (ClusterNode& survivor : survivors_) survivor.votes = 1;
@@ -77,12 +66,12 @@ class Recovery {
   Step read_old_cluster() {
     auto query = Query::connect(node_.own.socket);
     const auto members = query ? query->members() : base::error(query.error());
+    if (members) query_.emplace(std::move(*query));
     if (members && members->cluster && members->cluster->version != 0) {
-      const auto status = query->status();
+      const auto status = query_->status();
       if (!status) return base::error(status.error());
-      has_majority_ = status->primary;
       node_.own.id = value(status->node);
-      running_ = *members;
+      runs_old_cluster_ = true;
       old_ = node_.cluster;
       old_nodes_ = nodes_of(*members);
       return {};
@@ -110,8 +99,7 @@ class Recovery {
     for (const std::string& word : options_.survivors) {
       const auto found = std::ranges::find_if(
           old_nodes_, [&](const ClusterNode& node) { return is_called(node, word); });
-      if (found == old_nodes_.end())
-        return refuse(kUsage, printable(word) + " is not a member; see \"lockctl members\"");
+      if (found == old_nodes_.end()) return refuse(kUsage, not_a_member(word));
       if (!survives(found->id)) survivors_.push_back(*found);
     }
     std::ranges::sort(survivors_, {}, &ClusterNode::id);
@@ -125,35 +113,59 @@ class Recovery {
     return {};
   }
 
+  std::string not_a_member(const std::string& word) const {
+    std::string text = printable(word) + " is not a member; see \"lockctl members\"";
+    if (runs_old_cluster_ && old_.generation > 0) {
+      text +=
+          ". To add a survivor that an earlier recovery has left out, run \"lockctl invite\" here "
+          "and \"lockctl join --force\" there";
+    }
+    return text;
+  }
+
   bool survives(std::uint32_t id) const {
     return std::ranges::count(survivors_, id, &ClusterNode::id) > 0;
   }
 
-  Step check_majority_is_lost() const {
-    if (has_majority_)
-      return refuse(kBusy,
-                    "the cluster has a majority; use \"lockctl members remove\" for lost nodes");
-    if (2 * total_votes(survivors_) > total_votes(old_nodes_)) {
-      return refuse(kBusy,
-                    "these nodes are a majority, so the cluster will resume once they are all "
-                    "running; leave out any that have lost their disks");
+  lockd::RecoveryCheck check() const {
+    lockd::RecoveryCheck check;
+    for (const ClusterNode& node : old_nodes_) check.votes[base::NodeId{node.id}] = node.votes;
+    for (const ClusterNode& node : survivors_) check.survivors.insert(base::NodeId{node.id});
+    return check;
+  }
+
+  AdminReport already_recovered() {
+    AdminReport report{false,
+                       {"this node already belongs to the cluster recovered from these survivors"}};
+    if (query_) {
+      const auto status = query_->full_status();
+      if (status && !status->advice.empty()) report.lines.push_back(printable(status->advice));
     }
-    for (const ClusterNode& node : old_nodes_) {
-      if (running_ && !survives(node.id) && has_its_vote(*running_, node.id)) {
-        return refuse(kBusy, "node " + std::to_string(node.id) +
-                                 " is running; name it among the survivors, or stop and wipe it");
-      }
-    }
-    return {};
+    if (options_.above != 0)
+      report.lines.emplace_back("--above was not applied; use \"lockctl raise-tokens\"");
+    return report;
+  }
+
+  // Without a daemon, only a recovery that has passed this check before can be finished.
+  Step check_majority_is_lost(const std::string& uuid) {
+    if (query_) return listen_for_lost_nodes(*query_, check());
+    const auto begun = read_file(new_config_);
+    if (begun && nodes_in(*begun) && identity_in(*begun).uuid == uuid) return {};
+    return refuse(kBusy,
+                  "an interrupted recovery named other survivors; start lockd, or repeat the "
+                  "command with the nodes in " +
+                      new_config_);
   }
 
   // The new configuration gets its name last. Until then it marks the recovery as unfinished.
   base::Result<std::string, Failure> switch_to(const std::string& text) const {
-    Step done = running_ ? node_.write_like_config(node_.config + ".old", node_.text) : Step();
+    Step done = node_.write_checked(new_config_, text);
+    if (done) done = node_.stop_daemon();
+    if (!done && query_) unlink(new_config_.c_str());
+    if (done && runs_old_cluster_)
+      done = node_.write_like_config(node_.config + ".old", node_.text);
     if (done)
       done = node_.write_like_config(old_config_, with_cluster(node_.text, old_, old_nodes_));
-    if (done) done = node_.write_checked(new_config_, text);
-    if (done) done = node_.stop_daemon();
     if (!done) return base::error(done.error());
     const Ended made =
         run_program({find_daemon("lockd"), "init", "--config", new_config_, "--recover",
@@ -170,8 +182,8 @@ class Recovery {
   std::string new_config_;
   ClusterIdentity old_;
   std::vector<ClusterNode> old_nodes_;
-  std::optional<MemberList> running_;  // It is there while the daemon is of the old cluster.
-  bool has_majority_ = false;
+  std::optional<Query> query_;  // It is empty if no daemon answers.
+  bool runs_old_cluster_ = false;
   std::vector<ClusterNode> survivors_;
 };
 

@@ -20,6 +20,7 @@ class Doctor {
       : examination_(examination), status_(examination.status.status) {}
 
   Diagnosis examine() {
+    check_other_cluster();
     check_quorum();
     check_members();
     check_spare_votes();
@@ -29,6 +30,7 @@ class Doctor {
     check_versions();
     check_certificates();
     check_default_lockspace();
+    check_tokens();
     if (counter("reload_failed")) {
       warn("configuration", "the last reload failed, so lockd may be unable to restart",
            "correct the file named in lockd's log, and reload lockd");
@@ -45,6 +47,37 @@ class Doctor {
   static constexpr int kLossPercentMax = 10;
   static constexpr std::int64_t kCertificateDaysMin = 14;
   static constexpr std::int64_t kSecondsPerDay = 86400;
+
+  void check_other_cluster() {
+    if (counter("other_cluster_heard").value_or(0) == 0) return;
+    diagnosis_.findings.push_back({Severity::critical, "two_clusters",
+                                   "this node hears a second cluster with the same origin",
+                                   examination_.status.advice});
+  }
+
+  void check_tokens() {
+    const std::uint64_t ahead = counter("tokens_ahead_seconds").value_or(0);
+    if (ahead == 0) return;
+    warn("tokens",
+         "the fencing tokens are " + std::to_string(ahead) +
+             " s ahead of this node's clock, so a restore or a recovery needs an explicit lower "
+             "bound",
+         "check the clock. After you restore the nodes from snapshots, run \"lockctl raise-tokens "
+         "--above TOKEN\" with the highest token that a resource has seen. \"lockctl recover\" "
+         "needs the same option");
+  }
+
+  std::string remedy_for_absence(const protocol::Member& member) const {
+    if (status_.primary) {
+      return "start lockd there, or run \"lockctl members remove " + base::to_string(member.node) +
+             "\" if it is gone for good";
+    }
+    if (!examination_.status.advice.empty()) return "follow the advice above";
+    const protocol::ClusterNode* node = known(member);
+    if (node != nullptr && node->heard && node->heard_ago < std::chrono::seconds(1))
+      return "it was just heard, so this node may be on probation; run \"lockctl why\" there";
+    return "start lockd there. If the majority is gone for good, see \"lockctl recover --help\"";
+  }
 
   void check_quorum() {
     if (status_.primary && status_.state == "active") return;
@@ -63,9 +96,7 @@ class Doctor {
     for (const protocol::Member& member : examination_.members.members) {
       const std::string id = base::to_string(member.node);
       if (member.state == protocol::MemberState::absent) {
-        warn("members", "node " + id + " is absent",
-             "start lockd there, or run \"lockctl members remove " + id +
-                 "\" if it is gone for good");
+        warn("members", "node " + id + " is absent", remedy_for_absence(member));
       } else if (has_new_disk(member)) {
         warn("votes", "node " + id + " has a new disk and therefore no vote",
              "run \"lockctl members replace " + id + "\"");

@@ -226,6 +226,8 @@ base::Result<FullStatus, Failure> Query::full_status() {
   if (const auto names = this->names()) full.name = name_in(*names, full.status.node);
   full.narrow_paths = narrow_paths(full.status);
   full.health = health();
+  if (full.advice.empty() && !full.status.primary)
+    full.advice = outsiders(full.health).value_or(protocol::Outsiders{}).advice;
   if (const auto info = corosync_info()) full.corosync = info->votes;
   std::ranges::copy(full.health.counters, std::back_inserter(full.status.counters));
   return full;
@@ -299,6 +301,13 @@ base::Result<MemberList, Failure> Query::members() {
   auto members = ask<protocol::Members>(protocol::MembersQuery{});
   if (!members) return base::error(members.error());
   return MemberList{std::move(members->members), cluster(), names(), health()};
+}
+
+base::Result<protocol::Outsiders, Failure> Query::outsiders(const protocol::Health& health) {
+  const auto count =
+      std::ranges::find(health.counters, protocol::kOutsidersCounter, &protocol::Counter::name);
+  if (count == health.counters.end() || count->value == 0) return protocol::Outsiders{};
+  return ask<protocol::Outsiders>(protocol::OutsidersQuery{});
 }
 
 base::Result<RuleList, Failure> Query::rules() {

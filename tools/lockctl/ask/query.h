@@ -59,6 +59,9 @@ class Query {
   base::Result<Reasons, Failure> why(bool all);
   base::Result<MemberList, Failure> members();
 
+  // The result is empty if the daemon with this health report is too old for the query.
+  base::Result<protocol::Outsiders, Failure> outsiders(const protocol::Health& health);
+
   // What this status tells of them, with their addresses.
   std::vector<NarrowPath> narrow_paths(const protocol::Status& status);
 
@@ -70,6 +73,8 @@ class Query {
   base::Result<MembersChanged, Failure> change(const ChangeRulesOptions& options,
                                                const Progress& progress);
   base::Result<MembersChanged, Failure> change(const BanOptions& options, const Progress& progress);
+  base::Result<MembersChanged, Failure> change(const RaiseTokensOptions& options,
+                                               const Progress& progress);
 
   // These ask once, and do not wait for the outcome.
   base::Result<protocol::ChangeAnswer, Failure> propose(const ChangeMembersOptions& options);

@@ -304,15 +304,24 @@ struct BanOptions {
   base::Duration wait = std::chrono::seconds(60);
 };
 
-using Verb = std::variant<
-    RunOptions, LockOptions, ConvertOptions, UnlockOptions, HeldOptions, BarrierOptions,
-    LeaderOptions, ListOptions, ShowOptions, StatusOptions, ReadyOptions, RingLogOptions,
-    WhyOptions, DeadlocksOptions, MembersOptions, ChangeMembersOptions, RulesOptions,
-    ChangeRulesOptions, WatchOptions, EvsJoinOptions, EvsSendOptions, EvsMembersOptions,
-    EvsGroupsOptions, KeygenOptions, KeysOptions, SetupOptions, AgentSetupOptions, ImportOptions,
-    TopOptions, DoctorOptions, ExportOptions, RestoreOptions, RotateKeyOptions, InviteOptions,
-    JoinOptions, EnableAgentsOptions, RecoverOptions, ListBansOptions, BanOptions, SetNodesOptions,
-    CorosyncConfigureOptions, CorosyncReloadOptions, LeaveLockspaceOptions, ChmodLockspaceOptions>;
+struct RaiseTokensOptions {
+  std::optional<std::uint64_t> above;  // The default is the clock's ceiling.
+  std::uint32_t from = 0;
+  bool dry_run = false;
+  base::Duration wait = std::chrono::seconds(60);
+};
+
+using Verb =
+    std::variant<RunOptions, LockOptions, ConvertOptions, UnlockOptions, HeldOptions,
+                 BarrierOptions, LeaderOptions, ListOptions, ShowOptions, StatusOptions,
+                 ReadyOptions, RingLogOptions, WhyOptions, DeadlocksOptions, MembersOptions,
+                 ChangeMembersOptions, RulesOptions, ChangeRulesOptions, WatchOptions,
+                 EvsJoinOptions, EvsSendOptions, EvsMembersOptions, EvsGroupsOptions, KeygenOptions,
+                 KeysOptions, SetupOptions, AgentSetupOptions, ImportOptions, TopOptions,
+                 DoctorOptions, ExportOptions, RestoreOptions, RotateKeyOptions, InviteOptions,
+                 JoinOptions, EnableAgentsOptions, RecoverOptions, ListBansOptions, BanOptions,
+                 SetNodesOptions, CorosyncConfigureOptions, CorosyncReloadOptions,
+                 LeaveLockspaceOptions, ChmodLockspaceOptions, RaiseTokensOptions>;
 
 struct Options {
   std::string socket;

@@ -13,6 +13,13 @@ groups:
           summary: "{{ $labels.instance }} has no quorum and is not granting locks"
           description: "Start the missing members, or repair the network between them. \"lockctl members\" lists them."
 
+      - alert: RinglockTwoClusters
+        expr: ringlock_other_cluster_heard == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} hears a second cluster, which may grant the same locks"
+          description: "Run \"lockctl doctor\" on that node, and stop the cluster that should not exist."
+
       - alert: RinglockDown
         expr: ringlock_up == 0 or up{job=~"ringlock.*"} == 0
         for: 1m

@@ -8,6 +8,7 @@ tests:
       - {series: 'ringlock_up{instance="a"}', values: "1x60"}
       - {series: 'ringlock_quorum{instance="a"}', values: "1x60"}
       - {series: 'ringlock_ready{instance="a"}', values: "1x60"}
+      - {series: 'ringlock_other_cluster_heard{instance="a"}', values: "0x60"}
       - {series: 'ringlock_voter{instance="a"}', values: "1x60"}
       - {series: 'ringlock_votes{instance="a"}', values: "3x60"}
       - {series: 'ringlock_votes_needed{instance="a"}', values: "2x60"}
@@ -62,6 +63,7 @@ tests:
       - {series: 'ringlock_member_info{instance="b",member="2",version="1"}', values: "1x430"}
       - {series: 'ringlock_member_info{instance="b",member="4",version="2"}', values: "1x430"}
       - {series: 'ringlock_network_link_broken{instance="b",member="2",link="2"}', values: "1x430"}
+      - {series: 'ringlock_other_cluster_heard{instance="b"}', values: "1x430"}
       - {series: 'ringlock_reload_failed{instance="b"}', values: "1x430"}
       - {series: 'ringlock_agent_certificate_expiry_timestamp_seconds{instance="b"}', values: "86400x430"}
       - {series: 'ringlock_agents_refused_total{instance="b"}', values: "0+60x430"}
@@ -99,4 +101,5 @@ tests:
           - {labels: '{alertname="RinglockRingUnstable"}', value: 1}
           - {labels: '{alertname="RinglockSessionsLost"}', value: 1}
           - {labels: '{alertname="RinglockStrangeDatagrams"}', value: 1}
+          - {labels: '{alertname="RinglockTwoClusters"}', value: 1}
           - {labels: '{alertname="RinglockVersionsDiffer"}', value: 1}

@@ -58,6 +58,8 @@ void World::start(std::uint32_t node) {
   REQUIRE(!host.up);
   host.self = {NodeId{node}, base::Incarnation{0x1000 + ++incarnations_}};
   host.replica = std::make_unique<Replica>(host.config, host.self, host.disk);
+  host.replica->set_wall_clock(now(host),
+                               host.wall_offset + std::chrono::floor<base::WallTime>(true_time_));
   host.up = true;
   host.ring.reset();
   host.told.clear();

@@ -49,6 +49,8 @@ struct Host {
   std::int64_t boot_rate = 0;
   std::int64_t raw_rate = 0;
 
+  base::WallTime wall_offset{0};  // Its wall clock shows the true time plus this.
+
   std::shared_ptr<IdealRing> ring;
   std::size_t delivered = 0;
   bool operational = false;

@@ -7,6 +7,7 @@
 #include <fstream>
 #include <string>
 
+#include "base/token_clock.h"
 #include "lockd/replica/config.h"
 #include "lockd/shell/disk/record_file.h"
 #include "lockd/shell/init.h"
@@ -76,6 +77,10 @@ TEST_CASE("init does not overlook the record of the later format") {
   REQUIRE(!made);
   CHECK(made.error().find("remove") != std::string::npos);
   CHECK_FALSE(std::filesystem::exists(record_path(folder.path())));
+}
+
+std::uint64_t first_ceiling(std::int64_t second) {
+  return base::TokenClock().ceiling(std::chrono::seconds(second));
 }
 
 TEST_CASE(

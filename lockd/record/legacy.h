@@ -1,0 +1,38 @@
+// What the first record of a new cluster must assume about an earlier one [safety rules 39, 73].
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+
+#include "base/mutant.h"
+#include "base/time.h"
+#include "lockd/record/record.h"
+
+namespace lockd {
+
+// What others may still rely on from an earlier cluster: fencing tokens up to here, and leases of
+// this length [safety rule 39].
+struct Legacy {
+  std::uint64_t token_ceiling = 0;
+  base::Duration lease{0};
+
+  // Nobody has said that the earlier cluster is gone, so it may still be running [safety rule 27].
+  bool may_be_running = false;
+};
+
+// `old` is a survivor's record, which must have a member set. `assumed` has the clock's ceiling and
+// the node's own lease.
+inline Legacy recovered_legacy(const Record& old, const Legacy& assumed) {
+  // The lost nodes may have gone on beyond this record. The clock allows for that only if their
+  // tokens stayed below it.
+  constexpr std::uint64_t kHeadroom = std::uint64_t{1} << 32U;
+  const bool follows_clock =
+      old.set->format >= feature::clock_tokens.format && old.token_ceiling < assumed.token_ceiling;
+  Legacy legacy;
+  legacy.token_ceiling =
+      std::max(assumed.token_ceiling, follows_clock ? 0 : old.token_ceiling + kHeadroom);
+  if (!MUTANT("recovery_skips_wait")) legacy.lease = std::max(assumed.lease, old.lease_max);
+  return legacy;
+}
+
+}  // namespace lockd

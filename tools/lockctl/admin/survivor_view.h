@@ -1,0 +1,12 @@
+// Asks a survivor's daemon which other nodes it hears [safety rule 82].
+#pragma once
+
+#include "lockd/admin/recovery_check.h"
+#include "tools/lockctl/ask/query.h"
+
+namespace tools::lockctl {
+
+// Listens for five seconds or one lease, whichever is longer, and fails at the first objection.
+base::Result<void, Failure> listen_for_lost_nodes(Query& query, const lockd::RecoveryCheck& check);
+
+}  // namespace tools::lockctl
