@@ -57,10 +57,10 @@ add_library(sim_world STATIC
   agents.cc aim.cc aimed_faults.cc barrier_script.cc client.cc client_hoard.cc client_probe.cc client_script.cc
   client_timeouts.cc clients.cc disk.cc faults.cc files.cc lasting_partition.cc liars.cc lossy_ring.cc machine.cc
   members.cc network.cc observe.cc process_checker.cc process_play.cc read_barriers.cc run_options.cc
-  sick_nodes.cc traits.cc users.cc wire_tap.cc world.cc)
+  sick_nodes.cc traits.cc users.cc wire_tap.cc world.cc bans.cc disasters.cc)
 target_link_libraries(sim_world
   PUBLIC lockd_core_mutable liblock_core_mutable sim_mutants sim_barrier_checker sim_evs_checker sim_lock_checker sim_seal_checker
-    sim_majority_checker sim_plans
+    sim_majority_checker sim_plans lockd_recovery_mutable
   PRIVATE ringlock_warnings)
 
 ringlock_program(ringlock-sim SOURCES runner.cc sim_main.cc LINKS sim_world)

@@ -97,6 +97,7 @@ void World::to_node_end(const Occurrence& occurrence) {
   if (occurrence.what == Happening::link_ends) {
     end.end("cut");
   } else {
+    if (link.open && !end.over()) check_not_banned(link.node, link.agent);
     end.receive(occurrence.bytes);
   }
   const auto connection_of = [&link](lockd::ChannelId channel) {
@@ -104,7 +105,11 @@ void World::to_node_end(const Occurrence& occurrence) {
   };
   while (const auto event = end.poll_event()) {
     if (std::holds_alternative<lockd::LinkHello>(*event)) {
-      end.let_in();
+      if (const std::string why = why_refused(link.node, link.agent); why.empty()) {
+        end.let_in();
+      } else {
+        end.refuse(why);
+      }
     } else if (const auto* opened = std::get_if<lockd::ChannelOpened>(&*event)) {
       machine.connect(now_, connection_of(opened->channel),
                       link.peers.at(base::value(opened->channel) - 1));

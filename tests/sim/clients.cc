@@ -38,6 +38,11 @@ std::unique_ptr<Client> World::new_client(std::size_t index) {
     client->probe_every = options_.plan->probe_every * (judged ? 1 : 4);
   }
   if (options_.agents > 0 && index % 2 == 0) client->agent = index / 2 % options_.agents;
+  // Other nodes know of this machine's drift only once its daemon has been in an epoch.
+  if (options_.poor_clock == machine) {
+    client->roams = false;
+    client->agent.reset();
+  }
   if (index >= options_.clients) {
     client->take_part(barrier_plan_, barrier_checker_, coverage_);
   }
@@ -87,6 +92,9 @@ void World::after_client(std::size_t index) {
   client.take_events(now_);
   if (base::value(client.last_token) > highest_ceiling_) {
     violations_.push_back({"TM", "a client was told a token that no disk has reserved"});
+  }
+  if (base::value(client.last_token) >> 53 != 0) {
+    violations_.push_back({"TM", "a token has passed 2^53"});
   }
   if (client.trespassed) {
     violations_.push_back({"ACL", "a client was granted a lock that an access rule denies it"});

@@ -60,6 +60,9 @@ enum class Happening : std::uint8_t {
   episode,         // Episode `number` of the fault plan begins.
   sick_turn,       // Sick machine `node` goes away or comes back, if its turn is still `number`.
   planned_change,  // The fault plan changes the members.
+  ban,             // An administrator bans or unbans an agent.
+  raise_tokens,    // An administrator raises the fencing tokens.
+  disaster,        // The run's disaster takes its next step.
 };
 
 struct Occurrence {

@@ -5,12 +5,23 @@
 #include <utility>
 
 #include "base/check.h"
+#include "lockd/record/legacy.h"
 
 namespace sim {
 
 namespace {
 
 using std::chrono::milliseconds;
+
+// Simulated clients are slow, so the clock is too. Their cached locks can then outrun it.
+constexpr base::TokenClock kSlowTokenClock{4000};
+
+base::WallTime draw_wall_clock_error(base::Random& random) {
+  using std::chrono::years;
+  constexpr base::WallTime kErrors[] = {milliseconds(0), milliseconds(1500), milliseconds(90'000),
+                                        years(50), years(500)};
+  return kErrors[random.below(std::size(kErrors))] * (random.chance(1, 2) ? 1 : -1);
+}
 
 evs::net::ClusterKey cluster_key() {
   evs::net::ClusterKey key;
@@ -78,10 +89,11 @@ lockd::ReplicaConfig replica_config(std::size_t index, const RunOptions& options
   config.nodes = std::move(listed);
   config.lease = options.lease;
   config.lease_margin = options.lease_margin;
-  config.clock_drift_ppm = std::max<std::uint32_t>(options.drift_ppm, 1);
+  config.clock_drift_ppm = std::max<std::uint32_t>(options.drift_of(index), 1);
   if (options.plan) return config;
   config.digest_interval = options.lone_sender ? 64 : 8;
   config.token_range = 64;
+  if (options.disaster != Disaster::none) config.token_clock = kSlowTokenClock;
   config.chunk_bytes = 256;
   config.hold_off = std::chrono::seconds(2);
   // Sometimes each search for a deadlock is too long for one command.
@@ -141,7 +153,7 @@ Machine::Machine(std::size_t index, const RunOptions& options, base::Random rand
     : index_(index),
       options_(options),
       random_(random),
-      clock_(random_, options.clocks, options.drift_ppm),
+      clock_(random_, options.clocks, options.drift_of(index)),
       seal_checker_(seal_checker),
       observer_(observer),
       config_(ring_config(index, options)),
@@ -161,6 +173,11 @@ void Machine::start(Duration true_time) {
     lockd::DaemonConfig config =
         lockd::DaemonConfig::from(replica_config(index_, options_, reads_, listed_));
     config.replica.boot_id = boots();
+    config.replica.cluster = cluster_;
+    if (disk_.record()->last_active.number == 0) {
+      config.replica.inherited = inherited_.set;
+      config.replica.inherited_drift_ppm = inherited_.drift_max_ppm;
+    }
     // In some runs a right is given early, and kept for long.
     lockd::RightsConfig& rights = config.sessions.rights;
     rights.uses.least = options_.seed % 5 == 0 ? 2 : 1;
@@ -178,6 +195,8 @@ void Machine::start(Duration true_time) {
       return secret;
     });
     life_->daemon->set_observer(&observer_);
+    if (options_.wall_clocks == WallClocks::wrong)
+      wall_clock_error_ = draw_wall_clock_error(random_);
   }
   drain(now);
 }
@@ -241,7 +260,34 @@ void Machine::was_active(std::uint64_t epoch, const lockd::MemberSetPtr& set) {
   ++record.generation;
   record.set = set;
   record.last_active = {epoch, set->founded};
+  // A disaster can only preserve what the records knew before it.
+  if (options_.disaster != Disaster::none) {
+    record.lease_max = options_.lease;
+    record.drift_max_ppm = options_.drift_max();
+  }
   disk_.write(record);
+}
+
+base::WallTime Machine::wall_time(Duration true_time) const {
+  return base::TokenClock::kOrigin + std::chrono::years(1) +
+         std::chrono::floor<base::WallTime>(true_time) + wall_clock_error_;
+}
+
+void Machine::recover(Duration true_time, const lockd::ClusterId& cluster) {
+  cluster_ = cluster;
+  inherited_ = *disk_.record();
+  const lockd::Legacy legacy = lockd::recovered_legacy(
+      inherited_, {kSlowTokenClock.ceiling(wall_time(true_time)), options_.lease});
+  new_disk(lockd::RecordRole::voter);
+  lockd::Record record = *disk_.record();
+  record.token_ceiling = legacy.token_ceiling;
+  record.lease_max = legacy.lease;
+  disk_.write(record);
+}
+
+void Machine::wipe(const lockd::ClusterId& cluster) {
+  cluster_ = cluster;
+  new_disk(lockd::RecordRole::amnesiac);
 }
 
 void Machine::list(std::vector<lockd::ReplicaNode> listed) {
@@ -256,9 +302,18 @@ bool Machine::lists(const std::vector<lockd::ReplicaNode>& nodes) const {
   });
 }
 
-void Machine::hear(Duration true_time, base::Bytes notice) {
+void Machine::hear(Duration true_time, const Machine& sender) {
   const Instant now = clock_.at(true_time);
-  life_->daemon->handle_notice(now, *lockd::decode_notice(notice));
+  const lockd::Notice notice = sender.daemon().replica().notice();
+  if (sender.cluster_ == cluster_) {
+    life_->daemon->handle_notice(now, *lockd::decode_notice(encode(notice)));
+  } else {
+    const bool of_ancestor = sender.cluster_ == kCluster;
+    const base::Buffer text =
+        of_ancestor ? encode(notice) : encode_for_relatives(sender.cluster_, notice);
+    if (const auto heard = lockd::decode_from_relative(cluster_, text, of_ancestor))
+      life_->daemon->handle_relative(now, *heard);
+  }
   drain(now);
 }
 
@@ -412,6 +467,8 @@ void Machine::hand_out(lockd::Daemon& daemon) {
 // The loop of lockd/daemon.h.
 void Machine::drain_into_daemon(Instant now) {
   lockd::Daemon& daemon = *life_->daemon;
+  if (options_.wall_clocks != WallClocks::unset)
+    daemon.set_wall_clock(now, wall_time(clock_.when(now.boot)));
   for (bool again = true; again;) {
     while (auto event = life_->node.poll_event()) {
       observer_.on_event(index_, *event);

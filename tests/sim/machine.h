@@ -62,6 +62,11 @@ class Machine : private evs::TraceSink {
   void list(std::vector<lockd::ReplicaNode> listed);
   bool lists(const std::vector<lockd::ReplicaNode>& nodes) const;
 
+  // While down: the machine becomes a founder of a recovered cluster, or is wiped to join it.
+  void recover(Duration true_time, const lockd::ClusterId& cluster);
+  void wipe(const lockd::ClusterId& cluster);
+  const lockd::ClusterId& cluster() const { return cluster_; }
+
   // While down: this token time-out, and the other times as lockd derives them. Zero is the
   // default.
   void set_token_timeout(Duration timeout);
@@ -71,9 +76,8 @@ class Machine : private evs::TraceSink {
   void update_at_next_start() { update_installed_ = true; }
   lockd::Format reads() const { return reads_; }
 
-  // What the daemon tells others outside its ring; and what it hears.
-  base::Buffer notice() const { return encode(life_->daemon->replica().notice()); }
-  void hear(Duration true_time, base::Bytes notice);
+  // The daemon receives the notice of another one.
+  void hear(Duration true_time, const Machine& sender);
 
   // A person wants another member set.
   void change_members(Duration true_time, const lockd::MemberSet& set);
@@ -106,6 +110,9 @@ class Machine : private evs::TraceSink {
 
   bool paused = false;
 
+  // Epochs repeat after a disaster. This is added to their numbers for the checkers.
+  std::uint64_t epoch_offset = 0;
+
   // Deadlines set before this number are void.
   std::uint64_t timer_number = 0;
   std::pair<std::uint64_t, Duration> timer;  // The number and the time of the last one.
@@ -130,6 +137,7 @@ class Machine : private evs::TraceSink {
   void hand_out(lockd::Daemon& daemon);
   void drain_into_daemon(Instant now);
   bool follow_members(Instant now);
+  base::WallTime wall_time(Duration true_time) const;
 
   std::size_t index_;
   const RunOptions& options_;
@@ -143,6 +151,9 @@ class Machine : private evs::TraceSink {
   std::uint32_t disks_ = 0;  // That it ever had.
   std::uint32_t lives_ = 0;
   Disk disk_;
+  lockd::ClusterId cluster_ = kCluster;
+  lockd::Record inherited_;
+  base::WallTime wall_clock_error_{0};
   lockd::Format reads_;
   bool update_installed_ = false;
   std::optional<lockd::RecordWrite> writing_;

@@ -29,7 +29,7 @@ void World::found_before() {
   set->founded = {1, node_id(0), 1};
   const bool by_the_last_version =
       options_.from_last_format ||
-      (options_.seed % 4 == 0 && options_.workload != Workload::focused && !options_.plan);
+      (options_.seed % 4 == 0 && !options_.is_focused() && !options_.plan);
   set->format = by_the_last_version ? lockd::kNewestFormat - 1 : lockd::kNewestFormat;
   for (std::size_t i = 0; i < machines_.size(); ++i) {
     lockd::Member member;
@@ -52,6 +52,9 @@ void World::begin_members() {
   queue_.push(now_ + kNoticeEvery, Happening::notices, 0);
   schedule(Happening::member_change, options_.change_every);
   schedule(Happening::rule_change, options_.rule_change_every);
+  schedule(Happening::ban, options_.ban_every);
+  schedule(Happening::raise_tokens, options_.raise_every);
+  if (options_.disaster != Disaster::none) queue_.push(now_, Happening::disaster, 0);
 }
 
 void World::tell_notices() {
@@ -65,7 +68,8 @@ void World::tell_notices() {
       if (from == to || !speaks(from) || !speaks(to) || !network_.connected(from, to)) continue;
       if (!healed_ && random_.chance(1, 3)) continue;
       acting_ = to;
-      machines_[to]->hear(now_, machines_[from]->notice());
+      machines_[to]->hear(now_, *machines_[from]);
+      note_notice(from, to);
       after_machine(to);
     }
   }
@@ -109,7 +113,7 @@ bool World::wish(std::size_t at, MemberWish wish) {
                                    "members.weighed"};
   if (wish.kind == MemberWish::Kind::set_rules) {
     coverage_.add("rules.changed");
-  } else if (wish.kind != MemberWish::Kind::set_sessions) {
+  } else if (static_cast<std::size_t>(wish.kind) < kChanges.size()) {
     coverage_.add(kChanges[static_cast<std::size_t>(wish.kind)]);
     if (!healed_ || partition_lasts_) coverage_.add("members.changed");
   }
@@ -157,6 +161,16 @@ void World::change_members() {
   any.node = node_id(random_.below(machines_.size()));
   any.votes = any.kind == MemberWish::Kind::add ? 1 : static_cast<std::uint8_t>(random_.below(3));
   static_cast<void>(wish(*at, any));
+}
+
+void World::raise_tokens() {
+  if (healed_) return;
+  schedule(Happening::raise_tokens, options_.raise_every);
+  MemberWish raise;
+  raise.kind = MemberWish::Kind::raise_tokens;
+  raise.token_floor = highest_ceiling_ + random_.below(1'000'000'000);
+  const auto at = where_members_can_change();
+  if (at && wish(*at, raise)) coverage_.add("tokens.raised");
 }
 
 // If the others were a majority then, of all sets that may count.
@@ -254,6 +268,7 @@ void World::put_members_right() {
     return std::ranges::find(ring, member.id, &base::Processor::node) != ring.end();
   });
   if (!status.done || status.wanted != nullptr || !together) return;
+  if (lift_a_ban(*at)) return;
   bool refused = false;  // Something else has to come first.
   for (std::size_t i = 0; i < machines_.size(); ++i) {
     const lockd::Member* member = status.in_force->find(node_id(i));

@@ -101,6 +101,12 @@ void Network::cut_off(std::size_t node) {
   }
 }
 
+void Network::mute(std::size_t node) {
+  for (std::size_t other = 0; other < nodes_; ++other) {
+    if (other != node) links_[node * nodes_ + other] = false;
+  }
+}
+
 void Network::heal() {
   std::fill(links_.begin(), links_.end(), true);
 }

@@ -24,6 +24,7 @@ class Network {
   // Cuts links at random: two or three sides, or any adjacency, one way if the options say so.
   void partition();
   void cut_off(std::size_t node);
+  void mute(std::size_t node);  // It still hears the others.
   void heal();
 
   // One link, or one direction of it, goes down, or up again.

@@ -127,6 +127,7 @@ void World::on_transmit(std::size_t node, evs::NodeMask to, const base::Buffer& 
     to = evs::all_of(machines_.size());
   }
   for (std::size_t other = 0; other < machines_.size(); ++other) {
+    if (machines_[other]->cluster() != machines_[node]->cluster()) continue;  // It would not open.
     if ((to >> other & 1) != 0) network_.send(now_, node, other, sealed, queue_);
   }
 }
@@ -182,7 +183,8 @@ void World::activated(const lockd::Epoch& epoch, const std::vector<base::Process
                       const evs::Configuration& configuration) {
   Activation told;
   temptation_ = 12;
-  told.epoch = epoch.number;
+  const std::uint64_t offset = machines_[acting_]->epoch_offset;
+  told.epoch = epoch.number + offset;
   told.ring = epoch.ring;
   told.members = members;
   for (const base::Processor& voter : activate.voters) told.voters.push_back(voter.node);
@@ -195,7 +197,7 @@ void World::activated(const lockd::Epoch& epoch, const std::vector<base::Process
   }
   told.cold = !activate.donor;
   told.donor = holders.front();
-  told.donor_epoch = activate.donor ? activate.donor->epoch.number : 0;
+  told.donor_epoch = activate.donor ? activate.donor->epoch.number + offset : 0;
   lock_checker_.activated(now_, machines_[acting_]->processor(), configuration.kind, told);
   say(acting_, "ACTIVATE epoch " + std::to_string(epoch.number) +
                    (told.cold ? " cold"
@@ -231,7 +233,8 @@ void World::applied(const lockd::Epoch& epoch, const evs::Delivery& delivery,
   told.at = now_;
   told.by = machines_[acting_]->processor();
   told.sender = delivery.sender;
-  told.place = {epoch.number, delivery.ring, delivery.sequence, delivery.index};
+  told.place = {epoch.number + machines_[acting_]->epoch_offset, delivery.ring, delivery.sequence,
+                delivery.index};
   told.kind = configuration.kind;
   told.configuration = configuration.id;
   told.command = digest_of(delivery.payload);

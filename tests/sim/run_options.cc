@@ -228,6 +228,7 @@ std::optional<Workload> planned_workload(std::uint64_t seed) {
   if (seed % 397 == 50) return Workload::sick;
   if (seed % 397 == 150) return Workload::slow;
   if (seed % 41 == 20) return Workload::onset;
+  if (seed % 13 == 6) return Workload::disaster;
   return std::nullopt;
 }
 
@@ -260,6 +261,36 @@ RunOptions draw_planned(std::uint64_t seed, Workload workload, base::Random& ran
     o.traffic.cached = random.chance(1, 2);
   }
   return o;
+}
+
+// Until the disaster, the members and their disks stay as they are.
+void draw_disaster(RunOptions& o, base::Random& random) {
+  o.disaster = random.chance(2, 3) ? Disaster::lost_majority : Disaster::restore;
+  if (random.chance(1, 2)) o.nodes = 4 + random.below(2);
+  o.faulty_time += milliseconds(2000);
+  o.change_every = Duration(0);
+  o.core = o.disk_loss = o.wrong_files = false;
+  if (o.clocks == Clocks::astray) o.clocks = Clocks::drift;
+  if (random.chance(1, 2)) return;
+  // Clients that share a cached lock make their node return it and reserve new tokens all the time.
+  o.clients = 2 * o.nodes;
+  o.traffic.own = o.traffic.brief = true;
+  o.traffic.alone = o.liars;
+}
+
+// These come from a stream of their own, so that they do not change what else a seed draws.
+void draw_administration(RunOptions& o) {
+  base::Random random(o.seed ^ 0x61646d696eu);
+  if (!o.sets) return;
+  const bool calm = o.disaster == Disaster::none;
+  if (!calm || random.chance(1, 2))
+    o.wall_clocks = calm && random.chance(1, 2) ? WallClocks::wrong : WallClocks::correct;
+  if (!o.is_focused()) return;
+  // A minimum hold makes no allowance for drift, and its checker allows only one percent.
+  if (random.chance(1, 6) && !o.traffic.holds) o.poor_clock = random.below(o.nodes);
+  if (o.agents > 0 && !o.core && random.chance(1, 3))
+    o.ban_every = random.between(milliseconds(200), milliseconds(1000));
+  if (calm && random.chance(1, 16)) o.raise_every = milliseconds(1000);
 }
 
 // Drops what was drawn but does not go together with the rest.
@@ -310,7 +341,8 @@ const std::map<std::string, Workload>& workloads() {
       {"barriers", Workload::barriers}, {"members", Workload::members},
       {"focused", Workload::focused},   {"sick", Workload::sick},
       {"onset", Workload::onset},       {"slow", Workload::slow},
-      {"links", Workload::links},       {"staged", Workload::staged}};
+      {"links", Workload::links},       {"staged", Workload::staged},
+      {"disaster", Workload::disaster}};
   return by_name;
 }
 
@@ -324,14 +356,17 @@ RunOptions RunOptions::from_seed(std::uint64_t seed, std::optional<Workload> wor
   if (!workload) workload = planned_workload(seed);
   if (workload >= Workload::sick) return draw_planned(seed, *workload, random);
   const bool drawn_focused = random.chance(2, 3);
-  const bool focused = workload ? workload == Workload::focused : drawn_focused;
+  const bool focused =
+      workload ? workload == Workload::focused || workload == Workload::disaster : drawn_focused;
   RunOptions o = focused ? draw_focused(seed, random) : draw(seed, random);
   // To draw again keeps the rules by which options go together.
   while (workload == Workload::members && !(o.change_every > Duration(0) && o.traffic.own)) {
     o = draw(seed, random);
   }
   if (workload) set_workload(o, *workload);
+  if (workload == Workload::disaster) draw_disaster(o, random);
   reconcile(o);
+  draw_administration(o);
   return o;
 }
 
@@ -377,6 +412,13 @@ std::string RunOptions::to_string() const {
     text += wrong_files ? " wrong-files" : "";
     text += processes ? " processes" : "";
     if (agents > 0) text += " agents=" + std::to_string(agents);
+    text += ban_every > Duration(0) ? " bans" : "";
+    text += raise_every > Duration(0) ? " raised-tokens" : "";
+    text += disaster == Disaster::restore ? " restore" : "";
+    text += disaster == Disaster::lost_majority ? " lost-majority" : "";
+    text += wall_clocks == WallClocks::correct ? " wall-clocks" : "";
+    text += wall_clocks == WallClocks::wrong ? " wrong-wall-clocks" : "";
+    if (poor_clock) text += " poor_clock=" + std::to_string(*poor_clock + 1);
     text += text_of(traffic);
     if (barrier_clients > 0) text += " barrier-clients=" + std::to_string(barrier_clients);
   }

@@ -21,6 +21,7 @@ enum class Workload : std::uint8_t {
   barriers,  // Whole daemons, with clients at barriers alone.
   members,   // As `cluster`, but each run changes members and has locks that earn rights.
   focused,   // A small cluster of today's format with a few features and faults (traits.h).
+  disaster,  // As `focused`, but the majority is lost, or all disks are restored from snapshots.
 
   // These have a fault plan, and the product's default time-outs and lease.
   sick,    // A minority of the votes is half alive.
@@ -63,6 +64,11 @@ struct Traffic {
            !time_outs;
   }
 };
+
+enum class Disaster : std::uint8_t { none, lost_majority, restore };
+
+// A wrong wall clock shows another time after each start of its daemon.
+enum class WallClocks : std::uint8_t { unset, correct, wrong };
 
 // Limits of the table that a few clients can reach.
 struct TinyLimits {
@@ -109,6 +115,12 @@ struct RunOptions {
   bool multicast = false;  // What is for several nodes reaches all, the sender too.
 
   Clocks clocks = Clocks::drift;
+  WallClocks wall_clocks = WallClocks::unset;
+  Disaster disaster = Disaster::none;
+
+  // The clocks of this machine drift far more, and only its own configuration says so.
+  std::optional<std::size_t> poor_clock;
+  static constexpr std::uint32_t kPoorDriftPpm = 100'000;
 
   // Nothing goes wrong but what a ring has to bear: a little loss, copies, stragglers, an attacker.
   bool faultless = false;
@@ -151,6 +163,10 @@ struct RunOptions {
   // Machines outside the ring, with half of the clients.
   std::size_t agents = 0;
 
+  // An administrator bans and unbans agents, or raises the fencing tokens, this often.
+  Duration ban_every{};
+  Duration raise_every{};
+
   // There are processes in groups that tell who is there.
   bool processes = false;
   Duration agent_fault_every{};
@@ -177,8 +193,17 @@ struct RunOptions {
   // Whether the member set changes. Access rules are a part of it.
   bool changes() const {
     const bool planned = plan && (plan->change_every > Duration(0) || plan->removed != 0);
-    return planned || change_every > Duration(0) || rule_change_every > Duration(0);
+    return planned || change_every > Duration(0) || rule_change_every > Duration(0) ||
+           ban_every > Duration(0) || raise_every > Duration(0) ||
+           disaster == Disaster::lost_majority;
   }
+  bool is_focused() const {
+    return workload == Workload::focused || workload == Workload::disaster;
+  }
+  std::uint32_t drift_of(std::size_t node) const {
+    return poor_clock == node ? kPoorDriftPpm : drift_ppm;
+  }
+  std::uint32_t drift_max() const { return poor_clock ? kPoorDriftPpm : drift_ppm; }
   std::uint8_t votes_of(std::size_t node) const { return plan ? plan->votes[node] : 1; }
   std::string to_string() const;
 };

@@ -50,6 +50,8 @@ NAMED_COUNTERS = [
     "members.added", "members.removed", "members.replaced", "members.weighed", "members.refused",
     "members.changes_in_force", "members.disk_lost", "members.old_disk_back", "members.disk_after_removal",
     "members.updated", "undisturbed.healed", "undisturbed.from_the_start",
+    "disaster.restored", "disaster.refused", "disaster.recovered", "disaster.second_refused", "disaster.second_recovered",
+    "tokens.raised", "tokens.cache_limited", "clocks.one_poor", "clocks.wrong_time", "agents.dismissed",
 ]
 # These kinds have to be met in each block of seeds, the others in the whole run.
 IN_EACH_BLOCK = ("fault.", "members.", "files.", "rights.given", "rights.lent", "rights.granted", "rights.asked",
@@ -85,6 +87,7 @@ SAMPLE_MUTANTS = [
     "dlm_token_repeats", "dlm_grant_incompatible", "state_departure_frees_at_once", "wait_two_percent_short",
     "file_has_a_say", "right_is_no_obstacle", "core_is_blamed", "stalls_are_free", "news_of_a_restart_is_an_accusation",
     "missed_grant_loses_notes", "orphans_lost_in_restart", "forwarder_end_frees_locks", "hold_ends_early",
+    "cached_locks_outrun_clock", "recovery_sees_only_ring",
 ]
 
 # For each rule of the judge of process groups a bug that it has to report by this rule.

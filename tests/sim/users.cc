@@ -14,16 +14,16 @@ using base::AccessRule;
 constexpr std::uint32_t kFreeUser = 1000;
 constexpr std::uint32_t kRestrictedUser = 1001;
 
-std::string agent_name(std::size_t agent) {
-  return "agent" + std::to_string(agent);
-}
-
 // Every set of rules in a run denies the locks whose names begin with this to the restricted user.
 std::string forbidden_prefix(const RunOptions& options) {
   return options.seed / 8 % 2 == 0 ? "of 0" : "b";
 }
 
 }  // namespace
+
+std::string agent_name(std::size_t agent) {
+  return "agent" + std::to_string(agent);
+}
 
 void World::choose_user(Client& client) {
   if (!options_.users || client.is_gateway()) return;

@@ -45,7 +45,7 @@ World::World(const RunOptions& options, bool trace)
       random_(options.seed),
       network_(options_, random_.fork()),
       lock_checker_(options.nodes, options.clocks != Clocks::astray, options.lease_margin),
-      barrier_checker_(VirtualClock::fastest_ppm(options.clocks, options.drift_ppm),
+      barrier_checker_(VirtualClock::fastest_ppm(options.clocks, options.drift_max()),
                        options.faultless),
       sickness_(options.nodes),
       liars_checker_(options.nodes),
@@ -195,6 +195,8 @@ void World::collect_coverage() {
   if (options_.clocks == Clocks::at_bound) coverage_.add("clocks.at_bound");
   if (options_.clocks == Clocks::one_far) coverage_.add("clocks.one_far");
   if (options_.clocks == Clocks::astray) coverage_.add("clocks.astray");
+  if (options_.poor_clock) coverage_.add("clocks.one_poor");
+  if (options_.wall_clocks == WallClocks::wrong) coverage_.add("clocks.wrong_time");
   for (const auto& machine : machines_) {
     if (machine->running()) count(*machine);
   }
@@ -264,6 +266,7 @@ void World::count(const Machine& machine) {
   coverage_.add("replica.digest_comparisons", r.digest_comparisons);
   coverage_.add("replica.renewals", r.renewals);
   coverage_.add("replica.ceilings_raised", r.ceilings_raised);
+  coverage_.add("tokens.cache_limited", r.cache_entries_limited);
   coverage_.add("members.changes_in_force", r.changes_of_members);
 }
 
@@ -457,6 +460,15 @@ void World::to_world(const Occurrence& occurrence) {
     case Happening::rule_change:
       change_rules();
       break;
+    case Happening::ban:
+      change_ban();
+      break;
+    case Happening::raise_tokens:
+      raise_tokens();
+      break;
+    case Happening::disaster:
+      continue_disaster();
+      break;
     case Happening::lie:
       lie();
       break;
@@ -491,6 +503,7 @@ void World::after_machine(std::size_t node) {
   if (machine.running() && with_daemons() && machine.daemon().replica().last_table() != nullptr) {
     check_work(*machine.daemon().replica().last_table());
   }
+  if (machine.running() && !machine.paused) dismiss_banned(node);
   if (struck_ && !healed_) {
     const std::size_t victim = *struck_;
     struck_.reset();

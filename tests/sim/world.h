@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "base/moment.h"
+#include "lockd/admin/recovery_check.h"
 #include "lockd/agent/link.h"
 #include "lockd/members/member_change.h"
 #include "tests/sim/aim.h"
@@ -37,6 +38,8 @@ inline constexpr const char* kRest = "rest";
 
 // Whether it is the record of another cluster.
 bool is_foreign(const lockd::Record& record);
+
+std::string agent_name(std::size_t agent);
 
 struct RunResult {
   std::vector<Violation> violations;
@@ -137,12 +140,37 @@ class World : public MachineObserver, private base::MomentListener {
   void crash_for_disk();
   bool update_one();
   void change_members();
+  void raise_tokens();
   void put_members_right();
   bool format_rises() const;
   void change_disk(std::size_t node);
   bool may_lose_disk(std::size_t node) const;
   std::optional<std::size_t> where_members_can_change();
   bool wish(std::size_t at, lockd::MemberWish wish);
+
+  // A lost majority, and a restore of all nodes: disasters.cc.
+  struct RecoverCommand {
+    std::size_t node = 0;
+    base::Processor daemon;
+    lockd::RecoveryCheck check;
+    Duration began{};
+    bool could_know = false;  // A node that is not on its list has reached the daemon since.
+  };
+  void continue_disaster();
+  void restore_snapshots();
+  void begin_recover();
+  void continue_recover();
+  void carry_out_recover(const RecoverCommand& command);
+  void note_notice(std::size_t from, std::size_t to);
+  void switch_off(std::size_t node);
+  void switch_on();
+
+  // Bans of agents: bans.cc.
+  void change_ban();
+  bool lift_a_ban(std::size_t at);
+  std::string why_refused(std::size_t node, std::size_t agent) const;
+  void dismiss_banned(std::size_t node);
+  void check_not_banned(std::size_t node, std::size_t agent);
 
   // Wrong files: files.cc.
   void change_file(std::size_t node);
@@ -276,6 +304,9 @@ class World : public MachineObserver, private base::MomentListener {
   std::vector<lockd::MemberSetPtr> wished_;
   bool founded_with_rules_ = false;
   bool removal_tried_ = false;
+  std::optional<RecoverCommand> recover_;  // It is listening for the lost nodes.
+  std::set<base::NodeId> survivors_;       // It is empty until the majority is lost.
+  std::map<std::size_t, Disk> snapshots_;  // By machine.
   bool healed_ = false;
   bool partition_lasts_ = false;
   std::vector<bool> core_;  // Those that are to come to rest together.

@@ -1,0 +1,146 @@
+// An administrator restores all nodes from snapshots, or runs `lockctl recover`, often by mistake.
+// The clients and their resources live on, so the lock checker judges both sides of the disaster.
+#include <algorithm>
+#include <chrono>
+
+#include "lockd/clients/queries/outsiders.h"
+#include "tests/sim/world.h"
+
+namespace sim {
+
+namespace {
+
+using std::chrono::milliseconds;
+
+constexpr Duration kDisasterStep = milliseconds(100);  // No machine is back sooner.
+constexpr Duration kListenFor = milliseconds(600);     // Simulated notices are more frequent.
+constexpr std::uint64_t kEpochOffset = 1'000'000;
+
+lockd::SurvivorView view_of(const Machine& machine, Duration now) {
+  const lockd::Replica& replica = machine.daemon().replica();
+  lockd::SurvivorView view;
+  view.has_majority = replica.table() != nullptr;
+  const lockd::MembersStatus members = replica.members();
+  for (const lockd::Disk& disk : members.disks) {
+    if (has_disk(*members.in_force, disk)) view.voters_in_ring.insert(disk.node);
+  }
+  view.outsiders = lockd::list_outsiders(machine.clock().at(now), replica);
+  return view;
+}
+
+}  // namespace
+
+void World::continue_disaster() {
+  queue_.push(now_ + kDisasterStep, Happening::disaster, 0);
+  switch_on();
+  if (healed_ && survivors_.empty()) return;
+  if (options_.disaster == Disaster::restore) {
+    restore_snapshots();
+  } else if (recover_) {
+    continue_recover();
+  } else {
+    begin_recover();
+  }
+}
+
+void World::switch_off(std::size_t node) {
+  gone_[node] = true;
+  if (machines_[node]->running()) crash(node);
+}
+
+// The lost nodes are wiped once the new cluster exists. put_members_right() then adds them.
+void World::switch_on() {
+  const auto founder = std::ranges::find_if(machines_, [](const auto& machine) {
+    return machine->cluster() != kCluster && machine->disk().record()->set != nullptr;
+  });
+  for (std::size_t node = 0; node < machines_.size(); ++node) {
+    if (!gone_[node]) continue;
+    if (!survivors_.empty() && !survivors_.contains(node_id(node))) {
+      if (founder == machines_.end()) continue;
+      machines_[node]->wipe((*founder)->cluster());
+    }
+    machines_[node]->epoch_offset += kEpochOffset;
+    gone_[node] = false;
+    restart(node);
+  }
+}
+
+// Each machine's snapshot is taken at a different time.
+void World::restore_snapshots() {
+  if (const std::size_t next = snapshots_.size(); next < machines_.size()) {
+    if (random_.chance(1, 2)) snapshots_.emplace(next, machines_[next]->disk());
+    return;
+  }
+  if (!random_.chance(1, 20)) return;
+  say(0, "all nodes are restored from snapshots");
+  coverage_.add("disaster.restored");
+  for (auto& [node, disk] : snapshots_) {
+    switch_off(node);
+    machines_[node]->swap_disk(disk);
+  }
+  snapshots_.clear();
+}
+
+void World::begin_recover() {
+  const std::size_t node = random_.below(survivors_.empty() ? serving() : machines_.size());
+  const Machine& machine = *machines_[node];
+  if (!machine.running() || machine.cluster() != kCluster) return;
+  lockd::RecoveryCheck check;
+  for (const lockd::Member& member : machine.daemon().replica().member_set()->members)
+    check.votes[member.id] = member.votes;
+  check.survivors = {node_id(node)};
+  if (!survivors_.empty()) {
+    if (random_.chance(1, 2)) check.survivors = survivors_;
+  } else {
+    if (machines_.size() >= 4 ? random_.chance(7, 8) : random_.chance(1, 8))
+      check.survivors.insert(node_id((node + 1) % machines_.size()));
+    if (now_ > 2 * options_.lease && !network_.cut() && random_.chance(1, 2)) {
+      network_.mute(node);
+      if (random_.chance(2, 3)) network_.cut_off(node);
+    }
+  }
+  recover_ = {node, machine.processor(), check, now_};
+}
+
+void World::note_notice(std::size_t from, std::size_t to) {
+  if (recover_ && recover_->node == to && now_ > recover_->began &&
+      !recover_->check.survivors.contains(node_id(from))) {
+    recover_->could_know = true;
+  }
+}
+
+void World::continue_recover() {
+  const RecoverCommand command = *std::exchange(recover_, std::nullopt);
+  const Machine& machine = *machines_[command.node];
+  if (!machine.running() || machine.paused || machine.processor() != command.daemon) return;
+  const Duration listened = machine.clock().at(now_).boot - machine.clock().at(command.began).boot;
+  if (const std::string why = command.check.objection(view_of(machine, now_), listened);
+      !why.empty()) {
+    say(command.node, "recover is refused: " + why);
+    coverage_.add(survivors_.empty() ? "disaster.refused" : "disaster.second_refused");
+  } else if (listened < kListenFor) {
+    recover_ = command;
+  } else if (command.could_know) {
+    violations_.push_back({"SPLIT", "recover was accepted although another node was heard"});
+  } else if (survivors_.empty() || survivors_ == command.check.survivors) {
+    // A wrong list that nothing could reveal is outside the promise, so it is not carried out.
+    carry_out_recover(command);
+  }
+}
+
+// The lost nodes grant locks until the last moment.
+void World::carry_out_recover(const RecoverCommand& command) {
+  say(command.node, "recovers");
+  coverage_.add(survivors_.empty() ? "disaster.recovered" : "disaster.second_recovered");
+  survivors_ = command.check.survivors;
+  for (std::size_t node = 0; node < machines_.size(); ++node) {
+    if (node == command.node || !survivors_.contains(node_id(node))) switch_off(node);
+  }
+  std::vector<lockd::ReplicaNode> listed = all_listed(options_);
+  std::erase_if(listed, [&](const auto& one) { return !survivors_.contains(one.id); });
+  machines_[command.node]->list(std::move(listed));
+  machines_[command.node]->recover(now_, command.check.successor_of("simulated"));
+  network_.heal();
+}
+
+}  // namespace sim
