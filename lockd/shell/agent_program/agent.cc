@@ -55,7 +55,7 @@ Agent::Agent(uv_loop_t& loop, Log& log)
   // What all clients have said in a turn of the loop goes out together.
   uv_prepare_start(prepare_, [](uv_prepare_t* handle) {
     auto& self = *static_cast<Agent*>(handle->data);
-    if (self.link_) self.link_->carrier->flush();
+    if (self.link_) self.flush_link();
   });
   uv_timer_start(
       timer_, [](uv_timer_t* handle) { static_cast<Agent*>(handle->data)->look(); }, kLookMs,
@@ -161,7 +161,7 @@ void Agent::on(const ChannelBytes& bytes) {
 
 void Agent::on(const ChannelWritable& writable) {
   const auto found = channels_.find(writable.channel);
-  if (found != channels_.end()) send_on(found->second);
+  if (found != channels_.end()) await_turn(found->second);
 }
 
 void Agent::on(const ChannelEnded& ended) {
@@ -223,7 +223,7 @@ void Agent::open_channel(ConnectionId id, Client& client) {
   if (link.over()) return;  // The next one will do.
   client.channel = link.open(client.claim);
   channels_.emplace(*client.channel, id);
-  send_on(id);
+  await_turn(id);
 }
 
 void Agent::on_bytes(ConnectionId id, base::Bytes bytes) {
@@ -231,11 +231,33 @@ void Agent::on_bytes(ConnectionId id, base::Bytes bytes) {
   if (found == clients_.end() || found->second.closed) return;
   Client& client = found->second;
   if (bytes.size() >= kMuchBytes) server_->read_much(id);
-  if (client.channel && client.to_node.empty())
+  const bool is_next = client.channel && client.to_node.empty();
+  if (is_next && turns_.empty() && link_has_room())
     bytes = bytes.subspan(link_->carrier->link().write(*client.channel, bytes));
   client.to_node.insert(client.to_node.end(), bytes.begin(), bytes.end());
   const std::size_t most = client.channel ? 0 : kHeldBytesMax;
   if (client.to_node.size() > most) server_->set_reading(id, false);
+  if (is_next && !bytes.empty()) await_turn(id);
+}
+
+bool Agent::link_has_room() const {
+  return link_->carrier->link().unsent().size() < kLinkBacklogMax;
+}
+
+void Agent::await_turn(ConnectionId id) {
+  turns_.emplace(last_turn_ + clients_.at(id).to_node.size(), id);
+}
+
+void Agent::flush_link() {
+  do {
+    while (!turns_.empty() && link_has_room()) {
+      const auto turn = turns_.extract(turns_.begin());
+      last_turn_ = turn.key();
+      const auto client = clients_.find(turn.mapped());
+      if (client != clients_.end() && client->second.channel) send_on(client->first);
+    }
+    link_->carrier->flush();
+  } while (!turns_.empty() && link_has_room());
 }
 
 // What waited for room, or for a link.
@@ -262,7 +284,7 @@ void Agent::on_hang_up(ConnectionId id, HangUp how) {
     return;
   }
   client.gone = how;
-  send_on(id);
+  if (client.to_node.empty()) send_on(id);
 }
 
 void Agent::on_writable(ConnectionId id) {

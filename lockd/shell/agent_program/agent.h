@@ -29,6 +29,9 @@ class Agent : private ClientServer::Listener, private Carrier::Listener {
   // How much a client may send before a link exists.
   static constexpr std::size_t kHeldBytesMax = std::size_t{64} * 1024;
 
+  // While the link has this much unsent data, clients take turns to add more.
+  static constexpr std::size_t kLinkBacklogMax = std::size_t{64} * 1024;
+
   // A client that has waited this long for a link, and longer than its lease, is refused with an
   // explanation before its own time-out expires.
   static constexpr base::Duration kPatience = std::chrono::seconds(3);
@@ -87,6 +90,9 @@ class Agent : private ClientServer::Listener, private Carrier::Listener {
   void adopt(NodeFound found);
   void let_go_of_link();
   void open_channel(ConnectionId id, Client& client);
+  bool link_has_room() const;
+  void await_turn(ConnectionId id);
+  void flush_link();
   void send_on(ConnectionId id);
   void hang_up(ConnectionId id);
   void refuse(ConnectionId id, const std::string& why);
@@ -106,6 +112,12 @@ class Agent : private ClientServer::Listener, private Carrier::Listener {
   std::optional<NodeFound> link_;
   Clients clients_;
   std::map<ChannelId, ConnectionId> channels_;  // The channels of the current link.
+
+  // Clients that wait for the link, in the order of self-clocked fair queuing: a key is the size of
+  // the input plus the key that was served last. So a keep-alive overtakes another client's flood.
+  std::multimap<std::uint64_t, ConnectionId> turns_;
+  std::uint64_t last_turn_ = 0;
+
   base::Duration lease_ = std::chrono::seconds(2);
   std::optional<base::Duration> idle_since_;  // The link's node grants no locks.
   bool renews_ = false;                       // Replace the link even if it is healthy.
