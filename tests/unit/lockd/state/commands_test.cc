@@ -160,6 +160,8 @@ TEST_CASE("a command's bytes are those of docs/wire.md") {
       second + "18" + "02" + "2100000000000000" + "880000000000000001" + "2200000000000000" +
           "880000000000000001",
       second + "19" + "880000000000000001",
+      second + "22" + "7700000000000000",
+      second + "23" + session + "1000000000000000" + "0e00000000000000" + "a001" + "016c",
   };
   const std::vector<Command> commands = one_of_each();
   REQUIRE(commands.size() == golden.size());
