@@ -74,6 +74,7 @@ const base::Feature* feature_of(const protocol::Request& question) {
     return &base::feature::agent_bans;
   }
   if (std::holds_alternative<protocol::AdminCall>(question)) return &base::feature::tunnels;
+  if (std::holds_alternative<protocol::RaiseTokens>(question)) return &base::feature::clock_tokens;
   if (std::holds_alternative<protocol::CorosyncCall>(question)) return &base::feature::vote_quorum;
   return nullptr;
 }

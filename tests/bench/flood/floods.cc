@@ -40,6 +40,8 @@ std::vector<Flood> all_floods() {
       {"NamesQuery", HelloKind::query, NamesQuery{}},
       {"HealthQuery", HelloKind::query, HealthQuery{}},
       {"BansQuery", HelloKind::query, BansQuery{}},
+      {"OutsidersQuery", HelloKind::query, OutsidersQuery{}},
+      {"RaiseTokens", HelloKind::query, RaiseTokens{1, 1, 0, true}},
       {"ChangeMember", HelloKind::query, ChangeMember{}},
       {"NameMember", HelloKind::query,
        NameMember{1, NodeId{1}, "flood", false, 1, false, "", "", 0, true}},

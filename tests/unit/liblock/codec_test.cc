@@ -68,6 +68,8 @@ std::vector<Request> requests() {
       HealthQuery{9},
       ChangeBan{9, {"db7"}, false, 3, true},
       BansQuery{9},
+      RaiseTokens{9, 77, 3, true},
+      OutsidersQuery{9},
       CorosyncCall{9, CorosyncAction::use_settings, 2, {true, false, 7}},
       AdminCall{9, AdminCallKind::close, NodeId{2}, 7, 1, "data"},
       DeadlockQuery{10, 2},
@@ -302,6 +304,7 @@ std::vector<Response> responses(bool full) {
       CorosyncInfo{9, {}, {true, true, 7}, Duration{3}, Duration{4}, 1184, "/etc/lockd"},
       KeyChanged{std::nullopt, Key{"my.key", 2, "x"}},
       AdminAnswer{9, AdminOutcome::busy, "data"},
+      Outsiders{9, {{NodeId{2}, Duration{5}, OutsiderState::quorum, true}}, "advice"},
       outcome,
       barriers,
       detailed};
