@@ -203,6 +203,7 @@ PAGES = {
 TITLES = {
     "lock": "cluster locks from C",
     "request": "advanced lock requests",
+    "lockspace": "lockspaces and their members",
     "barrier": "barriers for programs on several machines",
     "evs": "totally ordered group messaging",
     "query": "queries about locks and the cluster",
