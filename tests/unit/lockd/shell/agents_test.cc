@@ -427,6 +427,37 @@ TEST_CASE_FIXTURE(Place,
   CHECK(nodes[1]->clients() == 0);
 }
 
+TEST_CASE_FIXTURE(Place, "a short message overtakes the floods of other clients on a full link") {
+  start_node(1);
+  start_agent();
+  ClientServer::raise_descriptor_limit();
+  NodeHears& daemon = daemons[1];
+  std::vector<std::unique_ptr<Program>> programs;
+  while (programs.size() < 400) {
+    programs.push_back(std::make_unique<Program>(socket));
+    REQUIRE(run_until([&] { return daemon.peers.size() == programs.size(); }));
+  }
+  const std::unique_ptr<Program> quiet = std::move(programs.back());
+  programs.pop_back();
+  const std::string flood(60'000, 'x');
+  for (const auto& program : programs) program->say(flood);
+  const std::size_t total = programs.size() * flood.size();
+  const auto received = [&] {
+    std::size_t bytes = 0;
+    for (const auto& [id, text] : daemon.text) bytes += text.size();
+    return bytes;
+  };
+  REQUIRE(run_until([&] { return received() > total / 10; }));
+  quiet->say("k");
+  REQUIRE(run_until([&] { return daemon.text[daemon.last] == "k"; }));
+  CHECK(received() < total * 3 / 4);
+
+  // Input that waits for its turn still arrives before the end of its connection.
+  for (const auto& program : programs) program->hang_up();
+  REQUIRE(run_until([&] { return daemon.ends.size() == programs.size(); }));
+  CHECK(received() == total + 1);
+}
+
 TEST_CASE_FIXTURE(Place, "a node hangs up on a client after what it has sent") {
   start_node(1);
   start_agent();
