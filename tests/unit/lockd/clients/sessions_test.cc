@@ -268,6 +268,7 @@ TEST_CASE("a daemon that was slow tells a client no grant that has gone on elsew
   CHECK(elsewhere.next<protocol::Welcome>().has_value());
   SUBCASE("and is still there") {}
   SUBCASE("and has ended there") {
+    elsewhere.send(protocol::Capabilities{waits.last_request});
     elsewhere.hang_up();
   }
   cluster.standing_still.clear();
