@@ -38,7 +38,10 @@ void News::tell_blocks(Instant now, SessionSlot& slot) {
     if (!slot.connection) return;
     if (!lock.granted || lock.notified == dlm::Mode::nl) continue;
     if (MUTANT("sessions_blocks_lost_at_resume")) continue;
-    answers_.tell(now, slot, protocol::Blocks{lock.lock.acquired_by, lock.token, lock.notified});
+    // If both CW and PR were waiting, the table has recorded PR, but a PR lock blocks only CW.
+    const bool blocks_cw = lock.mode == dlm::Mode::pr && lock.notified == dlm::Mode::pr;
+    const dlm::Mode mode = blocks_cw ? dlm::Mode::cw : lock.notified;
+    answers_.tell(now, slot, protocol::Blocks{lock.lock.acquired_by, lock.token, mode});
   }
 }
 

@@ -249,6 +249,22 @@ TEST_CASE("a holder is told who waits, and told again after a resume") {
   CHECK(pair.resumed().next<protocol::Blocks>() == expected);
 }
 
+TEST_CASE("a notification has the same mode after a resume, for any holder and two waiters") {
+  constexpr std::size_t kModes = dlm::kModes;
+  for (std::size_t modes = 0; modes < kModes * kModes * kModes; ++modes) {
+    CAPTURE(modes);
+    Pair pair;
+    const auto first = pair.acquire(*pair.b, "x", protocol::Mode::ex);
+    const base::Token token = pair.b->answer(first).value().token;
+    pair.acquire(*pair.a, "x", static_cast<protocol::Mode>(modes % kModes), flag::notify);
+    pair.acquire(*pair.b, "x", static_cast<protocol::Mode>(modes / kModes % kModes));
+    pair.acquire(*pair.b, "x", static_cast<protocol::Mode>(modes / kModes / kModes));
+    pair.b->release(first, token);
+    const auto direct = pair.a->next<protocol::Blocks>();
+    CHECK(pair.resumed().next<protocol::Blocks>() == direct);
+  }
+}
+
 TEST_CASE("the ring of a deadlock is told before the answer to its victim") {
   Pair pair;
   pair.acquire(*pair.a, "x", protocol::Mode::ex, 0, 1);
