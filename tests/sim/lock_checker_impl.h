@@ -276,6 +276,7 @@ class LockChecker::Impl {
     OrderedPlace since;
     std::optional<std::uint64_t> boot;  // If the node returns on this boot, it is a member again.
     bool joined_anew = false;
+    Processor daemon{};
   };
 
   struct Epoch;

@@ -91,6 +91,9 @@ void LockChecker::Impl::find_failed(const Applied& applied) {
       if (has_node(now.members, node)) continue;
       Failure failure{applied.place, std::nullopt};
       if (presence_.contains(node)) failure.boot = presence_.at(node).boot;
+      for (const Processor& daemon : epochs_.at(lockspaces_in_).activation.members) {
+        if (daemon.node == node) failure.daemon = daemon;
+      }
       failed_members_.try_emplace(FailedMember{last.name, node, slot}, failure);
     }
   }
@@ -109,6 +112,8 @@ void LockChecker::Impl::check_failed(const Applied& applied) {
     for (const auto& [session, daemon] : applied.attached) {
       if (daemon.node == member.node) came.push_back(session);
     }
+    // A daemon that was cut off before the update to format 12 names its boot when it returns.
+    if (!failure.boot) failure.boot = boot_of(failure.daemon);
     const bool present = is_present(member.node, failure.boot);
     failure.joined_anew |= has_node(now.members, member.node);
     if (contains(now.members, std::pair(member.node, member.slot))) {
