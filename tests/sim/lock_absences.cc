@@ -21,13 +21,12 @@ bool LockChecker::Impl::is_present(base::NodeId node, std::optional<std::uint64_
 void LockChecker::Impl::decide_on_orphans(const Applied& applied, const OrderedEnd& end) {
   Session& session = sessions_[end.session];
   const auto boot = boot_of(session.at);
-  if (end.how == OrderedEnd::How::forced) {
+  const bool node_stayed_away = end.with_node && !is_present(session.at.node, boot);
+  if (end.how == OrderedEnd::How::forced || node_stayed_away) {
     session.keeps_orphans = false;
   } else if (!session.ended) {
-    session.keeps_orphans = end.with_node ? is_present(session.at.node, boot) : boot.has_value();
+    session.keeps_orphans = boot.has_value();
     if (session.keeps_orphans) session.ended_by = applied.place;
-  } else if (end.with_node && !is_present(session.at.node, boot)) {
-    session.keeps_orphans = false;
   }
 }
 
