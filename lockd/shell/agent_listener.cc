@@ -50,6 +50,10 @@ base::Result<NodeCredentials, std::string> credentials_of(const Config& config) 
   return NodeCredentials{*authority, std::move(*identity)};
 }
 
+// The kernel may otherwise grow a link's receive buffer to many megabytes, where a keep-alive
+// waits behind another client's flood. Links inherit the size, because TCP needs it from the start.
+constexpr int kLinkReceiveBytes = 128 * 1024;
+
 // A socket that listens, or why there is none.
 base::Result<liblock::Descriptor, std::string> listen_at(const std::string& text) {
   const auto address = evs::net::Address::parse(text);
@@ -58,6 +62,7 @@ base::Result<liblock::Descriptor, std::string> listen_at(const std::string& text
       socket(address->get()->sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
   const int on = 1;
   if (fd && setsockopt(fd.get(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) == 0 &&
+      setsockopt(fd.get(), SOL_SOCKET, SO_RCVBUF, &kLinkReceiveBytes, sizeof(int)) == 0 &&
       bind(fd.get(), address->get(), address->size()) == 0 &&
       ::listen(fd.get(), kAgentsWaitingMax) == 0)
     return fd;

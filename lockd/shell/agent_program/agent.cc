@@ -25,6 +25,10 @@ constexpr std::size_t kMuchBytes = 4096;
 // node knows of its isolation only when a third of the lease is over, so this must be short.
 constexpr int kIdlePart = 32;
 
+std::size_t next_write_size(std::size_t pending) {
+  return std::min(pending, Link::kWindow);
+}
+
 base::Duration now_on_boot_clock() {
   return base::read_clocks().boot;
 }
@@ -245,16 +249,17 @@ bool Agent::link_has_room() const {
 }
 
 void Agent::await_turn(ConnectionId id) {
-  turns_.emplace(last_turn_ + clients_.at(id).to_node.size(), id);
+  turns_.emplace(virtual_time_ + next_write_size(clients_.at(id).to_node.size()), id);
 }
 
 void Agent::flush_link() {
   do {
     while (!turns_.empty() && link_has_room()) {
       const auto turn = turns_.extract(turns_.begin());
-      last_turn_ = turn.key();
       const auto client = clients_.find(turn.mapped());
-      if (client != clients_.end() && client->second.channel) send_on(client->first);
+      if (client == clients_.end() || !client->second.channel) continue;
+      virtual_time_ += 1 + next_write_size(client->second.to_node.size()) / (turns_.size() + 1);
+      send_on(client->first);
     }
     link_->carrier->flush();
   } while (!turns_.empty() && link_has_room());

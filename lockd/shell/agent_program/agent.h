@@ -113,10 +113,10 @@ class Agent : private ClientServer::Listener, private Carrier::Listener {
   Clients clients_;
   std::map<ChannelId, ConnectionId> channels_;  // The channels of the current link.
 
-  // Clients that wait for the link, in the order of self-clocked fair queuing: a key is the size of
-  // the input plus the key that was served last. So a keep-alive overtakes another client's flood.
+  // Clients that wait for the link, in the order of fair queuing. A key is the size of the input
+  // plus the virtual time of its arrival, so a keep-alive overtakes another client's flood.
   std::multimap<std::uint64_t, ConnectionId> turns_;
-  std::uint64_t last_turn_ = 0;
+  std::uint64_t virtual_time_ = 0;  // It counts the bytes sent per waiting client.
 
   base::Duration lease_ = std::chrono::seconds(2);
   std::optional<base::Duration> idle_since_;  // The link's node grants no locks.

@@ -450,7 +450,7 @@ TEST_CASE_FIXTURE(Place, "a short message overtakes the floods of other clients 
   REQUIRE(run_until([&] { return received() > total / 10; }));
   quiet->say("k");
   REQUIRE(run_until([&] { return daemon.text[daemon.last] == "k"; }));
-  CHECK(received() < total * 3 / 4);
+  CHECK(received() < total / 4);
 
   // Input that waits for its turn still arrives before the end of its connection.
   for (const auto& program : programs) program->hang_up();
