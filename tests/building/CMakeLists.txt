@@ -1,4 +1,4 @@
-# The scripts that build Ringlock, what they need, and what they install. docs/building.md describes the long run.
+# The scripts that build Ringlock, what they need, and what they install.
 ringlock_pytest(demo_tools demo_tools_test.py)
 ringlock_pytest(dependencies dependencies_test.py)
 ringlock_pytest(fips fips_test.py)
