@@ -4,6 +4,12 @@ add_library(doctest_main STATIC doctest_main.cc)
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 include(${PROJECT_SOURCE_DIR}/cmake/pytest.cmake)
 
+# Stands in for a test that this build cannot have, so that ./tests/run reports it.
+function(ringlock_skipped_test name reason)
+  add_test(NAME ${name} COMMAND sh -c [[echo "$0" && exit 77]] ${reason})
+  set_tests_properties(${name} PROPERTIES SKIP_RETURN_CODE 77)
+endfunction()
+
 add_subdirectory(unit)
 add_subdirectory(model)
 add_subdirectory(sim)
@@ -16,10 +22,9 @@ add_subdirectory(building)
 add_subdirectory(containers)
 add_subdirectory(bench)
 add_subdirectory(fuzz)
+add_subdirectory(runner)  # This directory must be the last one.
 
-if(TARGET lockd AND TARGET lockctl)
-  ringlock_pytest(harness harness/harness_test.py)
-endif()
+ringlock_pytest(harness harness/harness_test.py)
 
 # The layers of STYLE.md, the rules' own test, and that no planted bug ships.
 set(layers_test ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/layers_test.py)
@@ -28,6 +33,8 @@ add_test(NAME layers_find_planted_violations COMMAND ${layers_test} planted)
 set(jumbo_test ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/jumbo_test.py)
 if(CMAKE_UNITY_BUILD)
   add_test(NAME jumbo_files COMMAND ${jumbo_test} sources ${PROJECT_BINARY_DIR})
+else()
+  ringlock_skipped_test(jumbo_files "this build is not a unity build")
 endif()
 add_test(NAME jumbo_files_find_planted_violations COMMAND ${jumbo_test} planted)
 add_test(NAME lint_finds_planted_faults COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/lint_test.py)
@@ -46,14 +53,16 @@ if(NOT RINGLOCK_SANITIZE)
   add_test(NAME planted_bugs
     COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/planted_bugs_test.py ${PROJECT_SOURCE_DIR}
       ${mutable_tests})
-endif()
-set(shipped)
-foreach(target lockd lockctl lockbench evs_load liblock)
-  if(TARGET ${target})
+  set(shipped)
+  foreach(target lockd lockctl lockbench evs_load liblock)
     list(APPEND shipped $<TARGET_FILE:${target}>)
-  endif()
-endforeach()
-if(TARGET ringlock-sim AND shipped)
+  endforeach()
   add_test(NAME mutants_are_in_the_simulator_only
     COMMAND ${layers_test} mutants ${PROJECT_SOURCE_DIR} $<TARGET_FILE:ringlock-sim> ${shipped})
+else()
+  foreach(name planted_bugs sim_canaries sim_mutants seal_checker_finds_mutants scenarios_find_mutants
+      mutants_are_in_the_simulator_only)
+    ringlock_skipped_test(${name} "this build has a sanitizer, and therefore no mutants")
+  endforeach()
+  ringlock_skipped_test(sim_links "the sanitizer of this build makes the test too slow")
 endif()

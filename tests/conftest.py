@@ -8,8 +8,9 @@ import signal
 import pytest
 
 import harness
+from runner import skips
 
-ALL_SKIPPED = 77  # CTest reports this exit code as a skip.
+SKIPS = pytest.StashKey()
 
 
 @pytest.fixture
@@ -66,14 +67,21 @@ def cluster(start_cluster):
 
 def pytest_addoption(parser):
     parser.addoption("--seed", type=int, default=1, help="the seed of tests that choose at random (default: 1)")
+    parser.addoption("--skip-all", metavar="REASON", help="skip every test, and give this reason")
 
 
-def pytest_configure():
+def pytest_configure(config):
+    config.stash[SKIPS] = []
+    if "/usr/sbin" not in os.get_exec_path():  # It has nft, which an ordinary user can run in a namespace.
+        os.environ["PATH"] = os.pathsep.join([*os.get_exec_path(), "/usr/sbin"])
     harness.raise_descriptor_limit()
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # Tests then stop their daemons, as they do after Ctrl-C.
 
 
-def pytest_collection_modifyitems(items):
+def pytest_collection_modifyitems(config, items):
+    if reason := config.getoption("skip_all"):
+        for item in items:
+            item.add_marker(pytest.mark.skip(reason))
     # Only root can return from a namespace to the machine's own network and users, so these tests run last.
     if not harness.is_real_root():
         items.sort(key=lambda item: not {"namespace", "networks_if_possible"}.isdisjoint(item.fixturenames))
@@ -85,22 +93,41 @@ def command_to_repeat(item):
                        f"{item.path}::{name}", f"--seed={item.config.getoption('seed')}"])
 
 
+def note_skip(config, report):
+    """Remembers a skipped case or module for the summary, and makes it a failure if it is required."""
+    _, _, reason = report.longrepr
+    skip = skips.Skip(report.nodeid, reason.removeprefix("Skipped: "))
+    config.stash[SKIPS].append(skip)
+    if skip.is_failure():
+        report.outcome = "failed"
+        report.longrepr = f"{skips.REFUSAL} {reason}"
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_make_collect_report(collector):
+    report = (yield).get_result()
+    if report.skipped:
+        note_skip(collector.config, report)
+
+
 @pytest.hookimpl(hookwrapper=True)
 def pytest_runtest_makereport(item):
     report = (yield).get_result()
-    is_required = os.environ.get("RINGLOCK_REQUIRE_ALL") == "1" and item.get_closest_marker("required_in_ci")
     if report.skipped and not hasattr(report, "wasxfail"):
         _, _, reason = report.longrepr
         report.longrepr = str(item.path), item.location[1] + 1, reason  # For Unavailable, pytest names a file of its own.
-        if is_required:
-            report.outcome = "failed"
-            report.longrepr = f"RINGLOCK_REQUIRE_ALL=1 does not allow this test to be skipped. {reason}"
+        note_skip(item.config, report)
     if report.failed:
         report.sections.append(("To repeat this test", command_to_repeat(item)))
+
+
+def pytest_terminal_summary(terminalreporter, config):
+    for skip in config.stash[SKIPS]:
+        terminalreporter.write_line(skip.line())
 
 
 def pytest_sessionfinish(session):
     outcomes = session.config.pluginmanager.get_plugin("terminalreporter").stats
     if session.exitstatus in (pytest.ExitCode.OK, pytest.ExitCode.NO_TESTS_COLLECTED):
         if outcomes.get("skipped") and not outcomes.get("passed"):
-            session.exitstatus = ALL_SKIPPED
+            session.exitstatus = skips.EXIT_CODE

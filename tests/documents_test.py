@@ -178,8 +178,8 @@ def check_manual(folder, lockctl, lockd):
     """Readers of pages have nothing to complain about, and each word of the help, of the public headers and of the sample
     configuration is in them."""
     pages = sorted(path for path in glob.glob(os.path.join(folder, "man*", "*")) if not os.path.islink(path))
-    if not shutil.which("mandoc"):
-        print("mandoc is not there (tools/install-deps --ci)")
+    if missing := [name for name in ("mandoc", "man") if not shutil.which(name)]:
+        print(f"PATH has no {', '.join(missing)}; run tools/install-deps --ci")
         sys.exit(SKIPPED)
     for reader in (["mandoc", "-Tlint"], ["man", "--warnings", "--local-file"]):
         ended = subprocess.run([*reader, *pages], capture_output=True, text=True, check=False)

@@ -81,7 +81,7 @@ class Project:
 def main():
     missing = [name for name in LINTERS if not shutil.which(name)]
     if missing:
-        print(f"skipped: there is no {', '.join(missing)} (tools/install-deps --ci)")
+        print(f"PATH has no {', '.join(missing)}; run tools/install-deps --ci")
         return SKIPPED
     with tempfile.TemporaryDirectory(prefix="ringlock-lint.") as folder:
         project = Project(os.path.realpath(folder))

@@ -25,10 +25,8 @@ set_target_properties(two_mutexes deadlock_search many_sessions longest_step age
 ringlock_test(load_test SOURCES load_test.cc LINKS load_parts)
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 ringlock_pytest(lock_figures benches_test.py -k "not (locks_vs_peers or Arithmetic or Programs)")
-if(TARGET lockd AND TARGET lockctl)
-  ringlock_pytest(locks_vs_peers benches_test.py -k locks_vs_peers)
-  ringlock_pytest(barriers_vs_zookeeper benches_test.py -k "Arithmetic or Programs")
-endif()
+ringlock_pytest(locks_vs_peers benches_test.py -k locks_vs_peers)
+ringlock_pytest(barriers_vs_zookeeper benches_test.py -k "Arithmetic or Programs")
 
 option(RINGLOCK_BENCH_PEERS "Build the load programs for other systems" OFF)
 if(NOT RINGLOCK_BENCH_PEERS)

@@ -40,10 +40,6 @@ foreach(archive ${samples})
   file(ARCHIVE_EXTRACT INPUT ${archive} DESTINATION ${CMAKE_CURRENT_BINARY_DIR}/released)
 endforeach()
 
-if(NOT TARGET lockd OR NOT TARGET lockctl)
-  return()
-endif()
-
 foreach(name addresses agent_admin bad_input_client barrier commands corosync corosync_files corosync_keys corosync_quorum
     cpu_quota ctdb doctor evs evs_trace fencing_tokens join key_rotation
     libcman libdlm links lock_commands lockctl lost_majority lvmlockd members members_guards promise python relay relay_tcp rules
@@ -77,7 +73,7 @@ ringlock_pytest(value_examples examples_test.py -k test_shared_value ENVIRONMENT
 ringlock_pytest(consumers examples_test.py -k test_consumers ENVIRONMENT ${toolchain})
 
 add_test(NAME released_programs COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/released/programs ${PROJECT_BINARY_DIR}/released)
-set_tests_properties(released_programs PROPERTIES FIXTURES_SETUP released SKIP_RETURN_CODE 77 PROCESSORS 2)
+set_tests_properties(released_programs PROPERTIES FIXTURES_SETUP released SKIP_RETURN_CODE 77 PROCESSORS 2 TIMEOUT 7200)
 set_tests_properties(released released_update promise absences lockspaces PROPERTIES FIXTURES_REQUIRED released)
 
 # These tests run alone. Their daemons have short time-outs, and a lock that is lost without a fault is an error.

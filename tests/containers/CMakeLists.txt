@@ -1,5 +1,4 @@
-# Daemons as developers and containers run them. The tests of the image, Compose and Kubernetes are a long run, which
-# docs/containers.md describes.
+# Daemons as developers and containers run them. The tests of the image, Compose and Kubernetes are in the long run.
 ringlock_pytest(containers_auto_init auto_init_test.py)
 ringlock_pytest(containers_dev dev_test.py)
 ringlock_pytest(containers_settings settings_test.py)

@@ -1,7 +1,3 @@
-if(NOT TARGET lockd OR NOT TARGET lockd-web)
-  return()
-endif()
-
 ringlock_program(http_c_driver SOURCES drivers/driver.c LINKS liblock)
 foreach(name access api limits)
   ringlock_pytest(http_${name} ${name}_test.py)

@@ -1,10 +1,12 @@
-# The packages and the manual, on machines with a real systemd and apt. The packages would need the runtime of a sanitizer.
-if(NOT RINGLOCK_SANITIZE)
-  foreach(name packages lockd_unit restart jobs procedures corosync_switch released_packages)
-    ringlock_pytest(machines_${name} ${name}_test.py -m "not long_run" TIMEOUT 1500)
-  endforeach()
-  # The longest page runs beside the others.
-  ringlock_pytest(machines_operating manual_test.py -k "operating and not mistakes" TIMEOUT 1500)
-  ringlock_pytest(machines_manual manual_test.py -k "not operating or mistakes" TIMEOUT 1500)
-  set_tests_properties(machines_released_packages PROPERTIES FIXTURES_REQUIRED released)
+# The packages and the manual, on machines with a real systemd and apt.
+set(skip)
+if(RINGLOCK_SANITIZE)
+  set(skip "--skip-all=packages of this build would need the runtime of its sanitizer")
 endif()
+foreach(name packages lockd_unit restart jobs procedures corosync_switch released_packages)
+  ringlock_pytest(machines_${name} ${name}_test.py -m "not long_run" ${skip} TIMEOUT 1500)
+endforeach()
+# The longest page runs beside the others.
+ringlock_pytest(machines_operating manual_test.py -k "operating and not mistakes" ${skip} TIMEOUT 1500)
+ringlock_pytest(machines_manual manual_test.py -k "not operating or mistakes" ${skip} TIMEOUT 1500)
+set_tests_properties(machines_released_packages PROPERTIES FIXTURES_REQUIRED released)

@@ -1,7 +1,3 @@
-if(NOT TARGET lockd OR NOT TARGET lockctl)
-  return()
-endif()
-
 foreach(name blocks decorators features frameworks interruption lifetime once outage wheel)
   ringlock_pytest(python_${name} ${name}_test.py)
 endforeach()
