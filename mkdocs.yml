@@ -54,3 +54,5 @@ nav:
       - Wire and disk formats: docs/wire.md
       - History files: docs/histories.md
       - Testing: docs/testing.md
+      - Fuzzing: docs/fuzzing.md
+      - Mutants: docs/mutants.md
