@@ -25,6 +25,7 @@ add_subdirectory(fuzz)
 add_subdirectory(runner)  # This directory must be the last one.
 
 ringlock_pytest(harness harness/harness_test.py)
+ringlock_pytest(imports harness/imports_test.py)
 
 # The layers of STYLE.md, the rules' own test, and that no planted bug ships.
 set(layers_test ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/layers_test.py)
@@ -60,7 +61,7 @@ if(NOT RINGLOCK_SANITIZE)
   add_test(NAME mutants_are_in_the_simulator_only
     COMMAND ${layers_test} mutants ${PROJECT_SOURCE_DIR} $<TARGET_FILE:ringlock-sim> ${shipped})
 else()
-  foreach(name planted_bugs sim_canaries sim_mutants seal_checker_finds_mutants scenarios_find_mutants
+  foreach(name planted_bugs planted_bugs_rules sim_canaries seal_checker_finds_mutants scenarios_find_mutants
       mutants_are_in_the_simulator_only)
     ringlock_skipped_test(${name} "this build has a sanitizer, and therefore no mutants")
   endforeach()

@@ -1,6 +1,6 @@
 # The rough duration of the long tests, in seconds. CTest starts them first, so that a run does not end by waiting for one.
 set_tests_properties(planted_bugs released_programs PROPERTIES COST 600)
-set_tests_properties(sim_mutants http_clients PROPERTIES COST 350)
+set_tests_properties(http_clients PROPERTIES COST 350)
 set_tests_properties(machines_lockd_unit commands sim_seeds machines_restart evs_test lost_majority PROPERTIES COST 150)
 set_tests_properties(table_vs_model_test evs_trace ctdb machines_manual PROPERTIES COST 100)
 set_tests_properties(join lock_judge_random lvmlockd machines_jobs machines_corosync_switch members_guards monitoring

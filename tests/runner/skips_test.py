@@ -109,5 +109,6 @@ def test_every_python_test_file_belongs_to_ctest_or_to_the_long_run():
     tests = Path(h.ROOT, "tests")
     lists = [*Path(h.BUILD, "tests").rglob("CTestTestfile.cmake"), tests / "long-run.toml", tests / "building/long-run"]
     named = "".join(path.read_text() for path in lists).replace("$here", "tests/building")
+    named = re.sub(r'"-m" "(\w+)\.(\w+)"', r"tests/\1/\2.py", named)
     files = [str(path.relative_to(h.ROOT)) for path in tests.rglob("*_test.py") if path.parent.name != "guests"]
     assert files and not [name for name in files if name not in named]
