@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env -S sh -c 'exec "$(dirname "$(realpath "$0")")/../../tools/python" "$0" "$@"'
 """Many programs behind one agent: what each costs the agent and the node, and whether all keep their locks when the node
 of the agent dies. Three daemons, the agent and the programs run on this machine.
 
@@ -10,12 +10,9 @@ import subprocess
 import sys
 import time
 
-ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
-sys.path += [os.path.join(ROOT, "tests"), os.path.join(ROOT, "tests", "cluster"), os.path.join(ROOT, "tools")]
-
-import harness as h  # noqa: E402
-from agent_site import NODES, AgentSite  # noqa: E402
-from evs_crew import resident_megabytes  # noqa: E402
+import harness as h
+from agent_site import NODES, AgentSite
+from evs_crew import resident_megabytes
 
 OF_ONE_PROCESS = 1000
 LEASE_MS = 60_000  # So that the programs, which share the machine with all others, do not have to hurry.

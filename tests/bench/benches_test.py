@@ -7,23 +7,21 @@ import importlib.util
 import io
 import os
 import subprocess
-import sys
 import tempfile
 import unittest
 
-from harness import BUILD, ROOT, check
+from harness import BUILD, PYTHON, check
+
+import held_locks
+from nodes import wait_until
+from peer_runs import Goal, at_most, best, first_after, judge, kind_of_files, longest, medians, parse
 
 HERE = os.path.dirname(os.path.realpath(__file__))
-sys.path[:0] = [os.path.join(ROOT, "tools"), os.path.join(ROOT, "tools", "drill"), HERE]
-
-import held_locks  # noqa: E402
-from nodes import wait_until  # noqa: E402
-from peer_runs import Goal, at_most, best, first_after, judge, kind_of_files, longest, medians, parse  # noqa: E402
 
 
 def bench(script, *options, path=None):
     environment = {**os.environ, "PATH": path} if path else None
-    return subprocess.run([sys.executable, os.path.join(HERE, script), "--built", *options], text=True, capture_output=True,
+    return subprocess.run([*PYTHON, os.path.join(HERE, script), "--built", *options], text=True, capture_output=True,
                           env=environment)
 
 

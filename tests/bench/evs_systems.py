@@ -2,16 +2,12 @@
 
 import os
 import signal
-import subprocess
-import sys
 import tempfile
-import uuid
 
 from evs_crew import Crew, resident_megabytes
-
-sys.path.append(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
-
-from harness import node_configuration, node_entry, write_configuration  # noqa: E402
+from local_cluster.configuration import merged, new_cluster
+from local_cluster.daemon import Daemon
+from local_cluster.folder import ClusterFolder
 
 
 class System:
@@ -46,10 +42,8 @@ class System:
         self.scratch.cleanup()
 
     def spawn(self, node, *command):
-        log = open(os.path.join(self.folder, f"{node}.log"), "ab")  # pylint: disable=consider-using-with
-        with log:
-            return subprocess.Popen(self.network.command(self.network.namespaces[node - 1], *command),
-                                    stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+        return Daemon(self.network.command(self.network.namespaces[node - 1], *command),
+                      os.path.join(self.folder, f"{node}.log"), preferred=False, start_new_session=False)
 
     def crew(self):
         return Crew([self.network.command(self.network.namespaces[node - 1], *self.member(node, len(self.nodes)))
@@ -68,24 +62,16 @@ class Ringlock(System):
         super().__init__(build, network)
         self.multicast = multicast
         self.offload = offload
+        self.cluster = ClusterFolder(self.folder, build)
 
     def prepare(self):
-        lockctl, self.lockd = (os.path.join(self.build, *path) for path in (("tools", "lockctl"), ("lockd", "lockd")))
-        subprocess.run([lockctl, "keygen", os.path.join(self.folder, "key")], check=True)
-        entries = [node_entry(node, f"{self.network.address(node)}:5500") for node in self.nodes]
-        settings = {"cluster": {"name": "bench", "uuid": str(uuid.uuid4()),
-                                "multicast": "239.192.0.1:5501" if self.multicast else None},
+        settings = {"cluster": {"multicast": "239.192.0.1:5501" if self.multicast else None},
                     "network": {"offload": self.offload}}
-        for node in self.nodes:
-            config = self.config(node)
-            write_configuration(config, node_configuration(node, entries, settings))
-            subprocess.run([self.lockd, "init", "--fresh", "--config", config], check=True, capture_output=True)
-
-    def config(self, node):
-        return os.path.join(self.folder, f"{node}.toml")
+        self.cluster.create_files(self.nodes, lambda node, _: f"{self.network.address(node)}:5500",
+                                  merged(new_cluster("bench"), settings))
 
     def start(self, node):
-        return self.spawn(node, self.lockd, "--config", self.config(node))
+        return self.spawn(node, *self.cluster.command(node))
 
     def member(self, node, count):
         return [os.path.join(self.build, "tools", "evs_load"), os.path.join(self.folder, f"{node}.sock"), str(count)]

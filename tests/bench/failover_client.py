@@ -7,14 +7,10 @@ hold takes the lock "held" and keeps it; wait waits for it; cycle takes and give
 """
 
 import logging
-import os
 import sys
 import time
 
-ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
-sys.path.insert(0, os.path.join(ROOT, "tools", "drill"))
-
-from history import Refused, now  # noqa: E402
+from history import Refused, now
 
 WAIT_SECONDS = 60
 SESSION_SECONDS = 4  # Of ZooKeeper.

@@ -6,7 +6,6 @@ import os
 import shutil
 import statistics
 import subprocess
-import sys
 import tempfile
 import time
 from pathlib import Path
@@ -14,13 +13,11 @@ from pathlib import Path
 from lock_peers import SYSTEMS
 from peer_runs import Goal, at_most, in_turns, judge, medians, parse, running
 
+import client_packages
+import harness as h
+from lock_api import TOKENS, LockWeb, Response
+
 HERE = Path(__file__).resolve().parent
-sys.path += [str(HERE.parent / folder) for folder in ("http", "cluster")]
-
-import client_packages  # noqa: E402
-import harness as h  # noqa: E402
-from lock_api import TOKENS, LockWeb, Response  # noqa: E402
-
 ROWS = ("go", "node", "http_holders")
 CYCLES, TIME = "cycles_per_second", "cycle_p50_us"
 GOALS = {1: Goal((), ("etcd-tmpfs",), TIME, "<=", 0.5), 64: Goal((), ("etcd-tmpfs",), CYCLES, ">=", 3)}

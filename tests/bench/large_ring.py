@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env -S sh -c 'exec "$(dirname "$(realpath "$0")")/../../tools/python" "$0" "$@"'
 """A large ring under load: it has to stay whole, and then to go on soon without a node that is killed.
 
 Each node has a network namespace, a daemon with the default times, and a program of the drill that takes locks. The
@@ -14,19 +14,16 @@ import sys
 import tempfile
 import time
 
-ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
-sys.path[1:1] = [os.path.join(ROOT, "tools"), os.path.join(ROOT, "tools", "drill")]
-
-import interfaces  # noqa: E402
-import lock_judge  # noqa: E402
-from drill import SETTLE_LEASES, Clients, Resources  # noqa: E402
-from evs_crew import resident_megabytes  # noqa: E402
-from held_locks import FAULT_NS, Load, nanoseconds  # noqa: E402
-from history import Recorder  # noqa: E402
-from lock_peers import DirectRinglock  # noqa: E402
-from nodes import START_SECONDS, wait_until  # noqa: E402
-from peer_runs import longest, programs  # noqa: E402
-from systems import SYSTEMS  # noqa: E402
+import interfaces
+import lock_judge
+from drill import SETTLE_LEASES, Clients, Resources
+from evs_crew import resident_megabytes
+from held_locks import FAULT_NS, Load, nanoseconds
+from history import Recorder
+from lock_peers import DirectRinglock
+from nodes import START_SECONDS, wait_until
+from peer_runs import longest, programs
+from systems import SYSTEMS
 
 SKIPPED = 77
 GAP_US = 2000

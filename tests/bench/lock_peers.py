@@ -6,18 +6,13 @@ import os
 import shutil
 import socket
 import subprocess
-import sys
-import uuid
 
 import ringlock_nodes
 from etcd import EtcdNodes
+from local_cluster.configuration import new_cluster
 from nodes import Nodes, free_ports, wait_until
 from redlock import RedisNodes
 from ringlock_nodes import Outside, RinglockNodes
-
-sys.path.append(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
-
-from harness import merged, node_configuration, node_entry, read_configuration, write_configuration  # noqa: E402
 
 ZOOKEEPER_JAR = "/usr/share/java/zookeeper.jar"
 ANSWER_SECONDS = 2
@@ -32,13 +27,8 @@ class DirectRinglock(RinglockNodes):
         return {node: f"127.0.0.1:{port}" for node, port in zip(self.ids, free_ports(len(self.ids)))}
 
     def prepare(self):
-        subprocess.run([os.path.join(self.build, "tools", "lockctl"), "keygen", os.path.join(self.folder, "key")],
-                       check=True)
-        entries = [node_entry(node, address) for node, address in self.listen().items()]
-        settings = {"cluster": {"name": "bench", "uuid": str(uuid.uuid4())}, **self.settings}
-        for node in self.ids:
-            write_configuration(self.config(node), node_configuration(node, entries, settings))
-            subprocess.run([self.lockd(), "init", "--fresh", "--config", self.config(node)], check=True, capture_output=True)
+        own = self.listen()
+        self.cluster.create_files(self.ids, lambda node, _: own[node], {**new_cluster("bench"), **self.settings})
 
 
 class OrderedRinglock(DirectRinglock):
@@ -55,7 +45,7 @@ class FarRinglock(RinglockNodes):
     def prepare(self):
         super().prepare()
         for node in self.ids:
-            write_configuration(self.config(node), merged(read_configuration(self.config(node)), OrderedRinglock.settings))
+            self.cluster.configure(node, OrderedRinglock.settings)
 
 
 class AgentRinglock(DirectRinglock):

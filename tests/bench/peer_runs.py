@@ -10,7 +10,7 @@ import tempfile
 import time
 
 from lock_peers import addresses, load_program, why_missing
-from nodes import Failure
+from local_cluster.waiting import Failure
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
 TMPFS, DISK = "/dev/shm", "/var/tmp"

@@ -1,15 +1,12 @@
 """A browser without a window for tests of pages: Debian's chromium, driven by its selenium (tools/install-deps --ci)."""
 
 import base64
-import contextlib
 import os
 import shutil
-import sys
 import tempfile
 
-from harness import Unavailable, wait_until
+from harness import require_modules, require_programs, wait_until
 
-DEBIAN = "/usr/lib/python3/dist-packages"  # A Python that is not Debian's does not look there by itself.
 FLAGS = ("--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",
          "--disable-component-update", "--disable-sync")
 PICTURES = "RINGLOCK_PICTURES"  # Names the folder for pictures; without it none are kept.
@@ -39,15 +36,8 @@ return found;
 
 def require():
     """Raises Unavailable unless a browser can be started."""
-    try:
-        import selenium  # noqa: F401
-    except ImportError:
-        sys.path.append(DEBIAN)
-    with contextlib.suppress(ImportError):
-        import selenium.webdriver  # noqa: F401
-        if all(shutil.which(program) for program in ("chromium", "chromedriver")):
-            return
-    raise Unavailable("there is no chromium with its driver and selenium; run tools/install-deps --ci")
+    require_programs("chromium", "chromedriver")
+    require_modules("selenium")
 
 
 class Browser:

@@ -12,15 +12,12 @@ import shlex
 import shutil
 import signal
 import subprocess
-import sys
 
 import pytest
 
 import harness as h
 from harness import Cluster, check
 from toolchain import CXX, FLAGS
-
-sys.path.append(os.path.join(h.ROOT, "tools", "demos"))
 
 from journal_crew import Crew, poll, result
 

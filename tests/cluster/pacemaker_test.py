@@ -16,13 +16,11 @@ import pytest
 import harness as h
 from harness import check, wait_until
 
+from demo_pacemaker import NODES
+from harmless_node import MACHINE, REFUSED, WITHOUT_HARMFUL, HarmlessNode
+from interfaces import Interfaces
+
 DEMOS = os.path.join(h.ROOT, "tools", "demos")
-sys.path.append(DEMOS)
-
-from demo_pacemaker import NODES  # noqa: E402
-from harmless_node import MACHINE, REFUSED, WITHOUT_HARMFUL, HarmlessNode  # noqa: E402
-from interfaces import Interfaces  # noqa: E402
-
 SECONDS = 500  # For a demonstration; it takes 20 where nobody else uses the machine.
 GUARD = [sys.executable, os.path.join(DEMOS, "harmless_node.py")]
 SYSTEM = os.environ.get("RINGLOCK_PACEMAKER_ON") or "ringlock"
@@ -80,7 +78,7 @@ class Demonstration:
     def __init__(self, system):
         name, value = "RINGLOCK_DEMONSTRATION", f"{os.getpid()}.{time.monotonic_ns()}"
         self.mark = f"{name}={value}".encode()
-        self.process = subprocess.Popen([sys.executable, os.path.join(DEMOS, "demo_pacemaker.py"), "--only", system],
+        self.process = subprocess.Popen([*h.PYTHON, os.path.join(DEMOS, "demo_pacemaker.py"), "--only", system],
                                         text=True, stdout=subprocess.PIPE, env={**os.environ, name: value})
 
     def left(self):

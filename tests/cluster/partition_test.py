@@ -5,7 +5,6 @@ import json
 import os
 import re
 import subprocess
-import sys
 import tempfile
 
 import pytest
@@ -27,7 +26,7 @@ DRILL = os.path.join(h.ROOT, "tools", "drill")
 
 
 def drill(*arguments, path=os.environ["PATH"]):
-    return subprocess.run([sys.executable, os.path.join(DRILL, "partition.py"), *arguments], capture_output=True, text=True,
+    return subprocess.run([*h.PYTHON, os.path.join(DRILL, "partition.py"), *arguments], capture_output=True, text=True,
                           timeout=h.DEADLINE, env={**os.environ, "RINGLOCK_BUILD": h.BUILD, "PATH": path})
 
 

@@ -17,7 +17,6 @@ from harness import check, wait_until
 
 PACKAGE = os.path.join(h.ROOT, "liblock", "python")
 os.environ["RINGLOCK_LIBRARY"] = os.path.join(h.BUILD, "liblock", "liblock.so")
-sys.path.insert(0, PACKAGE)
 
 import ringlock  # noqa: E402
 

@@ -10,7 +10,7 @@ import time
 import harness as h
 from harness import check, wait_until
 
-from nodes import Relay
+from local_cluster.relay import Relay
 
 STREAMS_MAX = 400  # What the relay has at most at a time.
 IN_KERNELS_MAX = 64 << 20  # More than the buffers of two connections can hold.

@@ -12,7 +12,7 @@ import client_protocol as wire
 import harness as h
 from harness import Background, check, wait_until
 
-from nodes import Relay
+from local_cluster.relay import Relay
 
 RELAY = os.path.join(h.BUILD, "tools", "relay")
 NODES = (1, 2, 3)

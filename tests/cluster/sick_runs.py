@@ -15,7 +15,7 @@ import harness as h
 from harness import Unavailable, check, wait_until
 from sick_faults import host, no_fault
 
-from nodes import Failure
+from local_cluster.waiting import Failure
 from probe import Service, probing, worst_service
 from ringlock_locks import Locks
 

@@ -2,7 +2,6 @@
 
 import random
 import subprocess
-import sys
 import time
 
 import guest_cluster as steps
@@ -12,7 +11,7 @@ from guest_lab import on_all
 
 
 def test_the_demo(packages):
-    subprocess.run([sys.executable, f"{h.ROOT}/tools/demos/demo_gfs2.py", packages["current"]], check=True)
+    subprocess.run([*h.PYTHON, f"{h.ROOT}/tools/demos/demo_gfs2.py", packages["current"]], check=True)
 
 
 def test_a_cluster_moves_from_corosync_and_survives_short_faults_and_a_stuttering_node(lab, seed):

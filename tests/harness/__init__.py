@@ -1,20 +1,25 @@
 """The harness for tests with real processes. docs/testing.md shows how to use it.
 
-It does not import pytest, so benchmarks can use it too. The fixtures are in tests/conftest.py."""
+Most names come from tools/local_cluster. It does not import pytest, so benchmarks can use it too. The fixtures are in
+tests/conftest.py."""
 
-from .cluster import Cluster
-from .configuration import merged, node_configuration, node_entry, read_configuration, write_configuration
-from .daemon import Daemon, prefer, print_log
+from local_cluster.cluster import Cluster
+from local_cluster.configuration import merged, node_configuration, node_entry, read_configuration, write_configuration
+from local_cluster.daemon import Daemon, prefer, print_log
+from local_cluster.namespaces import effective_user, own_namespace
+from local_cluster.networks import Networks
+from local_cluster.programs import AGENT, BUILD, LOCKCTL, LOCKD, PYTHON, ROOT, TODAY, Version, call, raise_descriptor_limit, run
+from local_cluster.requirements import Unavailable, is_real_root, require_files, require_modules, require_programs, require_root
+from local_cluster.waiting import DEADLINE, Background, check, wait_until
+
+from .checkout import copy_checkout
 from .holder import holder
-from .namespaces import effective_user, is_real_root, own_namespace, require_root
-from .networks import Networks
-from .programs import (AGENT, BUILD, LOCKCTL, LOCKD, ROOT, TODAY, Unavailable, Version, call, copy_checkout,
-                       raise_descriptor_limit, released, require_programs, run)
-from .waiting import DEADLINE, Background, check, wait_until
+from .releases import RELEASES, released, released_file
 
 __all__ = [
-    "AGENT", "BUILD", "DEADLINE", "LOCKCTL", "LOCKD", "ROOT", "TODAY", "Background", "Cluster", "Daemon", "Networks",
-    "Unavailable", "Version", "call", "check", "copy_checkout", "holder", "is_real_root", "merged", "node_configuration",
-    "node_entry", "own_namespace", "prefer", "print_log", "raise_descriptor_limit", "read_configuration", "released",
-    "require_programs", "require_root", "run", "wait_until", "write_configuration", "effective_user",
+    "AGENT", "BUILD", "Background", "Cluster", "DEADLINE", "Daemon", "LOCKCTL", "LOCKD", "Networks", "PYTHON", "RELEASES",
+    "ROOT", "TODAY", "Unavailable", "Version", "call", "check", "copy_checkout", "effective_user", "holder", "is_real_root",
+    "merged", "node_configuration", "node_entry", "own_namespace", "prefer", "print_log", "raise_descriptor_limit",
+    "read_configuration", "released", "released_file", "require_files", "require_modules", "require_programs", "require_root",
+    "run", "wait_until", "write_configuration",
 ]

@@ -1,4 +1,4 @@
-"""Tests the harness itself, and the rules of conftest.py for skips and failures."""
+"""Tests the harness itself, and what conftest.py prints after a failure."""
 
 import os
 import shutil
@@ -10,19 +10,6 @@ import harness as h
 TESTS = os.path.join(h.ROOT, "tests")
 
 SAMPLE = """
-import pytest
-import harness
-
-def test_passes():
-    pass
-
-def test_optional():
-    harness.require_programs("no-such-program", remedy="install it")
-
-@pytest.mark.required_in_ci
-def test_required():
-    raise harness.Unavailable("containers do not start here")
-
 def test_fails(start_cluster, seed):
     start_cluster(1)
     assert seed != 42
@@ -35,20 +22,10 @@ def run_sample(tmp_path):
         shutil.copy(os.path.join(TESTS, name), tmp_path)
     (tmp_path / "sample_test.py").write_text(SAMPLE)
 
-    def run(*arguments, require_all=""):
+    def run(*arguments):
         return h.run(os.path.join(TESTS, "pytest"), tmp_path / "sample_test.py", *arguments,
-                     env={**os.environ, "PYTHONPATH": TESTS, "RINGLOCK_REQUIRE_ALL": require_all})
+                     env={**os.environ, "PYTHONPATH": f"{TESTS}:{h.ROOT}/tools"})
     return run
-
-
-@pytest.mark.parametrize("selection, require_all, code, reason", [
-    ("test_optional or test_required", "", 77, "containers do not start here"),
-    ("test_optional or test_passes", "1", 0, "PATH has no no-such-program; install it"),
-    ("test_required", "1", 1, "containers do not start here"),
-])
-def test_a_skip_gives_its_reason_and_exit_code(run_sample, selection, require_all, code, reason):
-    ended = run_sample("-k", selection, require_all=require_all)
-    assert ended.returncode == code and reason in ended.stdout, ended
 
 
 def test_a_failure_prints_the_logs_and_the_command_that_repeats_it(run_sample):
@@ -59,7 +36,7 @@ def test_a_failure_prints_the_logs_and_the_command_that_repeats_it(run_sample):
 
 
 def test_a_daemon_that_exits_ends_the_wait_for_it():
-    with pytest.raises(AssertionError, match="exited with 78"), h.Cluster(1) as cluster:
+    with pytest.raises(AssertionError, match="(?s)exited with 78.*no_such_setting"), h.Cluster(1) as cluster:
         cluster.restart_with({"timing": {"no_such_setting": 1}})
 
 

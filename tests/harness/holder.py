@@ -3,9 +3,9 @@
 import contextlib
 import subprocess
 
-from .daemon import prefer
-from .programs import LOCKCTL
-from .waiting import DEADLINE, check
+from local_cluster.daemon import prefer
+from local_cluster.programs import LOCKCTL
+from local_cluster.waiting import DEADLINE, check
 
 
 @contextlib.contextmanager

@@ -23,7 +23,6 @@ NOBODY = 65534
 @pytest.fixture
 def ringlock(monkeypatch):
     monkeypatch.setenv("RINGLOCK_LIBRARY", os.path.join(h.BUILD, "liblock", "liblock.so"))
-    monkeypatch.syspath_prepend(os.path.join(h.ROOT, "liblock", "python"))
     return importlib.import_module("ringlock")
 
 

@@ -1,7 +1,6 @@
-"""Makes the package of this checkout importable, also in child processes, and gives each test a daemon."""
+"""Selects the package and library of this checkout, also for child processes, and gives each test a daemon."""
 
 import os
-import sys
 
 import pytest
 
@@ -9,7 +8,6 @@ import harness as h
 
 PACKAGE = os.path.join(h.ROOT, "liblock", "python")
 os.environ.update(RINGLOCK_LIBRARY=os.path.join(h.BUILD, "liblock", "liblock.so"), RINGLOCK_LOCKD=h.LOCKD, PYTHONPATH=PACKAGE)
-sys.path.insert(0, PACKAGE)
 
 from ringlock.testing import ringlock_daemon  # noqa: E402, F401
 

@@ -4,12 +4,10 @@ import json
 import os
 import shutil
 import subprocess
-import uuid
 
 from harmless_node import Failure, HarmlessNode
-
-ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
-BUILD = os.environ.get("RINGLOCK_BUILD") or os.path.join(ROOT, "build")
+from local_cluster.configuration import as_toml, new_cluster, node_configuration, node_entry
+from local_cluster.programs import BUILD, LOCKCTL, LOCKD
 
 
 class ClusterSystem:
@@ -71,13 +69,14 @@ class Ringlock(ClusterSystem):
     title = "Ringlock"
     log = "/run/lockd.log"
     config = "/run/lockd.toml"
-    lockd = os.path.join(BUILD, "lockd", "lockd")
-    lockctl = os.path.join(BUILD, "tools", "lockctl")
     libraries = os.path.join(BUILD, "liblock", "corosync")
 
     def __init__(self, token_ms: int | None = None) -> None:
         super().__init__(token_ms)
-        self.cluster = uuid.uuid4()
+        # The socket has its default path, and is open to all because most of Pacemaker's daemons do not run as root.
+        self.settings = {**new_cluster("demo"), "key_file": "/run/key", "state_dir": "/run/state",
+                         "socket": None, "socket_mode": "0666",
+                         "timing": {"token_timeout_ms": token_ms, "lease_ms": 7 * token_ms} if token_ms else None}
         self.key = b""  # As the first node makes it.
 
     def why_not(self) -> str:
@@ -87,22 +86,18 @@ class Ringlock(ClusterSystem):
 
     def start(self, node: HarmlessNode, nodes: list[HarmlessNode]) -> None:
         if not self.key:
-            node.do(self.lockctl, "keygen", "/run/key")
+            node.do(LOCKCTL, "keygen", "/run/key")
             with open(node.path("/run/key"), "rb") as file:
                 self.key = file.read()
         node.write("/run/key", self.key)
         os.chmod(node.path("/run/key"), 0o600)
-        members = "".join(f'[[node]]\nid = {each.number}\naddresses = ["{each.address}:5500"]\n' for each in nodes)
-        timing = f"[timing]\ntoken_timeout_ms = {self.token_ms}\nlease_ms = {7 * self.token_ms}\n" if self.token_ms else ""
-        # Most of Pacemaker's daemons are not root's.
-        node.write(self.config, (
-            f'node_id = {node.number}\nkey_file = "/run/key"\nstate_dir = "/run/state"\nsocket_mode = "0666"\n'
-            f'[cluster]\nname = "demo"\nuuid = "{self.cluster}"\n{timing}{members}'))
+        entries = [node_entry(each.number, f"{each.address}:5500") for each in nodes]
+        node.write(self.config, as_toml(node_configuration(node.number, entries, self.settings)))
         self.put_libraries(node)
         os.mkdir(node.path("/run/lockd"))
-        node.do(self.lockd, "init", "--fresh", "--config", self.config)
+        node.do(LOCKD, "init", "--fresh", "--config", self.config)
         # corosync gives itself the processor before others, too. All nodes share those of one machine.
-        node.start(self.log, "nice", "-n", "-10", self.lockd, "--config", self.config)
+        node.start(self.log, "nice", "-n", "-10", LOCKD, "--config", self.config)
 
     def put_libraries(self, node: HarmlessNode) -> None:
         """As an administrator does for all programs of a machine (docs/tutorials/drop-ins.md). They are copied, because only
@@ -120,7 +115,7 @@ class Ringlock(ClusterSystem):
             raise Failure(f"{node.name}: programs would load a different libcpg.so.4:{found}")
 
     def is_complete(self, node: HarmlessNode, count: int) -> bool:
-        asked = subprocess.run(node.within(self.lockctl, "--json", "status"), capture_output=True, text=True, check=False)
+        asked = subprocess.run(node.within(LOCKCTL, "--json", "status"), capture_output=True, text=True, check=False)
         if asked.returncode != 0:
             return False
         status = json.loads(asked.stdout)

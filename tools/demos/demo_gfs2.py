@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env -S sh -c 'exec "$(dirname "$(realpath "$0")")/../python" "$0" "$@"'
 """Shows GFS2 on Ringlock. `tools/demo gfs2` builds the packages and starts this program.
 
 Three virtual machines with Debian's kernel and dlm_controld write to one file system. One of them loses power in the middle
@@ -15,12 +15,10 @@ import sys
 import time
 from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "guests"))
-
-import guest_cluster as steps  # noqa: E402
-from guest import GuestError, wait_until  # noqa: E402
-from guest_image import image  # noqa: E402
-from guest_lab import GuestLab, on_all  # noqa: E402
+import guest_cluster as steps
+from guest import GuestError, wait_until
+from guest_image import image
+from guest_lab import GuestLab, on_all
 
 WRITES = 10
 

@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env -S sh -c 'exec "$(dirname "$(realpath "$0")")/../python" "$0" "$@"'
 """Measures how long a service is unavailable when Pacemaker loses a node, on Ringlock and on corosync. tools/demo pacemaker
 builds Ringlock and starts this program.
 
@@ -27,13 +27,10 @@ import sys
 import time
 import typing
 
-ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
-sys.path.append(os.path.join(ROOT, "tools", "drill"))
-
-from cluster_systems import ClusterSystem, Corosync, Ringlock  # noqa: E402
-from harmless_node import Failure, HarmlessNode  # noqa: E402
-from interfaces import Interfaces, enter  # noqa: E402
-from users import can_be_several  # noqa: E402
+from cluster_systems import ClusterSystem, Corosync, Ringlock
+from harmless_node import Failure, HarmlessNode
+from interfaces import Interfaces, enter
+from users import can_be_several
 
 SYSTEMS: dict[str, type[ClusterSystem]] = {"ringlock": Ringlock, "corosync": Corosync}
 NODES = (1, 2, 3)

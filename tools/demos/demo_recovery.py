@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/env -S sh -c 'exec "$(dirname "$(realpath "$0")")/../python" "$0" "$@"'
 """Shows how nodes that share a disk recover the journal of one that dies; started by tools/demo recovery, which builds first.
 
 Three nodes use one file as their disk (examples/journal_recovery). One dies in the middle of a transaction, one is paused
@@ -14,16 +14,13 @@ import tempfile
 import threading
 import time
 
+from journal_crew import Crew, Failure, poll, result
+from local_cluster.waiting import Failure as NodesFailure
+from ringlock_nodes import RinglockNodes
+
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
 BUILD = os.environ.get("RINGLOCK_BUILD") or os.path.join(ROOT, "build")
 PROGRAM = os.path.join(BUILD, "tests", "cluster", "journal_recovery")
-
-sys.path.append(os.path.join(ROOT, "tools", "drill"))
-
-from journal_crew import Crew, Failure, poll, result
-from nodes import Failure as NodesFailure
-from ringlock_nodes import RinglockNodes
-
 NODES = (1, 2, 3)
 SEED = 1
 LATER = 30  # The transaction in which something happens: some come before.

@@ -23,7 +23,8 @@ import time
 import typing
 
 from history import ClientRecorder, Refused, now
-from nodes import Failure
+from local_cluster.programs import PYTHON
+from local_cluster.waiting import Failure
 from ringlock_locks import Locks, Requests
 from users import FIRST, becoming
 
@@ -157,7 +158,7 @@ class DoomedClients:
         node = self.random.choice(self.nodes.ids)
         name = f"{node}.doomed.{self.started}"
         self.processes[name] = subprocess.Popen(
-            [*becoming(FIRST), sys.executable, os.path.realpath(__file__), name, self.history,
+            [*becoming(FIRST), *PYTHON, os.path.realpath(__file__), name, self.history,
              str(self.random.getrandbits(32)), self.build, self.nodes.address(node)],
             stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
 

@@ -15,6 +15,7 @@ from faults import Faults
 from greedy import Greed, GreedyUser
 from harmless import Harmless, Leftovers
 from history import Recorder
+from local_cluster.programs import PYTHON
 from nodes import END_SECONDS, Failure, wait_until
 from ringlock_nodes import OUTSIDE
 from story import Player
@@ -36,7 +37,7 @@ class Resources:
         """`names` says of each whether it checks tokens or trusts."""
         self.paths = {name: os.path.join(folder, f"{name}.resource") for name in names}
         self.processes = [
-            subprocess.Popen([sys.executable, os.path.join(HERE, "resource.py"), self.paths[name], history, name, "1",
+            subprocess.Popen([sys.executable, os.path.join(HERE, "protected_resource.py"), self.paths[name], history, name, "1",
                               how])
             for name, how in names.items()]
 
@@ -85,7 +86,7 @@ class Clients:
         locks, address = self.special.get(name.rpartition(".")[0], common)
         pipe = subprocess.PIPE if locks.startswith("own:") else None
         self.processes[name] = subprocess.Popen(
-            [*becoming(FIRST), sys.executable, os.path.join(HERE, "worker.py"), name, self.history,
+            [*becoming(FIRST), *PYTHON, os.path.join(HERE, "worker.py"), name, self.history,
              str(self.seed * 10000 + self.started), locks, self.system, self.build, address, *self.resources],
             stdin=pipe, stdout=pipe, bufsize=0)
 

@@ -22,7 +22,8 @@ import sys
 import typing
 
 from history import ClientRecorder, now
-from nodes import Failure
+from local_cluster.programs import PYTHON
+from local_cluster.waiting import Failure
 from ringlock_locks import LIMIT, Requests
 from users import GREEDY, becoming
 
@@ -174,7 +175,7 @@ class GreedyUser:
             self.started += 1
             name = f"{node}.greedy.{self.started}"
             self.processes[name] = subprocess.Popen(
-                [*PRIORITY, "prlimit", f"--nofile={DESCRIPTORS}:{DESCRIPTORS}", *becoming(GREEDY), sys.executable,
+                [*PRIORITY, "prlimit", f"--nofile={DESCRIPTORS}:{DESCRIPTORS}", *becoming(GREEDY), *PYTHON,
                  os.path.realpath(__file__), name, self.history, self.build, self.nodes.address(node),
                  *map(str, dataclasses.astuple(self.greed))],
                 stdout=subprocess.PIPE)

@@ -1,41 +1,25 @@
 """The nodes of a drill: daemons as children of this process, with the fault relay between them. What the daemons are, a
 class of each system says (ringlock_nodes.py, etcd.py, redlock.py)."""
 
-import contextlib
 import itertools
 import os
-import re
 import signal
 import socket
 import subprocess
-import time
+
+from local_cluster.daemon import Daemon, end_of_log, prefer
+from local_cluster.relay import Relay
+from local_cluster.waiting import Failure, check, poll
 
 START_SECONDS = 60
 END_SECONDS = 10
-POLL_SECONDS = 0.02
-PREFERRED = -10
 FIRST_PORT = 16384
 PORTS_OF_PROCESS = 64
 LINES_TOLD = 20
-ANSWER_SECONDS = 120  # Of the relay; a loaded machine may need some.
-
-
-class Failure(Exception):
-    """The drill itself did not go as it must."""
 
 
 def wait_until(condition, what, seconds=START_SECONDS):
-    deadline = time.monotonic() + seconds
-    while not condition():
-        if time.monotonic() > deadline:
-            raise Failure(f"timed out after {seconds} s waiting for {what}")
-        time.sleep(POLL_SECONDS)
-
-
-def prefer(process):
-    """It gets the processor before others, as on a machine of its own; if this user may say so."""
-    with contextlib.suppress(PermissionError):
-        os.setpriority(os.PRIO_PROCESS, process.pid, PREFERRED)
+    check(poll(condition, seconds), f"timed out after {seconds} s waiting for {what}")
 
 
 def ports_to_try():
@@ -64,65 +48,6 @@ def is_free(port, kind):
 def free_ports(count, kind=socket.SOCK_DGRAM):
     """Ports of 127.0.0.1 that were free a moment ago, others with each call."""
     return list(itertools.islice((port for port in tries if is_free(port, kind)), count))
-
-
-class RelayFailure(Exception):
-    """The relay ended, or refused a command."""
-
-
-class Relay:
-    """The fault relay as a child of this process, between all pairs of `nodes`, {id: "HOST:PORT"}, over UDP or TCP. Its commands
-    are in tools/relay/README.md."""
-
-    def __init__(self, build, control, nodes, seed=1, tcp=False, listen="127.0.0.1", own_session=False):
-        self.control = control
-        command = [os.path.join(build, "tools", "relay"), "run", "--control", control, "--seed", str(seed),
-                   "--listen", listen]
-        if tcp:
-            command.append("--tcp")
-        for node, address in nodes.items():
-            command += ["--node", f"{node}={address}"]
-        self.process = subprocess.Popen(command, stdout=subprocess.PIPE, text=True, start_new_session=own_session)
-        self.links = {}  # (from, to): where the relay takes what goes that way.
-        self.proxies = {}  # from: where it takes connections that say by SOCKS5 where they go.
-        for line in self.process.stdout:
-            if line == "ready\n":
-                return
-            if proxy := re.fullmatch(r"proxy (\d+) at=(\S+)\n", line):
-                self.proxies[int(proxy[1])] = proxy[2]
-                continue
-            source, to, address = re.fullmatch(r"link (\d+) (\d+) at=(\S+) to=\S+\n", line).groups()
-            self.links[int(source), int(to)] = address
-        raise RelayFailure(f"the relay exited with status {self.process.wait()}")
-
-    def ask(self, command):
-        """The lines of the answer."""
-        with socket.socket(socket.AF_UNIX) as stream:
-            stream.settimeout(ANSWER_SECONDS)
-            stream.connect(self.control)
-            stream.sendall(command.encode() + b"\n")
-            with stream.makefile(encoding="utf-8") as lines:
-                answer = []
-                for line in lines:
-                    if line.startswith("error "):
-                        raise RelayFailure(f"{command}: {line}")
-                    if line == "ok\n":
-                        return answer
-                    answer.append(line.rstrip("\n"))
-        raise RelayFailure(f"{command}: the relay closed the connection")
-
-    def counts(self):
-        """{(from, to): {name: number}}."""
-        counts = {}
-        for line in self.ask("counts"):
-            _, source, to, *pairs = line.split()
-            counts[int(source), int(to)] = {name: int(n) for name, n in (pair.split("=") for pair in pairs)}
-        return counts
-
-    def end(self):
-        self.process.terminate()
-        self.process.wait(ANSWER_SECONDS)
-        self.process.stdout.close()
 
 
 class Nodes:
@@ -157,7 +82,7 @@ class Nodes:
         """Between the addresses at which the daemons themselves listen for each other, {id: "HOST:PORT"}."""
         self.relay = Relay(self.build, os.path.join(self.folder, "relay.sock"), own, self.seed, self.tcp, listen)
         if self.preferred:
-            prefer(self.relay.process)
+            prefer(self.relay.process.pid)
 
     def environment(self, _node):
         return None  # As it is.
@@ -204,11 +129,8 @@ class Nodes:
             self.processes[node].wait(START_SECONDS)
             self.check_alive()
             self.stopping.discard(node)
-        with open(os.path.join(self.folder, f"{node}.log"), "ab") as log:
-            self.processes[node] = subprocess.Popen(
-                self.command(node), stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=self.environment(node))
-        if self.preferred:
-            prefer(self.processes[node])
+        self.processes[node] = Daemon(self.command(node), os.path.join(self.folder, f"{node}.log"), self.preferred,
+                                      env=self.environment(node), start_new_session=False)
 
     def kill(self, node):
         self.paused.discard(node)
@@ -261,6 +183,5 @@ class Nodes:
         """A daemon that ended by itself has failed a check of its own."""
         for node, process in self.processes.items():
             if process.poll() not in (None, 0 if node in self.stopping else -signal.SIGKILL):
-                with open(os.path.join(self.folder, f"{node}.log"), encoding="utf-8", errors="replace") as log:
-                    last = "".join(log.readlines()[-LINES_TOLD:])
+                last = end_of_log(process.log_path, LINES_TOLD)
                 raise Failure(f"the daemon of node {node} exited with status {process.returncode}. The end of its log:\n{last}")

@@ -2,7 +2,7 @@
 """The resource of a drill: what the locks protect. Notes who used it in which order; one that checks refuses fencing
 tokens that are out of date, by the rule of docs/locks.md, one that does not takes everything.
 
-  resource.py SOCKET FOLDER NAME ORDER checks|trusts
+  protected_resource.py SOCKET FOLDER NAME ORDER checks|trusts
 
 Clients send a JSON object a line, {"call": "write"|"read", "lock": K, "token": X, "client": C, "op": N}, and get
 "applied" or "refused". ORDER is the number of this life in the history.

@@ -1,7 +1,6 @@
 """Runs Ringlock daemons as the nodes of a chaos test, with the features that are tested only on Ringlock: membership changes
 and a machine outside the cluster."""
 
-import json
 import os
 import re
 import shutil
@@ -14,7 +13,11 @@ import uuid
 
 from forwarder import Forwarder
 from interfaces import INSIDE, Interfaces
-from nodes import END_SECONDS, Nodes, free_ports, prefer
+from local_cluster.configuration import as_toml
+from local_cluster.daemon import Daemon
+from local_cluster.folder import ClusterFolder
+from local_cluster.programs import run
+from nodes import END_SECONDS, Nodes, free_ports
 
 OUT = -1  # In place of votes.
 ASK_SECONDS = 2
@@ -31,6 +34,7 @@ class RinglockNodes(Nodes):  # type: ignore[misc]  # Older files have no types.
     def __init__(self, build: str, folder: str, count: int, profile: str, seed: int) -> None:
         super().__init__(build, folder, count, seed)
         self.profile = profile
+        self.cluster = ClusterFolder(folder, build, END_SECONDS)
 
     def __enter__(self) -> "RinglockNodes":
         super().__enter__()
@@ -47,17 +51,10 @@ class RinglockNodes(Nodes):  # type: ignore[misc]  # Older files have no types.
             self.interfaces.end()
 
     def prepare(self) -> None:
-        lockctl = os.path.join(self.build, "tools", "lockctl")
-        subprocess.run([lockctl, "keygen", os.path.join(self.folder, "key")], check=True)
         own = self.own = self.listen()
-        cluster = uuid.UUID(int=self.seed, version=4)
-        for node in self.ids:
-            peers = "".join(f'[[node]]\nid = {peer}\naddresses = ["'
-                            f'{own[node] if peer == node else self.relay.links[node, peer]}"]\n' for peer in self.ids)
-            with open(self.config(node), "w", encoding="utf-8") as file:
-                file.write(f'node_id = {node}\nkey_file = "key"\nstate_dir = "{node}.state"\nsocket = "{node}.sock"\n'
-                           f'[cluster]\nname = "drill"\nuuid = "{cluster}"\nprofile = "{self.profile}"\n{peers}')
-            subprocess.run([self.lockd(), "init", "--fresh", "--config", self.config(node)], check=True, capture_output=True)
+        identity = {"name": "drill", "uuid": str(uuid.UUID(int=self.seed, version=4)), "profile": self.profile}
+        self.cluster.create_files(self.ids, lambda node, by: own[node] if node == by else self.relay.links[by, node],
+                                  {"cluster": identity})
         hosts = {node: "127.0.0.1" if self.interfaces is None else self.interfaces.host(node) for node in self.ids}
         self.outside = Outside(self, hosts)
 
@@ -72,18 +69,15 @@ class RinglockNodes(Nodes):  # type: ignore[misc]  # Older files have no types.
             self.start_relay(own)
         return own
 
-    def lockd(self) -> str:
-        return os.path.join(self.build, "lockd", "lockd")
-
     def config(self, node: int) -> str:
-        return os.path.join(self.folder, f"{node}.toml")
+        return self.cluster.config(node)
 
     def address(self, node: int) -> str:
-        return os.path.join(self.folder, f"{node}.sock")
+        return self.cluster.socket(node)
 
     def command(self, node: int) -> list[str]:
         within = [] if self.interfaces is None else self.interfaces.within(node)
-        return [*within, self.lockd(), "--config", self.config(node)]
+        return [*within, *self.cluster.command(node)]
 
     def led_by(self, node: int) -> int | None:
         """The representative of the primary component that it stands in, or None."""
@@ -93,8 +87,7 @@ class RinglockNodes(Nodes):  # type: ignore[misc]  # Older files have no types.
 
     def answers(self, node: int) -> bool:
         """Whether it is an active member of a primary component."""
-        status = self.ask(node, "status")
-        return status is not None and status["primary"] and status["state"] == "active"
+        return self.cluster.serves(node)
 
     def has_started(self, node: int) -> bool:
         """Whether it takes clients. Before that it ends where it has no room on its disk, or not its address."""
@@ -104,9 +97,7 @@ class RinglockNodes(Nodes):  # type: ignore[misc]  # Older files have no types.
 
     def ask(self, node: int, *question: str) -> typing.Any:
         """An answer of lockctl, or None."""
-        answer = subprocess.run([os.path.join(self.build, "tools", "lockctl"), "--json", "--socket", self.address(node),
-                                 *question], capture_output=True, timeout=END_SECONDS)
-        return json.loads(answer.stdout) if answer.returncode == 0 else None
+        return self.cluster.ask(node, *question)
 
 
 class MemberChanges(threading.Thread):
@@ -166,8 +157,7 @@ class MemberChanges(threading.Thread):
         if node not in self.empty and time.monotonic() >= self.next_init.get(node, 0):
             # "lockd init" refuses to replace the record until the daemon has learned of its removal.
             self.nodes.kill(node)
-            init = subprocess.run([self.nodes.lockd(), "init", "--join", "--config", self.nodes.config(node)],
-                                  capture_output=True, check=False)
+            init = run(self.nodes.cluster.programs.lockd, "init", "--join", "--config", self.nodes.config(node))
             self.nodes.start(node)
             if init.returncode == 0:
                 self.empty.add(node)
@@ -186,7 +176,7 @@ class Outside:
 
     def __init__(self, nodes: typing.Any, hosts: dict[int, str]) -> None:
         self.nodes = nodes
-        self.agent: subprocess.Popen[bytes] | None = None
+        self.agent: Daemon | None = None
         self.folder = os.path.join(nodes.folder, NAME)
         ports = free_ports(len(hosts), socket.SOCK_STREAM) if len(set(hosts.values())) == 1 else [PORT] * len(hosts)
         addresses = {node: f"{host}:{port}" for (node, host), port in zip(hosts.items(), ports)}
@@ -200,7 +190,7 @@ class Outside:
                        check=True, stdout=subprocess.DEVNULL)
         for node, address in addresses.items():
             with open(nodes.config(node), "a", encoding="utf-8") as file:
-                file.write(f'[agents]\nlisten = "{address}"\nauthority = "{NAME}/agents.pem"\n')
+                file.write(as_toml({"agents": {"listen": address, "authority": f"{NAME}/agents.pem"}}))
         with open(self.config, encoding="utf-8") as file:
             text = re.sub(r"(?m)^socket = .*$", f'socket = "{nodes.address(OUTSIDE)}"', file.read())
         with open(self.config, "w", encoding="utf-8") as file:
@@ -211,11 +201,8 @@ class Outside:
         return os.path.join(self.folder, "agent.toml")
 
     def start(self) -> None:
-        with open(os.path.join(self.folder, "log"), "ab") as log:
-            self.agent = subprocess.Popen([os.path.join(self.nodes.build, "lockd", "lockd-agent"), "--config", self.config],
-                                          stdin=subprocess.DEVNULL, stdout=log, stderr=log)
-        if self.nodes.preferred:
-            prefer(self.agent)
+        self.agent = Daemon([os.path.join(self.nodes.build, "lockd", "lockd-agent"), "--config", self.config],
+                            os.path.join(self.folder, "log"), self.nodes.preferred, start_new_session=False)
 
     def end(self) -> None:
         if self.agent is not None:

@@ -8,7 +8,8 @@ import tempfile
 import time
 import typing
 
-from nodes import POLL_SECONDS, wait_until
+from local_cluster.waiting import POLL_SECONDS
+from nodes import wait_until
 from probe import Service, probing, worst_service
 from story import NODES, Told, listed
 

@@ -16,7 +16,10 @@ import time
 import typing
 
 from history import ClientRecorder, Recorder, Refused, now
-from nodes import END_SECONDS, POLL_SECONDS, prefer
+from local_cluster.daemon import prefer
+from local_cluster.programs import PYTHON
+from local_cluster.waiting import POLL_SECONDS
+from nodes import END_SECONDS
 from systems import SYSTEMS
 from users import FIRST, becoming
 from worker import Resource
@@ -119,10 +122,10 @@ class Player:
     def start(self, name: str) -> subprocess.Popen[str]:
         node = int(name.split(".", maxsplit=1)[0])
         program = subprocess.Popen(
-            [*becoming(FIRST), sys.executable, os.path.realpath(__file__), name, self.history, self.system, self.build,
+            [*becoming(FIRST), *PYTHON, os.path.realpath(__file__), name, self.history, self.system, self.build,
              self.nodes.address(node), LOCK, *self.resources], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
         if self.nodes.preferred:
-            prefer(program)
+            prefer(program.pid)
         assert program.stdout is not None
         os.set_blocking(program.stdout.fileno(), False)
         self.programs.append(program)

@@ -5,8 +5,9 @@ import os
 import signal
 import subprocess
 import sys
+from typing import Any, Callable, Sequence
 
-from .waiting import DEADLINE, check, wait_until
+from .waiting import DEADLINE, Failure, Result, wait_until
 
 NICENESS = -10
 SESSION_NICENESS = -5  # All tests and their clients share one session, which must not starve beside a few busy daemons.
@@ -14,7 +15,7 @@ STOP_SECONDS = 10
 LOG_LINES = 25
 
 
-def prefer(pid, session_niceness=SESSION_NICENESS):
+def prefer(pid: int, session_niceness: int = SESSION_NICENESS) -> None:
     """Raises the priority of a process, and of its session if it leads one, provided that this user may do so.
 
     A cluster removes a daemon that gets no processor time, so on a busy machine daemons must run before other work.
@@ -26,60 +27,68 @@ def prefer(pid, session_niceness=SESSION_NICENESS):
                 file.write(str(session_niceness))
 
 
-def print_log(path):
+def end_of_log(path: str, lines: int = LOG_LINES) -> str:
     with open(path, encoding="utf-8", errors="replace") as file:
-        sys.stderr.write(f"--- the end of {path}\n" + "".join(file.readlines()[-LOG_LINES:]))
+        return "".join(file.readlines()[-lines:])
 
 
-class Daemon(subprocess.Popen):
-    """A process with a raised priority that appends its output to the file `log`.
+def print_log(path: str) -> None:
+    sys.stderr.write(f"--- the end of {path}\n{end_of_log(path)}")
+
+
+class Daemon(subprocess.Popen[Any]):
+    """A process that appends its output to the file `log`. By default it has its own session and a raised priority.
 
     The end of a `with` ends the process, and prints the end of the log if there was an exception."""
 
-    def __init__(self, command, log, **options):
+    def __init__(self, command: Sequence[str], log: str, preferred: bool = True, **options: Any) -> None:
+        self.program = command[0]
         self.log_path = log
         with open(log, "ab") as file:
-            super().__init__(command, **{"stdin": subprocess.DEVNULL, "stdout": file, "stderr": file, **options},
-                             start_new_session=True)
-        prefer(self.pid)
+            options = {"stdin": subprocess.DEVNULL, "stdout": file, "stderr": file, "start_new_session": True, **options}
+            super().__init__(command, **options)
+        if preferred:
+            prefer(self.pid)
 
-    def __exit__(self, kind, *error):
+    def __exit__(self, kind: Any, *error: Any) -> None:
         if kind is not None:
             print_log(self.log_path)
         self.end()
         super().__exit__(kind, *error)
 
-    def is_running(self):
+    def is_running(self) -> bool:
         return self.poll() is None
 
-    def log(self):
+    def log(self) -> str:
         with open(self.log_path, encoding="utf-8", errors="replace") as file:
             return file.read()
 
-    def resident_kib(self):
+    def resident_kib(self) -> int:
         with open(f"/proc/{self.pid}/status", encoding="ascii") as file:
             return next(int(line.split()[1]) for line in file if line.startswith("VmRSS:"))
 
-    def wait_until(self, condition, what):
-        """Waits for an event, but fails at once if the process exits before it."""
-        def happened():
+    def wait_until(self, condition: Callable[[], Result], what: str) -> Result:
+        """Waits for an event, but fails at once, with the end of the log, if the process exits before it."""
+        def happened() -> Result:
             was_running = self.is_running()
             result = condition()
-            check(result or was_running, f"{self.args[0]} exited with {self.returncode} before this happened: {what}")
+            if not result and not was_running:
+                raise Failure(f"{self.program} exited with {self.returncode} before this happened: {what}\n"
+                              + end_of_log(self.log_path))
             return result
         return wait_until(happened, what)
 
-    def await_log(self, *parts):
+    def await_log(self, *parts: str) -> None:
         """Waits for a line of the log that contains all of these parts."""
         self.wait_until(lambda: any(all(part in line for part in parts) for line in self.log().splitlines()),
                         f"{self.log_path} has a line with {parts}")
 
-    def stop(self, how=signal.SIGTERM):
+    def stop(self, how: int = signal.SIGTERM) -> int:
         """Sends the signal, waits for the exit, and returns the exit code."""
         self.send_signal(how)
         return self.wait(DEADLINE)
 
-    def end(self):
+    def end(self) -> None:
         """Cleans up: asks the process to stop, even if it is paused, and kills it if it does not."""
         self.terminate()
         self.send_signal(signal.SIGCONT)

@@ -1,10 +1,12 @@
-"""Moves the test into network and mount namespaces of its own, where it can change networks and mounts."""
+"""Moves this process into network and mount namespaces of its own, where it can change networks and mounts."""
 
 import contextlib
 import ctypes
 import os
+from typing import Iterator
 
-from .programs import Unavailable, call, require_programs, run
+from .programs import call, run
+from .requirements import Unavailable, require_programs
 
 CLONE_NEWNS = 0x00020000
 CLONE_NEWUSER = 0x10000000
@@ -13,23 +15,12 @@ CLONE_NEWNET = 0x40000000
 _libc = ctypes.CDLL(None, use_errno=True)
 
 
-def is_real_root():
-    """Whether this process can become other users, which the root of a one-user namespace cannot."""
-    with open("/proc/self/uid_map", encoding="ascii") as file:
-        return os.geteuid() == 0 and int(file.read().split()[2]) > 1
-
-
-def require_root(why):
-    if not is_real_root():
-        raise Unavailable(f"the test needs root, {why}")
-
-
-def _succeed(result):
+def _succeed(result: int) -> None:
     if result != 0:
         raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
 
 
-def _become_root_of_user_namespace():
+def _become_root_of_user_namespace() -> None:
     settings = {"setgroups": "deny", "uid_map": f"0 {os.geteuid()} 1", "gid_map": f"0 {os.getegid()} 1"}
     _succeed(_libc.unshare(CLONE_NEWUSER | CLONE_NEWNET | CLONE_NEWNS))
     for name, text in settings.items():
@@ -38,12 +29,12 @@ def _become_root_of_user_namespace():
     call("ip", "link", "set", "lo", "up")
 
 
-def _can_unshare(*options):
+def _can_unshare(*options: str) -> bool:
     return run("unshare", "--net", "--mount", *options, "ip", "link", "add", "probe", "type", "bridge").returncode == 0
 
 
 @contextlib.contextmanager
-def own_namespace():
+def own_namespace() -> Iterator[None]:
     """For the length of the `with`, this process and its new children have a network with only a loopback interface, and
     private mounts. Raises Unavailable if the machine does not allow that.
 
@@ -68,7 +59,7 @@ def own_namespace():
 
 
 @contextlib.contextmanager
-def effective_user(uid):
+def effective_user(uid: int) -> Iterator[None]:
     """A daemon takes the connections that are made inside the `with` for those of this user. It needs root."""
     os.seteuid(uid)
     try:
