@@ -20,6 +20,22 @@ PROMPT = "the shell is ready"
 # Asks and changes nothing: asked again until the answer is right, as a person would.
 QUESTION = re.compile(r"(^|\s)lockctl (show|ls|why|status|members|evs members)\b|lockctl leader (?!.*--watch)|cluster status")
 
+MASKS = [
+    (r"^(\d+(?: \(this one\))?) [0-9a-f]{12,16}$", r"\1 INCARNATION"),
+    (r"\b(token|generation|recovery|holds \w\w) [1-9]\d*", r"\1 TOKEN"),
+    (r"^((?:holds|waits \d+) \w\w \S+ \d+) \d+ \d+ \d+s ", r"\1 PID UID TIME "),
+    (r"\b(pid|lockctl lock, for) \d+", r"\1 PID"),
+    (r"\blockctl \d+ on node", "lockctl PID on node"),
+    (r"^(\w+ \d+) \d+ lockctl$", r"\1 PID lockctl"),
+    (r"\buid \d+", "uid UID"),
+    (r"^(regular|transitional|ring) \d+\.", r"\1 RING."),
+    (r"\bepoch [1-9]\d*", "epoch EPOCH"),
+    (r"^message \d+\.\d+", "message POSITION"),
+    (r"\b127\.\d+\.\d+\.\d+:", "LOOPBACK:"),
+    # The journal example runs until it is stopped, so these counts depend on the time.
+    (r"(cleanly after |^RESULT transactions=)[1-9]\d*", r"\1COUNT"),
+]
+
 
 def steps(text):
     """(command, expected lines) of all console blocks."""
@@ -29,10 +45,14 @@ def steps(text):
             yield command, expected
 
 
-def plain(line):
-    """The line without what differs from run to run."""
-    line = re.sub(r"\b[0-9a-f]{12,16}$", "HEX", line.rstrip())
-    return re.sub(r"\s+", " ", re.sub(r"\d+", "N", line))
+def plain(line, command=""):
+    """The line with single spaces, and with a placeholder for each value that differs from run to run."""
+    line = re.sub(r"\s+", " ", line.rstrip())
+    if re.search(r"\blockctl (lock|convert) [^;&|]*$", command):  # These print a token on a line of its own.
+        line = re.sub(r"^[1-9]\d*$", "TOKEN", line)
+    for pattern, placeholder in MASKS:
+        line = re.sub(pattern, placeholder, line)
+    return line
 
 
 class Shell:
@@ -76,9 +96,33 @@ class Shell:
         return said
 
 
+@pytest.mark.parametrize("sample", [
+    "75", "batch 7", "10.0.0.1:80", "1 port 7001", "node 2 has it, token <8589934593>",
+    "node 1: active, epoch <1>, 3 of 3 votes, 0 locks", "version 1 of the members, format 12",
+    "holds    EX    <4294967300>  1     <7171>  <0>    <1>s     sleep 100", "waits 1  EX  -  2  <7180>  <0>  <0>s  sleep 100",
+    "2  active  1  0.10.0  now  127.<203>.<12>.<145>:7002", "node 1 pid <7290> (lockctl lock, for <7100>: bash) and of 1 more.",
+    "transitional <17>.2: nodes 2 3, left 1", "message <23>.<0> from node 1", "workers  1  <4711>  lockctl",
+    "entered: lockctl <4711> on node 1", "uid <0> at node 1  1 there, 1 missing", "3 (this one)  <1234567890123456>",
+    "journal/1 is mounted as incarnation 1, with token <4294967373>", "RESULT transactions=<10> replayed=1 wrong=0"])
+def test_masking_in_the_readme_and_tutorials(sample):
+    """Changes each number in turn. Only a change between angle brackets may go unnoticed."""
+    def masked(text):
+        return plain(re.sub("[<>]", "", text))
+
+    for number in re.finditer(r"\d+", sample):
+        before, after = sample[:number.start()], sample[number.end():]
+        changed = f"{before}{int(number[0]) + 1}{after}"
+        assert (masked(changed) == masked(sample)) == before.endswith("<"), changed
+
+
+def test_an_exit_code_in_the_readme_or_a_tutorial_is_not_taken_for_a_token():
+    assert plain("75", "lockctl lock plan") == plain("1", "lockctl lock plan") != plain("0", "lockctl lock plan")
+    for command in ("echo $?", "lockctl lock plan; echo $?"):
+        assert plain("75", command) != plain("1", command)
+
+
 @pytest.mark.parametrize("page", PAGES.values(), ids=PAGES)
 def test_commands(page):
-    """Into a shell, and compares what comes back. Numbers, and how far columns stand apart, may differ; nothing else."""
     with open(os.path.join(ROOT, page), encoding="utf-8") as file:
         text = file.read()
     parent = tempfile.mkdtemp(prefix="ringlock-readme.")
@@ -94,7 +138,7 @@ def test_commands(page):
             deadline = time.monotonic() + DEADLINE
             while True:
                 said = shell.do(typed, 0 if question else len(expected))
-                right = list(map(plain, said)) == list(map(plain, expected))
+                right = [plain(line, command) for line in said] == [plain(line, command) for line in expected]
                 if right or not question or time.monotonic() > deadline:
                     break
                 time.sleep(0.1)

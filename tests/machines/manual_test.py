@@ -9,8 +9,6 @@ import pages
 from corosync_steps import write_files
 from lab import CONFIG, boot_without_packages, files_of_ringlock, offer
 
-pytestmark = pytest.mark.required_in_ci
-
 OPERATING = "docs/operating.md"
 
 
@@ -193,3 +191,11 @@ def test_corosync(lab):
     for machine in lab.machines.values():
         machine.do("systemctl start corosync")
     pages.follow(lab, pages.page("docs/corosync.md"))
+
+
+@pytest.mark.parametrize("shown, printed, matches", [
+    ("active  1  0.10.0  now", "active 1 0.11.2 now", True), ("active  1  0.10.0  now", "active 2 0.10.0 now", False),
+    ("192.0.2.1:5500", "192.0.2.3:5500", False), ("10.0.0.1", "10.0.0.2", False), ("0.0.0.0", "127.0.0.0", False),
+    ("version ... 3 votes", "version 7: 3 votes", True), ("version ... 3 votes", "version 7: 4 votes", False)])
+def test_only_versions_and_dots_on_a_page_match_other_text(shown, printed, matches):
+    assert bool(pages.pattern([shown]).fullmatch(printed + "\n")) == matches

@@ -62,7 +62,8 @@ def pattern(expected):
         if line.strip() == "...":
             return r"(?:.*\n)*?"
         line = ".*".join(map(re.escape, plain(line).split("...")))
-        return re.sub(r"0\\.\d+\\.\d+", r"[0-9.]+", line) + r"\n"  # Any version of Ringlock matches.
+        # Any version of Ringlock matches, but a part of an address such as 192.0.2.1 is not a version.
+        return re.sub(r"(?<![\d.])0\\\.\d+\\\.\d+(?!\d|\\\.\d)", r"[0-9.]+", line) + r"\n"
     return re.compile("".join(map(of_line, expected)))
 
 
