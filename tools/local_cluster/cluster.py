@@ -161,7 +161,7 @@ class Cluster(ClusterFolder):
             self.await_service(nodes)
             return
         for node in nodes:
-            self.daemons[node].wait_until(lambda: self.ask(node, "status"), f"node {node} answers")
+            self.daemons[node].wait_until(lambda: self.ask(node, "status") is not None, f"node {node} answers")
 
     def stop(self, node: int, how: int = signal.SIGTERM) -> int:
         """Sends the signal, waits for the exit, and returns the exit code."""
@@ -201,4 +201,4 @@ class Cluster(ClusterFolder):
         """Checks that all daemons are still running, and waits until they are in the primary component."""
         for node in self.nodes:
             check(self.is_running(node), f"node {node} has exited with {self.daemons[node].returncode}")
-            wait_until(lambda: self.status(node)["primary"], f"node {node} is in the primary component")
+            wait_until(lambda: bool(self.status(node)["primary"]), f"node {node} is in the primary component")
