@@ -20,7 +20,7 @@ HERE = os.path.dirname(os.path.realpath(__file__))
 
 
 def bench(script, *options, path=None):
-    environment = {**os.environ, "PATH": path} if path else None
+    environment = {**os.environ, "RINGLOCK_BUILD": BUILD, "PATH": path or os.environ["PATH"]}
     return subprocess.run([*PYTHON, os.path.join(HERE, script), "--built", *options], text=True, capture_output=True,
                           env=environment)
 

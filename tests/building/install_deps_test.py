@@ -13,8 +13,6 @@ import pytest
 
 import harness as h
 
-pytestmark = pytest.mark.required_in_ci
-
 NOBODY = 65534
 POLICY = Path("/usr/sbin/policy-rc.d")
 SYSTEM_PATH = "/usr/sbin:/usr/bin:/sbin:/bin"

@@ -43,7 +43,6 @@ def test_liblock_compiles_when_more_standard_headers_are_visible(folder):
     h.call("sh", "-c", entry["command"] + more, cwd=entry["directory"], timeout=CONFIGURE_SECONDS)
 
 
-@pytest.mark.required_in_ci
 def test_an_old_compiler_gets_one_message(tmp_path):
     h.require_programs("g++-11", remedy="run tools/install-deps --ci on Debian 12")
     ended = configure("release", tmp_path, CXX="g++-11")

@@ -127,14 +127,22 @@ def test_key_files():
         node.refused_by_check(key, "is missing", "lockctl keygen")
 
 
+def test_a_record_that_cannot_be_written():
+    without_privilege = ["setpriv", "--inh-caps=-dac_override", "--bounding-set=-dac_override"] if os.geteuid() == 0 else []
+    with Node() as node:
+        record = node.path("state/record")
+        os.chmod(record, 0o400)
+        for words in (["--check-config", node.config], ["--config", node.config]):
+            ended = h.run(*without_privilege, h.LOCKD, *words)
+            assert ended.returncode == EX_CONFIG
+            assert all(part in ended.stderr for part in (record, "cannot be opened for writing", "Permission denied"))
+
+
 def test_state_folders():
     with Node() as node:
         record = node.path("state/record")
         again = h.run(h.LOCKD, "init", "--config", node.config)
         check(again.returncode == 0 and "already exists" in again.stdout, f"init: {again}")
-        if os.geteuid() != 0:  # Permissions do not hold root back.
-            os.chmod(record, 0o400)
-            node.refused_by_check(record, "cannot be opened for writing", "Permission denied")
         os.remove(record)
         node.refused_by_check(record, "is missing", "lockd init")
         os.mkdir(record)

@@ -78,20 +78,20 @@ def with_cgroups(cluster):
     return [*without_cgroups()[:-2], without_cgroups()[-2].replace("exec", f"mount -t cgroup2 none {folder} && exec"), "sh"]
 
 
-def ways(cluster):
-    """How lockctl finds what its command has started, each as a command to run it by. Without the right to make other
-    mounts there is one: as it is here."""
-    refused = False
-    for name, way in (("without cgroups", without_cgroups()), ("with cgroups of version 2", with_cgroups(cluster))):
-        tried = h.run(*way, LOCKCTL, "--socket", cluster.socket(1), "run", "tried", "--", "cat", "/proc/self/cgroup")
-        if tried.returncode != 0:
-            print(f"NOT RUN {name}: {tried.stderr.strip()}")
-            refused = True
-            continue
-        check(("/lockctl-" in tried.stdout) == name.startswith("with "), f"{name}: {tried.stdout}")
-        yield name, way
-    if refused:
-        yield "as it is here", []
+WAYS = ("without_cgroups", "with_cgroups", "unchanged_mounts")
+
+
+def command_for(cluster, name):
+    """The words to put before lockctl so that it finds its command's processes in one of the WAYS."""
+    if name == "unchanged_mounts":
+        return []
+    way = with_cgroups(cluster) if name == "with_cgroups" else without_cgroups()
+    tried = h.run(*way, "true")
+    if tried.returncode != 0:
+        pytest.skip(f"this user cannot change the cgroup mounts ({tried.stderr.strip()}); run the test as root")
+    groups = h.call(*way, LOCKCTL, "--socket", cluster.socket(1), "run", "tried", "--", "cat", "/proc/self/cgroup")
+    check(("/lockctl-" in groups) == (name == "with_cgroups"), f"{name}: {groups}")
+    return way
 
 
 def lose(cluster, path, process, name="a"):
@@ -105,38 +105,40 @@ def lose(cluster, path, process, name="a"):
     return [int(pid) for pid in alive], code
 
 
-def test_all_that_it_started_ends_with_the_lock(cluster):
-    for name, way in ways(cluster):
-        with noted(cluster, name.replace(" ", "-")) as path:
-            script = f"""
-                note='echo $$ >> {path}; exec sleep 1000'
-                sh -c "$note" &
-                setsid sh -c "$note" &
-                setsid sh -c "trap '' TERM; $note" &
-                set -m; sh -c "$note" & set +m
-                {sys.executable} -c '{DAEMON}' {path}
-                wait"""
-            count = 5
-            if os.geteuid() == 0:
-                script = f"touch {path}; chmod 666 {path}; chmod 755 {cluster.parent} {cluster.folder}; " \
-                         f"su nobody -s /bin/sh -c 'echo $$ >> {path}; sleep 1000' & {script}"
-                count += 1
-            with running(cluster, 3, "a", "--", "sh", "-c", script, before=way) as process:
-                wait_until(lambda p=path, n=count: len(numbers(p)) == n, "all have started")
-                check(all(map(is_running, numbers(path))), "all run")
-                alive, code = lose(cluster, path, process)
-                check(alive == [], f"{name}: the next has the lock, and {alive} of {numbers(path)} live")
-                check(code == LOST, f"{name}: {code}")
-                check("terminated in time" in process.stderr.read(), "it says so")
-        cluster.start(3)
+@pytest.mark.parametrize("name", WAYS)
+def test_all_that_it_started_ends_with_the_lock(cluster, name):
+    way = command_for(cluster, name)
+    with noted(cluster, name) as path:
+        script = f"""
+            note='echo $$ >> {path}; exec sleep 1000'
+            sh -c "$note" &
+            setsid sh -c "$note" &
+            setsid sh -c "trap '' TERM; $note" &
+            set -m; sh -c "$note" & set +m
+            {sys.executable} -c '{DAEMON}' {path}
+            wait"""
+        count = 5
+        if name != "unchanged_mounts":
+            h.require_root("to start a process as another user")
+            script = f"touch {path}; chmod 666 {path}; chmod 755 {cluster.parent} {cluster.folder}; " \
+                     f"su nobody -s /bin/sh -c 'echo $$ >> {path}; sleep 1000' & {script}"
+            count += 1
+        with running(cluster, 3, "a", "--", "sh", "-c", script, before=way) as process:
+            wait_until(lambda p=path, n=count: len(numbers(p)) == n, "all have started")
+            check(all(map(is_running, numbers(path))), "all run")
+            alive, code = lose(cluster, path, process)
+            check(alive == [], f"{name}: the next has the lock, and {alive} of {numbers(path)} live")
+            check(code == LOST, f"{name}: {code}")
+            check("terminated in time" in process.stderr.read(), "it says so")
 
 
-def test_hundreds_end_in_time(cluster):
+@pytest.mark.parametrize("name", WAYS)
+def test_hundreds_end_in_time(cluster, name):
     """In sessions of their own, and none of them wants to."""
-    for name, way in ways(cluster):
-        for on_lost in ("term", "kill"):
-            with noted(cluster, f"{name}-{on_lost}".replace(" ", "-")) as path:
-                many = f"""
+    way = command_for(cluster, name)
+    for on_lost in ("term", "kill"):
+        with noted(cluster, f"{name}-{on_lost}") as path:
+            many = f"""
 import os, signal, time
 signal.signal(signal.SIGTERM, signal.SIG_IGN)
 for _ in range(300):
@@ -146,24 +148,25 @@ for _ in range(300):
             file.write(f"{{os.getpid()}}\\n")
         time.sleep(1000)
 time.sleep(1000)"""
-                with running(cluster, 3, "--on-lost", on_lost, "a", "--", sys.executable, "-c", many, before=way) as process:
-                    wait_until(lambda p=path: len(numbers(p)) == 300, "all have started")
-                    alive, code = lose(cluster, path, process)
-                    check((alive, code) == ([], LOST), f"{name}, {on_lost}: {len(alive)} live, {code}")
-            cluster.start(3)
+            with running(cluster, 3, "--on-lost", on_lost, "a", "--", sys.executable, "-c", many, before=way) as process:
+                wait_until(lambda p=path: len(numbers(p)) == 300, "all have started")
+                alive, code = lose(cluster, path, process)
+                check((alive, code) == ([], LOST), f"{name}, {on_lost}: {len(alive)} live, {code}")
+        cluster.start(3)
 
 
-def test_whoever_of_us_is_killed_or_stopped(cluster):
+@pytest.mark.parametrize("name", WAYS)
+def test_whoever_of_us_is_killed_or_stopped(cluster, name):
     """The daemon that the command has started is dead before the next has the lock."""
-    for way_name, way in ways(cluster):
-        for number, whom in ((signal.SIGKILL, "lockctl"), (signal.SIGKILL, "guard"), (signal.SIGSTOP, "lockctl")):
-            with noted(cluster, f"{way_name}-{whom}-{number}".replace(" ", "-")) as path:
-                script = f"{sys.executable} -c '{DAEMON}' {path}; sleep 1000"
-                with running(cluster, 3, "a", "--", "sh", "-c", script, before=way) as process:
-                    wait_until(lambda p=path: numbers(p), "the daemon runs")
-                    os.kill(process.pid if whom == "lockctl" else below(process.pid)[0], number)
-                    after = run(cluster, 1, "--wait", "60s", "a", "--", sys.executable, "-c", WHO_LIVES, path)
-                    check(after.stdout == "alive\n", f"{way_name}: {whom} {number}: {after}")
+    way = command_for(cluster, name)
+    for number, whom in ((signal.SIGKILL, "lockctl"), (signal.SIGKILL, "guard"), (signal.SIGSTOP, "lockctl")):
+        with noted(cluster, f"{name}-{whom}-{number}") as path:
+            script = f"{sys.executable} -c '{DAEMON}' {path}; sleep 1000"
+            with running(cluster, 3, "a", "--", "sh", "-c", script, before=way) as process:
+                wait_until(lambda p=path: numbers(p), "the daemon runs")
+                os.kill(process.pid if whom == "lockctl" else below(process.pid)[0], number)
+                after = run(cluster, 1, "--wait", "60s", "a", "--", sys.executable, "-c", WHO_LIVES, path)
+                check(after.stdout == "alive\n", f"{name}: {whom} {number}: {after}")
 
 
 def test_an_interactive_shell_takes_its_jobs_along(cluster):
@@ -205,18 +208,18 @@ def test_who_can_not_be_ended_is_named():
             cluster.start(3)
 
 
-def test_what_is_hidden_is_ended_by_the_cgroup_or_told(cluster):
+@pytest.mark.parametrize("name", ["without_cgroups", "with_cgroups"])  # Only these have a private /proc to unmount.
+def test_what_is_hidden_is_ended_by_the_cgroup_or_told(cluster, name):
     """The command takes /proc away, so that nobody finds what it has started."""
-    for name, way in ways(cluster):
-        with noted(cluster, name.replace(" ", "-")) as path:
-            script = f"{sys.executable} -c '{DAEMON}' {path}; umount -l /proc && sleep 1000"
-            with running(cluster, 3, "a", "--", "sh", "-c", script, before=way) as process:
-                first = os.path.join(f"/proc/{process.pid}/root", "proc/1")
-                wait_until(lambda p=path, f=first: numbers(p) and not os.path.exists(f), "hidden")
-                alive, code = lose(cluster, path, process)
-                ended = name.startswith("with ")
-                check((alive == [], code) == (ended, LOST if ended else OUTLIVED), f"{name}: {alive} {code}")
-        cluster.start(3)
+    way = command_for(cluster, name)
+    with noted(cluster, name) as path:
+        script = f"{sys.executable} -c '{DAEMON}' {path}; umount -l /proc && sleep 1000"
+        with running(cluster, 3, "a", "--", "sh", "-c", script, before=way) as process:
+            first = os.path.join(f"/proc/{process.pid}/root", "proc/1")
+            wait_until(lambda p=path, f=first: numbers(p) and not os.path.exists(f), "hidden")
+            alive, code = lose(cluster, path, process)
+            ended = name == "with_cgroups"
+            check((alive == [], code) == (ended, LOST if ended else OUTLIVED), f"{name}: {alive} {code}")
 
 
 def below(pid):
@@ -230,19 +233,20 @@ def is_in_cgroup_of_lockctl(pid):
         return "/lockctl-" in file.read()
 
 
-def test_what_it_leaves_behind_lives_on(start_cluster):
+@pytest.mark.parametrize("name", WAYS)
+def test_what_it_leaves_behind_lives_on(start_cluster, name):
     cluster = start_cluster(1)
-    for name, way in ways(cluster):
-        with noted(cluster, name.replace(" ", "-")) as path:
-            script = f"{sys.executable} -c '{DAEMON}' {path}; sleep 1000 & echo $! >> {path}; exit 3"
-            # So that lockctl is there for longer than its command.
-            options = ["-n", "--hold-at-least", "1h"]
-            with running(cluster, 1, *options, "a", "--", "sh", "-c", script, before=way) as process:
-                wait_until(lambda p=path: len(numbers(p)) == 2 and not below(process.pid), "they are not lockctl's")
-                wait_until(lambda p=path: not any(map(is_in_cgroup_of_lockctl, numbers(p))), "they are where lockctl is")
-                process.terminate()
-                process.wait(timeout=h.DEADLINE)
-                check(all(map(is_running, numbers(path))), f"{name}: they live on")
+    way = command_for(cluster, name)
+    with noted(cluster, name) as path:
+        script = f"{sys.executable} -c '{DAEMON}' {path}; sleep 1000 & echo $! >> {path}; exit 3"
+        # So that lockctl is there for longer than its command.
+        options = ["-n", "--hold-at-least", "1h"]
+        with running(cluster, 1, *options, "a", "--", "sh", "-c", script, before=way) as process:
+            wait_until(lambda p=path: len(numbers(p)) == 2 and not below(process.pid), "they are not lockctl's")
+            wait_until(lambda p=path: not any(map(is_in_cgroup_of_lockctl, numbers(p))), "they are where lockctl is")
+            process.terminate()
+            process.wait(timeout=h.DEADLINE)
+            check(all(map(is_running, numbers(path))), f"{name}: they live on")
 
 
 def test_the_lock_is_held_until_all_end(start_cluster):

@@ -1,7 +1,6 @@
 """Corosync's client libraries over real daemons: the order of callbacks, and the codes. corosync_program.py makes the calls."""
 
 import os
-import shutil
 import signal
 import socket
 import subprocess
@@ -178,17 +177,23 @@ def test_votes_are_those_of_the_members(cluster):
               [["vote nodes", 99, [1, 2, 3]], ["vote quorum", 99, [[1, 1], [2, 1], [3, 1]]]], f"{now}")
         one.expect("(v.setexpected(3), v.setexpected(2), v.setvotes(2, 2), v.setvotes(9, 1), v.info(2))",
                    [OK, INVALID, OK, INVALID, [2, 1, 2, 4, 4, 4, 3, 2, 0]])
-        if shutil.which("corosync-quorumtool"):
-            shown = h.run("corosync-quorumtool", "-s", env=environment(cluster, 1))
-            lines = [" ".join(line.split()) for line in shown.stdout.splitlines()]
-            expected = {"Nodes: 3", "Quorate: Yes", "Expected votes: 4", "Quorum: 3"}
-            check(shown.returncode == 0 and expected <= set(lines), f"{shown}")
         one.events.clear()
         cluster.kill(2)
         lost = one.watch_until("v", done=lambda event: event[0] == "vote quorum" and [2, 2] in event[3])
         check(lost[-1][2] == 0, f"{lost}")
         one.expect("(v.info(2)[:2], v.info(1)[5:8])", [[2, 2], [2, 3, 0]])
         one.expect("(v.trackstop(), v.finalize(), v.info(1))", [OK, OK, BAD_HANDLE])
+
+
+def test_corosync_quorumtool_shows_changed_votes(cluster):
+    h.require_programs("corosync-quorumtool")
+    with programs(cluster, 1) as (one,):
+        one.ask("v = VoteQuorum()")
+        one.expect("v.setvotes(2, 2)", OK)
+        shown = h.run("corosync-quorumtool", "-s", env=environment(cluster, 1))
+        lines = [" ".join(line.split()) for line in shown.stdout.splitlines()]
+        expected = {"Nodes: 3", "Quorate: Yes", "Expected votes: 4", "Quorum: 3"}
+        check(shown.returncode == 0 and expected <= set(lines), f"{shown}")
 
 
 def test_a_node_keeps_the_keys_that_programs_write(start_cluster):

@@ -10,7 +10,6 @@ import os
 import random
 import resource
 import signal
-import warnings
 
 import harness as h
 import evs_judge
@@ -183,12 +182,18 @@ def planted_is_found(lines, chance):
     change("a configuration dropped", lambda line, _: line.startswith(("regular ", "transitional ")), drop)
 
 
-def test_faults_and_traffic(networks_if_possible, start_cluster, seed):
+def test_faults_and_traffic_on_loopback(start_cluster, seed):
+    run_faults_and_traffic(None, start_cluster, seed)
+
+
+def test_faults_and_traffic_with_cut_links(networks, start_cluster, seed):
+    run_faults_and_traffic(networks, start_cluster, seed)
+
+
+def run_faults_and_traffic(networks, start_cluster, seed):
     chance = random.Random(seed)
-    faults = [kill_some, restart_one, stop_one] + ([cut] if networks_if_possible else [])
-    if networks_if_possible is None:
-        warnings.warn("no link is cut, because this user cannot create network namespaces")
-    cluster = start_cluster(len(NODES), kind=TracedCluster, networks=networks_if_possible)
+    faults = [kill_some, restart_one, stop_one] + ([cut] if networks else [])
+    cluster = start_cluster(len(NODES), kind=TracedCluster, networks=networks)
     cluster.wait_for_ring(NODES)
     with Traffic(cluster, seed):
         done = faults + [chance.choice(faults) for _ in range(FAULTS - len(faults))]

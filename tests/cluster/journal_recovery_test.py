@@ -304,7 +304,8 @@ def after_the_commit(crew):
 def others_want_its_blocks(crew):
     """They wait for the locks that the dead one had, and are granted them before anything is recovered."""
     def both_wait():
-        return len(json.loads(crew.lockctl("--json", "show", "--lockspace", "journal_recovery", "block/1").stdout)["waiters"]) == 2
+        shown = crew.lockctl("--json", "show", "--lockspace", "journal_recovery", "block/1")
+        return len(json.loads(shown.stdout)["waiters"]) == 2
     dies(crew, "block", *SAME_BLOCKS, others_wait=both_wait)
 
 

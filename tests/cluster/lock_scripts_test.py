@@ -1,6 +1,6 @@
 """Whose a lock of `lockctl lock` is: of scripts and their parallel workers, of shells that a person types into, and behind
 programs that only run it. And where it is found again: in other logins of its user, in containers, without /proc, and although
-other users are in the way. With each shell that is there, against real daemons."""
+other users are in the way. With each shell, against real daemons."""
 
 import os
 import shutil
@@ -11,7 +11,7 @@ import pytest
 
 import harness as h
 from harness import LOCKCTL, check, wait_until
-from lockctl_users import ScriptCluster, TypedShell, fails, shells, succeeds
+from lockctl_users import SHELLS, ScriptCluster, TypedShell, fails, succeeds
 
 NOBODY = 65534
 
@@ -19,16 +19,21 @@ NOBODY = 65534
 BACKGROUNDS = ["( %s ) &", "{ %s; } &", "w() { %s; }; w &", "{ %s; } | cat &", "( %s ) < /etc/passwd &"]
 
 
-def test_a_lock_holds_for_the_whole_script(start_cluster):
+@pytest.fixture(params=SHELLS)
+def shell(request):
+    h.require_programs(SHELLS[request.param][0])
+    return request.param
+
+
+def test_a_lock_holds_for_the_whole_script(start_cluster, shell):
     cluster = start_cluster(1, kind=ScriptCluster)
-    for name, shell in shells():
-        for call in ("token=$(lockctl lock jobs --wait 10s) || exit", "f() { lockctl lock jobs; :; }; token=$(f) || exit",
-                     "(lockctl lock jobs > /dev/null; :); token=$(lockctl held jobs)",
-                     "token=$(timeout 60 lockctl lock jobs) || exit"):
-            for back in ("lockctl unlock jobs", "(lockctl unlock jobs; :)", "{ lockctl unlock jobs; :; } & wait"):
-                script = f"{call}; : $(true); test \"$token\" = \"$(lockctl held jobs)\" || exit 1; {back}; lockctl held jobs"
-                ended = cluster.sh(script, shell)
-                check(ended.returncode == 79 and "does not hold" in ended.stderr, f"{name}: {script}: {ended}")
+    for call in ("token=$(lockctl lock jobs --wait 10s) || exit", "f() { lockctl lock jobs; :; }; token=$(f) || exit",
+                 "(lockctl lock jobs > /dev/null; :); token=$(lockctl held jobs)",
+                 "token=$(timeout 60 lockctl lock jobs) || exit"):
+        for back in ("lockctl unlock jobs", "(lockctl unlock jobs; :)", "{ lockctl unlock jobs; :; } & wait"):
+            script = f"{call}; : $(true); test \"$token\" = \"$(lockctl held jobs)\" || exit 1; {back}; lockctl held jobs"
+            ended = cluster.sh(script, SHELLS[shell])
+            check(ended.returncode == 79 and "does not hold" in ended.stderr, f"{script}: {ended}")
 
 
 def workers(count, work):
@@ -37,21 +42,20 @@ def workers(count, work):
         yield background, "\n".join(background % work.replace("$i", str(i)) for i in range(count)) + "\nwait"
 
 
-def test_parallel_workers_wait_for_each_other(start_cluster):
+def test_parallel_workers_wait_for_each_other(start_cluster, shell):
     # Two at work would meet at the folder.
     work = ("token=$(lockctl lock q --wait 60s) || exit; mkdir $D/at_work && rmdir $D/at_work && "
             "test \"$token\" = \"$(lockctl held q)\" && echo done >> $D/done; lockctl unlock q")
     cluster = start_cluster(1, kind=ScriptCluster)
     done = cluster.path("done")
-    for name, shell in shells():
-        for background, script in workers(4, work):
-            for before in ("", "trap '' INT QUIT\n"):
-                if before and ("|" in background or "<" in background or name == "zsh"):
-                    continue  # See a_refused_worker_gives_nothing_back().
-                ended = cluster.sh(f"{before}D={cluster.folder}\n{script}", shell)
-                with open(done, encoding="ascii") as file:
-                    check(file.read() == 4 * "done\n", f"{name}: {before}{background}: {ended}")
-                os.unlink(done)
+    for background, script in workers(4, work):
+        for before in ("", "trap '' INT QUIT\n"):
+            if before and ("|" in background or "<" in background or shell == "zsh"):
+                continue  # See a_refused_worker_gives_nothing_back().
+            ended = cluster.sh(f"{before}D={cluster.folder}\n{script}", SHELLS[shell])
+            with open(done, encoding="ascii") as file:
+                check(file.read() == 4 * "done\n", f"{before}{background}: {ended}")
+            os.unlink(done)
 
 
 def test_a_hundred_workers_wait_for_each_other(start_cluster):
@@ -62,33 +66,31 @@ def test_a_hundred_workers_wait_for_each_other(start_cluster):
     check(len(succeeds(ended).split()) == 100 and ended.stderr == "", ended)
 
 
-def test_a_refused_worker_gives_nothing_back(start_cluster):
+def test_a_refused_worker_gives_nothing_back(start_cluster, shell):
     # The refused one is over, trap included, while the other one still works.
     refused = "trap 'lockctl unlock q; lockctl convert q -m NL' EXIT; lockctl lock q -n; exit"
     cluster = start_cluster(1, kind=ScriptCluster)
-    for name, shell in shells():
-        for background in BACKGROUNDS:
-            if "w()" in background:
-                continue  # The trap of a function is its shell's.
-            beside = background % refused
-            for others in ("( lockctl lock q; touch $D/held; until test -e $D/over; do sleep 0.1; done; lockctl held q ) &\n"
-                           "until test -e $D/held; do sleep 0.1; done\n"
-                           f"{beside}\nwait $!\ntouch $D/over; wait",
-                           # The shell itself has it, from before or from after the worker began.
-                           f"lockctl lock q\n{beside}\nwait $!\nlockctl held q",
-                           background % f"until test -e $D/held; do sleep 0.1; done; {refused}" +
-                           "\nw=$!; lockctl lock q; touch $D/held; wait $w; lockctl held q"):
-                for before in ("", "trap '' INT QUIT\n", "export LOCKCTL_SESSION=all\n"):
-                    ended = cluster.sh(f"{before}D=$(mktemp -d {cluster.folder}/XXXXXX)\n{others}", shell)
-                    tokens = ended.stdout.split()
-                    check(len(tokens) == 2 and tokens[0] == tokens[1], f"{name}: {before}{others}: {ended}")
+    for background in BACKGROUNDS:
+        if "w()" in background:
+            continue  # The trap of a function is its shell's.
+        beside = background % refused
+        for others in ("( lockctl lock q; touch $D/held; until test -e $D/over; do sleep 0.1; done; lockctl held q ) &\n"
+                       "until test -e $D/held; do sleep 0.1; done\n"
+                       f"{beside}\nwait $!\ntouch $D/over; wait",
+                       # The shell itself has it, from before or from after the worker began.
+                       f"lockctl lock q\n{beside}\nwait $!\nlockctl held q",
+                       background % f"until test -e $D/held; do sleep 0.1; done; {refused}" +
+                       "\nw=$!; lockctl lock q; touch $D/held; wait $w; lockctl held q"):
+            for before in ("", "trap '' INT QUIT\n", "export LOCKCTL_SESSION=all\n"):
+                ended = cluster.sh(f"{before}D=$(mktemp -d {cluster.folder}/XXXXXX)\n{others}", SHELLS[shell])
+                tokens = ended.stdout.split()
+                check(len(tokens) == 2 and tokens[0] == tokens[1], f"{before}{others}: {ended}")
 
 
-def test_a_subshell_that_its_shell_waits_for_may_ask_twice(start_cluster):
+def test_a_subshell_that_its_shell_waits_for_may_ask_twice(start_cluster, shell):
     cluster = start_cluster(1, kind=ScriptCluster)
-    for name, shell in shells():
-        ended = cluster.sh("lockctl lock q; (lockctl lock q; lockctl unlock q; :); lockctl lock q && :", shell)
-        check(ended.returncode == 0 and ended.stderr.count("already") == 1, f"{name}: {ended}")
+    ended = cluster.sh("lockctl lock q; (lockctl lock q; lockctl unlock q; :); lockctl lock q && :", SHELLS[shell])
+    check(ended.returncode == 0 and ended.stderr.count("already") == 1, f"{ended}")
 
 
 def test_the_advice_for_a_refused_worker_works(start_cluster):
@@ -101,61 +103,61 @@ def test_the_advice_for_a_refused_worker_works(start_cluster):
     check(ended.stdout == "had it\n" and ended.stderr == "", ended)
 
 
-def test_the_lock_of_a_killed_worker_is_free_at_once(start_cluster):
+def test_the_lock_of_a_killed_worker_is_free_at_once(start_cluster, shell):
     cluster = start_cluster(1, kind=ScriptCluster)
-    for name, shell in shells():
-        for session in ("", "LOCKCTL_SESSION=one; export LOCKCTL_SESSION; "):
-            for background in BACKGROUNDS:
-                work = f"{session}lockctl lock q > /dev/null; sh -c 'echo $PPID' > $D/pid; sleep 100"
-                # The script goes on until its standard input ends. (Its copies have that, too: so it waits for a file.)
-                script = f"D={cluster.folder}\n{background % work}\nuntil test -e $D/over; do sleep 0.1; done"
-                with subprocess.Popen([*shell, "-c", script], env=cluster.user_environment(1), start_new_session=True) as process:
-                    try:
-                        pid = cluster.path("pid")
-                        wait_until(lambda: os.path.exists(pid) and h.run("cat", pid).stdout.endswith("\n"), "it works")
-                        with open(pid, encoding="ascii") as file:
-                            os.kill(int(file.read()), signal.SIGKILL)
-                        cluster.wait_for_free("q")
-                        check(process.poll() is None, f"{name}: {background}: the script runs on")
-                    finally:
-                        os.killpg(process.pid, signal.SIGKILL)
-                os.unlink(pid)
+    for session in ("", "LOCKCTL_SESSION=one; export LOCKCTL_SESSION; "):
+        for background in BACKGROUNDS:
+            work = f"{session}lockctl lock q > /dev/null; sh -c 'echo $PPID' > $D/pid; sleep 100"
+            # The script goes on until its standard input ends. (Its copies have that, too: so it waits for a file.)
+            script = f"D={cluster.folder}\n{background % work}\nuntil test -e $D/over; do sleep 0.1; done"
+            with subprocess.Popen([*SHELLS[shell], "-c", script], env=cluster.user_environment(1),
+                                  start_new_session=True) as process:
+                try:
+                    pid = cluster.path("pid")
+                    wait_until(lambda: os.path.exists(pid) and h.run("cat", pid).stdout.endswith("\n"), "it works")
+                    with open(pid, encoding="ascii") as file:
+                        os.kill(int(file.read()), signal.SIGKILL)
+                    cluster.wait_for_free("q")
+                    check(process.poll() is None, f"{background}: the script runs on")
+                finally:
+                    os.killpg(process.pid, signal.SIGKILL)
+            os.unlink(pid)
 
 
-def test_a_typed_lock_holds_until_its_shell_ends(start_cluster):
+def test_a_typed_lock_holds_until_its_shell_ends(start_cluster, shell):
     cluster = start_cluster(1, kind=ScriptCluster)
-    for name, _ in shells():
-        with TypedShell(cluster, name) as terminal:
-            terminal.type("lockctl lock jobs")
-            terminal.type("token=$(lockctl held jobs) && (lockctl held jobs; :) && sh -c 'exit 0'")
-            # A job in the background is a worker, and one in the foreground is part of the shell.
-            terminal.type("(lockctl lock other --wait 10s; :)")
-            check("over 0" in terminal.type("lockctl held other"), f"{name}: {terminal.said}")
-            terminal.type("(lockctl lock third; :) & wait $!")
-            check("over 79" in terminal.type("lockctl held third"), f"{name}: {terminal.said}")
-            check(not cluster.is_free("jobs"), f"{name}: held")
-        cluster.wait_for_free("jobs")
-        cluster.wait_for_free("other")
+    with TypedShell(cluster, shell) as terminal:
+        terminal.type("lockctl lock jobs")
+        terminal.type("token=$(lockctl held jobs) && (lockctl held jobs; :) && sh -c 'exit 0'")
+        # A job in the background is a worker, and one in the foreground is part of the shell.
+        terminal.type("(lockctl lock other --wait 10s; :)")
+        check("over 0" in terminal.type("lockctl held other"), f"{terminal.said}")
+        terminal.type("(lockctl lock third; :) & wait $!")
+        check("over 79" in terminal.type("lockctl held third"), f"{terminal.said}")
+        check(not cluster.is_free("jobs"), "held")
+    cluster.wait_for_free("jobs")
+    cluster.wait_for_free("other")
 
 
-def test_behind_a_program_that_only_runs_it(start_cluster):
+@pytest.mark.parametrize("sudo", [False, True], ids=["same_user", "sudo"])
+def test_behind_a_program_that_only_runs_it(start_cluster, shell, sudo):
     wrapped = ["timeout 60 lockctl lock w", "sh -c 'lockctl lock w'", "bash -c 'lockctl lock w'", "env A=1 lockctl lock w",
                "nice lockctl lock w", "echo w | xargs lockctl lock", "echo w | xargs -I% sh -c 'lockctl lock %'",
                "timeout 60 nice sh -c 'A=1 lockctl lock w'", "lockctl lock w | cat",
                "find / -maxdepth 0 -exec lockctl lock w \\;"]
-    if shutil.which("sudo") and h.run("sudo", "-n", "true").returncode == 0:
-        wrapped.append("sudo -n LOCKD_SOCKET=$LOCKD_SOCKET $(command -v lockctl) lock w")
-    else:
-        print("not tried behind sudo, which asks for a password here", flush=True)
+    if sudo:
+        h.require_programs("sudo")
+        if h.run("sudo", "-n", "LOCKD_SOCKET=", "true").returncode != 0:
+            pytest.skip("this user cannot use sudo without a password; run the test as root")
+        wrapped = ["sudo -n LOCKD_SOCKET=$LOCKD_SOCKET $(command -v lockctl) lock w"]
     cluster = start_cluster(1, kind=ScriptCluster)
-    for name, shell in shells():
-        for line in wrapped:
-            give_back = "sudo -n LOCKD_SOCKET=$LOCKD_SOCKET $(command -v lockctl)" if "sudo" in line else "lockctl"
-            # What it is behind has ended when the token has arrived.
-            ended = cluster.sh(f"token=$({line}); lockctl show w; {give_back} unlock w; lockctl show w", shell)
-            check(ended.returncode == 0 and "holds" in ended.stdout and ended.stdout.endswith("w is free.\n"),
-                  f"{name}: {line}: {ended}")
-        cluster.wait_for_free("w")
+    for line in wrapped:
+        give_back = "sudo -n LOCKD_SOCKET=$LOCKD_SOCKET $(command -v lockctl)" if "sudo" in line else "lockctl"
+        # What it is behind has ended when the token has arrived.
+        ended = cluster.sh(f"token=$({line}); lockctl show w; {give_back} unlock w; lockctl show w", SHELLS[shell])
+        check(ended.returncode == 0 and "holds" in ended.stdout and ended.stdout.endswith("w is free.\n"),
+              f"{line}: {ended}")
+    cluster.wait_for_free("w")
 
 
 def test_a_program_or_a_makefile_holds_it_until_it_ends(start_cluster):
@@ -217,12 +219,15 @@ def test_a_detached_lock_is_found_from_every_login(start_cluster):
     succeeds(h.run("sh", "-c", "lockctl lock jobs --detach; :", env=first))
     shutil.rmtree(runtime)
     succeeds(h.run("sh", "-c", "lockctl unlock jobs --detached", env=first))
-    # At a terminal nobody has to say it: no trap of a script types there.
-    for name, _ in shells():
-        succeeds(h.run("sh", "-c", "lockctl lock jobs --detach; :", env=first))
-        with TypedShell(cluster, name) as terminal:
-            terminal.type("lockctl unlock jobs")
-        check(cluster.is_free("jobs"), f"{name}: given back")
+
+
+@pytest.mark.logins
+def test_a_detached_lock_is_released_at_a_terminal_without_the_option(start_cluster, shell):
+    cluster = start_cluster(1, kind=ScriptCluster)
+    succeeds(h.run("sh", "-c", "lockctl lock jobs --detach; :", env=without(cluster, "XDG_RUNTIME_DIR")))
+    with TypedShell(cluster, shell) as terminal:
+        terminal.type("lockctl unlock jobs")
+    check(cluster.is_free("jobs"), "given back")
 
 
 @pytest.mark.logins

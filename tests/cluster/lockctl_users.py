@@ -6,7 +6,6 @@ import json
 import os
 import pty
 import select
-import shutil
 import signal
 import subprocess
 import time
@@ -127,15 +126,6 @@ class ScriptCluster(h.Cluster):
 def read_bytes(path):
     with open(path, "rb") as file:
         return file.read()
-
-
-def shells():
-    """(name, command) of each shell that is there. Of the others it is said."""
-    for name, command in SHELLS.items():
-        if shutil.which(command[0]):
-            yield name, command
-        else:
-            print(f"not tried with {name}, which is not there (tools/install-deps --ci)", flush=True)
 
 
 @contextlib.contextmanager

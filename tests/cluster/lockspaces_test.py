@@ -50,7 +50,7 @@ def test_libdlm_leaves_it_open_when_it_rejoins_after_a_cold_start(cluster):
 
 @pytest.mark.parametrize("remedy", [("chmod", "666"), ("leave",)])
 def test_lockctl_undoes_what_an_old_libdlm_did(cluster, remedy):
-    with libdlm(cluster, 1, libraries=h.released("c52185b").folder) as program:
+    with libdlm(cluster, 1, libraries=h.released("c52185b", "libdlm.so.3.0", "liblock.so.0").folder) as program:
         assert program("create", "default") and program("create", "default")
     assert not user_can_lock(cluster)
     assert "lockctl lockspace chmod 666 default" in cluster.lockctl(1, "doctor").stdout

@@ -64,10 +64,18 @@ def test_guard_refuses():
     finally:
         node.end()
         interfaces.end()
-    if os.readlink("/proc/self/ns/pid") == MACHINE:
-        refused("the machine's own PID namespace", *WITHOUT_HARMFUL, *GUARD)
-    if os.path.exists("/proc/sysrq-trigger"):
-        refused("/proc/sysrq-trigger is not covered", *WITHOUT_HARMFUL, "unshare", "--pid", "--fork", "--mount-proc", *GUARD)
+
+
+def test_guard_refuses_the_initial_pid_namespace():
+    if os.readlink("/proc/self/ns/pid") != MACHINE:
+        raise h.Unavailable("the test needs the initial PID namespace; run it outside a container")
+    refused("the machine's own PID namespace", *WITHOUT_HARMFUL, *GUARD)
+
+
+def test_guard_refuses_an_uncovered_trigger():
+    if not os.path.exists("/proc/sysrq-trigger"):
+        raise h.Unavailable("this kernel has no /proc/sysrq-trigger")
+    refused("/proc/sysrq-trigger is not covered", *WITHOUT_HARMFUL, "unshare", "--pid", "--fork", "--mount-proc", *GUARD)
 
 
 # ---- The demonstration ----
@@ -109,8 +117,12 @@ class Demonstration:
 
 @pytest.fixture
 def system():
-    h.require_programs("pacemakerd", remedy="run tools/install-deps --against pacemaker")
+    h.require_programs("pacemakerd", "crm_resource", remedy="run tools/install-deps --against pacemaker")
+    h.require_files("/usr/lib/ocf/resource.d/pacemaker/Dummy")
     test_guard_refuses()  # Pacemaker must not be started behind a broken guard.
+    for test in (test_guard_refuses_the_initial_pid_namespace, test_guard_refuses_an_uncovered_trigger):
+        with contextlib.suppress(h.Unavailable):  # This machine does not have that danger.
+            test()
     return SYSTEM
 
 

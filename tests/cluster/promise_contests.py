@@ -17,15 +17,13 @@ from ringlock_nodes import OUTSIDE, Outside
 NODES = (1, 2, 3)
 MS = 1_000_000
 OLD_COMMIT = "7cd6cbb"  # The last version that gave up a cached lock when the connection broke.
-try:
-    OLD = h.released(OLD_COMMIT)
-except h.Unavailable:
-    OLD = None
-
 TODAY = "today's library"
-LIBRARIES = {TODAY: os.path.join(h.BUILD, "liblock", "liblock.so"),
-             **({"the old library": os.path.join(OLD.folder, "liblock.so.0.3.0")} if OLD else {})}
 USES_BEFORE = 6  # After so many uses in a row, each version that caches a lock has cached it.
+
+
+def library_path(name):
+    """`name` is TODAY or the commit of a release."""
+    return os.path.join(h.BUILD, "liblock", "liblock.so") if name == TODAY else h.released_file(name, "liblock.so.0.*")
 
 
 class PromiseCluster(Site):
@@ -94,7 +92,7 @@ class Program:
 
     def __init__(self, library_name, address):
         self.library_name = library_name
-        self.library = load_file(LIBRARIES[library_name])
+        self.library = load_file(library_path(library_name))
         self.client = ctypes.c_void_p()
         self.threads = []
         options = Options(ctypes.sizeof(Options), address.encode(), b"promise_test", h.DEADLINE * 1000, 0, 0)

@@ -1,7 +1,7 @@
 """Once liblock has said that a lock is valid until T, no conflicting lock is granted before T plus the margin, unless the
 program gives the lock up (docs/safety.md). The tests compare recorded promises with recorded grants, on real daemons.
 
-Where the programs of 7cd6cbb are available (released/programs), each holder has a twin that uses the library of that version."""
+Most tests run a second time, with the libraries of the releases that cache locks."""
 
 import ctypes
 import os
@@ -13,7 +13,7 @@ import pytest
 
 import harness as h
 from harness import check, wait_until
-from promise_contests import LIBRARIES, NODES, OLD_COMMIT, TODAY, Contest, PromiseCluster, decide
+from promise_contests import NODES, OLD_COMMIT, TODAY, Contest, PromiseCluster, decide, library_path
 
 from ringlock_locks import LIMIT, MODES, Grant, Request
 from ringlock_nodes import OUTSIDE
@@ -32,7 +32,14 @@ STALLED_ACQUIRE = os.path.join(h.BUILD, "tests", "cluster", "stalled_acquire")
 CLOCK_READINGS = 10  # More than the acquire of a lent lock makes.
 
 
-def contests_at(cluster, nodes, rival_node, name, libraries=LIBRARIES):
+@pytest.fixture(params=[[TODAY], h.RELEASES[1:]], ids=["current", "released"])
+def libraries(request):
+    for name in request.param:
+        library_path(name)  # If it is missing, the test is skipped before it starts a cluster.
+    return request.param
+
+
+def contests_at(cluster, nodes, rival_node, name, libraries):
     """One for each library. Each holder has used its lock before, and does not hold it yet."""
     contests = [Contest(cluster, cluster.program(*nodes, library=library), cluster.program(rival_node), f"{name} {number}")
                 for number, library in enumerate(libraries)]
@@ -42,7 +49,7 @@ def contests_at(cluster, nodes, rival_node, name, libraries=LIBRARIES):
 
 
 def take(contests):
-    """Today's library comes last, so that its cached lock is not yet in the table when the fault follows."""
+    """The first library takes its lock last, so that its cached lock is not yet in the table when the fault follows."""
     for contest in reversed(contests):
         contest.take()
 
@@ -53,7 +60,7 @@ def other_than(node):
 
 # ---- A broken connection ----
 
-def test_a_lock_behind_an_agent_outlives_the_connection():
+def test_a_lock_behind_an_agent_outlives_the_connection(libraries):
     def reset_link(cluster, _):
         cluster.outside.reset_link()
 
@@ -68,26 +75,26 @@ def test_a_lock_behind_an_agent_outlives_the_connection():
         for fault in (reset_link, restart_agent, stop_node):
             cluster.await_agent()
             node = cluster.outside.linked_node()
-            contests = contests_at(cluster, [OUTSIDE], other_than(node), fault.__name__)
+            contests = contests_at(cluster, [OUTSIDE], other_than(node), fault.__name__, libraries)
             take(contests)
             fault(cluster, node)
             decide(contests, kept=True)
 
 
-def test_a_lent_lock_outlives_an_orderly_stop():
+def test_a_lent_lock_outlives_an_orderly_stop(libraries):
     with PromiseCluster(**LONG) as cluster:
-        contests = contests_at(cluster, [1, 2], 3, "stop")
+        contests = contests_at(cluster, [1, 2], 3, "stop", libraries)
         take(contests)
         cluster.stop(1)
         decide(contests, kept=True)
 
 
 @pytest.mark.parametrize("seconds", [0, PUBLISH_SECONDS])
-def test_the_promise_outlives_a_killed_daemon(seconds):
+def test_the_promise_outlives_a_killed_daemon(seconds, libraries):
     """The daemon dies before it has told the other nodes of the cached lock, or before it knows that they have heard. The
     holder resumes its session at the next daemon."""
     with PromiseCluster(**SHORT) as cluster:
-        contests = contests_at(cluster, [1, 2], 2, f"kill after {seconds} s")
+        contests = contests_at(cluster, [1, 2], 2, f"kill after {seconds} s", libraries)
         take(contests)
         cluster.pause(3)  # From now on, no command of node 1 becomes safe.
         time.sleep(seconds)
@@ -112,6 +119,7 @@ def test_the_promise_outlives_a_forwarding_process(node):
 def test_a_program_in_a_pid_namespace_is_not_taken_for_a_forwarded_one():
     """The daemon knows it by another process id. Its lock is free long before this lease ends."""
     h.require_root("for a pid namespace")
+    h.require_namespaces("--pid", "--mount-proc")
     with PromiseCluster(lease_ms=4000 * h.DEADLINE, margin_ms=500) as cluster:
         command = ["unshare", "--pid", "--mount-proc", "--kill-child", h.LOCKCTL, "--socket", cluster.socket(1), "run", "job",
                    "--", "sh", "-c", "echo held; exec sleep infinity"]
@@ -123,19 +131,19 @@ def test_a_program_in_a_pid_namespace_is_not_taken_for_a_forwarded_one():
 
 # ---- The margin ----
 
-def test_the_margin_is_kept_when_the_agent_dies():
+def test_the_margin_is_kept_when_the_agent_dies(libraries):
     with PromiseCluster(**SHORT) as cluster:
-        contests = contests_at(cluster, [OUTSIDE], other_than(cluster.outside.linked_node()), "dead agent")
+        contests = contests_at(cluster, [OUTSIDE], other_than(cluster.outside.linked_node()), "dead agent", libraries)
         take(contests)
         await_table(cluster, contests)
         cluster.outside.kill()
         decide(contests)
 
 
-def test_the_margin_is_kept_when_the_agent_comes_back_at_the_deadline():
+def test_the_margin_is_kept_when_the_agent_comes_back_at_the_deadline(libraries):
     """The library can reach its daemon again just when it has given the lock up for lost."""
     with PromiseCluster(**SHORT) as cluster:
-        for number, library in enumerate(LIBRARIES):
+        for number, library in enumerate(libraries):
             cluster.await_agent()
             contests = contests_at(cluster, [OUTSIDE], other_than(cluster.outside.linked_node()), f"slow agent {number}",
                                    [library])
@@ -164,22 +172,22 @@ def leave_by_force(cluster, contests):
     return admin.call("lock_leave_lockspace", b"scratch", 1)
 
 
-def test_a_forced_leave_keeps_the_promises():
+def test_a_forced_leave_keeps_the_promises(libraries):
     with PromiseCluster(**SHORT) as cluster:
-        contests = contests_at(cluster, [1], 2, "forced leave")
+        contests = contests_at(cluster, [1], 2, "forced leave", libraries)
         error = leave_by_force(cluster, contests)
         check(error == 0, f"the node leaves: {error}")
         decide(contests)
 
 
-def test_a_new_daemon_protects_its_programs_in_the_old_format():
+def test_a_new_daemon_protects_its_programs_in_the_old_format(libraries):
     with PromiseCluster(**LONG, versions={3: h.released(OLD_COMMIT)}) as cluster:
-        contests = contests_at(cluster, [OUTSIDE], 3, "old format, reset_link")
+        contests = contests_at(cluster, [OUTSIDE], 3, "old format, reset_link", libraries)
         take(contests)
         cluster.outside.reset_link()
         decide(contests, kept=True)
 
-        contests = contests_at(cluster, [1], 3, "old format, forced leave")
+        contests = contests_at(cluster, [1], 3, "old format, forced leave", libraries)
         error = leave_by_force(cluster, contests)
         check(error == BUSY, f"the forced leave is refused: {error}")
         decide(contests, kept=True)

@@ -9,12 +9,11 @@ import re
 import shutil
 import socket
 import subprocess
-import tempfile
 
 import pytest
 
 import harness as h
-from harness import LOCKCTL, TODAY, check, wait_until
+from harness import TODAY, check, wait_until
 from judged_load import Load
 
 SAMPLES = os.path.join(h.BUILD, "tests", "cluster", "released")
@@ -106,25 +105,32 @@ def test_what_an_older_client_says_is_understood(commit):
         check([answer[-1] for _, answer in answers[1:]] == [1, 6], f"granted, not held: {answers}")
 
 
-@pytest.mark.parametrize("commit", having("jobs.fence"))
-def test_a_stored_fence_remembers(commit):
-    """It had seen token 4294967300 for "jobs"."""
-    library = ctypes.CDLL(os.path.join(os.path.dirname(LOCKCTL), "..", "liblock", "liblock.so"))
-    with tempfile.TemporaryDirectory(prefix="ringlock-") as folder:
-        path = shutil.copy(os.path.join(SAMPLES, commit, "jobs.fence"), folder)
-        fence = ctypes.c_void_p()
-        check(library.lock_fence_open(path.encode(), 0, ctypes.byref(fence)) == 0, "it opens")
-        entered = ctypes.create_string_buffer(256)
-        for token, expected in ((4294967299, STALE), (4294967300, 0), (4294967301, 0), (4294967300, STALE)):
-            code = library.lock_fence_enter(fence, None, b"jobs", ctypes.c_size_t(4), WRITE, ctypes.c_uint64(token), 0,
-                                            entered)
-            check(code == expected, f"token {token}: {code}")
-            if code == 0:
-                library.lock_fence_leave(fence, entered)
-        library.lock_fence_close(fence)
+def enter_fence(library_path, path, *tokens):
+    """Presents each token for "jobs", and returns the results."""
+    library, fence, codes = ctypes.CDLL(library_path), ctypes.c_void_p(), []
+    check(library.lock_fence_open(os.fsencode(path), 0, ctypes.byref(fence)) == 0, "it opens")
+    entered = ctypes.create_string_buffer(256)
+    for token in tokens:
+        codes.append(library.lock_fence_enter(fence, None, b"jobs", ctypes.c_size_t(4), WRITE, ctypes.c_uint64(token), 0,
+                                              entered))
+        if codes[-1] == 0:
+            library.lock_fence_leave(fence, entered)
+    library.lock_fence_close(fence)
+    return codes
 
 
-@pytest.mark.parametrize("commit", LAST_TOKEN)
+@pytest.mark.parametrize("commit", h.RELEASES)
+def test_a_stored_fence_remembers(commit, tmp_path):
+    """The first release has stored the sample. The library of a later release stores a higher token in it."""
+    path, seen = shutil.copy(os.path.join(SAMPLES, h.RELEASES[0], "jobs.fence"), tmp_path), 4294967300
+    if commit != h.RELEASES[0]:
+        seen += 10
+        assert enter_fence(h.released_file(commit, "liblock.so.0.*"), path, seen) == [0]
+    library = os.path.join(h.BUILD, "liblock", "liblock.so")
+    assert enter_fence(library, path, seen - 1, seen, seen + 1, seen) == [STALE, 0, 0, STALE]
+
+
+@pytest.mark.parametrize("commit", h.RELEASES)
 def test_old_and_new_work_in_one_ring(commit):
     old = h.released(commit)
     for versions in ([old, old, TODAY], [old, TODAY, TODAY], [TODAY] * 3):
@@ -148,6 +154,11 @@ def test_old_and_new_work_in_one_ring(commit):
 
 WITHOUT_MEMBER_SETS = ["08ab684"]  # Versions whose members are a list in a file.
 FORMAT_OF = {"7cd6cbb": 5, "c52185b": 11}  # Later versions, with the highest format that each can read.
+
+
+def test_every_release_has_samples_and_an_update_test():
+    assert set(h.RELEASES) == {*WITHOUT_MEMBER_SETS, *FORMAT_OF}
+    assert set(h.RELEASES) <= set(having("1.record"))
 
 
 def restart(cluster, load, node, version):

@@ -305,7 +305,7 @@ def test_a_cluster_of_corosync_is_taken_over():
 def test_the_default_file():
     """Without --config it is /etc/lockd/lockd.toml. Nothing there is touched, whatever it is."""
     if os.path.exists("/etc/lockd/lockd.toml"):
-        return
+        raise h.Unavailable("the test needs a machine without /etc/lockd/lockd.toml")
     for words in ((), ("--check-config",), ("--print-config",), ("init",)):
         ended = h.run(h.LOCKD, *words)
         check(ended.returncode == EX_CONFIG and "/etc/lockd/lockd.toml: is missing; run \"lockctl setup\"" in ended.stderr,

@@ -7,7 +7,6 @@ import json
 import os
 import pty
 import select
-import shutil
 import signal
 import subprocess
 import time
@@ -223,26 +222,32 @@ class Shell:
 
 
 @pytest.mark.completion
-def test_names_stay_text_in_every_shell(start_cluster):
+@pytest.mark.parametrize("shell", SHELLS)
+def test_names_stay_text_in_every_shell(start_cluster, shell):
+    h.require_programs(shell)
     cluster = start_cluster(1)
     name = hostile(cluster)
     with held(cluster, [name, "jobs:one", "--json", "tab\tbed", "line\nbroken"]):
-        for shell, (command, _) in SHELLS.items():
-            if not shutil.which(command[0]):
-                print(f"not tried with {shell}, which is not there (tools/install-deps --ci)", flush=True)
-                continue
-            with Shell(cluster, shell) as person:
-                person.arguments("lockctl show odd\t", ["show", name])
-                person.arguments("lockctl show 'odd \t", ["show", name])
-                person.arguments("lockctl run --name=odd\t", ["run", f"--name={name}"])
-                person.arguments("lockctl show jobs:\t", ["show", "jobs:one"])
-                person.arguments("lockctl show --j\t", ["show", "--json"])  # The option, not the lock.
-                person.arguments("lockctl sta\t--ri\t", ["status", "--ring"])
-                person.arguments("lockctl run x -- only-th\t", ["run", "x", "--", "only-this-one"])
-                person.arguments("lockctl keygen ./only-th\t", ["keygen", "./only-this-one"])
-                if shell == "zsh" or shell == "bash" and os.path.exists(BASH_COMPLETION):
-                    person.arguments("lockd --check\t./only-th\t", ["--check-config", "./only-this-one"])
+        with Shell(cluster, shell) as person:
+            person.arguments("lockctl show odd\t", ["show", name])
+            person.arguments("lockctl show 'odd \t", ["show", name])
+            person.arguments("lockctl run --name=odd\t", ["run", f"--name={name}"])
+            person.arguments("lockctl show jobs:\t", ["show", "jobs:one"])
+            person.arguments("lockctl show --j\t", ["show", "--json"])  # The option, not the lock.
+            person.arguments("lockctl sta\t--ri\t", ["status", "--ring"])
+            person.arguments("lockctl run x -- only-th\t", ["run", "x", "--", "only-this-one"])
+            person.arguments("lockctl keygen ./only-th\t", ["keygen", "./only-this-one"])
     check(not os.path.exists(cluster.path("harm")), "no name was executed")
+
+
+@pytest.mark.completion
+@pytest.mark.parametrize("shell", ["bash", "zsh"])
+def test_the_options_of_lockd_are_completed(start_cluster, shell):
+    h.require_programs(shell)
+    if shell == "bash":
+        h.require_files(BASH_COMPLETION)
+    with Shell(start_cluster(), shell) as person:
+        person.arguments("lockd --check\t./only-th\t", ["--check-config", "./only-this-one"])
 
 
 def offered(cluster, *words):

@@ -10,7 +10,6 @@ import pty
 import pwd
 import re
 import select
-import shutil
 import signal
 import socket
 import struct
@@ -52,12 +51,15 @@ def cluster_with_locks(count=3):
                 program.wait()
 
 
+def test_promtool_accepts_the_metrics():
+    h.require_programs("promtool")
+    with cluster_with_locks() as cluster, Web(cluster.socket(1)) as web:
+        h.call("promtool", "check", "metrics", input=web.get("metrics")[1])
+
+
 def test_what_it_tells():
     with cluster_with_locks() as cluster, Web(cluster.socket(1)) as web:
         text = web.get("metrics")[1]
-        if shutil.which("promtool"):
-            ended = h.run("promtool", "check", "metrics", input=text)
-            check(ended.returncode == 0, f"promtool: {ended.stdout}{ended.stderr}")
         check("backup" not in text, "names are no labels")
         check((web.metric("up"), web.metric("ready"), web.metric("votes")) == (1, 1, 3), text)
         check(web.metric("lock_wait_seconds_count") == 2, text)

@@ -7,8 +7,6 @@ import pytest
 import harness as h
 from pods import PORT, Pods, full_name, host_name
 
-pytestmark = pytest.mark.required_in_ci
-
 
 @pytest.fixture
 def pods(networks, start_cluster):

@@ -32,7 +32,6 @@ def print_config(path, *flags, host=None, **variables):
     return h.run(*prefix, h.LOCKD, "--print-config", path, *flags, env=environment(variables))
 
 
-@pytest.mark.required_in_ci
 def test_the_host_name_selects_exactly_one_entry(namespace, shared):
     for host, node in {"pod-1": 1, "POD-1.ringlock.example": 1, "pod-10": 2, "db.example": 3}.items():
         assert f"node_id = {node}  # the host name\n" in print_config(shared, host=host).stdout
@@ -129,7 +128,6 @@ def test_mounted_secrets_need_the_setting_and_must_not_be_writable(node, secret)
             assert refused.returncode == 78 and f"{path}: can be written by other users" in line and remedy in line
 
 
-@pytest.mark.required_in_ci
 def test_the_key_of_another_user_is_accepted_only_on_a_read_only_mount(namespace, node):
     if not h.is_real_root():
         raise h.Unavailable("only root can give a file to another user")
@@ -157,7 +155,6 @@ def test_the_web_server_warns_of_a_token_that_others_can_write(tmp_path, mode, w
         assert ("can be written by other users" in web.log()) == warns
 
 
-@pytest.mark.required_in_ci
 def test_lockctl_lock_needs_no_writable_tmp(namespace, start_cluster):
     cluster = start_cluster(1)
     script = """

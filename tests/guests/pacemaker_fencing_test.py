@@ -1,5 +1,8 @@
 """Pacemaker with real fencing, by a power switch or by a watchdog."""
 
+import pytest
+
+import debs
 import guest_cluster as steps
 from guest import wait_until
 from guest_lab import on_all
@@ -16,10 +19,12 @@ def set_up_with_the_released_packages(guests):
     on_all(others, "base64 -d | tar -x; lockctl setup --no-start --from ~/lockd", files)
 
 
-def test_a_rolling_update_under_pacemaker_and_gfs2_fences_nobody(lab, packages):
+@pytest.mark.parametrize("update", ["current", "newer"], ids=["from_release", "from_current"])
+def test_a_rolling_update_under_pacemaker_and_gfs2_fences_nobody(lab, update):
+    if update == "current":
+        debs.released()  # This skips the test if those packages are missing.
     guests = lab.boot(3)
     steps.write_corosync_files(guests)
-    update = "current" if "released" in packages else "newer"
     (set_up_with_the_released_packages if update == "current" else steps.install_and_switch)(guests)
     steps.start_cluster(guests)
     steps.make_file_system(guests)

@@ -6,7 +6,7 @@ tests/conftest.py."""
 from local_cluster.cluster import Cluster
 from local_cluster.configuration import merged, node_configuration, node_entry, read_configuration, write_configuration
 from local_cluster.daemon import Daemon, prefer, print_log
-from local_cluster.namespaces import effective_user, own_namespace
+from local_cluster.namespaces import effective_user, own_namespace, require_namespaces
 from local_cluster.networks import Networks
 from local_cluster.programs import AGENT, BUILD, LOCKCTL, LOCKD, PYTHON, ROOT, TODAY, Version, call, raise_descriptor_limit, run
 from local_cluster.requirements import Unavailable, is_real_root, require_files, require_modules, require_programs, require_root
@@ -20,6 +20,6 @@ __all__ = [
     "AGENT", "BUILD", "Background", "Cluster", "DEADLINE", "Daemon", "LOCKCTL", "LOCKD", "Networks", "PYTHON", "RELEASES",
     "ROOT", "TODAY", "Unavailable", "Version", "call", "check", "copy_checkout", "effective_user", "holder", "is_real_root",
     "merged", "node_configuration", "node_entry", "own_namespace", "prefer", "print_log", "raise_descriptor_limit",
-    "read_configuration", "released", "released_file", "require_files", "require_modules", "require_programs", "require_root",
-    "run", "wait_until", "write_configuration",
+    "read_configuration", "released", "released_file", "require_files", "require_modules", "require_namespaces",
+    "require_programs", "require_root", "run", "wait_until", "write_configuration",
 ]

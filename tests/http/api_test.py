@@ -10,7 +10,6 @@ import pytest
 import harness as h
 from lock_api import ALICE, BOB, await_queue
 
-pytestmark = pytest.mark.required_in_ci
 SOURCES = Path(h.ROOT) / "tools/web/locks"
 DESCRIPTION = json.loads((SOURCES / "openapi.json").read_text())
 

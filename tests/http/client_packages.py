@@ -16,6 +16,18 @@ JAVA = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData
 MAVEN_REPOSITORY = Path("/usr/share/maven-repo")
 
 
+def require_version(program, option, least):
+    """Skips the test unless the program works and has at least this version."""
+    h.require_programs(program)
+    found = re.search(r"(\d+)(?:\.(\d+))?", h.run(program, option).stdout)
+    if not found or tuple(map(int, found.groups("0"))) < least:
+        raise h.Unavailable(f"PATH has no {program} {'.'.join(map(str, least))} or later; run tools/install-deps --ci")
+
+
+def require_go():
+    require_version("go", "version", (1, 19))
+
+
 def copy_sources(language, folder):
     return shutil.copytree(SOURCES / language, folder / "package",
                            ignore=shutil.ignore_patterns("node_modules", "dist", "target"))
@@ -29,7 +41,7 @@ def go(folder, *words, **variables):
 
 def install_go(folder):
     """Returns the commands that run the driver and the example. So do the other two functions."""
-    h.require_programs("go")
+    require_go()
     copy_sources("go", folder)
     go(folder, "mod", "init", "application")
     go(folder, "mod", "edit", "-require=ringlock@v0.0.0", "-replace=ringlock=./package")
@@ -39,9 +51,13 @@ def install_go(folder):
 
 
 def install_node(folder):
-    h.require_programs("node", "npm")
+    require_version("node", "--version", (18,))
+    h.require_programs("npm")
     package = copy_sources("node", folder)
-    h.call("npm", "ci", "--no-audit", "--prefer-offline", cwd=package, timeout=BUILD_SECONDS)
+    fetched = h.run("npm", "ci", "--no-audit", "--prefer-offline", cwd=package, timeout=BUILD_SECONDS)
+    if re.search(r"code (ENOTFOUND|EAI_AGAIN|ECONNREFUSED|ENETUNREACH|ETIMEDOUT|ENOTCACHED)", fetched.stderr):
+        raise h.Unavailable("npm cannot download the TypeScript compiler; run the test with access to an npm registry")
+    h.check(fetched.returncode == 0, f"npm ci failed:\n{fetched.stderr}")
     h.call("npm", "pack", cwd=package, timeout=BUILD_SECONDS)
     (folder / "package.json").write_text("{}")
     h.call("npm", "install", "--no-audit", "--offline", package / f"ringlock-{VERSION}.tgz", cwd=folder)
@@ -52,7 +68,10 @@ def install_node(folder):
 
 
 def install_java(folder):
-    h.require_programs("javac", "mvn")
+    h.require_programs("java", "javac", "mvn")
+    for program in ("java", "javac"):
+        require_version(program, "--version", (17,))
+    h.require_files(f"{MAVEN_REPOSITORY}/org/junit/junit-bom")  # Maven's plugins refer to it.
     package = copy_sources("java", folder)
     # Maven runs offline, with the plugins that the distribution has.
     versions = []

@@ -12,7 +12,6 @@ from client_drivers import now_ns
 from http_faults import FAULTS, LEASE_MS, MARGIN_MS, TIMING, WebSite
 from lock_api import BOB, await_queue, tls_options
 
-pytestmark = pytest.mark.required_in_ci
 LIBRARIES = ("go", "java", "node")
 CLIENTS = (*LIBRARIES, "curl")
 
@@ -281,6 +280,7 @@ def test_a_vanished_machine_loses_its_locks(all_installed, networks, start_clust
 def test_time_in_suspend_counts(language, start_driver, web, tmp_path):
     """These clients read /proc/uptime, which jumps after a suspend. installed_test.py covers Go."""
     h.require_root("to mount a file over /proc/uptime")
+    h.require_namespaces("--mount")
     uptime = tmp_path / "uptime"
     uptime.write_text("1000.00 0.00\n")
     client = start_driver(language, ["unshare", "--mount", "sh", "-c", 'mount --bind "$0" /proc/uptime && exec "$@"', uptime])

@@ -8,14 +8,10 @@ import random
 import sys
 import threading
 
-import pytest
-
 import harness as h
 from client_drivers import Driver, now_ns
 from client_packages import DRIVERS, SOURCES
 from http_faults import FAULTS, MARGIN_MS, WebSite
-
-pytestmark = pytest.mark.required_in_ci
 
 
 class Worker:

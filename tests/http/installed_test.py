@@ -10,9 +10,7 @@ import urllib.parse
 import pytest
 
 import harness as h
-from client_packages import copy_sources, go
-
-pytestmark = pytest.mark.required_in_ci
+from client_packages import copy_sources, go, require_go
 
 
 @pytest.fixture
@@ -42,8 +40,12 @@ def test_the_web_server_ends_with_the_dev_node(dev, how):
         assert connection.recv(1) == b""
 
 
+def test_the_unit_tests_of_go_pass(tmp_path):
+    require_go()
+    print(go(copy_sources("go", tmp_path), "test", "-vet=off", "."))
+
+
 def test_go_counts_time_in_suspend(tmp_path):
-    h.require_programs("go")
-    suspended = "unshare --time --fork --boottime 86400"
-    options = ["-exec", suspended] if h.run(*suspended.split(), "true").returncode == 0 else []
-    print(options, go(copy_sources("go", tmp_path), "test", "-vet=off", *options, "."))
+    require_go()
+    h.require_namespaces("--time")
+    print(go(copy_sources("go", tmp_path), "test", "-vet=off", "-exec", "unshare --time --fork --boottime 86400", "."))

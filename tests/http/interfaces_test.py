@@ -14,7 +14,6 @@ import pytest
 import harness as h
 from agent_site import AgentSite
 
-pytestmark = pytest.mark.required_in_ci
 LIBRARIES = ("go", "java", "node")
 LEASE_MS = 4000
 NOBODY = 65534

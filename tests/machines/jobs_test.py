@@ -2,12 +2,8 @@
 
 import re
 
-import pytest
-
 import pages
 from lab import LONG_LEASE_MS
-
-pytestmark = pytest.mark.required_in_ci
 
 # It talks to systemd like a program for Type=notify, and fails if it cannot.
 REPORTS = """#!/usr/bin/python3

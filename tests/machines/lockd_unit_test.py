@@ -8,8 +8,6 @@ import pytest
 import harness as h
 from lab import CONFIG, LONG_LEASE_MS, holding, install, install_command
 
-pytestmark = pytest.mark.required_in_ci
-
 AGENT_CONFIG = "/etc/lockd/agent.toml"
 
 

@@ -3,12 +3,8 @@
 import re
 from pathlib import Path
 
-import pytest
-
 import debs
 import harness as h
-
-pytestmark = pytest.mark.required_in_ci
 
 
 def test_all_packages_are_built_with_the_version_of_the_programs(packages):

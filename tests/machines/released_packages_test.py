@@ -1,4 +1,4 @@
-"""Upgrades from the packages of version 0.3.0. These tests are skipped where those packages are missing, also in CI."""
+"""Upgrades from the packages of version 0.3.0."""
 
 import contextlib
 

@@ -11,7 +11,7 @@ import pytest
 import ringlock
 
 import harness as h
-from python_steps import await_waiters, in_thread, require_modules, run_program
+from python_steps import await_waiters, in_thread, run_program
 
 pytestmark = pytest.mark.usefixtures("other")
 
@@ -181,12 +181,11 @@ def test_a_thread_does_not_depend_on_an_event_loop(other):
     asyncio.run(main())
 
 
-@pytest.mark.required_in_ci
 @pytest.mark.parametrize("patch_first", [True, False])
 @pytest.mark.parametrize("library, patch, join", [("gevent", "import gevent.monkey; gevent.monkey.patch_all()", "get"),
                                                   ("gevent", "", "get"), ("eventlet", "eventlet.monkey_patch()", "wait")])
 def test_greenlets_take_turns(library, patch, join, patch_first):
-    require_modules(library)
+    h.require_modules(library)
     steps = [f"import {library}; {patch}", "import ringlock; locks = ringlock.lock('a'), ringlock.rlock('b'); locks[0].locked()"]
     run_program(f"""
         {steps[not patch_first]}

@@ -13,9 +13,8 @@ import pytest
 import ringlock
 
 import harness as h
-from python_steps import require_modules, write_recipes
+from python_steps import write_recipes
 
-pytestmark = pytest.mark.required_in_ci
 NODES = (1, 2)
 DJANGO_FILES = {
     "settings.py": "SECRET_KEY, ALLOWED_HOSTS, ROOT_URLCONF, INSTALLED_APPS = 'test', ['*'], 'urls', ['shop']\n"
@@ -72,6 +71,8 @@ class Application(contextlib.ExitStack):
 def application(cluster):
     with Application(cluster) as made:
         yield made
+        for log in sorted(made.folder.glob("*.log")):
+            h.print_log(log)  # pytest shows the output only if the test has failed.
 
 
 def post(path):
@@ -86,14 +87,14 @@ def post(path):
         return response.status
 
 
-@pytest.mark.parametrize("module, command", [
-    ("fastapi", "uvicorn --no-access-log --loop uvloop --uds {}.sock fastapi_app:app"),
+@pytest.mark.parametrize("modules, command", [
+    ("fastapi uvloop", "uvicorn --no-access-log --loop uvloop --uds {}.sock fastapi_app:app"),
     ("fastapi", "uvicorn --no-access-log --loop asyncio --uds {}.sock fastapi_threads:app"),
     ("gevent", "gunicorn --preload --workers 2 --worker-class gevent --bind unix:{}.sock wsgi_app:app"),
     ("django", "gunicorn --threads 4 --bind unix:{}.sock django.core.wsgi:get_wsgi_application()")],
     ids=["fastapi", "fastapi_threads", "gunicorn_gevent", "django"])
-def test_a_web_server(application, module, command):
-    require_modules(module, command.split()[0])
+def test_a_web_server(application, modules, command):
+    h.require_modules(*modules.split(), command.split()[0])
     load, statuses = h.Background(), []
 
     def send_requests(node):
@@ -113,13 +114,13 @@ def test_a_web_server(application, module, command):
 
 
 def test_a_django_command_runs_once(application):
-    require_modules("django")
+    h.require_modules("django")
     commands = [application.start(node, "django", "report") for node in (1, 2, 3)]
     assert [command.wait(h.DEADLINE) for command in commands] == [0, 0, 0] and len(application.lines("reports")) == 1
 
 
 def test_celery(application):
-    require_modules("celery", "redis")
+    h.require_modules("celery", "redis")
     h.require_programs("redis-server")
     import celery
 

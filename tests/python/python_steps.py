@@ -1,7 +1,6 @@
 """Steps that the tests of the Python package share."""
 
 import concurrent.futures
-import importlib.util
 import os
 import pathlib
 import re
@@ -16,11 +15,6 @@ def run_program(text, *arguments):
     ended = h.run(sys.executable, "-c", textwrap.dedent(text), *arguments)
     h.check((ended.returncode, ended.stderr) == (0, ""), f"the program exited with {ended.returncode}:\n{ended.stderr}")
     return ended.stdout
-
-
-def require_modules(*names):
-    if missing := [name for name in names if importlib.util.find_spec(name) is None]:
-        raise h.Unavailable(f"{sys.executable} has no {', '.join(missing)}; run tools/install-deps --ci")
 
 
 def in_thread(function, *arguments):

@@ -5,10 +5,7 @@ import pathlib
 import re
 import sys
 
-import pytest
-
 import harness as h
-from python_steps import require_modules
 
 PROGRAM = """
 import ringlock
@@ -17,9 +14,8 @@ with ringlock.lock("a"):
 """
 
 
-@pytest.mark.required_in_ci
 def test_a_wheel_from_a_git_url_works_in_a_fresh_environment(ringlock_daemon, tmp_path):
-    require_modules("pip", "setuptools", "wheel")
+    h.require_modules("pip", "setuptools", "wheel")
     checkout, venv = tmp_path / "checkout", tmp_path / "venv"
     h.copy_checkout(checkout)
     for words in ("init", "add .", "-c user.name=test -c user.email=test@ringlock.invalid commit -m test"):

@@ -15,6 +15,12 @@ CLONE_NEWNET = 0x40000000
 _libc = ctypes.CDLL(None, use_errno=True)
 
 
+def require_namespaces(*options: str) -> None:
+    """Raises Unavailable unless unshare works with these options. In a container, even root may lack the privilege."""
+    if run("unshare", "--fork", *options, "true").returncode != 0:
+        raise Unavailable(f"this user cannot run unshare {' '.join(options)}; run the test as root, outside a container")
+
+
 def _succeed(result: int) -> None:
     if result != 0:
         raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
