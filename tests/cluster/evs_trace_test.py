@@ -182,18 +182,10 @@ def planted_is_found(lines, chance):
     change("a configuration dropped", lambda line, _: line.startswith(("regular ", "transitional ")), drop)
 
 
-def test_faults_and_traffic_on_loopback(start_cluster, seed):
-    run_faults_and_traffic(None, start_cluster, seed)
-
-
-def test_faults_and_traffic_with_cut_links(networks, start_cluster, seed):
-    run_faults_and_traffic(networks, start_cluster, seed)
-
-
-def run_faults_and_traffic(networks, start_cluster, seed):
+def test_faults_and_traffic(networks_if_possible, start_cluster, seed):
     chance = random.Random(seed)
-    faults = [kill_some, restart_one, stop_one] + ([cut] if networks else [])
-    cluster = start_cluster(len(NODES), kind=TracedCluster, networks=networks)
+    faults = [kill_some, restart_one, stop_one] + ([cut] if networks_if_possible else [])
+    cluster = start_cluster(len(NODES), kind=TracedCluster, networks=networks_if_possible)
     cluster.wait_for_ring(NODES)
     with Traffic(cluster, seed):
         done = faults + [chance.choice(faults) for _ in range(FAULTS - len(faults))]
@@ -215,6 +207,8 @@ def run_faults_and_traffic(networks, start_cluster, seed):
     violations, counts = evs_judge.judge_files([cluster.trace(node) for node in NODES])
     check(not violations and counts["left"] >= len(NODES), f"at the end: {violations[:10]} {counts}")
     planted_is_found(lines, chance)
+    if networks_if_possible is None:
+        raise h.Unavailable("no link was cut, because this user cannot create network namespaces; the other faults passed")
 
 
 def test_disk_fails(start_cluster):
