@@ -571,6 +571,18 @@ TEST_CASE("RX: a grant after a cold start, before the old holders' promises ran 
       "RX"));
 }
 
+TEST_CASE("TM: a cold start may use a token again only if no client has received it") {
+  const auto grant_d = command(kQ1, 3, 1, {granted(lock(kD, 1), "k", Mode::ex, 8)});
+  const History h = good_history()
+                        .with("grant D", applies(1520, kQ1, grant_d))
+                        .with("D ok", ok(1521, lock(kD, 1), 8))
+                        .without("D writes")
+                        .without("C reads")
+                        .without("B is refused");
+  CHECK(only(h, "TM"));
+  CHECK(h.without("C ok").violations().empty());
+}
+
 TEST_CASE("FIFO: a request that overtakes a waiting one is seen") {
   const History h = good_history();
   const auto overtake = command(
@@ -1377,6 +1389,34 @@ TEST_CASE("SPACE: from format 3 on a node is a member again exactly when a sessi
   CHECK(after_failure(failed, {}) == kNothing);
   CHECK(after_failure(failed, kP3) == kNothing);
   CHECK(after_failure(failed, kQ2) == seen);
+}
+
+TEST_CASE("SPACE: a daemon that was cut off before the update to format 12 gets its slot back") {
+  const auto history = [](const Processor& returning, const LockspaceSeen& after) {
+    Kinds k;
+    const auto apply = [&](Applied applied, std::uint16_t format, const LockspaceSeen& seen) {
+      applied.format = format;
+      applied.sender_boot = 7;
+      applied.lockspaces = {seen};
+      if (!seen.recovered) applied.failed = {kP2};
+      applies(12, kP1, applied)(k.checker());
+    };
+    const LockspaceSeen both{"team", 2, true, {{NodeId{1}, 1}, {NodeId{2}, 2}}, {}};
+    const LockspaceSeen failed{"team", 3, false, {{NodeId{1}, 1}}, {{NodeId{2}, 2}}};
+    const Activation third{3, kR3, {kP1, returning, kP3}, {NodeId{1}, NodeId{3}}, false, kP1, 2};
+    apply(command(kP2, 1, 1, {}), 11, both);
+    activates(kP1, kEpoch2)(k.checker());
+    apply(command(kP1, 2, 1, {}), 11, failed);
+    activates(kP1, third)(k.checker());
+    apply(command(kP1, 3, 1, {}), 12, failed);
+    apply(command(returning, 3, 2, {}), 12, after);
+    return k.violations();
+  };
+  const LockspaceSeen back{"team", 4, true, {{NodeId{1}, 1}, {NodeId{2}, 2}}, {}};
+  const LockspaceSeen dropped{"team", 3, true, {{NodeId{1}, 1}}, {}};
+  CHECK(history(kP2, back) == kNothing);
+  CHECK(history(kP2, dropped) == std::set<std::string>{"SPACE"});
+  CHECK(history(kQ2, back) == std::set<std::string>{"SPACE"});
 }
 
 TEST_CASE("SPACE: from format 3 on a member is not recovered while a session of it holds on") {
