@@ -1,78 +1,104 @@
 #!/usr/bin/env python3
-"""Every planted bug that random runs of the simulator do not find makes a scenario or a unit test fail.
+"""Checks that a test finds each mutant in the sources. See docs/mutants.md.
 
-usage: planted_bugs_test.py ROOT PROGRAM...
-
-A program is a doctest one of mutable code (cmake/targets.cmake). A bug that a table of docs/safety.md or docs/testing.md
-names is looked for by the tests beside it alone: so each of these rows is shown to be true. The others are looked for by
-all tests. Bugs that a scenario finds are shown by CTest's scenario_NAME_finds_BUG. Those of docs/testing.md break the lock
-table or the barrier table, which have models of their own: the simulator need not find them.
+  planted_bugs_test.py ROOT PROGRAM...               the test in CI; the programs are the unit tests with mutants
+  planted_bugs_test.py --all BUILD_DIR               the long run: the simulator must find every mutant that it lists
+  planted_bugs_test.py --refresh [--all] BUILD_DIR   searches until that run passes, and stores what it finds
 """
+import argparse
+import json
+import math
 import os
-import re
+import shlex
 import subprocess
 import sys
+from pathlib import Path
 
-import documents_test
+from mutants import store
+from mutants.finders import Programs, processor_seconds
+from mutants.requirements import Catalogue, Requirement
+from mutants.search import Search
 
-SECONDS = 300  # For one program. A bug that makes a test wait for ever ends this one: it needs a better test.
-OF_TABLES = [("testing.md", "Each rule of the lock table, and the test that would fail"),
-             ("testing.md", "Each rule of barriers, and the test that would fail")]
-TABLES = [("safety.md", "Each claim, and the test that would fail"), *OF_TABLES,
-          ("testing.md", "Other rules, and the test that would fail")]
+SCRIPT = Path(__file__).resolve()
 
-
-def rare(root):
-    """The bugs that the simulator does not have to find."""
-    source = documents_test.read(root, "tests", "sim", "mutants.cc")
-    return re.findall(r'^    {"(\w+)"', source.split("kRareMutants", 1)[1].split("};", 1)[0], re.MULTILINE)
-
-
-def rows(root, page, heading):
-    return documents_test.rows(documents_test.read(root, "docs", page), heading, 3)
+# The limits on searches, in processor seconds.
+CI_SECONDS = 60  # For all mutants together.
+MUTANT_SECONDS = 900
+SPARE_SEED_SECONDS = 2  # For a seed that only the long run needs.
 
 
-def of_tables(root):
-    return [bug for table in OF_TABLES for _, _, bugs in rows(root, *table) for bug in documents_test.names(bugs)]
+def arguments_from_ctest(build: Path) -> list[Path]:
+    listed = subprocess.run(["ctest", "--test-dir", build, "--show-only=json-v1", "-R", "^planted_bugs$"],
+                            capture_output=True, text=True)
+    tests = json.loads(listed.stdout)["tests"] if listed.returncode == 0 else []
+    if not tests:
+        sys.exit(f"{build} has no test planted_bugs. Name a build directory with tests and without sanitizers.")
+    command = [Path(word) for word in tests[0]["command"]]
+    return command[[word.name for word in command].index(SCRIPT.name) + 1:]
 
 
-def of_scenarios(root):
-    folder = os.path.join(root, "tests", "scenarios")
-    texts = (documents_test.read(folder, file) for file in os.listdir(folder) if file.endswith(".scenario"))
-    return {bug for text in texts for bug in re.findall(r"^finds +(\w+)", text, re.MULTILINE)}
+def build_directory(program: Path) -> Path:
+    for folder in program.resolve().parents:
+        if (folder / "CMakeCache.txt").exists():
+            return folder
+    sys.exit(f"{program} is not in a build directory.")
 
 
-def titles(root):
-    """{bug: titles of the tests that are to find it}"""
-    found = {}
-    for _, tests, bugs in [row for table in TABLES for row in rows(root, *table)]:
-        for bug in documents_test.names(bugs):
-            found.setdefault(bug, []).extend(
-                test.split(": ", 1)[1] for test in documents_test.names(tests) if ".cc: " in test)
-    return found
+def find(catalogue: Catalogue, search: Search, long_run: bool, refresh: bool) -> tuple[list[Requirement], int]:
+    """Returns the unmet requirements, and how many others are left to the long run."""
+    unmet = search.replay(catalogue.for_every_run())
+    unmet = search.search(unmet, MUTANT_SECONDS, math.inf if long_run or refresh else CI_SECONDS)
+    left = search.replay(catalogue.for_long_run())
+    if long_run:
+        return unmet + search.search(left, MUTANT_SECONDS), 0
+    if refresh:
+        left = search.search(left, SPARE_SEED_SECONDS)
+    return unmet, len(left)
 
 
-def fails(program, bug, wanted):
-    """Whether a test of the program fails with the bug in it."""
-    filters = ["-tc=" + ",".join(title.replace("\\", "\\\\").replace(",", "\\,") for title in wanted)] if wanted else []
-    ended = subprocess.run([program, "--abort-after=1", *filters], env={**os.environ, "RINGLOCK_MUTANT": bug},
-                           stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, timeout=SECONDS)
-    return ended.returncode != 0
+def check(catalogue: Catalogue, programs: Programs, path: Path, build: Path, long_run: bool, refresh: bool) -> int:
+    stored = store.read(path)
+    search = Search(programs, stored)
+    try:
+        unmet, left = find(catalogue, search, long_run, refresh)
+    finally:
+        if refresh:  # An interrupted search keeps its results.
+            store.write(path, (stored - search.stale()) | search.found())
+    errors = [f"{wanted.mutant} was NOT FOUND by {wanted.description}." for wanted in unmet]
+    errors += [f"This fails even without a mutant: {finder}" for finder in programs.broken()]
+    if not refresh:
+        errors += store.mismatches(stored, catalogue.mutants)
+    elif not errors:
+        store.write(path, search.found())
+    for mutant, finder in sorted(search.stale()):
+        print(f"stale: {mutant} is no longer found by {finder}")
+    for error in errors:
+        print(f"error: {error}")
+    if refresh and unmet:
+        print("Write a test for each mutant that was not found. See docs/mutants.md.")
+    elif not refresh and (errors or search.found() != stored):
+        command = [str(SCRIPT), "--refresh", *(["--all"] if long_run else []), os.path.abspath(build)]
+        print(f"To bring {store.PATH} up to date, run: {shlex.join(command)}")
+    found = {mutant for mutant, _ in search.found()} - {wanted.mutant for wanted in unmet}
+    print(f"RESULT mutants={len(catalogue.mutants)} found={len(found)} stale={len(search.stale())} "
+          f"seeds_left_to_long_run={left} processor_seconds={processor_seconds():.0f}")
+    return 1 if errors else 0
 
 
-def main(root, *programs):
-    wanted, shown, missed = titles(root), of_scenarios(root), []
-    bugs = [bug for bug in rare(root) + of_tables(root) if bug not in shown]
-    for bug in bugs:
-        finder = next((program for program in programs if fails(program, bug, wanted.get(bug))), None)
-        print(f"{bug}: {os.path.basename(finder) if finder else 'NOT FOUND'}", flush=True)
-        if finder is None:
-            missed.append(bug)
-        else:  # It is likely to find the next one too.
-            programs = [finder, *(program for program in programs if program != finder)]
-    print(f"RESULT bugs={len(bugs)} found={len(bugs) - len(missed)}")
-    return 1 if missed else 0
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--all", action="store_true")
+    parser.add_argument("--refresh", action="store_true")
+    parser.add_argument("paths", nargs="+", type=Path, metavar="PATH")
+    options = parser.parse_args()
+    root, *unit_tests = options.paths if len(options.paths) > 1 else arguments_from_ctest(options.paths[0])
+    build = build_directory(unit_tests[0])
+    programs = Programs(root, build, unit_tests)
+    return check(Catalogue(root, programs.cases), programs, root / store.PATH, build, options.all, options.refresh)
 
 
 if __name__ == "__main__":
-    sys.exit(main(*sys.argv[1:]))
+    try:
+        sys.exit(main())
+    except KeyboardInterrupt:
+        sys.exit(130)

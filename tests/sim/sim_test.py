@@ -4,7 +4,7 @@ the same seed, exit codes as documented, and planted bugs found by a judge.
 
 usage: sim_test.py PATH-OF-RINGLOCK-SIM seeds SEEDS | members SEEDS | barriers SEEDS | sick SEEDS | onset SEEDS
                                         | staged SEEDS | slow SEEDS | links ROUNDS | replay | usage | canaries
-                                        | mutants | all-mutants | loss
+                                        | join-storm | loss
 
 SEEDS is a count, or FIRST-LAST. In each of ROUNDS, every graph of dead links is run once.
 """
@@ -13,8 +13,6 @@ import itertools
 import os
 import pathlib
 import re
-import resource
-import statistics
 import subprocess
 import sys
 
@@ -80,21 +78,9 @@ SLOW_COUNTERS = ["plan.far", "plan.busy", "plan.lossy", "sick.single_pause"]
 # The sizes of the workload `links`, and whether a link can be dead in one direction only.
 GRAPHS = [(3, True), (4, True), (5, False)]
 
-# A sample over the layers, each found within few seeds; tests/sim/mutants.cc lists them all.
-SAMPLE_MUTANTS = [
-    "safe_when_received_here", "before_gap_only_from_deliver", "gap_ignored", "seal_no_replay_window",
-    "barrier_released_early", "state_barrier_death_untold", "gateway_end_frees_locks", "announced_before_all_answered",
-    "dlm_token_repeats", "dlm_grant_incompatible", "state_departure_frees_at_once", "wait_two_percent_short",
-    "file_has_a_say", "right_is_no_obstacle", "core_is_blamed", "stalls_are_free", "news_of_a_restart_is_an_accusation",
-    "missed_grant_loses_notes", "orphans_lost_in_restart", "forwarder_end_frees_locks", "hold_ends_early",
-    "cached_locks_outrun_clock", "recovery_sees_only_ring",
-]
-
-# For each rule of the judge of process groups a bug that it has to report by this rule.
-PROCESS_MUTANTS = {
-    "P1": "process_hears_before_its_view", "P2": "lost_processes_untold", "P3": "messages_before_views",
-    "P4": "one_process_of_a_node_hears", "P5": "processes_end_in_silence",
-}
+# Without the limit in Readmission::throttled, the Joins of this seed multiply while a large ring forms.
+JOIN_STORM_SEED = 9218056
+JOIN_STORM_IGNORED = 5000
 
 # Bugs that each run has to report, by the judge that they are for: one that does not has stopped judging. The
 # workloads, and what is to be said.
@@ -222,18 +208,6 @@ def repeats(program):
             fail(f"this does not repeat the failure: {command}", again.stdout[-2000:])
 
 
-def listed_mutants(program):
-    return [line.split(" ")[0] for line in run([program, "--list-mutants"]).stdout.splitlines()]
-
-
-def seeds_to_find(program, name):
-    """None, and what was printed, if no judge found it."""
-    result = run([program, "--mutant", name, "--jobs", "2"])
-    last = result.stdout.splitlines()[-1]
-    found = result.returncode == 1 and last.startswith("violations=1 seeds=")
-    return (int(last.split("seeds=")[1].split()[0]) if found else None), result.stdout
-
-
 def canaries(program):
     repeats(program)
     for name, workload, property_name in CANARIES:
@@ -247,37 +221,12 @@ def canaries(program):
                 fail(f"{name} was not reported with seed {seed}, workload {workload}", result.stdout[-2000:])
 
 
-def mutants(program):
-    listed = listed_mutants(program)
-    for rule, name in [*(("", name) for name in SAMPLE_MUTANTS), *PROCESS_MUTANTS.items()]:
-        if name not in listed:
-            fail(f"{name} is not listed")
-        count, output = seeds_to_find(program, name)
-        if count is None:
-            fail(f"the planted bug {name} was not found", output[-2000:])
-        if rule and f": {rule}: " not in output:
-            fail(f"the planted bug {name} was not reported by {rule}", output[-2000:])
-        print(name, count, rule)
-
-
-def processor_seconds():
-    """Of all programs that have ended so far, with their workers."""
-    used = resource.getrusage(resource.RUSAGE_CHILDREN)
-    return used.ru_utime + used.ru_stime
-
-
-def all_mutants(program):
-    counts = {}
-    print(f"{'planted bug':45} {'seeds':>9} {'processor seconds':>18}")
-    for name in listed_mutants(program):
-        before = processor_seconds()
-        counts[name], _ = seeds_to_find(program, name)
-        print(f"{name:45} {counts[name] or 'not found':>9} {processor_seconds() - before:18.1f}", flush=True)
-    found = [count for count in counts.values() if count is not None]
-    print(f"RESULT mutants={len(counts)} found={len(found)} median_seeds={statistics.median(found):g} "
-          f"processor_seconds={processor_seconds():.0f}")
-    if len(found) < len(counts):
-        sys.exit(1)
+def join_storm(program):
+    seen, _ = run_block(program, JOIN_STORM_SEED, JOIN_STORM_SEED, [])
+    faults = sum(times for name, times in seen.items() if name.startswith("fault."))
+    if faults or seen["ring.strangers_barred"] < JOIN_STORM_IGNORED:
+        fail(f"seed {JOIN_STORM_SEED} no longer starts a storm of Joins. Set JOIN_STORM_SEED to a seed without faults "
+             f"for which ringlock-sim --seed N counts at least {JOIN_STORM_IGNORED} in ring.strangers_barred.")
 
 
 def loss(program):
@@ -325,5 +274,4 @@ if __name__ == "__main__":
     elif what == "links":
         links(program, int(sys.argv[3]))
     else:
-        {"replay": replay, "usage": usage, "canaries": canaries, "mutants": mutants,
-         "all-mutants": all_mutants, "loss": loss}[what](program)
+        {"replay": replay, "usage": usage, "canaries": canaries, "join-storm": join_storm, "loss": loss}[what](program)
