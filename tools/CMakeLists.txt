@@ -6,6 +6,7 @@ ringlock_library(lockctl_parts
     lockctl/admin_verbs.cc
     lockctl/ask/barrier_text.cc
     lockctl/ask/blocking.cc
+    lockctl/ask/changes.cc
     lockctl/ask/columns.cc
     lockctl/ask/deadlocks.cc
     lockctl/ask/doctor.cc
@@ -42,7 +43,6 @@ ringlock_library(lockctl_parts
     lockctl/hold/hold_verbs.cc
     lockctl/hold/keeper_place.cc
     lockctl/lockspace_verb.cc
-    lockctl/members.cc
     lockctl/members_verb.cc
     lockctl/rules_verb.cc
     lockctl/run/cgroup.cc

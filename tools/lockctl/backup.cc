@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "tools/lockctl/ask/changes.h"
 #include "tools/lockctl/common/machine.h"
 #include "tools/lockctl/common/name.h"
 
@@ -74,7 +75,7 @@ base::Result<Settings, Failure> read_settings(Query& query) {
 }
 
 base::Result<MembersChanged, Failure> restore(Query& query, const RestoreOptions& options,
-                                              const Query::Progress& progress) {
+                                              const Progress& progress) {
   const auto current = read_settings(query);
   if (!current) return base::error(current.error());
   const auto wanted = read_export(options, *current);
@@ -100,17 +101,17 @@ base::Result<MembersChanged, Failure> restore(Query& query, const RestoreOptions
     step.name = name;
   }
 
-  auto result = query.set_rules(wanted->rules, {}, progress);
+  auto result = set_rules(query, wanted->rules, {}, progress);
   if (!result) return result;
   for (const ChangeMembersOptions& step : steps) {
-    auto done = query.change(step, progress);
+    auto done = apply_change(query, step, progress);
     if (!done) return done;
     result->version = done->version;
     result->changed |= done->changed;
   }
   // An old export must not admit an agent that has been banned since, so no ban is lifted.
   for (const base::AgentBan& ban : wanted->bans) {
-    auto done = query.change(BanOptions{ban.name}, progress);
+    auto done = apply_change(query, BanOptions{ban.name}, progress);
     if (!done) return done;
     result->version = done->version;
     result->changed |= done->changed;

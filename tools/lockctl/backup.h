@@ -2,6 +2,7 @@
 #pragma once
 
 #include "base/result.h"
+#include "tools/lockctl/ask/changes.h"
 #include "tools/lockctl/ask/query.h"
 #include "tools/lockctl/ask/settings.h"
 
@@ -12,6 +13,6 @@ base::Result<Settings, Failure> read_settings(Query& query);
 
 // The rules come first, then the limit, then the names. If a step fails, a second run continues.
 base::Result<MembersChanged, Failure> restore(Query& query, const RestoreOptions& options,
-                                              const Query::Progress& progress);
+                                              const Progress& progress);
 
 }  // namespace tools::lockctl

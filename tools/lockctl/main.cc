@@ -17,8 +17,10 @@
 #include "tools/lockctl/admin/recover.h"
 #include "tools/lockctl/ask/barrier_text.h"
 #include "tools/lockctl/ask/blocking.h"
+#include "tools/lockctl/ask/changes.h"
 #include "tools/lockctl/ask/doctor.h"
 #include "tools/lockctl/ask/evs_text.h"
+#include "tools/lockctl/ask/leader.h"
 #include "tools/lockctl/ask/query.h"
 #include "tools/lockctl/backup.h"
 #include "tools/lockctl/barrier.h"
@@ -173,7 +175,7 @@ class Main {
     });
   }
   int operator()(const ReadyOptions& verb) const {
-    const auto why_not = await_ready(verb, socket_);
+    const auto why_not = await_ready(verb.wait, socket_);
     if (why_not) return fail(*why_not);
     if (options_.json) print(stdout, "{\"ready\":true}\n");
     return kOk;
@@ -370,7 +372,7 @@ class Main {
     print(stdout, options_.json ? json_of_held(name, answer) : text_of_held(answer));
   }
 
-  Query::Progress progress() const {
+  Progress progress() const {
     return [this](const std::string& text) {
       if (!options_.json) print(stderr, text + " ...\n");
     };
@@ -379,7 +381,7 @@ class Main {
   template <typename Change>
   int change(const Change& wanted) const {
     auto query = Query::connect(socket_);
-    return query ? tell(query->change(wanted, progress())) : fail(query.error());
+    return query ? tell(apply_change(*query, wanted, progress())) : fail(query.error());
   }
 
   template <typename Question>

@@ -9,7 +9,6 @@
 #include <string_view>
 #include <utility>
 
-#include "tools/lockctl/ask/reports.h"
 #include "tools/lockctl/common/failure.h"
 #include "tools/web/local_user.h"
 

@@ -10,6 +10,7 @@
 #include "tools/lockctl/admin/cluster_nodes.h"
 #include "tools/lockctl/admin/invitations.h"
 #include "tools/lockctl/admin/tunnel.h"
+#include "tools/lockctl/ask/changes.h"
 
 namespace tools::lockctl {
 
@@ -142,7 +143,7 @@ class Admission {
       }
       add.node = invitation_.node != 0 ? invitation_.node : highest + 1;
       add.from = members_.cluster->version;
-      const auto answer = query_->propose(add);
+      const auto answer = propose_change(*query_, add);
       if (!answer) return base::error(answer.error());
       if (answer->outcome == protocol::ChangeOutcome::possible) return {};
       if (answer->outcome == protocol::ChangeOutcome::refused && answer->version == add.from)
@@ -180,7 +181,7 @@ class Admission {
     ChangeMembersOptions options;
     options.change = what;
     options.node = invitation_.node;
-    return query_->change(options, [](const std::string&) {}).has_value();
+    return apply_change(*query_, options, [](const std::string&) {}).has_value();
   }
 
   Step send_files() {

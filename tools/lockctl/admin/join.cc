@@ -108,7 +108,7 @@ class Joiner {
                                                  keys->private_key, files->at("authority")});
     if (!installed) return base::error(installed.error());
     const bool waits = installed->started && !before;  // An older file may name another socket.
-    if (const auto failure = waits ? await_ready({kJoinReadyTimeout}, kSystemSocket) : std::nullopt)
+    if (const auto failure = waits ? await_ready(kJoinReadyTimeout, kSystemSocket) : std::nullopt)
       return refuse(kBusy, "the agent is set up, but " + failure->message);
     return AdminReport{true, installed->said, {{"agent", name}, {"started", installed->started}}};
   }

@@ -434,8 +434,8 @@ std::optional<Failure> why_not(const std::string& socket) {
 
 }  // namespace
 
-std::optional<Failure> await_ready(const ReadyOptions& options, const std::string& socket) {
-  const auto deadline = std::chrono::steady_clock::now() + options.wait;
+std::optional<Failure> await_ready(base::Duration wait, const std::string& socket) {
+  const auto deadline = std::chrono::steady_clock::now() + wait;
   while (true) {
     std::optional<Failure> why = why_not(socket);
     if (!why || std::chrono::steady_clock::now() >= deadline) return why;

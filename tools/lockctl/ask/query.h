@@ -9,18 +9,17 @@
 #include <vector>
 
 #include "base/result.h"
+#include "liblock/client/succession.h"
 #include "tools/client.h"
 #include "tools/lockctl/ask/deadlocks.h"
 #include "tools/lockctl/ask/happenings.h"
-#include "tools/lockctl/ask/leader.h"
 #include "tools/lockctl/ask/lists.h"
 #include "tools/lockctl/ask/members.h"
-#include "tools/lockctl/ask/reports.h"
 #include "tools/lockctl/ask/rules.h"
 #include "tools/lockctl/ask/showing.h"
 #include "tools/lockctl/ask/status.h"
+#include "tools/lockctl/ask/watch_options.h"
 #include "tools/lockctl/common/failure.h"
-#include "tools/lockctl/common/options.h"
 
 namespace tools::lockctl {
 
@@ -65,29 +64,13 @@ class Query {
   // What this status tells of them, with their addresses.
   std::vector<NarrowPath> narrow_paths(const protocol::Status& status);
 
-  // Asks the daemon until the change is done, refused, or the time to wait is over. `progress`
-  // hears of what happens meanwhile, in words.
-  using Progress = std::function<void(const std::string&)>;
-  base::Result<MembersChanged, Failure> change(ChangeMembersOptions options,
-                                               const Progress& progress);
-  base::Result<MembersChanged, Failure> change(const ChangeRulesOptions& options,
-                                               const Progress& progress);
-  base::Result<MembersChanged, Failure> change(const BanOptions& options, const Progress& progress);
-  base::Result<MembersChanged, Failure> change(const RaiseTokensOptions& options,
-                                               const Progress& progress);
-
-  // These ask once, and do not wait for the outcome.
-  base::Result<protocol::ChangeAnswer, Failure> propose(const ChangeMembersOptions& options);
+  // This asks once, and does not wait for the outcome.
   base::Result<protocol::AdminAnswer, Failure> call(const protocol::AdminCall& call);
 
   // The quorum and the settings of programs that were written for corosync.
   base::Result<protocol::CorosyncInfo, Failure> corosync_info();
   base::Result<void, Failure> use_settings(const protocol::CorosyncSettings& settings);
 
-  // Replaces all rules. Of `terms` only the version, the dry run and the time to wait count.
-  base::Result<MembersChanged, Failure> set_rules(std::vector<base::AccessRule> rules,
-                                                  const ChangeRulesOptions& terms,
-                                                  const Progress& progress);
   base::Result<RuleList, Failure> rules();
   base::Result<std::vector<base::AgentBan>, Failure> bans();
   base::Result<KeyUse, Failure> key_use();
@@ -110,10 +93,13 @@ class Query {
   // is given, that is over.
   base::Result<void, Failure> lead(const std::string& lockspace, const std::string& name,
                                    std::optional<base::Duration> wait,
-                                   const std::function<bool(const Leadership&)>& tell);
+                                   const std::function<bool(const liblock::Leadership&)>& tell);
 
   // Writes down what happens at the daemon, over connections of its own, for ever.
   [[noreturn]] static void follow(const std::string& socket, Happenings& happenings);
+
+  lock_client* client() const { return client_.get(); }
+  Failure failure(int error) const { return failure_of(error, client_.get(), socket_); }
 
  private:
   Query(Client client, std::string socket)
@@ -136,21 +122,6 @@ class Query {
 
   void add_last_calls(Showing& showing) const;
 
-  // `ask` wishes for a change of this version of the members, 0: of any; its error is one of
-  // liblock.
-  using Wish = std::function<base::Result<protocol::ChangeAnswer, int>(std::uint32_t from)>;
-  base::Result<MembersChanged, Failure> await_change(std::uint32_t from, base::Duration wait,
-                                                     const Progress& progress,
-                                                     const Wish& ask) const;
-
-  // The same with a message that is a wish.
-  template <typename Request>
-  base::Result<MembersChanged, Failure> carry_out(Request request, std::uint32_t from,
-                                                  base::Duration wait,
-                                                  const Progress& progress) const;
-
-  Failure failure(int error) const { return failure_of(error, client_.get(), socket_); }
-
   Client client_;
   std::string socket_;
 };
@@ -158,6 +129,6 @@ class Query {
 // Whether this machine's daemon can grant locks: for start scripts and health checks.
 
 // Asks until it can, or the time to wait is over: then why not.
-std::optional<Failure> await_ready(const ReadyOptions& options, const std::string& socket);
+std::optional<Failure> await_ready(base::Duration wait, const std::string& socket);
 
 }  // namespace tools::lockctl

@@ -51,10 +51,6 @@ std::string json_of(const KeyListing& listing) {
   return line(json);
 }
 
-std::string json_of(const Failure& failure) {
-  return line({{"error", text(failure.message)}, {"exit_code", failure.exit_code}});
-}
-
 std::string json_of_held(const std::string& name, const KeeperAnswer& held) {
   return line({{"name", text(name)},
                {"token", held.token},

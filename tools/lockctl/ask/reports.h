@@ -49,7 +49,6 @@ std::string text_of_held(const KeeperAnswer& held);
 std::string json_of(const RunReport& report);
 std::string json_of(const MembersChanged& changed);
 std::string json_of(const KeyListing& listing);
-std::string json_of(const Failure& failure);
 std::string json_of_held(const std::string& name, const KeeperAnswer& held);
 std::string json_of_key_file(const std::string& file);
 

@@ -1,4 +1,4 @@
-// Lists and edits the access rules (docs/locks.md, "Access rules").
+// Lists the access rules (docs/locks.md, "Access rules").
 #pragma once
 
 #include <cstdint>
@@ -6,8 +6,6 @@
 #include <vector>
 
 #include "base/access_rule.h"
-#include "base/result.h"
-#include "tools/lockctl/common/options.h"
 
 namespace tools::lockctl {
 
@@ -18,9 +16,5 @@ struct RuleList {
 
 std::string text_of(const RuleList& list);
 std::string json_of(const RuleList& list);
-
-// Returns the rules after this change, or the reason why the change is invalid.
-base::Result<std::vector<base::AccessRule>, std::string> changed(
-    std::vector<base::AccessRule> rules, const ChangeRulesOptions& change);
 
 }  // namespace tools::lockctl

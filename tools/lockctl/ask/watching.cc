@@ -45,9 +45,9 @@ base::Result<void, Failure> Query::watch(const WatchOptions& options, const std:
   return {};
 }
 
-base::Result<void, Failure> Query::lead(const std::string& lockspace, const std::string& name,
-                                        std::optional<base::Duration> wait,
-                                        const std::function<bool(const Leadership&)>& tell) {
+base::Result<void, Failure> Query::lead(
+    const std::string& lockspace, const std::string& name, std::optional<base::Duration> wait,
+    const std::function<bool(const liblock::Leadership&)>& tell) {
   const liblock::QualifiedName election{lockspace.empty() ? "default" : lockspace, name};
   if (wait == base::Duration(0)) {  // A question, and no watch.
     const auto found = liblock::find_leader(client_.get(), election);
@@ -56,11 +56,12 @@ base::Result<void, Failure> Query::lead(const std::string& lockspace, const std:
     return {};
   }
   const auto begun = std::chrono::steady_clock::now();
-  std::optional<Leadership> last;
-  const int error = liblock::watch_leader(client_.get(), election, [&](const Leadership& now) {
-    if (std::exchange(last, now) != now && !tell(now)) return false;
-    return !wait || std::chrono::steady_clock::now() - begun < *wait;
-  });
+  std::optional<liblock::Leadership> last;
+  const int error =
+      liblock::watch_leader(client_.get(), election, [&](const liblock::Leadership& now) {
+        if (std::exchange(last, now) != now && !tell(now)) return false;
+        return !wait || std::chrono::steady_clock::now() - begun < *wait;
+      });
   if (error != 0) return base::error(failure(error));
   return {};
 }

@@ -6,6 +6,7 @@
 #include <array>
 #include <cstdlib>
 
+#include "tools/lockctl/ask/columns.h"
 #include "tools/lockctl/common/name.h"
 
 namespace tools::lockctl {
@@ -121,6 +122,10 @@ Failure failure_of_evs(int error, lock_evs* evs, const std::string& socket) {
   std::array<char, 512> advice{};
   lock_evs_advice(evs, advice.data(), advice.size());
   return failure(error, evs != nullptr, advice.data(), socket);
+}
+
+std::string json_of(const Failure& failure) {
+  return line({{"error", text(failure.message)}, {"exit_code", failure.exit_code}});
 }
 
 std::string socket_in_use(const std::string& option) {

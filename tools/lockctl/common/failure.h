@@ -22,6 +22,8 @@ Failure failure_of(int error, lock_client* client, const std::string& socket);
 // The same of a call of liblock/evs.h; null if lock_evs_open() failed.
 Failure failure_of_evs(int error, lock_evs* evs, const std::string& socket);
 
+std::string json_of(const Failure& failure);
+
 // The socket that liblock uses when `option` is empty.
 std::string socket_in_use(const std::string& option);
 

@@ -14,6 +14,7 @@
 #include "base/lock_flags.h"
 #include "base/result.h"
 #include "base/time.h"
+#include "tools/lockctl/ask/watch_options.h"
 #include "tools/lockctl/common/failure.h"
 
 namespace tools::lockctl {
@@ -155,13 +156,6 @@ struct ChangeRulesOptions {
   std::uint32_t from = 0;  // As of ChangeMembersOptions, and what follows.
   bool dry_run = false;
   base::Duration wait = std::chrono::seconds(60);
-};
-
-struct WatchOptions {
-  std::vector<std::string> types;  // None: all; words of watch_json.h.
-  std::string name;                // Empty: all.
-  bool prefix = false;             // All that begin so.
-  std::uint64_t count = 0;         // Ends after so many events; 0: never.
 };
 
 struct EvsJoinOptions {

@@ -6,6 +6,7 @@
 
 #include "base/key_set.h"
 #include "tools/lockctl/admin/cluster_nodes.h"
+#include "tools/lockctl/ask/changes.h"
 #include "tools/lockctl/corosync/linked_files.h"
 #include "tools/lockctl/corosync/reload_plan.h"
 
@@ -106,7 +107,7 @@ class Reload {
   }
 
   base::Result<protocol::ChangeOutcome, Failure> propose(const ChangeMembersOptions& change) {
-    const auto answer = query_.propose(change);
+    const auto answer = propose_change(query_, change);
     if (!answer) return base::error(answer.error());
     if (answer->outcome != protocol::ChangeOutcome::refused) return answer->outcome;
     const char* const remedy = change.change == Change::remove
