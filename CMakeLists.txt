@@ -30,6 +30,7 @@ endif()
 
 add_subdirectory(liblock/compat)
 add_subdirectory(liblock/corosync)
+add_subdirectory(liblock/reports)
 add_subdirectory(dlm)
 add_subdirectory(barrier)
 add_subdirectory(lockd)

@@ -1,40 +1,22 @@
-# Code that lockctl and lockd-web share, or that can be tested without a daemon. List one file per line, sorted.
+# The parts of lockctl that can be tested without a daemon. List one file per line, sorted.
 ringlock_library(lockctl_parts
   SOURCES
     lockctl/admin/invitations.cc
     lockctl/admin/join_token.cc
     lockctl/admin_verbs.cc
     lockctl/ask/barrier_text.cc
-    lockctl/ask/blocking.cc
     lockctl/ask/changes.cc
-    lockctl/ask/columns.cc
-    lockctl/ask/deadlocks.cc
     lockctl/ask/doctor.cc
     lockctl/ask/evs_text.cc
-    lockctl/ask/happenings.cc
-    lockctl/ask/health.cc
     lockctl/ask/leader.cc
-    lockctl/ask/lists.cc
-    lockctl/ask/members.cc
-    lockctl/ask/narrow_paths.cc
-    lockctl/ask/query.cc
     lockctl/ask/reports.cc
-    lockctl/ask/rules.cc
     lockctl/ask/settings.cc
-    lockctl/ask/showing.cc
-    lockctl/ask/status.cc
-    lockctl/ask/watch_json.cc
-    lockctl/ask/watching.cc
     lockctl/barrier_verb.cc
     lockctl/command_line.cc
-    lockctl/common/duration.cc
-    lockctl/common/failure.cc
     lockctl/common/help.cc
     lockctl/common/keeper_message.cc
     lockctl/common/machine.cc
-    lockctl/common/name.cc
     lockctl/common/shared_options.cc
-    lockctl/common/value.cc
     lockctl/common/words.cc
     lockctl/complete_cursor.cc
     lockctl/corosync/reload_plan.cc
@@ -64,7 +46,7 @@ ringlock_library(lockctl_parts
     lockctl/setup/setup.cc
     lockctl/setup/setup_verb.cc
     lockctl/top/screen.cc
-  LINKS base liblock_static)
+  LINKS liblock_reports)
 target_compile_definitions(lockctl_parts PRIVATE RINGLOCK_VERSION="${PROJECT_VERSION}")
 
 # Linked with the static library, so that the program can be copied anywhere.
@@ -123,7 +105,7 @@ ringlock_library(web_parts
     web/metrics.cc
     web/site.cc
     ${CMAKE_CURRENT_BINARY_DIR}/files.cc
-  LINKS lockctl_parts PkgConfig::MICROHTTPD PkgConfig::GNUTLS)
+  LINKS liblock_reports PkgConfig::MICROHTTPD PkgConfig::GNUTLS)
 ringlock_library(web_locks
   SOURCES
     web/locks/callers.cc
@@ -170,7 +152,7 @@ add_subdirectory(man)
 # These programs mostly wait for the daemon, but CLI11 and JSON make them the slowest to optimise. Packages optimise them.
 option(RINGLOCK_QUICK_TOOLS "Compile lockctl and lockd-web without optimisation, for a shorter build" OFF)
 if(RINGLOCK_QUICK_TOOLS)
-  foreach(target lockctl lockctl_parts lockd-web web_parts)
+  foreach(target liblock_reports lockctl lockctl_parts lockd-web web_parts)
     target_compile_options(${target} PRIVATE -O0)
   endforeach()
 endif()

@@ -72,7 +72,7 @@ class Holder {
     if (error != 0) self.error_ = error;
   }
 
-  tools::Client client_;
+  liblock::reports::Client client_;
   int error_ = 0;
   std::size_t next_;
   std::size_t end_;
@@ -128,7 +128,7 @@ class Watcher {
       say("gap " + std::to_string(last_.count()) + " " + std::to_string(at.count()));
   }
 
-  tools::Client client_;
+  liblock::reports::Client client_;
   int error_ = 0;  // Of asking, which is our own mistake.
   base::Duration least_;
   base::Duration last_{0};

@@ -22,7 +22,7 @@
 #include <string>
 
 #include "base/os/clocks.h"
-#include "tools/client.h"
+#include "liblock/reports/client.h"
 
 namespace {
 
@@ -139,7 +139,7 @@ void run(const char* socket, const char* file, const char* record_path, int loop
   lock_client* connected = nullptr;
   const int refused = lock_connect(&options, &connected);
   require(refused == 0, lock_strerror(refused));
-  const tools::Client client(connected);
+  const liblock::reports::Client client(connected);
 
   for (int loop = 1; loop <= loops;) {
     lock_grant grant{};

@@ -7,10 +7,12 @@
 #include <stdexcept>
 
 #include "base/os/clocks.h"
-#include "tools/client.h"
+#include "liblock/reports/client.h"
 
 namespace tools::lockbench {
 namespace {
+
+using liblock::reports::Client;
 
 base::Duration now() {
   return base::read_clock(CLOCK_MONOTONIC);

@@ -6,9 +6,9 @@
 #include <utility>
 #include <vector>
 
+#include "liblock/reports/name.h"
 #include "tools/lockctl/ask/changes.h"
 #include "tools/lockctl/common/machine.h"
-#include "tools/lockctl/common/name.h"
 
 namespace tools::lockctl {
 namespace {

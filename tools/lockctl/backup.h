@@ -2,8 +2,8 @@
 #pragma once
 
 #include "base/result.h"
+#include "liblock/reports/query.h"
 #include "tools/lockctl/ask/changes.h"
-#include "tools/lockctl/ask/query.h"
 #include "tools/lockctl/ask/settings.h"
 
 namespace tools::lockctl {

@@ -11,9 +11,9 @@
 #include <utility>
 
 #include "base/os/clocks.h"
+#include "liblock/reports/failure.h"
+#include "liblock/reports/name.h"
 #include "tools/lockctl/ask/barrier_text.h"
-#include "tools/lockctl/common/failure.h"
-#include "tools/lockctl/common/name.h"
 #include "tools/lockctl/run/patience.h"
 #include "tools/lockctl/run/signals.h"
 

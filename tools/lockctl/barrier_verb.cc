@@ -2,8 +2,8 @@
 
 #include <charconv>
 
+#include "liblock/reports/value.h"
 #include "tools/lockctl/common/shared_options.h"
-#include "tools/lockctl/common/value.h"
 
 namespace tools::lockctl {
 namespace {

@@ -5,8 +5,8 @@
 #include <span>
 #include <utility>
 
+#include "liblock/reports/watch_json.h"
 #include "tools/lockctl/admin_verbs.h"
-#include "tools/lockctl/ask/watch_json.h"
 #include "tools/lockctl/barrier_verb.h"
 #include "tools/lockctl/common/help.h"
 #include "tools/lockctl/common/shared_options.h"

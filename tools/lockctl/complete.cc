@@ -15,11 +15,11 @@
 #include <vector>
 
 #include "base/lock_flags.h"
-#include "tools/client.h"
-#include "tools/lockctl/ask/query.h"
+#include "liblock/reports/client.h"
+#include "liblock/reports/failure.h"
+#include "liblock/reports/name.h"
+#include "liblock/reports/query.h"
 #include "tools/lockctl/command_line.h"
-#include "tools/lockctl/common/failure.h"
-#include "tools/lockctl/common/name.h"
 #include "tools/lockctl/common/options.h"
 #include "tools/lockctl/complete_cursor.h"
 #include "tools/lockctl/setup/keys.h"

@@ -8,8 +8,8 @@
 #include <memory>
 #include <utility>
 
+#include "liblock/reports/failure.h"
 #include "tools/lockctl/ask/evs_text.h"
-#include "tools/lockctl/common/failure.h"
 
 namespace tools::lockctl {
 namespace {

@@ -7,7 +7,7 @@
 #include <string>
 
 #include "base/result.h"
-#include "tools/lockctl/common/failure.h"
+#include "liblock/reports/failure.h"
 #include "tools/lockctl/common/options.h"
 
 namespace tools::lockctl {

@@ -1,6 +1,6 @@
 #include "tools/lockctl/evs_verbs.h"
 
-#include "tools/lockctl/common/name.h"
+#include "liblock/reports/name.h"
 #include "tools/lockctl/common/words.h"
 
 namespace tools::lockctl {

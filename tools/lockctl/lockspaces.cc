@@ -2,7 +2,7 @@
 
 #include <liblock/lockspace.h>
 
-#include "tools/lockctl/common/name.h"
+#include "liblock/reports/name.h"
 #include "tools/lockctl/run/patience.h"
 
 namespace tools::lockctl {

@@ -9,6 +9,10 @@
 #include <utility>
 #include <variant>
 
+#include "liblock/reports/blocking.h"
+#include "liblock/reports/failure.h"
+#include "liblock/reports/name.h"
+#include "liblock/reports/query.h"
 #include "tools/lockctl/admin/agents.h"
 #include "tools/lockctl/admin/invite.h"
 #include "tools/lockctl/admin/join.h"
@@ -16,17 +20,13 @@
 #include "tools/lockctl/admin/node_entries.h"
 #include "tools/lockctl/admin/recover.h"
 #include "tools/lockctl/ask/barrier_text.h"
-#include "tools/lockctl/ask/blocking.h"
 #include "tools/lockctl/ask/changes.h"
 #include "tools/lockctl/ask/doctor.h"
 #include "tools/lockctl/ask/evs_text.h"
 #include "tools/lockctl/ask/leader.h"
-#include "tools/lockctl/ask/query.h"
 #include "tools/lockctl/backup.h"
 #include "tools/lockctl/barrier.h"
 #include "tools/lockctl/command_line.h"
-#include "tools/lockctl/common/failure.h"
-#include "tools/lockctl/common/name.h"
 #include "tools/lockctl/common/options.h"
 #include "tools/lockctl/complete.h"
 #include "tools/lockctl/corosync/configure.h"

@@ -5,7 +5,7 @@
 #include <string_view>
 #include <utility>
 
-#include "tools/lockctl/common/name.h"
+#include "liblock/reports/name.h"
 #include "tools/lockctl/common/shared_options.h"
 #include "tools/lockctl/rules_verb.h"
 

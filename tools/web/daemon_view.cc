@@ -4,14 +4,14 @@
 #include <utility>
 #include <vector>
 
-#include "tools/lockctl/ask/blocking.h"
-#include "tools/lockctl/ask/query.h"
+#include "liblock/reports/blocking.h"
+#include "liblock/reports/query.h"
 #include "tools/web/metrics.h"
 
 namespace tools::web {
 namespace {
 
-using lockctl::Json;
+using liblock::reports::Json;
 
 // A daemon that does not answer must not keep a page waiting for long.
 constexpr int kPatienceMs = 2000;
@@ -42,8 +42,8 @@ Json parsed(const std::string& lockctl_says) {
 
 }  // namespace
 
-base::Result<lockctl::Query, lockctl::Failure> DaemonView::connect() const {
-  return lockctl::Query::connect(socket_, kPatienceMs);
+base::Result<liblock::reports::Query, liblock::reports::Failure> DaemonView::connect() const {
+  return liblock::reports::Query::connect(socket_, kPatienceMs);
 }
 
 template <typename Ask>
@@ -58,25 +58,25 @@ JsonAnswer DaemonView::ask(Cached<JsonAnswer>& cached, Ask question) {
 }
 
 JsonAnswer DaemonView::status() {
-  return ask(status_, [](lockctl::Query& query) { return query.full_status(); });
+  return ask(status_, [](liblock::reports::Query& query) { return query.full_status(); });
 }
 JsonAnswer DaemonView::members() {
-  return ask(members_, [](lockctl::Query& query) { return query.members(); });
+  return ask(members_, [](liblock::reports::Query& query) { return query.members(); });
 }
 JsonAnswer DaemonView::changes() {
-  return ask(changes_, [](lockctl::Query& query) { return query.why(true); });
+  return ask(changes_, [](liblock::reports::Query& query) { return query.why(true); });
 }
 JsonAnswer DaemonView::deadlocks() {
-  return ask(deadlocks_, [](lockctl::Query& query) { return query.deadlocks(); });
+  return ask(deadlocks_, [](liblock::reports::Query& query) { return query.deadlocks(); });
 }
 JsonAnswer DaemonView::barriers() {
-  return ask(barriers_, [](lockctl::Query& query) { return query.barriers("", ""); });
+  return ask(barriers_, [](liblock::reports::Query& query) { return query.barriers("", ""); });
 }
 JsonAnswer DaemonView::lockspaces() {
-  return ask(lockspaces_, [](lockctl::Query& query) { return query.lockspaces(); });
+  return ask(lockspaces_, [](liblock::reports::Query& query) { return query.lockspaces(); });
 }
 JsonAnswer DaemonView::ring_log() {
-  return ask(ring_log_, [](lockctl::Query& query) { return query.ring_log(); });
+  return ask(ring_log_, [](liblock::reports::Query& query) { return query.ring_log(); });
 }
 
 JsonAnswer DaemonView::locks(const LocksWanted& wanted) {
@@ -92,7 +92,7 @@ JsonAnswer DaemonView::locks(const LocksWanted& wanted) {
   if (!page) return base::error(page.error());
 
   Json locks = Json::array();
-  for (const lockctl::Showing& lock : page->locks) locks.push_back(parsed(json_of(lock)));
+  for (const liblock::reports::Showing& lock : page->locks) locks.push_back(parsed(json_of(lock)));
   return text_of({{"total", (*list)->locks.size()},
                   {"found", page->found},
                   {"offset", wanted.offset},
@@ -105,7 +105,7 @@ JsonAnswer DaemonView::lock(const std::string& lockspace, const std::string& nam
   if (!query) return base::error(query.error());
   const auto showing = query->locks_on(lockspace, name);
   if (!showing) return base::error(showing.error());
-  const lockctl::Blockings blockings{*showing, lockctl::blockings_of(*showing)};
+  const liblock::reports::Blockings blockings{*showing, liblock::reports::blockings_of(*showing)};
   Json json = parsed(json_of(*showing));
   json["why"] = parsed(json_of(blockings));
   return text_of(json);
@@ -114,11 +114,11 @@ JsonAnswer DaemonView::lock(const std::string& lockspace, const std::string& nam
 std::string DaemonView::events(std::uint64_t after) const {
   Json events = Json::array();
   std::uint64_t last = after;
-  for (const lockctl::Happening& one : happenings_.after(after)) {
+  for (const liblock::reports::Happening& one : happenings_.after(after)) {
     last = one.number;
     events.push_back({{"number", one.number},
                       {"time", one.second},
-                      {"trouble", one.weight == lockctl::Weight::trouble},
+                      {"trouble", one.weight == liblock::reports::Weight::trouble},
                       {"text", one.text}});
   }
   return text_of({{"events", std::move(events)}, {"last", last}});
@@ -138,7 +138,7 @@ JsonAnswer DaemonView::overview() {
 
 std::string DaemonView::why_not_ready() {
   return *not_ready_.get([this]() -> std::string {
-    const auto failure = lockctl::await_ready({}, socket_);
+    const auto failure = liblock::reports::await_ready({}, socket_);
     return failure ? failure->message : "";
   });
 }

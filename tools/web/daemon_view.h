@@ -7,30 +7,30 @@
 #include <string>
 
 #include "base/result.h"
-#include "tools/lockctl/ask/cached.h"
-#include "tools/lockctl/ask/happenings.h"
-#include "tools/lockctl/ask/lists.h"
-#include "tools/lockctl/ask/query.h"
+#include "liblock/reports/cached.h"
+#include "liblock/reports/happenings.h"
+#include "liblock/reports/lists.h"
+#include "liblock/reports/query.h"
 
 namespace tools::web {
 
 // Selects one page of the lock list.
 struct LocksWanted {
-  lockctl::LockChoice choice;
+  liblock::reports::LockChoice choice;
   std::size_t offset = 0;
   std::size_t limit = 50;
 };
 
 constexpr std::size_t kLocksPerPageMax = 200;
 
-using JsonAnswer = base::Result<std::string, lockctl::Failure>;
+using JsonAnswer = base::Result<std::string, liblock::reports::Failure>;
 
 class DaemonView {
  public:
   explicit DaemonView(std::string socket) : socket_(std::move(socket)) {}
 
   // Records events until the process exits. Call it on a dedicated thread.
-  [[noreturn]] void listen() { lockctl::Query::follow(socket_, happenings_); }
+  [[noreturn]] void listen() { liblock::reports::Query::follow(socket_, happenings_); }
 
   JsonAnswer status();
   JsonAnswer members();
@@ -57,16 +57,16 @@ class DaemonView {
   bool rules_limit_reading();
 
  private:
-  using LockList = base::Result<lockctl::LockList, lockctl::Failure>;
+  using LockList = base::Result<liblock::reports::LockList, liblock::reports::Failure>;
   template <typename Answer>
-  using Cached = lockctl::Cached<Answer>;
+  using Cached = liblock::reports::Cached<Answer>;
 
   template <typename Ask>
   JsonAnswer ask(Cached<JsonAnswer>& cached, Ask question);
-  base::Result<lockctl::Query, lockctl::Failure> connect() const;
+  base::Result<liblock::reports::Query, liblock::reports::Failure> connect() const;
 
   std::string socket_;
-  lockctl::Happenings happenings_;
+  liblock::reports::Happenings happenings_;
   Cached<JsonAnswer> status_;
   Cached<JsonAnswer> members_;
   Cached<JsonAnswer> changes_;

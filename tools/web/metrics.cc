@@ -105,7 +105,7 @@ void add_agents(Exposition& out, const protocol::Status& status) {
             static_cast<double>(expires));
 }
 
-void add_members(Exposition& out, const lockctl::MemberList& list) {
+void add_members(Exposition& out, const liblock::reports::MemberList& list) {
   if (list.members.empty()) return;
   out.metric("member_up", MetricType::gauge, "Whether the member is reachable from this node.");
   for (const protocol::Member& member : list.members) {
@@ -138,7 +138,7 @@ void add_locks(Exposition& out, const protocol::Status& status) {
             static_cast<double>(counter(status, "connections_open")));
 }
 
-void add_ring(Exposition& out, const lockctl::FullStatus& full) {
+void add_ring(Exposition& out, const liblock::reports::FullStatus& full) {
   const protocol::RingStatus& ring = full.ring;
   const auto members = std::ranges::count_if(
       ring.peers, [](const protocol::RingPeer& peer) { return peer.incarnation != 0; });

@@ -10,14 +10,14 @@
 #include <utility>
 
 #include "liblock/protocol/messages.h"
-#include "tools/lockctl/ask/members.h"
-#include "tools/lockctl/ask/status.h"
+#include "liblock/reports/members.h"
+#include "liblock/reports/status.h"
 
 namespace tools::web {
 
 struct Reading {
-  std::optional<lockctl::FullStatus> status;  // Empty if the daemon does not respond.
-  lockctl::MemberList members;
+  std::optional<liblock::reports::FullStatus> status;  // Empty if the daemon does not respond.
+  liblock::reports::MemberList members;
   std::optional<liblock::protocol::Meters> meters;  // Empty if the daemon is too old.
 };
 

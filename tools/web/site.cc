@@ -9,7 +9,7 @@
 #include <string_view>
 #include <utility>
 
-#include "tools/lockctl/common/failure.h"
+#include "liblock/reports/failure.h"
 #include "tools/web/local_user.h"
 
 namespace tools::web {
@@ -23,7 +23,7 @@ constexpr int kUnavailable = 503;
 
 HttpResponse json(JsonAnswer answer) {
   if (answer) return {200, "application/json", std::move(*answer)};
-  const bool away = answer.error().exit_code == lockctl::kUnavailable;
+  const bool away = answer.error().exit_code == liblock::reports::kUnavailable;
   return {away ? kUnavailable : 500, "application/json", json_of(answer.error())};
 }
 
@@ -45,8 +45,8 @@ HttpResponse locks(DaemonView& view, const HttpRequest& request) {
   wanted.choice.lockspace = request.argument("lockspace");
   wanted.choice.search = request.argument("search");
   const std::string sort = request.argument("sort");
-  if (sort == "held") wanted.choice.order = lockctl::LockOrder::held_longest;
-  if (sort == "waiting") wanted.choice.order = lockctl::LockOrder::most_waiting;
+  if (sort == "held") wanted.choice.order = liblock::reports::LockOrder::held_longest;
+  if (sort == "waiting") wanted.choice.order = liblock::reports::LockOrder::most_waiting;
   wanted.offset = number_in(request.argument("offset"), wanted.offset);
   wanted.limit = number_in(request.argument("limit"), wanted.limit);
   return json(view.locks(wanted));
@@ -111,7 +111,8 @@ HttpResponse Site::answer(const HttpRequest& request) const {
   }
   const std::string why = why_hidden(request);
   if (why.empty()) return serve(request);
-  return {403, "application/json", json_of(lockctl::Failure{lockctl::kPermission, why})};
+  return {403, "application/json",
+          json_of(liblock::reports::Failure{liblock::reports::kPermission, why})};
 }
 
 // The API shows names and command lines. A client without credentials is on this machine, and gets

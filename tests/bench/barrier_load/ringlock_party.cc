@@ -49,7 +49,7 @@ class RinglockParty : public Party {
   }
 
   unsigned parties_;
-  tools::Client client_;
+  liblock::reports::Client client_;
   int error_ = 0;
   std::uint64_t generation_ = 0;
   Done done_;

@@ -7,8 +7,8 @@
 #include <stdexcept>
 #include <string>
 
+#include "liblock/reports/client.h"
 #include "tests/bench/load/program.h"
-#include "tools/client.h"
 
 namespace tests::load {
 
@@ -16,14 +16,14 @@ inline void require(int error, const char* what) {
   if (error != 0) throw std::runtime_error(std::string(what) + ": " + lock_strerror(error));
 }
 
-inline tools::Client connect_ringlock(const std::string& socket) {
+inline liblock::reports::Client connect_ringlock(const std::string& socket) {
   lock_options options{};
   options.size = sizeof options;
   options.socket_path = socket.c_str();
   options.no_thread = 1;  // One loop turns all clients.
   lock_client* client = nullptr;
   require(lock_connect(&options, &client), socket.c_str());
-  return tools::Client(client);
+  return liblock::reports::Client(client);
 }
 
 inline void dispatch_in(Loop& loop, lock_client* client, const int& noted_error) {

@@ -2,13 +2,13 @@
 
 #include <nlohmann/json.hpp>
 
+#include "liblock/reports/lists.h"
+#include "liblock/reports/members.h"
+#include "liblock/reports/status.h"
 #include "tests/unit/tools/shown_locks.h"
 #include "tools/lockctl/ask/evs_text.h"
 #include "tools/lockctl/ask/leader.h"
-#include "tools/lockctl/ask/lists.h"
-#include "tools/lockctl/ask/members.h"
 #include "tools/lockctl/ask/reports.h"
-#include "tools/lockctl/ask/status.h"
 
 using namespace tools::lockctl;
 using nlohmann::json;

@@ -2,10 +2,11 @@
 #include <nlohmann/json.hpp>
 
 #include "dlm/mode.h"
+#include "liblock/reports/blocking.h"
+#include "liblock/reports/value.h"
 #include "tests/unit/tools/shown_locks.h"
 #include "tools/lockctl/ask/barrier_text.h"
-#include "tools/lockctl/ask/blocking.h"
-#include "tools/lockctl/common/value.h"
+#include "tools/lockctl/common/using_reports.h"
 
 using namespace tools::lockctl;
 using nlohmann::json;

@@ -1,10 +1,10 @@
-#include "tools/lockctl/ask/cached.h"
+#include "liblock/reports/cached.h"
 
 #include <doctest/doctest.h>
 
 #include <optional>
 
-namespace tools::lockctl {
+namespace liblock::reports {
 namespace {
 
 using namespace std::chrono_literals;
@@ -43,4 +43,4 @@ TEST_CASE("a costly answer takes a tenth of the time, but a time-out is not kept
 }
 
 }  // namespace
-}  // namespace tools::lockctl
+}  // namespace liblock::reports

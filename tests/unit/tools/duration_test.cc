@@ -3,13 +3,13 @@
 #include <unistd.h>
 #include <string>
 
-#include "tools/lockctl/common/duration.h"
+#include "liblock/reports/duration.h"
 
 namespace {
 
 using namespace std::chrono_literals;
-using tools::lockctl::format_duration;
-using tools::lockctl::parse_duration;
+using liblock::reports::format_duration;
+using liblock::reports::parse_duration;
 
 TEST_CASE("a duration is a number with a unit, several of them, or bare seconds") {
   CHECK(parse_duration("500ms").value() == 500ms);

@@ -11,9 +11,9 @@
 #include <string>
 
 #include "base/os/clocks.h"
+#include "liblock/reports/duration.h"
+#include "liblock/reports/failure.h"
 #include "tests/unit/tools/processes.h"
-#include "tools/lockctl/common/duration.h"
-#include "tools/lockctl/common/failure.h"
 #include "tools/lockctl/run/child.h"
 
 using namespace std::chrono_literals;

@@ -1,14 +1,14 @@
 // How lockctl and the metrics show links and nodes on probation.
-#include "tools/lockctl/ask/health.h"
+#include "liblock/reports/health.h"
 
 #include <doctest/doctest.h>
 
+#include "liblock/reports/members.h"
+#include "liblock/reports/status.h"
 #include "tests/unit/has.h"
-#include "tools/lockctl/ask/members.h"
-#include "tools/lockctl/ask/status.h"
 #include "tools/web/metrics.h"
 
-namespace tools::lockctl {
+namespace liblock::reports {
 namespace {
 
 using namespace std::chrono_literals;
@@ -121,4 +121,4 @@ TEST_CASE("nothing is shown about links if the daemon sends no heartbeats") {
 }
 
 }  // namespace
-}  // namespace tools::lockctl
+}  // namespace liblock::reports

@@ -3,8 +3,8 @@
 #include <unistd.h>
 #include <cstdlib>
 
+#include "liblock/reports/failure.h"
 #include "tests/unit/tools/processes.h"
-#include "tools/lockctl/common/failure.h"
 #include "tools/lockctl/common/keeper_message.h"
 #include "tools/lockctl/hold/keeper_place.h"
 

@@ -2,14 +2,14 @@
 #include <nlohmann/json.hpp>
 #include <string>
 
+#include "liblock/reports/blocking.h"
+#include "liblock/reports/deadlocks.h"
+#include "liblock/reports/lists.h"
+#include "liblock/reports/rules.h"
+#include "liblock/reports/value.h"
 #include "tests/unit/tools/shown_locks.h"
-#include "tools/lockctl/ask/blocking.h"
-#include "tools/lockctl/ask/deadlocks.h"
-#include "tools/lockctl/ask/lists.h"
-#include "tools/lockctl/ask/rules.h"
-#include "tools/lockctl/common/value.h"
 
-using namespace tools::lockctl;
+using namespace liblock::reports;
 using nlohmann::json;
 
 namespace {
@@ -201,7 +201,7 @@ TEST_CASE("barriers are listed with parties that have not heard of a break") {
         std::string::npos);
 }
 
-using namespace tools::lockctl;
+using namespace liblock::reports;
 using base::LockMode;
 using nlohmann::json;
 

@@ -3,13 +3,13 @@
 #include <unistd.h>
 #include <string>
 
-#include "tools/lockctl/common/name.h"
+#include "liblock/reports/name.h"
 
 namespace {
 
-using tools::lockctl::check_name;
-using tools::lockctl::printable;
-using tools::lockctl::printable_message;
+using liblock::reports::check_name;
+using liblock::reports::printable;
+using liblock::reports::printable_message;
 
 TEST_CASE("a name is readable UTF-8 of 1 to 255 bytes") {
   for (const std::string& name : {std::string("a"), std::string("db/migrate"),

@@ -3,11 +3,11 @@
 #include <unistd.h>
 #include <string>
 
-#include "tools/lockctl/ask/narrow_paths.h"
+#include "liblock/reports/narrow_paths.h"
 
 namespace {
 
-using namespace tools::lockctl;
+using namespace liblock::reports;
 
 TEST_CASE("narrow paths are found among the counters, and told with what to do") {
   Counters counters = {{"datagrams_received", 7},

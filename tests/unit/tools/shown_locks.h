@@ -5,9 +5,9 @@
 #include <utility>
 #include <vector>
 
-#include "tools/lockctl/ask/showing.h"
+#include "liblock/reports/showing.h"
 
-namespace tools::lockctl {
+namespace liblock::reports {
 
 // Of session and pid `id`, on the node of the same number.
 inline ShownLock holder(std::uint32_t id, base::LockMode mode) {
@@ -49,4 +49,4 @@ inline Showing showing(std::vector<ShownLock> locks) {
   return showing;
 }
 
-}  // namespace tools::lockctl
+}  // namespace liblock::reports

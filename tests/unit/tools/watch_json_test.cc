@@ -3,11 +3,11 @@
 #include <unistd.h>
 #include <string>
 
-#include "tools/lockctl/ask/watch_json.h"
+#include "liblock/reports/watch_json.h"
 
 namespace {
 
-using namespace tools::lockctl;
+using namespace liblock::reports;
 
 using protocol::NodeId;
 using protocol::WatchedEvent;

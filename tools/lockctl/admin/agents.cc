@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
+#include "liblock/reports/name.h"
 #include "tools/lockctl/admin/cluster_nodes.h"
 #include "tools/lockctl/admin/tunnel.h"
-#include "tools/lockctl/common/name.h"
 
 namespace tools::lockctl {
 

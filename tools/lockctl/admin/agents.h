@@ -4,9 +4,10 @@
 #include <string>
 #include <vector>
 
+#include "liblock/reports/query.h"
 #include "lockd/shell/tls/authority.h"
 #include "tools/lockctl/admin/report.h"
-#include "tools/lockctl/ask/query.h"
+#include "tools/lockctl/common/using_reports.h"
 #include "tools/lockctl/setup/local_node.h"
 
 namespace tools::lockctl {

@@ -3,7 +3,7 @@
 
 #include <vector>
 
-#include "tools/lockctl/ask/query.h"
+#include "liblock/reports/query.h"
 #include "tools/lockctl/setup/cluster_file.h"
 #include "tools/lockctl/setup/setup.h"
 

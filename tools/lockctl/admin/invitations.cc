@@ -4,7 +4,7 @@
 #include <filesystem>
 
 #include "base/os/durable_file.h"
-#include "tools/lockctl/ask/columns.h"
+#include "liblock/reports/columns.h"
 #include "tools/lockctl/setup/setup.h"
 
 namespace tools::lockctl {

@@ -4,12 +4,12 @@
 #include <ctime>
 
 #include "base/address.h"
+#include "liblock/reports/duration.h"
 #include "tools/lockctl/admin/agents.h"
 #include "tools/lockctl/admin/cluster_nodes.h"
 #include "tools/lockctl/admin/invitations.h"
 #include "tools/lockctl/admin/join_server.h"
 #include "tools/lockctl/admin/tunnel.h"
-#include "tools/lockctl/common/duration.h"
 
 namespace tools::lockctl {
 

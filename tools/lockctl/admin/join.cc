@@ -6,12 +6,12 @@
 
 #include "base/address.h"
 #include "base/os/durable_file.h"
+#include "liblock/reports/name.h"
 #include "lockd/admin/files.h"
 #include "lockd/shell/tls/authority.h"
 #include "tools/lockctl/admin/cluster_nodes.h"
 #include "tools/lockctl/admin/invitations.h"
 #include "tools/lockctl/admin/join_connection.h"
-#include "tools/lockctl/common/name.h"
 #include "tools/lockctl/setup/agent.h"
 
 namespace tools::lockctl {

@@ -7,10 +7,11 @@
 #include <string>
 
 #include "liblock/api/descriptor.h"
+#include "liblock/reports/columns.h"
+#include "liblock/reports/failure.h"
 #include "lockd/shell/tls/psk_tls.h"
 #include "tools/lockctl/admin/join_token.h"
-#include "tools/lockctl/ask/columns.h"
-#include "tools/lockctl/common/failure.h"
+#include "tools/lockctl/common/using_reports.h"
 
 namespace tools::lockctl {
 

@@ -19,7 +19,7 @@ class KeyRotation {
 
   KeyRotation(Query& query, std::list<Tunnel>& tunnels) : query_(query), tunnels_(tunnels) {}
 
-  Step run(std::uint16_t key, const Query::Progress& progress) {
+  Step run(std::uint16_t key, const Progress& progress) {
     lockd::AdminOperation add{Kind::add_key, key};
     std::ranges::copy(base::bytes_of(random_bytes(add.secret.size())), add.secret.begin());
     if (Step done = remove_unused_keys(); !done) return done;
@@ -68,7 +68,7 @@ class KeyRotation {
 
 }  // namespace
 
-AdminResult rotate_key(Query& query, const Query::Progress& progress) {
+AdminResult rotate_key(Query& query, const Progress& progress) {
   const auto members = current_members(query);
   if (!members) return base::error(members.error());
   auto tunnels = open_tunnels(query, *members, false);

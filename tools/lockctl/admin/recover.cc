@@ -4,10 +4,10 @@
 
 #include <algorithm>
 
+#include "liblock/reports/name.h"
 #include "tools/lockctl/admin/cluster_nodes.h"
 #include "tools/lockctl/admin/join_token.h"
 #include "tools/lockctl/admin/survivor_view.h"
-#include "tools/lockctl/common/name.h"
 #include "tools/lockctl/setup/local_node.h"
 
 namespace tools::lockctl {

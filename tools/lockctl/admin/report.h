@@ -5,8 +5,9 @@
 #include <vector>
 
 #include "base/result.h"
-#include "tools/lockctl/ask/columns.h"
-#include "tools/lockctl/common/failure.h"
+#include "liblock/reports/columns.h"
+#include "liblock/reports/failure.h"
+#include "tools/lockctl/common/using_reports.h"
 
 namespace tools::lockctl {
 

@@ -1,8 +1,9 @@
 // Asks a survivor's daemon which other nodes it hears [safety rule 82].
 #pragma once
 
+#include "liblock/reports/query.h"
 #include "lockd/admin/recovery_check.h"
-#include "tools/lockctl/ask/query.h"
+#include "tools/lockctl/common/using_reports.h"
 
 namespace tools::lockctl {
 

@@ -3,8 +3,8 @@
 #include <chrono>
 #include <thread>
 
+#include "liblock/reports/name.h"
 #include "tools/lockctl/common/machine.h"
-#include "tools/lockctl/common/name.h"
 #include "tools/lockctl/setup/setup.h"
 
 namespace tools::lockctl {

@@ -6,9 +6,10 @@
 #include <list>
 #include <string>
 
+#include "liblock/reports/query.h"
 #include "lockd/admin/operations.h"
 #include "lockd/shell/tls/psk_tls.h"
-#include "tools/lockctl/ask/query.h"
+#include "tools/lockctl/common/using_reports.h"
 
 namespace tools::lockctl {
 

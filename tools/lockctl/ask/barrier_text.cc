@@ -2,9 +2,10 @@
 
 #include <algorithm>
 
-#include "tools/lockctl/ask/columns.h"
-#include "tools/lockctl/common/name.h"
-#include "tools/lockctl/common/value.h"
+#include "liblock/reports/columns.h"
+#include "liblock/reports/name.h"
+#include "liblock/reports/value.h"
+#include "tools/lockctl/common/using_reports.h"
 
 namespace tools::lockctl {
 namespace {

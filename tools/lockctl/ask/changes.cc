@@ -188,14 +188,14 @@ base::Result<MembersChanged, Failure> apply_change(Query& query, const RaiseToke
   const std::uint64_t above =
       options.above.value_or(base::TokenClock().ceiling(base::read_wall_clock()));
   if (!options.above && above == 0)
-    return refuse(kConfig, "this machine's clock is wrong; set it, or use --above");
+    return base::error(Failure{kConfig, "this machine's clock is wrong; set it, or use --above"});
   const auto list = query.members();
   if (!list) return base::error(list.error());
   if (!list->cluster || list->cluster->format < base::feature::clock_tokens.format) {
-    return refuse(
+    return base::error(Failure{
         kBusy,
         "refused: this needs a running cluster in which all nodes have version 0.10.0 or later; "
-        "see lockctl members");
+        "see lockctl members"});
   }
   return carry_out(query, protocol::RaiseTokens{0, above, 0, options.dry_run}, options.from,
                    options.wait, progress);

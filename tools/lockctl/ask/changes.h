@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "tools/lockctl/ask/query.h"
+#include "liblock/reports/query.h"
 #include "tools/lockctl/ask/reports.h"
 #include "tools/lockctl/common/options.h"
 

@@ -5,8 +5,9 @@
 #include <string>
 #include <vector>
 
-#include "tools/lockctl/ask/members.h"
-#include "tools/lockctl/ask/status.h"
+#include "liblock/reports/members.h"
+#include "liblock/reports/status.h"
+#include "tools/lockctl/common/using_reports.h"
 
 namespace tools::lockctl {
 

@@ -1,7 +1,8 @@
 #include "tools/lockctl/ask/leader.h"
 
-#include "tools/lockctl/ask/columns.h"
-#include "tools/lockctl/common/name.h"
+#include "liblock/reports/columns.h"
+#include "liblock/reports/name.h"
+#include "tools/lockctl/common/using_reports.h"
 
 namespace tools::lockctl {
 namespace {

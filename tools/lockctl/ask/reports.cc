@@ -1,9 +1,9 @@
 #include "tools/lockctl/ask/reports.h"
 
-#include "tools/lockctl/ask/columns.h"
-#include "tools/lockctl/ask/showing.h"
-#include "tools/lockctl/common/name.h"
-#include "tools/lockctl/common/value.h"
+#include "liblock/reports/columns.h"
+#include "liblock/reports/name.h"
+#include "liblock/reports/showing.h"
+#include "liblock/reports/value.h"
 
 namespace tools::lockctl {
 

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "base/time.h"
-#include "tools/lockctl/common/failure.h"
+#include "liblock/reports/failure.h"
 #include "tools/lockctl/common/keeper_message.h"
 
 namespace tools::lockctl {

@@ -7,8 +7,9 @@
 #include <string_view>
 
 #include "base/ids.h"
-#include "tools/lockctl/ask/columns.h"
-#include "tools/lockctl/common/name.h"
+#include "liblock/reports/columns.h"
+#include "liblock/reports/name.h"
+#include "tools/lockctl/common/using_reports.h"
 
 namespace tools::lockctl {
 namespace {

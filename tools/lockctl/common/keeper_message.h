@@ -10,7 +10,8 @@
 #include "base/lock_flags.h"
 #include "base/result.h"
 #include "base/time.h"
-#include "tools/lockctl/common/failure.h"
+#include "liblock/reports/failure.h"
+#include "tools/lockctl/common/using_reports.h"
 
 namespace tools::lockctl {
 

@@ -16,7 +16,8 @@
 #include "base/check.h"
 #include "base/os/durable_file.h"
 #include "liblock/api/descriptor.h"
-#include "tools/lockctl/common/failure.h"
+#include "liblock/reports/failure.h"
+#include "tools/lockctl/common/using_reports.h"
 
 namespace tools::lockctl {
 namespace {

@@ -14,8 +14,9 @@
 #include "base/lock_flags.h"
 #include "base/result.h"
 #include "base/time.h"
-#include "tools/lockctl/ask/watch_options.h"
-#include "tools/lockctl/common/failure.h"
+#include "liblock/reports/failure.h"
+#include "liblock/reports/watch_options.h"
+#include "tools/lockctl/common/using_reports.h"
 
 namespace tools::lockctl {
 

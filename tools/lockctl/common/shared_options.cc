@@ -1,8 +1,9 @@
 #include "tools/lockctl/common/shared_options.h"
 
 #include "base/ids.h"
-#include "tools/lockctl/common/duration.h"
-#include "tools/lockctl/common/name.h"
+#include "liblock/reports/duration.h"
+#include "liblock/reports/name.h"
+#include "tools/lockctl/common/using_reports.h"
 
 namespace tools::lockctl {
 

@@ -10,8 +10,9 @@
 
 #include "base/near_word.h"
 #include "base/result.h"
+#include "liblock/reports/name.h"
 #include "tools/lockctl/common/help.h"
-#include "tools/lockctl/common/name.h"
+#include "tools/lockctl/common/using_reports.h"
 
 namespace tools::lockctl {
 namespace {

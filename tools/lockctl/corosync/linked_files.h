@@ -5,7 +5,8 @@
 #include <string>
 
 #include "base/result.h"
-#include "tools/lockctl/common/failure.h"
+#include "liblock/reports/failure.h"
+#include "tools/lockctl/common/using_reports.h"
 #include "tools/lockctl/setup/corosync_file.h"
 #include "tools/lockctl/setup/local_node.h"
 

@@ -10,7 +10,8 @@
 #include <utility>
 
 #include "base/result.h"
-#include "tools/lockctl/common/failure.h"
+#include "liblock/reports/failure.h"
+#include "tools/lockctl/common/using_reports.h"
 #include "tools/lockctl/hold/ancestry.h"
 #include "tools/lockctl/hold/process_file.h"
 

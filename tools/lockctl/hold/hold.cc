@@ -13,8 +13,8 @@
 #include <utility>
 #include <vector>
 
-#include "tools/lockctl/common/failure.h"
-#include "tools/lockctl/common/name.h"
+#include "liblock/reports/failure.h"
+#include "liblock/reports/name.h"
 #include "tools/lockctl/hold/caller.h"
 #include "tools/lockctl/hold/keeper.h"
 #include "tools/lockctl/hold/keeper_place.h"

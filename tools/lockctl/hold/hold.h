@@ -6,7 +6,7 @@
 #include <string>
 
 #include "base/result.h"
-#include "tools/lockctl/common/failure.h"
+#include "liblock/reports/failure.h"
 #include "tools/lockctl/common/keeper_message.h"
 #include "tools/lockctl/common/options.h"
 

@@ -1,7 +1,7 @@
 #include "tools/lockctl/hold/hold_verbs.h"
 
+#include "liblock/reports/value.h"
 #include "tools/lockctl/common/shared_options.h"
-#include "tools/lockctl/common/value.h"
 
 namespace tools::lockctl {
 namespace {

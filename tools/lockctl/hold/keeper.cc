@@ -15,7 +15,7 @@
 #include <vector>
 
 #include "base/os/clocks.h"
-#include "tools/lockctl/common/failure.h"
+#include "liblock/reports/failure.h"
 #include "tools/lockctl/run/signals.h"
 
 namespace tools::lockctl {

@@ -14,7 +14,7 @@
 #include <utility>
 
 #include "base/result.h"
-#include "tools/lockctl/common/failure.h"
+#include "liblock/reports/failure.h"
 #include "tools/lockctl/common/keeper_message.h"
 #include "tools/lockctl/hold/ancestry.h"
 #include "tools/lockctl/hold/followed.h"

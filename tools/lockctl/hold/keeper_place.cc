@@ -21,8 +21,8 @@
 #include <system_error>
 #include <utility>
 
-#include "tools/lockctl/common/failure.h"
-#include "tools/lockctl/common/name.h"
+#include "liblock/reports/failure.h"
+#include "liblock/reports/name.h"
 
 namespace tools::lockctl {
 namespace {

@@ -8,7 +8,8 @@
 #include <vector>
 
 #include "base/result.h"
-#include "tools/lockctl/common/failure.h"
+#include "liblock/reports/failure.h"
+#include "tools/lockctl/common/using_reports.h"
 
 namespace tools::lockctl {
 

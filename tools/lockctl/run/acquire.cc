@@ -10,7 +10,7 @@
 
 #include "liblock/api/handle.h"
 #include "liblock/api/holder_queries.h"
-#include "tools/lockctl/common/name.h"
+#include "liblock/reports/name.h"
 #include "tools/lockctl/run/patience.h"
 
 namespace tools::lockctl {

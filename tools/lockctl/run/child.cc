@@ -7,7 +7,8 @@
 #include <cerrno>
 #include <csignal>
 
-#include "tools/lockctl/common/failure.h"
+#include "liblock/reports/failure.h"
+#include "tools/lockctl/common/using_reports.h"
 
 namespace tools::lockctl {
 namespace {

@@ -16,7 +16,8 @@
 #include <optional>
 #include <string_view>
 
-#include "tools/lockctl/common/name.h"
+#include "liblock/reports/name.h"
+#include "tools/lockctl/common/using_reports.h"
 
 namespace tools::lockctl {
 namespace {

@@ -15,7 +15,7 @@
 
 #include "base/os/clocks.h"
 #include "base/os/shared_memory.h"
-#include "tools/lockctl/common/failure.h"
+#include "liblock/reports/failure.h"
 #include "tools/lockctl/run/guard_process.h"
 
 namespace tools::lockctl {

@@ -19,7 +19,7 @@
 
 #include "base/os/clocks.h"
 #include "base/os/shared_memory.h"
-#include "tools/lockctl/common/failure.h"
+#include "liblock/reports/failure.h"
 #include "tools/lockctl/run/descendants.h"
 #include "tools/lockctl/run/process_title.h"
 

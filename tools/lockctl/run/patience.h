@@ -7,8 +7,9 @@
 
 #include "base/result.h"
 #include "base/time.h"
-#include "tools/client.h"
-#include "tools/lockctl/common/failure.h"
+#include "liblock/reports/client.h"
+#include "liblock/reports/failure.h"
+#include "tools/lockctl/common/using_reports.h"
 
 namespace tools::lockctl {
 

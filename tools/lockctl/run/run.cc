@@ -8,8 +8,8 @@
 #include <utility>
 
 #include "base/os/clocks.h"
-#include "tools/lockctl/common/failure.h"
-#include "tools/lockctl/common/name.h"
+#include "liblock/reports/failure.h"
+#include "liblock/reports/name.h"
 #include "tools/lockctl/run/acquire.h"
 #include "tools/lockctl/run/descendants.h"
 #include "tools/lockctl/run/signals.h"

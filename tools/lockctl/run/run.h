@@ -4,8 +4,8 @@
 #include <string>
 
 #include "base/result.h"
+#include "liblock/reports/failure.h"
 #include "tools/lockctl/ask/reports.h"
-#include "tools/lockctl/common/failure.h"
 #include "tools/lockctl/common/options.h"
 
 namespace tools::lockctl {

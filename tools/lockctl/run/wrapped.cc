@@ -12,8 +12,8 @@
 
 #include "base/os/clocks.h"
 #include "liblock/api/handle.h"
-#include "tools/lockctl/common/failure.h"
-#include "tools/lockctl/common/name.h"
+#include "liblock/reports/failure.h"
+#include "liblock/reports/name.h"
 
 namespace tools::lockctl {
 namespace {

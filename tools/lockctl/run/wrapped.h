@@ -13,7 +13,7 @@
 
 #include "base/result.h"
 #include "base/time.h"
-#include "tools/lockctl/common/failure.h"
+#include "liblock/reports/failure.h"
 #include "tools/lockctl/common/options.h"
 #include "tools/lockctl/run/acquire.h"
 #include "tools/lockctl/run/cgroup.h"

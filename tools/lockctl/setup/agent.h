@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "base/result.h"
-#include "tools/lockctl/common/failure.h"
+#include "liblock/reports/failure.h"
 #include "tools/lockctl/common/options.h"
 #include "tools/lockctl/setup/cluster_file.h"
 

@@ -14,7 +14,8 @@
 #include "base/address.h"
 #include "base/hash.h"
 #include "base/ids.h"
-#include "tools/lockctl/common/name.h"
+#include "liblock/reports/name.h"
+#include "tools/lockctl/common/using_reports.h"
 #include "tools/lockctl/setup/corosync_advice.h"
 #include "tools/lockctl/setup/corosync_file.h"
 

@@ -3,7 +3,8 @@
 #include <algorithm>
 #include <charconv>
 
-#include "tools/lockctl/common/name.h"
+#include "liblock/reports/name.h"
+#include "tools/lockctl/common/using_reports.h"
 #include "tools/lockctl/setup/corosync_file.h"
 
 namespace tools::lockctl {

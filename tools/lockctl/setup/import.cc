@@ -11,8 +11,8 @@
 
 #include "base/bytes.h"
 #include "base/ids.h"
+#include "liblock/reports/name.h"
 #include "tools/lockctl/common/machine.h"
-#include "tools/lockctl/common/name.h"
 #include "tools/lockctl/setup/cluster_file.h"
 #include "tools/lockctl/setup/setup.h"
 

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "base/result.h"
-#include "tools/lockctl/common/failure.h"
+#include "liblock/reports/failure.h"
 #include "tools/lockctl/common/options.h"
 #include "tools/lockctl/setup/corosync_file.h"
 

@@ -13,7 +13,7 @@
 #include <utility>
 
 #include "base/bytes.h"
-#include "tools/lockctl/common/failure.h"
+#include "liblock/reports/failure.h"
 #include "tools/lockctl/common/machine.h"
 
 namespace tools::lockctl {

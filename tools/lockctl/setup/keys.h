@@ -9,8 +9,8 @@
 
 #include "base/key_set.h"
 #include "base/result.h"
+#include "liblock/reports/failure.h"
 #include "tools/lockctl/ask/reports.h"
-#include "tools/lockctl/common/failure.h"
 
 namespace tools::lockctl {
 

@@ -7,8 +7,9 @@
 #include <vector>
 
 #include "base/result.h"
-#include "tools/lockctl/common/failure.h"
+#include "liblock/reports/failure.h"
 #include "tools/lockctl/common/machine.h"
+#include "tools/lockctl/common/using_reports.h"
 #include "tools/lockctl/setup/cluster_file.h"
 
 namespace tools::lockctl {

@@ -20,8 +20,8 @@
 #include <sstream>
 #include <utility>
 
+#include "liblock/reports/failure.h"
 #include "lockd/admin/files.h"
-#include "tools/lockctl/common/failure.h"
 #include "tools/lockctl/common/machine.h"
 #include "tools/lockctl/setup/cluster_file.h"
 #include "tools/lockctl/setup/keys.h"

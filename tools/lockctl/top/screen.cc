@@ -4,9 +4,9 @@
 #include <ctime>
 #include <utility>
 
-#include "tools/lockctl/ask/columns.h"
-#include "tools/lockctl/common/duration.h"
-#include "tools/lockctl/common/name.h"
+#include "liblock/reports/columns.h"
+#include "liblock/reports/duration.h"
+#include "liblock/reports/name.h"
 
 namespace tools::lockctl {
 namespace {

@@ -6,10 +6,11 @@
 #include <string>
 #include <vector>
 
-#include "tools/lockctl/ask/happenings.h"
-#include "tools/lockctl/ask/lists.h"
-#include "tools/lockctl/ask/members.h"
-#include "tools/lockctl/ask/showing.h"
+#include "liblock/reports/happenings.h"
+#include "liblock/reports/lists.h"
+#include "liblock/reports/members.h"
+#include "liblock/reports/showing.h"
+#include "tools/lockctl/common/using_reports.h"
 
 namespace tools::lockctl {
 

@@ -10,9 +10,9 @@
 #include <thread>
 #include <utility>
 
-#include "tools/lockctl/ask/cached.h"
-#include "tools/lockctl/ask/query.h"
-#include "tools/lockctl/common/failure.h"
+#include "liblock/reports/cached.h"
+#include "liblock/reports/failure.h"
+#include "liblock/reports/query.h"
 #include "tools/lockctl/top/screen.h"
 
 namespace tools::lockctl {

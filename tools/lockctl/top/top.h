@@ -4,7 +4,8 @@
 #include <string>
 
 #include "base/result.h"
-#include "tools/lockctl/common/failure.h"
+#include "liblock/reports/failure.h"
+#include "tools/lockctl/common/using_reports.h"
 
 namespace tools::lockctl {
 

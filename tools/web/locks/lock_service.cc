@@ -43,10 +43,10 @@ bool may_be_from_page(const ApiRequest& request) {
 
 }  // namespace
 
-base::Result<std::unique_ptr<LockService>, lockctl::Failure> LockService::start(
+base::Result<std::unique_ptr<LockService>, liblock::reports::Failure> LockService::start(
     const LockOptions& options) {
   const auto wrong = [](std::string message) {
-    return base::error(lockctl::Failure{lockctl::kConfig, std::move(message)});
+    return base::error(liblock::reports::Failure{liblock::reports::kConfig, std::move(message)});
   };
   const std::string& authority = options.http.client_authority;
   if (!authority.empty() && !has_certificate(authority))
@@ -66,7 +66,8 @@ base::Result<std::unique_ptr<LockService>, lockctl::Failure> LockService::start(
   std::unique_ptr<LockService> service(new LockService(limited, std::move(*sockets), connections));
   if (const auto loaded = service->load_callers(); !loaded) return wrong(loaded.error());
   if (const auto listening = service->server_.listen(service->options_.http); !listening)
-    return base::error(lockctl::Failure{lockctl::kUnavailable, listening.error()});
+    return base::error(
+        liblock::reports::Failure{liblock::reports::kUnavailable, listening.error()});
   if (limited.holders_max < options.holders_max)
     std::fprintf(stderr,
                  "lockd-web: the limit on open files allows only %zu holders; raise it to reach "

@@ -11,7 +11,7 @@
 
 #include "base/result.h"
 #include "liblock/gateway/gateway.h"
-#include "tools/lockctl/common/failure.h"
+#include "liblock/reports/failure.h"
 #include "tools/web/locks/callers.h"
 #include "tools/web/locks/daemon_sockets.h"
 #include "tools/web/locks/streaming_server.h"
@@ -32,7 +32,7 @@ struct LockOptions {
 
 class LockService : private StreamingServer::Listener {
  public:
-  static base::Result<std::unique_ptr<LockService>, lockctl::Failure> start(
+  static base::Result<std::unique_ptr<LockService>, liblock::reports::Failure> start(
       const LockOptions& options);
 
   std::uint16_t port() const { return server_.port(); }

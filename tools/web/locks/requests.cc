@@ -10,7 +10,7 @@
 #include "base/agents.h"
 #include "base/check.h"
 #include "liblock/api/defaults.h"
-#include "tools/lockctl/common/name.h"
+#include "liblock/reports/name.h"
 #include "tools/web/locks/responses.h"
 
 namespace tools::web {
@@ -81,14 +81,14 @@ struct RouteInput {
 };
 
 std::string checked_text(const std::string& key, std::string text, std::size_t most) {
-  if (!protocol::within(text, most) || !lockctl::is_readable(text))
+  if (!protocol::within(text, most) || !liblock::reports::is_readable(text))
     throw std::invalid_argument(key + " must be 1 to " + std::to_string(most) +
                                 " bytes of UTF-8 without control characters");
   return text;
 }
 
 gateway::Name checked_name(std::string lockspace, std::string name) {
-  if (const auto checked = lockctl::check_name(name); !checked)
+  if (const auto checked = liblock::reports::check_name(name); !checked)
     throw std::invalid_argument(checked.error());
   return {checked_text("lockspace", std::move(lockspace), protocol::kLockspaceBytesMax),
           std::move(name)};

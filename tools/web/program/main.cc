@@ -15,7 +15,7 @@
 #include <thread>
 
 #include "base/os/secret_file.h"
-#include "tools/lockctl/common/failure.h"
+#include "liblock/reports/failure.h"
 #include "tools/web/locks/lock_service.h"
 #include "tools/web/site.h"
 
@@ -49,7 +49,7 @@ std::optional<std::string> text_in(const std::string& path) {
   std::ifstream file(path, std::ios::binary);
   std::string text(std::istreambuf_iterator<char>(file), {});
   if (file && !text.empty()) return text;
-  fail(lockctl::kConfig, path + " cannot be read or is empty");
+  fail(liblock::reports::kConfig, path + " cannot be read or is empty");
   return std::nullopt;
 }
 
@@ -117,7 +117,7 @@ void add_lock_options(CLI::App& app, Options& options) {
 }
 
 int serve(const Options& options, const web::HttpOptions& http, const web::Access& access) {
-  web::DaemonView view(lockctl::socket_in_use(options.socket));
+  web::DaemonView view(liblock::reports::socket_in_use(options.socket));
   const web::Site site(view, access);
   sigset_t end;
   sigemptyset(&end);
@@ -128,7 +128,7 @@ int serve(const Options& options, const web::HttpOptions& http, const web::Acces
   signal(SIGPIPE, SIG_IGN);
   auto server = web::HttpServer::start(
       http, [&site](const web::HttpRequest& request) { return site.answer(request); });
-  if (!server) return fail(lockctl::kUnavailable, server.error());
+  if (!server) return fail(liblock::reports::kUnavailable, server.error());
   std::unique_ptr<web::LockService> locks;
   if (options.serves_locks()) {
     auto started = web::LockService::start(options.locks);
@@ -191,19 +191,21 @@ int main(int argc, char** argv) {
   try {
     app.parse(argc, argv);
   } catch (const CLI::ParseError& error) {
-    return app.exit(error) == 0 ? 0 : int{lockctl::kUsage};
+    return app.exit(error) == 0 ? 0 : int{liblock::reports::kUsage};
   }
 
   web::HttpOptions http;
   if (!read_address(options.listen, http))
-    return fail(lockctl::kUsage, "--listen must be an address and a port, such as 127.0.0.1:7080");
+    return fail(liblock::reports::kUsage,
+                "--listen must be an address and a port, such as 127.0.0.1:7080");
   if (!read_address(options.lock_listen, options.locks.http))
-    return fail(lockctl::kUsage,
+    return fail(liblock::reports::kUsage,
                 "--lock-listen must be an address and a port, such as 127.0.0.1:7081");
   if (app.count("--lock-listen") > 0 && !options.serves_locks())
-    return fail(lockctl::kUsage, "the lock API has no callers; use --callers or --caller-ca");
+    return fail(liblock::reports::kUsage,
+                "the lock API has no callers; use --callers or --caller-ca");
   if (const std::string wrong = wrong_with(options, http); !wrong.empty())
-    return fail(lockctl::kUsage, wrong);
+    return fail(liblock::reports::kUsage, wrong);
 
   web::Access access{"", !options.client_authority.empty(), options.names};
   const auto token = text_in(options.token_file);
@@ -211,13 +213,14 @@ int main(int argc, char** argv) {
   const auto key = text_in(options.key);
   const auto authority = text_in(options.client_authority);
   const auto caller_authority = text_in(options.caller_authority);
-  if (!token || !certificate || !key || !authority || !caller_authority) return lockctl::kConfig;
+  if (!token || !certificate || !key || !authority || !caller_authority)
+    return liblock::reports::kConfig;
   for (const std::string& path : {options.token_file, options.key}) warn_if_others_can_write(path);
   access.token = token->substr(0, token->find_first_of("\r\n"));
   if (!options.token_file.empty() && access.token.empty())
-    return fail(lockctl::kConfig, options.token_file + " has no token in its first line");
+    return fail(liblock::reports::kConfig, options.token_file + " has no token in its first line");
   if (access.certificates && !web::has_certificate(*authority)) {
-    return fail(lockctl::kConfig,
+    return fail(liblock::reports::kConfig,
                 options.client_authority +
                     " contains no certificate; --client-ca needs the CA certificate in PEM format");
   }
@@ -227,7 +230,7 @@ int main(int argc, char** argv) {
   options.locks.http.certificate = *certificate;
   options.locks.http.key = *key;
   options.locks.http.client_authority = *caller_authority;
-  options.locks.socket = lockctl::socket_in_use(options.socket);
+  options.locks.socket = liblock::reports::socket_in_use(options.socket);
   options.locks.read_token = access.token;
   options.locks.read_authority = *authority;
   return serve(options, http, access);

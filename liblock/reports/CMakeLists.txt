@@ -1,0 +1,22 @@
+# The queries and reports that lockctl and lockd-web share. This library is not installed.
+ringlock_library(liblock_reports
+  SOURCES
+    blocking.cc
+    columns.cc
+    deadlocks.cc
+    duration.cc
+    failure.cc
+    happenings.cc
+    health.cc
+    lists.cc
+    members.cc
+    name.cc
+    narrow_paths.cc
+    query.cc
+    rules.cc
+    showing.cc
+    status.cc
+    value.cc
+    watch_json.cc
+    watching.cc
+  LINKS base liblock_static)

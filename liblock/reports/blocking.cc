@@ -1,0 +1,222 @@
+#include "liblock/reports/blocking.h"
+
+#include <algorithm>
+#include <array>
+#include <optional>
+#include <string_view>
+
+#include "base/lock_flags.h"
+#include "liblock/reports/name.h"
+
+namespace liblock::reports {
+namespace {
+
+using base::LockMode;
+
+// Which modes may be held beside each other (docs/locks.md, "Modes").
+constexpr std::array<std::string_view, base::kLockModes> kGoesWith = {
+    "NL CR CW PR PW EX", "NL CR CW PR PW", "NL CR CW", "NL CR PR", "NL CR", "NL"};
+
+bool go_together(LockMode held, LockMode wanted) {
+  return kGoesWith[base::index_of(held)].find(to_string(wanted)) != std::string_view::npos;
+}
+
+std::string word(LockMode mode) {
+  return std::string(to_string(mode));
+}
+
+bool is_slot(const ShownLock& lock) {
+  return (lock.flags & base::lock_flag::slot) != 0;
+}
+
+std::string who(const ShownLock& lock) {
+  if (value(lock.session) == 0) return "an unknown holder (earlier leases must expire first)";
+  std::string text = "node " + std::to_string(value(lock.node));
+  if (lock.pid != 0) text += " pid " + std::to_string(lock.pid);
+  if (!lock.command.empty()) text += " (" + printable(lock.command) + ")";
+  return text;
+}
+
+// What becomes of a holder that can not give the lock back itself.
+std::string fate(const ShownLock& lock) {
+  if (lock.orphan)
+    return "; its process has exited, and the lock remains until it is adopted or dropped";
+  if (lock.orphaned) return "; its node or process is gone, and its lease must expire first";
+  return "";
+}
+
+class Explainer {
+ public:
+  explicit Explainer(const Showing& showing) : locks_(showing.locks) {}
+
+  std::vector<Blocking> explain() const {
+    std::vector<Blocking> all;
+    for (std::size_t i = 0; i < locks_.size(); ++i) {
+      if (locks_[i].waiting) all.push_back(explain(i));
+    }
+    std::stable_sort(all.begin(), all.end(), [&](const Blocking& a, const Blocking& b) {
+      return key(locks_[a.waiter]) < key(locks_[b.waiter]);
+    });
+    return all;
+  }
+
+ private:
+  static std::pair<bool, std::uint32_t> key(const ShownLock& lock) {
+    return {!lock.granted, lock.position};
+  }
+
+  Blocking explain(std::size_t waiter) const {
+    const ShownLock& lock = locks_[waiter];
+    Blocking blocking;
+    blocking.waiter = waiter;
+    const bool fits = fits_in_some_mode(waiter);
+    if (!fits) blocking.blockers = holders_against(waiter, lock.wants);
+    const bool in_turn = (lock.flags & base::lock_flag::no_order) != 0;
+    if (!fits) {
+      blocking.rule = BlockRule::held_mode;
+    } else if (const auto before = in_turn ? std::nullopt : before_it(waiter)) {
+      blocking.rule = !lock.granted && locks_[*before].granted ? BlockRule::conversions_first
+                      : lock.granted                           ? BlockRule::conversion_before
+                                                               : BlockRule::request_before;
+      blocking.blockers = {*before};
+    }
+    blocking.sentence = begin(lock) + reason(blocking) + ".";
+    return blocking;
+  }
+
+  // The mode that it wants, or one that it said is as good, beside all that others hold.
+  bool fits_in_some_mode(std::size_t waiter) const {
+    const ShownLock& lock = locks_[waiter];
+    if (holders_against(waiter, lock.wants).empty()) return true;
+    if ((lock.flags & base::lock_flag::or_pr) && holders_against(waiter, LockMode::pr).empty())
+      return true;
+    return (lock.flags & base::lock_flag::or_cw) && holders_against(waiter, LockMode::cw).empty();
+  }
+
+  std::vector<std::size_t> holders_against(std::size_t waiter, LockMode mode) const {
+    std::vector<std::size_t> holders;
+    for (std::size_t i = 0; i < locks_.size(); ++i) {
+      if (i != waiter && locks_[i].granted && !go_together(locks_[i].mode, mode)) {
+        holders.push_back(i);
+      }
+    }
+    return holders;
+  }
+
+  // Whose turn comes right before: the one before it in its queue; for the first request the last
+  // of the conversions, which all come first.
+  std::optional<std::size_t> before_it(std::size_t waiter) const {
+    const ShownLock& lock = locks_[waiter];
+    std::optional<std::size_t> before;
+    for (std::size_t i = 0; i < locks_.size(); ++i) {
+      const ShownLock& other = locks_[i];
+      if (i == waiter || !other.waiting) continue;
+      const bool earlier =
+          other.granted == lock.granted ? other.position < lock.position : other.granted;
+      if (earlier && (!before || key(locks_[*before]) < key(other))) before = i;
+    }
+    return before;
+  }
+
+  static std::string begin(const ShownLock& lock) {
+    return who(lock) +
+           (lock.granted ? " holds " + word(lock.mode) + ", waits to convert it to "
+                         : std::string(" waits for ")) +
+           (is_slot(lock) ? "a permit" : word(lock.wants)) + ", ";
+  }
+
+  std::string reason(const Blocking& blocking) const {
+    if (blocking.blockers.empty()) {
+      return "and nothing blocks it here: it is acquiring other locks in the same request, or is "
+             "about to be granted";
+    }
+    const ShownLock& first = locks_[blocking.blockers.front()];
+    switch (blocking.rule) {
+      case BlockRule::held_mode: {
+        const std::size_t others = blocking.blockers.size() - 1;
+        if (is_slot(locks_[blocking.waiter]) && is_slot(first)) {
+          return "and all " + std::to_string(others + 1) + " are taken, by " + who(first) +
+                 (others > 0 ? " and " + std::to_string(others) + " more" : "") + fate(first);
+        }
+        std::string text = "which conflicts with the " + word(first.mode) + " of " + who(first);
+        if (others > 0) text += " and of " + std::to_string(others) + " more";
+        return text + fate(first);
+      }
+      case BlockRule::conversion_before:
+        return "and the conversion of " + who(first) + " to " + word(first.wants) +
+               " was requested earlier";
+      case BlockRule::conversions_first:
+        return "and conversions come first: that of " + who(first) + " from " + word(first.mode) +
+               " to " + word(first.wants);
+      case BlockRule::request_before:
+      case BlockRule::elsewhere:
+        break;
+    }
+    return "and is behind " + who(first) + ", which waits for " + word(first.wants) +
+           " at position " + std::to_string(first.position) + " in the queue";
+  }
+
+  const std::vector<ShownLock>& locks_;
+};
+
+}  // namespace
+
+const char* to_string(BlockRule rule) {
+  switch (rule) {
+    case BlockRule::held_mode:
+      return "held_mode";
+    case BlockRule::conversion_before:
+      return "conversion_before";
+    case BlockRule::conversions_first:
+      return "conversions_first";
+    case BlockRule::request_before:
+      return "request_before";
+    case BlockRule::elsewhere:
+      break;
+  }
+  return "elsewhere";
+}
+
+std::vector<Blocking> blockings_of(const Showing& showing) {
+  return Explainer(showing).explain();
+}
+
+std::string text_of(const Blockings& blockings) {
+  const Showing& showing = blockings.showing;
+  std::string text = showing.stale ? kStaleNotice : "";
+  const bool gone = std::ranges::any_of(showing.locks, &ShownLock::orphaned);
+  if (!blockings.broken_links.empty() && (showing.stale || gone)) {
+    text += "Broken: " + in_words(blockings.broken_links) + "; see docs/networks.md.\n";
+  }
+  if (!blockings.narrow_paths.empty() && (showing.stale || gone)) {
+    text += "Broken: " + in_words(blockings.narrow_paths) + ".\n";
+  }
+  if (showing.locks.empty()) return text + printable(showing.name) + " is free.\n";
+  if (blockings.blockings.empty())
+    return text + "No request is waiting for " + printable(showing.name) + ".\n";
+  for (const Blocking& blocking : blockings.blockings) text += blocking.sentence + "\n";
+  return text;
+}
+
+std::string json_of(const Blockings& blockings) {
+  const Showing& showing = blockings.showing;
+  Json waits = Json::array();
+  for (const Blocking& blocking : blockings.blockings) {
+    const ShownLock& waiter = showing.locks[blocking.waiter];
+    Json blockers = Json::array();
+    for (const std::size_t at : blocking.blockers) blockers.push_back(lock_json(showing.locks[at]));
+    waits.push_back({{"waiter", lock_json(waiter)},
+                     {"wants", to_string(waiter.wants)},
+                     {"rule", to_string(blocking.rule)},
+                     {"blockers", blockers},
+                     {"sentence", text(blocking.sentence)}});
+  }
+  return line({{"lockspace", text(showing.lockspace)},
+               {"name", text(showing.name)},
+               {"waits", waits},
+               {"broken_links", links_json(blockings.broken_links)},
+               {"narrow_paths", paths_json(blockings.narrow_paths)},
+               {"stale", showing.stale}});
+}
+
+}  // namespace liblock::reports

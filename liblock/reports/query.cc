@@ -1,0 +1,446 @@
+#include "liblock/reports/query.h"
+
+#include <algorithm>
+#include <charconv>
+#include <chrono>
+#include <ctime>
+#include <iterator>
+#include <string_view>
+#include <thread>
+#include <tuple>
+
+#include "base/os/clocks.h"
+#include "liblock/api/ask.h"
+
+namespace liblock::reports {
+namespace {
+
+// More than a daemon keeps.
+constexpr std::uint32_t kChangesMax = 512;
+constexpr std::uint32_t kDeadlocksMax = 64;
+
+// A daemon of a cluster with older ones hangs up on a question for details.
+bool tells_barrier_details(const protocol::Status& status) {
+  return std::ranges::any_of(status.counters, [](const protocol::Counter& counter) {
+    return counter.name == protocol::kFormatCounter &&
+           counter.value >= protocol::kFormatWithBarrierDetails;
+  });
+}
+
+}  // namespace
+
+base::Result<Query, Failure> Query::connect(const std::string& socket, int patience_ms) {
+  lock_options options{};
+  options.size = sizeof options;
+  options.socket_path = socket.c_str();
+  options.query_only = 1;
+  options.answer_timeout_ms = patience_ms;
+  lock_client* client = nullptr;
+  const int error = lock_connect(&options, &client);
+  if (error != 0) return base::error(failure_of(error, nullptr, socket));
+  return Query(Client(client), socket);
+}
+
+template <typename Answer>
+base::Result<Answer, Failure> Query::ask(const protocol::Request& question) const {
+  Answer answer;
+  const int error = liblock::ask<Answer>(client_.get(), question, [&](const Answer& told) {
+    answer = told;
+    return 0;
+  });
+  if (error != 0) return base::error(failure(error));
+  return answer;
+}
+
+template <typename Page, typename Question, typename Take>
+base::Result<void, Failure> Query::ask_all(Question question, Take take) const {
+  for (;;) {
+    auto page = ask<Page>(question);
+    if (!page) return base::error(page.error());
+    if (!take(question, *page)) return base::error(failure(LOCK_ERROR_PROTOCOL));
+    if (!page->more) return {};
+  }
+}
+
+base::Result<LockList, Failure> Query::list(const std::string& lockspace,
+                                            const std::string& prefix) {
+  LockList list;
+  const auto take = [&](protocol::List& question, protocol::ListPage& page) {
+    if (page.more && page.cursor == question.cursor) return false;
+    question.cursor = page.cursor;
+    list.stale = page.stale;
+    std::ranges::move(page.items, std::back_inserter(list.locks));
+    return true;
+  };
+  const auto told = ask_all<protocol::ListPage>(protocol::List{0, lockspace, prefix}, take);
+  if (!told) return base::error(told.error());
+  std::ranges::sort(list.locks, {}, [](const protocol::ListItem& lock) {
+    return std::tie(lock.lockspace, lock.resource);
+  });
+  return list;
+}
+
+// Asked on a connection of its own: an older daemon does not know the question, and hangs up.
+void Query::add_last_calls(Showing& showing) const {
+  constexpr int kPatienceMs = 500;
+  constexpr std::size_t kHoldersMax = 64;
+  const auto query = connect(socket_, kPatienceMs);
+  if (!query) return;
+  std::size_t asked = 0;
+  for (ShownLock& lock : showing.locks) {
+    if (!lock.granted || lock.orphan || ++asked > kHoldersMax) continue;
+    const auto call = query->ask<protocol::LastCall>(protocol::LastCallQuery{0, lock.session});
+    if (!call) return;
+    if (call->known) lock.last_call = call->ago;
+  }
+}
+
+base::Result<Showing, Failure> Query::show(const std::string& lockspace, const std::string& name) {
+  auto showing = locks_on(lockspace, name);
+  if (showing) add_last_calls(*showing);
+  return showing;
+}
+
+base::Result<LockPage, Failure> Query::page(const LockList& list, const LockChoice& choice,
+                                            std::size_t first, std::size_t count) {
+  const std::vector<const protocol::ListItem*> chosen = choose(list, choice);
+  LockPage page{chosen.size(), {}};
+  const std::size_t end = std::min(chosen.size(), first + count);
+  for (std::size_t i = first; i < end; ++i) {
+    auto showing = locks_on(chosen[i]->lockspace, chosen[i]->resource);
+    if (!showing) return base::error(showing.error());
+    page.locks.push_back(std::move(*showing));
+  }
+  return page;
+}
+
+base::Result<Showing, Failure> Query::locks_on(const std::string& lockspace,
+                                               const std::string& name) {
+  Showing showing;
+  showing.lockspace = lockspace.empty() ? "default" : lockspace;
+  showing.name = name;
+  const auto take = [&](protocol::Show& question, protocol::ShowPage& page) {
+    showing.stale = page.stale;
+    if (page.locks.empty()) return !page.more;
+    question.skip += static_cast<std::uint32_t>(page.locks.size());
+    for (protocol::ShowLock& lock : page.locks) showing.locks.push_back({std::move(lock)});
+    if (page.has_value) showing.value = page.value;
+    showing.value_invalid = page.value_invalid;
+    return true;
+  };
+  const protocol::Show question{0, showing.lockspace, name};
+  const auto told = ask_all<protocol::ShowPage>(question, take);
+  if (!told) return base::error(told.error());
+  const auto now = static_cast<std::uint32_t>(std::time(nullptr));
+  for (ShownLock& lock : showing.locks) lock.now = now;
+  return showing;
+}
+
+base::Result<Deadlocks, Failure> Query::deadlocks() {
+  Deadlocks all;
+  for (std::uint32_t back = 0; back < kDeadlocksMax; ++back) {
+    const auto deadlock = ask<protocol::DeadlockAnswer>(protocol::DeadlockQuery{0, back});
+    if (!deadlock) return base::error(deadlock.error());
+    if (!deadlock->found) break;
+    all.deadlocks.push_back(*deadlock);
+  }
+  return all;
+}
+
+base::Result<LockspaceList, Failure> Query::lockspaces() {
+  LockspaceList list;
+  const auto take = [&](protocol::LockspacesQuery& question, protocol::LockspacesPage& page) {
+    for (protocol::LockspaceItem& item : page.items) {
+      if (item.state.lockspace <= question.after) return false;
+      question.after = item.state.lockspace;
+      list.lockspaces.push_back(std::move(item));
+    }
+    list.stale = page.stale;
+    return !page.more || !page.items.empty();
+  };
+  const auto told = ask_all<protocol::LockspacesPage>(protocol::LockspacesQuery{}, take);
+  if (!told) return base::error(told.error());
+  return list;
+}
+
+base::Result<BarrierList, Failure> Query::barriers(const std::string& lockspace,
+                                                   const std::string& prefix) {
+  const auto status = this->status();
+  if (!status) return base::error(status.error());
+  BarrierList list;
+  const auto take = [&](protocol::BarriersQuery& question, protocol::BarriersPage& page) {
+    if (page.detailed && page.details.size() != page.items.size()) return false;
+    page.details.resize(page.items.size());
+    for (std::size_t i = 0; i < page.items.size(); ++i) {
+      protocol::BarrierItem& item = page.items[i];
+      if (std::tie(item.lockspace, item.barrier) <=
+          std::tie(question.after_lockspace, question.after_barrier)) {
+        return false;
+      }
+      question.after_lockspace = item.lockspace;
+      question.after_barrier = item.barrier;
+      if (!item.barrier.starts_with(prefix)) continue;
+      list.barriers.push_back({std::move(item), page.details[i]});
+    }
+    list.stale = !page.primary;
+    return !page.more || !page.items.empty();
+  };
+  protocol::BarriersQuery question;
+  question.lockspace = lockspace;
+  question.detailed = tells_barrier_details(*status);
+  const auto told = ask_all<protocol::BarriersPage>(question, take);
+  if (!told) return base::error(told.error());
+  return list;
+}
+
+base::Result<Waits, Failure> Query::waits() {
+  const auto listing = list("", "");
+  if (!listing) return base::error(listing.error());
+  Waits waits;
+  for (const protocol::ListItem& lock : listing->locks) {
+    if (lock.waiting == 0) continue;
+    if (waits.resources.size() == kWaitsMax) {
+      ++waits.left_out;
+      continue;
+    }
+    auto showing = show(lock.lockspace, lock.resource);
+    if (!showing) return base::error(showing.error());
+    waits.resources.push_back(std::move(*showing));
+  }
+  return waits;
+}
+
+base::Result<protocol::Status, Failure> Query::status() {
+  return ask<protocol::Status>(protocol::StatusQuery{});
+}
+
+base::Result<FullStatus, Failure> Query::full_status() {
+  FullStatus full;
+  auto status = this->status();
+  if (!status) return base::error(status.error());
+  auto ring = ask<protocol::RingStatus>(protocol::RingStatusQuery{});
+  if (!ring) return base::error(ring.error());
+  full.status = std::move(*status);
+  full.ring = std::move(*ring);
+  if (const auto cluster = this->cluster()) full.advice = cluster->waits;
+  if (const auto names = this->names()) full.name = name_in(*names, full.status.node);
+  full.narrow_paths = narrow_paths(full.status);
+  full.health = health();
+  if (full.advice.empty() && !full.status.primary)
+    full.advice = outsiders(full.health).value_or(protocol::Outsiders{}).advice;
+  if (const auto info = corosync_info()) full.corosync = info->votes;
+  std::ranges::copy(full.health.counters, std::back_inserter(full.status.counters));
+  return full;
+}
+
+base::Result<RingLog, Failure> Query::ring_log() {
+  RingLog log;
+  const auto take = [&](protocol::RingLogQuery& question, protocol::RingLogPage& page) {
+    for (protocol::RingEvent& event : page.events) {
+      if (event.number <= question.since) return false;
+      question.since = event.number;
+      log.events.push_back(std::move(event));
+    }
+    return !page.more || !page.events.empty();
+  };
+  const auto told = ask_all<protocol::RingLogPage>(protocol::RingLogQuery{}, take);
+  if (!told) return base::error(told.error());
+  return log;
+}
+
+base::Result<Reasons, Failure> Query::why(bool all) {
+  Reasons reasons;
+  for (std::uint32_t back = 0; back == 0 || (all && back < kChangesMax); ++back) {
+    auto why = ask<protocol::Why>(protocol::WhyQuery{0, back});
+    if (!why) return base::error(why.error());
+    if (!why->changed) break;
+    reasons.changes.push_back(std::move(*why));
+  }
+  if (const auto told = status()) {
+    reasons.broken_links = broken_links_of(told->counters);
+    reasons.narrow_paths = narrow_paths(*told);
+  }
+  reasons.health = health();
+  return reasons;
+}
+
+std::optional<protocol::ClusterView> Query::cluster() const {
+  if (liblock::check_daemon(client_.get(), liblock::Since::members) != 0) return std::nullopt;
+  auto view = ask<protocol::ClusterView>(protocol::ClusterQuery{});
+  return view ? std::optional(std::move(*view)) : std::nullopt;
+}
+
+// An older daemon is not asked: liblock refuses the question itself.
+std::optional<protocol::Names> Query::names() const {
+  auto names = ask<protocol::Names>(protocol::NamesQuery{});
+  return names ? std::optional(std::move(*names)) : std::nullopt;
+}
+
+base::Result<protocol::CorosyncInfo, Failure> Query::corosync_info() {
+  return ask<protocol::CorosyncInfo>(protocol::CorosyncCall{});
+}
+
+base::Result<void, Failure> Query::use_settings(const protocol::CorosyncSettings& settings) {
+  const auto answer = ask<protocol::NodeAnswer>(
+      protocol::CorosyncCall{0, protocol::CorosyncAction::use_settings, 0, settings});
+  if (!answer) return base::error(answer.error());
+  if (answer->outcome == protocol::NodeOutcome::done) return {};
+  if (answer->outcome == protocol::NodeOutcome::not_permitted)
+    return base::error(Failure{kPermission, "only root and lockd's user may do this"});
+  return base::error(Failure{
+      kBusy,
+      "lockd did not accept the new settings, possibly because of a concurrent change; try again"});
+}
+
+protocol::Health Query::health() const {
+  auto health = ask<protocol::Health>(protocol::HealthQuery{});
+  return health ? std::move(*health) : protocol::Health{};
+}
+
+base::Result<MemberList, Failure> Query::members() {
+  auto members = ask<protocol::Members>(protocol::MembersQuery{});
+  if (!members) return base::error(members.error());
+  return MemberList{std::move(members->members), cluster(), names(), health()};
+}
+
+base::Result<protocol::Outsiders, Failure> Query::outsiders(const protocol::Health& health) {
+  const auto count =
+      std::ranges::find(health.counters, protocol::kOutsidersCounter, &protocol::Counter::name);
+  if (count == health.counters.end() || count->value == 0) return protocol::Outsiders{};
+  return ask<protocol::Outsiders>(protocol::OutsidersQuery{});
+}
+
+base::Result<RuleList, Failure> Query::rules() {
+  auto rules = ask<protocol::Rules>(protocol::RulesQuery{});
+  if (!rules) return base::error(rules.error());
+  return RuleList{rules->version, std::move(rules->rules)};
+}
+
+base::Result<std::vector<base::AgentBan>, Failure> Query::bans() {
+  auto answer = ask<protocol::Bans>(protocol::BansQuery{});
+  if (!answer) return base::error(answer.error());
+  return std::move(answer->bans);
+}
+
+base::Result<protocol::AdminAnswer, Failure> Query::call(const protocol::AdminCall& call) {
+  return ask<protocol::AdminAnswer>(call);
+}
+
+std::vector<NarrowPath> Query::narrow_paths(const protocol::Status& status) {
+  std::vector<NarrowPath> paths = narrow_paths_of(status.counters);
+  if (paths.empty()) return paths;
+  const auto list = members();
+  if (!list) return paths;
+  for (NarrowPath& path : paths) {
+    for (const protocol::Member& member : list->members) {
+      if (value(member.node) == path.node && path.link == 1) path.address = member.address;
+    }
+    if (!list->cluster || path.link != 2) continue;
+    for (const protocol::ClusterNode& node : list->cluster->nodes) {
+      if (value(node.node) == path.node) path.address = node.second_address;
+    }
+  }
+  return paths;
+}
+
+// Part of the status, among the counters.
+base::Result<KeyUse, Failure> Query::key_use() {
+  constexpr std::string_view kOfNode = "key_of_node_";
+  const auto status = this->status();
+  if (!status) return base::error(status.error());
+  KeyUse use;
+  for (const auto& [name, value] : status->counters) {
+    const auto key = static_cast<std::uint16_t>(value);
+    if (name == "key_in_use") {
+      use.nodes.push_back({status->node, true, key});
+    } else if (name.starts_with(kOfNode)) {
+      std::uint32_t node = 0;
+      const char* end = name.data() + name.size();
+      if (std::from_chars(name.data() + kOfNode.size(), end, node).ptr != end) continue;
+      use.nodes.push_back({protocol::NodeId{node}, false, key});
+    }
+  }
+  std::ranges::sort(use.nodes, {}, &KeyUse::Node::node);
+  return use;
+}
+
+// Asked on a connection of its own: an older daemon does not know the question, and hangs up.
+std::optional<protocol::Meters> Query::meters() const {
+  constexpr int kPatienceMs = 500;
+  const auto query = connect(socket_, kPatienceMs);
+  if (!query) return std::nullopt;
+  auto meters = query->ask<protocol::Meters>(protocol::MetersQuery{});
+  return meters ? std::optional(std::move(*meters)) : std::nullopt;
+}
+
+base::Result<std::vector<protocol::EvsProcesses::Process>, Failure> Query::processes() {
+  std::vector<protocol::EvsProcesses::Process> all;
+  protocol::EvsProcessesQuery question;
+  for (;;) {
+    auto told = ask<protocol::EvsProcesses>(question);
+    if (!told) return base::error(told.error());
+    if (told->processes.empty()) return all;
+    if (told->processes.front().place <= question.after) {
+      return base::error(failure(LOCK_ERROR_PROTOCOL));
+    }
+    question.after = told->processes.back().place;
+    std::ranges::move(told->processes, std::back_inserter(all));
+  }
+}
+
+base::Result<std::vector<std::string>, Failure> Query::groups() {
+  std::vector<std::string> names;
+  protocol::EvsGroupsQuery question;
+  for (;;) {
+    const auto told = ask<protocol::EvsGroups>(question);
+    if (!told) return base::error(told.error());
+    if (told->groups.empty()) return names;
+    if (told->groups.front() <= question.after) return base::error(failure(LOCK_ERROR_PROTOCOL));
+    question.after = told->groups.back();
+    for (const protocol::GroupKey& group : told->groups) {
+      const std::string name = base::text_of(group.bytes);
+      names.push_back(name.substr(0, name.find_last_not_of('\0') + 1));
+    }
+  }
+}
+
+namespace {
+
+constexpr std::chrono::milliseconds kReadyPause{50};
+
+std::optional<Failure> why_not(const std::string& socket) {
+  auto query = Query::connect(socket);
+  if (!query) return query.error();
+  const auto members = query->members();
+  if (!members) return members.error();
+  const auto self = std::ranges::find(members->members, true, &protocol::Member::self);
+  if (self != members->members.end() && self->witness) {
+    return Failure{kUnavailable, "this node is a witness: it votes but grants no locks"};
+  }
+  const auto full = query->full_status();
+  if (!full) return full.error();
+  const protocol::Status& status = full->status;
+  if (status.primary && status.state == "active") return std::nullopt;
+  std::string why = full->advice;
+  if (why.empty() && status.votes < status.quorum) {
+    why = "no quorum: " + std::to_string(status.votes) + " of " +
+          std::to_string(status.votes_configured) + " votes are present, and " +
+          std::to_string(status.quorum) + " are needed";
+  }
+  if (why.empty()) why = "the daemon is " + status.state;
+  if (!full->narrow_paths.empty()) why += "; " + in_words(full->narrow_paths);
+  return Failure{kUnavailable, "no locks are granted here: " + why};
+}
+
+}  // namespace
+
+std::optional<Failure> await_ready(base::Duration wait, const std::string& socket) {
+  const auto deadline = std::chrono::steady_clock::now() + wait;
+  while (true) {
+    std::optional<Failure> why = why_not(socket);
+    if (!why || std::chrono::steady_clock::now() >= deadline) return why;
+    std::this_thread::sleep_for(kReadyPause);
+  }
+}
+
+}  // namespace liblock::reports

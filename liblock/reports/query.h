@@ -1,0 +1,134 @@
+// Asks the daemon about locks, the cluster and itself: by the messages of liblock/protocol, over a
+// connection of liblock. Blocks as liblock/query.h says.
+#pragma once
+
+#include <functional>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "base/result.h"
+#include "liblock/client/succession.h"
+#include "liblock/reports/client.h"
+#include "liblock/reports/deadlocks.h"
+#include "liblock/reports/failure.h"
+#include "liblock/reports/happenings.h"
+#include "liblock/reports/lists.h"
+#include "liblock/reports/members.h"
+#include "liblock/reports/rules.h"
+#include "liblock/reports/showing.h"
+#include "liblock/reports/status.h"
+#include "liblock/reports/watch_options.h"
+
+namespace liblock::reports {
+
+constexpr std::size_t kWaitsMax = 1000;
+
+struct LockPage {
+  std::size_t found = 0;  // All that were chosen.
+  std::vector<Showing> locks;
+};
+
+class Query {
+ public:
+  // 0: as patient as liblock is.
+  static base::Result<Query, Failure> connect(const std::string& socket, int patience_ms = 0);
+
+  // An empty lockspace: all of them.
+  base::Result<LockList, Failure> list(const std::string& lockspace, const std::string& prefix);
+  base::Result<Showing, Failure> show(const std::string& lockspace, const std::string& name);
+
+  // The same without when each program made its last call, which costs a question each.
+  base::Result<Showing, Failure> locks_on(const std::string& lockspace, const std::string& name);
+
+  // So many of the chosen locks, from this place on.
+  base::Result<LockPage, Failure> page(const LockList& list, const LockChoice& choice,
+                                       std::size_t first, std::size_t count);
+  base::Result<Deadlocks, Failure> deadlocks();
+  base::Result<LockspaceList, Failure> lockspaces();
+  base::Result<BarrierList, Failure> barriers(const std::string& lockspace,
+                                              const std::string& prefix);
+
+  // Where somebody waits now, in any lockspace; at most kWaitsMax resources.
+  base::Result<Waits, Failure> waits();
+  base::Result<protocol::Status, Failure> status();
+  base::Result<FullStatus, Failure> full_status();
+  base::Result<RingLog, Failure> ring_log();
+  base::Result<Reasons, Failure> why(bool all);
+  base::Result<MemberList, Failure> members();
+
+  // The result is empty if the daemon with this health report is too old for the query.
+  base::Result<protocol::Outsiders, Failure> outsiders(const protocol::Health& health);
+
+  // What this status tells of them, with their addresses.
+  std::vector<NarrowPath> narrow_paths(const protocol::Status& status);
+
+  // This asks once, and does not wait for the outcome.
+  base::Result<protocol::AdminAnswer, Failure> call(const protocol::AdminCall& call);
+
+  // The quorum and the settings of programs that were written for corosync.
+  base::Result<protocol::CorosyncInfo, Failure> corosync_info();
+  base::Result<void, Failure> use_settings(const protocol::CorosyncSettings& settings);
+
+  base::Result<RuleList, Failure> rules();
+  base::Result<std::vector<base::AgentBan>, Failure> bans();
+  base::Result<KeyUse, Failure> key_use();
+
+  // How long things take there. None: an older daemon.
+  std::optional<protocol::Meters> meters() const;
+
+  // Who is in which process group, on all nodes.
+  base::Result<std::vector<protocol::EvsProcesses::Process>, Failure> processes();
+
+  // Names of the EVS groups that programs on this machine have joined.
+  base::Result<std::vector<std::string>, Failure> groups();
+
+  // Gives `tell` line after line, until it has had enough, the count is reached, or the daemon
+  // refuses. An empty lockspace: all of them.
+  base::Result<void, Failure> watch(const WatchOptions& options, const std::string& lockspace,
+                                    const std::function<bool(const std::string& line)>& tell);
+
+  // Who leads this election, now and after each change, until `tell` has had enough or, if `wait`
+  // is given, that is over.
+  base::Result<void, Failure> lead(const std::string& lockspace, const std::string& name,
+                                   std::optional<base::Duration> wait,
+                                   const std::function<bool(const liblock::Leadership&)>& tell);
+
+  // Writes down what happens at the daemon, over connections of its own, for ever.
+  [[noreturn]] static void follow(const std::string& socket, Happenings& happenings);
+
+  lock_client* client() const { return client_.get(); }
+  Failure failure(int error) const { return failure_of(error, client_.get(), socket_); }
+
+ private:
+  Query(Client client, std::string socket)
+      : client_(std::move(client)), socket_(std::move(socket)) {}
+
+  template <typename Answer>
+  base::Result<Answer, Failure> ask(const protocol::Request& question) const;
+
+  // Asks for page after page. `take` has each, moves the question on behind it, and answers false
+  // if the daemon makes no progress.
+  template <typename Page, typename Question, typename Take>
+  base::Result<void, Failure> ask_all(Question question, Take take) const;
+
+  // None: an older daemon, which does not know the question.
+  std::optional<protocol::ClusterView> cluster() const;
+  std::optional<protocol::Names> names() const;
+
+  // The result is empty if the daemon is too old for the query.
+  protocol::Health health() const;
+
+  void add_last_calls(Showing& showing) const;
+
+  Client client_;
+  std::string socket_;
+};
+
+// Whether this machine's daemon can grant locks: for start scripts and health checks.
+
+// Asks until it can, or the time to wait is over: then why not.
+std::optional<Failure> await_ready(base::Duration wait, const std::string& socket);
+
+}  // namespace liblock::reports

@@ -1,0 +1,129 @@
+#include "liblock/reports/showing.h"
+
+#include <algorithm>
+#include <chrono>
+#include <sstream>
+
+#include "liblock/reports/duration.h"
+#include "liblock/reports/name.h"
+#include "liblock/reports/value.h"
+
+namespace liblock::reports {
+namespace {
+
+// A table that was lost with its last holder is held back as a whole for a while.
+const char* const kNobody = "unknown; earlier leases must expire first";
+
+std::string standing(const ShownLock& lock) {
+  if (!lock.waiting) return lock.orphan ? "holds, orphan" : "holds";
+  return (lock.granted ? "converts " : "waits ") + std::to_string(lock.position);
+}
+
+Cell mode(const ShownLock& lock) {
+  const std::string mode(to_string(lock.mode));
+  const bool converts = lock.granted && lock.waiting;
+  return {mode + (converts ? " to " + std::string(to_string(lock.wants)) : ""), mode};
+}
+
+// The clocks of two nodes may differ: nothing began in the future.
+Cell age(const ShownLock& lock) {
+  if (lock.since == 0) return {"-", Json()};
+  const std::uint32_t seconds = lock.now - std::min(lock.since, lock.now);
+  return {seconds == 0 ? "0s" : format_duration(std::chrono::seconds(seconds)), seconds};
+}
+
+// In whole seconds: the daemon hears of calls a few times in a lease.
+Cell last_call(const ShownLock& lock) {
+  if (!lock.granted) return {"-"};
+  if (!lock.last_call) return {"-", Json()};
+  const auto seconds = std::chrono::floor<std::chrono::seconds>(*lock.last_call);
+  return {(seconds.count() == 0 ? "0s" : format_duration(seconds)) + " ago", seconds.count()};
+}
+
+Cell flags(base::LockFlags flags) {
+  const std::string text = base::to_text(flags);
+  Json names = Json::array();
+  std::istringstream words(text);
+  for (std::string word; std::getline(words, word, '|');) names.push_back(word);
+  return {text.empty() ? "-" : text, names};
+}
+
+const Column<ShownLock> kShown[] = {
+    {"", nullptr, [](auto& v) { return Cell{standing(v)}; }},
+    {"MODE", "mode", [](auto& v) { return mode(v); }},
+    {"TOKEN", nullptr, [](auto& v) { return cell::number(value(v.token)); }},
+    {"NODE", "node", [](auto& v) { return cell::node(v.node, v.orphaned); }},
+    {nullptr, "session", [](auto& v) { return cell::count(value(v.session)); }},
+    {nullptr, "request", [](auto& v) { return cell::count(value(v.request)); }},
+    {"PID", "pid", [](auto& v) { return cell::number(v.pid); }},
+    {"UID", "uid",
+     [](auto& v) {
+       return Cell{v.pid == 0 ? "-" : std::to_string(v.uid), v.uid};
+     }},
+    {nullptr, "command", [](auto& v) { return cell::name(v.command); }},
+    {nullptr, "orphaned", [](auto& v) { return cell::flag(v.orphaned); }},
+    {nullptr, "orphan", [](auto& v) { return cell::flag(v.orphan); }},
+    {nullptr, "flags", [](auto& v) { return flags(v.flags); }},
+    {nullptr, "owner", [](auto& v) { return cell::count(v.owner); }},
+    {nullptr, "since", [](auto& v) { return cell::json(or_null(v.since != 0, v.since)); }},
+    {"SINCE", "age_seconds", [](auto& v) { return age(v); }},
+    {"FLAGS", nullptr, [](auto& v) { return flags(v.flags); },
+     [](auto& v) { return v.flags != 0; }},
+    {"LAST CALL", "last_call_seconds", [](auto& v) { return last_call(v); },
+     [](auto& v) { return v.last_call.has_value(); }},
+    {nullptr, "token", [](auto& v) { return cell::only_if(v.granted, value(v.token)); }},
+    {nullptr, "converts_to",
+     [](auto& v) { return cell::only_if(v.granted, or_null(v.waiting, to_string(v.wants))); }},
+    {nullptr, "position", [](auto& v) { return cell::only_if(v.waiting, v.position); }},
+    {"COMMAND", nullptr,
+     [](auto& v) {
+       const bool nobody = v.granted && value(v.session) == 0;
+       return nobody ? Cell{kNobody} : cell::name(v.command);
+     }},
+};
+
+std::string value_text(const Showing& showing) {
+  if (!showing.value && !showing.value_invalid) return "";
+  std::string text = "value";
+  if (showing.value) {
+    text += " " + digits_of(base::text_of(*showing.value));
+    const std::string readable = format_value(*showing.value);
+    if (!readable.starts_with("0x")) text += ": " + printable(readable);
+  }
+  if (showing.value_invalid) text += " (invalid: the last holder with write access did not finish)";
+  return text + "\n";
+}
+
+}  // namespace
+
+std::string text_of(const Showing& showing) {
+  const std::string notice = showing.stale ? kStaleNotice : "";
+  if (showing.locks.empty()) return notice + printable(showing.name) + " is free.\n";
+  return notice + table(kShown, showing.locks) + value_text(showing);
+}
+
+std::string json_of(const Showing& showing) {
+  Json holders = Json::array();
+  Json waiters = Json::array();
+  for (const ShownLock& lock : showing.locks) {
+    (lock.granted ? holders : waiters).push_back(lock_json(lock));
+  }
+  return line({{"lockspace", text(showing.lockspace)},
+               {"name", text(showing.name)},
+               {"holders", holders},
+               {"waiters", waiters},
+               {"value", value_json(showing.value)},
+               {"value_invalid", showing.value_invalid},
+               {"stale", showing.stale}});
+}
+
+Json value_json(const std::optional<base::ValueBlock>& value) {
+  if (!value) return {};
+  return {{"text", text(format_value(*value))}, {"hex", digits_of(base::text_of(*value))}};
+}
+
+Json lock_json(const ShownLock& lock) {
+  return json_of(kShown, lock);
+}
+
+}  // namespace liblock::reports

@@ -1,0 +1,39 @@
+// The state of this machine's daemon and its ring, and the reasons for ring changes.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "liblock/protocol/messages.h"
+#include "liblock/reports/narrow_paths.h"
+
+namespace liblock::reports {
+
+// `only_ring` and `counters` select the text output. JSON always includes everything.
+struct FullStatus {
+  protocol::Status status;
+  protocol::RingStatus ring;
+  std::string advice;  // Describes a membership problem; empty if none is known.
+  std::vector<NarrowPath> narrow_paths{};
+  std::string name{};         // Empty if this node has no name, or the daemon is older.
+  protocol::Health health{};  // An older daemon leaves it empty.
+  bool only_ring = false;
+  bool counters = false;
+  std::optional<protocol::VoteState> corosync{};  // An older daemon leaves it empty.
+};
+
+struct Reasons {
+  std::vector<protocol::Why> changes;  // Newest first; may be empty.
+  std::vector<BrokenLink> broken_links{};
+  std::vector<NarrowPath> narrow_paths{};
+  protocol::Health health{};
+};
+
+std::string text_of(const FullStatus& status);
+std::string text_of(const Reasons& reasons);
+
+std::string json_of(const FullStatus& status);
+std::string json_of(const Reasons& reasons);
+
+}  // namespace liblock::reports
