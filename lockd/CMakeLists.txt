@@ -60,7 +60,7 @@ ringlock_library(lockd_replica MUTABLE
   LINKS lockd_state evs)
 ringlock_library(lockd_core MUTABLE
   SOURCES
-    agent/link.cc
+    agent_link/link.cc
     clients/access/access_rules.cc
     clients/access/permissions.cc
     clients/admin/member_requests.cc
@@ -110,7 +110,7 @@ ringlock_library(lockd_shell
     shell/admin/members_file.cc
     shell/admin/node_secrets.cc
     shell/admin/recovery.cc
-    shell/agent_listener.cc
+    shell/agents/agent_listener.cc
     shell/agents/certificate_renewals.cc
     shell/agents/handshake_thread.cc
     shell/agents/handshakes.cc
@@ -158,8 +158,8 @@ target_compile_definitions(lockd PRIVATE RINGLOCK_VERSION="${PROJECT_VERSION}")
 
 # The program of machines outside the ring, which has the same socket.
 ringlock_library(lockd_agent_parts
-  SOURCES shell/agent_program/agent.cc shell/agent_program/config.cc shell/agent_program/seeker.cc shell/agent_program/state_file.cc
+  SOURCES agent/agent.cc agent/config.cc agent/seeker.cc agent/state_file.cc
   LINKS lockd_shell)
 target_compile_definitions(lockd_agent_parts PRIVATE RINGLOCK_VERSION="${PROJECT_VERSION}")
-ringlock_program(lockd-agent SOURCES shell/agent_program/main.cc LINKS lockd_agent_parts)
+ringlock_program(lockd-agent SOURCES agent/main.cc LINKS lockd_agent_parts)
 target_compile_definitions(lockd-agent PRIVATE RINGLOCK_VERSION="${PROJECT_VERSION}")

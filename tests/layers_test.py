@@ -42,12 +42,12 @@ FOLDERS = {
     "lockd/paths": ["base", "liblock/protocol"],
     "lockd/clients": ["base", "evs", "dlm", "barrier", "liblock/protocol", "lockd/members", "lockd/state", "lockd/replica"],
     "lockd": ["base", "evs", "lockd/record", "lockd/replica", "lockd/clients"],
-    "lockd/agent": ["base", "liblock/protocol", "lockd/clients"],
+    "lockd/agent_link": ["base", "liblock/protocol", "lockd/clients"],
     "lockd/admin": ["base", "liblock/protocol"],
-    "lockd/shell/tls": ["base", "base/os", "evs/net", "liblock/api", "liblock/protocol", "lockd/agent"],
-    "lockd/shell/agent_program": ["base", "base/os", "evs/net", "liblock/api", "liblock/protocol", "lockd/agent", "lockd/clients",
+    "lockd/shell/tls": ["base", "base/os", "evs/net", "liblock/api", "liblock/protocol", "lockd/agent_link"],
+    "lockd/agent": ["base", "base/os", "evs/net", "liblock/api", "liblock/protocol", "lockd/agent_link", "lockd/clients",
                                   "lockd/shell", "lockd/shell/tls"],
-    "lockd/shell": ["base", "base/os", "evs", "evs/net", "liblock/api", "liblock/protocol", "lockd", "lockd/agent", "lockd/members",
+    "lockd/shell": ["base", "base/os", "evs", "evs/net", "liblock/api", "liblock/protocol", "lockd", "lockd/agent_link", "lockd/members",
                     "lockd/record", "lockd/state", "lockd/replica", "lockd/paths", "lockd/clients", "lockd/admin",
                     "lockd/shell/tls"],
     "tools": ["base", "base/os", "liblock"],
@@ -98,7 +98,7 @@ DOORS = {
     "lockd/clients": ["clients", "connections/client_scheduler", "connections/client_connection", "connections/daemon_event", "connections/fair_share",
                       "groups/instances", "admin/member_requests", "queries/queries", "queries/watchers"],
     "lockd": ["daemon"],
-    "lockd/agent": ["link", "bans"],
+    "lockd/agent_link": ["link", "bans"],
     "lockd/shell/tls": ["authority", "carrier", "derived_key", "psk_tls", "tls", "tls_defaults"],
     "lockd/admin": ["files", "operations", "recovery_check", "tunnels"],
     "lockd/shell": ["background", "client_server", "config", "config_table", "log/log", "ring/name_resolver",
@@ -141,7 +141,7 @@ FORBIDDEN_WORDS = {
 
 # What the simulator links is pure: whole folders, and parts of others.
 PURE_FOLDERS = ["base", "evs", "dlm", "barrier", "liblock/protocol", "liblock/client", "lockd/members", "lockd/record",
-                "lockd/state", "lockd/replica", "lockd/paths", "lockd/clients", "lockd", "lockd/agent", "lockd/admin",
+                "lockd/state", "lockd/replica", "lockd/paths", "lockd/clients", "lockd", "lockd/agent_link", "lockd/admin",
                 "liblock/gateway"]
 PURE_NOUNS = ["evs/net/aead", "evs/net/lives", "evs/net/opener", "evs/net/record", "evs/net/repeater",
               "evs/net/replay_window", "evs/net/sealer", "liblock/evs/evs_machine"]

@@ -17,7 +17,7 @@
 #include "lockd/replica/clock_watch.h"
 #include "lockd/shell/admin/administration.h"
 #include "lockd/shell/admin/members_file.h"
-#include "lockd/shell/agent_listener.h"
+#include "lockd/shell/agents/agent_listener.h"
 #include "lockd/shell/busy_polling.h"
 #include "lockd/shell/client_server.h"
 #include "lockd/shell/config.h"

@@ -10,7 +10,7 @@
 
 #include "base/check.h"
 #include "lockd/shell/admin/node_secrets.h"
-#include "lockd/shell/agent_listener.h"
+#include "lockd/shell/agents/agent_listener.h"
 #include "lockd/shell/client_server.h"
 #include "lockd/shell/disk/record_store.h"
 #include "lockd/shell/log/log.h"

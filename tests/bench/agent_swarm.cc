@@ -9,7 +9,7 @@
 #include <memory>
 #include <vector>
 
-#include "lockd/shell/agent_program/agent.h"
+#include "lockd/agent/agent.h"
 
 int main(int argc, char** argv) {
   std::signal(SIGPIPE, SIG_IGN);

@@ -1,6 +1,6 @@
 // Machines outside the ring: their clients reach a daemon through a link with the real ends
-// (lockd/agent/link.h). Links are cut, and agents die and come back at another node. All that is
-// drawn here comes from a stream of its own, so that runs without agents stay as they are.
+// (lockd/agent_link/link.h). Links are cut, and agents die and come back at another node. All that
+// is drawn here comes from a stream of its own, so that runs without agents stay as they are.
 #include <algorithm>
 #include <chrono>
 #include <utility>

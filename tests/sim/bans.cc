@@ -1,7 +1,7 @@
 // An administrator bans agents while their clients hold locks, and lifts the bans again.
 #include <algorithm>
 
-#include "lockd/agent/bans.h"
+#include "lockd/agent_link/bans.h"
 #include "tests/sim/world.h"
 
 namespace sim {

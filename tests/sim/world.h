@@ -14,7 +14,7 @@
 
 #include "base/moment.h"
 #include "lockd/admin/recovery_check.h"
-#include "lockd/agent/link.h"
+#include "lockd/agent_link/link.h"
 #include "lockd/members/member_change.h"
 #include "tests/sim/aim.h"
 #include "tests/sim/barrier_checker.h"

@@ -10,7 +10,7 @@
 
 #include "base/bytes.h"
 #include "liblock/api/descriptor.h"
-#include "lockd/agent/link.h"
+#include "lockd/agent_link/link.h"
 #include "lockd/shell/tls/tls.h"
 
 namespace lockd {

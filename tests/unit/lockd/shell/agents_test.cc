@@ -17,9 +17,9 @@
 #include <vector>
 
 #include "evs/net/address.h"
-#include "lockd/shell/agent_listener.h"
-#include "lockd/shell/agent_program/agent.h"
-#include "lockd/shell/agent_program/config.h"
+#include "lockd/agent/agent.h"
+#include "lockd/agent/config.h"
+#include "lockd/shell/agents/agent_listener.h"
 #include "lockd/shell/tls/authority.h"
 #include "lockd/shell/tls/tls.h"
 #include "tests/unit/evs_net/loop.h"

@@ -1,4 +1,4 @@
-#include "lockd/agent/link.h"
+#include "lockd/agent_link/link.h"
 
 #include <algorithm>
 #include <utility>

@@ -1,4 +1,4 @@
-#include "lockd/shell/agent_program/config.h"
+#include "lockd/agent/config.h"
 
 #include <algorithm>
 #include <filesystem>

@@ -13,8 +13,8 @@
 
 #include "base/result.h"
 #include "base/time.h"
-#include "lockd/shell/agent_program/config.h"
-#include "lockd/shell/agent_program/seeker.h"
+#include "lockd/agent/config.h"
+#include "lockd/agent/seeker.h"
 #include "lockd/shell/client_server.h"
 #include "lockd/shell/log/log.h"
 #include "lockd/shell/tls/carrier.h"

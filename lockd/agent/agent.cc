@@ -1,4 +1,4 @@
-#include "lockd/shell/agent_program/agent.h"
+#include "lockd/agent/agent.h"
 
 #include <algorithm>
 #include <chrono>

@@ -17,7 +17,7 @@
 #include "base/bytes.h"
 #include "base/result.h"
 #include "liblock/protocol/messages.h"
-#include "lockd/agent/bans.h"
+#include "lockd/agent_link/bans.h"
 #include "lockd/clients/connections/client_connection.h"
 #include "lockd/members/address_book.h"
 #include "lockd/shell/agents/certificate_renewals.h"

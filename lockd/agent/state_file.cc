@@ -1,4 +1,4 @@
-#include "lockd/shell/agent_program/state_file.h"
+#include "lockd/agent/state_file.h"
 
 #include <toml++/toml.h>
 
@@ -8,7 +8,7 @@
 
 #include "base/address.h"
 #include "base/os/durable_file.h"
-#include "lockd/agent/link.h"
+#include "lockd/agent_link/link.h"
 #include "lockd/shell/config.h"
 
 namespace lockd {

@@ -1,4 +1,4 @@
-#include "lockd/shell/agent_listener.h"
+#include "lockd/shell/agents/agent_listener.h"
 
 #include <strings.h>
 #include <sys/eventfd.h>

@@ -1,4 +1,4 @@
-#include "lockd/shell/agent_program/seeker.h"
+#include "lockd/agent/seeker.h"
 
 #include <sys/socket.h>
 

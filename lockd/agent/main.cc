@@ -1,5 +1,5 @@
 // The options, exit codes and signals of lockd-agent. The agent itself is in
-// lockd/shell/agent_program/agent.h.
+// lockd/agent/agent.h.
 #include <signal.h>
 #include <sysexits.h>
 #include <unistd.h>
@@ -11,8 +11,8 @@
 #include <memory>
 #include <string>
 
-#include "lockd/shell/agent_program/agent.h"
-#include "lockd/shell/agent_program/config.h"
+#include "lockd/agent/agent.h"
+#include "lockd/agent/config.h"
 #include "lockd/shell/client_server.h"
 #include "lockd/shell/log/log.h"
 #include "lockd/shell/service_manager.h"

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "base/result.h"
-#include "lockd/shell/agent_program/state_file.h"
+#include "lockd/agent/state_file.h"
 #include "lockd/shell/log/log.h"
 #include "lockd/shell/tls/authority.h"
 #include "lockd/shell/tls/tls.h"
