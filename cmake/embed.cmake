@@ -1,5 +1,5 @@
 # cmake -DOUT=FILE -DFOLDER=FOLDER -DNAMES=name,name -P embed.cmake generates a source file that embeds the named files and
-# defines the look-up function declared in tools/web/site.h.
+# defines the look-up function declared in lockd/web/site.h.
 string(REPLACE "," ";" names "${NAMES}")
 set(arrays "")
 set(cases "")
@@ -12,5 +12,5 @@ foreach(name ${names})
   string(APPEND cases "  if (name == \"${name}\") return {reinterpret_cast<const char*>(kFile${number}), sizeof kFile${number}};\n")
   math(EXPR number "${number} + 1")
 endforeach()
-file(WRITE ${OUT} "#include \"tools/web/site.h\"\n\nnamespace tools::web {\nnamespace {\n${arrays}}  // namespace\n
-std::string_view file_named(std::string_view name) {\n${cases}  return {};\n}\n\n}  // namespace tools::web\n")
+file(WRITE ${OUT} "#include \"lockd/web/site.h\"\n\nnamespace lockd::web {\nnamespace {\n${arrays}}  // namespace\n
+std::string_view file_named(std::string_view name) {\n${cases}  return {};\n}\n\n}  // namespace lockd::web\n")

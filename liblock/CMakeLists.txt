@@ -21,18 +21,6 @@ ringlock_library(liblock_core MUTABLE
     evs/evs_machine.cc
   LINKS liblock_protocol base)
 
-# The pure core of lockd-web's lock API.
-ringlock_library(liblock_gateway
-  SOURCES
-    gateway/arrival.cc
-    gateway/calls.cc
-    gateway/caller_session.cc
-    gateway/gateway.cc
-    gateway/holds.cc
-    gateway/leaders.cc
-    gateway/lookups.cc
-  LINKS liblock_core)
-
 # The C library, shared (`liblock`) and static (`liblock_static`), with all that it stands on inside.
 add_library(liblock_objects OBJECT
   api/barrier.cc

@@ -163,3 +163,5 @@ ringlock_library(lockd_agent_parts
 target_compile_definitions(lockd_agent_parts PRIVATE RINGLOCK_VERSION="${PROJECT_VERSION}")
 ringlock_program(lockd-agent SOURCES agent/main.cc LINKS lockd_agent_parts)
 target_compile_definitions(lockd-agent PRIVATE RINGLOCK_VERSION="${PROJECT_VERSION}")
+
+add_subdirectory(web)

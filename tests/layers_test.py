@@ -15,6 +15,9 @@ import subprocess
 import sys
 import tempfile
 
+# Every part of lockctl may include these folders.
+LOCKCTL = ["base", "base/os", "liblock", "liblock/api", "liblock/reports", "tools/lockctl/common"]
+
 # Whom a folder may include: these folders, not those inside of them. The innermost folder of a file counts, also of one
 # that is included. Standard and system headers are judged by the words below.
 FOLDERS = {
@@ -28,11 +31,11 @@ FOLDERS = {
     "liblock/include": ["liblock"],
     "liblock/protocol": ["base"],
     "liblock/client": ["base", "liblock/protocol"],
-    "liblock/gateway": ["base", "liblock/protocol", "liblock/client"],
     "liblock/api": ["base", "base/os", "liblock", "liblock/protocol", "liblock/client"],
     "liblock/evs": ["base", "base/os", "liblock", "liblock/protocol", "liblock/api"],
     "liblock/fence": ["base", "base/os", "liblock", "liblock/protocol", "liblock/api"],
     "liblock/ticket": ["liblock", "liblock/api", "liblock/client"],
+    "liblock/reports": ["base", "base/os", "liblock", "liblock/protocol", "liblock/client", "liblock/api"],
     "liblock/compat": ["base", "base/os", "liblock", "liblock/api"],
     "liblock/corosync": ["base", "liblock/protocol", "liblock/api", "liblock/evs", "liblock/compat"],
     "lockd/members": ["base", "evs"],
@@ -46,28 +49,26 @@ FOLDERS = {
     "lockd/admin": ["base", "liblock/protocol"],
     "lockd/shell/tls": ["base", "base/os", "evs/net", "liblock/api", "liblock/protocol", "lockd/agent_link"],
     "lockd/agent": ["base", "base/os", "evs/net", "liblock/api", "liblock/protocol", "lockd/agent_link", "lockd/clients",
-                                  "lockd/shell", "lockd/shell/tls"],
+                    "lockd/shell", "lockd/shell/tls"],
     "lockd/shell": ["base", "base/os", "evs", "evs/net", "liblock/api", "liblock/protocol", "lockd", "lockd/agent_link", "lockd/members",
                     "lockd/record", "lockd/state", "lockd/replica", "lockd/paths", "lockd/clients", "lockd/admin",
                     "lockd/shell/tls"],
-    "tools": ["base", "base/os", "liblock"],
-    "tools/lockctl": ["base", "base/os", "liblock", "liblock/api", "tools", "tools/lockctl/ask", "tools/lockctl/hold", "tools/lockctl/run",
-                      "tools/lockctl/setup", "tools/lockctl/top", "tools/lockctl/admin", "tools/lockctl/corosync", "tools/lockctl/common"],
-    "tools/lockctl/common": ["base", "base/os", "liblock", "liblock/api", "tools"],
-    "tools/lockctl/corosync": ["base", "liblock/protocol", "lockd/admin", "lockd/shell/tls", "tools/lockctl/common", "tools/lockctl/admin",
-                               "tools/lockctl/setup"],
-    "tools/lockctl/admin": ["base", "base/os", "liblock/api", "lockd/admin", "lockd/shell/tls", "tools/lockctl/common", "tools/lockctl/ask",
-                            "tools/lockctl/setup"],
-    "tools/lockctl/ask": ["base", "base/os", "liblock", "liblock/protocol", "liblock/client", "liblock/api", "tools",
-                          "tools/lockctl/common"],
-    "tools/lockctl/hold": ["base", "base/os", "liblock", "tools", "tools/lockctl/common", "tools/lockctl/run"],
-    "tools/lockctl/run": ["base", "base/os", "liblock", "liblock/api", "tools", "tools/lockctl/common", "tools/lockctl/ask"],
-    "tools/lockctl/setup": ["base", "base/os", "liblock/api", "lockd/admin", "lockd/shell/tls", "tools", "tools/lockctl/common",
-                            "tools/lockctl/ask"],
-    "tools/lockctl/top": ["base", "liblock/protocol", "tools/lockctl/common", "tools/lockctl/ask"],
-    "tools/web": ["base", "base/os", "liblock/api", "liblock/protocol", "tools/lockctl/common", "tools/lockctl/ask"],
-    "tools/web/program": ["base", "base/os", "tools/lockctl/common", "tools/web", "tools/web/locks"],
-    "tools/web/locks": ["base", "base/os", "liblock/api", "liblock/gateway", "tools/lockctl/common", "tools/web"],
+    "lockd/web/gateway": ["base", "liblock/protocol", "liblock/client"],
+    "lockd/web": ["base", "base/os", "liblock/api", "liblock/protocol", "liblock/reports"],
+    "lockd/web/locks": ["base", "base/os", "liblock/api", "liblock/reports", "lockd/web", "lockd/web/gateway"],
+    "lockd/web/program": ["base", "base/os", "liblock/reports", "lockd/web", "lockd/web/locks"],
+    "tools": ["base", "base/os", "liblock", "liblock/reports"],
+    "tools/lockctl": [*LOCKCTL, "tools/lockctl/ask", "tools/lockctl/hold", "tools/lockctl/run", "tools/lockctl/setup",
+                      "tools/lockctl/top", "tools/lockctl/admin", "tools/lockctl/corosync"],
+    "tools/lockctl/common": ["base", "base/os", "liblock", "liblock/api", "liblock/reports"],
+    "tools/lockctl/corosync": [*LOCKCTL, "liblock/protocol", "lockd/admin", "lockd/shell/tls", "tools/lockctl/admin",
+                               "tools/lockctl/ask", "tools/lockctl/setup"],
+    "tools/lockctl/admin": [*LOCKCTL, "lockd/admin", "lockd/shell/tls", "tools/lockctl/ask", "tools/lockctl/setup"],
+    "tools/lockctl/ask": [*LOCKCTL, "liblock/protocol", "liblock/client"],
+    "tools/lockctl/hold": [*LOCKCTL, "tools/lockctl/run"],
+    "tools/lockctl/run": [*LOCKCTL, "tools/lockctl/ask"],
+    "tools/lockctl/setup": [*LOCKCTL, "lockd/admin", "lockd/shell/tls", "tools/lockctl/ask"],
+    "tools/lockctl/top": [*LOCKCTL, "liblock/protocol"],
     "tools/relay": ["base", "base/os", "evs/net"],
     "examples": ["liblock"],
 }
@@ -83,7 +84,7 @@ DOORS = {
     "liblock/api": ["ask", "daemon_version", "link", "clocks", "copy_text", "defaults", "descriptor", "error", "guarded", "owner",
                     "polling", "quiet_thread", "arguments", "handle", "holder_queries"],
     "liblock/evs": ["evs_machine"],
-    "liblock/gateway": ["gateway", "calls"],
+    "lockd/web/gateway": ["gateway", "calls"],
     "liblock/fence": [],
     "liblock/ticket": [],
     "liblock/compat": ["corosync/corotypes"],
@@ -103,16 +104,13 @@ DOORS = {
     "lockd/admin": ["files", "operations", "recovery_check", "tunnels"],
     "lockd/shell": ["background", "client_server", "config", "config_table", "log/log", "ring/name_resolver",
                     "service_manager"],
-    "tools/lockctl/ask": ["query", "barrier_text", "blocking", "cached", "columns", "evs_text", "happenings", "leader",
-                          "doctor", "lists", "settings",
-                          "members", "reports", "showing", "status", "watch_json"],
     "tools/lockctl/hold": ["hold", "hold_verbs"],
     "tools/lockctl/run": ["run", "acquire", "guard", "patience", "run_verb", "signals"],
     "tools/lockctl/setup": ["agent", "cluster_file", "corosync_file", "import", "keys", "local_node", "setup", "setup_verb"],
     "tools/lockctl/admin": ["agents", "cluster_nodes", "invite", "join", "key_rotation", "node_entries", "recover", "report"],
     "tools/lockctl/corosync": ["configure", "reload"],
     "tools/lockctl/top": ["top"],
-    "tools/web/locks": ["lock_service"],
+    "lockd/web/locks": ["lock_service"],
 }
 
 # What an example includes of the ring, as a program outside the tree would: what is installed for that.
@@ -129,9 +127,10 @@ FORBIDDEN_WORDS = {
     "evs/net": LOOP_CLOCKS,
     "dlm": PURE_WORDS,
     "barrier": PURE_WORDS,
-    "liblock": ["uv.h", "uv_now", "mbedtls"],
+    "liblock": ["uv.h", "uv_now", "mbedtls", "CLI/"],
     "liblock/protocol": PURE_WORDS,
     "lockd": LOOP_CLOCKS,
+    "lockd/web": ["uv.h", "mbedtls"],
     "tools": ["uv.h", "mbedtls"],
     "tools/relay": ["mbedtls"],
     "tests": [],
@@ -142,7 +141,7 @@ FORBIDDEN_WORDS = {
 # What the simulator links is pure: whole folders, and parts of others.
 PURE_FOLDERS = ["base", "evs", "dlm", "barrier", "liblock/protocol", "liblock/client", "lockd/members", "lockd/record",
                 "lockd/state", "lockd/replica", "lockd/paths", "lockd/clients", "lockd", "lockd/agent_link", "lockd/admin",
-                "liblock/gateway"]
+                "lockd/web/gateway"]
 PURE_NOUNS = ["evs/net/aead", "evs/net/lives", "evs/net/opener", "evs/net/record", "evs/net/repeater",
               "evs/net/replay_window", "evs/net/sealer", "liblock/evs/evs_machine"]
 
@@ -349,6 +348,9 @@ PLANTED = [
     ("lockd/state/a.cc", '#include "lockd/replica/replica.h"\n', "must not include lockd/replica/replica.h"),
     ("lockd/clients/a.cc", '#include "lockd/replica/impl.h"\n', "not a door of lockd/replica/"),
     ("tools/a.cc", '#include "lockd/shell/config.h"\n', "must not include lockd/shell/config.h"),
+    ("lockd/web/a.cc", '#include "tools/lockctl/common/options.h"\n', "must not include tools/lockctl"),
+    ("lockd/web/gateway/a.cc", "auto t = Clock::now();\n", "`::now(`"),
+    ("liblock/reports/a.cc", "#include <CLI/CLI.hpp>\n", "`CLI/`"),
     ("tests/sim/a.cc", "#include <uv.h>\n", "`uv.h`"),
     ("examples/a.cc", '#include "base/ids.h"\n', "must not include base/ids.h"),
     ("examples/a.cc", '#include "evs/net/member.h"\n', "must not include evs/net/member.h"),

@@ -86,38 +86,6 @@ ringlock_program(lockctl
   LINKS lockctl_parts lockd_authority lockd_recovery ncurses)
 set_target_properties(lockctl PROPERTIES PORTABLE ON)
 
-# Metrics, health checks and the live page, with its files inside.
-set(page_files live.html live.css live.js live_words.js health.js lock_table.js dom.js locks.js network.js page.css
-  ../web/locks/openapi.json)
-list(TRANSFORM page_files PREPEND ${CMAKE_CURRENT_SOURCE_DIR}/page/ OUTPUT_VARIABLE page_paths)
-list(JOIN page_files "," page_names)
-add_custom_command(OUTPUT files.cc
-  COMMAND ${CMAKE_COMMAND} -DOUT=files.cc -DFOLDER=${CMAKE_CURRENT_SOURCE_DIR}/page -DNAMES=${page_names}
-    -P ${PROJECT_SOURCE_DIR}/cmake/embed.cmake
-  DEPENDS ${page_paths} ${PROJECT_SOURCE_DIR}/cmake/embed.cmake VERBATIM)
-ringlock_library(web_parts
-  SOURCES
-    web/access.cc
-    web/daemon_view.cc
-    web/http_daemon.cc
-    web/http_server.cc
-    web/local_user.cc
-    web/metrics.cc
-    web/site.cc
-    ${CMAKE_CURRENT_BINARY_DIR}/files.cc
-  LINKS liblock_reports PkgConfig::MICROHTTPD PkgConfig::GNUTLS)
-ringlock_library(web_locks
-  SOURCES
-    web/locks/callers.cc
-    web/locks/certificates.cc
-    web/locks/daemon_sockets.cc
-    web/locks/lock_service.cc
-    web/locks/requests.cc
-    web/locks/responses.cc
-    web/locks/streaming_server.cc
-  LINKS web_parts liblock_gateway)
-ringlock_program(lockd-web SOURCES web/program/main.cc LINKS web_locks)
-target_compile_definitions(lockd-web PRIVATE RINGLOCK_VERSION="${PROJECT_VERSION}")
 ringlock_install(lockctl lockd lockd-agent lockd-web)
 
 ringlock_program(lockbench

@@ -269,7 +269,7 @@ def test_the_live_page():
 
 # ---- Monitoring ----
 
-MONITORING = os.path.join(h.ROOT, "tools", "web", "monitoring")
+MONITORING = os.path.join(h.ROOT, "lockd", "web", "monitoring")
 VARIABLES = {"$instance": ".*", "$__rate_interval": "10s"}
 
 

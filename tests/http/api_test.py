@@ -10,7 +10,7 @@ import pytest
 import harness as h
 from lock_api import ALICE, BOB, await_queue
 
-SOURCES = Path(h.ROOT) / "tools/web/locks"
+SOURCES = Path(h.ROOT) / "lockd/web/locks"
 DESCRIPTION = json.loads((SOURCES / "openapi.json").read_text())
 
 

@@ -47,7 +47,8 @@ ringlock_test(tools_test
     tools/narrow_paths_test.cc
     tools/watch_json_test.cc
     tools/keys_test.cc tools/guard_test.cc
-    tools/doctor_test.cc tools/health_test.cc tools/keeper_test.cc tools/lists_test.cc tools/web_test.cc
+    tools/doctor_test.cc tools/health_test.cc tools/keeper_test.cc tools/lists_test.cc lockd/web/web_test.cc
+    tools/cluster_file_test.cc tools/corosync_file_test.cc tools/screen_test.cc
     tools/joining_test.cc tools/options_test.cc tools/relay_test.cc tools/words_test.cc
   LINKS lockctl_parts relay_parts web_parts base)
 ringlock_test(lockd_test MUTABLE
@@ -85,7 +86,7 @@ ringlock_test(lockd_test MUTABLE
     lockd/daemon_test.cc
     lockd/test_cluster.cc
   LINKS lockd_core)
-ringlock_test(gateway_test SOURCES lockd/clients/gateway_test.cc lockd/test_cluster.cc LINKS lockd_core liblock_gateway)
+ringlock_test(gateway_test SOURCES lockd/web/gateway_test.cc lockd/test_cluster.cc LINKS lockd_core web_gateway)
 ringlock_test(lockd_steps_test MUTABLE
   SOURCES
     lockd/state/bounded_steps_test.cc

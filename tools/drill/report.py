@@ -186,18 +186,19 @@ def script() -> str:
     """The modules as one: each becomes a function that gives what the module exports, in the order of their imports."""
     modules: dict[str, str] = {}
 
-    def add(name: str) -> str:
+    def add(importer: str, path: str) -> str:
+        folder, name = os.path.split(os.path.join(importer, path))
         if name not in modules:
-            with open(os.path.join(PAGE, name), encoding="utf-8") as file:
+            with open(os.path.join(folder, name), encoding="utf-8") as file:
                 text = file.read()
-            text = re.sub(r'^import (.*) from "\./(.*)";$', lambda found: f"const {found[1]} = {add(found[2])};", text,
+            text = re.sub(r'^import (.*) from "(.*)";$', lambda found: f"const {found[1]} = {add(folder, found[2])};", text,
                           flags=re.M)
             exports = re.findall(r"^export (?:function|class|const) (\w+)", text, re.M)
             text = re.sub(r"^export ", "", text, flags=re.M)
             modules[name] = f"const {module(name)} = (() => {{\n{text}\nreturn {{ {', '.join(exports)} }};\n}})();\n"
         return module(name)
 
-    add("report.js")
+    add(PAGE, "report.js")
     return "".join(modules.values())
 
 
@@ -206,7 +207,7 @@ def module(name: str) -> str:
 
 
 def style() -> str:
-    with open(os.path.join(PAGE, "page.css"), encoding="utf-8") as file:
+    with open(os.path.join(PAGE, "../../lockd/web/page/page.css"), encoding="utf-8") as file:
         return file.read()
 
 

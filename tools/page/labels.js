@@ -6,7 +6,7 @@
 //   rest: [{ marks, x }]            marks that did not fit, shown as counts in a separate row
 // joined(overlaps, scale) returns marks for conflicting holders (timeline.js), merging those that are close together.
 
-import { duration } from "./dom.js";
+import { duration } from "../../lockd/web/page/dom.js";
 
 const SPACE = 12;
 const REST_WIDTH = 40;

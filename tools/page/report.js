@@ -8,9 +8,9 @@
 //   timeline: as in timeline.js, with `locks`, their names, and `left_out`, how many bars are not in it
 //   counters, kinds: { name: number }    violations: [text]
 
-import { element, inSeconds } from "./dom.js";
-import { lockList } from "./locks.js";
-import { networkPicture } from "./network.js";
+import { element, inSeconds } from "../../lockd/web/page/dom.js";
+import { lockList } from "../../lockd/web/page/locks.js";
+import { networkPicture } from "../../lockd/web/page/network.js";
 import { TimeWindow, timeControls } from "./time_window.js";
 import { timeline } from "./timeline.js";
 

@@ -7,7 +7,7 @@
 // view.onChange(callback)                  also calls the callback immediately
 // timeControls(view, [{ name, from, to }]) returns buttons, one for each named section, and a bar that moves the section.
 
-import { drawn, element } from "./dom.js";
+import { drawn, element } from "../../lockd/web/page/dom.js";
 
 const SHORTEST = 0.02;
 

@@ -12,7 +12,7 @@
 //
 // It supports pointer, touch and keyboard input: the arrow keys move between bars, Enter zooms in, and 0 shows the whole run.
 
-import { duration, element, inSeconds } from "./dom.js";
+import { duration, element, inSeconds } from "../../lockd/web/page/dom.js";
 import { joined, placeLabels } from "./labels.js";
 import { coloursOf, Lanes } from "./lanes.js";
 

@@ -5,8 +5,8 @@
 
 #include "liblock/reports/members.h"
 #include "liblock/reports/status.h"
+#include "lockd/web/metrics.h"
 #include "tests/unit/has.h"
-#include "tools/web/metrics.h"
 
 namespace liblock::reports {
 namespace {
@@ -90,9 +90,9 @@ TEST_CASE("status, members and why give programs the same links and probation") 
 }
 
 TEST_CASE("the metrics have each link and each probation, and omit unknown values") {
-  web::Reading reading;
+  lockd::web::Reading reading;
   reading.status.emplace().health = health_with_a_sick_node();
-  const std::string text = web::metrics_of(reading);
+  const std::string text = lockd::web::metrics_of(reading);
   for (const std::string line : {
            R"(link_grade{member="3"} 1)",
            R"(link_loss_ratio{member="2",direction="out"} 0.01)",
@@ -115,9 +115,9 @@ TEST_CASE("nothing is shown about links if the daemon sends no heartbeats") {
   CHECK_FALSE(has(text_of(FullStatus{}), "LINK TO"));
   CHECK_FALSE(has(text_of(members_with({})), "LOSS"));
   CHECK(Json::parse(json_of(FullStatus{}))["links"] == Json::array());
-  web::Reading reading;
+  lockd::web::Reading reading;
   reading.status.emplace();
-  CHECK_FALSE(has(web::metrics_of(reading), "ringlock_link_"));
+  CHECK_FALSE(has(lockd::web::metrics_of(reading), "ringlock_link_"));
 }
 
 }  // namespace

@@ -8,8 +8,9 @@
 #include "liblock/reports/rules.h"
 #include "liblock/reports/value.h"
 #include "tests/unit/tools/shown_locks.h"
+#include "tools/lockctl/ask/changes.h"
 
-using namespace liblock::reports;
+using namespace tools::lockctl;
 using nlohmann::json;
 
 namespace {
@@ -201,7 +202,7 @@ TEST_CASE("barriers are listed with parties that have not heard of a break") {
         std::string::npos);
 }
 
-using namespace liblock::reports;
+using namespace tools::lockctl;
 using base::LockMode;
 using nlohmann::json;
 

@@ -1,0 +1,113 @@
+#include "lockd/web/http_daemon.h"
+
+#include <arpa/inet.h>
+#include <gnutls/gnutls.h>
+#include <gnutls/x509.h>
+#include <netinet/in.h>
+#include <strings.h>
+#include <sys/socket.h>
+
+#include <cerrno>
+#include <cstring>
+#include <string_view>
+
+namespace lockd::web {
+namespace {
+
+constexpr const char* kTlsVersions = "NORMAL:-VERS-TLS1.0:-VERS-TLS1.1";
+
+struct SocketAddress {
+  sockaddr_storage storage{};
+  bool ipv6 = false;
+};
+
+std::optional<SocketAddress> address_of(const HttpOptions& options) {
+  SocketAddress address;
+  auto* four = reinterpret_cast<sockaddr_in*>(&address.storage);
+  if (inet_pton(AF_INET, options.host.c_str(), &four->sin_addr) == 1) {
+    four->sin_family = AF_INET;
+    four->sin_port = htons(options.port);
+    return address;
+  }
+  auto* six = reinterpret_cast<sockaddr_in6*>(&address.storage);
+  address.storage = {};
+  if (inet_pton(AF_INET6, options.host.c_str(), &six->sin6_addr) != 1) return std::nullopt;
+  six->sin6_family = AF_INET6;
+  six->sin6_port = htons(options.port);
+  address.ipv6 = true;
+  return address;
+}
+
+}  // namespace
+
+base::Result<HttpDaemon, std::string> start_daemon(const HttpOptions& options, unsigned flags,
+                                                   MHD_AccessHandlerCallback handler, void* context,
+                                                   std::vector<MHD_OptionItem> settings) {
+  auto address = address_of(options);
+  if (!address) return base::error(options.host + " is not an IP address");
+  if (address->ipv6) flags |= MHD_USE_IPv6;
+  const auto add_pem = [&](MHD_OPTION option, const std::string& pem) {
+    if (!pem.empty()) settings.push_back({option, 0, const_cast<char*>(pem.c_str())});
+  };
+  if (!options.certificate.empty()) {
+    flags |= MHD_USE_TLS;
+    settings.push_back({MHD_OPTION_HTTPS_PRIORITIES, 0, const_cast<char*>(kTlsVersions)});
+  }
+  add_pem(MHD_OPTION_HTTPS_MEM_CERT, options.certificate);
+  add_pem(MHD_OPTION_HTTPS_MEM_KEY, options.key);
+  add_pem(MHD_OPTION_HTTPS_MEM_TRUST, options.client_authority);
+  settings.push_back({MHD_OPTION_SOCK_ADDR, 0, &address->storage});
+  settings.push_back({MHD_OPTION_END, 0, nullptr});
+
+  errno = 0;
+  HttpDaemon daemon(MHD_start_daemon(flags, options.port, nullptr, nullptr, handler, context,
+                                     MHD_OPTION_ARRAY, settings.data(), MHD_OPTION_END));
+  if (daemon) return daemon;
+  const std::string why = errno != 0 ? std::strerror(errno) : "see the lines above";
+  return base::error("cannot listen on " + options.host + " port " + std::to_string(options.port) +
+                     ": " + why);
+}
+
+std::uint16_t port_of(const HttpDaemon& daemon) {
+  const MHD_DaemonInfo* info = MHD_get_daemon_info(daemon.get(), MHD_DAEMON_INFO_BIND_PORT);
+  return info == nullptr ? std::uint16_t{0} : info->port;
+}
+
+std::string header(MHD_Connection* connection, const char* name) {
+  const char* value = MHD_lookup_connection_value(connection, MHD_HEADER_KIND, name);
+  return value == nullptr ? "" : value;
+}
+
+std::string argument(MHD_Connection* connection, const char* name) {
+  const char* value = nullptr;
+  std::size_t size = 0;
+  const MHD_Result found = MHD_lookup_connection_value_n(connection, MHD_GET_ARGUMENT_KIND, name,
+                                                         std::strlen(name), &value, &size);
+  return found == MHD_YES && value != nullptr ? std::string(value, size) : "";
+}
+
+std::optional<std::string> bearer_token(MHD_Connection* connection) {
+  constexpr std::string_view kBearer = "Bearer ";
+  const std::string value = header(connection, MHD_HTTP_HEADER_AUTHORIZATION);
+  if (strncasecmp(value.c_str(), kBearer.data(), kBearer.size()) != 0) return std::nullopt;
+  return value.substr(kBearer.size());
+}
+
+bool is_certified(MHD_Connection* connection) {
+  const MHD_ConnectionInfo* info =
+      MHD_get_connection_info(connection, MHD_CONNECTION_INFO_GNUTLS_SESSION);
+  if (info == nullptr || info->tls_session == nullptr) return false;
+  auto* session = static_cast<gnutls_session_t>(info->tls_session);
+  unsigned status = 0;
+  std::string client = GNUTLS_KP_TLS_WWW_CLIENT;
+  gnutls_typed_vdata_st purpose{GNUTLS_DT_KEY_PURPOSE_OID,
+                                reinterpret_cast<unsigned char*>(client.data()), 0};
+  return gnutls_certificate_verify_peers(session, &purpose, 1, &status) == GNUTLS_E_SUCCESS &&
+         status == 0;
+}
+
+int socket_of(MHD_Connection* connection) {
+  return MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
+}
+
+}  // namespace lockd::web

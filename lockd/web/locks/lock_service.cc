@@ -1,0 +1,165 @@
+#include "lockd/web/locks/lock_service.h"
+
+#include <poll.h>
+#include <sys/resource.h>
+
+#include <algorithm>
+#include <array>
+#include <chrono>
+#include <cstdio>
+#include <utility>
+
+#include "base/os/clocks.h"
+#include "liblock/api/defaults.h"
+#include "lockd/web/locks/requests.h"
+#include "lockd/web/locks/responses.h"
+#include "lockd/web/site.h"
+
+namespace lockd::web {
+namespace {
+
+// The sessions at the daemon and the other listener need these descriptors.
+constexpr std::size_t kReservedDescriptors = gateway::Gateway::kSessionsMax + 640;
+constexpr std::size_t kSpareConnections = 512;
+
+// Raises the limit of open files as far as it goes. A holder needs a second connection to renew.
+std::size_t connections_for(std::size_t holders) {
+  rlimit files{};
+  getrlimit(RLIMIT_NOFILE, &files);
+  files.rlim_cur = files.rlim_max;
+  setrlimit(RLIMIT_NOFILE, &files);
+  getrlimit(RLIMIT_NOFILE, &files);
+  const rlim_t usable = files.rlim_cur - std::min<rlim_t>(kReservedDescriptors, files.rlim_cur / 2);
+  return static_cast<std::size_t>(std::min<rlim_t>(usable, 2 * holders + kSpareConnections));
+}
+
+// A page cannot send a token or JSON to another origin without the server's consent, which it never
+// gets. But a browser adds a client certificate by itself, also to a form.
+bool may_be_from_page(const ApiRequest& request) {
+  if (!request.header("Origin").empty() || !request.header("Sec-Fetch-Site").empty()) return true;
+  return !request.token && request.certified_name && !request.body.empty() &&
+         !request.header("Content-Type").starts_with("application/json");
+}
+
+}  // namespace
+
+base::Result<std::unique_ptr<LockService>, liblock::reports::Failure> LockService::start(
+    const LockOptions& options) {
+  const auto wrong = [](std::string message) {
+    return base::error(liblock::reports::Failure{liblock::reports::kConfig, std::move(message)});
+  };
+  const std::string& authority = options.http.client_authority;
+  if (!authority.empty() && !has_certificate(authority))
+    return wrong(
+        "the --caller-ca file contains no certificate; specify the CA certificate in PEM format");
+  if (!authority.empty() && authority == options.read_authority)
+    return wrong(
+        "certificates signed by --client-ca are for read-only access; use a different CA for "
+        "--caller-ca");
+  auto sockets = liblock::socket_paths(options.socket.c_str());
+  if (!sockets)
+    return wrong("the path of lockd's socket is too long; specify a shorter one with --socket");
+
+  LockOptions limited = options;
+  const std::size_t connections = connections_for(options.holders_max);
+  limited.holders_max = std::min(options.holders_max, connections * 3 / 4);
+  std::unique_ptr<LockService> service(new LockService(limited, std::move(*sockets), connections));
+  if (const auto loaded = service->load_callers(); !loaded) return wrong(loaded.error());
+  if (const auto listening = service->server_.listen(service->options_.http); !listening)
+    return base::error(
+        liblock::reports::Failure{liblock::reports::kUnavailable, listening.error()});
+  if (limited.holders_max < options.holders_max)
+    std::fprintf(stderr,
+                 "lockd-web: the limit on open files allows only %zu holders; raise it to reach "
+                 "--max-holders\n",
+                 limited.holders_max);
+  if (options.http.certificate.empty() && !is_loopback(options.http.host))
+    std::fputs(
+        "lockd-web: warning: tokens cross the network unencrypted; use --certificate and --key\n",
+        stderr);
+  return service;
+}
+
+LockService::LockService(const LockOptions& options, std::vector<std::string> sockets,
+                         std::size_t connections)
+    : options_(options),
+      certificates_(options.read_authority),
+      gateway_(liblock::draw_instance().value(), options.holders_max),
+      sockets_(gateway_, std::move(sockets)),
+      server_(*this, certificates_, {connections, options.caller_timeout_seconds}) {}
+
+base::Result<void, std::string> LockService::load_callers() {
+  if (options_.callers_file.empty()) return {};
+  auto callers = Callers::read(options_.callers_file);
+  if (!callers) return base::error(callers.error());
+  if (const auto name = callers->name_of(options_.read_token))
+    return base::error("the token in --token-file is for read-only access; give the caller " +
+                       *name + " another one");
+  const std::lock_guard lock(callers_mutex_);
+  callers_ = std::move(*callers);
+  return {};
+}
+
+void LockService::run() {
+  std::array<pollfd, 3> sources{{{sockets_.descriptor(), POLLIN, 0},
+                                 {server_.hang_up_descriptor(), POLLIN, 0},
+                                 {server_.descriptor(), POLLIN, 0}}};
+  for (;;) {
+    base::Duration wait = server_.idle_time();
+    if (const auto due = gateway_.next_timeout())
+      wait = std::clamp(*due - base::read_clocks().boot, base::Duration::zero(), wait);
+    poll(sources.data(), sources.size(),
+         static_cast<int>(std::chrono::ceil<std::chrono::milliseconds>(wait).count()));
+    if (sources[0].revents != 0) sockets_.receive();
+    if (sources[1].revents != 0) server_.end_closed();
+    gateway_.handle_timeout(base::read_clocks());
+    send_replies();
+    server_.run();
+    sockets_.flush();
+    send_replies();
+  }
+}
+
+void LockService::send_replies() {
+  while (const auto reply = gateway_.poll_reply())
+    server_.respond(reply->call, response_to(*reply));
+}
+
+bool LockService::on_request(CallId id, const ApiRequest& request) {
+  if ((request.method == "GET" || request.method == "HEAD") &&
+      (request.path == "/health" || request.path == "/v1/openapi.json")) {
+    server_.respond(
+        id, {200, std::string(request.path == "/health" ? "{}\n" : file_named("openapi.json"))});
+    return false;
+  }
+  const auto caller = authenticate(request);
+  if (!caller) {
+    server_.respond(id, caller.error());
+  } else if (const auto call = parse_request(request); !call) {
+    server_.respond(id, call.error());
+  } else {
+    gateway_.start(base::read_clocks(), id, *caller, *call);
+    send_replies();
+  }
+  return caller.has_value();
+}
+
+void LockService::on_end(CallId id) {
+  gateway_.abandon(base::read_clocks(), id);
+}
+
+base::Result<std::string, ApiResponse> LockService::authenticate(const ApiRequest& request) {
+  if (may_be_from_page(request))
+    return base::error(error_response(403, "denied",
+                                      "web pages may not use locks; send the request from a "
+                                      "program, as application/json and without Origin"));
+  const std::lock_guard lock(callers_mutex_);
+  if (auto name = request.token ? callers_.name_of(*request.token) : request.certified_name)
+    return std::move(*name);
+  return base::error(
+      error_response(401, "unauthorized",
+                     "unknown caller; send \"Authorization: Bearer TOKEN\" with a token from "
+                     "--callers, or present a certificate signed by --caller-ca"));
+}
+
+}  // namespace lockd::web

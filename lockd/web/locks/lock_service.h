@@ -1,0 +1,66 @@
+// The lock API of lockd-web (docs/http.md). It authenticates requests, and joins the HTTP server,
+// the gateway and the daemon's sockets in one thread.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <vector>
+
+#include "base/result.h"
+#include "liblock/reports/failure.h"
+#include "lockd/web/gateway/gateway.h"
+#include "lockd/web/locks/callers.h"
+#include "lockd/web/locks/daemon_sockets.h"
+#include "lockd/web/locks/streaming_server.h"
+
+namespace lockd::web {
+
+struct LockOptions {
+  HttpOptions http;
+  std::string socket;
+  std::string callers_file;
+  std::size_t holders_max = 50'000;
+  int caller_timeout_seconds = 10;
+
+  // These credentials allow reading, and must never name a caller.
+  std::string read_token;
+  std::string read_authority;
+};
+
+class LockService : private StreamingServer::Listener {
+ public:
+  static base::Result<std::unique_ptr<LockService>, liblock::reports::Failure> start(
+      const LockOptions& options);
+
+  std::uint16_t port() const { return server_.port(); }
+
+  // Serves until the process ends.
+  [[noreturn]] void run();
+
+  // Any thread may call this. After an error the old callers stay.
+  base::Result<void, std::string> load_callers();
+
+ private:
+  using CallId = gateway::CallId;
+
+  LockService(const LockOptions& options, std::vector<std::string> sockets,
+              std::size_t connections);
+
+  bool on_request(CallId id, const ApiRequest& request) override;
+  void on_end(CallId id) override;
+  base::Result<std::string, ApiResponse> authenticate(const ApiRequest& request);
+  void send_replies();
+
+  const LockOptions options_;
+  std::mutex callers_mutex_;
+  Callers callers_;
+  CallerCertificates certificates_;
+  gateway::Gateway gateway_;
+  DaemonSockets sockets_;
+  StreamingServer server_;
+};
+
+}  // namespace lockd::web

@@ -1,0 +1,101 @@
+#include "lockd/web/locks/responses.h"
+
+#include <chrono>
+#include <nlohmann/json.hpp>
+
+namespace lockd::web {
+namespace {
+
+using Json = nlohmann::ordered_json;
+
+// Other clients can store any bytes in a value. Those that are not UTF-8 are replaced.
+std::string line_of(const Json& json) {
+  return json.dump(-1, ' ', false, Json::error_handler_t::replace) + '\n';
+}
+
+ApiResponse success(const Json& json) {
+  return {200, line_of(json)};
+}
+
+// It rounds down [safety rule 75].
+std::string valid_ms(base::Duration time) {
+  return R"("valid_ms":)" + std::to_string(time / std::chrono::milliseconds(1));
+}
+
+// The frequent replies are written directly. An id has no character that JSON would escape.
+ApiResponse object_of(const std::string& fields) {
+  return {200, '{' + fields + "}\n"};
+}
+
+ApiResponse encode(const gateway::Held& held) {
+  return object_of(R"("event":"granted","id":")" + held.hold + R"(","token":")" +
+                   std::to_string(base::value(held.token)) + "\"," + valid_ms(held.valid_for));
+}
+
+ApiResponse encode(const gateway::Ended& ended) {
+  return object_of(ended.lost ? R"("event":"lost")" : R"("event":"released")");
+}
+
+ApiResponse encode(const gateway::Renewed& renewed) {
+  return object_of(renewed.valid_for ? R"("state":"held",)" + valid_ms(*renewed.valid_for)
+                                     : R"("state":"waiting","valid_ms":0)");
+}
+
+ApiResponse encode(const gateway::Kept&) {
+  return object_of("");
+}
+
+ApiResponse encode(const gateway::Freed& freed) {
+  return object_of(freed.was_held ? R"("was_held":true)" : R"("was_held":false)");
+}
+
+ApiResponse encode(const gateway::Leader& leader) {
+  if (leader.token == base::Token{}) return success({{"event", "no_leader"}});
+  return success({{"event", "leader"},
+                  {"value", leader.value},
+                  {"token", std::to_string(base::value(leader.token))}});
+}
+
+ApiResponse encode(const gateway::Passed& passed) {
+  return success({{"index", passed.index}, {"values", passed.values}});
+}
+
+ApiResponse encode(const gateway::Refusal& refusal) {
+  using enum gateway::Error;
+  switch (refusal.error) {
+    case invalid:
+      return error_response(400, "invalid", refusal.message);
+    case denied:
+      return error_response(403, "denied", refusal.message);
+    case busy:
+      return error_response(409, "busy", refusal.message);
+    case timeout:
+      return error_response(409, "timeout", refusal.message);
+    case conflict:
+      return error_response(409, "conflict", refusal.message);
+    case broken:
+      return error_response(409, "broken", refusal.message);
+    case gone:
+      return error_response(410, "gone", refusal.message);
+    case limit:
+      return error_response(429, "limit", refusal.message);
+    case unavailable:
+      break;
+  }
+  return error_response(503, "unavailable", refusal.message);
+}
+
+}  // namespace
+
+ApiResponse response_to(const gateway::Reply& reply) {
+  ApiResponse response =
+      std::visit([](const auto& outcome) { return encode(outcome); }, reply.outcome);
+  response.is_last = reply.is_last;
+  return response;
+}
+
+ApiResponse error_response(unsigned status, const char* error, const std::string& message) {
+  return {status, line_of({{"error", error}, {"message", message}})};
+}
+
+}  // namespace lockd::web

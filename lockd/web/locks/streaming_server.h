@@ -1,0 +1,111 @@
+// An HTTP server on libmicrohttpd whose responses may come late and stay open for days. It has no
+// thread of its own, and reports when a client goes away. It does not know what requests mean.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+
+#include "base/result.h"
+#include "base/time.h"
+#include "lockd/web/gateway/calls.h"
+#include "lockd/web/http_daemon.h"
+#include "lockd/web/locks/certificates.h"
+#include "lockd/web/locks/epoll.h"
+#include "lockd/web/locks/exchange.h"
+#include "lockd/web/locks/idle_connections.h"
+
+namespace lockd::web {
+
+class StreamingServer {
+ public:
+  using CallId = gateway::CallId;
+
+  // The server calls these only from run().
+  class Listener {
+   public:
+    virtual ~Listener() = default;
+
+    // Calls respond() now or later. Returns whether the request came from a known caller.
+    virtual bool on_request(CallId id, const ApiRequest& request) = 0;
+
+    // The response is complete, or the client is gone.
+    virtual void on_end(CallId id) = 0;
+  };
+
+  struct Limits {
+    std::size_t connections = 0;
+    int caller_timeout_seconds = 0;
+  };
+
+  StreamingServer(Listener& listener, const CallerCertificates& certificates, Limits limits)
+      : listener_(listener), certificates_(certificates), limits_(limits) {}
+
+  base::Result<void, std::string> listen(const HttpOptions& options);
+  std::uint16_t port() const { return port_of(daemon_); }
+
+  // Does nothing if the client is gone.
+  void respond(CallId id, const ApiResponse& response);
+
+  // Call run() when descriptor() is readable or idle_time() has passed, and end_closed() before it
+  // when hang_up_descriptor() is readable.
+  int descriptor() const;
+  int hang_up_descriptor() const { return hang_ups_.descriptor(); }
+  base::Duration idle_time() const;
+  void end_closed();
+  void run();
+
+ private:
+  struct Exchange {
+    CallId id{};
+    std::string body{};
+    std::size_t body_bytes = 0;  // This includes the bytes that were too many to keep.
+    bool is_dispatched = false;
+    bool is_stream = false;
+    std::optional<ApiResponse> output{};  // Its line is what has not been sent yet.
+  };
+  struct Connection {
+    MHD_Connection* handle = nullptr;
+    int socket = -1;
+    IdleConnections::Place idle_place = 0;
+    bool is_authenticated = false;
+    bool is_suspended = false;
+    bool is_corked = false;
+    bool is_gone = false;
+    std::optional<CertifiedName> certified{};
+    std::optional<Exchange> exchange{};
+  };
+
+  static void on_connection(void* self, MHD_Connection* handle, void** context,
+                            MHD_ConnectionNotificationCode code);
+  static MHD_Result on_bytes(void* self, MHD_Connection* handle, const char* path,
+                             const char* method, const char* version, const char* body,
+                             std::size_t* size, void** context);
+  static void on_completed(void* self, MHD_Connection* handle, void** context,
+                           MHD_RequestTerminationCode code);
+  static ssize_t read_stream(void* connection, std::uint64_t position, char* to, std::size_t room);
+
+  void accept(MHD_Connection* handle);
+  void dispatch(Connection& connection, const char* method, const char* path);
+  void end_exchange(Connection& connection);
+  static MHD_Result begin_response(Connection& connection);
+  static void cork(Connection& connection, bool on);
+  static void resume(Connection& connection);
+  static void drop(Connection& connection);
+  void send_heartbeats();
+
+  Listener& listener_;
+  const CallerCertificates& certificates_;
+  Limits limits_;
+  Epoll hang_ups_;  // libmicrohttpd does not watch a suspended connection.
+  IdleConnections idle_;
+  std::map<int, Connection> connections_;
+  std::map<CallId, Connection*> exchanges_;
+  std::uint64_t last_call_ = 0;
+  std::uint64_t heartbeat_second_ = 0;
+  HttpDaemon daemon_;
+};
+
+}  // namespace lockd::web

@@ -1,0 +1,237 @@
+// lockd-web serves metrics, health checks, a JSON API, a live page and the lock API. It runs as a
+// separate process to isolate the daemon from web requests, and uses the daemon's socket as lockctl
+// does.
+#include <signal.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <CLI/CLI.hpp>
+#include <cstdio>
+#include <cstdlib>
+#include <fstream>
+#include <iterator>
+#include <optional>
+#include <string>
+#include <thread>
+
+#include "base/os/secret_file.h"
+#include "liblock/reports/failure.h"
+#include "lockd/web/locks/lock_service.h"
+#include "lockd/web/site.h"
+
+namespace {
+
+namespace web = lockd::web;
+
+struct Options {
+  std::string listen = "127.0.0.1:7080";
+  std::string socket;
+  std::string token_file;
+  std::string certificate;
+  std::string key;
+  std::string client_authority;
+  std::vector<std::string> names;
+  std::string lock_listen = "127.0.0.1:7081";
+  std::string caller_authority;
+  web::LockOptions locks;
+
+  bool serves_locks() const { return !locks.callers_file.empty() || !caller_authority.empty(); }
+};
+
+int fail(int code, const std::string& text) {
+  std::fprintf(stderr, "lockd-web: %s\n", text.c_str());
+  return code;
+}
+
+// The whole file; none, after a word about it, if it can not be read. No name: no text.
+std::optional<std::string> text_in(const std::string& path) {
+  if (path.empty()) return "";
+  std::ifstream file(path, std::ios::binary);
+  std::string text(std::istreambuf_iterator<char>(file), {});
+  if (file && !text.empty()) return text;
+  fail(liblock::reports::kConfig, path + " cannot be read or is empty");
+  return std::nullopt;
+}
+
+// It is no error, because such files have always been accepted here.
+void warn_if_others_can_write(const std::string& path) {
+  struct stat status {};
+  if (stat(path.c_str(), &status) != 0 || !S_ISREG(status.st_mode) ||
+      !base::is_writable_by_others(status.st_mode))
+    return;
+  std::fprintf(stderr, "lockd-web: warning: %s %s\n", path.c_str(),
+               base::secret_mode_error(path, status.st_mode).c_str());
+}
+
+// Everything is there, and not more is open than people want.
+std::string wrong_with(const Options& options, const web::HttpOptions& http) {
+  const bool tls = !options.certificate.empty();
+  if (tls != !options.key.empty()) return "--certificate and --key must be used together";
+  if (!options.client_authority.empty() && !tls) return "--client-ca needs --certificate and --key";
+  if (!options.caller_authority.empty() && !tls) return "--caller-ca needs --certificate and --key";
+  const bool guarded = !options.token_file.empty() || !options.client_authority.empty();
+  if (!web::is_loopback(http.host) && !guarded) {
+    return "anyone who can reach " + http.host +
+           " could read the names of all locks and programs; use --token-file or --client-ca, or "
+           "listen on 127.0.0.1";
+  }
+  return "";
+}
+
+bool read_address(const std::string& text, web::HttpOptions& http) {
+  const std::size_t colon = text.rfind(':');
+  http.host = text.substr(0, colon);
+  if (http.host.starts_with('[') && http.host.ends_with(']'))
+    http.host = http.host.substr(1, http.host.size() - 2);
+  const long port = colon == std::string::npos ? -1 : std::atol(text.c_str() + colon + 1);
+  http.port = static_cast<std::uint16_t>(port);
+  return port >= 0 && port <= 65535;
+}
+
+std::string url_of(const web::HttpOptions& http, std::uint16_t port) {
+  const bool ipv6 = http.host.find(':') != std::string::npos;
+  return (http.certificate.empty() ? "http://" : "https://") +
+         (ipv6 ? "[" + http.host + "]" : http.host) + ":" + std::to_string(port);
+}
+
+void add_lock_options(CLI::App& app, Options& options) {
+  app.add_option("--callers", options.locks.callers_file,
+                 "Serve the lock API to the callers listed in this file, one name and token "
+                 "per line. SIGHUP reloads the file")
+      ->type_name("FILE");
+  app.add_option("--caller-ca", options.caller_authority,
+                 "Serve the lock API to clients with a certificate signed by this CA (PEM). The "
+                 "common name is the caller's name")
+      ->type_name("FILE");
+  app.add_option("--lock-listen", options.lock_listen,
+                 "Listen address of the lock API (default: 127.0.0.1:7081)")
+      ->type_name("ADDRESS:PORT");
+  app.add_option("--max-holders", options.locks.holders_max,
+                 "Maximum number of concurrent requests that hold, wait or watch (default: 50000)")
+      ->type_name("N")
+      ->check(CLI::Range(1, 1'000'000));
+  app.add_option("--caller-timeout", options.locks.caller_timeout_seconds,
+                 "How long a caller's machine may leave TCP packets unacknowledged (default: 10)")
+      ->type_name("SECONDS")
+      ->check(CLI::Range(2, 3600));
+}
+
+int serve(const Options& options, const web::HttpOptions& http, const web::Access& access) {
+  web::DaemonView view(liblock::reports::socket_in_use(options.socket));
+  const web::Site site(view, access);
+  sigset_t end;
+  sigemptyset(&end);
+  sigaddset(&end, SIGTERM);
+  sigaddset(&end, SIGINT);
+  if (options.serves_locks()) sigaddset(&end, SIGHUP);
+  pthread_sigmask(SIG_BLOCK, &end, nullptr);  // For all threads to come.
+  signal(SIGPIPE, SIG_IGN);
+  auto server = web::HttpServer::start(
+      http, [&site](const web::HttpRequest& request) { return site.answer(request); });
+  if (!server) return fail(liblock::reports::kUnavailable, server.error());
+  std::unique_ptr<web::LockService> locks;
+  if (options.serves_locks()) {
+    auto started = web::LockService::start(options.locks);
+    if (!started) return fail(started.error().exit_code, started.error().message);
+    locks = std::move(*started);
+  }
+  std::printf("%s/\n", url_of(http, server->port()).c_str());
+  if (locks) std::printf("RINGLOCK_URL=%s\n", url_of(options.locks.http, locks->port()).c_str());
+  std::fflush(stdout);
+  std::thread([&view] { view.listen(); }).detach();
+  if (locks) std::thread([&locks] { locks->run(); }).detach();
+  int signal_number = 0;
+  while (sigwait(&end, &signal_number) == 0 && signal_number == SIGHUP) {
+    const auto loaded = locks->load_callers();
+    std::fprintf(stderr, "lockd-web: %s\n",
+                 loaded
+                     ? "reloaded the callers"
+                     : ("reload failed, keeping the previous callers: " + loaded.error()).c_str());
+  }
+  // No lock is released here, because its caller may still rely on it [safety rule 76].
+  std::quick_exit(0);  // The listener waits for the daemon, and has nothing to finish.
+}
+
+}  // namespace
+
+int main(int argc, char** argv) {
+  CLI::App app{"Serves metrics, health checks, a JSON API and a live page for the local lockd."};
+  app.footer(
+      "Pages:\n"
+      "  /                 the live page: locks, members and events\n"
+      "  /metrics          for Prometheus\n"
+      "  /health/live      200 if the daemon is responding\n"
+      "  /health/ready     200 if this node is granting locks\n"
+      "  /api/v1/...       status, members, locks, lock, barriers, deadlocks, changes, events\n"
+      "\n"
+      "Without a token or client certificates, /api/ serves only users who may use lockd's "
+      "socket.\n\nThe lock API has its own port and is disabled without --callers or "
+      "--caller-ca.\nIts OpenAPI description is at /v1/openapi.json.");
+  Options options;
+  app.set_version_flag("--version", std::string("lockd-web ") + RINGLOCK_VERSION);
+  app.add_option("--listen", options.listen, "Listen address (default: 127.0.0.1:7080)")
+      ->type_name("ADDRESS:PORT");
+  app.add_option("--socket", options.socket,
+                 "lockd's socket; else LOCKD_SOCKET, else /run/lockd/lockd.sock")
+      ->type_name("PATH");
+  app.add_option(
+         "--token-file", options.token_file,
+         "Require the token in this file, sent as \"Authorization: Bearer TOKEN\" or as the "
+         "password in a browser")
+      ->type_name("FILE");
+  app.add_option("--certificate", options.certificate, "Enable TLS with this certificate (PEM)")
+      ->type_name("FILE");
+  app.add_option("--key", options.key, "The certificate's private key (PEM)")->type_name("FILE");
+  app.add_option("--client-ca", options.client_authority,
+                 "Require a client certificate signed by this CA (PEM)")
+      ->type_name("FILE");
+  app.add_option("--name", options.names, "A host name that browsers may use to reach this machine")
+      ->type_name("NAME");
+  add_lock_options(app, options);
+  try {
+    app.parse(argc, argv);
+  } catch (const CLI::ParseError& error) {
+    return app.exit(error) == 0 ? 0 : int{liblock::reports::kUsage};
+  }
+
+  web::HttpOptions http;
+  if (!read_address(options.listen, http))
+    return fail(liblock::reports::kUsage,
+                "--listen must be an address and a port, such as 127.0.0.1:7080");
+  if (!read_address(options.lock_listen, options.locks.http))
+    return fail(liblock::reports::kUsage,
+                "--lock-listen must be an address and a port, such as 127.0.0.1:7081");
+  if (app.count("--lock-listen") > 0 && !options.serves_locks())
+    return fail(liblock::reports::kUsage,
+                "the lock API has no callers; use --callers or --caller-ca");
+  if (const std::string wrong = wrong_with(options, http); !wrong.empty())
+    return fail(liblock::reports::kUsage, wrong);
+
+  web::Access access{"", !options.client_authority.empty(), options.names};
+  const auto token = text_in(options.token_file);
+  const auto certificate = text_in(options.certificate);
+  const auto key = text_in(options.key);
+  const auto authority = text_in(options.client_authority);
+  const auto caller_authority = text_in(options.caller_authority);
+  if (!token || !certificate || !key || !authority || !caller_authority)
+    return liblock::reports::kConfig;
+  for (const std::string& path : {options.token_file, options.key}) warn_if_others_can_write(path);
+  access.token = token->substr(0, token->find_first_of("\r\n"));
+  if (!options.token_file.empty() && access.token.empty())
+    return fail(liblock::reports::kConfig, options.token_file + " has no token in its first line");
+  if (access.certificates && !web::has_certificate(*authority)) {
+    return fail(liblock::reports::kConfig,
+                options.client_authority +
+                    " contains no certificate; --client-ca needs the CA certificate in PEM format");
+  }
+  http.certificate = *certificate;
+  http.key = *key;
+  http.client_authority = *authority;
+  options.locks.http.certificate = *certificate;
+  options.locks.http.key = *key;
+  options.locks.http.client_authority = *caller_authority;
+  options.locks.socket = liblock::reports::socket_in_use(options.socket);
+  options.locks.read_token = access.token;
+  options.locks.read_authority = *authority;
+  return serve(options, http, access);
+}

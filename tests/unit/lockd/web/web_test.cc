@@ -1,0 +1,58 @@
+#include <doctest/doctest.h>
+
+#include "lockd/web/access.h"
+#include "lockd/web/metrics.h"
+#include "tests/unit/has.h"
+
+namespace lockd::web {
+namespace {
+
+TEST_CASE("the steps of a histogram add up, and its ends are plain numbers") {
+  Exposition out;
+  out.histogram("x_seconds", "Help.", {"x", 3'000'000, {500, 25'000}, {1, 2, 4}});
+  CHECK(out.text() ==
+        "# HELP ringlock_x_seconds Help.\n# TYPE ringlock_x_seconds histogram\n"
+        "ringlock_x_seconds_bucket{le=\"0.0005\"} 1\nringlock_x_seconds_bucket{le=\"0.025\"} 3\n"
+        "ringlock_x_seconds_bucket{le=\"+Inf\"} 7\nringlock_x_seconds_sum 3\n"
+        "ringlock_x_seconds_count 7\n");
+}
+
+TEST_CASE("the value of a label can not become another line") {
+  Exposition out;
+  out.metric("info", MetricType::gauge, "Help.");
+  out.sample(1.0, {{"cluster", "a\"b\\\n} 7"}});
+  CHECK(has(out.text(), "ringlock_info{cluster=\"a\\\"b\\\\\\n} 7\"} 1\n"));
+}
+
+TEST_CASE("a daemon that does not answer is a metric too") {
+  CHECK(has(metrics_of({}), "ringlock_up 0\n"));
+}
+
+TEST_CASE("who may ask") {
+  const auto verdict = [](const Access& access, const std::string& host, const std::string& token,
+                          bool certified = false) {
+    return judge(access, {"/", host, token, certified, {}});
+  };
+  const Access open;
+  for (const char* host : {"", "localhost:7080", "127.0.0.1:7080", "[::1]:7080", "192.0.2.1"})
+    CHECK(verdict(open, host, "") == Verdict::welcome);
+  for (const char* host : {"evil.example", "localhost.evil.example:7080", "[evil"})
+    CHECK(verdict(open, host, "") == Verdict::wrong_host);
+  CHECK(verdict({"", false, {"node1.example"}}, "node1.example:1", "") == Verdict::welcome);
+
+  const Access token{"secret", false, {}};
+  CHECK(verdict(token, "evil.example", "secret") == Verdict::welcome);
+  for (const char* wrong : {"", "secre", "secret2", "Secret"})
+    CHECK(verdict(token, "localhost", wrong) == Verdict::needs_token);
+  const Access certificates{"", true, {}};
+  CHECK(verdict(certificates, "localhost", "") == Verdict::needs_certificate);
+  CHECK(verdict(certificates, "localhost", "", true) == Verdict::welcome);
+  const Access both{"secret", true, {}};
+  CHECK(verdict(both, "localhost", "secret") == Verdict::needs_certificate);
+  CHECK(verdict(both, "localhost", "", true) == Verdict::needs_token);
+  CHECK(verdict(both, "localhost", "secret", true) == Verdict::welcome);
+  CHECK(verdict(open, "LOCALHOST:7080", "") == Verdict::welcome);
+}
+
+}  // namespace
+}  // namespace lockd::web
