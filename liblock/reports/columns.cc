@@ -14,7 +14,7 @@ Cell count(std::uint64_t value) {
 }
 
 Cell number(std::uint64_t value) {
-  return {lockctl::number(value), value};
+  return {reports::number(value), value};
 }
 
 Cell flag(bool value) {
@@ -26,11 +26,11 @@ Cell word(std::string_view value) {
 }
 
 Cell name(std::string_view bytes) {
-  return {printable(bytes), lockctl::text(bytes)};
+  return {printable(bytes), reports::text(bytes)};
 }
 
 Cell node(base::NodeId node, bool gone) {
-  return {lockctl::number(value(node)) + (gone ? " (gone)" : ""), value(node)};
+  return {reports::number(value(node)) + (gone ? " (gone)" : ""), value(node)};
 }
 
 Cell member(base::NodeId node, bool self) {

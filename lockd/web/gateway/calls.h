@@ -14,6 +14,10 @@
 namespace lockd::web::gateway {
 
 namespace protocol = liblock::protocol;
+using base::Duration;
+using base::Instant;
+using base::RequestId;
+using base::Token;
 using liblock::CallError;
 using liblock::ClientMachine;
 using liblock::Failure;

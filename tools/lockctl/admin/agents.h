@@ -7,6 +7,7 @@
 #include "liblock/reports/query.h"
 #include "lockd/shell/tls/authority.h"
 #include "tools/lockctl/admin/report.h"
+#include "tools/lockctl/common/options.h"
 #include "tools/lockctl/common/using_reports.h"
 #include "tools/lockctl/setup/local_node.h"
 
