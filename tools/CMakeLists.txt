@@ -2,6 +2,7 @@
 ringlock_library(lockctl_parts
   SOURCES
     lockctl/admin/invitations.cc
+    lockctl/admin/join_messages.cc
     lockctl/admin/join_token.cc
     lockctl/admin_verbs.cc
     lockctl/ask/barrier_text.cc

@@ -9,6 +9,7 @@
 #include "tools/lockctl/admin/agents.h"
 #include "tools/lockctl/admin/cluster_nodes.h"
 #include "tools/lockctl/admin/invitations.h"
+#include "tools/lockctl/admin/join_messages.h"
 #include "tools/lockctl/admin/tunnel.h"
 #include "tools/lockctl/ask/changes.h"
 
@@ -33,15 +34,16 @@ class Admission {
                       {"node", invitation_.node},
                       {"agent", invitation_.agent},
                       {"members", addresses}});
-    const auto request = connection_.receive();
-    if (!request) return {};
-    if (request->contains("unneeded")) return consume();
+    const auto message = connection_.receive();
+    if (!message) return {};
+    const JoinRequest request = read_join_request(*message, invitation_.kind);
+    if (request.is_unneeded) return consume();
     switch (invitation_.kind) {
       case Invitation::Kind::agent:
-        return admit_agent(request->at("public_key"));
+        return admit_agent(request.public_key);
       case Invitation::Kind::node:
-        former_id_ = request->value("former_id", 0U);
-        return admit_node(request->at("addresses"));
+        former_id_ = request.former_id;
+        return admit_node(request.addresses);
       case Invitation::Kind::replacement:
         return admit_replacement();
       case Invitation::Kind::founder:

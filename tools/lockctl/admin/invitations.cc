@@ -5,6 +5,7 @@
 
 #include "base/os/durable_file.h"
 #include "liblock/reports/columns.h"
+#include "tools/lockctl/admin/join_messages.h"
 #include "tools/lockctl/setup/setup.h"
 
 namespace tools::lockctl {
@@ -28,18 +29,13 @@ base::Result<void, Failure> Invitations::add(const Invitation& invitation) const
   return {};
 }
 
-std::optional<Invitation> Invitations::find(const std::string& id) const try {
+std::optional<Invitation> Invitations::find(const std::string& id) const {
   if (!is_token_id(id)) return std::nullopt;
-  const Json file = Json::parse(read_file(path_of(id)).value_or(""));
-  const auto token = parse_join_token(file.at("token").get<std::string>());
-  if (!token || token->expires <= std::time(nullptr)) {
-    unlink(path_of(id).c_str());
-    return std::nullopt;
-  }
-  return Invitation{file.at("kind"),  file.at("node"), file.at("votes"),       file.at("witness"),
-                    file.at("agent"), file.at("days"), file.at("agent_nodes"), *token};
-} catch (const Json::exception&) {
-  return std::nullopt;  // The file is missing, or is being written.
+  auto invitation = parse_invitation(read_file(path_of(id)).value_or(""));
+  if (!invitation) return std::nullopt;  // The file is missing, or is being written.
+  if (invitation->token.expires > std::time(nullptr)) return invitation;
+  unlink(path_of(id).c_str());
+  return std::nullopt;
 }
 
 std::vector<std::string> Invitations::outstanding(std::size_t most) const {

@@ -12,6 +12,7 @@
 #include "tools/lockctl/admin/cluster_nodes.h"
 #include "tools/lockctl/admin/invitations.h"
 #include "tools/lockctl/admin/join_connection.h"
+#include "tools/lockctl/admin/join_messages.h"
 #include "tools/lockctl/setup/agent.h"
 
 namespace tools::lockctl {
@@ -61,11 +62,10 @@ class Joiner {
         connection_(std::move(connection)) {}
 
   AdminResult run() {
-    const auto offer = receive();
+    const auto offer = receive().map(read_join_offer);
     if (!offer) return base::error(offer.error());
-    const auto kind = offer->at("kind").get<Invitation::Kind>();
-    return kind == Invitation::Kind::agent ? join_as_agent(offer->at("agent"))
-                                           : join_as_node(kind, *offer);
+    return offer->kind == Invitation::Kind::agent ? join_as_agent(offer->agent)
+                                                  : join_as_node(offer->kind, *offer);
   }
 
  private:
@@ -73,9 +73,8 @@ class Joiner {
     auto message = connection_.receive();
     if (!message)
       return refuse(kUnavailable, "the connection to the member broke; run the command again");
-    if (!message->contains("error")) return std::move(*message);
-    return refuse(std::clamp<int>(message->at("exit_code"), kUsage, kConfig),
-                  "the member refused: " + printable(message->at("error").get<std::string>()));
+    if (const auto refusal = read_join_refusal(*message)) return base::error(*refusal);
+    return std::move(*message);
   }
 
   static base::Result<void, Failure> require_program(const std::string& name) {
@@ -97,15 +96,15 @@ class Joiner {
     const auto keys = lockd::generate_key_pair();
     if (!keys) return refuse(kInternal, keys.error());
     connection_.send({{"public_key", keys->public_key}});
-    const auto files = receive();
+    const auto files = receive().map(read_agent_files);
     if (!files) return base::error(files.error());
 
     AgentSetupOptions setup;
     setup.folder = options_.folder;
     setup.force = options_.force;
     setup.no_start = options_.no_start;
-    const auto installed = install_agent(setup, {name, files->at("nodes"), files->at("certificate"),
-                                                 keys->private_key, files->at("authority")});
+    const auto installed = install_agent(
+        setup, {name, files->nodes, files->certificate, keys->private_key, files->authority});
     if (!installed) return base::error(installed.error());
     const bool waits = installed->started && !before;  // An older file may name another socket.
     if (const auto failure = waits ? await_ready(kJoinReadyTimeout, kSystemSocket) : std::nullopt)
@@ -113,17 +112,17 @@ class Joiner {
     return AdminReport{true, installed->said, {{"agent", name}, {"started", installed->started}}};
   }
 
-  AdminResult join_as_node(Invitation::Kind kind, const Json& offer) {
+  AdminResult join_as_node(Invitation::Kind kind, const JoinOffer& offer) {
     if (LocalNode::exists(options_.folder)) {
       auto node = LocalNode::read(options_.folder);
       if (!node) return base::error(node.error());
       old_ = std::move(*node);
     }
     const std::string old_id = std::to_string(old_ ? old_->own.id : 0);
-    const bool is_of_cluster = old_ && old_->cluster.uuid == offer.at("uuid").get<std::string>();
-    const bool is_member = is_of_cluster && offer.at("members").contains(old_id);
+    const bool is_of_cluster = old_ && old_->cluster.uuid == offer.uuid;
+    const bool is_member = is_of_cluster && offer.members.contains(old_id);
     const bool replaces = kind == Invitation::Kind::replacement;
-    const auto invited = offer.at("node").get<std::uint32_t>();
+    const auto invited = offer.node;
     keeps_config_ = is_member && replaces && old_->own.id == invited;
     if (old_ && !keeps_config_ && !options_.force) {
       if (is_member && (invited == 0 || invited == old_->own.id)) {
@@ -142,7 +141,7 @@ class Joiner {
     if (const auto ready = check_machine(kind, offer); !ready) return base::error(ready.error());
     connection_.send(
         {{"addresses", own_addresses()}, {"former_id", is_of_cluster ? old_->own.id : 0}});
-    const auto files = receive();
+    const auto files = receive().map(read_node_files);
     if (!files) return base::error(files.error());
     const auto installed = install(kind, *files);
     connection_.send({{"installed", installed.has_value()}});
@@ -153,17 +152,15 @@ class Joiner {
     return report_on(kind, *installed);
   }
 
-  base::Result<void, Failure> check_machine(Invitation::Kind kind, const Json& offer) const {
-    const std::string id = offer.at("node").dump();
+  base::Result<void, Failure> check_machine(Invitation::Kind kind, const JoinOffer& offer) const {
+    const std::string id = std::to_string(offer.node);
     if (kind != Invitation::Kind::node && !options_.addresses.empty())
       return refuse(kUsage, "the cluster has already assigned addresses to node " + id +
                                 "; leave out --address");
-    if (kind != Invitation::Kind::node && !offer.at("members").contains(id))
+    if (kind != Invitation::Kind::node && !offer.members.contains(id))
       return refuse(kBusy,
                     "node " + id + " has been removed; run \"lockctl invite\" to add it again");
-    const auto addresses = kind == Invitation::Kind::node
-                               ? own_addresses()
-                               : offer.at("members").at(id).get<std::vector<std::string>>();
+    const auto addresses = kind == Invitation::Kind::node ? own_addresses() : offer.members.at(id);
     if (!keeps_config_ && !addresses.empty() && !find_self({{1, {addresses.front()}}})) {
       return refuse(kUsage, "the node is assigned the address " + printable(addresses.front()) +
                                 ", which does not belong to this machine; use the token on the "
@@ -184,17 +181,18 @@ class Joiner {
     return addresses;
   }
 
-  base::Result<SetupReport, Failure> install(Invitation::Kind kind, const Json& files) const {
+  base::Result<SetupReport, Failure> install(Invitation::Kind kind,
+                                             const JoinNodeFiles& files) const {
     SetupOptions setup;
     setup.folder = options_.folder;
     setup.no_start = options_.no_start;
     setup.replace = kind != Invitation::Kind::founder;
     NodePlan plan;
-    plan.self = files.at("node");
-    plan.file = files.at("config");
-    plan.key = files.at("key").get<std::string>();
-    plan.stored_authority = files.value("authority", "");
-    plan.stored_listen = files.value("listen", "");
+    plan.self = files.node;
+    plan.file = files.config;
+    plan.key = files.key;
+    plan.stored_authority = files.authority;
+    plan.stored_listen = files.listen;
     const auto nodes = nodes_in(plan.file);
     if (!nodes) return refuse(kConfig, "the member's configuration: " + nodes.error());
     OwnPart own = keeps_config_ ? own_part_in(old_->text) : own_part(setup, plan.self);

@@ -7,6 +7,7 @@
 #include <ctime>
 
 #include "base/address.h"
+#include "tools/lockctl/admin/join_messages.h"
 #include "tools/lockctl/setup/setup.h"
 
 namespace tools::lockctl {
@@ -127,11 +128,7 @@ void JoinConnection::send(const Json& message) {
 
 std::optional<Json> JoinConnection::receive() {
   do {
-    if (const auto text = tls_->take_message()) {
-      Json message = Json::parse(*text, nullptr, false);
-      if (!message.is_object()) break;
-      return std::make_optional(std::move(message));
-    }
+    if (const auto text = tls_->take_message()) return parse_join_message(*text);
   } while (advance(kMessageTimeout));
   return std::nullopt;
 }
