@@ -126,8 +126,7 @@ void LockService::send_replies() {
 }
 
 bool LockService::on_request(CallId id, const ApiRequest& request) {
-  if ((request.method == "GET" || request.method == "HEAD") &&
-      (request.path == "/health" || request.path == "/v1/openapi.json")) {
+  if ((request.method == "GET" || request.method == "HEAD") && is_public_path(request.path)) {
     server_.respond(
         id, {200, std::string(request.path == "/health" ? "{}\n" : file_named("openapi.json"))});
     return false;

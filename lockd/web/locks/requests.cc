@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cmath>
 #include <cstdint>
 #include <nlohmann/json.hpp>
 #include <stdexcept>
@@ -41,11 +42,12 @@ class BodyFields {
 
   std::uint32_t number(const std::string& key, std::uint32_t least, std::uint32_t most) {
     const auto value = take(key);
-    if (!value.is_number_unsigned() || value.get<std::uint64_t>() < least ||
-        value.get<std::uint64_t>() > most)
+    // JSON Schema counts 5.0 as an integer.
+    const double given = value.is_number() ? value.get<double>() : -1;
+    if (given < least || given > most || given != std::floor(given))
       throw std::invalid_argument(key + " must be a whole number from " + std::to_string(least) +
                                   " to " + std::to_string(most));
-    return value.get<std::uint32_t>();
+    return static_cast<std::uint32_t>(given);
   }
 
   std::optional<std::uint32_t> wait_ms(std::uint32_t least) {
@@ -209,9 +211,21 @@ constexpr Route kRoutes[] = {
     {"POST", "/v1/holds/{id}/keep", parse_keep},
 };
 
+ApiResponse wrong_method(const char* allowed) {
+  ApiResponse response =
+      error_response(405, "method_not_allowed", std::string("this path accepts only ") + allowed);
+  response.allow = allowed;
+  return response;
+}
+
 }  // namespace
 
+bool is_public_path(std::string_view path) {
+  return path == "/health" || path == "/v1/openapi.json";
+}
+
 base::Result<gateway::Call, ApiResponse> parse_request(const ApiRequest& request) {
+  if (is_public_path(request.path)) return base::error(wrong_method("GET, HEAD"));
   constexpr std::string_view kHolds = "/v1/holds/";
   std::string path(request.path);
   std::string hold;
@@ -223,12 +237,7 @@ base::Result<gateway::Call, ApiResponse> parse_request(const ApiRequest& request
   if (route == std::end(kRoutes))
     return base::error(
         error_response(404, "not_found", "this path does not exist; see /v1/openapi.json"));
-  if (request.method != route->method) {
-    ApiResponse response = error_response(405, "method_not_allowed",
-                                          std::string("this path accepts only ") + route->method);
-    response.allow = route->method;
-    return base::error(std::move(response));
-  }
+  if (request.method != route->method) return base::error(wrong_method(route->method));
   if (request.is_too_large)
     return base::error(error_response(
         413, "too_large",

@@ -7,6 +7,9 @@
 
 namespace lockd::web {
 
+// The server answers GET and HEAD for these paths itself, without authentication.
+bool is_public_path(std::string_view path);
+
 // The error is the response to send. A request for a lock without an id gets a random one.
 base::Result<gateway::Call, ApiResponse> parse_request(const ApiRequest& request);
 
