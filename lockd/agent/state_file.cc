@@ -1,13 +1,12 @@
 #include "lockd/agent/state_file.h"
 
-#include <toml++/toml.h>
-
 #include <memory>
 #include <sstream>
 #include <utility>
 
 #include "base/address.h"
 #include "base/os/durable_file.h"
+#include "base/toml.h"
 #include "lockd/agent_link/link.h"
 #include "lockd/shell/config.h"
 

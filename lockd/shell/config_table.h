@@ -2,7 +2,6 @@
 // knows what is near to a key that there is not. Which keys there are is lockd/shell/config.cc.
 #pragma once
 
-#include <toml++/toml.h>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -14,6 +13,7 @@
 #include <vector>
 
 #include "base/time.h"
+#include "base/toml.h"
 #include "lockd/shell/config.h"
 
 namespace lockd {

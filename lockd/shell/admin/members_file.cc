@@ -1,13 +1,12 @@
 #include "lockd/shell/admin/members_file.h"
 
-#include <toml++/toml.h>
-
 #include <filesystem>
 #include <memory>
 #include <sstream>
 #include <utility>
 
 #include "base/os/durable_file.h"
+#include "base/toml.h"
 #include "lockd/admin/files.h"
 
 namespace lockd {

@@ -1,7 +1,5 @@
 #include "tools/lockctl/setup/cluster_file.h"
 
-#include <toml++/toml.h>
-
 #include <algorithm>
 #include <nlohmann/json.hpp>
 #include <sstream>
@@ -9,6 +7,7 @@
 #include <utility>
 
 #include "base/address.h"
+#include "base/toml.h"
 
 namespace tools::lockctl {
 namespace {
@@ -20,9 +19,13 @@ constexpr const char* kAgentHead =
     "only\n"
     "# root and the user of lockd may read it.\n";
 
-// A string of JSON is one of TOML too.
+// A JSON string is also a TOML string, except that TOML needs an escape for DEL.
 std::string toml_string(const std::string& text) {
-  return nlohmann::json(text).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
+  std::string quoted;
+  for (const char c :
+       nlohmann::json(text).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace))
+    quoted += c == '\x7f' ? "\\u007f" : std::string(1, c);
+  return quoted;
 }
 
 // Keys of no table, each with the text of its value.
@@ -43,7 +46,8 @@ std::string list_of(const std::vector<std::string>& texts) {
 
 // On lines of their own, as people know PEM. A text that would end such a string is no PEM.
 std::string pem_value(const std::string& text) {
-  const bool plain = text.find_first_of("\"\\") == std::string::npos;
+  const bool plain = std::ranges::all_of(
+      text, [](char c) { return c == '\n' || (c >= ' ' && c <= '~' && c != '"' && c != '\\'); });
   return plain ? "\"\"\"\n" + text + "\"\"\"" : toml_string(text);
 }
 
@@ -65,6 +69,8 @@ std::string with_keys(const std::string& file, const Keys& keys) {
   const toml::table table = toml::parse(file);
   std::vector<std::string> lines;
   std::istringstream in(file);
+  // A byte order mark would be invalid after the lines that are put in front.
+  if (file.starts_with("\xef\xbb\xbf")) in.ignore(3);
   for (std::string line; std::getline(in, line);) lines.push_back(line + "\n");
   Keys missing;
   for (const auto& [key, value] : keys) {
