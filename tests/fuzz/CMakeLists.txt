@@ -1,45 +1,36 @@
-# Targets for a fuzzer. With RINGLOCK_FUZZ (clang, preset `fuzz`) each is a libFuzzer program; without, a program that
-# replays inputs, which a test runs over the corpus.
-add_custom_target(fuzz_targets)
-set(CORPUS ${CMAKE_CURRENT_BINARY_DIR}/corpus)
-add_custom_command(OUTPUT ${CORPUS}.unpacked DEPENDS corpus.tar.xz
-  COMMAND ${CMAKE_COMMAND} -E rm -rf ${CORPUS}
-  COMMAND ${CMAKE_COMMAND} -E make_directory ${CORPUS}
-  COMMAND ${CMAKE_COMMAND} -E chdir ${CORPUS} ${CMAKE_COMMAND} -E tar xf ${CMAKE_CURRENT_SOURCE_DIR}/corpus.tar.xz
-  COMMAND ${CMAKE_COMMAND} -E touch ${CORPUS}.unpacked)
-if(NOT RINGLOCK_FUZZ)
-  add_compile_options(-O0)  # Compiling them takes longer than replaying the corpus.
-endif()
-add_custom_target(fuzz_corpus DEPENDS ${CORPUS}.unpacked)
-function(ringlock_fuzz name)
-  cmake_parse_arguments(ARG "" "" "LINKS" ${ARGN})
-  if(RINGLOCK_FUZZ)
-    add_executable(fuzz_${name} ${name}.cc)
-    target_link_options(fuzz_${name} PRIVATE -fsanitize=fuzzer)
-  else()
-    add_executable(fuzz_${name} ${name}.cc replay.cc)
-    add_test(NAME fuzz_${name} COMMAND fuzz_${name} ${CORPUS}/${name})
-  endif()
-  add_dependencies(fuzz_${name} fuzz_corpus)
-  add_dependencies(fuzz_targets fuzz_${name})
-  target_link_libraries(fuzz_${name} PRIVATE ${ARG_LINKS} ringlock_warnings)
-endfunction()
+# One program contains all fuzz targets (docs/fuzzing.md). With RINGLOCK_FUZZ it uses libFuzzer. Otherwise it only replays
+# inputs, and works with any compiler.
+set(targets
+  agent_config agent_link client_machine client_request client_response command_line corosync_conf daemon export_file
+  frames http_request join_message join_token node_config record replica_message ring_message ring_node secret_files
+  small_messages snapshot stored_files tls tunnel typed_text)
 
-# Before the seal is opened, and the handshake behind it.
-ringlock_fuzz(record LINKS evs_net)
-# Behind the seal: the ring, what travels on it, and the replicas.
-ringlock_fuzz(ring_message LINKS evs)
-ringlock_fuzz(ring_node LINKS evs)
-ringlock_fuzz(frames LINKS evs)
-ringlock_fuzz(replica_message LINKS lockd_core)
-ringlock_fuzz(snapshot LINKS lockd_core)
-ringlock_fuzz(daemon LINKS lockd_core)
-# Clients and their daemon.
-ringlock_fuzz(client_request LINKS liblock_protocol)
-ringlock_fuzz(client_response LINKS liblock_protocol)
-ringlock_fuzz(client_machine LINKS liblock_core)
-
-# Writes inputs to begin with, by the encoders.
-if(NOT RINGLOCK_FUZZ)
-  ringlock_program(fuzz_seeds SOURCES seeds.cc LINKS lockd_core evs_net)
+add_compile_options(-O0)  # Optimising the targets takes longer than replaying the corpus.
+list(TRANSFORM targets APPEND .cc OUTPUT_VARIABLE sources)
+ringlock_program(fuzz SOURCES ${sources} targets.cc LINKS lockd_agent_parts web_locks lockctl_parts relay_parts)
+list(JOIN targets ")TARGET(" table)
+target_compile_definitions(fuzz PRIVATE "FUZZ_TARGETS=TARGET(${table})")
+if(RINGLOCK_FUZZ)
+  target_sources(fuzz PRIVATE libfuzzer.cc)
+  target_link_options(fuzz PRIVATE -fsanitize=fuzzer)
+  set(only_replay -runs=0)
+else()
+  target_sources(fuzz PRIVATE replay.cc)
 endif()
+
+set(corpus ${CMAKE_CURRENT_BINARY_DIR}/corpus)
+file(GLOB inputs CONFIGURE_DEPENDS inputs/*/*)
+add_custom_command(OUTPUT ${corpus}.unpacked DEPENDS corpus.tar.xz ${inputs}
+  COMMAND ${CMAKE_COMMAND} -E rm -rf ${corpus}
+  COMMAND ${CMAKE_COMMAND} -E copy_directory ${CMAKE_CURRENT_SOURCE_DIR}/inputs ${corpus}
+  COMMAND ${CMAKE_COMMAND} -E chdir ${corpus} ${CMAKE_COMMAND} -E tar xf ${CMAKE_CURRENT_SOURCE_DIR}/corpus.tar.xz
+  COMMAND ${CMAKE_COMMAND} -E touch ${corpus}.unpacked)
+add_custom_target(fuzz_corpus DEPENDS ${corpus}.unpacked)
+add_dependencies(fuzz fuzz_corpus)
+foreach(target ${targets})
+  add_test(NAME fuzz_${target} COMMAND fuzz --target=${target} ${only_replay} ${corpus}/${target})
+endforeach()
+
+# Generates seeds for the ring and client protocols. It is built only on request.
+ringlock_program(fuzz_seeds SOURCES seeds.cc LINKS lockd_core evs_net)
+set_target_properties(fuzz_seeds PROPERTIES EXCLUDE_FROM_ALL ON)

@@ -4,6 +4,8 @@
 #include "liblock/evs/evs_machine.h"
 #include "tests/fuzz/fuzz.h"
 
+namespace fuzz::client_machine {
+
 namespace {
 
 using namespace std::chrono_literals;
@@ -203,12 +205,13 @@ void of_groups(fuzz::Input input) {
 
 }  // namespace
 
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
-  if (size == 0) return 0;
+void run(const std::uint8_t* data, std::size_t size) {
+  if (size == 0) return;
   if (data[0] % 2 == 0) {
     of_locks(fuzz::Input(data + 1, size - 1));
   } else {
     of_groups(fuzz::Input(data + 1, size - 1));
   }
-  return 0;
 }
+
+}  // namespace fuzz::client_machine

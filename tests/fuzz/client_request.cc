@@ -3,6 +3,8 @@
 #include "liblock/protocol/codec.h"
 #include "tests/fuzz/fuzz.h"
 
+namespace fuzz::client_request {
+
 using namespace liblock::protocol;
 
 namespace {
@@ -15,8 +17,9 @@ bool of_another_version(const Request& request) {
 
 }  // namespace
 
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+void run(const std::uint8_t* data, std::size_t size) {
   const base::Bytes bytes = fuzz::bytes_of(data, size);
+  decode_evs_multicast(bytes);
   if (const auto request = decode_request(bytes); request && !of_another_version(*request)) {
     base::Buffer again;
     encode(*request, again);
@@ -39,5 +42,6 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     }
     if (failed) break;
   }
-  return 0;
 }
+
+}  // namespace fuzz::client_request

@@ -7,6 +7,8 @@
 #include "lockd/daemon.h"
 #include "tests/fuzz/fuzz.h"
 
+namespace fuzz::daemon {
+
 namespace {
 
 using namespace std::chrono_literals;
@@ -179,10 +181,11 @@ class World {
 
 }  // namespace
 
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+void run(const std::uint8_t* data, std::size_t size) {
   World world;
   fuzz::Input input(data, size);
   while (!input.empty() && !world.over()) world.step(input);
   world.check();
-  return 0;
 }
+
+}  // namespace fuzz::daemon

@@ -8,6 +8,8 @@
 #include "evs/process_word.h"
 #include "tests/fuzz/fuzz.h"
 
+namespace fuzz::frames {
+
 namespace {
 
 // With each follower as a message of its own.
@@ -79,8 +81,9 @@ void there_and_back(fuzz::Input input) {
 
 }  // namespace
 
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+void run(const std::uint8_t* data, std::size_t size) {
   take_apart(fuzz::Input(data, size));
   there_and_back(fuzz::Input(data, size));
-  return 0;
 }
+
+}  // namespace fuzz::frames

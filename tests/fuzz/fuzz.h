@@ -1,5 +1,5 @@
-// What the fuzz targets share: the entry point that libFuzzer or replay.cc calls, and the cutting
-// of an input into numbers and pieces. A target ends the process when something is wrong.
+// What the fuzz targets share: the cutting of an input into numbers and pieces.
+// A target ends the process when something is wrong.
 #pragma once
 
 #include <algorithm>
@@ -7,16 +7,21 @@
 #include <cstdint>
 #include <cstdio>
 #include <cstdlib>
+#include <string>
+#include <string_view>
 
 #include "base/bytes.h"
 #include "evs/net/aead.h"
-
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size);
 
 namespace fuzz {
 
 inline base::Bytes bytes_of(const std::uint8_t* data, std::size_t size) {
   return std::as_bytes(std::span(data, size));
+}
+
+// Unlike a std::string, the view has no terminator that could hide a read past its end.
+inline std::string_view view_of(base::Bytes bytes) {
+  return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
 }
 
 inline void require(bool holds, const char* what) {
@@ -57,6 +62,13 @@ class Input {
   // A length of two bytes, then as many bytes.
   base::Bytes piece() { return bytes(u16()); }
   base::Bytes rest() { return bytes(left_.size()); }
+
+  // Returns the text before the next line break, and skips the break.
+  std::string line() {
+    std::string text(view_of(bytes(view_of(left_).find('\n'))));
+    u8();
+    return text;
+  }
 
  private:
   base::Bytes left_;

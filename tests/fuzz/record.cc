@@ -10,6 +10,8 @@
 #include "evs/net/record.h"
 #include "tests/fuzz/fuzz.h"
 
+namespace fuzz::record {
+
 namespace {
 
 using namespace evs::net;
@@ -29,7 +31,7 @@ void decode_alone(base::Bytes datagram) {
 
 }  // namespace
 
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+void run(const std::uint8_t* data, std::size_t size) {
   decode_alone(fuzz::bytes_of(data, size));
 
   fuzz::FakeAead aead;
@@ -61,5 +63,6 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     fuzz::require(accepted.insert({header.sender, header.salt, header.counter}).second,
                   "nothing is accepted twice");
   }
-  return 0;
 }
+
+}  // namespace fuzz::record

@@ -6,11 +6,12 @@
 #include <iterator>
 #include <string>
 
-#include "tests/fuzz/fuzz.h"
+#include "base/bytes.h"
+#include "tests/fuzz/targets.h"
 
 namespace {
 
-bool run(const std::filesystem::path& path) {
+bool run(fuzz::Target target, const std::filesystem::path& path) {
   std::ifstream in(path, std::ios::binary);
   const std::string content{std::istreambuf_iterator<char>(in), {}};
   if (!in) {
@@ -23,22 +24,23 @@ bool run(const std::filesystem::path& path) {
   // A copy of exactly this length, so that a sanitizer sees what reads beyond it.
   const base::Buffer bytes(reinterpret_cast<const std::byte*>(content.data()),
                            reinterpret_cast<const std::byte*>(content.data()) + content.size());
-  LLVMFuzzerTestOneInput(reinterpret_cast<const std::uint8_t*>(bytes.data()), bytes.size());
+  target(reinterpret_cast<const std::uint8_t*>(bytes.data()), bytes.size());
   return true;
 }
 
 }  // namespace
 
 int main(int argc, char** argv) {
+  const fuzz::Target target = fuzz::select_target(argc, argv);
   int done = 0;
-  for (int i = 1; i < argc; ++i) {
+  for (int i = 2; i < argc; ++i) {
     if (!std::filesystem::is_directory(argv[i])) {
-      if (!run(argv[i])) return 1;
+      if (!run(target, argv[i])) return 1;
       ++done;
       continue;
     }
     for (const auto& file : std::filesystem::directory_iterator(argv[i])) {
-      if (!run(file.path())) return 1;
+      if (!run(target, file.path())) return 1;
       ++done;
     }
   }

@@ -7,7 +7,9 @@
 #include "lockd/replica/ring_message.h"
 #include "tests/fuzz/fuzz.h"
 
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+namespace fuzz::replica_message {
+
+void run(const std::uint8_t* data, std::size_t size) {
   const base::Bytes bytes = fuzz::bytes_of(data, size);
   if (const auto message = lockd::decode_ring_message(bytes)) {
     base::Buffer again = lockd::encode(*message);
@@ -36,5 +38,6 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   if (const auto answer = lockd::decode_path_answer(bytes)) {
     fuzz::require(fuzz::equal(lockd::encode(*answer), bytes), "its answer has one form in bytes");
   }
-  return 0;
 }
+
+}  // namespace fuzz::replica_message

@@ -3,6 +3,8 @@
 #include "evs/frame.h"
 #include "tests/fuzz/fuzz.h"
 
+namespace fuzz::ring_message {
+
 namespace {
 
 void bounded(const evs::TokenMessage& token) {
@@ -29,7 +31,7 @@ void bounded(const Other&) {}
 
 }  // namespace
 
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+void run(const std::uint8_t* data, std::size_t size) {
   const base::Bytes bytes = fuzz::bytes_of(data, size);
   const auto message = evs::decode(bytes);
   if (message) {
@@ -45,5 +47,6 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
       reassembly.take(packet->payload);
     }
   }
-  return 0;
 }
+
+}  // namespace fuzz::ring_message

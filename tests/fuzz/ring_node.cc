@@ -8,6 +8,8 @@
 #include "evs/node.h"
 #include "tests/fuzz/fuzz.h"
 
+namespace fuzz::ring_node {
+
 namespace {
 
 using namespace std::chrono_literals;
@@ -163,10 +165,11 @@ class World {
 
 }  // namespace
 
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+void run(const std::uint8_t* data, std::size_t size) {
   World world;
   fuzz::Input input(data, size);
   for (int steps = 0; !input.empty() && steps < 200; ++steps) world.step(input);
   world.check();
-  return 0;
 }
+
+}  // namespace fuzz::ring_node

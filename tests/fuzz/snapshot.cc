@@ -4,9 +4,11 @@
 #include "lockd/state/state.h"
 #include "tests/fuzz/fuzz.h"
 
+namespace fuzz::snapshot {
+
 constexpr base::RingId kRing{7, base::NodeId{1}, 3};
 
-extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+void run(const std::uint8_t* data, std::size_t size) {
   fuzz::Input input(data, size);
   const base::Bytes image = input.piece();
   auto state = lockd::State::deserialize(image);
@@ -33,5 +35,6 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   const auto copy = lockd::State::deserialize(end);
   fuzz::require(copy.has_value(), "every table has an image that can be read");
   fuzz::require(copy->digest() == state->digest(), "and stands for the same");
-  return 0;
 }
+
+}  // namespace fuzz::snapshot
