@@ -67,3 +67,5 @@ else()
   endforeach()
   ringlock_skipped_test(sim_links "the sanitizer of this build makes the test too slow")
 endif()
+
+include(quick.cmake)

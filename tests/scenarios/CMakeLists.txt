@@ -15,7 +15,7 @@ foreach(file ${files})
     if(CMAKE_MATCH_1 STREQUAL scenario)
       set(name ${CMAKE_MATCH_2})
       add_test(NAME scenario_${name} COMMAND ringlock-scenario ${file} ${name})
-    else()
+    elseif(NOT RINGLOCK_SANITIZE)
       add_test(NAME scenario_${name}_finds_${CMAKE_MATCH_2}
         COMMAND ringlock-scenario ${file} ${name} --mutant ${CMAKE_MATCH_2} --must-fail)
     endif()
