@@ -79,6 +79,7 @@ def test_the_tutorials_can_follow_any_demo(tmp_path, words, program):
     """A tutorial uses only what the demo has built, and the targets that the tutorial itself tells the reader to build."""
     write(tmp_path / "build", f'#!/bin/bash\necho "$@" >{tmp_path}/asked; echo {tmp_path}\n', 0o755)
     write(tmp_path / program, "")
+    shutil.copy(ROOT / "tools/python", tmp_path)
     h.call(shutil.copy(ROOT / "tools/demo", tmp_path), *words)
     preset, *targets = (tmp_path / "asked").read_text().split()
     assert preset == "release"
