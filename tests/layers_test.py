@@ -16,7 +16,7 @@ import sys
 import tempfile
 
 # Every part of lockctl may include these folders.
-LOCKCTL = ["base", "base/os", "liblock", "liblock/api", "liblock/reports", "tools/lockctl/common"]
+LOCKCTL = ["base", "liblock/reports", "tools/lockctl/common"]
 
 # Whom a folder may include: these folders, not those inside of them. The innermost folder of a file counts, also of one
 # that is included. Standard and system headers are judged by the words below.
@@ -58,16 +58,18 @@ FOLDERS = {
     "lockd/web/locks": ["base", "base/os", "liblock/api", "liblock/reports", "lockd/web", "lockd/web/gateway"],
     "lockd/web/program": ["base", "base/os", "liblock/reports", "lockd/web", "lockd/web/locks"],
     "tools": ["base", "base/os", "liblock", "liblock/reports"],
-    "tools/lockctl": [*LOCKCTL, "tools/lockctl/ask", "tools/lockctl/hold", "tools/lockctl/run", "tools/lockctl/setup",
+    "tools/lockctl": [*LOCKCTL, "base/os", "liblock", "liblock/api",
+                      "tools/lockctl/ask", "tools/lockctl/hold", "tools/lockctl/run", "tools/lockctl/setup",
                       "tools/lockctl/top", "tools/lockctl/admin", "tools/lockctl/corosync"],
     "tools/lockctl/common": ["base", "base/os", "liblock", "liblock/api", "liblock/reports"],
     "tools/lockctl/corosync": [*LOCKCTL, "liblock/protocol", "lockd/admin", "lockd/shell/tls", "tools/lockctl/admin",
                                "tools/lockctl/ask", "tools/lockctl/setup"],
-    "tools/lockctl/admin": [*LOCKCTL, "lockd/admin", "lockd/shell/tls", "tools/lockctl/ask", "tools/lockctl/setup"],
-    "tools/lockctl/ask": [*LOCKCTL, "liblock/protocol", "liblock/client"],
-    "tools/lockctl/hold": [*LOCKCTL, "tools/lockctl/run"],
-    "tools/lockctl/run": [*LOCKCTL, "tools/lockctl/ask"],
-    "tools/lockctl/setup": [*LOCKCTL, "lockd/admin", "lockd/shell/tls", "tools/lockctl/ask"],
+    "tools/lockctl/admin": [*LOCKCTL, "base/os", "liblock/api",
+                            "lockd/admin", "lockd/shell/tls", "tools/lockctl/ask", "tools/lockctl/setup"],
+    "tools/lockctl/ask": [*LOCKCTL, "base/os", "liblock", "liblock/api", "liblock/protocol", "liblock/client"],
+    "tools/lockctl/hold": [*LOCKCTL, "base/os", "liblock", "tools/lockctl/run"],
+    "tools/lockctl/run": [*LOCKCTL, "base/os", "liblock", "liblock/api", "tools/lockctl/ask"],
+    "tools/lockctl/setup": [*LOCKCTL, "base/os", "liblock/api", "lockd/admin", "lockd/shell/tls", "tools/lockctl/ask"],
     "tools/lockctl/top": [*LOCKCTL, "liblock/protocol"],
     "tools/relay": ["base", "base/os", "evs/net"],
     "examples": ["liblock"],
@@ -85,6 +87,8 @@ DOORS = {
                     "polling", "quiet_thread", "arguments", "handle", "holder_queries"],
     "liblock/evs": ["evs_machine"],
     "lockd/web/gateway": ["gateway", "calls"],
+    "liblock/reports": ["query", "blocking", "cached", "client", "columns", "duration", "failure", "happenings", "lists",
+                        "members", "name", "showing", "status", "value", "watch_json", "watch_options"],
     "liblock/fence": [],
     "liblock/ticket": [],
     "liblock/compat": ["corosync/corotypes"],
@@ -104,6 +108,7 @@ DOORS = {
     "lockd/admin": ["files", "operations", "recovery_check", "tunnels"],
     "lockd/shell": ["background", "client_server", "config", "config_table", "log/log", "ring/name_resolver",
                     "service_manager"],
+    "tools/lockctl/ask": ["barrier_text", "changes", "doctor", "evs_text", "leader", "reports", "settings"],
     "tools/lockctl/hold": ["hold", "hold_verbs"],
     "tools/lockctl/run": ["run", "acquire", "guard", "patience", "run_verb", "signals"],
     "tools/lockctl/setup": ["agent", "cluster_file", "corosync_file", "import", "keys", "local_node", "setup", "setup_verb"],
@@ -351,6 +356,7 @@ PLANTED = [
     ("lockd/web/a.cc", '#include "tools/lockctl/common/options.h"\n', "must not include tools/lockctl"),
     ("lockd/web/gateway/a.cc", "auto t = Clock::now();\n", "`::now(`"),
     ("liblock/reports/a.cc", "#include <CLI/CLI.hpp>\n", "`CLI/`"),
+    ("lockd/web/a.cc", '#include "liblock/reports/health.h"\n', "not a door of liblock/reports/"),
     ("tests/sim/a.cc", "#include <uv.h>\n", "`uv.h`"),
     ("examples/a.cc", '#include "base/ids.h"\n', "must not include base/ids.h"),
     ("examples/a.cc", '#include "evs/net/member.h"\n', "must not include evs/net/member.h"),
