@@ -1,5 +1,5 @@
 # The codec, shared with lockd.
-ringlock_library(liblock_protocol MUTABLE SOURCES protocol/codec.cc LINKS base)
+ringlock_library(liblock_protocol SOURCES protocol/codec.cc protocol/messages.cc LINKS base)
 
 # The machines of a client, for locks and for groups: pure, linked by the library and by the simulator. One file a line, sorted.
 ringlock_library(liblock_core MUTABLE

@@ -226,10 +226,10 @@ void encode_frame(const Message& message, std::size_t content_max, base::Buffer&
 // Tries the alternatives of a variant in turn: the first whose type fits is decoded.
 template <typename Messages, std::size_t index = 0>
 base::Result<Messages, DecodeError> decode_content(Bytes content, std::size_t content_max) {
-  if constexpr (index == std::variant_size_v<Messages>) {
+  if constexpr (index == std::variant_size_v<typename Messages::variant>) {
     return base::error(DecodeError::unknown_type);
   } else {
-    using Message = std::variant_alternative_t<index, Messages>;
+    using Message = std::variant_alternative_t<index, typename Messages::variant>;
     if (content.empty()) return base::error(DecodeError::malformed);
     const auto type = std::to_integer<std::uint8_t>(content.front());
     const bool grown = kGrownType<Message> != 0 && type == kGrownType<Message>;

@@ -163,7 +163,7 @@ struct ProcessId {
   friend bool operator==(const ProcessId&, const ProcessId&) = default;
 };
 
-using Request = std::variant<
+using RequestVariant = std::variant<
     Hello, Acquire, Release, Cancel, Keepalive, Close, List, Show, StatusQuery, MembersQuery,
     EvsJoin, EvsLeave, EvsMulticast, EvsGroupsQuery, RingStatusQuery, RingLogQuery, WhyQuery,
     AcquireAll, Convert, DropOrphans, JoinLockspace, LeaveLockspace, DeadlockQuery, LockspacesQuery,
@@ -272,7 +272,7 @@ struct Margin {
   friend bool operator==(const Margin&, const Margin&) = default;
 };
 
-using Response = std::variant<
+using ResponseVariant = std::variant<
     Welcome, Refused, Reply, State, Lost, ListPage, ShowPage, Status, Members, EvsWelcome, EvsDone,
     EvsCredit, EvsDelivery, EvsConfiguration, EvsGroups, RingStatus, RingLogPage, Why, Blocks,
     Deadlock, LockspaceState, DeadlockAnswer, LockspacesPage, WatchGap, LockWatched,
@@ -280,5 +280,29 @@ using Response = std::variant<
     BarrierOutcome, BarriersPage, LastCall, ClusterView, ChangeAnswer, Meters, HoldSettled, Lent,
     Rules, EvsDenied, EvsView, EvsSettled, EvsQuorum, EvsProcesses, NodeAnswer, Keys, Names, Margin,
     Health, Bans, AdminAnswer, VoteState, CorosyncInfo, KeyChanged, Outsiders>;
+
+// ---- Any request, and any response ----
+
+// The code that copies, moves and destroys such large variants takes seconds to compile. These
+// types let messages.cc compile it once for all users.
+struct Request : RequestVariant {
+  using RequestVariant::variant;
+  Request();
+  Request(const Request& other);
+  Request(Request&& other) noexcept;
+  Request& operator=(const Request& other);
+  Request& operator=(Request&& other) noexcept;
+  ~Request();
+};
+
+struct Response : ResponseVariant {
+  using ResponseVariant::variant;
+  Response();
+  Response(const Response& other);
+  Response(Response&& other) noexcept;
+  Response& operator=(const Response& other);
+  Response& operator=(Response&& other) noexcept;
+  ~Response();
+};
 
 }  // namespace liblock::protocol

@@ -91,7 +91,7 @@ class FloodConnection {
 };
 
 int list_types(const std::vector<Flood>& floods) {
-  for (std::size_t type = 0; type < std::variant_size_v<protocol::Request>; ++type) {
+  for (std::size_t type = 0; type < std::variant_size_v<protocol::RequestVariant>; ++type) {
     const auto found =
         std::ranges::find(floods, type, [](const Flood& one) { return one.request.index(); });
     if (found == floods.end()) {
