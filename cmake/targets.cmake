@@ -35,6 +35,19 @@ function(ringlock_program name)
   target_link_libraries(${name} PRIVATE ${ARG_LINKS} ringlock_warnings)
 endfunction()
 
+# ringlock_compile_quickly(TARGET...) is for code that takes longer to compile than to run.
+# GCC finishes sooner with -Og than with -O0, because it emits fewer functions, but it then warns about values that are
+# in fact initialised. For clang, -Og means -O1.
+function(ringlock_compile_quickly)
+  set(options -O0)
+  if(CMAKE_CXX_COMPILER_ID STREQUAL GNU AND NOT CMAKE_BUILD_TYPE STREQUAL Debug)
+    set(options -Og -Wno-maybe-uninitialized)
+  endif()
+  foreach(target ${ARGN})
+    target_compile_options(${target} PRIVATE ${options})
+  endforeach()
+endfunction()
+
 # Builds all of the following; CTest knows them by the label unit.
 add_custom_target(unit_tests)
 
@@ -45,12 +58,12 @@ function(ringlock_test name)
   cmake_parse_arguments(ARG "MUTABLE" "" "SOURCES;LINKS" ${ARGN})
   if(ARG_MUTABLE AND NOT RINGLOCK_SANITIZE)
     ringlock_mutable_links(ARG_LINKS ${ARG_LINKS})
-    list(APPEND ARG_SOURCES ${PROJECT_SOURCE_DIR}/tests/unit/mutant_of_environment.cc)
+    list(APPEND ARG_LINKS mutant_of_environment)
     set_property(GLOBAL APPEND PROPERTY RINGLOCK_MUTABLE_TESTS $<TARGET_FILE:${name}>)
   endif()
   add_executable(${name} ${ARG_SOURCES})
   target_link_libraries(${name} PRIVATE ${ARG_LINKS} doctest_main ringlock_warnings)
-  target_compile_options(${name} PRIVATE -O0)  # Compiling a test takes longer than running it.
+  ringlock_compile_quickly(${name})
   foreach(source ${ARG_SOURCES})
     if(NOT source MATCHES "_test\\.cc$")
       set_source_files_properties(${source} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

@@ -1,5 +1,11 @@
 # doctest's main takes seconds to compile, so it is compiled once.
 add_library(doctest_main STATIC doctest_main.cc)
+# Each assertion becomes one function call. An exception in an assertion then fails and ends the whole test case.
+target_compile_definitions(doctest_main PUBLIC DOCTEST_CONFIG_SUPER_FAST_ASSERTS)
+
+add_library(mutant_of_environment OBJECT unit/mutant_of_environment.cc)
+target_compile_definitions(mutant_of_environment PRIVATE RINGLOCK_MUTABLE)
+target_link_libraries(mutant_of_environment PRIVATE ringlock_warnings)
 
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 include(${PROJECT_SOURCE_DIR}/cmake/pytest.cmake)

@@ -119,9 +119,7 @@ ringlock_program(evs_load
 add_subdirectory(man)
 
 # These programs mostly wait for the daemon, but CLI11 and JSON make them the slowest to optimise. Packages optimise them.
-option(RINGLOCK_QUICK_TOOLS "Compile lockctl and lockd-web without optimisation, for a shorter build" OFF)
+option(RINGLOCK_QUICK_TOOLS "Compile lockctl and lockd-web with little optimisation, for a shorter build" OFF)
 if(RINGLOCK_QUICK_TOOLS)
-  foreach(target liblock_reports lockctl lockctl_parts lockd-web web_parts)
-    target_compile_options(${target} PRIVATE -O0)
-  endforeach()
+  ringlock_compile_quickly(liblock_reports lockctl lockctl_parts lockd-web web_parts)
 endif()

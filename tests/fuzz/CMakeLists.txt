@@ -5,7 +5,6 @@ set(targets
   frames http_request join_message join_token node_config record replica_message ring_message ring_node secret_files
   small_messages snapshot stored_files tls tunnel typed_text)
 
-add_compile_options(-O0)  # Optimising the targets takes longer than replaying the corpus.
 list(TRANSFORM targets APPEND .cc OUTPUT_VARIABLE sources)
 ringlock_program(fuzz SOURCES ${sources} targets.cc LINKS lockd_agent_parts web_locks lockctl_parts relay_parts)
 list(JOIN targets ")TARGET(" table)
@@ -34,3 +33,5 @@ endforeach()
 # Generates seeds for the ring and client protocols. It is built only on request.
 ringlock_program(fuzz_seeds SOURCES seeds.cc LINKS lockd_core evs_net)
 set_target_properties(fuzz_seeds PROPERTIES EXCLUDE_FROM_ALL ON)
+
+ringlock_compile_quickly(fuzz fuzz_seeds)

@@ -11,9 +11,7 @@ target_link_libraries(table_pair PUBLIC lock_model dlm_mutable PRIVATE ringlock_
 ringlock_test(table_vs_model_test MUTABLE
   SOURCES several_locks_test.cc table_vs_model_test.cc
   LINKS table_pair)
-ringlock_program(table_vs_model
-  SOURCES table_vs_model.cc ${PROJECT_SOURCE_DIR}/tests/unit/mutant_of_environment.cc
-  LINKS table_pair)
+ringlock_program(table_vs_model SOURCES table_vs_model.cc LINKS table_pair mutant_of_environment)
 
 # Barriers: their model, which needs the standard library only, and the comparison.
 add_library(barrier_model STATIC EXCLUDE_FROM_ALL barrier_model.cc)
@@ -23,6 +21,4 @@ target_link_libraries(barrier_pair PUBLIC barrier_model barrier_mutable PRIVATE 
 ringlock_test(barrier_vs_model_test MUTABLE
   SOURCES barrier_vs_model_test.cc
   LINKS barrier_pair)
-ringlock_program(barrier_vs_model
-  SOURCES barrier_vs_model.cc ${PROJECT_SOURCE_DIR}/tests/unit/mutant_of_environment.cc
-  LINKS barrier_pair)
+ringlock_program(barrier_vs_model SOURCES barrier_vs_model.cc LINKS barrier_pair mutant_of_environment)

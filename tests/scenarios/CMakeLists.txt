@@ -1,9 +1,9 @@
 # Scenarios: schedules written down, each played on ring members and compared line by line. The runner links the
 # mutable variant of the ring, so that a scenario can be shown to fail under the planted bugs that it is about.
-add_library(scenario_stage STATIC
-  conditions.cc rules.cc stage.cc transcript.cc words.cc ../unit/evs/test_ring.cc)
-target_link_libraries(scenario_stage PUBLIC evs_mutable sim_mutants sim_evs_checker PRIVATE ringlock_warnings)
+add_library(scenario_stage STATIC conditions.cc rules.cc stage.cc transcript.cc words.cc)
+target_link_libraries(scenario_stage PUBLIC test_ring evs_mutable sim_mutants sim_evs_checker PRIVATE ringlock_warnings)
 ringlock_program(ringlock-scenario SOURCES scenario_main.cc LINKS scenario_stage)
+ringlock_compile_quickly(scenario_stage ringlock-scenario)
 ringlock_test(scenario_test SOURCES scenario_test.cc LINKS scenario_stage)
 target_compile_definitions(scenario_test PRIVATE RINGLOCK_SOURCE_DIR="${PROJECT_SOURCE_DIR}")
 

@@ -1,6 +1,15 @@
 # Mirrors the tree: one test program per folder.
 add_subdirectory(liblock)
 
+# Several test programs share these fixtures.
+ringlock_library(test_ring SOURCES evs/test_ring.cc LINKS evs_mutable)
+ringlock_library(test_cluster MUTABLE SOURCES lockd/test_cluster.cc LINKS lockd_core)
+ringlock_library(ideal_evs SOURCES lockd/replica/ideal_evs.cc LINKS lockd_core_mutable doctest_main)
+ringlock_compile_quickly(test_cluster ideal_evs)
+if(NOT RINGLOCK_SANITIZE)
+  ringlock_compile_quickly(test_cluster_mutable)
+endif()
+
 ringlock_test(barrier_test MUTABLE
   SOURCES
     barrier/image_test.cc barrier/late_test.cc barrier/members_test.cc barrier/release_test.cc barrier/table_test.cc
@@ -24,8 +33,8 @@ ringlock_test(evs_test MUTABLE
     evs/acquaintances_test.cc evs/packets_test.cc evs/ring_acknowledgement_test.cc
     evs/ring_faults_test.cc evs/ring_floor_test.cc evs/ring_flow_test.cc evs/ring_member_test.cc evs/ring_membership_test.cc evs/ring_recovery_test.cc
     evs/direct_acknowledgements_test.cc evs/ordering_test.cc evs/sequencer_test.cc evs/token_hold_test.cc evs/token_retention_test.cc
-    evs/link_monitor_test.cc evs/sick_nodes_test.cc evs/stall_budget_test.cc evs/status_test.cc evs/test_ring.cc
-  LINKS evs)
+    evs/link_monitor_test.cc evs/sick_nodes_test.cc evs/stall_budget_test.cc evs/status_test.cc
+  LINKS test_ring)
 ringlock_test(evs_net_test
   SOURCES
     evs_net/address_test.cc
@@ -84,9 +93,8 @@ ringlock_test(lockd_test MUTABLE
     lockd/state/sessions_test.cc
     lockd/state/state_test.cc
     lockd/daemon_test.cc
-    lockd/test_cluster.cc
-  LINKS lockd_core)
-ringlock_test(gateway_test SOURCES lockd/web/gateway_test.cc lockd/test_cluster.cc LINKS lockd_core web_gateway)
+  LINKS test_cluster)
+ringlock_test(gateway_test SOURCES lockd/web/gateway_test.cc LINKS test_cluster web_gateway)
 ringlock_test(lockd_steps_test MUTABLE
   SOURCES
     lockd/state/bounded_steps_test.cc
@@ -102,33 +110,29 @@ ringlock_test(lockd_members_test MUTABLE
     lockd/members/member_change_test.cc
     lockd/paths/sizes_test.cc
     lockd/replica/choice_by_sets_test.cc
-    lockd/replica/ideal_evs.cc
     lockd/replica/members_random_test.cc
     lockd/replica/members_test.cc
-  LINKS lockd_core)
+  LINKS ideal_evs)
 ringlock_test(lockd_recovery_test MUTABLE
   SOURCES
     lockd/admin/recovery_check_test.cc
     lockd/clients/cached_tokens_test.cc
     lockd/replica/clocks_test.cc
-    lockd/replica/ideal_evs.cc
     lockd/replica/relatives_test.cc
-    lockd/test_cluster.cc
-  LINKS lockd_core lockd_recovery)
+  LINKS ideal_evs test_cluster lockd_recovery)
 ringlock_test(lockd_replica_test MUTABLE
   SOURCES
     lockd/replica/ring_policy_test.cc
     lockd/replica/activation_test.cc
     lockd/replica/watches_test.cc
     lockd/replica/messages_test.cc
-    lockd/replica/ideal_evs.cc
     lockd/replica/lease_test.cc
     lockd/record/record_test.cc
     lockd/replica/random_test.cc
     lockd/replica/slow_disk_test.cc
     lockd/replica/snapshot_test.cc
     lockd/replica/transition_test.cc
-  LINKS lockd_core)
+  LINKS ideal_evs)
 ringlock_test(lockd_shell_test
   SOURCES
     lockd/admin/tunnels_test.cc
