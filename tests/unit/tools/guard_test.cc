@@ -192,6 +192,20 @@ TEST_CASE("a renewal in time keeps the command alive beyond the first lease") {
   CHECK(!command->wait().left_alone);
 }
 
+TEST_CASE("a guard that was delayed reads all renewals before it checks the deadline") {
+  const TemporaryFolder folder;
+  Guarded command("echo $$ > " + (folder / "child") + "; " + wait_in(folder), terms(3600s, 100ms));
+  const pid_t guard = parent_of(pid_in(folder / "child"));
+  kill(guard, SIGSTOP);
+  REQUIRE(waitpid(guard, nullptr, WUNTRACED) == guard);
+  command->extend(base::read_clocks());
+  command->extend(base::read_clocks() + 3600s);
+  command->pass_on({SIGUSR1});
+  kill(guard, SIGCONT);
+  CHECK(command.wait_for_command() == 128 + SIGUSR1);
+  CHECK(command->leave().left_alone);
+}
+
 TEST_CASE(
     "a lock lost early ends a stubborn command after the grace, not at the far end of the lease") {
   const TemporaryFolder folder;

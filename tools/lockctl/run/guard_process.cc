@@ -33,6 +33,12 @@ constexpr base::Duration kLong = std::chrono::hours(1);
 constexpr base::Duration kDyingMin = std::chrono::seconds(1);
 constexpr base::Duration kDyingMax = std::chrono::seconds(10);
 
+// The job is examined at most this long before its grace period, so that the result is recent.
+constexpr base::Duration kLookAheadMax = std::chrono::seconds(5);
+
+// This is more than the connection can queue, and keeps a flood of signals from delaying the kill.
+constexpr int kOrdersPerTurnMax = 1024;
+
 // How long the holder may still count on `until`, by the clock that has run faster.
 base::Duration left_of(base::Instant until, base::Instant now) {
   return std::min(until.boot - now.boot, until.raw - now.raw);
@@ -126,9 +132,12 @@ void GuardProcess::run(const Start& start, pid_t group, int failure) {
 
 // Waits for news, or until something is due.
 void GuardProcess::watch() {
-  const auto is_due = [](base::Instant at) {
-    return left_of(at, base::read_clocks()) <= base::Duration(0);
-  };
+  // The guard can be delayed at any point. It reads the clock before the orders, so that it never
+  // acts on a deadline that had been extended by that time.
+  const base::Instant now = base::read_clocks();
+  take_orders();
+  if (untold_) tell();
+  const auto is_due = [&](base::Instant at) { return left_of(at, now) <= base::Duration(0); };
   if (!ending_ && !looked_ && is_due(look_at_)) look();
   if (!ending_ && is_due(end_at_)) lose();
   if (!news_.frozen && is_due(kill_at_)) kill();
@@ -142,8 +151,11 @@ void GuardProcess::watch() {
     return;
   }
   if (waits[2].revents != 0 && reap() && ending_) kill();
-  if ((waits[0].revents & ~POLLOUT) != 0) take_order();
-  if (untold_) tell();
+}
+
+void GuardProcess::take_orders() {
+  pollfd orders = {orders_, POLLIN, 0};
+  for (int taken = 0; taken<kOrdersPerTurnMax&& ::poll(&orders, 1, 0)> 0; ++taken) take_order();
 }
 
 void GuardProcess::take_order() {
@@ -262,7 +274,7 @@ void GuardProcess::set_until(base::Instant until) {
   until_ = until;
   looked_ = false;
   lease_ = std::max(left_of(until, now), base::Duration(0));
-  look_at_ = now + lease_ / 3;
+  look_at_ = now + std::max(lease_ / 3, lease_ - grace_ - kLookAheadMax);
   set_times(base::Duration(0));
 }
 

@@ -28,6 +28,7 @@ class GuardProcess {
 
  private:
   void watch();
+  void take_orders();
   void take_order();
   void pass_on(const Signal& signal);
   void keep_open(int connection);
