@@ -30,6 +30,21 @@ def lives(pid):
 print("alive", *[pid for pid in open(sys.argv[1]).read().split() if lives(pid)], flush=True)
 """
 
+# The same for the processes that can still execute an instruction of their own. One that has received SIGKILL cannot,
+# although on a busy machine it may take seconds to disappear. The numbers of the fields are those of proc(5).
+WHO_CAN_ACT = """
+import glob, sys
+def can_act(thread):
+    try:
+        field = dict(enumerate(open(thread).read().rsplit(")", 1)[1].split(), 3))
+    except (FileNotFoundError, ProcessLookupError):
+        return False
+    exiting, kill_pending, killed = int(field[9]) & 4, int(field[31]) & 1 << 8, field[52] == "9"
+    return not (exiting or kill_pending or killed)
+pids = open(sys.argv[1]).read().split()
+print("alive", *[pid for pid in pids if any(map(can_act, glob.glob(f"/proc/{pid}/task/*/stat")))], flush=True)
+"""
+
 # Turns into a daemon as the books have it, writes its number, and does not want to end.
 DAEMON = """
 import os, signal, sys, time
@@ -95,8 +110,8 @@ def command_for(cluster, name):
 
 
 def lose(cluster, path, process, name="a"):
-    """Kills the daemon of node 3. Answers who lives of those noted when the next one has the lock."""
-    with running(cluster, 1, "--wait", "60s", name, "--", sys.executable, "-c", WHO_LIVES, path) as other:
+    """Kills the daemon of node 3. Returns the noted processes that can act under the next holder, and the exit code."""
+    with running(cluster, 1, "--wait", "60s", name, "--", sys.executable, "-c", WHO_CAN_ACT, path) as other:
         wait_until(lambda: waiters(cluster, 1, name), "another waits")
         cluster.kill(3)
         alive = line(other).split()[1:]
@@ -151,8 +166,44 @@ time.sleep(1000)"""
             with running(cluster, 3, "--on-lost", on_lost, "a", "--", sys.executable, "-c", many, before=way) as process:
                 wait_until(lambda p=path: len(numbers(p)) == 300, "all have started")
                 alive, code = lose(cluster, path, process)
-                check((alive, code) == ([], LOST), f"{name}, {on_lost}: {len(alive)} live, {code}")
+                check((alive, code) == ([], LOST), f"{name}, {on_lost}: {len(alive)} can act, {code}")
+                check(not any(map(is_running, numbers(path))), "lockctl exits last")
         cluster.start(3)
+
+
+def test_threads_hide_no_process(cluster):
+    """The main thread has exited, so the process looks like a zombie. Another thread has started a child."""
+    program = """
+import ctypes, os, subprocess, sys, threading, time
+def work():
+    child = subprocess.Popen(["sleep", "1000"], start_new_session=True)
+    with open(sys.argv[1], "a") as file:
+        print(os.getpid(), child.pid, file=file)
+    time.sleep(1000)
+threading.Thread(target=work).start()
+ctypes.CDLL(None).pthread_exit(None)"""
+    with noted(cluster) as path:
+        with running(cluster, 3, "a", "--", "setsid", "--fork", "--wait", sys.executable, "-c", program, path,
+                     before=command_for(cluster, "without_cgroups")) as process:
+            wait_until(lambda: numbers(path) and state(numbers(path)[0]) == "Z", "the main thread has exited")
+            assert lose(cluster, path, process) == ([], LOST)
+
+
+def test_a_killed_process_that_is_slow_to_exit_is_no_survivor(cluster):
+    """A tracer holds the process at the start of its exit, as a lack of processor time would."""
+    ptrace, seize, detach, trace_exit = ctypes.CDLL(None).ptrace, 0x4206, 17, 0x40
+    with running(cluster, 3, "--on-lost", "kill", "a", "--", "sh", "-c", "echo $$; read x") as process:
+        pid = int(line(process))
+        if ptrace(seize, pid, None, ctypes.c_void_p(trace_exit)) != 0:
+            raise h.Unavailable("this user may not use ptrace")
+        try:
+            cluster.kill(3)
+            os.waitpid(pid, 0)
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                process.wait(1.5)  # lockctl reports a process that it cannot kill after a second.
+        finally:
+            ptrace(detach, pid, None, None)
+        assert process.wait(h.DEADLINE) == LOST
 
 
 @pytest.mark.parametrize("name", WAYS)

@@ -12,8 +12,11 @@
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
+#include <fstream>
+#include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string_view>
 
 #include "liblock/reports/name.h"
@@ -25,6 +28,7 @@ namespace {
 constexpr std::size_t kCommandShown = 80;
 constexpr std::size_t kTogether = 256;  // Descriptors at a time.
 constexpr unsigned long kExiting = 4;   // PF_EXITING, in the flags of proc(5).
+constexpr int kRoundsMax = 4;            // A job that keeps forking has new processes in every walk.
 
 // The beginning of a file of /proc/PID.
 std::string read_of(pid_t pid, const char* file) {
@@ -48,48 +52,62 @@ std::optional<Descendant> look_at(pid_t pid) {
   long threads = 0;
   unsigned long long started = 0;
   unsigned long pending = 0;
-  // Fields 3 to 31 of proc(5).
-  const int read =
-      std::sscanf(stat.c_str() + name_end + 1,
-                  " %c %d %d %*s %*s %*s %lu"                     // flags
-                  " %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %ld"  // num_threads
-                  " %*s %llu"                                     // starttime
-                  " %*s %*s %*s %*s %*s %*s %*s %*s %lu",         // signal
-                  &state, &found.parent, &found.group, &flags, &threads, &started, &pending);
-  if (read != 7) return std::nullopt;
+  int exit_status = 0;
+  // Fields 3 to 52 of proc(5).
+  const int read = std::sscanf(stat.c_str() + name_end + 1,
+                               " %c %d %d %*s %*s %*s %lu"                     // flags
+                               " %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %ld"  // num_threads
+                               " %*s %llu"                                     // starttime
+                               " %*s %*s %*s %*s %*s %*s %*s %*s %lu"          // signal
+                               " %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s"
+                               " %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %d",  // exit_code
+                               &state, &found.parent, &found.group, &flags, &threads, &started,
+                               &pending, &exit_status);
+  if (read < 7) return std::nullopt;
   found.started = started;
   // Where the first thread has ended and others go on, the process looks like a zombie.
   found.ended = (state == 'Z' && threads <= 1) || state == 'X';
-  found.dying = (flags & kExiting) != 0 || (pending & 1UL << (SIGKILL - 1)) != 0;
+  found.dying = (pending & 1UL << (SIGKILL - 1)) != 0 || exit_status == SIGKILL ||
+                ((flags & kExiting) != 0 && threads <= 1);
   return found;
 }
 
-// Everybody, by number.
-std::vector<Descendant> all() {
-  std::vector<Descendant> found;
-  const std::unique_ptr<DIR, int (*)(DIR*)> folder(::opendir("/proc"), ::closedir);
-  if (!folder) return found;
-  while (const dirent* entry = ::readdir(folder.get())) {
-    const int pid = std::atoi(entry->d_name);
-    if (pid <= 0) continue;
-    if (auto process = look_at(pid)) found.push_back(*process);
+// The process or thread ids that a directory of /proc lists.
+std::vector<pid_t> ids_in(const std::string& path) {
+  std::vector<pid_t> ids;
+  const std::unique_ptr<DIR, int (*)(DIR*)> folder(::opendir(path.c_str()), ::closedir);
+  while (const dirent* entry = folder ? ::readdir(folder.get()) : nullptr) {
+    if (const int id = std::atoi(entry->d_name); id > 0) ids.push_back(id);
   }
-  std::ranges::sort(found, {}, &Descendant::pid);
-  return found;
+  return ids;
 }
 
-// Whether the way up from a process leads to `top`. The list was not made in one instant: it may
-// even have circles.
-bool is_below(const Descendant& process, pid_t top, const std::vector<Descendant>& everybody) {
-  pid_t parent = process.parent;
-  for (std::size_t steps = 0; steps < everybody.size(); ++steps) {
-    if (parent == top) return true;
-    const auto next = std::ranges::lower_bound(everybody, parent, {}, &Descendant::pid);
-    if (next == everybody.end() || next->pid != parent) return false;
-    parent = next->parent;
+// Finds the children of processes. It reads all of /proc only if the kernel does not list them
+// (CONFIG_PROC_CHILDREN), because all guards of a machine search at the same moment.
+class ProcessTree {
+ public:
+  ProcessTree() {
+    if (::access("/proc/thread-self/children", R_OK) == 0) return;
+    scanned_.emplace();
+    for (const pid_t pid : ids_in("/proc")) {
+      if (const auto process = look_at(pid)) (*scanned_)[process->parent].push_back(pid);
+    }
   }
-  return false;
-}
+
+  std::vector<pid_t> children_of(pid_t parent) {
+    if (scanned_) return (*scanned_)[parent];
+    std::vector<pid_t> children;
+    const std::string threads = "/proc/" + std::to_string(parent) + "/task/";
+    for (const pid_t thread : ids_in(threads)) {
+      std::ifstream list(threads + std::to_string(thread) + "/children");
+      for (pid_t child = 0; list >> child;) children.push_back(child);
+    }
+    return children;
+  }
+
+ private:
+  std::optional<std::map<pid_t, std::vector<pid_t>>> scanned_;
+};
 
 constexpr int kGone = -1;
 constexpr int kOnlyANumber = -2;  // Where the kernel is old, or the container does not allow more.
@@ -107,12 +125,26 @@ int hold(const Descendant& process) {
 }  // namespace
 
 std::vector<Descendant> descendants(bool with_ended) {
-  const std::vector<Descendant> everybody = all();
+  ProcessTree tree;
   std::vector<Descendant> below;
-  for (const Descendant& process : everybody) {
-    if (process.ended && !with_ended) continue;
-    if (is_below(process, ::getpid(), everybody)) below.push_back(process);
+  std::set<pid_t> known = {::getpid()};
+  const auto add_children_of = [&](pid_t parent) {
+    for (const pid_t child : tree.children_of(parent)) {
+      if (known.contains(child)) continue;
+      const auto process = look_at(child);
+      if (!process || !known.contains(process->parent)) continue;  // The pid may have been reused.
+      known.insert(child);
+      below.push_back(*process);
+    }
+  };
+  // A walk can miss a process whose parent or sibling exits meanwhile, so it is repeated.
+  for (int walks = 0; walks < kRoundsMax; ++walks) {
+    const std::size_t before = below.size();
+    add_children_of(::getpid());
+    for (std::size_t next = 0; next < below.size();) add_children_of(below[next++].pid);
+    if (below.size() == before) break;
   }
+  if (!with_ended) std::erase_if(below, [](const Descendant& process) { return process.ended; });
   return below;
 }
 

@@ -1,6 +1,8 @@
 #include "tools/lockctl/run/family.h"
 
 #include <poll.h>
+#include <sched.h>
+#include <sys/resource.h>
 
 #include <algorithm>
 #include <cerrno>
@@ -21,6 +23,36 @@ constexpr base::Duration kOneApart = std::chrono::milliseconds(1);
 
 // The kernel waits for all processors (an RCU grace period) before it moves a process to a cgroup.
 constexpr base::Duration kTaking = std::chrono::milliseconds(100);
+
+// A killed process needs processor time to exit. One that takes longer than this is presumably
+// stuck in a system call, which may still have an effect.
+constexpr base::Duration kExitMax = std::chrono::seconds(10);
+
+// Gives the process real-time priority for a scope, if that is permitted. Otherwise each process
+// that a signal wakes can delay the next signal, since a nice value counts only within a session
+// (see "autogroup" in sched(7)).
+class RealTimePriority {
+ public:
+  RealTimePriority() {
+    rlimit limit{};  // The kernel would kill a process that exceeds it.
+    raised_ = getrlimit(RLIMIT_RTTIME, &limit) == 0 && limit.rlim_cur == RLIM_INFINITY &&
+              sched_getscheduler(0) == SCHED_OTHER && set_policy(SCHED_RR);
+  }
+  ~RealTimePriority() {
+    if (raised_) set_policy(SCHED_OTHER);
+  }
+  RealTimePriority(const RealTimePriority&) = delete;
+  RealTimePriority& operator=(const RealTimePriority&) = delete;
+
+ private:
+  static bool set_policy(int policy) {
+    sched_param parameters{};
+    parameters.sched_priority = sched_get_priority_min(policy);
+    return sched_setscheduler(0, policy, &parameters) == 0;
+  }
+
+  bool raised_ = false;
+};
 
 // Those who live and are not in the group.
 std::vector<Descendant> outside(pid_t group) {
@@ -59,6 +91,7 @@ base::Duration Family::time_to_kill(pid_t group) const {
 
 // Those who start something to clean up must not see that asked to end as well: one look is all.
 void Family::ask_to_end(pid_t group) const {
+  const RealTimePriority priority;
   const auto apart = outside(group);
   for (const int signal : {SIGTERM, SIGCONT}) {
     if (group > 0) ::kill(-group, signal);
@@ -67,6 +100,7 @@ void Family::ask_to_end(pid_t group) const {
 }
 
 std::vector<pid_t> Family::stop(pid_t group) const {
+  const RealTimePriority priority;
   if (cgroup_ != nullptr) cgroup_->freeze();
   if (group > 0) ::kill(-group, SIGSTOP);
   std::vector<pid_t> groups;
@@ -88,6 +122,7 @@ std::vector<pid_t> Family::stop(pid_t group) const {
 }
 
 base::Instant Family::kill(pid_t group) const {
+  const RealTimePriority priority;
   if (group > 0) ::kill(-group, SIGKILL);
   if (cgroup_ != nullptr) cgroup_->kill();
   const base::Instant struck = base::read_clocks();
@@ -101,9 +136,12 @@ base::Instant Family::kill(pid_t group) const {
 
 Remains Family::outlast(base::Duration end, const std::function<bool()>& reap) const {
   for (int pause = 1;; pause = std::min(2 * pause, kPauseMaxMs)) {
+    // The clock is read first, so that the list cannot be older than the time that it stands for.
+    const base::Duration now = base::read_clock(CLOCK_BOOTTIME);
     if (reap()) return {};
     const std::vector<Descendant> left = descendants();
-    if (base::read_clock(CLOCK_BOOTTIME) >= end) {
+    const bool any_exiting = std::ranges::any_of(left, &Descendant::dying);
+    if (now >= (any_exiting ? end + kExitMax : end)) {
       // A debugger may keep the dead from being reaped; who is not even listed is hidden from us.
       Remains remains{!left.empty() || descendants(true).empty(), {}};
       for (const Descendant& process : left) remains.pids.push_back(process.pid);

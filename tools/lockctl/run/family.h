@@ -41,8 +41,9 @@ class Family {
   // it dies are killed by outlast().
   base::Instant kill(pid_t group) const;
 
-  // After kill(), waits until all processes have exited, or until `end` on the boot clock. `reap`
-  // must reap exited children and return true if no child is left.
+  // After kill(), waits until all processes have exited, or until `end` on the boot clock.
+  // Processes that are already exiting get 10 s more. `reap` must reap exited children and return
+  // true if no child is left.
   Remains outlast(base::Duration end, const std::function<bool()>& reap) const;
 
  private:
