@@ -68,7 +68,7 @@ FOLDERS = {
                             "lockd/admin", "lockd/shell/tls", "tools/lockctl/ask", "tools/lockctl/setup"],
     "tools/lockctl/ask": [*LOCKCTL, "base/os", "liblock", "liblock/api", "liblock/protocol", "liblock/client"],
     "tools/lockctl/hold": [*LOCKCTL, "base/os", "liblock", "tools/lockctl/run"],
-    "tools/lockctl/run": [*LOCKCTL, "base/os", "liblock", "liblock/api", "tools/lockctl/ask"],
+    "tools/lockctl/run": [*LOCKCTL, "base/os", "dlm", "liblock", "liblock/api", "tools/lockctl/ask"],
     "tools/lockctl/setup": [*LOCKCTL, "base/os", "liblock/api", "lockd/admin", "lockd/shell/tls", "tools/lockctl/ask"],
     "tools/lockctl/top": [*LOCKCTL, "liblock/protocol"],
     "tools/relay": ["base", "base/os", "evs/net"],

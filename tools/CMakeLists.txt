@@ -79,6 +79,8 @@ ringlock_program(lockctl
     lockctl/lockspaces.cc
     lockctl/main.cc
     lockctl/run/acquire.cc
+    lockctl/run/enclosing_runs.cc
+    lockctl/run/executable.cc
     lockctl/run/patience.cc
     lockctl/run/run.cc
     lockctl/run/wrapped.cc

@@ -41,7 +41,7 @@ foreach(archive ${samples})
 endforeach()
 
 foreach(name addresses agent_admin bad_input_client barrier commands corosync corosync_files corosync_keys corosync_quorum
-    cpu_quota ctdb doctor evs evs_trace fencing_tokens join key_rotation
+    cpu_quota ctdb doctor evs evs_trace fencing_tokens job_limits join key_rotation
     libcman libdlm links lock_commands lockctl lost_majority lvmlockd members members_guards promise python relay relay_tcp rules
     setup slow_disk)
   ringlock_pytest(${name} ${name}_test.py)

@@ -1,5 +1,6 @@
 """Bad clients of a real daemon: none of them harms it, or anybody else's lock."""
 
+import concurrent.futures
 import contextlib
 import os
 import random
@@ -484,8 +485,9 @@ def test_sockets_that_are_no_daemons():
                  ["watch"], ["barrier", "a", "-p", "2"], ["evs", "send", "a", "-m", "b"])
 
         def refused(path, code, why, verbs=verbs):
-            for verb in verbs:
-                ended = h.run(h.LOCKCTL, "--socket", path, *verb)
+            with concurrent.futures.ThreadPoolExecutor() as pool:  # Some of them wait for a daemon to start.
+                results = pool.map(lambda verb: h.run(h.LOCKCTL, "--socket", path, *verb), verbs)
+            for verb, ended in zip(verbs, results):
                 check(ended.returncode == code and why in ended.stderr, f"{path}, {verb}: {ended}")
                 check(path in ended.stderr or path == long, f"it names the path: {ended}")
 

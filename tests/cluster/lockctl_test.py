@@ -228,7 +228,7 @@ def test_without_a_quorum(cluster):
         cluster.kill(2)
         cluster.kill(3)
         wait_until(lambda: not cluster.status(1)["primary"], "node 1 sees that it is alone")
-        check(run(cluster, 1, "-n", "a", "--", "true").returncode == 69, "-n answers at once")
+        check(run(cluster, 1, "-n", "a", "--", "true").returncode == 69, "-n gives up")
         ended = run(cluster, 1, "--wait", "500ms", "a", "--", "true")
         check(ended.returncode == 69, f"69 after --wait: {ended}")
         ended = cluster.lockctl(1, "ls")

@@ -35,6 +35,7 @@ std::string json_of(const RunReport& report) {
                          {"waited_seconds", seconds(report.waited)},
                          {"held_seconds", seconds(report.held)}};
   if (!report.still_running.empty()) told["still_running"] = report.still_running;
+  if (report.timed_out) told["timed_out"] = true;
   return line(told);
 }
 

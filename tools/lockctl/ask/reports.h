@@ -23,6 +23,7 @@ struct RunReport {
   std::vector<pid_t> still_running;  // Processes that outlived a lost lock.
   base::Duration waited{0};
   base::Duration held{0};
+  bool timed_out = false;  // The command exceeded --max-time.
 };
 
 struct MembersChanged {

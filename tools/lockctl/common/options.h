@@ -39,6 +39,7 @@ struct RunOptions {
   bool quiet = false;                           // Nothing is said when the lock is busy.
   std::optional<base::Duration> hold_at_least;  // Longer than `wait`, which is set then.
   bool return_at_once = false;  // The cluster keeps the lock for the rest of `hold_at_least`.
+  std::optional<base::Duration> max_time;  // The command is terminated after this time.
 };
 
 struct BarrierOptions {

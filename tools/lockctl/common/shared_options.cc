@@ -81,7 +81,8 @@ void RequestOptions::add_to(CLI::App& verb) {
 }
 
 void RequestOptions::add_wait_to(CLI::App& verb) {
-  auto* no_wait = verb.add_flag("-n,--try", no_wait_, "Fail immediately instead of waiting");
+  auto* no_wait =
+      verb.add_flag("-n,--try", no_wait_, "Fail instead of waiting if the lock is busy");
   verb.add_option("-w,--wait", wait_, "Wait at most this long, e.g. 500ms, 5s, 2m")
       ->type_name("D")
       ->check(checked_wait)

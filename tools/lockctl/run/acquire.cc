@@ -5,16 +5,33 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <string_view>
 #include <thread>
 #include <utility>
 
 #include "liblock/api/handle.h"
 #include "liblock/api/holder_queries.h"
 #include "liblock/reports/name.h"
+#include "tools/lockctl/run/descendants.h"
+#include "tools/lockctl/run/enclosing_runs.h"
 #include "tools/lockctl/run/patience.h"
 
 namespace tools::lockctl {
 namespace {
+
+// With -n, this is enough for a daemon to restart or for a ring to form again.
+constexpr base::Duration kBriefOutage = std::chrono::seconds(3);
+
+// No cluster waits this long for a lease, so only repeated failures can exceed it.
+constexpr base::Duration kOldLeasesMax = std::chrono::minutes(15);
+
+// A job may start its successor in the background just before it exits.
+constexpr base::Duration kAncestorCheckDelay = std::chrono::milliseconds(500);
+
+base::Duration outage_limit(const Wanted& wanted) {
+  if (wanted.wait != base::Duration(0)) return kPatience;
+  return wanted.hold_at_least ? std::min(kBriefOutage, *wanted.hold_at_least / 2) : kBriefOutage;
+}
 
 // The outcome of the request that is under way.
 struct Outcome {
@@ -41,9 +58,17 @@ Failure no_holder() {
           LOCK_ERROR_NOT_QUORATE};
 }
 
+Failure held_by_ancestor(const std::string& name, pid_t ancestor) {
+  return {kUsage, printable(name) + " is held by an ancestor of this process, " +
+                      described(ancestor) +
+                      ", so waiting for it would deadlock. Take the lock in only one place, or use "
+                      "--wait if the ancestor does not wait for this command"};
+}
+
 class Acquisition {
  public:
-  explicit Acquisition(const Wanted& wanted) : wanted_(wanted), patience_(wanted.wait) {}
+  explicit Acquisition(const Wanted& wanted)
+      : wanted_(wanted), patience_(Patience::for_lock(wanted.wait, outage_limit(wanted))) {}
 
   base::Result<Held, Failure> run() {
     lock_options options{};
@@ -58,8 +83,9 @@ class Acquisition {
       const auto waited = wanted_.wait == base::Duration(0) ? try_once(outcome) : wait_for(outcome);
       if (!waited) return base::error(waited.error());
       const int error = outcome.is.error;
-      if (error == 0) return Held{std::move(client_), outcome.is.grant, outcome.is};
+      if (error == 0) return Held{std::move(client_), outcome.is.grant, outcome.is, wanted_.socket};
       if (error != LOCK_ERROR_LOST) return base::error(failure(error));
+      patience_.note(false);
       if (patience_.is_over()) return base::error(failure(LOCK_ERROR_NOT_QUORATE));
     }
   }
@@ -70,14 +96,42 @@ class Acquisition {
     const lock_request wanted = request();
     for (liblock::BusyCheck check;;) {
       outcome.is.error = lock_acquire_with(client_.get(), &wanted, 0, &outcome.is);
-      if (outcome.is.error != LOCK_ERROR_BUSY) return {};
-      const auto busy = is_busy(check);
-      if (!busy) return base::error(failure(busy.error()));
-      if (*busy) return {};
-      if (patience_.waited() >= kPatience) return base::error(no_holder());
-      tell("waiting for old leases to expire");
+      int error = outcome.is.error;
+      if (error == LOCK_ERROR_BUSY) {
+        const auto busy = is_busy(check);
+        if (busy && *busy) return {};
+        if (!busy) error = busy.error();
+      }
+      if (error == LOCK_ERROR_BUSY) {
+        patience_.note(true);
+        if (!may_wait_for_old_leases()) return base::error(no_holder());
+        tell("waiting for old leases to expire");
+      } else {
+        outcome.is.error = error;
+        patience_.note(false);
+        if (!is_transient(error) || patience_.is_over()) return {};
+        tell("waiting for a quorum");
+      }
       std::this_thread::sleep_for(liblock::BusyCheck::kRetryInterval);
     }
+  }
+
+  // Nobody can run the job during a cold start. At other times it may be running on a node that is
+  // cut off, so the wait must end before that node's --hold-at-least does.
+  bool may_wait_for_old_leases() {
+    lock_status_info status{};
+    status.size = sizeof status;
+    const base::Duration waited = patience_.waited();
+    if (lock_status(client_.get(), &status) == 0) {
+      if (std::string_view(status.state.data, status.state.len) == "cold") {
+        retry_until_ = waited + kPatience;
+      } else if (status.orphaned > 0) {
+        retry_until_ =
+            std::max(retry_until_,
+                     std::min(waited + kPatience, wanted_.hold_at_least.value_or(kOldLeasesMax)));
+      }
+    }
+    return waited < std::min(retry_until_, kOldLeasesMax);
   }
 
   base::Result<void, Failure> wait_for(Outcome& outcome) {
@@ -96,10 +150,22 @@ class Acquisition {
         if (ready) return time_out(outcome);
         return base::error(failure(unavailable_error(client_.get())));
       }
+      if (const auto ancestor = blocking_ancestor()) {
+        return base::error(held_by_ancestor(wanted_.name, *ancestor));
+      }
       tell(ready ? "waiting for the lock " + printable(wanted_.name) : "waiting for a quorum",
            ready);
       sleep_until_news();
     }
+  }
+
+  // The check is repeated at growing intervals, because a query can fail or be out of date.
+  std::optional<pid_t> blocking_ancestor() {
+    if (wanted_.wait || patience_.waited() < check_ancestors_at_) return std::nullopt;
+    check_ancestors_at_ = 2 * patience_.waited();
+    if (lock_state(client_.get()) != LOCK_STATE_READY || !client_->client.is_queued(request_id_))
+      return std::nullopt;
+    return find_blocking_ancestor(client_.get(), wanted_);
   }
 
   // Finds out why the wait has timed out. It succeeds if the outcome arrives in the meantime.
@@ -127,8 +193,9 @@ class Acquisition {
 
   void sleep_until_news() {
     const bool to_tell = told_.empty() && wanted_.tell;
-    int timeout = patience_.poll_timeout_ms(to_tell ? kTellAfter - patience_.waited()
-                                                    : base::Duration::max());
+    base::Duration wake_at = to_tell ? kTellAfter : base::Duration::max();
+    if (!wanted_.wait) wake_at = std::min(wake_at, check_ancestors_at_);
+    int timeout = patience_.poll_timeout_ms(wake_at - patience_.waited());
     const int due = lock_timeout_ms(client_.get());
     if (due >= 0) timeout = std::min(timeout, due);
     pollfd news = {lock_fd(client_.get()), POLLIN, 0};
@@ -167,6 +234,9 @@ class Acquisition {
   Client client_;
   std::uint64_t request_id_ = 0;
   std::string told_;
+  // Both count from the start of the acquisition.
+  base::Duration retry_until_ = kPatience;
+  base::Duration check_ancestors_at_ = kAncestorCheckDelay;
 };
 
 }  // namespace

@@ -22,9 +22,13 @@ struct Wanted {
   lock_mode mode = LOCK_MODE_EX;
 
   // None: for our turn without end, but for a daemon or a quorum no longer than kPatience
-  // (patience.h). 0: only for old leases to expire, and no longer than kPatience. Else so long for
-  // all of it.
+  // (patience.h). 0: only briefly for a daemon or a quorum, and for old leases to expire. Else so
+  // long for all of it.
   std::optional<base::Duration> wait;
+
+  // How long other machines keep the lock for the same job. A request with a `wait` of 0 must not
+  // outwait them.
+  std::optional<base::Duration> hold_at_least;
 
   // Tell a person what is waited for, when it takes a while.
   bool tell = false;
@@ -37,6 +41,7 @@ struct Held {
   Client client;
   lock_grant grant{};
   lock_outcome outcome{};  // How it was granted, and the value, if it was read.
+  std::string socket;
 };
 
 base::Result<Held, Failure> acquire(const Wanted& wanted);

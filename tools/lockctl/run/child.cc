@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <csignal>
+#include <cstring>
 
 #include "liblock/reports/failure.h"
 #include "tools/lockctl/common/using_reports.h"
@@ -21,6 +22,10 @@ std::vector<char*> pointers_to(const std::vector<std::string>& words) {
 }
 
 }  // namespace
+
+StartFailure exec_failure(const std::string& program, int error) {
+  return {error == ENOENT ? kNotFound : kCannotExecute, program + ": " + std::strerror(error)};
+}
 
 Start::Start(const Command& command, pid_t group, int failure)
     : command_(command),

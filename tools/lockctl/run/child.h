@@ -25,6 +25,9 @@ struct StartFailure {
   std::string reason;
 };
 
+// The failure for an errno of execvp(3).
+StartFailure exec_failure(const std::string& program, int error);
+
 // Why there is no command, as its process tells it.
 struct StartError {
   bool forked;

@@ -102,8 +102,7 @@ base::Result<void, StartFailure> Guard::start(const Command& command, const Guar
   if (got <= 0) return {};
   if (pid_ > 0) leave();
   if (!error.forked) return base::error(no_process(error.error));
-  return base::error(StartFailure{error.error == ENOENT ? kNotFound : kCannotExecute,
-                                  command.arguments[0] + ": " + std::strerror(error.error)});
+  return base::error(exec_failure(command.arguments[0], error.error));
 }
 
 void Guard::extend(base::Instant until) {

@@ -108,7 +108,7 @@ class Guard {
   // Replaces the connection that the guard keeps open, after lockctl has reconnected.
   void keep_open(int connection);
 
-  // These send SIGTERM and SIGKILL to the processes that the command has left behind. The lock
+  // These send SIGTERM and SIGKILL to all remaining processes of the command. The lock
   // stays held, and `all_ended` reports their exit.
   void terminate_rest();
   void kill_rest();

@@ -111,7 +111,7 @@ GuardProcess::GuardProcess(int orders, const GuardTerms& terms, const Cgroup* cg
   setpgid(0, 0);
   prctl(PR_SET_CHILD_SUBREAPER, 1);
   // Killing lockctl by its command line must not kill the guard too.
-  set_process_title("lock-guard");
+  set_process_title(kTitle);
   set_until(terms.until);
 }
 

@@ -15,6 +15,8 @@ namespace tools::lockctl {
 
 class GuardProcess {
  public:
+  static constexpr const char* kTitle = "lock-guard";
+
   // Exit codes.
   static constexpr int kLeftAlone = 0;
   static constexpr int kEnded = 1;

@@ -3,6 +3,9 @@
 #include <poll.h>
 
 #include <algorithm>
+#include <filesystem>
+#include <sstream>
+#include <system_error>
 
 #include "base/os/clocks.h"
 
@@ -26,9 +29,17 @@ int milliseconds_of(base::Duration duration) {
       std::chrono::ceil<milliseconds>(std::max(duration, base::Duration(0))).count());
 }
 
-bool is_transient(int error) {
-  return error == LOCK_ERROR_NO_DAEMON || error == LOCK_ERROR_DAEMON_GONE ||
-         error == LOCK_ERROR_NOT_QUORATE;
+// A daemon that stops removes its socket, but leaves the directory.
+bool may_be_restarting(const std::string& sockets) {
+  namespace fs = std::filesystem;
+  std::istringstream paths(sockets);
+  std::error_code ignored;
+  for (std::string path; std::getline(paths, path, ':');) {
+    const fs::file_status file = fs::status(path, ignored);
+    const bool has_directory = fs::is_directory(fs::absolute(path, ignored).parent_path(), ignored);
+    if (fs::exists(file) ? fs::is_socket(file) : has_directory) return true;
+  }
+  return false;
 }
 
 // A daemon that is there, but opens no session in time, cannot: its cluster orders nothing.
@@ -50,6 +61,13 @@ int cause_of(int error, const std::string& socket) {
 Patience::Patience(std::optional<base::Duration> wait)
     : wait_(wait), start_(now()), unavailable_since_(start_) {}
 
+Patience Patience::for_lock(std::optional<base::Duration> wait, base::Duration outage) {
+  Patience patience(wait);
+  patience.outage_ = outage;
+  patience.is_for_lock_ = true;
+  return patience;
+}
+
 void Patience::note(bool served) {
   if (served) {
     unavailable_since_.reset();
@@ -59,8 +77,8 @@ void Patience::note(bool served) {
 }
 
 base::Duration Patience::left() const {
-  if (wait_) return start_ + *wait_ - now();
-  if (unavailable_since_) return *unavailable_since_ + kPatience - now();
+  if (wait_ && (*wait_ > base::Duration(0) || !is_for_lock_)) return start_ + *wait_ - now();
+  if (unavailable_since_) return *unavailable_since_ + outage_ - now();
   return base::Duration::max();
 }
 
@@ -92,8 +110,8 @@ base::Result<Client, Failure> connect(lock_options options, const std::string& s
     if (error == 0) return Client(client);
     const bool full = error == LOCK_ERROR_LIMIT && at_limit == AtLimit::wait && !at_once;
     patience.note(full);
-    known = known || full;
-    const bool absent = error == LOCK_ERROR_NO_DAEMON && !patience.wait() && !known;
+    known = known || full || (patience.is_for_lock() && may_be_restarting(socket));
+    const bool absent = error == LOCK_ERROR_NO_DAEMON && (!patience.wait() || at_once) && !known;
     if (full) no_room = failure_of(error, nullptr, socket);
     if (!(full || is_transient(error)) || absent || patience.is_over()) {
       // The last try may have had no time for an answer.
@@ -109,6 +127,11 @@ base::Result<Client, Failure> connect(lock_options options, const std::string& s
       ::poll(nullptr, 0, patience.poll_timeout_ms(kReconnectPause));
     }
   }
+}
+
+bool is_transient(int error) {
+  return error == LOCK_ERROR_NO_DAEMON || error == LOCK_ERROR_DAEMON_GONE ||
+         error == LOCK_ERROR_NOT_QUORATE;
 }
 
 int unavailable_error(lock_client* client) {

@@ -25,6 +25,11 @@ class Patience {
   // of it, from now on.
   explicit Patience(std::optional<base::Duration> wait);
 
+  // The time-outs of a lock request. It also waits for a daemon that may be restarting. Without a
+  // `wait`, or with one of 0, it waits up to `outage` for a daemon or a quorum.
+  static Patience for_lock(std::optional<base::Duration> wait, base::Duration outage);
+  bool is_for_lock() const { return is_for_lock_; }
+
   // Whether a daemon with a quorum is there. While there is none, that is what we wait for.
   void note(bool served);
 
@@ -41,6 +46,8 @@ class Patience {
   std::optional<base::Duration> wait_;
   base::Duration start_;
   std::optional<base::Duration> unavailable_since_;
+  base::Duration outage_ = kPatience;
+  bool is_for_lock_ = false;
 };
 
 // What to do when the user has as many sessions at the daemon as he may.
@@ -51,6 +58,9 @@ enum class AtLimit { wait, fail };
 base::Result<Client, Failure> connect(lock_options options, const std::string& socket,
                                       Patience& patience, AtLimit at_limit,
                                       const std::function<void(const std::string& what)>& tell);
+
+// Whether the error means that the daemon or the quorum is missing.
+bool is_transient(int error);
 
 // What a client lacks that is not ready.
 int unavailable_error(lock_client* client);

@@ -8,15 +8,19 @@
 #include <utility>
 
 #include "base/os/clocks.h"
+#include "liblock/reports/duration.h"
 #include "liblock/reports/failure.h"
 #include "liblock/reports/name.h"
 #include "tools/lockctl/run/acquire.h"
 #include "tools/lockctl/run/descendants.h"
+#include "tools/lockctl/run/executable.h"
 #include "tools/lockctl/run/signals.h"
 #include "tools/lockctl/run/wrapped.h"
 
 namespace tools::lockctl {
 namespace {
+
+constexpr int kTimedOut = 124;  // The exit code of timeout(1).
 
 std::string joined(const std::vector<std::string>& words) {
   std::string out;
@@ -49,9 +53,25 @@ RunReport report_of(const Ran& ran) {
   RunReport report;
   report.lost = ran.lost;
   report.still_running = ran.ending.pids;
-  report.exit_code = ran.exit_code;
+  report.timed_out = ran.timed_out;
+  report.exit_code = ran.timed_out ? kTimedOut : ran.exit_code;
   if (ran.lost) report.exit_code = ran.ending.remains || ran.ending.late ? kOutlived : kLost;
   return report;
+}
+
+// The hold must exist before the command starts, or a crash would let the job run twice. The
+// session cannot take it back, so the command is checked first.
+base::Result<void, Failure> set_minimum_hold(const RunOptions& options, Held& held,
+                                             const std::string& socket) {
+  if (const int error = predict_exec_error(options.command[0])) {
+    lock_release(held.client.get(), &held.grant);
+    const StartFailure failure = exec_failure(options.command[0], error);
+    return base::error(Failure{failure.exit_code, failure.reason});
+  }
+  const auto time = std::chrono::ceil<std::chrono::milliseconds>(*options.hold_at_least);
+  const int error = lock_keep(held.client.get(), &held.grant, static_cast<unsigned>(time.count()));
+  if (error != 0) return base::error(failure_of(error, held.client.get(), socket));
+  return {};
 }
 
 // Runs the command, and gives the lock back when it is due.
@@ -64,7 +84,14 @@ base::Result<RunReport, Failure> run_under(const RunOptions& options, Held held,
   const auto ran = wrapped.run();
   if (!ran) {
     release();
-    return base::error(ran.error());
+    Failure failure = ran.error();
+    if (options.return_at_once)
+      failure.message += ". The minimum hold was already set; \"lockctl revoke\" ends it";
+    return base::error(failure);
+  }
+  if (ran->timed_out && to_tell) {
+    tell(options.name, "the command was terminated because it ran for longer than --max-time (" +
+                           format_duration(*options.max_time) + ")");
   }
   int signal = 0;
   if (!ran->lost && !ran->asked_to_end && options.hold_at_least && !options.return_at_once) {
@@ -104,6 +131,7 @@ base::Result<RunReport, Failure> run(const RunOptions& options, const std::strin
   wanted.mode = static_cast<lock_mode>(options.mode);
   wanted.slots = options.slots;
   wanted.wait = options.wait;
+  wanted.hold_at_least = options.hold_at_least;
   wanted.tell = !json && !options.quiet && isatty(STDERR_FILENO) == 1;
   const base::Duration asked = base::read_clock(CLOCK_BOOTTIME);
   auto held = acquire(wanted);
@@ -118,10 +146,8 @@ base::Result<RunReport, Failure> run(const RunOptions& options, const std::strin
     return base::error(failure);
   }
   if (options.return_at_once) {
-    const auto time = std::chrono::ceil<std::chrono::milliseconds>(*options.hold_at_least);
-    const int error =
-        lock_keep(held->client.get(), &held->grant, static_cast<unsigned>(time.count()));
-    if (error != 0) return base::error(failure_of(error, held->client.get(), socket));
+    if (const auto set = set_minimum_hold(options, *held, socket); !set)
+      return base::error(set.error());
   }
   const base::Duration waited = base::read_clock(CLOCK_BOOTTIME) - asked;
   auto report = run_under(options, std::move(*held), !json);

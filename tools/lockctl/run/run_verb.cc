@@ -25,6 +25,7 @@ Exit codes:
    79 the lock was lost, and the command was terminated in time
    80 the lock was lost, and a process that the command started was not terminated in time
    69 no daemon or no quorum; 64 usage, 77 permission, 78 configuration, 70 internal
+  124 the command exceeded --max-time and was terminated
   126 the command cannot be executed; 127 it was not found
   128+N signal N terminated the command
   Any other code is the command's own.)";
@@ -124,6 +125,12 @@ CLI::App* RunVerb::add_to(CLI::App& app) {
                  "Exit when the command exits, and let the cluster keep the lock for the rest of "
                  "--hold-at-least (up to 24h)")
       ->needs("--hold-at-least");
+  verb->add_option(
+          "--max-time", max_time_,
+          "Terminate the command and its processes if it runs for longer than this, and exit with "
+          "124. SIGKILL follows SIGTERM after 10s, or after --grace if that is longer")
+      ->type_name("D")
+      ->check(checked_duration);
   command_.add_to(*verb);
   return verb;
 }
@@ -142,6 +149,10 @@ RunOptions RunVerb::options() const {
     throw CLI::ValidationError("--hold-at-least",
                                "requires -n or a shorter --wait, because a job that waits longer "
                                "would eventually get the lock and run again");
+  }
+  options.max_time = duration_of(max_time_);
+  if (options.max_time == base::Duration(0)) {
+    throw CLI::ValidationError("--max-time", "must be greater than 0. For no limit, omit it");
   }
   options.return_at_once = return_at_once_;
   if (return_at_once_ && (options.slots > 1 || options.mode != base::LockMode::ex ||

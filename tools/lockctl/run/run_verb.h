@@ -43,6 +43,7 @@ class RunVerb {
   unsigned slots_ = 0;
   std::string label_;
   std::string hold_at_least_;
+  std::string max_time_;
   bool return_at_once_ = false;
 };
 

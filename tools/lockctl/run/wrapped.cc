@@ -14,6 +14,7 @@
 #include "liblock/api/handle.h"
 #include "liblock/reports/failure.h"
 #include "liblock/reports/name.h"
+#include "tools/lockctl/run/enclosing_runs.h"
 
 namespace tools::lockctl {
 namespace {
@@ -23,7 +24,7 @@ constexpr base::Duration kRenewalStep = std::chrono::milliseconds(5);
 
 // The processes of an interrupted command have at least this long to exit after it.
 constexpr base::Duration kRestGraceMin = std::chrono::seconds(10);
-constexpr int kRestPollMs = 100;
+constexpr base::Duration kRestPollInterval = std::chrono::milliseconds(100);
 
 bool asks_to_end(int signal) {
   return std::ranges::find(Signals::kToEnd, signal) != Signals::kToEnd.end();
@@ -46,6 +47,7 @@ base::Result<Ran, Failure> Wrapped::run() {
   const int connection = client.share_sockets([this](int socket) { guard_.keep_open(socket); });
   const auto started = guard_.start(command(), {until_, grace, options_.on_lost, connection});
   running_ = started.has_value();
+  if (options_.max_time) time_out_at_ = base::read_clock(CLOCK_BOOTTIME) + *options_.max_time;
   while (running_ && !is_over()) attend(terminal);
   client.share_sockets({});
   if (!started) return base::error(Failure{started.error().exit_code, started.error().reason});
@@ -61,7 +63,8 @@ base::Result<Ran, Failure> Wrapped::run() {
   ran.lost = !held || !ran.ending.left_alone;
   ran.frozen = guard_.latest().frozen;
   ran.exit_code = news_.exit_code;
-  ran.asked_to_end = asked_to_end_ || asks_to_end(news_.exit_code - kSignal);
+  ran.timed_out = timed_out_;
+  ran.asked_to_end = asked_to_end_ || (!timed_out_ && asks_to_end(news_.exit_code - kSignal));
   ran.had_terminal = had_terminal_;
   ran.has_terminal = terminal.is_ours();
   return ran;
@@ -75,21 +78,27 @@ int Wrapped::keep(base::Duration until) {
     }
     const base::Duration left = until - base::read_clock(CLOCK_BOOTTIME);
     if (left <= base::Duration(0) || lock_is_held(held_.client.get(), &held_.grant) != 1) return 0;
-    int timeout = lock_timeout_ms(held_.client.get());
-    if (left < std::chrono::hours(1)) {
-      const auto all = static_cast<int>(std::chrono::ceil<std::chrono::milliseconds>(left).count());
-      timeout = timeout < 0 ? all : std::min(timeout, all);
-    }
     std::array<pollfd, 2> news = {
         {{lock_fd(held_.client.get()), POLLIN, 0}, {signals_.fd(), POLLIN, 0}}};
-    ::poll(news.data(), news.size(), timeout);
+    ::poll(news.data(), news.size(), poll_timeout_ms(until));
   }
+}
+
+// The time until the library's next timer, or until `until` on the boot clock if that is sooner.
+int Wrapped::poll_timeout_ms(std::optional<base::Duration> until) const {
+  const int library = lock_timeout_ms(held_.client.get());
+  if (!until) return library;
+  const auto left = std::clamp<base::Duration>(*until - base::read_clock(CLOCK_BOOTTIME),
+                                               base::Duration(0), std::chrono::hours(1));
+  const auto own = static_cast<int>(std::chrono::ceil<std::chrono::milliseconds>(left).count());
+  return library < 0 ? own : std::min(library, own);
 }
 
 Command Wrapped::command() const {
   return {options_.command,
           {{"LOCK_NAME", options_.name},
            {"LOCK_TOKEN", std::to_string(held_.grant.token)},
+           {kParentSocketVariable, held_.socket},
            {"LOCK_MODE", std::string(base::to_string(options_.mode))}},
           signals_.original(),
           cgroup_ ? &*cgroup_ : nullptr};
@@ -103,7 +112,7 @@ bool Wrapped::is_over() const {
 
 // A command that was interrupted has not waited for its workers, so they are still part of the job.
 bool Wrapped::was_interrupted() const {
-  return asked_to_end_ || news_.signalled || asks_to_end(news_.exit_code - kSignal) ||
+  return asked_to_end_ || timed_out_ || news_.signalled || asks_to_end(news_.exit_code - kSignal) ||
          news_.exit_code == kSignal + SIGKILL || (got_hangup_ && news_.exit_code != 0);
 }
 
@@ -123,14 +132,19 @@ void Wrapped::attend(Terminal& terminal) {
   std::array<pollfd, 3> news = {{{lock_fd(held_.client.get()), POLLIN, 0},
                                  {signals_.fd(), POLLIN, 0},
                                  {guard_.fd(), POLLIN, 0}}};
-  int timeout = lock_timeout_ms(held_.client.get());
-  if (kill_rest_at_ && (timeout < 0 || timeout > kRestPollMs)) timeout = kRestPollMs;
-  ::poll(news.data(), news.size(), timeout);
+  const auto wake_at =
+      kill_rest_at_ ? base::read_clock(CLOCK_BOOTTIME) + kRestPollInterval : time_out_at_;
+  ::poll(news.data(), news.size(), poll_timeout_ms(wake_at));
   lock_dispatch(held_.client.get());  // An error is the end of the lease: renew() sees it.
   renew();
   while (const auto signal = signals_.next()) pass_on(*signal);
   if (const auto latest = guard_.news()) heed(*latest, terminal);
-  if (news_.ended && !lost_ && !options_.until_all_end && !is_over()) end_rest();
+  if (is_over()) return;
+  if (time_out_at_ && base::read_clock(CLOCK_BOOTTIME) >= *time_out_at_) {
+    time_out_at_.reset();
+    timed_out_ = !lost_;
+  }
+  if (!lost_ && (timed_out_ || (news_.ended && !options_.until_all_end))) end_rest();
 }
 
 void Wrapped::heed(const GuardNews& news, Terminal& terminal) {

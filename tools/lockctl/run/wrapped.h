@@ -30,6 +30,7 @@ struct Ran {
   bool frozen = false;        // The command was frozen before it was killed.
   int exit_code = 0;          // Its own, or 128 + N, if the lock was not lost.
   bool asked_to_end = false;  // A signal requested termination.
+  bool timed_out = false;     // It was terminated because of --max-time.
   bool had_terminal = false;  // ^C went only to the command.
   bool has_terminal = false;  // Such keys reach lockctl again.
 };
@@ -47,6 +48,7 @@ class Wrapped {
 
  private:
   Command command() const;
+  int poll_timeout_ms(std::optional<base::Duration> until) const;
   void attend(Terminal& terminal);
   void heed(const GuardNews& news, Terminal& terminal);
   bool is_over() const;
@@ -70,8 +72,10 @@ class Wrapped {
   bool lost_ = false;
   bool had_terminal_ = false;
   bool asked_to_end_ = false;
+  bool timed_out_ = false;
   bool got_hangup_ = false;
-  std::optional<base::Duration> kill_rest_at_;  // Set once an interrupted command has exited.
+  std::optional<base::Duration> time_out_at_;   // Set until --max-time has elapsed.
+  std::optional<base::Duration> kill_rest_at_;  // Set once end_rest() has sent SIGTERM.
   int asked_to_stop_ = 0;  // The stop signal received, which may have come from a terminal.
 };
 
