@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/mutant.h"
 #include "evs/member.h"
 
 namespace evs {
@@ -31,11 +32,34 @@ void Member::enter_commit(Instant now, CommitMessage commit) {
   outbox_.send_to(entered.sent.members[entered.sent.hop % members], entered.passed);
 }
 
+// Whether the sender has changed its candidates since it agreed, and will therefore drop the Commit
+// token. The candidates only grow while the ring sequence stays the same, so such a Join is not an
+// old one.
+bool Member::rejects_attempt(const JoinMessage& join, const CommitMessage& attempt) const {
+  if (!config_.uses_heartbeats() || MUTANT("rejected_commit_is_awaited")) return false;
+  if (join.ring_sequence + 2 != attempt.ring.sequence) return false;
+  // If no majority is waiting, the time-out is useful, because it limits the rate of failed
+  // attempts.
+  NodeMask proposed = 0;
+  for (const auto& [processor, failed] : join.candidates) {
+    if (!failed) proposed |= config_.mask_of(processor.node);
+  }
+  if (!health_.has_majority() && !config_.is_majority(proposed)) return false;
+  return std::ranges::any_of(join.candidates, [&](const Candidate& one) {
+    if (std::ranges::binary_search(attempt.members, one.processor)) return one.failed;
+    return !one.failed && !candidates_.has_failed(one.processor);
+  });
+}
+
 // A Join that a future member sent before it entered Commit is of the past; a later one ends the
 // attempt.
 void Member::on_join(Instant now, const JoinMessage& join, Commit& state) {
   const auto& members = state.sent.members;
   if (!std::binary_search(members.begin(), members.end(), join.sender)) return;
+  if (rejects_attempt(join, state.sent)) {
+    agreed_.clear();  // This failure says nothing about the links.
+    return enter_gather(now, Reason::join_in_commit, join.sender, &join);
+  }
   if (join.ring_sequence < state.sent.ring.sequence) return;
   start_round(state.sent.members);
   enter_gather(now, Reason::join_in_commit, join.sender, &join);

@@ -20,6 +20,7 @@ class Core {
   Core(const Config& config, const LinkMonitor& links, Duration now, NodeMask among, NodeMask ring);
 
   bool exists() const { return nodes_ != 0; }
+  NodeMask nodes() const { return nodes_; }
 
   // If the steady nodes of the core are a majority that contains this node, only they are trusted.
   // Otherwise the whole core is.

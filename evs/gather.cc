@@ -80,13 +80,20 @@ bool Member::take_join(Instant now, const JoinMessage& join) {
 }
 
 // Examines the candidates that a Join has added to those of `before`, which may include its sender.
-// Only a member can end a probation.
+// Only a member can end a probation. A node that was away may name nodes that have since been
+// removed or stopped, and a majority does not wait for those.
 void Member::screen_newcomers(Instant now, const Processor& sender,
                               const std::vector<Candidate>& before) {
-  if (ring_->contains(sender) || MUTANT("outsider_vouches")) return;
+  const bool vouched = ring_->contains(sender) || MUTANT("outsider_vouches");
+  const auto is_absent = [&](base::NodeId node) {
+    if (!health_.protects_majority() || MUTANT("absent_newcomer_is_awaited")) return false;
+    return config_.mask_of(node) == 0 ||
+           (!vouched && !std::ranges::binary_search(heard(now), node));
+  };
   for (const Processor& candidate : candidates_.alive()) {
     if (std::ranges::binary_search(before, Candidate{candidate, false})) continue;
-    if (health_.on_probation(now.boot, candidate.node)) candidates_.fail(candidate);
+    if (is_absent(candidate.node) || (!vouched && health_.on_probation(now.boot, candidate.node)))
+      candidates_.fail(candidate);
   }
 }
 
@@ -97,6 +104,14 @@ void Member::on_join(Instant now, const JoinMessage& join, Gather& state) {
     state.commit_lost_at.reset();
     send_join(now, state);
   }
+  after_join(now, state);
+}
+
+void Member::on_join_timeout(Instant now, Gather& state) {
+  const bool changed = health_.fail_silent_nodes(now.boot);
+  send_join(now, state);
+  if (!changed) return;
+  state.consensus_at = now.boot + config_.consensus_timeout;
   after_join(now, state);
 }
 
@@ -151,6 +166,11 @@ bool Member::deserves_another_try(Duration now, const Gather& state) const {
   if (retries_ == kRetriesMax || MUTANT("lost_attempt_proves_dead_link")) return false;
   if (state.forwarded >= 2 && candidates_.any_forwarded_nothing()) return true;
   const Core core = health_.find_core(now);
+  // After a pause a node has no core, and it may have based its attempt on Joins that were
+  // outdated.
+  if (retries_ == 0 && health_.protects_majority() && !core.exists() &&
+      !MUTANT("outdated_attempt_proves_dead_link"))
+    return true;
   return core.standing(candidates_.hindmost(state.forwarded)) == Core::Standing::trusted &&
          core.suspects(candidates_.alive()).empty();
 }

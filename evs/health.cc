@@ -5,6 +5,7 @@
 
 #include "base/mutant.h"
 #include "evs/codec.h"
+#include "evs/distance.h"
 
 namespace evs {
 
@@ -67,6 +68,25 @@ void Health::send_heartbeat(Instant now, bool stalled) {
 
 bool Health::has_majority() const {
   return config_.is_majority(config_.mask_of(ring_->members));
+}
+
+bool Health::is_distant() const {
+  return config_.uses_heartbeats() && links_.rotation(ring_->members) >= kDistantRotation;
+}
+
+bool Health::fail_silent_nodes(Duration now) {
+  if (!protects_majority() || MUTANT("distant_ring_waits_for_dead_node")) return false;
+  const Duration limit = silence_limit(config_, links_.rotation(ring_->members));
+  if (limit == silence_limit(config_, {})) return false;  // The ordinary time-outs apply.
+  const Core core = find_core(now);
+  if (!core.exists()) return false;
+  const std::vector<Candidate> before = candidates_.sets();
+  for (const Processor& candidate : candidates_.silent()) {
+    if (links_.is_current(candidate) && links_.is_silent(now, candidate.node, limit, core.nodes()))
+      candidates_.fail(candidate);
+  }
+  reporter_.candidates(ring_->id, before, Reason::silent);
+  return candidates_.sets() != before;
 }
 
 // A ring without a majority looks for one among all nodes that have not failed in this round.
@@ -148,7 +168,7 @@ std::vector<Processor> Health::members_to_reach(Duration now) const {
   std::vector<Processor> members = ring_->members;
   const NodeMask ring = config_.mask_of(members);
   const NodeMask outsiders = links_.heard(now) & ~ring;
-  if (outsiders == 0 || !probation_.has_records()) return members;
+  if (outsiders == 0) return members;
   if (Core(config_, links_, now, ring, ring).exists()) return members;
   const Core wider(config_, links_, now, ring | outsiders, ring);
   if (!wider.exists() || MUTANT("broken_ring_keeps_core_apart")) return members;
@@ -167,15 +187,30 @@ bool Health::on_probation(Duration now, base::NodeId node) const {
 // The pauses of Readmission remain for rings that have no heartbeats, or no majority in reach.
 bool Health::ignores(Duration now, base::NodeId node) const {
   if (on_probation(now, node)) return true;
-  if (config_.uses_heartbeats() && has_majority()) return false;
+  if (protects_majority()) return closed_until_ && now < *closed_until_;
   if (config_.uses_heartbeats() && readmission_.throttled(now, node)) return true;
   return readmission_.barred(now, node, ring_->size()) &&
          (!find_core(now).exists() || MUTANT("fragments_bar_each_other"));
 }
 
+// A node that was away does not hear a member that was added meanwhile, and could never agree with
+// it.
+bool Health::hears_members(Duration now, base::NodeId outsider,
+                           const std::vector<base::NodeId>& heard) const {
+  if (!protects_majority() || MUTANT("outsider_need_not_hear_all")) return true;
+  return std::ranges::all_of(members_to_reach(now), [&](const Processor& member) {
+    return member.node == outsider || std::ranges::binary_search(heard, member.node);
+  });
+}
+
 void Health::on_install(Duration now, const Ring& next) {
   readmission_.installed(now, next.id, candidates_.sets(), next.members);
   if (!config_.uses_heartbeats() || !config_.is_majority(config_.mask_of(next.members))) return;
+  // The leases must be renewed between two ring changes, because they would not outlast both.
+  constexpr int kClosedRotations = 6;
+  const Duration rotation = links_.rotation(next.members);
+  if (rotation >= kDistantRotation && !MUTANT("distant_ring_admits_at_once"))
+    closed_until_ = now + kClosedRotations * rotation;
   for (const auto& [processor, failed] : candidates_.sets()) {
     if (!failed || config_.mask_of(processor.node) == 0 || processor.node == self_.node) continue;
     // A node that was away may name a life that ended long ago.

@@ -44,6 +44,14 @@ class Health {
   void recheck(const StallBudget::Sample& sample) { stall_budget_.recheck(sample); }
   Deadline recheck_at() const { return stall_budget_.recheck_at(); }
 
+  bool has_majority() const;
+  bool protects_majority() const { return config_.uses_heartbeats() && has_majority(); }
+  bool is_distant() const;
+
+  // Fails the candidates that a distant ring cannot wait for any longer. Returns whether any
+  // failed.
+  bool fail_silent_nodes(Duration now);
+
   Core find_core(Duration now) const;
   void fail_for_bad_links(const std::vector<Processor>& sick);
   std::vector<Processor> redirect_blame(Duration now, std::vector<Processor> accused);
@@ -52,6 +60,8 @@ class Health {
 
   bool on_probation(Duration now, base::NodeId node) const;
   bool ignores(Duration now, base::NodeId node) const;
+  bool hears_members(Duration now, base::NodeId outsider,
+                     const std::vector<base::NodeId>& heard) const;
   void excuse(const Processor& leaving) { probation_.excuse(leaving); }
 
   // Call this before the next ring replaces the installed one.
@@ -62,7 +72,6 @@ class Health {
   const Probation& probation() const { return probation_; }
 
  private:
-  bool has_majority() const;
   std::vector<Processor> accused_by(const JoinMessage& join) const;
   std::vector<Processor> members_to_reach(Duration now) const;
   void send_heartbeat(Instant now, bool stalled);
@@ -80,6 +89,7 @@ class Health {
   Probation probation_;
   StallBudget stall_budget_;
   Deadline heartbeat_at_;
+  Deadline closed_until_;            // A distant ring that has just formed admits no node.
   NodeMask alive_at_heartbeat_ = 0;  // The candidates that had not failed then.
 };
 

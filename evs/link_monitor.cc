@@ -6,6 +6,7 @@
 #include <limits>
 
 #include "base/mutant.h"
+#include "evs/distance.h"
 
 namespace evs {
 
@@ -192,6 +193,15 @@ bool LinkMonitor::is_overdue(Duration now, base::NodeId node) const {
   return peer != nullptr && peer->overdue_slots(now) > 0;
 }
 
+bool LinkMonitor::is_silent(Duration now, base::NodeId node, Duration time,
+                            NodeMask observers) const {
+  const Peer* peer = find(node);
+  return peer != nullptr && now - peer->received_at >= time &&
+         std::ranges::all_of(nodes_of(config_.nodes, observers), [&](base::NodeId observer) {
+           return one_way_grade(now, node, observer) == LinkGrade::down;
+         });
+}
+
 NodeMask LinkMonitor::heard(Duration now) const {
   NodeMask heard = 0;
   for (const auto& [node, peer] : peers_) {
@@ -215,6 +225,17 @@ Duration LinkMonitor::longest_round_trip(NodeMask nodes) const {
     longest = std::max(longest, peer.round_trip().value_or(Duration{}));
   }
   return longest;
+}
+
+Duration LinkMonitor::rotation(const std::vector<Processor>& members) const {
+  std::vector<Duration> round_trips;
+  round_trips.reserve(members.size());
+  for (const Processor& member : members) {
+    const Peer* peer = find(member.node);
+    round_trips.push_back(peer == nullptr ? Duration{} : peer->round_trip().value_or(Duration{}));
+  }
+  // No working ring is slower, but the first sample of a link can include a pause.
+  return std::min(estimate_rotation(round_trips), config_.token_timeout);
 }
 
 LinkStatus LinkMonitor::status(Duration now, base::NodeId node) const {

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <vector>
 
 #include "evs/config.h"
 #include "evs/message.h"
@@ -46,6 +47,9 @@ class LinkMonitor {
   // Whether the node's next heartbeat should have arrived by now.
   bool is_overdue(Duration now, base::NodeId node) const;
 
+  // Whether no heartbeat of the node has arrived for `time`, and none of the `observers` hears it.
+  bool is_silent(Duration now, base::NodeId node, Duration time, NodeMask observers) const;
+
   // The other nodes whose link towards this one is not down.
   NodeMask heard(Duration now) const;
 
@@ -54,6 +58,9 @@ class LinkMonitor {
 
   // The longest round trip to any of these nodes.
   Duration longest_round_trip(NodeMask nodes) const;
+
+  // The estimated rotation time of a ring of these members.
+  Duration rotation(const std::vector<Processor>& members) const;
 
   LinkStatus status(Duration now, base::NodeId node) const;
 

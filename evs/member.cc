@@ -128,7 +128,7 @@ void Member::handle_timeout(Instant now) {
     } else if (due(gather->commit_lost_at)) {
       enter_gather(now, Reason::no_commit);
     } else if (due(gather->join_at)) {
-      send_join(now, *gather);
+      on_join_timeout(now, *gather);
     }
   } else if (auto* commit = std::get_if<Commit>(&state_)) {
     if (due(commit->lost_at)) {

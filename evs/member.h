@@ -86,6 +86,7 @@ class Member {
   void on_packet(Instant now, PacketMessage packet, Gather& state);
   void on_join(Instant now, const JoinMessage& join, Gather& state);
   void on_commit(Instant now, base::NodeId from, CommitMessage commit, Gather& state);
+  void on_join_timeout(Instant now, Gather& state);
   void on_consensus_timeout(Instant now, Gather& state);
   void after_join(Instant now, Gather& state);
   void force_failure(Instant now, Gather& state);
@@ -96,6 +97,7 @@ class Member {
   void enter_commit(Instant now, CommitMessage commit);
   void on_join(Instant now, const JoinMessage& join, Commit& state);
   void on_commit(Instant now, base::NodeId from, CommitMessage commit, Commit& state);
+  bool rejects_attempt(const JoinMessage& join, const CommitMessage& attempt) const;
   CommitEntry freeze() const;
 
   // recovery.cc

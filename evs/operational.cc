@@ -17,6 +17,8 @@ void Member::enter_operational(Instant now, TokenPass pass, TokenMessage token) 
   state.presence_at = ring_->size() == 1 ? now.boot : now.boot + config_.presence_interval;
   state.progress.assign(ring_->size(), {0, now.boot});
   reporter_.trace(TraceEvent::enter_operational, ring_->id);
+  if (health_.is_distant() && !MUTANT("distant_ring_starts_slowly"))
+    return state.ordering.start_distant_ring(now, std::move(token));
   state.ordering.visit(now, std::move(token));
 }
 
@@ -91,7 +93,8 @@ bool Member::listens(Instant now, const Processor& stranger,
   }
   const bool mutual =
       std::binary_search(heard_by_stranger.begin(), heard_by_stranger.end(), self_.node);
-  if (mutual || MUTANT("deaf_stranger_taken")) return true;
+  if (MUTANT("deaf_stranger_taken")) return true;
+  if (mutual) return health_.hears_members(now.boot, stranger.node, heard_by_stranger);
   outbox_.send_to(stranger, encode(PresenceMessage{self_, ring_->id, heard(now)}));
   return false;
 }

@@ -31,7 +31,6 @@ class Probation {
   // Whether the ring must still ignore the node.
   bool holds(Duration now, base::NodeId node) const;
 
-  bool has_records() const { return !records_.empty(); }
   bool has_relapsed(base::NodeId node) const;
   std::optional<ProbationStatus> status(Duration now, base::NodeId node) const;
 

@@ -8,11 +8,18 @@
 namespace evs {
 
 bool DirectAcknowledgements::ask(const TokenMessage& token) {
-  const bool asks = token.rotation_packets <= config_.acknowledge_packets_max &&
-                    ring_.store.received() == token.sequence;
+  const bool quiet = token.rotation_packets <= config_.acknowledge_packets_max;
+  const bool asks =
+      (quiet || token.sequence < first_packets_end_) && ring_.store.received() == token.sequence;
   if (asks) asking_ = token.sequence + 1;
   if (asks && collects() && !announce_at_) announce_at_ = asking_;
   return asks;
+}
+
+void DirectAcknowledgements::answer_first_packets() {
+  constexpr Sequence kPacketsPerMember = 4;
+  if (config_.acknowledge_packets_max > 0)
+    first_packets_end_ = ring_.delivered + kPacketsPerMember * ring_.size();
 }
 
 void DirectAcknowledgements::on_asked(std::size_t sender, Sequence sequence) {
@@ -26,10 +33,11 @@ std::optional<DirectAcknowledgements::Answer> DirectAcknowledgements::answer() {
   Sequence& own = ring_.acknowledged[ring_.self_index];
   Sequence received = ring_.store.received();
   if (MUTANT("acknowledges_asked_with_gaps")) received = std::max(received, asked_);
-  if (asked_ <= own || received < asked_) return std::nullopt;
+  const bool unasked = own < received && received <= first_packets_end_;
+  if (!unasked && (asked_ <= own || received < asked_)) return std::nullopt;
   own = received;
   const MemberMask askers = std::exchange(askers_, 0);
-  return Answer{received, collects() ? askers : all_of(ring_.size())};
+  return Answer{received, collects() && !unasked ? askers : all_of(ring_.size())};
 }
 
 void DirectAcknowledgements::on_acknowledgement(Duration now, std::size_t member,

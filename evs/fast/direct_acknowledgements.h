@@ -43,6 +43,10 @@ class DirectAcknowledgements {
   bool ask(const TokenMessage& token);
   void on_sent(Duration now) { own_.asked(now, asking_, ring_.stable()); }
 
+  // Call this at the install. The first packets of the ring are then acknowledged to all members,
+  // whether or not they ask.
+  void answer_first_packets();
+
   // A packet that asks is also the acknowledgement of its sender.
   void on_asked(std::size_t sender, Sequence sequence);
   void time_others(Duration now, Sequence sequence) {
@@ -81,6 +85,7 @@ class DirectAcknowledgements {
   Ring& ring_;
   Sequence asked_ = 0;
   Sequence asking_ = 0;
+  Sequence first_packets_end_ = 0;
   MemberMask askers_ = 0;                // These wait for an answer.
   std::optional<Sequence> announce_at_;  // An announcement is due when this is stable.
   AnswerTime own_;

@@ -1,6 +1,7 @@
 #include "evs/fast/fast_ordering.h"
 
 #include <algorithm>
+#include <chrono>
 #include <utility>
 
 #include "base/check.h"
@@ -18,6 +19,15 @@ FastOrdering::FastOrdering(const Parts& parts, TokenPass pass)
 
 bool FastOrdering::expects(const TokenMessage& token) const {
   return !hold_.is_here() && (!sequencer_.is_here() || token.floor);
+}
+
+void FastOrdering::start_distant_ring(Instant now, TokenMessage token) {
+  const std::size_t origin = token.origin;
+  sequencer_.on_token(token, pass_.accepted_hop);
+  acknowledgements_.answer_first_packets();
+  hold_.take(now.boot, std::move(token), origin);
+  hold_.keep_until(now.boot + std::min<Duration>(retention_.time(), std::chrono::milliseconds(1)));
+  starting_ = true;
 }
 
 void FastOrdering::visit(Instant now, TokenMessage token) {
@@ -38,6 +48,7 @@ void FastOrdering::visit(Instant now, TokenMessage token) {
 }
 
 void FastOrdering::on_queued(Instant now) {
+  if (starting_) return;
   if (hold_.is_here()) return may_retain(now) ? retain(now) : release_held(now);
   if (sequencer_.is_here()) return use_floor(now);
   if (sequencer_.may_be_apart(acknowledgements_.own_time())) {
@@ -172,6 +183,7 @@ void FastOrdering::after_acknowledgement(Instant now) {
 }
 
 void FastOrdering::release_held(Instant now) {
+  starting_ = false;
   release(now, hold_.give_up());
   if (sequencer_.is_apart() && !sequencer_.is_here() && !send_queue_.empty())
     return ask_for_token(now);

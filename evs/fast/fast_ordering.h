@@ -23,6 +23,11 @@ class FastOrdering final : public Ordering {
   // The application has queued a message. The plain protocol would just wait for the token.
   void on_queued(Instant now);
 
+  // Replaces the first visit if the members are far apart. The token waits briefly for the messages
+  // with which the application answers the install, and the first packets are acknowledged
+  // directly.
+  void start_distant_ring(Instant now, TokenMessage token);
+
   void visit(Instant now, TokenMessage token) override;
   void handle_timeout(Instant now) override;
   void release_if_due(Instant now);
@@ -61,6 +66,7 @@ class FastOrdering final : public Ordering {
   TokenHold hold_;
   TokenRetention retention_;
   Sequencer sequencer_;
+  bool starting_ = false;  // The first token is waiting for the application.
 };
 
 }  // namespace evs

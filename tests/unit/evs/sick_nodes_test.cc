@@ -54,6 +54,17 @@ struct WatchedRing : TestRing {
     return now().boot - began;
   }
 
+  // The longest time for which the node is without a working ring during the next two seconds.
+  Duration longest_stall(Number at) {
+    Duration longest{};
+    Duration working_at = now().boot;
+    for (const Duration end = now().boot + 2s; now().boot < end; run_for(1ms)) {
+      if (node(at).state() == NodeState::operational) working_at = now().boot;
+      longest = std::max(longest, now().boot - working_at);
+    }
+    return longest;
+  }
+
   void inject_join(Number from, Number to, const std::vector<Number>& failed) {
     JoinMessage join{node(from).self(), node(to).regular().id.sequence, false, 0, {}, {}};
     for (const Number one : all) {
@@ -177,6 +188,98 @@ TEST_CASE("each relapse makes the probation longer, and a healthy time resets it
   ring.run_for(21s);
   ring.drop_out(3);
   CHECK(ring.peer(1, 3).probation.value().relapses == 0);
+}
+
+TEST_CASE("one pause is no relapse, however many of the old Joins the node reads") {
+  for (const Number paused : {1u, 2u, 3u}) {
+    for (const Duration buffered : {0ms, 450ms, 1000ms}) {
+      CAPTURE(paused);
+      CAPTURE(buffered.count());
+      WatchedRing ring(3);
+      ring.begin();
+      const Number other = paused % 3 + 1;
+      ring.pause(paused);
+      ring.run_for(buffered);
+      ring.fate = [&](Number, Number to, const Message&) {
+        return to == paused ? Fate::drop : Fate::deliver;
+      };
+      ring.run_for(1s - buffered);
+      ring.fate = nullptr;
+      const std::uint64_t installs = ring.node(other).statistics().installs;
+      ring.resume(paused);
+      CHECK(ring.time_until_whole() < 350ms);
+      CHECK(ring.node(other).statistics().installs == installs + 1);
+    }
+  }
+}
+
+TEST_CASE("a returning node does not stall the majority, whatever change it has missed") {
+  WatchedRing ring(5);
+  ring.begin();
+  ring.keep_together({1, 2, 3});
+  SUBCASE("a node has stopped") {
+    ring.stop(4);
+    ring.leave(5);
+    ring.run_for(2s);
+    ring.go_on(4);
+  }
+  SUBCASE("a node was removed") {
+    for (const Number away : {4u, 5u}) ring.kill(away);
+    for (const Number stays : {1u, 2u, 3u}) ring.set_nodes(stays, {1, 2, 3, 4});
+    ring.run_for(2s);
+    for (const Number away : {4u, 5u}) ring.start(away);
+  }
+  SUBCASE("a node was added") {
+    ring.leave(4);
+    ring.run_for(2s);
+    ring.start(4);
+    ring.set_nodes(4, {1, 2, 3, 4});
+  }
+  CHECK(ring.longest_stall(1) < 50ms);
+  ring.set_nodes(4, ring.all);
+  CHECK(ring.run_until([&] { return ring.peer(1, 4).member.has_value(); }));
+}
+
+TEST_CASE("nodes that appear just after a consensus do not stall the majority") {
+  for (const Number representative : {1u, 4u}) {
+    WatchedRing ring(5);
+    // The two rings hear each other's heartbeats, but nothing else.
+    ring.fate = [](Number from, Number to, const Message& message) {
+      const bool arrives =
+          (from < 4) == (to < 4) || std::holds_alternative<HeartbeatMessage>(message);
+      return arrives ? Fate::deliver : Fate::drop;
+    };
+    ring.start_all();
+    ring.run_for(4s);
+    REQUIRE((ring.formed({1, 2, 3}) && ring.formed({4, 5})));
+    ring.keep_together({1, 2, 3});
+    ring.form_anew(representative);
+    REQUIRE(ring.run_until([&] { return ring.node(representative).state() == NodeState::commit; }));
+    ring.fate = nullptr;
+    const Number outsider = representative == 1 ? 5 : 3;
+    ring.inject_join(outsider, representative + 1, {});
+    CHECK(ring.longest_stall(1) < 50ms);
+    CHECK(ring.formed(ring.all));
+  }
+}
+
+TEST_CASE("a distant ring replaces a dead node quickly, and delivers before it changes again") {
+  WatchedRing ring(5);
+  ring.delay = [](Number, Number, const Message&) -> Duration { return 25ms; };
+  ring.begin();
+  ring.kill(5);
+  const RingId before = ring.node(1).regular().id;
+  // Each member answers its install with a safe message. The last candidate installs first.
+  for (const Number node : {4u, 1u, 2u, 3u}) {
+    REQUIRE(ring.run_until([&] { return ring.node(node).regular().id != before; }, 850ms));
+    REQUIRE(ring.multicast(node, Service::safe, std::to_string(node)).has_value());
+  }
+  ring.start(5);
+  ring.run_for(60ms);
+  for (const Number node : {1u, 2u, 3u, 4u}) CHECK(ring.texts(node).size() == 4);
+  ring.run_for(400ms);
+  CHECK(ring.node(1).state() == NodeState::operational);
+  CHECK(ring.time_until_whole() < 2s);
 }
 
 TEST_CASE("a node that leaves in good order is not put on probation") {
