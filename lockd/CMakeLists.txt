@@ -139,6 +139,7 @@ ringlock_library(lockd_shell
     shell/log/path_log.cc
     shell/log/probation_log.cc
     shell/log/refusal_log.cc
+    shell/ring/distance_watch.cc
     shell/ring/name_resolver.cc
     shell/ring/relative_notices.cc
     shell/ring/ring_addresses.cc

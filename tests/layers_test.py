@@ -93,7 +93,7 @@ DOORS = {
     "liblock/ticket": [],
     "liblock/compat": ["corosync/corotypes"],
     "liblock/corosync": [],
-    "lockd/members": ["formats", "ancestry", "relatives",
+    "lockd/members": ["formats", "ancestry", "relatives", "needed_lease",
                       "member_set", "membership", "member_change", "neighbours", "notice", "address_book", "store"],
     "lockd/record": ["record", "legacy", "record_keeper", "epoch", "set_codec", "set_record"],
     "lockd/state": ["state", "command", "barrier_uses", "image_loader", "image_writer", "limit_advice", "lockspace_table", "shares",

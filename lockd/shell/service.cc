@@ -202,6 +202,8 @@ base::Result<void, std::string> Service::open(const Config& config, evs::net::Ke
   };
   settings.queries.more_counters = [this](auto& counters) {
     if (reload_failed_) counters.push_back({"reload_failed", 1});
+    if (const auto lease = distance_.needed())
+      counters.push_back({"lease_needed_ms", static_cast<std::uint64_t>(lease->count())});
     if (const std::uint64_t malformed = administration_->tunnels().malformed(); malformed != 0)
       counters.push_back({"admin_messages_malformed", malformed});
     counters.push_back({"client_budget_exhausted", scheduler_.full_turns()});
@@ -400,6 +402,7 @@ void Service::before_waiting() {
   advice_->attend(now);
   watch_disk(now);
   probation_log_.attend(now, member_->node());
+  distance_.attend(now, member_->node(), config_.lease, config_.lease_margin);
   write_events();
   shed_memory(now);
   obey();

@@ -33,6 +33,7 @@
 #include "lockd/shell/log/log.h"
 #include "lockd/shell/log/probation_log.h"
 #include "lockd/shell/log/refusal_log.h"
+#include "lockd/shell/ring/distance_watch.h"
 #include "lockd/shell/ring/relative_notices.h"
 #include "lockd/shell/ring/ring_steward.h"
 
@@ -152,6 +153,7 @@ class Service : private evs::net::Member::Listener,
   std::optional<AdviceLog> advice_;
   std::optional<SlowDiskLog> slow_disks_;
   ProbationLog probation_log_{log_};
+  DistanceWatch distance_{log_};
   ClientScheduler scheduler_{*this};
   std::unique_ptr<ClientServer> clients_;
   std::unique_ptr<AgentListener> agents_;  // Null: none is let in.

@@ -29,6 +29,15 @@ def test_the_doctor_follows_a_cluster_that_falls_apart(cluster):
     assert diagnosis(cluster, 1) == (2, {"daemon"})
 
 
+def test_the_doctor_and_the_log_name_the_lease_that_distant_nodes_need(start_cluster):
+    cluster = start_cluster(3, relayed=True, settings={"timing": {"token_timeout_ms": 300, "lease_ms": 2000}})
+    cluster.relay.ask("set * * delay_ms=48")
+    h.wait_until(lambda: "set lease_ms = 2500 " in cluster.lockctl(1, "doctor").stdout, "the doctor names the lease")
+    assert "set lease_ms = " in cluster.log(1)
+    cluster.relay.ask("reset")
+    h.wait_until(lambda: "distance" not in diagnosis(cluster, 1)[1], "the warning is gone")
+
+
 def test_the_status_counts_the_votes_of_a_cluster_that_is_not_founded_yet(start_cluster):
     cluster = start_cluster(0)
     for node in (1, 2):

@@ -79,6 +79,10 @@ TEST_CASE("the doctor finds each fault, and nothing else") {
        [](Examination& seen) {
          seen.status.status.counters.push_back({"broken_link_of_node_3", 2});
        }},
+      {"distance ", "set lease_ms = 2500",
+       [](Examination& seen) {
+         seen.status.status.counters.push_back({"lease_needed_ms", 2500});
+       }},
       {"packet_size ", "large datagrams",
        [](Examination& seen) { seen.status.narrow_paths.emplace_back(); }},
       {"configuration ", "different time-outs",

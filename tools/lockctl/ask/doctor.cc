@@ -26,6 +26,7 @@ class Doctor {
     check_spare_votes();
     check_disk();
     check_links();
+    check_distance();
     check_networks();
     check_versions();
     check_certificates();
@@ -151,6 +152,16 @@ class Doctor {
              "give all nodes the same [timing] settings");
       }
     }
+  }
+
+  void check_distance() {
+    const auto needed = counter("lease_needed_ms");
+    if (!needed) return;
+    warn("distance",
+         "the nodes are too far apart for the lease; if one fails, programs on the others can lose "
+         "their locks",
+         "set lease_ms = " + std::to_string(*needed) +
+             " in [timing] on every node, and restart them one at a time");
   }
 
   void check_networks() {

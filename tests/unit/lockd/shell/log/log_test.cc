@@ -16,6 +16,7 @@
 #include "lockd/shell/log/path_log.h"
 #include "lockd/shell/log/probation_log.h"
 #include "lockd/shell/log/refusal_log.h"
+#include "lockd/shell/ring/distance_watch.h"
 #include "tests/unit/lockd/lives.h"
 
 namespace lockd {
@@ -186,6 +187,24 @@ TEST_CASE("if no size fits it is for the network to be mended") {
   Fixture fixture;
   fixture.path.fits = 0;
   CHECK(fixture.told(0s, Passage::narrow).find("advice=\"check the network") != std::string::npos);
+}
+
+TEST_CASE("the log names the lease that distant nodes need, once") {
+  Fixture fixture;
+  DistanceWatch watch(fixture.log);
+  std::vector<evs::PeerStatus> peers(5);
+  for (evs::PeerStatus& peer : peers) peer.member.emplace();
+  const auto logged = [&](base::Duration round_trip, base::Duration lease = 2s) {
+    for (std::size_t i = 1; i < peers.size(); ++i) peers[i].link.emplace().round_trip = round_trip;
+    watch.update(evs::Config{}, peers, lease, lease / 10);
+    return fixture.written();
+  };
+  for (const auto round_trip : {50ms, 50ms, 900ms, 50ms, 60ms}) CHECK(logged(round_trip).empty());
+  CHECK(logged(60ms).find("set lease_ms = 2500 ") != std::string::npos);
+  CHECK(logged(60ms).empty());
+  CHECK(watch.needed() == 2500ms);
+  CHECK(logged(60ms, 2500ms).empty());
+  CHECK_FALSE(watch.needed().has_value());
 }
 
 TEST_CASE("the log has one line when a probation begins and one when it ends") {
