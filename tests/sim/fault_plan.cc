@@ -27,6 +27,7 @@ std::string Episode::to_string() const {
   if (absence != Absence::none) {
     text += absence == Absence::outage  ? ", is cut off"
             : absence == Absence::pause ? ", is paused"
+            : absence == Absence::stop  ? ", is stopped"
                                         : ", is down";
     text += " for " + milliseconds_of(down);
     text += relapses ? " within " + milliseconds_of(up) + " of each admission"
@@ -80,6 +81,8 @@ std::string FaultPlan::to_string() const {
   }
   text += " healthy=";
   for (const NodeSet majority : promise.majorities) text += ids_of(majority);
+  if (delay > Duration(0))
+    text += " distance_ms=" + std::to_string(delay / std::chrono::milliseconds(1));
   if (removed != 0) text += " removed=" + ids_of(removed);
   text += change_every > Duration(0) ? " member-changes" : "";
   text += large_requests ? " large-requests" : "";

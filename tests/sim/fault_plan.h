@@ -6,6 +6,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -19,7 +20,7 @@
 namespace sim {
 
 // The ways in which a node is away for a while.
-enum class Absence : std::uint8_t { none, outage, pause, crash };
+enum class Absence : std::uint8_t { none, outage, pause, crash, stop };
 
 // The fault of one node, until its next episode begins or everything heals.
 struct Episode {
@@ -50,9 +51,11 @@ struct FaultPlan {
 
   // The nodes that may have to keep the promise ask for a lock this often, the others seldom.
   Duration probe_every = std::chrono::milliseconds(25);
-  bool large_requests = false;  // Now and then a request fills a datagram.
-  bool heartbeats = true;       // Without them the ring behaves as before cluster format 7.
-  Duration delay{};             // Between any two nodes; zero for a local network.
+  bool large_requests = false;    // Now and then a request fills a datagram.
+  bool heartbeats = true;         // Without them the ring behaves as before cluster format 7.
+  Duration delay{};               // Between any two nodes; zero for a local network.
+  bool only_probes = false;       // No other clients run.
+  std::optional<Duration> lease;  // It replaces the default.
 
   Duration change_every{};  // The member set changes this often, and so the ring forms anew.
   NodeSet removed = 0;      // These nodes are removed from the members at `removal_at`.
@@ -86,6 +89,9 @@ FaultPlan draw_staged_plan(std::uint64_t number, base::Random& random);
 
 // The network is slow or lossy for all, and no node may be removed (slow_plans.cc).
 FaultPlan draw_slow_plan(base::Random& random);
+
+// One of several distant nodes fails once, and the others must keep their locks (slow_plans.cc).
+FaultPlan draw_distant_failure(base::Random& random);
 
 // The sets of dead links that leave a fully connected majority, one for each number from 1 on.
 // After the last one they repeat (dead_link_plans.cc).

@@ -81,17 +81,16 @@ Duration MajorityChecker::open_gap(Duration now, const Node& node) const {
 
 std::optional<std::string> MajorityChecker::breach(Duration now, NodeSet majority) const {
   for (std::size_t index = 0; index < nodes_.size(); ++index) {
-    if (!contains(majority, index)) continue;
+    if (!contains(majority | promise_.briefly_absent, index)) continue;
     const Node& node = nodes_[index];
     const std::string name = "node " + std::to_string(index + 1);
     for (const Absence& absence : node.absences) {
-      if ((majority & ~absence.members) == 0) continue;
+      if (!contains(majority, index) || (majority & ~absence.members) == 0) continue;
       return name + " was in the configuration " + ids_of(absence.members) + " at " +
              seconds_of(absence.at);
     }
-    if (node.lost_at && promise_.keeps_locks)
-      return name + " lost a lock at " + seconds_of(*node.lost_at);
-    if (contains(promise_.witnesses, index)) continue;
+    if (node.lost_at) return name + " lost a lock at " + seconds_of(*node.lost_at);
+    if (!contains(majority & ~promise_.witnesses, index)) continue;
     if (const auto why = breach_of_grants(now, node)) return name + *why;
   }
   return std::nullopt;

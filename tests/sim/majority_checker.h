@@ -32,8 +32,8 @@ struct MajorityPromise {
   Duration gaps_max = std::chrono::seconds(6);
   Duration gap_max = Duration::max();
 
-  // False for a ring so long that forming it anew can outlast the lease (docs/safety.md).
-  bool keeps_locks = true;
+  // These nodes may drop out, but they return so soon that they must keep their locks.
+  NodeSet briefly_absent = 0;
 
   // This long after the faults, all nodes have been in one configuration.
   Duration return_max = std::chrono::seconds(35);

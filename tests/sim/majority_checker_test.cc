@@ -167,3 +167,16 @@ TEST_CASE("all nodes must be back 35 s after the faults") {
   history.run_until(106s);
   CHECK(history.verdict() == "not all nodes are back 35.000 s after the faults");
 }
+
+TEST_CASE("a briefly absent node may drop out, but it may not lose a lock") {
+  MajorityPromise promise = usual_promise();
+  promise.briefly_absent = kAll & ~kHealthy;
+  History history(promise);
+  history.run_until(20s);
+  history.install(kHealthy);
+  history.install(promise.briefly_absent);
+  history.run_until(30s, kHealthy);
+  CHECK(history.verdict() == "kept");
+  history.checker.lost(history.now, 2);
+  CHECK(history.verdict() == "of {1,2}, node 3 lost a lock at 30.000 s");
+}

@@ -250,11 +250,12 @@ RunOptions draw_planned(std::uint64_t seed, Workload workload, base::Random& ran
   o.delay_min = o.plan->delay + random.between(microseconds(30), microseconds(200));
   o.delay_max = o.delay_min + random.between(microseconds(0), microseconds(300));
   const lockd::ReplicaConfig defaults;
-  o.lease = defaults.lease;
-  o.lease_margin = defaults.lease_margin;
+  o.lease = o.plan->lease.value_or(defaults.lease);
+  o.lease_margin = o.lease / (defaults.lease / defaults.lease_margin);
   o.drift_ppm = defaults.clock_drift_ppm;
   o.clients = o.nodes - (o.witness ? 1 : 0);
-  if (workload != Workload::links && random.chance(1, workload == Workload::onset ? 8 : 2)) {
+  if (workload != Workload::links && !o.plan->only_probes &&
+      random.chance(1, workload == Workload::onset ? 8 : 2)) {
     o.clients += 2;
     o.traffic.own = random.chance(1, 4);
     o.traffic.modes = random.chance(1, 2);

@@ -56,7 +56,8 @@ void World::set_away(std::size_t node, bool away) {
   if (episode.absence == Absence::outage) say(node, away ? "cut off" : "connected");
   network_.faults().set(
       node, absence == Absence::outage ? LinkFault::cut_from(options_.plan->all()) : episode.links);
-  gone_[node] = absence == Absence::crash;
+  gone_[node] = absence == Absence::crash || absence == Absence::stop;
+  if (absence == Absence::stop) return stop(node);
   if (absence == Absence::crash) return crash(node);
   if (absence == Absence::pause) return pause(node, options_.faulty_time);
   if (!machines_[node]->running()) restart(node);

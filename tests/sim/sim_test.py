@@ -73,7 +73,7 @@ SICK_COUNTERS = [
     "sick.members_changed", "ring.sick_nodes_removed",
 ]
 STAGED_COUNTERS = ["sick.relapsed", "sick.member_removed", "sick.members_changed", "ring.sick_nodes_removed"]
-SLOW_COUNTERS = ["plan.far", "plan.busy", "plan.lossy", "sick.single_pause"]
+SLOW_COUNTERS = ["plan.far", "plan.distant_failure", "plan.busy", "plan.lossy", "sick.single_pause"]
 
 # The sizes of the workload `links`, and whether a link can be dead in one direction only.
 GRAPHS = [(3, True), (4, True), (5, False)]

@@ -256,13 +256,49 @@ FaultPlan frequent_changes(base::Random& random) {
   return stage.plan;
 }
 
+// A node is paused or cut off once, for up to a second. Its client must keep its lock. Other
+// clients do not run, because a cached lock that was only just granted may expire.
+FaultPlan brief_absence(base::Random& random) {
+  Stage stage(random, "brief_absence", three_or_five(random), seconds(4));
+  stage.probe_seldom();
+  stage.plan.only_probes = true;
+  stage.plan.promise.briefly_absent = only(stage.sick[0]);
+  const Duration from = stage.onset();
+  const Absence absence = random.chance(1, 2) ? Absence::pause : Absence::outage;
+  const Duration down = random.chance(1, 3) ? seconds(1) : stage.between_ms(300, 1000);
+  stage.add_absences("single_failure", stage.sick[0], from, absence, down, seconds(60));
+  return stage.plan;
+}
+
+// Several nodes are away, and in most runs one of them is removed meanwhile. They return at about
+// the same time, and the majority must not wait for any time-out.
+FaultPlan return_together(base::Random& random) {
+  constexpr Absence kAbsences[] = {Absence::crash, Absence::stop, Absence::pause, Absence::outage};
+  Stage stage(random, "return_together", random.chance(1, 4) ? 7 : 5, seconds(7));
+  if (random.chance(3, 4)) stage.plan.removed = only(stage.sick[0]);
+  stage.plan.removal_at = seconds(7);
+  const Absence common = kAbsences[random.below(std::size(kAbsences))];
+  const Duration back = stage.between_ms(8000, 8500);
+  const int spread_ms = random.chance(1, 2) ? 10 : 300;
+  for (const std::size_t node : stage.sick) {
+    const Absence absence =
+        random.chance(3, 4) ? common : kAbsences[random.below(std::size(kAbsences))];
+    stage.add_absences("away", node, stage.onset(), absence, seconds(60), {});
+    stage.add("well", node, back + stage.between_ms(0, spread_ms));
+  }
+  stage.plan.promise.from = seconds(8);
+  stage.plan.promise.gap_max = milliseconds(200);
+  return stage.plan;
+}
+
 }  // namespace
 
 FaultPlan draw_staged_plan(std::uint64_t number, base::Random& random) {
   constexpr FaultPlan (*kPlans[])(base::Random&) = {
-      wakes_up,     removed_returns, needed_again,     bystander,      hasty_accuser,
-      short_pauses, one_good_link,   frequent_changes, one_lossy_link, loss_on_busy_machines,
-      inbound_loss, second_pause,    reported_restart};
+      wakes_up,         removed_returns,       needed_again,    bystander,
+      hasty_accuser,    short_pauses,          one_good_link,   frequent_changes,
+      one_lossy_link,   loss_on_busy_machines, inbound_loss,    second_pause,
+      reported_restart, brief_absence,         return_together, draw_distant_failure};
   return kPlans[(number - 1) % std::size(kPlans)](random);
 }
 
