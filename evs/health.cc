@@ -188,7 +188,9 @@ bool Health::on_probation(Duration now, base::NodeId node) const {
 bool Health::ignores(Duration now, base::NodeId node) const {
   if (on_probation(now, node)) return true;
   if (protects_majority()) return closed_until_ && now < *closed_until_;
-  if (config_.uses_heartbeats() && readmission_.throttled(now, node)) return true;
+  if (config_.uses_heartbeats() && readmission_.throttled(now, node) &&
+      !MUTANT("failed_rounds_are_not_throttled"))
+    return true;
   return readmission_.barred(now, node, ring_->size()) &&
          (!find_core(now).exists() || MUTANT("fragments_bar_each_other"));
 }

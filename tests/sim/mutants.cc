@@ -286,6 +286,8 @@ constexpr Mutant kRareMutants[] = {
     {"absent_newcomer_is_awaited", "a majority waits for an absent node that another one names"},
     {"outdated_attempt_proves_dead_link", "a node that wakes from a pause blames its successor"},
     {"rejected_commit_is_awaited", "a member waits for a Commit token that was dropped"},
+    {"failed_rounds_are_not_throttled",
+     "the Joins of failed rounds start new rounds without limit"},
     {"drift_not_stored", "safety rule 81: the drift of an absent node is forgotten"},
     {"survivors_found_beside_majority", "safety rule 82: survivors ignore a majority that returns"},
     {"notices_end_at_install", "a node that a stale member needs is dropped before it can learn"},

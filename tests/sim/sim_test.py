@@ -4,7 +4,7 @@ the same seed, exit codes as documented, and planted bugs found by a judge.
 
 usage: sim_test.py PATH-OF-RINGLOCK-SIM seeds SEEDS | members SEEDS | barriers SEEDS | sick SEEDS | onset SEEDS
                                         | staged SEEDS | slow SEEDS | links ROUNDS | replay | usage | canaries
-                                        | join-storm | loss
+                                        | loss
 
 SEEDS is a count, or FIRST-LAST. In each of ROUNDS, every graph of dead links is run once.
 """
@@ -77,10 +77,6 @@ SLOW_COUNTERS = ["plan.far", "plan.distant_failure", "plan.busy", "plan.lossy", 
 
 # The sizes of the workload `links`, and whether a link can be dead in one direction only.
 GRAPHS = [(3, True), (4, True), (5, False)]
-
-# Without the limit in Readmission::throttled, the Joins of this seed multiply while a large ring forms.
-JOIN_STORM_SEED = 9218056
-JOIN_STORM_IGNORED = 5000
 
 # Bugs that each run has to report, by the judge that they are for: one that does not has stopped judging. The
 # workloads, and what is to be said.
@@ -221,14 +217,6 @@ def canaries(program):
                 fail(f"{name} was not reported with seed {seed}, workload {workload}", result.stdout[-2000:])
 
 
-def join_storm(program):
-    seen, _ = run_block(program, JOIN_STORM_SEED, JOIN_STORM_SEED, [])
-    faults = sum(times for name, times in seen.items() if name.startswith("fault."))
-    if faults or seen["ring.strangers_barred"] < JOIN_STORM_IGNORED:
-        fail(f"seed {JOIN_STORM_SEED} no longer starts a storm of Joins. Set JOIN_STORM_SEED to a seed without faults "
-             f"for which ringlock-sim --seed N counts at least {JOIN_STORM_IGNORED} in ring.strangers_barred.")
-
-
 def loss(program):
     for nodes in ("3", "5"):
         result = run([program, "--loss", "30", "--nodes", nodes, "--minutes", "2"])
@@ -274,4 +262,4 @@ if __name__ == "__main__":
     elif what == "links":
         links(program, int(sys.argv[3]))
     else:
-        {"replay": replay, "usage": usage, "canaries": canaries, "join-storm": join_storm, "loss": loss}[what](program)
+        {"replay": replay, "usage": usage, "canaries": canaries, "loss": loss}[what](program)

@@ -193,8 +193,8 @@ FaultPlan reported_restart(base::Random& random) {
   const Duration crash = from + stage.between_ms(1000, 1500);
   const Duration down = stage.between_ms(5, 20);
   stage.add_absences("restarts", restarted, crash, Absence::crash, down, seconds(60)).links =
-      LinkFault::cut_from(others);
-  stage.add("well", restarted, crash + stage.between_ms(60, 100));
+      LinkFault{{others, 100}, {}};
+  stage.add("well", restarted, crash + stage.between_ms(100, 140));
   return stage.plan;
 }
 
@@ -238,12 +238,15 @@ FaultPlan inbound_loss(base::Random& random) {
 FaultPlan one_good_link(base::Random& random) {
   const std::size_t first = random.below(6);
   FaultPlan plan = two_heavy_nodes("one_good_link", first);
+  const bool hears_all = random.chance(1, 2);
   Duration from = plan.promise.from;
   for (std::size_t node = 0; node < plan.nodes(); ++node) {
     if (contains(plan.judged(), node)) continue;
     const NodeSet linked = only(node) | only(first + random.below(2));
     from += random.between(seconds(1), seconds(3));
-    plan.episodes.push_back({"dead_links", node, from, LinkFault::cut_from(plan.all() & ~linked)});
+    LinkFault links = LinkFault::cut_from(plan.all() & ~linked);
+    if (hears_all) links.in = {};
+    plan.episodes.push_back({"dead_links", node, from, links});
   }
   return plan;
 }

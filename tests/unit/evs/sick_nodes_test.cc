@@ -340,6 +340,23 @@ TEST_CASE("a ring without a majority admits a node on probation at once") {
   CHECK(ring.run_until([&] { return ring.formed({1, 3}); }, 1s));
 }
 
+TEST_CASE("a storm of Joins starts only a limited number of rounds") {
+  WatchedRing ring(2);
+  ring.fate = [](Number, Number, const Message& message) {
+    return std::holds_alternative<HeartbeatMessage>(message) ? Fate::deliver : Fate::drop;
+  };
+  ring.start_all();
+  ring.run_for(4s);
+  for (int i = 0; i < 100; ++i) {
+    ring.inject_join(1, 2, {});
+    ring.inject_join(1, 2, {2});
+  }
+  CHECK(ring.node(2).statistics().installs > 10);
+  CHECK(ring.node(2).statistics().installs < 20);
+  ring.fate = nullptr;
+  CHECK(ring.time_until_whole() < 2s);
+}
+
 TEST_CASE("a stale member cannot bring a removed node along") {
   WatchedRing ring(4, false);
   ring.begin();
