@@ -62,6 +62,8 @@ std::string to_string(const Address& address) {
 }
 
 std::optional<Address> parse_address(std::string_view text) {
+  // inet_pton() would ignore everything after a null character.
+  if (text.find('\0') != std::string_view::npos) return std::nullopt;
   const std::size_t colon = text.rfind(':');
   if (colon == std::string_view::npos || colon == 0) return std::nullopt;
   const std::string_view digits = text.substr(colon + 1);

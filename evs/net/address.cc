@@ -34,6 +34,7 @@ base::Result<Address, std::string> Address::parse(std::string_view text) {
 }
 
 std::optional<Address> Address::of(const std::string& host, std::uint16_t port) {
+  if (host.find('\0') != std::string::npos) return std::nullopt;
   Address address;
   if (uv_ip6_addr(host.c_str(), port, &address.any_) == 0) return address;
   sockaddr_in ipv4{};

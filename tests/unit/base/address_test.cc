@@ -26,5 +26,15 @@ TEST_CASE("a link-local address may name its interface") {
   }
 }
 
+TEST_CASE("an address with a null character anywhere is refused") {
+  for (const std::string text :
+       {"192.0.2.1:5500", "[::1]:5500", "[fe80::1%eth0]:5500", "node2:5500"}) {
+    for (std::size_t at = 0; at <= text.size(); ++at) {
+      CHECK_MESSAGE(!parse_address(std::string(text).insert(at, 1, '\0')).has_value(), text, " at ",
+                    at);
+    }
+  }
+}
+
 }  // namespace
 }  // namespace base

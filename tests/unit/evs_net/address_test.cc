@@ -35,4 +35,13 @@ TEST_CASE("what is no address is refused, and the text is named") {
   }
 }
 
+TEST_CASE("an address with a null character anywhere is refused") {
+  for (const std::string text : {"192.0.2.1:7001", "[::1]:7001"}) {
+    for (std::size_t at = 0; at <= text.size(); ++at) {
+      CHECK_MESSAGE(!Address::parse(std::string(text).insert(at, 1, '\0')).has_value(), text,
+                    " at ", at);
+    }
+  }
+}
+
 }  // namespace
