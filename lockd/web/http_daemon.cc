@@ -11,6 +11,8 @@
 #include <cstring>
 #include <string_view>
 
+#include "liblock/api/descriptor.h"
+
 namespace lockd::web {
 namespace {
 
@@ -38,6 +40,20 @@ std::optional<SocketAddress> address_of(const HttpOptions& options) {
   return address;
 }
 
+// libmicrohttpd does not say why it failed to start, and version 1.0 overwrites errno. Binding the
+// address again shows whether the address is the reason.
+std::string reason_of_failure(const SocketAddress& address, bool tls) {
+  const liblock::Descriptor probe(socket(address.storage.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0));
+  const int on = 1;
+  if (!probe || setsockopt(probe.get(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) != 0 ||
+      bind(probe.get(), reinterpret_cast<const sockaddr*>(&address.storage),
+           sizeof address.storage) != 0) {
+    return std::strerror(errno);
+  }
+  return tls ? "the HTTPS server did not start; check the certificate and its key"
+             : "the HTTP server did not start; check the limits on open files and threads";
+}
+
 }  // namespace
 
 base::Result<HttpDaemon, std::string> start_daemon(const HttpOptions& options, unsigned flags,
@@ -59,11 +75,10 @@ base::Result<HttpDaemon, std::string> start_daemon(const HttpOptions& options, u
   settings.push_back({MHD_OPTION_SOCK_ADDR, 0, &address->storage});
   settings.push_back({MHD_OPTION_END, 0, nullptr});
 
-  errno = 0;
   HttpDaemon daemon(MHD_start_daemon(flags, options.port, nullptr, nullptr, handler, context,
                                      MHD_OPTION_ARRAY, settings.data(), MHD_OPTION_END));
   if (daemon) return daemon;
-  const std::string why = errno != 0 ? std::strerror(errno) : "see the lines above";
+  const std::string why = reason_of_failure(*address, !options.certificate.empty());
   return base::error("cannot listen on " + options.host + " port " + std::to_string(options.port) +
                      ": " + why);
 }
