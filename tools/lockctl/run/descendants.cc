@@ -28,7 +28,7 @@ namespace {
 constexpr std::size_t kCommandShown = 80;
 constexpr std::size_t kTogether = 256;  // Descriptors at a time.
 constexpr unsigned long kExiting = 4;   // PF_EXITING, in the flags of proc(5).
-constexpr int kRoundsMax = 4;            // A job that keeps forking has new processes in every walk.
+constexpr int kRoundsMax = 4;           // A job that keeps forking has new processes in every walk.
 
 // The beginning of a file of /proc/PID.
 std::string read_of(pid_t pid, const char* file) {
