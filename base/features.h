@@ -122,6 +122,15 @@ inline constexpr Feature shared_drift{12, 1, "a cluster-wide clock drift"};
 // The daemon detects a program that reaches it through a forwarding process [safety rule 86].
 inline constexpr Feature process_ids{1, 11, "process ids"};
 
+// Each session has its own lease, up to a limit [safety rules 87 to 92].
+inline constexpr Feature session_leases{12, 11, "leases per session"};
+
+// An administrator can revoke a grant [safety rules 93, 94].
+inline constexpr Feature revocation{12, 11, "revocations"};
+
+// Clients report the locks that they have lost, and the daemon reports the age of the oldest lock.
+inline constexpr Feature lock_monitoring{1, 11, "reports on lost and old locks"};
+
 }  // namespace feature
 
 }  // namespace base

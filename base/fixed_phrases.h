@@ -1,5 +1,5 @@
-// Phrases that programs of version 0.8.0 and earlier search for in the daemon's messages. They are
-// protocol constants and must not be reworded. Current programs use status fields and exit codes.
+// Phrases that programs search for in the daemon's messages. They are protocol constants and must
+// not be reworded. Wherever possible, current programs use status fields and exit codes instead.
 #pragma once
 
 namespace base::fixed_phrase {
@@ -10,5 +10,9 @@ inline constexpr const char* kNoMajority = "no majority here";
 
 // Begins a witness's refusal of a client. An older lockd-restart searches for it.
 inline constexpr const char* kWitness = "this node is a witness";
+
+// Begins the refusal to resume a revoked session. At that point the daemon does not yet know
+// whether the client would understand a message of its own.
+inline constexpr const char* kRevoked = "the lock was revoked";
 
 }  // namespace base::fixed_phrase

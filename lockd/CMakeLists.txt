@@ -19,6 +19,8 @@ ringlock_library(lockd_state MUTABLE
     state/hold_commands.cc
     state/image_loader.cc
     state/image_writer.cc
+    state/lease_terms.cc
+    state/leases.cc
     state/limit_advice.cc
     state/locks.cc
     state/lockspace_table.cc
@@ -26,6 +28,7 @@ ringlock_library(lockd_state MUTABLE
     state/minimum_holds.cc
     state/node_boots.cc
     state/node_returns.cc
+    state/revocation.cc
     state/rights.cc
     state/session_table.cc
     state/state.cc
@@ -54,6 +57,7 @@ ringlock_library(lockd_replica MUTABLE
     replica/snapshot_transfer.cc
     replica/status.cc
     replica/table.cc
+    replica/table_reports.cc
     replica/table_transfer.cc
     replica/token_ceiling.cc
     replica/united.cc
@@ -82,13 +86,16 @@ ringlock_library(lockd_core MUTABLE
     clients/locks/news.cc
     clients/locks/requests.cc
     clients/locks/waits.cc
+    clients/queries/lease_queries.cc
     clients/queries/outsiders.cc
     clients/queries/queries.cc
     clients/queries/ring_queries.cc
     clients/queries/watchers.cc
     clients/sessions/answers.cc
     clients/sessions/lapse_detector.cc
+    clients/sessions/losses.cc
     clients/sessions/old_libraries.cc
+    clients/sessions/session_leases.cc
     clients/sessions/sessions.cc
     clients/sessions/slots.cc
     daemon.cc

@@ -22,6 +22,7 @@ DaemonConfig DaemonConfig::from(const ReplicaConfig& replica) {
   DaemonConfig config;
   config.replica = replica;
   config.sessions.sessions_per_user_max = replica.state_limits.sessions.sessions_per_user_max;
+  config.sessions.node_lease = replica.lease;
   config.sessions.lease = replica.lease - replica.lease_margin;
   config.sessions.margin = replica.wait_for(replica.lease) - config.sessions.lease;
   config.sessions.remaining_min = config.sessions.lease / 32;
@@ -68,8 +69,8 @@ void Daemon::handle_delivery(Instant now, evs::Delivery&& delivery) {
       tell_instances();
     }
     replica_.handle_event(now, std::move(delivery));
-    for (ExpiredOrphans& expired : replica_.take_expired_orphans())
-      events_.emplace_back(std::move(expired));
+    for (TableReport& report : replica_.take_reports())
+      std::visit([this](auto& one) { events_.emplace_back(std::move(one)); }, report);
     clients_.watchers().tell();
   } else if (kind == static_cast<std::byte>(PayloadKind::group)) {
     delivery.payload.pop_back();

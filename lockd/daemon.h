@@ -110,6 +110,7 @@ class Daemon {
   void handle_notice(Instant now, const Notice& notice) { replica_.handle_notice(now, notice); }
   void handle_relative(Instant now, const Notice& notice) { replica_.handle_relative(now, notice); }
   bool poll_new_ring() { return replica_.poll_new_ring(); }
+  void set_lease_limit(base::Duration limit) { replica_.set_lease_limit(limit); }
 
   // It changes only with Replica::member_set().
   RingPolicy ring_policy() const {

@@ -18,6 +18,7 @@ ClientConfig machine_config(const ClientOptions& options, const protocol::Instan
   config.query_only = options.query_only;
   config.under_rights = options.under_rights;
   config.borrows = true;
+  config.lease = options.lease;
   config.silence_max = options.silence_max;
   return config;
 }
@@ -144,9 +145,9 @@ int Client::connect() {
     // A full backlog is a busy daemon, not an absent one.
     refused_connection = connect_errno_ != 0 && connect_errno_ != EAGAIN;
     const bool no_quorum = options_.quorum_now && machine_.heard() && !machine_.primary();
-    return machine_.open() || refused_ != 0 || refused_connection || no_quorum;
+    return machine_.ready() || refused_ != 0 || refused_connection || no_quorum;
   });
-  if (machine_.open()) return 0;
+  if (machine_.ready()) return 0;
   if (refused_ != 0) return refused_;
   if (done && refused_connection) return error_of_connect(connect_errno_);
   return unavailable();

@@ -44,6 +44,7 @@ struct ClientOptions {
   bool quorum_now = false;
   bool under_rights = true;
   bool own_thread = true;
+  protocol::WantedLease lease;
   std::optional<Duration> silence_max;  // None: the program need not make any call.
 };
 
@@ -112,6 +113,18 @@ class Client {
            std::optional<Callback> callback);
   int leave(std::string_view lockspace, bool force, std::optional<Callback> callback);
   int set_permissions(std::string_view lockspace, std::uint16_t permissions);
+
+  // Returns 0, NOT_FOUND (the grant has ended), BUSY (the session has other locks), PERMISSION,
+  // VERSION or INVALID (the daemon or the cluster is too old), or an error of the connection.
+  int revoke(const operations::Revoke& grant);
+
+  // See ClientMachine::report_loss().
+  void report_loss();
+
+  Duration granted_lease();
+
+  // Says who has revoked the grant. The result is empty if it was not revoked.
+  std::string revocation(const lock_grant& grant);
 
   // Without a callback the outcome waits for await_barrier().
   int arrive(const BarrierArrival& arrival, std::optional<BarrierCallback> callback,
@@ -244,6 +257,7 @@ class Client {
   void on(const JeopardyBegan&) { on_jeopardy_news(true); }
   void on(const JeopardyEnded&) { on_jeopardy_news(false); }
   void on(const SessionLost&);
+  void on(const Revoked& revoked) { revoked_ = revoked; }
   void on(const Granted& granted);
   void on(const GrantedAll& granted);
   void on(const Failed& failed);
@@ -316,6 +330,7 @@ class Client {
   int refused_ = 0;              // The last refusal, as an error; 0 since we were welcome.
   int disabled_ = 0;             // The final refusal, as an error.
   std::string advice_;
+  Revoked revoked_;                      // The last revocation.
   std::map<RequestId, Waiter> waiters_;  // By what they wait for: acquire, conversion, release, ...
   std::map<RequestId, Notify> notify_;   // By lock.
   std::map<RequestId, BarrierWaiter> barrier_waiters_;  // By arrival, or leave.

@@ -148,7 +148,9 @@ void Client::on(const Refused& refused) {
 }
 
 void Client::on(const Disabled& disabled) {
-  refused_ = disabled_ = error_of_refusal(disabled.refusal);
+  // The only limit that disables a client is that of its lease, and waiting would not help.
+  const bool lease_too_long = disabled.refusal == protocol::Refusal::limit;
+  refused_ = disabled_ = lease_too_long ? LOCK_ERROR_INVALID : error_of_refusal(disabled.refusal);
   advice_ = disabled.advice;
 }
 

@@ -353,6 +353,11 @@ int Client::set_permissions(std::string_view lockspace, std::uint16_t permission
                 std::nullopt);
 }
 
+int Client::revoke(const operations::Revoke& grant) {
+  Call lock(*this);
+  return finish(lock, machine_.revoke(read_clocks(), grant), std::nullopt);
+}
+
 int Client::leave(std::string_view lockspace, bool force, std::optional<Callback> callback) {
   Call lock(*this);
   return finish(lock, machine_.leave(read_clocks(), lockspace, force), callback);

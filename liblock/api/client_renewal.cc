@@ -1,5 +1,6 @@
 // The background part of liblock/api/client.h, which renews the session between the program's
 // calls.
+#include <algorithm>
 #include <cerrno>
 #include <cstdlib>
 
@@ -50,6 +51,22 @@ void Client::renew() {
 void Client::note_turn() {
   set_signs();
   renewal_.due_at(machine_.next_timeout());
+}
+
+void Client::report_loss() {
+  Call lock(*this);
+  machine_.report_loss(read_clocks());
+  finish_turn();
+}
+
+Duration Client::granted_lease() {
+  Call lock(*this);
+  return machine_.granted_lease();
+}
+
+std::string Client::revocation(const lock_grant& grant) {
+  Call lock(*this);
+  return std::ranges::binary_search(revoked_.grants, RequestId{grant.id}) ? revoked_.cause : "";
 }
 
 int Client::lost_fd() {

@@ -46,6 +46,12 @@ int connect(const lock_options* options, lock_client** client) {
   }
   wanted.own_thread = given.no_thread == 0 && !liblock::without_thread();
   if (given.silence_ms > 0) wanted.silence_max = std::chrono::milliseconds(given.silence_ms);
+  const std::int64_t lease_ms = given.lease_ms != 0 ? given.lease_ms : given.preferred_lease_ms;
+  if (lease_ms < 0 || lease_ms > liblock::protocol::kLeaseMax / std::chrono::milliseconds(1)) {
+    connect_advice = "a lease must be between 0 and 600000 ms; 0 selects the node's lease";
+    return LOCK_ERROR_INVALID;
+  }
+  wanted.lease = {std::chrono::milliseconds(lease_ms), given.lease_ms == 0};
   const auto instance = liblock::draw_instance();
   if (!instance) return LOCK_ERROR_SYSTEM;
   auto connected = std::make_unique<lock_client>(std::move(wanted), *instance);
@@ -268,6 +274,16 @@ int lock_release_async(lock_client* client, const lock_grant* grant, lock_done_f
 
 int lock_state(lock_client* client) {
   return guarded(client, [&] { return int{client->client.state()}; });
+}
+
+uint64_t lock_lease_ms(lock_client* client) {
+  if (client->client.forked()) return 0;
+  return static_cast<uint64_t>(client->client.granted_lease() / std::chrono::milliseconds(1));
+}
+
+size_t lock_revocation(lock_client* client, const lock_grant* grant, char* text, size_t size) {
+  if (client->client.forked()) return liblock::copy_text({}, text, size);
+  return liblock::copy_text(client->client.revocation(*grant), text, size);
 }
 
 size_t lock_advice(lock_client* client, char* text, size_t size) {

@@ -42,6 +42,9 @@ struct ClientConfig {
   // Whether the driver provides memory for locks cached in the client (ClientMachine::attach()).
   bool borrows = false;
 
+  // The session's lease. By default it is that of the node.
+  protocol::WantedLease lease;
+
   // If set, the locks are lost when the program makes no call for this long.
   std::optional<Duration> silence_max;
 

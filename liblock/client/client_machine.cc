@@ -4,6 +4,7 @@
 #include <type_traits>
 #include <variant>
 
+#include "base/fixed_phrases.h"
 #include "base/mutant.h"
 
 namespace liblock {
@@ -129,7 +130,9 @@ void ClientMachine::flush() {
   if (!open() || common_.closing) return;
   questions_.send_all();
   if (!session_.id()) return;
-  while (const auto outgoing = session_.in_margin() ? std::nullopt : common_.requests.send_next()) {
+  session_.send_loss_report();
+  const bool may_send = ready() && !session_.in_margin();
+  while (const auto outgoing = may_send ? common_.requests.send_next() : std::nullopt) {
     const base::Feature* needed = base::feature_of(*outgoing->command);
     if (needed != nullptr && !connection_.knows(*needed)) {
       const std::string advice = "The local lockd does not support " + std::string(needed->name) +
@@ -138,6 +141,8 @@ void ClientMachine::flush() {
         common_.done(outgoing->id, keep->reported, Failure::too_old, advice);
       } else if (const auto* change = std::get_if<PermissionsCommand>(outgoing->command)) {
         common_.done(outgoing->id, change->reported, Failure::too_old, advice);
+      } else if (const auto* revoke = std::get_if<RevokeCommand>(outgoing->command)) {
+        common_.done(outgoing->id, revoke->reported, Failure::too_old, advice);
       } else {
         locks_.fail(outgoing->id, Failure::too_old, advice);
       }
@@ -177,7 +182,25 @@ void ClientMachine::on(const Message& message) {
 
 void ClientMachine::on(const protocol::Welcome& welcome) {
   session_.on(welcome);
+  if (open() && !connection_.knows(base::feature::client_margin)) settle_lease_of_old_daemon();
   if (open()) unconfirmed_.ask();
+}
+
+// The margin is the last thing that an older daemon says about its lease.
+void ClientMachine::on(const protocol::Margin& margin) {
+  session_.on(margin);
+  if (!connection_.knows(base::feature::session_leases)) settle_lease_of_old_daemon();
+}
+
+void ClientMachine::settle_lease_of_old_daemon() {
+  if (!connection_.state().awaits_lease || session_.accept_node_lease()) return;
+  disable(protocol::Refusal::version,
+          "the local lockd is too old to grant a lease that is longer than its lease_ms; update "
+          "lockd on all nodes and raise lease_max_ms in lockd.toml, or ask for no lease");
+}
+
+void ClientMachine::on(const protocol::Revoked& revoked) {
+  common_.tell(Revoked{revoked.cause, grants_.ids()});
 }
 
 void ClientMachine::on(const protocol::Reply& reply) {
@@ -203,6 +226,8 @@ void ClientMachine::on(const protocol::Refused& refused) {
   switch (refused.error) {
     case protocol::Refusal::session_lost:
       if (!connection_.state().resuming) return connection_.protocol_error();
+      if (refused.advice.starts_with(base::fixed_phrase::kRevoked))
+        on(protocol::Revoked{refused.advice});
       lose_session();
       connection_.reset_pause();
       return connection_.hang_up();
@@ -210,6 +235,9 @@ void ClientMachine::on(const protocol::Refused& refused) {
     case protocol::Refusal::not_permitted:
       return disable(refused.error, refused.advice);
     default:
+      // The lease exceeds the cluster's limit.
+      if (refused.error == protocol::Refusal::limit && connection_.state().awaits_lease)
+        return disable(refused.error, refused.advice);
       common_.tell(Refused{refused.error, refused.advice});
       return connection_.hang_up();
   }
@@ -328,6 +356,8 @@ void ClientMachine::end_commands_of_session(Failure failure) {
       if (leave->reported) common_.tell(Done{id, failure, ""});
     } else if (const auto* change = std::get_if<PermissionsCommand>(command)) {
       if (change->reported) common_.tell(Done{id, failure, ""});
+    } else if (const auto* revoke = std::get_if<RevokeCommand>(command)) {
+      if (revoke->reported) common_.tell(Done{id, failure, ""});
     } else if (!std::holds_alternative<CancelCommand>(*command)) {
       continue;
     }

@@ -160,7 +160,13 @@ class ClientMachine {
   // `now`.
   bool in_jeopardy(Instant now) const;
 
-  // ---- Lockspaces: Done follows ----
+  // The program has stopped its work because the deadline was near. The daemon counts and logs its
+  // locks as lost, but they are still held.
+  void report_loss(Instant now) {
+    call(now, [&] { session_.report_loss(grants_.ids()); });
+  }
+
+  // ---- Lockspaces and administration: Done follows ----
 
   Asked drop_orphans(Instant now, std::string_view lockspace, base::NodeId node,
                      std::uint32_t pid) {
@@ -169,7 +175,7 @@ class ClientMachine {
 
   // Whether the cluster has queued this request, and still renews the session.
   bool is_queued(Instant now, RequestId request) const {
-    return !common_.requests.awaits_first_answer(request) && session_.deadline().live(now);
+    return !common_.requests.awaits_first_answer(request) && session_.is_renewed(now);
   }
 
   // Asks for a minimum hold. The outcome is Done.
@@ -186,6 +192,10 @@ class ClientMachine {
   }
   Asked set_permissions(Instant now, std::string_view lockspace, std::uint16_t permissions) {
     return call(now, [&] { return lockspaces_.set_permissions(lockspace, permissions); });
+  }
+
+  Asked revoke(Instant now, const operations::Revoke& grant) {
+    return call(now, [&] { return lockspaces_.revoke(grant); });
   }
 
   // ---- Barriers ----
@@ -255,8 +265,14 @@ class ClientMachine {
   // What was heard last: whether anything can be granted now.
   bool primary() const { return connection_.talking() && connection_.state().primary; }
 
-  // Whether the session has a lease that has not expired.
-  bool has_lease(Instant now) const { return session_.deadline().live(now); }
+  // Whether the session is open, and has the lease that the program has asked for.
+  bool ready() const { return open() && !connection_.state().awaits_lease; }
+
+  // The lease that the daemon has granted, or zero if the program has not asked for one.
+  Duration granted_lease() const { return session_.granted_lease(); }
+
+  // Whether the session was renewed within the node's lease.
+  bool has_lease(Instant now) const { return session_.is_renewed(now); }
 
   // How long a lock must stay blocked after a deadline. It is known before the first grant.
   Duration margin() const { return session_.margin(); }
@@ -294,6 +310,9 @@ class ClientMachine {
   void on(const protocol::Refused& refused);
   void on(const protocol::Reply& reply);
   void on(const protocol::Lost& lost);
+  void on(const protocol::Margin& margin);
+  void on(const protocol::Revoked& revoked);
+  void settle_lease_of_old_daemon();
 
   void tell_jeopardy();
   void lose_session();

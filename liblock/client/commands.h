@@ -83,6 +83,11 @@ struct PermissionsCommand : operations::SetPermissions {
   bool reported = true;
 };
 
+struct RevokeCommand : operations::Revoke {
+  using What = operations::Revoke;
+  bool reported = true;
+};
+
 struct BarrierArriveCommand : operations::BarrierArrive {
   using What = operations::BarrierArrive;
   Caller caller = Caller::waits;
@@ -109,6 +114,6 @@ struct BarrierCommand {
 using Command = std::variant<AcquireCommand, AcquireAllCommand, ConvertCommand, ReleaseCommand,
                              CancelCommand, DropOrphansCommand, JoinCommand, LeaveCommand,
                              BarrierArriveCommand, BarrierLeaveCommand, BarrierWithdrawCommand,
-                             BarrierCommand, KeepCommand, PermissionsCommand>;
+                             BarrierCommand, KeepCommand, PermissionsCommand, RevokeCommand>;
 
 }  // namespace liblock

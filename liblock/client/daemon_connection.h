@@ -25,6 +25,7 @@ class DaemonConnection {
     bool heard = false;
     bool welcomed = false;
     bool primary = false;
+    bool awaits_lease = false;  // No request is sent until the daemon has granted the lease.
     std::uint16_t version = protocol::kVersion;  // From the Welcome.
     std::optional<Instant> keepalive;            // The one that has not been answered.
     bool acknowledged = false;                   // By a keep-alive.

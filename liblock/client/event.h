@@ -39,6 +39,13 @@ struct JeopardyEnded {};
 // Requests that wait are put into the next session by themselves.
 struct SessionLost {};
 
+// An administrator has revoked the session. Its grants are held until their deadline, unless
+// GrantLost follows at once.
+struct Revoked {
+  std::string cause;
+  std::vector<RequestId> grants;  // Sorted.
+};
+
 // Held, as long as valid_for() is not zero.
 struct Granted {
   RequestId request{};
@@ -182,9 +189,10 @@ struct Disabled {
 // After close(): nothing follows.
 struct Closed {};
 
-using Event = std::variant<Opened, GrantLost, JeopardyBegan, JeopardyEnded, SessionLost, Granted,
-                           GrantedAll, Failed, Converted, ConversionFailed, Released, Blocked,
-                           BarrierEnded, BarrierFailed, BarrierBroken, Done, LockspaceChanged,
-                           LockspaceGone, QueryAnswered, Watched, Refused, Disabled, Closed>;
+using Event =
+    std::variant<Opened, GrantLost, JeopardyBegan, JeopardyEnded, SessionLost, Granted, GrantedAll,
+                 Failed, Converted, ConversionFailed, Released, Blocked, BarrierEnded,
+                 BarrierFailed, BarrierBroken, Done, LockspaceChanged, LockspaceGone, QueryAnswered,
+                 Watched, Refused, Disabled, Closed, Revoked>;
 
 }  // namespace liblock

@@ -7,6 +7,7 @@
 #include <optional>
 #include <set>
 #include <utility>
+#include <vector>
 
 #include "base/ids.h"
 #include "base/lock_flags.h"
@@ -67,6 +68,8 @@ class Grants {
   const std::map<RequestId, Grant>& all() const { return held_; }
   std::map<RequestId, Grant>& all() { return held_; }
 
+  std::vector<RequestId> ids() const;
+
   // Records a loss that has been reported. Only the last kLocksMax are kept.
   void note_lost(RequestId acquire);
   bool is_lost(RequestId acquire) const { return lost_.count(acquire) != 0; }
@@ -104,6 +107,12 @@ inline Granted Grants::add(const protocol::Reply& granted) {
 inline Grant* Grants::find(RequestId acquire) {
   const auto found = held_.find(acquire);
   return found == held_.end() ? nullptr : &found->second;
+}
+
+inline std::vector<RequestId> Grants::ids() const {
+  std::vector<RequestId> ids;
+  for (const auto& [request, grant] : held_) ids.push_back(request);
+  return ids;
 }
 
 inline void Grants::note_lost(RequestId acquire) {

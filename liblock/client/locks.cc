@@ -282,9 +282,7 @@ void Locks::fail(RequestId waiting, Failure failure, const std::string& advice) 
 
 void Locks::lose_grants() {
   if (MUTANT("client_lost_forgotten")) return;
-  std::vector<RequestId> all;
-  for (const auto& [request, grant] : grants_.all()) all.push_back(request);
-  lose(all);
+  lose(grants_.ids());
 }
 
 // Lost is final per grant: it leaves the table of grants, and the daemon is told to take the lock
@@ -293,6 +291,7 @@ void Locks::lose_grants() {
 // under it may be half done, and the value block says nothing of that: it is marked, as if he had
 // died.
 void Locks::lose(const std::vector<RequestId>& acquires) {
+  session_.report_loss(acquires);
   for (const RequestId request : acquires) {
     common_.tell(GrantLost{request, grants_.find(request)->token()});
     grants_.note_lost(request);

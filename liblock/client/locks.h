@@ -20,7 +20,7 @@ using AllRequest = operations::AcquireAll;
 
 class Locks {
  public:
-  Locks(Common& common, const Session& session, Grants& grants, Conversions& conversions)
+  Locks(Common& common, Session& session, Grants& grants, Conversions& conversions)
       : common_(common), session_(session), grants_(grants), conversions_(conversions) {}
 
   // liblock/client/client_machine.h documents these functions.
@@ -62,7 +62,7 @@ class Locks {
   void take_back(RequestId waiting, std::optional<RequestId> but = std::nullopt);
 
   Common& common_;
-  const Session& session_;
+  Session& session_;
   Grants& grants_;
   Conversions& conversions_;
 };

@@ -23,7 +23,13 @@ class Lockspaces {
   base::Result<RequestId, CallError> leave(std::string_view lockspace, bool force);
   base::Result<RequestId, CallError> set_permissions(std::string_view lockspace,
                                                      std::uint16_t permissions);
+  base::Result<RequestId, CallError> revoke(const operations::Revoke& grant) {
+    return operate(true, RevokeCommand{grant});
+  }
 
+  void on_outcome(const protocol::Reply& reply, RevokeCommand& command) {
+    finish(reply, command.reported);
+  }
   void on_outcome(const protocol::Reply& reply, DropOrphansCommand& command) {
     finish(reply, command.reported);
   }

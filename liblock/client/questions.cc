@@ -49,6 +49,9 @@ bool can_be_asked(const protocol::ChangeBan& change) {
 bool can_be_asked(const protocol::AdminCall& call) {
   return fits(call.data, protocol::kAdminBytesMax);
 }
+bool can_be_asked(const protocol::LeasesQuery& leases) {
+  return leases.sessions.size() <= protocol::kShowLocksMax;
+}
 bool can_be_asked(const protocol::Watch& watch) {
   return fits(watch.lockspace, protocol::kLockspaceBytesMax) &&
          fits(watch.resource, protocol::kResourceBytesMax);
@@ -75,6 +78,9 @@ const base::Feature* feature_of(const protocol::Request& question) {
   }
   if (std::holds_alternative<protocol::AdminCall>(question)) return &base::feature::tunnels;
   if (std::holds_alternative<protocol::RaiseTokens>(question)) return &base::feature::clock_tokens;
+  if (std::holds_alternative<protocol::LeasesQuery>(question))
+    return &base::feature::session_leases;
+  if (std::holds_alternative<protocol::AgesQuery>(question)) return &base::feature::lock_monitoring;
   if (std::holds_alternative<protocol::CorosyncCall>(question)) return &base::feature::vote_quorum;
   return nullptr;
 }

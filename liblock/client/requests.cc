@@ -61,7 +61,8 @@ std::size_t* Requests::counter_of(const Command& command) {
   if (is_any<ConvertCommand>(command)) return &conversions_;
   if (is_any<BarrierArriveCommand>(command)) return &arrivals_;
   if (is_any<BarrierCommand>(command)) return &barrier_operations_;
-  if (is_any<DropOrphansCommand, JoinCommand, LeaveCommand, PermissionsCommand>(command))
+  if (is_any<DropOrphansCommand, JoinCommand, LeaveCommand, PermissionsCommand, RevokeCommand>(
+          command))
     return &others_;
   if (is_any<KeepCommand>(command)) return &keeps_;
   return nullptr;

@@ -11,6 +11,9 @@ namespace {
 // A daemon can not make us talk without end.
 constexpr Duration kKeepaliveMin = std::chrono::milliseconds(10);
 
+// A node that has just rejoined its ring has new time to give at any moment.
+constexpr Duration kKeepaliveNearDeadline = std::chrono::milliseconds(50);
+
 }  // namespace
 
 void Session::greet() {
@@ -52,11 +55,45 @@ void Session::on(const protocol::Welcome& welcome) {
       connection_.send(protocol::ProcessId{state.pid});
     if (connection_.knows(base::feature::client_margin)) {
       const ClientConfig& config = common_.config;
-      connection_.send(
-          protocol::Capabilities{common_.requests.last(), config.under_rights, config.borrows});
+      const bool knows_leases = connection_.knows(base::feature::session_leases);
+      connection_.send(protocol::Capabilities{common_.requests.last(), config.under_rights,
+                                              config.borrows, knows_leases, config.lease});
     }
+    state.awaits_lease = common_.config.lease.length > Duration::zero();
   }
   common_.tell(Opened{welcome.resumed});
+}
+
+void Session::on(const protocol::LeaseGranted& granted) {
+  if (!connection_.state().awaits_lease) return connection_.protocol_error();
+  if (!take_note(granted.note)) return;
+  connection_.state().awaits_lease = false;
+  granted_lease_ = granted.lease;
+  extension_ = granted.extension;
+}
+
+bool Session::accept_node_lease() {
+  const protocol::WantedLease& wanted = common_.config.lease;
+  granted_lease_ = lease_ + margin_;
+  extension_ = Duration::zero();
+  connection_.state().awaits_lease = false;
+  return wanted.or_less || wanted.length <= granted_lease_ || MUTANT("old_daemon_shortens_lease");
+}
+
+void Session::report_loss(const std::vector<RequestId>& locks) {
+  if (locks.empty()) return;
+  protocol::LocksLost& report = unreported_loss_ ? *unreported_loss_ : unreported_loss_.emplace();
+  report.count += static_cast<std::uint32_t>(locks.size());
+  for (const RequestId lock : locks) {
+    if (report.locks.size() < protocol::kLostLocksNamedMax) report.locks.push_back(lock);
+  }
+  common_.to_send = true;
+}
+
+void Session::send_loss_report() {
+  if (unreported_loss_ && connection_.knows(base::feature::lock_monitoring))
+    connection_.send(*unreported_loss_);
+  unreported_loss_.reset();
 }
 
 void Session::on(const protocol::State& state) {
@@ -74,9 +111,13 @@ bool Session::take_note(const protocol::LeaseNote& note) {
   }
   std::optional<Instant>& keepalive = connection_.state().keepalive;
   if (keepalive && note.echo.boot >= keepalive->boot) keepalive.reset();
-  keepalive_at_ = note.echo.boot + std::max(lease_ / 4, kKeepaliveMin);
   const Instant now = common_.now;
   deadline_.extend(now, MUTANT("client_deadline_from_receipt") ? now : note.echo, note.remaining);
+  Duration interval = lease_ / 4;
+  const Duration left = deadline_.left(now);
+  if (left > Duration::zero() && left <= lease_ / 2 && !MUTANT("client_renews_late"))
+    interval = std::min(interval, kKeepaliveNearDeadline);
+  keepalive_at_ = note.echo.boot + std::max(interval, kKeepaliveMin);
   return true;
 }
 
@@ -85,11 +126,12 @@ Duration Session::left(Instant now) const {
 }
 
 bool Session::in_jeopardy(Instant now) const {
-  return !connection_.open() || !connection_.state().primary || deadline_.left(now) <= lease_ / 2;
+  return !connection_.open() || !connection_.state().primary ||
+         deadline_.left(now) <= extension_ + lease_ / 2;
 }
 
 Duration Session::half_over() const {
-  return common_.now.boot + deadline_.left(common_.now) - lease_ / 2;
+  return common_.now.boot + deadline_.left(common_.now) - extension_ - lease_ / 2;
 }
 
 void Session::begin_margin() {
@@ -112,6 +154,8 @@ void Session::end() {
   id_.reset();
   deadline_ = {};
   margin_wait_.reset();
+  unreported_loss_.reset();
+  extension_ = Duration::zero();
 }
 
 // Of a program that has made no call since the last one, which its daemon tells who asks, none is

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <vector>
 
 #include "base/minimum_wait.h"
 #include "liblock/client/common.h"
@@ -25,6 +26,18 @@ class Session {
   void on(const protocol::Welcome& welcome);
   void on(const protocol::State& state);
   void on(const protocol::Margin& told) { margin_ = std::max(margin_, told.margin); }
+  void on(const protocol::LeaseGranted& granted);
+
+  // A daemon without feature::session_leases has only its own lease. Returns false if the program
+  // needs a longer one.
+  bool accept_node_lease();
+
+  // The lease that the daemon has granted, or zero if the program has not asked for one.
+  Duration granted_lease() const { return granted_lease_; }
+
+  // Tells the daemon that these locks are lost, now or after the next reconnect.
+  void report_loss(const std::vector<RequestId>& locks);
+  void send_loss_report();
 
   // Applies a lease that starts at the stamp. If the note is invalid, it abandons the connection
   // and returns false.
@@ -33,6 +46,9 @@ class Session {
   // The guaranteed remaining time of all locks, given the lease and the program's silence limit.
   Duration left(Instant now) const;
   bool live() const { return deadline_.live(common_.now); }
+
+  // Whether the session was renewed within the node's lease, however long its own lease is.
+  bool is_renewed(Instant now) const { return deadline_.left(now) > extension_; }
   const Deadline& deadline() const { return deadline_; }
 
   // A lock was lost at its deadline. Until the margin has passed, the client sends no request and
@@ -46,12 +62,12 @@ class Session {
   // Whether the lease has stopped being renewed, as of `now`.
   bool in_jeopardy(Instant now) const;
 
-  // When left() is down to half a lease, on the boot clock.
+  // When half of the node's lease will have passed without a renewal, on the boot clock.
   Duration half_over() const;
 
   void end();
 
-  // Keep-alives go out at a quarter of the lease.
+  // Keep-alives go out at a quarter of the node's lease, and more often just before the deadline.
   void keep_alive();
   std::optional<Duration> keepalive_at() const;
 
@@ -64,7 +80,10 @@ class Session {
   std::optional<protocol::SessionId> id_;
   protocol::Secret secret_{};
   std::uint64_t generation_ = 0;
-  Duration lease_{0};
+  Duration lease_{0};  // The node's, without its margin.
+  Duration granted_lease_{0};
+  Duration extension_{0};  // By how much the granted lease exceeds the node's.
+  std::optional<protocol::LocksLost> unreported_loss_;
   Duration keepalive_at_{0};  // On the boot clock.
   Deadline deadline_;
   Duration margin_{0};  // The longest that any daemon has stated.

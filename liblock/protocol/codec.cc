@@ -131,12 +131,20 @@ template <> constexpr std::uint8_t kType<VoteState> = 118;
 template <> constexpr std::uint8_t kType<CorosyncInfo> = 119;
 template <> constexpr std::uint8_t kType<KeyChanged> = 120;
 template <> constexpr std::uint8_t kType<Outsiders> = 121;
+template <> constexpr std::uint8_t kType<LeaseGranted> = 122;
+template <> constexpr std::uint8_t kType<Revoked> = 123;
+template <> constexpr std::uint8_t kType<Leases> = 124;
+template <> constexpr std::uint8_t kType<Ages> = 125;
 template <> constexpr std::uint8_t kType<KeepLock> = 128;
 template <> constexpr std::uint8_t kType<ActFor> = 129;
 template <> constexpr std::uint8_t kType<ProcessId> = 130;
 template <> constexpr std::uint8_t kType<SetPermissions> = 131;
 template <> constexpr std::uint8_t kType<RaiseTokens> = 132;
 template <> constexpr std::uint8_t kType<OutsidersQuery> = 133;
+template <> constexpr std::uint8_t kType<Revoke> = 135;
+template <> constexpr std::uint8_t kType<LocksLost> = 136;
+template <> constexpr std::uint8_t kType<LeasesQuery> = 137;
+template <> constexpr std::uint8_t kType<AgesQuery> = 138;
 
 // A message that has grown has a second type for its new form: a program that does not know the new
 // one takes the old one as it always was.
@@ -148,6 +156,7 @@ template <> constexpr std::uint8_t kGrownType<Acquire> = 43;
 template <> constexpr std::uint8_t kGrownType<Show> = 44;
 template <> constexpr std::uint8_t kGrownType<ChangeMember> = 45;
 template <> constexpr std::uint8_t kGrownType<ShowPage> = 104;
+template <> constexpr std::uint8_t kGrownType<Capabilities> = 134;
 // clang-format on
 
 template <typename Message>

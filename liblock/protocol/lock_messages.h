@@ -47,6 +47,7 @@ using DropOrphans = Asked<operations::DropOrphans>;
 using JoinLockspace = Asked<operations::JoinLockspace>;
 using LeaveLockspace = Asked<operations::LeaveLockspace>;
 using SetPermissions = Asked<operations::SetPermissions>;
+using Revoke = Asked<operations::Revoke>;
 
 // Asks whether a cached lock from an earlier connection has reached the table. The daemon answers
 // with HoldSettled, and changes nothing.

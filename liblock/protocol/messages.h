@@ -22,6 +22,7 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <variant>
 
@@ -31,6 +32,7 @@
 #include "liblock/protocol/corosync_messages.h"
 #include "liblock/protocol/evs_messages.h"
 #include "liblock/protocol/health_messages.h"
+#include "liblock/protocol/lease_messages.h"
 #include "liblock/protocol/lock_messages.h"
 #include "liblock/protocol/member_messages.h"
 #include "liblock/protocol/node_messages.h"
@@ -144,10 +146,19 @@ struct Capabilities {
   bool caches = false;   // The client accepts cached locks.
   bool borrows = false;  // The client can use locks that are lent to it.
 
+  // The remaining field is sent, and the client understands lease_messages.h.
+  bool knows_leases = false;
+  WantedLease lease{};
+
+  bool grown() const { return knows_leases; }
+
   static void fields(auto& io, auto& v) {
     io("last", v.last);
     io("caches", v.caches);
     io("borrows", v.borrows);
+    if (!io.grown()) return;
+    io("knows_leases", v.knows_leases);
+    io("lease", v.lease);
   }
 
   friend bool operator==(const Capabilities&, const Capabilities&) = default;
@@ -163,16 +174,18 @@ struct ProcessId {
   friend bool operator==(const ProcessId&, const ProcessId&) = default;
 };
 
-using RequestVariant = std::variant<
-    Hello, Acquire, Release, Cancel, Keepalive, Close, List, Show, StatusQuery, MembersQuery,
-    EvsJoin, EvsLeave, EvsMulticast, EvsGroupsQuery, RingStatusQuery, RingLogQuery, WhyQuery,
-    AcquireAll, Convert, DropOrphans, JoinLockspace, LeaveLockspace, DeadlockQuery, LockspacesQuery,
-    Watch, BarrierCreate, BarrierChange, BarrierArrive, BarrierLeave, BarrierWithdraw,
-    BarrierCancel, BarrierDelete, BarrierConfirm, BarrierMore, BarriersQuery, LastCallQuery,
-    ClusterQuery, ChangeMember, MetersQuery, UnderRights, RulesQuery, EvsEnter, EvsExit, EvsFollow,
-    EvsProcessesQuery, StopNode, ChangeKey, KeysQuery, NamesQuery, NameMember, EvsPosted,
-    Capabilities, ConfirmHold, HealthQuery, ChangeBan, BansQuery, AdminCall, CorosyncCall, KeepLock,
-    ActFor, ProcessId, SetPermissions, RaiseTokens, OutsidersQuery>;
+using RequestVariant =
+    std::variant<Hello, Acquire, Release, Cancel, Keepalive, Close, List, Show, StatusQuery,
+                 MembersQuery, EvsJoin, EvsLeave, EvsMulticast, EvsGroupsQuery, RingStatusQuery,
+                 RingLogQuery, WhyQuery, AcquireAll, Convert, DropOrphans, JoinLockspace,
+                 LeaveLockspace, DeadlockQuery, LockspacesQuery, Watch, BarrierCreate,
+                 BarrierChange, BarrierArrive, BarrierLeave, BarrierWithdraw, BarrierCancel,
+                 BarrierDelete, BarrierConfirm, BarrierMore, BarriersQuery, LastCallQuery,
+                 ClusterQuery, ChangeMember, MetersQuery, UnderRights, RulesQuery, EvsEnter,
+                 EvsExit, EvsFollow, EvsProcessesQuery, StopNode, ChangeKey, KeysQuery, NamesQuery,
+                 NameMember, EvsPosted, Capabilities, ConfirmHold, HealthQuery, ChangeBan,
+                 BansQuery, AdminCall, CorosyncCall, KeepLock, ActFor, ProcessId, SetPermissions,
+                 RaiseTokens, OutsidersQuery, Revoke, LocksLost, LeasesQuery, AgesQuery>;
 
 // ---- Daemon to client ----
 
@@ -185,7 +198,7 @@ struct Welcome {
   SessionId session{};
   Secret secret{};
   std::uint64_t generation = 0;
-  Duration lease{0};  // The longest lease that this daemon will promise; keep-alives go out at a
+  Duration lease{0};  // The most that this daemon promises by default. Keep-alives go out at a
                       // quarter of it.
   bool primary = false;
   LeaseNote note;
@@ -272,14 +285,16 @@ struct Margin {
   friend bool operator==(const Margin&, const Margin&) = default;
 };
 
-using ResponseVariant = std::variant<
-    Welcome, Refused, Reply, State, Lost, ListPage, ShowPage, Status, Members, EvsWelcome, EvsDone,
-    EvsCredit, EvsDelivery, EvsConfiguration, EvsGroups, RingStatus, RingLogPage, Why, Blocks,
-    Deadlock, LockspaceState, DeadlockAnswer, LockspacesPage, WatchGap, LockWatched,
-    DeadlockWatched, SessionWatched, LockspaceWatched, ConfigurationWatched, QuorumWatched,
-    BarrierOutcome, BarriersPage, LastCall, ClusterView, ChangeAnswer, Meters, HoldSettled, Lent,
-    Rules, EvsDenied, EvsView, EvsSettled, EvsQuorum, EvsProcesses, NodeAnswer, Keys, Names, Margin,
-    Health, Bans, AdminAnswer, VoteState, CorosyncInfo, KeyChanged, Outsiders>;
+using ResponseVariant =
+    std::variant<Welcome, Refused, Reply, State, Lost, ListPage, ShowPage, Status, Members,
+                 EvsWelcome, EvsDone, EvsCredit, EvsDelivery, EvsConfiguration, EvsGroups,
+                 RingStatus, RingLogPage, Why, Blocks, Deadlock, LockspaceState, DeadlockAnswer,
+                 LockspacesPage, WatchGap, LockWatched, DeadlockWatched, SessionWatched,
+                 LockspaceWatched, ConfigurationWatched, QuorumWatched, BarrierOutcome,
+                 BarriersPage, LastCall, ClusterView, ChangeAnswer, Meters, HoldSettled, Lent,
+                 Rules, EvsDenied, EvsView, EvsSettled, EvsQuorum, EvsProcesses, NodeAnswer, Keys,
+                 Names, Margin, Health, Bans, AdminAnswer, VoteState, CorosyncInfo, KeyChanged,
+                 Outsiders, LeaseGranted, Revoked, Leases, Ages>;
 
 // ---- Any request, and any response ----
 

@@ -244,6 +244,27 @@ struct SetPermissions {
   friend bool operator==(const SetPermissions&, const SetPermissions&) = default;
 };
 
+// Revokes the session that holds exactly this grant, or ends this minimum hold. Answers: done,
+// not_found (the grant has ended), in_use (the session has other locks, and `force` is not set),
+// not_permitted.
+struct Revoke {
+  base::SessionId holder{};
+  RequestId lock{};
+  base::Token token{};
+  bool force = false;
+
+  static const base::Feature* feature() { return &base::feature::revocation; }
+
+  static void fields(auto& io, auto& v) {
+    io("holder", v.holder);
+    io("lock", v.lock);
+    io("token", v.token);
+    io("force", v.force);
+  }
+
+  friend bool operator==(const Revoke&, const Revoke&) = default;
+};
+
 // ---- Barriers ----
 
 // Every barrier operation can be answered with limit, invalid, not_permitted or stale.

@@ -34,8 +34,10 @@ Clients::Clients(const SessionsConfig& config, base::Processor self, Replica& re
       requests_(self, replica, access_, outbox_, rights_, waits_, slots_, connections_, answers_,
                 news_, old_libraries_, statistics_, times_),
       barriers_(config_, replica, outbox_, connections_, answers_),
-      sessions_(config_, self, replica, outbox_, slots_, connections_, answers_, statistics_,
-                std::move(draw_secret)),
+      leases_(config_, replica, outbox_, rights_, connections_, answers_),
+      losses_(config_, replica, connections_, statistics_),
+      sessions_(config_, self, replica, outbox_, slots_, connections_, answers_, leases_, losses_,
+                statistics_, std::move(draw_secret)),
       watcher_clients_(replica, access_, queries, watchers, connections_),
       instance_clients_(config_, self, access_, replica, instances, connections_, statistics_),
       node_requests_(access_, self, replica, instances, connections_, statistics_),
@@ -249,7 +251,16 @@ void Clients::on(Instant now, ConnectionId id, const protocol::Capabilities& cap
       capabilities.caches && capabilities.borrows && config_.rights.new_places != nullptr;
   slot->repeats_up_to = capabilities.last;
   old_libraries_.forget(slot->id);
-  answers_.tell(now, *slot, protocol::Margin{config_.margin + replica_.extra_margin()});
+  answers_.tell(now, *slot, protocol::Margin{answers_.margin_of(*slot)});
+  if (capabilities.knows_leases) leases_.ask(now, *slot, capabilities.lease);
+}
+
+void Clients::on(Instant now, ConnectionId id, const protocol::LocksLost& lost) {
+  SessionSlot* slot = connections_.slot_of(*connections_.find(id));
+  if (slot == nullptr) {
+    return connections_.refuse(now, id, protocol::Refusal::malformed, kNeedsSession);
+  }
+  losses_.on(now, *slot, lost);
 }
 
 void Clients::on(Instant now, ConnectionId id, const protocol::LastCallQuery& query) {
@@ -278,6 +289,8 @@ void Clients::on(Instant now, ConnectionId id, const protocol::StatusQuery& quer
       {"sessions_refused", statistics_.sessions_refused},
       {"sessions_resumed", statistics_.sessions_resumed},
       {"sessions_lost", statistics_.sessions_lost},
+      {"locks_lost", statistics_.locks_lost + replica_.statistics().locks_expired},
+      {"revocations", replica_.statistics().revocations},
       {"requests_denied", statistics_.requests_denied},
       {"grants_told", statistics_.granted_told},
       {"rights", rights_.size()},
@@ -335,6 +348,8 @@ void Clients::on(Instant now, const Outcome& outcome) {
       requests_.on(now, *slot, outcome);
     } else if constexpr (requires { barriers_.on(now, *slot, outcome); }) {
       barriers_.on(now, *slot, outcome);
+    } else if constexpr (requires { leases_.on(now, *slot, outcome); }) {
+      leases_.on(now, *slot, outcome);
     } else {
       news_.on(now, *slot, outcome);
     }
@@ -345,6 +360,7 @@ void Clients::on(Instant now, const Outcome& outcome) {
 void Clients::on(Instant now, const Resumed& resumed) {
   SessionSlot* slot = sessions_.on(now, resumed);
   if (slot == nullptr) return;
+  leases_.on_resumed(now, *slot);
   requests_.submit_again(now, *slot);
   waits_.begin_again(*slot);
   requests_.tell_waiting(now, *slot);

@@ -116,6 +116,7 @@ class Clients {
   void on(Instant now, ConnectionId id, const liblock::protocol::Close& close);
   void on(Instant now, ConnectionId id, const liblock::protocol::UnderRights& word);
   void on(Instant now, ConnectionId id, const liblock::protocol::Capabilities& capabilities);
+  void on(Instant now, ConnectionId id, const liblock::protocol::LocksLost& lost);
   void on(Instant now, ConnectionId id, const liblock::protocol::StatusQuery& query);
   void on(Instant now, ConnectionId id, const liblock::protocol::LastCallQuery& query);
   void on(Instant now, ConnectionId id, const liblock::protocol::MetersQuery& query);
@@ -151,6 +152,8 @@ class Clients {
   News news_;
   Requests requests_;
   BarrierOutcomes barriers_;
+  SessionLeases leases_;
+  Losses losses_;
   Sessions sessions_;
   WatcherClients watcher_clients_;
   InstanceClients instance_clients_;

@@ -18,10 +18,14 @@ struct Legacy {
 
   // Nobody has said that the earlier cluster is gone, so it may still be running [safety rule 27].
   bool may_be_running = false;
+
+  // The uuid has just been generated, so no cluster with it has promised a long lease [safety rule
+  // 91].
+  bool new_uuid = false;
 };
 
 // `old` is a survivor's record, which must have a member set. `assumed` has the clock's ceiling and
-// the node's own lease.
+// the node's own lease limit.
 inline Legacy recovered_legacy(const Record& old, const Legacy& assumed) {
   // The lost nodes may have gone on beyond this record. The clock allows for that only if their
   // tokens stayed below it.

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <utility>
 
 #include "base/check.h"
 #include "base/minimum_wait.h"
@@ -19,6 +20,7 @@ void Activation::begin_ring() {
   persisted_sent_ = false;
   activate_sent_ = false;
   keeper_.forget_wanted();
+  limit_of_ring_ = lease_limit_;
 }
 
 Exchange Activation::exchange() const {
@@ -46,7 +48,8 @@ ClockClaim Activation::clock_claim() const {
   const std::optional<Record>& record = keeper_.durable();
   const std::uint32_t stored = record && !MUTANT("drift_not_stored") ? record->drift_max_ppm : 0;
   return {ring_.clock_ceiling(ring_.now()),
-          std::max({config_.clock_drift_ppm, config_.inherited_drift_ppm, stored})};
+          std::max({config_.clock_drift_ppm, config_.inherited_drift_ppm, stored}), limit_of_ring_,
+          config_.new_uuid};
 }
 
 void Activation::on(const Processor& origin, ClockClaim&& m) {
@@ -190,6 +193,23 @@ void Activation::confirm(std::uint64_t token_ceiling) {
     record.drift_max_ppm = std::max(record.drift_max_ppm, choice()->drift_ppm);
     keeper_.want(std::move(record));
   }
+}
+
+// The table bounds every lease that is running or can begin in this epoch [safety rule 90].
+void Activation::lower_recorded_lease() {
+  const State& table = epoch_.table->state;
+  if (table.lease_terms() == nullptr || !may_write() || MUTANT("recorded_lease_never_falls"))
+    return;
+  const bool ignores_cold = MUTANT("recorded_lease_ignores_cold_start") && table.cold();
+  const Duration needed = ignores_cold ? table.lease_terms()->limit : table.longest_lease();
+  if (keeper_.latest().lease_max <= needed) return;
+  Record record = keeper_.latest();
+  record.lease_max = needed;
+  keeper_.want(std::move(record));
+}
+
+bool Activation::poll_limit_changed() {
+  return epoch_.in_epoch() && std::exchange(limit_of_ring_, lease_limit_) != lease_limit_;
 }
 
 void Activation::handle_timeout(Instant now) {

@@ -3,6 +3,7 @@
 // counts the messages.
 #pragma once
 
+#include <algorithm>
 #include <optional>
 #include <set>
 #include <vector>
@@ -30,6 +31,14 @@ class Activation : private ReplicaContext {
   void on(const Processor& origin, Persisted&& m);
   bool accept(const Activate& activate);  // Returns true if it makes the chosen epoch active.
   void confirm(std::uint64_t token_ceiling);
+
+  // Lowers the record's longest lease to what the table still needs. The node must be serving.
+  void lower_recorded_lease();
+
+  // A new limit takes effect in the next ring. Returns true once in a ring that began with another.
+  void set_lease_limit(Duration limit) { lease_limit_ = std::max(limit, config_.lease); }
+  bool poll_limit_changed();
+  Duration lease_limit() const { return lease_limit_; }
 
   void handle_timeout(Instant now);
   std::optional<Duration> next_timeout() const;
@@ -62,6 +71,8 @@ class Activation : private ReplicaContext {
   std::vector<Delivered> delivered_;
   std::uint64_t forgotten_ = 0;
   UpgradeBackoff upgrade_backoff_;
+  Duration lease_limit_ = std::max(config_.lease_limit, config_.lease);
+  Duration limit_of_ring_ = lease_limit_;
 };
 
 }  // namespace lockd

@@ -33,7 +33,8 @@ struct Choice {
   base::Duration lease_max{0};
   base::Duration cold_lease{0};
 
-  // Both are 0 before format 12.
+  // These are empty before format 12.
+  LeaseTerms leases;
   std::uint64_t clock_ceiling = 0;  // By the median of the members' wall clocks.
   std::uint32_t drift_ppm = 0;      // The largest one that a member knows.
 

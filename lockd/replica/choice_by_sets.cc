@@ -43,6 +43,7 @@ class Electing {
     }
     if (basis_.set->format >= feature::clock_tokens.format) raise_token_base();
     if (basis_.set->format >= feature::shared_drift.format) choose_drift();
+    if (basis_.set->format >= feature::session_leases.format) choose_leases(founds);
     return finish();
   }
 
@@ -242,6 +243,25 @@ class Electing {
     for (const auto& [processor, told] : exchanges_) {
       choice_.drift_ppm = std::max(choice_.drift_ppm, told.clock.drift_ppm);
     }
+  }
+
+  // The attempt writes the limit to the records before any session can use it [safety rule 90].
+  void choose_leases(bool founds) {
+    LeaseTerms& leases = choice_.leases;
+    base::Duration longest_of_nodes{0};
+    bool new_uuid = false;
+    for (const auto& [processor, told] : exchanges_) {
+      leases.node_leases[processor.node] = told.lease;
+      leases.limit = std::max({leases.limit, told.lease, told.clock.lease_limit});
+      longest_of_nodes = std::max(longest_of_nodes, told.lease);
+      new_uuid = new_uuid || told.clock.new_uuid;
+    }
+    if (!MUTANT("limit_not_recorded"))
+      choice_.lease_max = std::max(choice_.lease_max, leases.limit);
+
+    // No epoch of this uuid can have been active, so no long lease is running [safety rule 91].
+    const bool is_first = (founds && united_.in_doubt().empty()) || MUTANT("new_uuid_never_waits");
+    if (new_uuid && is_first) choice_.cold_lease = std::min(choice_.cold_lease, longest_of_nodes);
   }
 
   std::vector<Disk> disks() const {

@@ -53,6 +53,12 @@ struct ReplicaConfig {
   // since.
   Duration lease = std::chrono::seconds(2);
 
+  // The longest lease that a session may ask for. A value below `lease` counts as `lease`.
+  Duration lease_limit{0};
+
+  // The cluster's uuid was generated together with this node's record [safety rule 91].
+  bool new_uuid = false;
+
   // C: the longest time from a client's last look at its deadline to the last effect of what it
   // guards.
   Duration lease_margin = std::chrono::milliseconds(200);

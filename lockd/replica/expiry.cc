@@ -25,8 +25,6 @@ void Expiry::on_effect(Instant now, const Effect& effect) {
     // still there and wait for the end of the lease.
     const Session* session = epoch_.table->state.find(ended->session);
     if (session == nullptr || !session->orphaned()) waits_.remove(ended->session);
-    if (session != nullptr && ended->reason == SessionEnded::Reason::expired)
-      report_orphans(*session);
   } else if (const auto* returned = std::get_if<OrphansReturned>(&effect)) {
     waits_.remove(returned->owner);
   } else if (const auto* resumed = std::get_if<Resumed>(&effect)) {
@@ -42,13 +40,8 @@ void Expiry::on_effect(Instant now, const Effect& effect) {
   }
 }
 
-void Expiry::report_orphans(const Session& expired) {
-  const State& table = epoch_.table->state;
-  const std::size_t orphans = table.locks().orphans_of(expired.id);
-  if (orphans == 0) return;
-  const dlm::ResourceName one = table.locks_of(expired.id, 1).front().on;
-  expired_orphans_.push_back({expired.at.node, expired.pid, expired.program, orphans,
-                              base::text_of(one.lockspace), base::text_of(one.resource)});
+void Expiry::update_waits() {
+  for (const Mark& mark : epoch_.table->state.orphans()) waits_.set_length(mark, orphan_wait(mark));
 }
 
 void Expiry::restart(Instant now) {
@@ -73,7 +66,7 @@ void Expiry::on_loaded(Instant now) {
   const std::optional<RingId> cold = epoch_.table->state.cold();
   if (cold && (!cold_wait_ || cold_wait_->ring != *cold)) {
     cold_wait_ = ColdWait{*cold, *ring_.stamps().install(ring_.regular().id),
-                          epoch_.table->state.longest_lease()};
+                          epoch_.table->state.cold_lease()};
   }
 }
 
@@ -95,20 +88,27 @@ void Expiry::freeze(Instant now, const Mark& mark) {
            : MUTANT("stranger_waits_from_its_start") ? Instant{}
                                                      : *ring_.stamps().install(ring_.regular().id);
   } else if (MUTANT("leave_frees_at_once")) {
-    from = now + -orphan_wait();
+    from = now + -(orphan_wait(mark) + stagger());
   }
-  waits_.add(mark, from);
+  waits_.add(mark, from, orphan_wait(mark));
 }
 
-Duration Expiry::promises_last() const {
-  const Duration longest = epoch_.table ? epoch_.table->state.longest_lease() : Duration::zero();
-  return wait_for(std::max(config_.lease, longest));
+Duration Expiry::promises_last(std::optional<SessionId> session) const {
+  if (!epoch_.table) return wait_for(config_.lease);
+  const State& table = epoch_.table->state;
+  const Session* found = session ? table.find(*session) : nullptr;
+  const Duration lease = found != nullptr ? table.lease_of(*found) : table.lease_at(self_.node);
+  return wait_for(std::max(config_.lease, lease));
 }
 
-Duration Expiry::orphan_wait() const {
-  const Duration wait = promises_last();
-  if (MUTANT("wait_two_percent_short")) return wait * 98 / 100;
-  return MUTANT("wait_ten_percent_short") ? wait * 9 / 10 : wait + stagger();
+// [safety rule 88]
+Duration Expiry::orphan_wait(const Mark& mark) const {
+  const State& table = epoch_.table->state;
+  const Session* session = table.find(mark.session);
+  const bool known = session != nullptr && !MUTANT("orphan_waits_for_node_lease");
+  const Duration wait = wait_for(known ? table.lease_of(*session) : config_.lease);
+  if (MUTANT("wait_two_percent_short")) return wait * 98 / 100 - stagger();
+  return MUTANT("wait_ten_percent_short") ? wait * 9 / 10 - stagger() : wait;
 }
 
 // Every holder is a witness; they speak one after another, so that usually one does.
@@ -123,8 +123,7 @@ void Expiry::expire_orphans(Instant now) {
   if (taken >= config_.housekeeping_under_way) {
     return;
   }
-  for (const Mark& mark :
-       waits_.take_due(now, orphan_wait(), config_.housekeeping_under_way - taken)) {
+  for (const Mark& mark : waits_.take_due(now, stagger(), config_.housekeeping_under_way - taken)) {
     if (epoch_.table->state.waits(mark)) {
       ring_.send_command(Expire{mark});
     } else {
@@ -188,7 +187,7 @@ void Expiry::end_cold(Instant now) {
 std::optional<Duration> Expiry::next_timeout() const {
   std::optional<Duration> next;
   if (waits_.taken() < config_.housekeeping_under_way)
-    next = waits_.next_due(ring_.now(), orphan_wait());
+    next = waits_.next_due(ring_.now(), stagger());
   for (const auto due : {barrier_clocks_.next_due(stagger()), hold_timers_.next_due(stagger())}) {
     if (due) evs::earliest(next, std::max(ring_.now().boot, *due));
   }
@@ -204,7 +203,8 @@ std::optional<Duration> Expiry::next_timeout() const {
 void Expiry::plant_waits_from(Instant last_token) {
   if (!epoch_.serving()) return;
   waits_.clear();
-  for (const Mark& mark : epoch_.table->state.orphans()) waits_.add(mark, last_token);
+  for (const Mark& mark : epoch_.table->state.orphans())
+    waits_.add(mark, last_token, orphan_wait(mark));
 }
 #endif
 

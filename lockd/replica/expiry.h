@@ -4,12 +4,9 @@
 #pragma once
 
 #include <optional>
-#include <utility>
-#include <vector>
 
 #include "lockd/replica/barrier_clocks.h"
 #include "lockd/replica/epoch_state.h"
-#include "lockd/replica/expired_orphans.h"
 #include "lockd/replica/lease.h"
 
 namespace lockd {
@@ -22,6 +19,9 @@ class Expiry : private ReplicaContext {
   void set_drift(std::uint32_t ppm) { drift_ppm_ = ppm; }
   void on_effect(Instant now, const Effect& effect);
 
+  // An ACTIVATE has been applied, and may have raised the drift or the table's longest lease.
+  void update_waits();
+
   // The table has been replaced.
   void on_cold_start(Instant now, Duration lease);
   void on_loaded(Instant now);
@@ -30,10 +30,8 @@ class Expiry : private ReplicaContext {
   void order_due(Instant now);
   std::optional<Duration> next_timeout() const;
 
-  std::vector<ExpiredOrphans> take_expired_orphans() { return std::exchange(expired_orphans_, {}); }
-
-  // The longest time for which a promise of any node can last.
-  Duration promises_last() const;
+  // See Replica::promises_last().
+  Duration promises_last(std::optional<SessionId> session) const;
 
   // W for this lease, with the largest clock drift in the cluster [safety rule 81].
   Duration wait_for(Duration lease) const { return config_.wait_for(lease, drift_ppm_); }
@@ -50,7 +48,6 @@ class Expiry : private ReplicaContext {
   };
 
   void restart(Instant now);
-  void report_orphans(const Session& expired);
   void freeze(Instant now, const Mark& mark);
   void start_barrier_clock(Instant now, barrier::OutcomeKey key);
   void reset_hold_timer(Instant now, SessionId id);
@@ -58,11 +55,10 @@ class Expiry : private ReplicaContext {
   void time_out_barriers(Instant now);
   void tick_holds(Instant now);
   void end_cold(Instant now);
-  Duration orphan_wait() const;
+  Duration orphan_wait(const Mark& mark) const;
   Duration stagger() const;
 
   OrphanWaits waits_;
-  std::vector<ExpiredOrphans> expired_orphans_;  // A delivery adds at most one.
   BarrierClocks barrier_clocks_;
   Timers<SessionId> hold_timers_;
   std::optional<ColdWait> cold_wait_;

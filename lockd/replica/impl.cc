@@ -219,6 +219,7 @@ void Replica::Impl::keep_house(Instant now) {
     return;
   }
   expiry_.order_due(now);
+  activation_.lower_recorded_lease();
   if (epoch_.active->server == self_) {
     transfer_.start_snapshot();
   }

@@ -11,6 +11,7 @@
 #include "lockd/replica/orderly_stop.h"
 #include "lockd/replica/own_commands.h"
 #include "lockd/replica/ring_members.h"
+#include "lockd/replica/table_reports.h"
 #include "lockd/replica/table_transfer.h"
 #include "lockd/replica/token_ceiling.h"
 
@@ -38,6 +39,7 @@ class Replica::Impl {
   // status.cc
   ReplicaPhase phase() const;
   ReplicaStatus status(Instant now) const;
+  LeaseStatus leases() const;
   void check_invariants() const;
 
  private:
@@ -83,6 +85,7 @@ class Replica::Impl {
   TokenCeiling ceiling_{context_, activation_, keeper_};
   std::optional<OrderlyStop> stopping_;
   Expiry expiry_{context_};
+  TableReports reports_{context_};
   TableTransfer transfer_;
 
   ReplicaObserver* observer_ = nullptr;

@@ -56,36 +56,46 @@ base::Duration Lease::left(Instant now) const {
                   std::min(deadline_->boot - now.boot, deadline_->raw - now.raw));
 }
 
-void OrphanWaits::add(const Mark& mark, Instant from) {
-  if (from_.try_emplace(mark, from).second) {
-    pending_.emplace(from.boot, mark);
-  }
+void OrphanWaits::add(const Mark& mark, Instant from, base::Duration length) {
+  const auto [wait, added] = waits_.try_emplace(mark, Wait{from, length});
+  if (added) pending_.emplace(wait->second.end(), mark);
+}
+
+void OrphanWaits::set_length(const Mark& mark, base::Duration length) {
+  const auto found = waits_.find(mark);
+  if (found == waits_.end()) return;
+  Wait& wait = found->second;
+  const bool was_pending = pending_.erase({wait.end(), mark}) > 0;
+  wait.length = length;
+  if (was_pending) pending_.emplace(wait.end(), mark);
 }
 
 bool OrphanWaits::remove(SessionId session) {
-  const auto begin = from_.lower_bound(Mark{session, {}, {}});
+  const auto begin = waits_.lower_bound(Mark{session, {}, {}});
   auto end = begin;
-  for (; end != from_.end() && end->first.session == session; ++end) {
-    pending_.erase({end->second.boot, end->first});
+  for (; end != waits_.end() && end->first.session == session; ++end) {
+    pending_.erase({end->second.end(), end->first});
   }
   const bool any = begin != end;
-  from_.erase(begin, end);
+  waits_.erase(begin, end);
   return any;
 }
 
 void OrphanWaits::clear() {
-  from_.clear();
+  waits_.clear();
   pending_.clear();
 }
 
-std::vector<Mark> OrphanWaits::take_due(Instant now, base::Duration wait, std::size_t most) {
+std::vector<Mark> OrphanWaits::take_due(Instant now, base::Duration delay, std::size_t most) {
   std::vector<Mark> due;
   for (auto at = pending_.begin(); at != pending_.end() && due.size() < most;) {
-    if (now.boot - at->first < wait) {
+    if (now.boot < at->first + delay) {
       break;
     }
     // The boot clock says so; the other one has to agree.
-    if (!MUTANT("wait_by_boot_clock") && base::elapsed_at_least(from_.at(at->second), now) < wait) {
+    const Wait& wait = waits_.at(at->second);
+    if (!MUTANT("wait_by_boot_clock") &&
+        base::elapsed_at_least(wait.from, now) < wait.length + delay) {
       ++at;
       continue;
     }
@@ -96,17 +106,25 @@ std::vector<Mark> OrphanWaits::take_due(Instant now, base::Duration wait, std::s
 }
 
 void OrphanWaits::retry() {
-  for (const auto& [mark, from] : from_) {
-    pending_.emplace(from.boot, mark);
+  for (const auto& [mark, wait] : waits_) {
+    pending_.emplace(wait.end(), mark);
   }
 }
 
-std::optional<base::Duration> OrphanWaits::next_due(Instant now, base::Duration wait) const {
-  if (pending_.empty()) {
-    return std::nullopt;
+// After a suspend, the second clock can hold back the first wait for longer than a later, shorter
+// one lasts. So this also looks at the following waits that the boot clock would end sooner.
+std::optional<base::Duration> OrphanWaits::next_due(Instant now, base::Duration delay) const {
+  constexpr std::size_t kLooksMax = 16;
+  std::optional<base::Duration> next;
+  std::size_t looks = 0;
+  for (const auto& [end, mark] : pending_) {
+    if (++looks > kLooksMax || (next && end + delay >= *next)) break;
+    const Wait& wait = waits_.at(mark);
+    const base::Duration left = wait.length + delay - base::elapsed_at_least(wait.from, now);
+    const base::Duration due = now.boot + std::max(base::Duration::zero(), left);
+    next = std::min(next.value_or(due), due);
   }
-  const Instant from = from_.at(pending_.begin()->second);
-  return now.boot + std::max(base::Duration::zero(), wait - base::elapsed_at_least(from, now));
+  return next;
 }
 
 }  // namespace lockd

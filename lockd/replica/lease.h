@@ -70,28 +70,38 @@ class Lease {
 class OrphanWaits {
  public:
   // Starts the wait of a mark, unless it runs.
-  void add(const Mark& mark, Instant from);
+  void add(const Mark& mark, Instant from, base::Duration length);
+
+  // Gives a running wait another length, from the same start.
+  void set_length(const Mark& mark, base::Duration length);
 
   // The marks of a session that is no orphan any more. True if there was one.
   bool remove(SessionId session);
   void clear();
 
-  // Marks whose wait was over at `now`, at most `most`; they are not asked about again until
-  // retry().
-  std::vector<Mark> take_due(Instant now, base::Duration wait, std::size_t most);
+  // Marks whose wait was over `delay` before `now`, at most `most`; they are not asked about again
+  // until retry().
+  std::vector<Mark> take_due(Instant now, base::Duration delay, std::size_t most);
 
   // EXPIREs that were sent may be lost: ask about every mark again.
   void retry();
 
   // When take_due() has something, on the boot clock.
-  std::optional<base::Duration> next_due(Instant now, base::Duration wait) const;
+  std::optional<base::Duration> next_due(Instant now, base::Duration delay) const;
 
   // Marks that take_due() gave and that are still there.
-  std::size_t taken() const { return from_.size() - pending_.size(); }
+  std::size_t taken() const { return waits_.size() - pending_.size(); }
 
  private:
-  std::map<Mark, Instant> from_;
-  std::set<std::pair<base::Duration, Mark>> pending_;  // By the boot clock of the stamp.
+  struct Wait {
+    Instant from;
+    base::Duration length{0};
+
+    base::Duration end() const { return from.boot + length; }
+  };
+
+  std::map<Mark, Wait> waits_;
+  std::set<std::pair<base::Duration, Mark>> pending_;  // By the end of the wait.
 };
 
 }  // namespace lockd

@@ -44,8 +44,8 @@ std::optional<RecordWrite> Replica::poll_record_write() {
 std::optional<Effect> Replica::poll_effect() {
   return impl_->poll_effect();
 }
-std::vector<ExpiredOrphans> Replica::take_expired_orphans() {
-  return impl_->expiry_.take_expired_orphans();
+std::vector<TableReport> Replica::take_reports() {
+  return impl_->reports_.take();
 }
 bool Replica::tokens_reserved() const {
   return impl_->tokens_reserved();
@@ -65,8 +65,17 @@ Duration Replica::lease_left(Instant now, SessionId session, Generation generati
 const State* Replica::table() const {
   return impl_->epoch_.serving() ? last_table() : nullptr;
 }
-Duration Replica::promises_last() const {
-  return impl_->expiry_.promises_last();
+Duration Replica::promises_last(std::optional<SessionId> session) const {
+  return impl_->expiry_.promises_last(session);
+}
+Duration Replica::wait_for(Duration lease) const {
+  return impl_->expiry_.wait_for(lease);
+}
+void Replica::set_lease_limit(Duration limit) {
+  impl_->activation_.set_lease_limit(limit);
+}
+LeaseStatus Replica::leases() const {
+  return impl_->leases();
 }
 Duration Replica::extra_margin() const {
   const ReplicaConfig& config = impl_->config_;
@@ -83,7 +92,7 @@ const std::vector<base::NodeId>& Replica::ring_nodes() const {
   return impl_->members_.ring_nodes();
 }
 bool Replica::poll_new_ring() {
-  return impl_->members_.poll_new_ring();
+  return impl_->members_.poll_new_ring() || impl_->activation_.poll_limit_changed();
 }
 void Replica::prepare_stop(Instant now) {
   impl_->prepare_stop(now);

@@ -28,8 +28,8 @@
 #include "lockd/record/record.h"
 #include "lockd/record/record_keeper.h"
 #include "lockd/replica/config.h"
-#include "lockd/replica/expired_orphans.h"
 #include "lockd/replica/ring_message.h"
+#include "lockd/replica/table_report.h"
 #include "lockd/state/command.h"
 #include "lockd/state/state.h"
 #include "lockd/state/table_watcher.h"
@@ -84,6 +84,15 @@ struct ReplicaStatus {
   std::uint64_t tokens_ahead_seconds = 0;  // Of the wall clock [safety rule 78].
 };
 
+// liblock::protocol::Leases documents these.
+struct LeaseStatus {
+  base::Duration node_lease{0};
+  base::Duration configured_limit{0};
+  base::Duration limit{0};
+  base::Duration failover_wait{0};
+  base::Duration cold_start_wait{0};
+};
+
 // How often each rare thing happened: empty coverage must show.
 struct ReplicaStatistics {
   std::uint64_t activations = 0;                // Delivered in a regular configuration.
@@ -103,6 +112,8 @@ struct ReplicaStatistics {
   std::uint64_t orphans_marked = 0;
   std::uint64_t orphans_expired = 0;
   std::uint64_t orphans_resumed = 0;
+  std::uint64_t locks_expired = 0;  // Only one node of the ring counts these two.
+  std::uint64_t revocations = 0;
   std::uint64_t attempts_refuted = 0;
   std::uint64_t observers = 0;
   std::uint64_t amnesiacs_refused = 0;
@@ -202,7 +213,7 @@ class Replica {
   std::optional<Effect> poll_effect();
 
   // Call this after each delivery.
-  std::vector<ExpiredOrphans> take_expired_orphans();
+  std::vector<TableReport> take_reports();
 
   // Whether a majority has reserved all tokens that table() shows. It can be ahead of the outcomes,
   // so nobody may be answered from it until then.
@@ -220,12 +231,20 @@ class Replica {
   base::Duration lease_left(Instant now) const;
 
   // The same for a client of this session: zero as well if the table does not show it attached to
-  // this processor with this generation [safety rule 6]. This is what replies and keep-alives
-  // carry.
+  // this processor with this generation [safety rule 6], or shows it as revoked. Replies and
+  // keep-alives carry this time, plus the extension of a longer lease.
   base::Duration lease_left(Instant now, SessionId session, Generation generation) const;
 
-  // After so long nobody relies on what any daemon has told a client by now.
-  base::Duration promises_last() const;
+  // After so long, nobody relies on what any daemon has told this session by now. Without a
+  // session, it applies to the locks that this daemon has granted from its cache.
+  base::Duration promises_last(std::optional<SessionId> session = std::nullopt) const;
+
+  // W for this lease, with the largest clock drift in the cluster.
+  base::Duration wait_for(base::Duration lease) const;
+
+  // Replaces ReplicaConfig::lease_limit. If it differs, poll_new_ring() asks for a new ring.
+  void set_lease_limit(base::Duration limit);
+  LeaseStatus leases() const;
 
   // What must be added to this node's margin because another node has a larger clock drift.
   base::Duration extra_margin() const;
@@ -251,8 +270,8 @@ class Replica {
   // input.
   const std::vector<base::NodeId>& ring_nodes() const;
 
-  // True once when the ring is to form anew, so that a change of members comes into force: for
-  // Node::form_anew().
+  // True once when the ring is to form anew, so that a change of members or of the lease limit
+  // comes into force: for Node::form_anew().
   bool poll_new_ring();
 
   // Begins to find out whether this node can stop without costing other nodes their locks

@@ -277,6 +277,7 @@ void write_body(ByteWriter& out, base::Buffer&, const Activate& m) {
   out.u64(m.token_base);
   write_duration(out, m.lease_max);
   write_duration(out, m.cold_lease);
+  if (m.has_session_leases()) m.leases.serialize(out);
 }
 
 Activate read_activate(ByteReader& in) {
@@ -303,6 +304,7 @@ Activate read_activate_with_set(ByteReader& in) {
   Activate m = read_activate(in);
   m.set = set;
   m.reads = std::move(reads);
+  if (m.has_session_leases()) m.leases = LeaseTerms::deserialize(in);
   return m;
 }
 
@@ -415,12 +417,16 @@ void write_body(ByteWriter& out, base::Buffer&, const ClockClaim& m) {
   out.u8(static_cast<std::uint8_t>(MessageKind::clock));
   out.u64(m.token_ceiling);
   out.u32(m.drift_ppm);
+  write_lease(out, m.lease_limit);
+  write_flag(out, m.new_uuid);
 }
 
 ClockClaim read_clock_claim(ByteReader& in) {
   ClockClaim m;
   m.token_ceiling = in.u64();
   m.drift_ppm = in.u32();
+  m.lease_limit = read_lease(in);
+  m.new_uuid = read_flag(in);
   if (m.token_ceiling >= base::kClockTokensMax || m.drift_ppm > kDriftPpmMax) in.fail();
   return m;
 }

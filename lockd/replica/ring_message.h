@@ -80,6 +80,8 @@ struct SetsClaim {
 struct ClockClaim {
   std::uint64_t token_ceiling = 0;  // By the sender's wall clock, or 0 if that is implausible.
   std::uint32_t drift_ppm = 0;      // The largest one in its configuration and its record.
+  base::Duration lease_limit{0};
+  bool new_uuid = false;
 };
 
 struct Exchange {
@@ -121,6 +123,11 @@ struct Activate {
   // From the second format on: the epoch's set, and which formats the members of the ring read.
   std::optional<MemberSet> set{};
   std::vector<std::pair<base::NodeId, Format>> reads{};
+
+  // They are sent if the set has feature::session_leases.
+  LeaseTerms leases{};
+
+  bool has_session_leases() const { return set && set->format >= feature::session_leases.format; }
 
   friend bool operator==(const Activate&, const Activate&) = default;
 };

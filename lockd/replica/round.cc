@@ -60,6 +60,7 @@ std::optional<Activate> Round::proposal(bool patience) const {
   if (chosen->basis) {
     activate.set = *chosen->basis->set;
     activate.reads = chosen->reads;
+    activate.leases = chosen->leases;
   }
   const bool all = activate.voters == chosen->voters;
   if ((!all && patience && !MUTANT("activate_before_majority_wrote")) || !valid(activate)) {
@@ -78,7 +79,8 @@ bool Round::valid(const Activate& activate) const {
       activate.departures == chosen->departures && activate.token_base == chosen->token_base &&
       activate.lease_max == chosen->lease_max && activate.cold_lease == chosen->cold_lease &&
       activate.set.has_value() == (chosen->basis != nullptr) &&
-      (!activate.set || *activate.set == *chosen->basis->set) && activate.reads == chosen->reads;
+      (!activate.set || *activate.set == *chosen->basis->set) && activate.reads == chosen->reads &&
+      activate.leases == chosen->leases;
   const bool written =
       std::all_of(activate.voters.begin(), activate.voters.end(),
                   [&](const Processor& voter) { return persisted_.count(voter) != 0; });

@@ -154,9 +154,15 @@ State Staging::take() {
 
 void apply_activate(const RingId& ring, const Activate& activate, State& state, Effects& effects) {
   state.raise_token_base(activate.token_base);
-  state.raise_longest_lease(activate.lease_max);
+  // After a void attempt, the departures must not create what the lower format cannot store.
+  const bool format_falls = state.lease_terms() != nullptr && !activate.has_session_leases();
+  if (format_falls) state.drop_lease_terms();
+  const bool set_first = format_falls && !MUTANT("departures_in_void_format");
+  if (activate.set && set_first) state.begin_membership(*activate.set, activate.reads);
+  if (!activate.has_session_leases()) state.raise_longest_lease(activate.lease_max);
   state.apply_departures(ring, activate.departures, effects);
-  if (activate.set) state.begin_membership(*activate.set, activate.reads);
+  if (activate.set && !set_first) state.begin_membership(*activate.set, activate.reads);
+  if (activate.has_session_leases()) state.set_lease_terms(activate.leases);
 }
 
 }  // namespace lockd

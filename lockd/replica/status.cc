@@ -78,6 +78,13 @@ ReplicaStatus Replica::Impl::status(Instant now) const {
   return status;
 }
 
+LeaseStatus Replica::Impl::leases() const {
+  const LeaseTerms* terms = epoch_.table ? epoch_.table->state.lease_terms() : nullptr;
+  const Duration recorded = keeper_.durable() ? keeper_.durable()->lease_max : config_.lease;
+  return {config_.lease, activation_.lease_limit(), terms != nullptr ? terms->limit : config_.lease,
+          expiry_.promises_last(std::nullopt), expiry_.wait_for(recorded)};
+}
+
 ReplicaPhase Replica::Impl::phase() const {
   if (ring_.stop_reason()) return ReplicaPhase::stopped;
   if (ring_.in_transition() || !activation_.round() || activation_.round()->no_choice())

@@ -29,8 +29,11 @@ void Replica::Impl::on(Instant now, const Processor&, Activate&& activate) {
   if (!activate.donor) {
     epoch_.table.emplace(
         EpochState::Table{State(config_.state_limits), epoch_.new_lineage(), 0, attempt});
-    epoch_.table->state.start_cold(ring_.regular().id, activate.token_base, activate.lease_max);
-    if (activate.set) epoch_.table->state.begin_membership(*activate.set, activate.reads);
+    State& state = epoch_.table->state;
+    state.start_cold(ring_.regular().id, activate.token_base,
+                     activate.has_session_leases() ? activate.cold_lease : activate.lease_max);
+    if (activate.set) state.begin_membership(*activate.set, activate.reads);
+    if (activate.has_session_leases()) state.set_lease_terms(activate.leases);
     transfer_.stop_loading();
     ++statistics_.cold_starts;
     discard_effects();
@@ -49,6 +52,7 @@ void Replica::Impl::on(Instant now, const Processor&, Activate&& activate) {
     note_applied(*delivering_, epoch_.table->state, effects);
     if (watcher_ != nullptr) watcher_->departed(epoch_.table->state, effects);
     take_effects(now, std::move(effects), 0);
+    expiry_.update_waits();
     if (epoch_.active->holders.size() == ring_.regular().members.size()) {
       transfer_.stop_serving();  // Who wanted the rest is gone.
     }
@@ -71,6 +75,7 @@ void Replica::Impl::take_effects(Instant now, Effects&& effects, std::uint64_t c
   bool to_tell = false;
   for (Effect& effect : effects) {
     expiry_.on_effect(now, effect);
+    reports_.on_effect(effect);
     const Processor at = std::visit([](const auto& e) { return e.at; }, effect);
     if (at != self_) {
       continue;
@@ -215,7 +220,8 @@ Duration Replica::Impl::lease_left(Instant now, SessionId session, Generation ge
   const Session* found = epoch_.table ? epoch_.table->state.find(session) : nullptr;
   const bool attached = found != nullptr && found->attached() && found->at == self_ &&
                         found->generation == generation;
-  return attached ? lease_.left(now) : Duration::zero();
+  const bool revoked = attached && found->lease_state.revoked && !MUTANT("revoked_session_renewed");
+  return attached && !revoked ? lease_.left(now) : Duration::zero();
 }
 
 bool Replica::Impl::tokens_reserved() const {

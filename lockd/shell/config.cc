@@ -162,6 +162,8 @@ class ConfigReader {
     if (id) config_.cluster = *id;
     if (!id && !uuid.empty()) table.wrong("uuid", "is \"" + shown(uuid) + "\"; it must be " + what);
     config_.generation = static_cast<std::uint32_t>(table.number("generation", 0, 4294967295, 0));
+    // `lockctl setup` writes the key here, because scripts append a [timing] table to its file.
+    if (table.has("lease_max_ms")) config_.lease_limit = read_lease_limit(table, milliseconds(0));
     using evs::net::Cipher;
     config_.cipher =
         table.choice<std::optional<Cipher>>("cipher",
@@ -318,6 +320,10 @@ class ConfigReader {
     pending_.push_back(std::move(table));
   }
 
+  static milliseconds read_lease_limit(TableReader& table, milliseconds otherwise) {
+    return table.duration("lease_max_ms", milliseconds(100), milliseconds(600'000), otherwise);
+  }
+
   void read_timing(TableReader table) {
     // In a storm a hop takes a thousand tries, and a lease has to outlast the forming of a ring.
     const bool storm = config_.profile == Profile::storm;
@@ -345,6 +351,8 @@ class ConfigReader {
                                                storm ? token * 3 / 5 : token * 6 / 5);
     config_.lease_margin =
         table.duration("lease_margin_ms", milliseconds(1), lease / 2, lease / 10);
+    const auto of_cluster = std::chrono::duration_cast<milliseconds>(config_.lease_limit);
+    config_.lease_limit = std::max(lease, read_lease_limit(table, std::max(lease, of_cluster)));
     config_.clock_drift_ppm =
         static_cast<std::uint32_t>(table.number("clock_drift_ppm", 1, 100'000, 1000));
     config_.persist_timeout = table.duration("persist_timeout_ms", milliseconds(10),
@@ -555,6 +563,7 @@ ReplicaConfig Config::replica() const {
   // A second link is for people to turn on: older versions took more addresses, and used one.
   replica.addresses = {to_string(own().addresses.front())};
   replica.lease = lease;
+  replica.lease_limit = lease_limit;
   replica.lease_margin = lease_margin;
   replica.clock_drift_ppm = clock_drift_ppm;
   replica.persist_timeout = persist_timeout;
@@ -629,6 +638,7 @@ std::vector<std::string> changed_keys(const Config& before, const Config& after)
       if (setting.table == "node" && setting.key == "addresses") continue;
       if (setting.table == "network" && setting.key == "datagram_bytes") continue;
       if (setting.table == "agents" && setting.key == "refuse") continue;
+      if (setting.key == "lease_max_ms") continue;
       const std::string& table = setting.table == "node" ? node : setting.table;
       values[(table.empty() ? "" : "[" + table + "] ") + setting.key] = setting.value;
     }

@@ -94,6 +94,7 @@ struct Config {
   base::Duration token_hold{0};
   base::Duration consensus_timeout{0};
   base::Duration lease{0};
+  base::Duration lease_limit{0};  // It is never below the lease.
   base::Duration lease_margin{0};
   base::Duration persist_timeout{0};
   std::uint32_t clock_drift_ppm = 0;

@@ -35,6 +35,7 @@ socket_mode = "0600"
 cluster = { name = "dev", uuid = "00000000-0000-0000-0000-000000000001" }
 node = [{ id = 1, name = "dev", addresses = ["127.0.0.1:1"] }]
 log = { level = "warning" }
+timing = { lease_max_ms = 15000 }
 )";
 
 base::Result<std::string, std::string> make_dev_folder() {

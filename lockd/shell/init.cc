@@ -60,10 +60,9 @@ int create_record(const std::string& state_dir, base::Bytes content) {
 }
 
 // Returns errno, or 0. The change becomes durable together with the record.
-int note_founding(const std::string& state_dir, bool unconfirmed) {
-  const std::string path = unconfirmed_path(state_dir);
+int set_marker(const std::string& path, bool wanted) {
   if (unlink(path.c_str()) != 0 && errno != ENOENT) return errno;
-  if (!unconfirmed) return 0;
+  if (!wanted) return 0;
   const liblock::Descriptor file(
       ::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
   return file ? 0 : errno;
@@ -131,7 +130,9 @@ base::Result<std::string, std::string> initialize(const std::string& state_dir,
   std::copy(
       slot.begin(), slot.end(),
       content.begin() + static_cast<std::ptrdiff_t>(slot_of(record.generation) * kRecordSlotBytes));
-  int error = note_founding(state_dir, role == RecordRole::voter && legacy.may_be_running);
+  const bool founds = role == RecordRole::voter;
+  int error = set_marker(unconfirmed_path(state_dir), founds && legacy.may_be_running);
+  if (error == 0) error = set_marker(new_uuid_path(state_dir), founds && legacy.new_uuid);
   if (error == 0) error = create_record(state_dir, content);
   if (error == EEXIST) {
     return base::error("voting record " + path + " was just created by another process");
@@ -151,7 +152,7 @@ bool is_initialized(const Config& config, bool joins) {
 }
 
 Legacy assumed_legacy(const Config& config) {
-  return {base::TokenClock().ceiling(base::read_wall_clock()), config.lease, true};
+  return {base::TokenClock().ceiling(base::read_wall_clock()), config.lease_limit, true};
 }
 
 base::Result<bool, std::string> initialize_if_empty(const Config& config) {

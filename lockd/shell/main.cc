@@ -52,6 +52,7 @@ struct Options {
   bool moved = false;
   bool fresh = false;
   bool new_cluster = false;
+  bool new_uuid = false;
   std::optional<std::uint64_t> above;
 };
 
@@ -154,6 +155,7 @@ int initialize(const Options& options) {
   lockd::Legacy legacy = options.fresh ? lockd::Legacy{} : lockd::assumed_legacy(*config);
   legacy.token_ceiling = std::max(legacy.token_ceiling, options.above.value_or(0));
   legacy.may_be_running = !options.new_cluster && !options.fresh && !options.above;
+  legacy.new_uuid = options.new_uuid;
   const auto made = lockd::initialize(
       config->state_dir, config->cluster, config->self,
       options.join ? lockd::RecordRole::amnesiac : lockd::RecordRole::voter, legacy);
@@ -393,7 +395,7 @@ constexpr const char* kFooter = R"(Environment:
 
 Signals:
   SIGTERM, SIGINT   Exit once the other nodes can continue without it. Repeat to exit immediately.
-  SIGHUP            Reload the keys, the addresses, datagram_bytes and the list of refused agents.
+  SIGHUP            Reload the keys, the addresses, datagram_bytes, lease_max_ms and the refused agents.
 
 Exit codes:
    69 could not start: a required resource is in use
@@ -472,6 +474,12 @@ int main(int argc, char** argv) {
           "--new-cluster", options.new_cluster,
           "Declare that any earlier cluster with this uuid is permanently gone. The new cluster "
           "keeps granting locks even if it hears from the old one. --fresh and --above imply this")
+      ->excludes(join)
+      ->excludes(moved);
+  init->add_flag(
+          "--new-uuid", options.new_uuid,
+          "Declare that the uuid has just been generated. The new cluster then waits for "
+          "lease_ms instead of lease_max_ms before it grants locks. \"lockctl setup\" uses this")
       ->excludes(join)
       ->excludes(moved);
   init->add_option("--recover", options.recover,

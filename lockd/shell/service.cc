@@ -177,6 +177,7 @@ base::Result<void, std::string> Service::open(const Config& config, evs::net::Ke
   settings.replica.boot_id = read_boot_id();
   settings.replica.program = RINGLOCK_VERSION;
   settings.replica.founding_unconfirmed = record_.is_founding_unconfirmed();
+  settings.replica.new_uuid = record_.has_new_uuid();
   settings.replica.name = config.own().name.empty() ? host_name() : config.own().name;
   settings.sessions.corosync = config.corosync_info();
   settings.sessions.connections_max = config.connections_max;
@@ -627,6 +628,12 @@ bool Service::reread_configuration() {
     config_.datagram_bytes = config->datagram_bytes;
     steward_->use_datagram_bytes(config->datagram_bytes);
     log_.info("datagram size changed", {{"datagram_bytes", config->datagram_bytes}});
+  }
+  if (const base::Duration limit = std::max(config->lease_limit, config_.lease);
+      limit != config_.lease_limit) {
+    config_.lease_limit = limit;
+    daemon_->set_lease_limit(limit);
+    log_.info("lease limit changed", {{"lease_max_ms", limit / std::chrono::milliseconds(1)}});
   }
   if (agents_ != nullptr && members_) agents_->set_members(*members_, addresses_->book());
   if (members_) members_file_->write(*members_, addresses_->book());

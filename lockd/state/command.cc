@@ -46,6 +46,8 @@ template <> constexpr std::uint8_t kKind<KeepLock> = 32;
 template <> constexpr std::uint8_t kKind<HoldTick> = 33;
 template <> constexpr std::uint8_t kKind<NodePresent> = 34;
 template <> constexpr std::uint8_t kKind<SetPermissions> = 35;
+template <> constexpr std::uint8_t kKind<RaiseLease> = 36;
+template <> constexpr std::uint8_t kKind<Revoke> = 37;
 
 // A command that has grown has a second kind for its new form.
 template <typename Body> constexpr std::uint8_t kGrownKind = 0;
@@ -173,6 +175,8 @@ std::optional<OlderForm> older_form(const Command::Body& body) {
   if (const auto* change = std::get_if<SetPermissions>(&body))
     return refused_without(feature::lockspace_permissions, change->request,
                            "lockspace permissions");
+  if (const auto* revoke = std::get_if<Revoke>(&body))
+    return refused_without(feature::revocation, revoke->request, "revocation");
   const auto* release = std::get_if<Release>(&body);
   if (release != nullptr && (release->flags & base::lock_flag::keep) != 0) {
     if (MUTANT("right_asked_of_old_nodes")) return std::nullopt;

@@ -15,6 +15,7 @@
 #include "base/agents.h"
 #include "base/bytes.h"
 #include "base/ids.h"
+#include "base/time.h"
 #include "dlm/lock.h"
 #include "dlm/mode.h"
 #include "liblock/protocol/operations.h"
@@ -164,6 +165,7 @@ using DropOrphans =
 using JoinLockspace = SessionCommand<liblock::operations::JoinLockspace>;
 using LeaveLockspace = SessionCommand<liblock::operations::LeaveLockspace>;
 using SetPermissions = SessionCommand<liblock::operations::SetPermissions>;
+using Revoke = SessionCommand<liblock::operations::Revoke>;
 using liblock::operations::AcquirePart;
 
 // The patience of what `waiting` asked for is at an end, by the clock of the sender, who serves the
@@ -304,13 +306,30 @@ struct NodePresent {
   friend bool operator==(const NodePresent&, const NodePresent&) = default;
 };
 
+// Raises the lease of one of the sender's sessions, as far as the limit allows [safety rule 87].
+struct RaiseLease {
+  SessionId session{};
+  Generation generation{};
+  base::Duration lease{0};
+  bool or_less = false;  // Without it, a lease above the limit changes nothing.
+
+  static void fields(auto& io, auto& v) {
+    io("session", v.session);
+    io("generation", v.generation);
+    io("lease", v.lease);
+    io("or_less", v.or_less);
+  }
+
+  friend bool operator==(const RaiseLease&, const RaiseLease&) = default;
+};
+
 struct Command {
-  using Body =
-      std::variant<Open, Resume, Detached, Close, Acquire, Release, Cancel, Expire, Purge, ColdEnd,
-                   AcquireAll, Convert, TimeOut, DropOrphans, JoinLockspace, LeaveLockspace,
-                   BarrierCreate, BarrierChange, BarrierArrive, BarrierLeave, BarrierWithdraw,
-                   BarrierCancel, BarrierDelete, BarrierAcknowledge, BarrierTimeOut, ChangeMembers,
-                   EndDeadlock, Publish, KeepLock, HoldTick, NodePresent, SetPermissions>;
+  using Body = std::variant<Open, Resume, Detached, Close, Acquire, Release, Cancel, Expire, Purge,
+                            ColdEnd, AcquireAll, Convert, TimeOut, DropOrphans, JoinLockspace,
+                            LeaveLockspace, BarrierCreate, BarrierChange, BarrierArrive,
+                            BarrierLeave, BarrierWithdraw, BarrierCancel, BarrierDelete,
+                            BarrierAcknowledge, BarrierTimeOut, ChangeMembers, EndDeadlock, Publish,
+                            KeepLock, HoldTick, NodePresent, SetPermissions, RaiseLease, Revoke>;
 
   // The regular configuration in which it was multicast, as its RingMessage says. Numbered in
   // another, it is dropped by all.

@@ -42,6 +42,7 @@ struct Resumed {
     another_process,  // No proof of the same process: the session's wait has to end first
                       // [safety rule 50].
     overtaken,        // A generation at least as high is attached already.
+    revoked,
   };
   Processor at;
   SessionId session{};
@@ -185,9 +186,40 @@ struct SessionEnded {
   friend bool operator==(const SessionEnded&, const SessionEnded&) = default;
 };
 
-using Effect = std::variant<Opened, Resumed, Replied, Settled, Superseded, BecameOrphan,
-                            SessionEnded, Blocked, Deadlocked, LockspaceChanged, BarrierEnded,
-                            BarrierOpened, Unsearched, HoldChanged, OrphansReturned>;
+// The outcome of a RAISE_LEASE. The table has the session's lease.
+struct LeaseRaised {
+  Processor at;
+  SessionId session{};
+  Generation generation{};
+
+  friend bool operator==(const LeaseRaised&, const LeaseRaised&) = default;
+};
+
+// The daemon must end this session when its last promise has run out [safety rule 94].
+struct SessionRevoked {
+  Processor at;
+  SessionId session{};
+  Generation generation{};
+
+  friend bool operator==(const SessionRevoked&, const SessionRevoked&) = default;
+};
+
+// The session `by` has revoked a grant. Every replica logs this, and no client is notified.
+struct GrantRevoked {
+  Processor at;
+  SessionId by{};
+  SessionId holder{};
+  Token token{};
+  std::string lockspace;
+  std::string resource;
+
+  friend bool operator==(const GrantRevoked&, const GrantRevoked&) = default;
+};
+
+using Effect =
+    std::variant<Opened, Resumed, Replied, Settled, Superseded, BecameOrphan, SessionEnded, Blocked,
+                 Deadlocked, LockspaceChanged, BarrierEnded, BarrierOpened, Unsearched, HoldChanged,
+                 OrphansReturned, LeaseRaised, SessionRevoked, GrantRevoked>;
 using Effects = std::vector<Effect>;
 
 }  // namespace lockd

@@ -22,7 +22,7 @@ void State::on(const Step& step, const KeepLock& keep) {
 Status State::begin_hold(const KeepLock& keep, Effects& effects) {
   const Session& session = *sessions_.find(keep.request.session);
   const auto lock = find_lock(session.id, keep.lock);
-  if (!lock || !lock->granted) return Status::no_such_lock;
+  if (!lock || !lock->granted || session.lease_state.revoked) return Status::no_such_lock;
   if (lock->mode != dlm::Mode::ex || lock->slots != 0 || !keep.has_valid_time())
     return Status::invalid;
   const auto own = [&] { return holds_.count_of(session.at.node, session.uid); };
@@ -51,9 +51,13 @@ void State::on(const Step& step, const HoldTick& tick) {
   MinimumHold hold = holds_.remove(tick.hold);
   hold.milliseconds_left -= hold.interval_milliseconds();
   if (hold.milliseconds_left > 0) return holds_.add(tick.hold, hold);
-  const auto lock = find_lock(tick.hold, kRequestOfHold);
-  if (lock) locks_.release({lock->lock, lock->token, base::lock_flag::force, {}}, changes_);
+  release_hold(tick.hold);
   settle(0, step.effects);
+}
+
+void State::release_hold(SessionId id) {
+  const auto lock = find_lock(id, kRequestOfHold);
+  if (lock) locks_.release({lock->lock, lock->token, base::lock_flag::force, {}}, changes_);
 }
 
 }  // namespace lockd

@@ -39,9 +39,7 @@ void State::Loader::read_head() {
   const std::uint32_t length = in.u32();
   if (failed_ || in.left() < length) return;
   base::ByteReader head(in.bytes(length));
-  const std::uint64_t lease = head.u64();
-  if (lease > image::kLongestLeaseMax) head.fail();
-  state_.longest_lease_ = base::Duration(static_cast<std::int64_t>(lease));
+  state_.longest_lease_ = read_lease(head);
   if (head.count8(1) == 1) state_.cold_ = head.ring();
   state_.sessions_ = SessionTable::deserialize(head, state_.limits_.sessions, shares);
   state_.lockspaces_ = LockspaceTable::deserialize(head, state_.limits_.lockspaces, shares);
@@ -52,6 +50,10 @@ void State::Loader::read_head() {
   if (state_.has(feature::stored_results))
     state_.results_ = StoredResults::deserialize(head, state_.sessions_);
   if (state_.has(feature::node_returns)) state_.boots_ = NodeBoots::deserialize(head);
+  if (state_.has(feature::session_leases)) {
+    if (head.count8(1) == 1) state_.terms_ = LeaseTerms::deserialize(head);
+    state_.sessions_.deserialize_lease_states(head);
+  }
   if (state_.has(feature::shares) != shares) head.fail();
   failed_ = !barriers || !head.finish();
   if (barriers) state_.barriers_ = std::move(*barriers);

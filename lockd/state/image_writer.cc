@@ -44,7 +44,7 @@ void State::write_head(base::Buffer& out) const {
                           : image::kVersion);
   writer.u32(0);
   const std::size_t begin = out.size();
-  writer.u64(static_cast<std::uint64_t>(longest_lease_.count()));
+  write_lease(writer, longest_lease_);
   const std::optional<RingId> cold =
       MUTANT("state_cold_flag_not_replicated") ? std::nullopt : cold_;
   writer.u8(cold ? 1 : 0);
@@ -66,6 +66,11 @@ void State::write_head(base::Buffer& out) const {
   if (has(feature::minimum_holds)) holds_.serialize(writer);
   if (has(feature::stored_results)) results_.serialize(writer);
   if (has(feature::node_returns)) boots_.serialize(writer);
+  if (has(feature::session_leases)) {
+    writer.u8(terms_ ? 1 : 0);
+    if (terms_) terms_->serialize(writer);
+    sessions_.serialize_lease_states(writer);
+  }
   set_length(out, begin);
 }
 

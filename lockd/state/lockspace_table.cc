@@ -228,9 +228,10 @@ std::vector<std::string> LockspaceTable::depart(const Processor& processor) {
   return changed;
 }
 
-std::vector<std::string> LockspaceTable::settle(const Processor& processor) {
+std::vector<std::string> LockspaceTable::settle(const Processor& processor,
+                                                const std::vector<std::string>& names) {
   std::vector<std::string> settled;
-  for (const std::string& name : gone_from(processor)) {
+  for (const std::string& name : names) {
     edit(name, [&](Lockspace& lockspace) {
       std::erase_if(lockspace.gone,
                     [&](const LockspaceMember& member) { return member.processor == processor; });

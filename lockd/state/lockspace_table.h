@@ -88,8 +88,10 @@ class LockspaceTable {
   // It is no member any more. Returns the lockspaces that this has changed.
   std::vector<std::string> depart(const Processor& processor);
 
-  // Nothing of this processor is left. Returns the lockspaces in which nobody is gone any more.
-  std::vector<std::string> settle(const Processor& processor);
+  // Nothing of this processor is left in these lockspaces. Returns those in which nobody is gone
+  // any more.
+  std::vector<std::string> settle(const Processor& processor,
+                                  const std::vector<std::string>& names);
 
   // Who is gone from some lockspace and not settled; and from which.
   std::set<Processor> gone() const;

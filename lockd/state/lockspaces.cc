@@ -281,11 +281,26 @@ bool State::is_waited_for(const Processor& gone) {
   return false;
 }
 
+// A session with a long lease delays only the lockspaces that it uses. Otherwise one backup job
+// would delay the recovery of every journal of its node.
+bool State::has_long_lease_in(const Processor& gone, const std::string& name) const {
+  if (MUTANT("lockspace_ignores_long_leases")) return false;
+  const Lockspace& lockspace = *lockspaces_.find(name);
+  return std::ranges::any_of(sessions_.left_with_chosen_lease(gone), [&](SessionId id) {
+    ++work_.others;
+    return lockspace.users.contains(id) || locks_.holds_in(id, base::bytes_of(name)) ||
+           MUTANT("long_lease_delays_every_lockspace");
+  });
+}
+
 void State::settle_lockspaces(Effects& effects) {
   for (const Processor& processor : lockspaces_.gone()) {
     if (is_waited_for(processor)) continue;
-    rejoin_lockspaces(processor, effects);
-    for (const std::string& name : lockspaces_.settle(processor)) {
+    std::vector<std::string> names = lockspaces_.gone_from(processor);
+    std::erase_if(names,
+                  [&](const std::string& name) { return has_long_lease_in(processor, name); });
+    rejoin_lockspaces(processor, names, effects);
+    for (const std::string& name : lockspaces_.settle(processor, names)) {
       tell_lockspace(name, effects);
       // The last one takes the lockspace with it, and whoever still used it is in none.
       if (!lockspaces_.find(name)) change_barrier_members(name, {}, effects);

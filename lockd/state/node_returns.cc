@@ -78,10 +78,11 @@ void State::return_lockspaces(const Step& step) {
   }
 }
 
-void State::rejoin_lockspaces(const Processor& gone, Effects& effects) {
+void State::rejoin_lockspaces(const Processor& gone, const std::vector<std::string>& names,
+                              Effects& effects) {
   const std::optional<Processor> successor = boots_.successor_of(gone);
   if (!successor || MUTANT("lockspaces_lost_in_restart")) return;
-  for (const std::string& name : lockspaces_.gone_from(gone)) {
+  for (const std::string& name : names) {
     const Lockspace& lockspace = *lockspaces_.find(name);
     const std::uint32_t joins = lockspace.joins_of_gone(gone);
     if (joins == 0) continue;

@@ -14,6 +14,7 @@ std::optional<SessionId> State::house_of(const Processor& daemon) {
   house.at = house.opened_by = daemon;
   house.generation = kFirstGeneration;
   house.program = "lockd";
+  house.lease_state = first_lease_state(daemon.node);
   sessions_.add(house);
   return house.id;
 }

@@ -7,6 +7,7 @@
 #include "base/mutant.h"
 #include "dlm/slots.h"
 #include "liblock/protocol/messages.h"
+#include "lockd/state/lease_terms.h"
 
 namespace lockd {
 namespace {
@@ -57,6 +58,12 @@ std::uint64_t digest_of_life(const Session& session) {
       .word(session.pid)
       .bytes(base::bytes_of(session.program));
   for (const std::uint32_t group : session.groups) digest.word(group);
+  const LeaseState& lease_state = session.lease_state;
+  if (lease_state.length != base::Duration::zero())
+    digest.word(static_cast<std::uint64_t>(lease_state.length.count()))
+        .word(lease_state.chosen ? 1 : 0);
+  if (lease_state.revoked)
+    digest.word(base::value(lease_state.revoked->node)).word(lease_state.revoked->uid);
   return digest.value();
 }
 
@@ -260,6 +267,16 @@ const std::set<SessionId>& SessionTable::of_user(base::NodeId node, std::uint32_
   return at == per_user_.end() ? kNone : at->second;
 }
 
+const std::set<SessionId>& SessionTable::left_with_chosen_lease(const Processor& at) const {
+  static const std::set<SessionId> kNone;
+  const auto found = left_with_chosen_lease_.find(at);
+  return found == left_with_chosen_lease_.end() ? kNone : found->second;
+}
+
+base::Duration SessionTable::longest_lease() const {
+  return counts_by_lease_.empty() ? base::Duration::zero() : counts_by_lease_.rbegin()->first;
+}
+
 bool SessionTable::count_open(const Processor& by, OpenNumber number) {
   auto at = daemons_.find(by.node);
   if (at == daemons_.end()) {
@@ -343,6 +360,13 @@ void SessionTable::move_closed(SessionId id, const Processor& at, const Standing
   enter(session);
 }
 
+void SessionTable::set_lease_state(SessionId id, const LeaseState& lease_state) {
+  Session& session = sessions_.at(id);
+  withdraw(session);
+  session.lease_state = lease_state;
+  enter(session);
+}
+
 void SessionTable::remove(SessionId id) {
   auto at = sessions_.find(id);
   CHECK(at != sessions_.end() && at->second.dead());
@@ -414,6 +438,27 @@ SessionTable SessionTable::deserialize(base::ByteReader& in, const SessionLimits
   return table;
 }
 
+void SessionTable::serialize_lease_states(base::ByteWriter& out) const {
+  for (const auto& [id, session] : sessions_) {
+    const LeaseState& lease_state = session.lease_state;
+    write_lease(out, lease_state.length);
+    out.u8(lease_state.chosen ? 1 : 0);
+    out.u8(lease_state.revoked ? 1 : 0);
+    if (!lease_state.revoked) continue;
+    out.node(lease_state.revoked->node);
+    out.u32(lease_state.revoked->uid);
+  }
+}
+
+void SessionTable::deserialize_lease_states(base::ByteReader& in) {
+  for (const auto& [id, session] : sessions_) {
+    LeaseState lease_state{read_lease(in), in.count8(1) == 1};
+    if (in.count8(1) == 1) lease_state.revoked = Revocation{in.node(), in.u32()};
+    if (in.failed()) return;
+    set_lease_state(id, lease_state);
+  }
+}
+
 template <typename Change>
 void SessionTable::edit(SessionId id, Change change) {
   auto at = sessions_.find(id);
@@ -434,7 +479,13 @@ void SessionTable::enter(Session& session) {
   if (session.orphaned()) orphans_.insert(session.id);
   if (session.dead()) dead_.insert(session.id);
   if (session.bequeathed()) bequeathed_.insert(session.id);
-  if (session.orphaned() || session.dead()) ++left_[session.at];
+  ++counts_by_lease_[session.lease_state.length];
+  if (!session.orphaned() && !session.dead()) return;
+  if (session.lease_state.chosen) {
+    left_with_chosen_lease_[session.at].insert(session.id);
+  } else {
+    ++left_[session.at];
+  }
 }
 
 void SessionTable::withdraw(const Session& session) {
@@ -445,8 +496,16 @@ void SessionTable::withdraw(const Session& session) {
     if (user->second.empty()) per_user_.erase(user);
   }
   bequeathed_.erase(session.id);
+  const auto lease = counts_by_lease_.find(session.lease_state.length);
+  if (--lease->second == 0) counts_by_lease_.erase(lease);
   const bool left = orphans_.erase(session.id) + dead_.erase(session.id) > 0;
   if (!left) return;
+  if (session.lease_state.chosen) {
+    const auto chosen = left_with_chosen_lease_.find(session.at);
+    chosen->second.erase(session.id);
+    if (chosen->second.empty()) left_with_chosen_lease_.erase(chosen);
+    return;
+  }
   const auto at = left_.find(session.at);
   if (--at->second == 0) left_.erase(at);
 }

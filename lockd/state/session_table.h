@@ -16,6 +16,7 @@
 
 #include "base/bytes.h"
 #include "base/ids.h"
+#include "base/time.h"
 #include "dlm/mode.h"
 #include "dlm/table.h"
 #include "lockd/state/command.h"
@@ -121,6 +122,19 @@ struct AwaitsNode {
 
 using Standing = std::variant<Attached, Orphaned, Dead, Bequeathed, BequeathedOrphan, AwaitsNode>;
 
+// The administrator who has revoked a session.
+struct Revocation {
+  base::NodeId node{};
+  std::uint32_t uid = 0;
+};
+
+// What a session has from feature::session_leases on. Before that, it is empty.
+struct LeaseState {
+  base::Duration length{0};  // S in docs/safety.md.
+  bool chosen = false;       // The program has asked for more than its node's lease.
+  std::optional<Revocation> revoked{};
+};
+
 struct Session {
   SessionId id{};
   Secret secret;
@@ -140,6 +154,8 @@ struct Session {
   std::uint32_t pid = 0;
   std::string program;
   std::vector<std::uint32_t> groups;  // The user's other ones.
+
+  LeaseState lease_state;
 
   // No request at or below it is ever executed (again).
   RequestId acknowledged{};
@@ -226,8 +242,13 @@ class SessionTable {
   // Those of a user at a node; uids of machines are unrelated.
   const std::set<SessionId>& of_user(base::NodeId node, std::uint32_t uid) const;
 
-  // Whether an orphan or a dead one is left that this daemon served last.
+  // Whether an orphan or a dead one is left that this daemon served last. Sessions that have chosen
+  // their lease do not count there, and are listed instead.
   bool left_any(const Processor& at) const { return left_.count(at) != 0; }
+  const std::set<SessionId>& left_with_chosen_lease(const Processor& at) const;
+
+  // The longest lease of any session, or zero.
+  base::Duration longest_lease() const;
 
   // Notes the number of an OPEN. False if there are too many daemons to note one of another.
   bool count_open(const Processor& by, OpenNumber number);
@@ -245,6 +266,9 @@ class SessionTable {
   // Assigns a session that leaves orphans to this daemon.
   void move_closed(SessionId id, const Processor& at, const Standing& standing);
 
+  // The session may be dead.
+  void set_lease_state(SessionId id, const LeaseState& lease_state);
+
   // Raises the acknowledged mark and forgets the replies up to it.
   void acknowledge(SessionId id, RequestId up_to);
 
@@ -261,6 +285,11 @@ class SessionTable {
   // itself.
   static SessionTable deserialize(base::ByteReader& in, const SessionLimits& limits,
                                   bool with_groups);
+
+  // The lease states are a separate part of the image, because they follow the cluster format
+  // there.
+  void serialize_lease_states(base::ByteWriter& out) const;
+  void deserialize_lease_states(base::ByteReader& in);
 
  private:
   struct Daemon {
@@ -289,6 +318,8 @@ class SessionTable {
   std::set<std::tuple<Processor, OpenNumber, SessionId>> opened_;
   std::map<std::pair<base::NodeId, std::uint32_t>, std::set<SessionId>> per_user_;
   std::map<Processor, std::size_t> left_;  // How many orphans and dead ones.
+  std::map<Processor, std::set<SessionId>> left_with_chosen_lease_;
+  std::map<base::Duration, std::size_t> counts_by_lease_;
 };
 
 }  // namespace lockd

@@ -139,10 +139,6 @@ void State::start_cold(RingId ring, std::uint64_t token_base, base::Duration lon
   raise_longest_lease(longest_lease);
 }
 
-void State::raise_longest_lease(base::Duration at_least) {
-  longest_lease_ = std::max(longest_lease_, at_least);
-}
-
 void State::on(const Step& step, const Open& open) {
   step.effects.push_back(open_session(step, open));
 }
@@ -175,6 +171,7 @@ Opened State::open_session(const Step& step, const Open& open) {
   session.pid = open.pid;
   session.program = open.program;
   if (has(feature::shares)) session.groups = open.groups;
+  session.lease_state = first_lease_state(step.origin.node);
   opened.outcome = Opened::Outcome::opened;
   opened.session = session.id;
   opened.generation = session.generation;
@@ -194,6 +191,8 @@ Resumed::Outcome State::resume_session(const Step& step, const Resume& resume) {
   if (resume.instance != session->instance && !MUTANT("state_resume_without_proof")) {
     return Resumed::Outcome::another_process;
   }
+  if (session->lease_state.revoked && !MUTANT("revoked_session_resumes"))
+    return refuse_revoked(step, *session);
   if (resume.generation <= session->generation) {
     bool again = resume.generation == session->generation && session->attached() &&
                  session->at == step.origin;
@@ -206,6 +205,7 @@ Resumed::Outcome State::resume_session(const Step& step, const Resume& resume) {
       MUTANT("state_resume_keeps_generation") ? session->generation : resume.generation;
   const Processor before = session->at;
   sessions_.attach(session->id, step.origin, generation);
+  raise_to_node_lease(*session);
   results_.on_resume(*session);
   return_to_lockspaces(session->id, before, step.effects);
   settle_lockspaces(step.effects);
@@ -244,7 +244,9 @@ void State::end_session(const Session& session, SessionEnded::Reason reason, dlm
   effects.push_back(SessionEnded{session.at, session.id, session.generation, reason});
   end_at_barriers(session, effects);
   results_.remove(session.id);
-  sessions_.kill(session.id, how);
+  const bool leaves_nothing =
+      session.lease_state.revoked && !MUTANT("revoked_session_leaves_orphans");
+  sessions_.kill(session.id, leaves_nothing ? dlm::Ending::purged : how);
 }
 
 void State::on(const Step& step, const Purge&) {
@@ -295,6 +297,7 @@ void State::follow_format() {
 void State::on(const Step& step, const ColdEnd& end) {
   if (cold_ != end.cold) return;
   cold_.reset();
+  if (terms_) longest_lease_ = base::Duration::zero();
   free_some(kNobody, limits_.purge_step, step.effects);
 }
 
@@ -420,6 +423,7 @@ std::uint64_t State::digest() const {
   digest = dlm::mix(digest, static_cast<std::uint64_t>(longest_lease_.count()));
   if (!holds_.all().empty()) digest = dlm::mix(digest, holds_.digest());
   if (membership_) digest = dlm::mix(digest, membership_digest_);
+  if (terms_) digest = dlm::mix(digest, terms_->digest());
   for (const auto& [session, lockspace] : drops_) {
     digest = dlm::hash_bytes(dlm::mix(digest, base::value(session)), base::bytes_of(lockspace));
   }

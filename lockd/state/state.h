@@ -26,6 +26,7 @@
 #include "lockd/members/membership.h"
 #include "lockd/state/command.h"
 #include "lockd/state/effects.h"
+#include "lockd/state/lease_terms.h"
 #include "lockd/state/lockspace_table.h"
 #include "lockd/state/minimum_holds.h"
 #include "lockd/state/node_boots.h"
@@ -120,6 +121,13 @@ class State {
   void raise_token_base(std::uint64_t base) { locks_.raise_token_base(base); }
   void raise_longest_lease(base::Duration at_least);
 
+  // At each ACTIVATE with feature::session_leases, after its departures. The first call gives every
+  // session the table's longest lease [safety rule 92].
+  void set_lease_terms(const LeaseTerms& terms);
+
+  // Undoes that before the cluster format falls, which happens only after a void attempt.
+  void drop_lease_terms();
+
   // The session in whose name this daemon has its rights, if it has any, and what it may not grant
   // under them to this user: locks that the order would refuse.
   std::optional<SessionId> house_of(const Processor& daemon) const {
@@ -168,7 +176,18 @@ class State {
   // The ring that made the table cold, while it is.
   std::optional<RingId> cold() const { return cold_; }
 
-  base::Duration longest_lease() const { return longest_lease_; }
+  // It is null before feature::session_leases.
+  const LeaseTerms* lease_terms() const { return terms_ ? &*terms_ : nullptr; }
+
+  // No lease that may be running, or that can begin in this epoch, is longer.
+  base::Duration longest_lease() const;
+
+  // The longest lease that may have been promised for locks that a cold table does not know.
+  base::Duration cold_lease() const { return longest_lease_; }
+
+  // The lease that every wait for this session, or for a new one at this node, must outlast.
+  base::Duration lease_of(const Session& session) const;
+  base::Duration lease_at(base::NodeId node) const;
 
   // No token below it is drawn any more: what an EXCHANGE reports of a donor's counter.
   std::uint64_t next_token() const { return locks_.next_token(); }
@@ -289,6 +308,19 @@ class State {
   void on(const Step& step, const KeepLock& keep);
   void on(const Step& step, const HoldTick& tick);
   Status begin_hold(const KeepLock& keep, Effects& effects);
+  void release_hold(SessionId id);
+
+  // Leases: leases.cc.
+  void on(const Step& step, const RaiseLease& raise);
+  LeaseState first_lease_state(base::NodeId node) const;
+  void raise_to_node_lease(const Session& session);
+
+  // Revocation: revocation.cc.
+  void on(const Step& step, const Revoke& revoke);
+  Status revoke_grant(const Step& step, const Revoke& revoke);
+  void revoke_session(const Session& session, const Revocation& author, Effects& effects);
+  void end_holds_on(const dlm::ResourceName& name, Effects& effects);
+  Resumed::Outcome refuse_revoked(const Step& step, const Session& session);
 
   // Rights of nodes: rights.cc.
   void on(const Step& step, const Publish& publish);
@@ -341,6 +373,7 @@ class State {
   void keep_earlier_lives(const Processor& gone);
   void return_to_lockspaces(SessionId id, const Processor& before, Effects& effects);
   bool is_waited_for(const Processor& gone);
+  bool has_long_lease_in(const Processor& gone, const std::string& name) const;
   void settle_lockspaces(Effects& effects);
 
   // Short absences of a daemon: node_returns.cc.
@@ -352,7 +385,8 @@ class State {
   bool is_on_machine_of(const Session& owner, base::NodeId node, std::uint32_t uid) const;
 
   // Gives a node that has returned new slots, just before its old ones are reported as recovered.
-  void rejoin_lockspaces(const Processor& gone, Effects& effects);
+  void rejoin_lockspaces(const Processor& gone, const std::vector<std::string>& names,
+                         Effects& effects);
 
   // Whether the node is back, and only waits for the recovery of its old slot.
   bool is_returning(const Lockspace& lockspace, const Processor& daemon) const;
@@ -401,7 +435,10 @@ class State {
 
   // What ended sessions have left in these lockspaces is being freed.
   std::set<std::pair<SessionId, std::string>> drops_;
+
+  // With lease terms it covers only an unfinished cold start, because each session has its own.
   base::Duration longest_lease_{0};
+  std::optional<LeaseTerms> terms_;
   std::optional<Membership> membership_;
   std::uint64_t membership_digest_ = 0;  // Of it, since it is long and seldom changes.
 

@@ -21,6 +21,8 @@ int main(void) {
  *
  * A lock can still be lost, for example if the local daemon dies or the machine is cut off from the
  * cluster. Each lock therefore has a deadline, which is extended as long as the daemon responds.
+Set
+ * lease_ms in lock_options if the work must survive longer outages.
  *  - Call lock_is_held() before each action that the lock protects. It reads the clocks in the
  *    calling thread, so the result is correct even after the program has been suspended.
  *  - Poll lock_lost_fd() to be notified of a loss while you wait or work.
@@ -32,7 +34,7 @@ int main(void) {
  *
  * A hung program keeps its locks until it exits, unless it has set silence_ms in lock_options.
  * `lockctl show NAME` reports when a holder last called the library. To free its lock, terminate
- * the process.
+ * the process or use `lockctl revoke`.
  *
  * A program with an event loop calls lock_dispatch() when lock_fd() is readable or
  * lock_timeout_ms() has elapsed. Callbacks run only in that call. A program that dispatches
@@ -174,6 +176,18 @@ typedef struct lock_options {
    * grant locally a lock that its node uses repeatedly, which is several times faster
    * (docs/locks.md). */
   int no_rights;
+
+  /* The session's lease in milliseconds, at most 600000. 0 selects the node's lease, which is 2 s
+   * by default, and a shorter lease is raised to that. The locks survive an outage of about the
+   * lease minus three seconds. In return, others wait for the whole lease if this machine fails,
+   * and a client with a longer lease than its node uses no cached locks. A lease above the
+   * cluster's lease_max_ms is refused (docs/leases.md). Libraries before version 0.10.0 ignore this
+   * field. */
+  int64_t lease_ms;
+
+  /* Like lease_ms, but the client accepts a shorter lease if the cluster allows no more. It is used
+   * only if lease_ms is 0. lock_lease_ms() returns the result. */
+  int64_t preferred_lease_ms;
 } lock_options;
 
 /* Connects to the daemon and opens a session. `options` may be NULL to use the defaults. The call
@@ -186,12 +200,17 @@ typedef struct lock_options {
  *  - NOT_QUORATE: the daemon has no quorum.
  *  - DAEMON_GONE: the daemon did not reply in time.
  *  - LIMIT: a limit was reached.
- *  - VERSION: the daemon's version is incompatible.
+ *  - VERSION: the daemon's version is incompatible, or the cluster is too old for lease_ms.
  *  - PROTOCOL: the daemon sent an invalid reply.
- *  - INVALID: the socket path is too long.
+ *  - INVALID: an option is out of range, or lease_ms exceeds the cluster's limit.
  *  - SYSTEM: the process is out of memory or file descriptors.
  */
 LOCK_API int lock_connect(const lock_options* options, lock_client** client);
+
+/* Returns the lease in milliseconds that the cluster has granted for lease_ms or
+ * preferred_lease_ms, or 0 if neither was set. The call never blocks. If the client later has to
+ * open a new session and the cluster no longer allows lease_ms, its calls fail with INVALID. */
+LOCK_API uint64_t lock_lease_ms(lock_client* client);
 
 /* Closes the session without blocking. Its locks are released, at the latest when the daemon sees
  * the connection close. No other call on the client may be in progress. Pending callbacks are
@@ -312,6 +331,13 @@ LOCK_API int lock_lost_fd(lock_client* client);
  *  - FORKED: the handle belongs to the parent process.
  */
 LOCK_API int lock_next_lost(lock_client* client, lock_grant* grant);
+
+/* If an administrator has revoked the lock, copies a sentence that says so into `text`,
+ * NUL-terminated and truncated to `size`, and returns its length without the NUL. Otherwise it
+ * returns 0. A revoked lock is in jeopardy until its deadline, and is then lost. The library
+ * remembers the last revocation. The call never blocks. */
+LOCK_API size_t lock_revocation(lock_client* client, const lock_grant* grant, char* text,
+                                size_t size);
 
 /* Interrupts waits from another thread or a signal handler. After a call with nonzero `on`, current
  * and future waits of this client for a lock, conversion or barrier return CANCELLED, until the

@@ -1,12 +1,28 @@
 #include "lockd/clients/access/permissions.h"
 
 #include <algorithm>
+#include <string_view>
 
 #include "base/mutant.h"
 
 namespace lockd {
 
 namespace protocol = liblock::protocol;
+
+namespace {
+
+// lockd-restart takes its lock here, so whoever could block this lockspace could block updates.
+constexpr std::string_view kReservedLockspace = "lockd";
+
+std::optional<std::string> reservation(const AccessRules& access, const Peer& peer,
+                                       std::string_view lockspace) {
+  if (lockspace != kReservedLockspace || access.is_owner(peer) || MUTANT("user_blocks_restarts"))
+    return std::nullopt;
+  return "the lockspace \"lockd\" is reserved for root and the user that runs lockd; use another "
+         "one";
+}
+
+}  // namespace
 
 // Whether the lock that a process has left behind is another user's; root may have it. The table
 // can change before the request is ordered, so with feature::checked_adoption it checks again.
@@ -26,9 +42,10 @@ bool Permissions::adopts_of_another(const SessionSlot& slot,
 std::optional<std::string> Permissions::why_denied(ConnectionId id, const SessionSlot& slot,
                                                    RequestId request, const std::string& lockspace,
                                                    const std::string& resource) const {
-  if (access_.empty()) return std::nullopt;
-  auto why =
-      access_.refusal(connections_.find(id)->wire.peer(), base::Access::lock, lockspace, resource);
+  if (access_.empty() && lockspace != kReservedLockspace) return std::nullopt;
+  const Peer& peer = connections_.find(id)->wire.peer();
+  auto why = access_.refusal(peer, base::Access::lock, lockspace, resource);
+  if (!why) why = reservation(access_, peer, lockspace);
   const State* table = why ? replica_.last_table() : nullptr;
   const auto known = table ? table->find_lock(slot.id, request) : std::nullopt;
   const bool again = known && base::text_of(known->on.lockspace) == lockspace &&
@@ -56,6 +73,8 @@ std::optional<std::string> Permissions::why_no_administrator(ConnectionId id,
                                                              const std::string& lockspace,
                                                              const std::string& resource) const {
   const Peer& peer = connections_.find(id)->wire.peer();
+  if (auto why = reservation(access_, peer, lockspace))
+    return reported(id, lockspace, resource, std::move(why));
   const auto judgement = access_.judge(peer, base::Access::administer, lockspace, resource);
   if (judgement.verdict == AccessRules::Verdict::allowed) return std::nullopt;
   if (MUTANT("sessions_anybody_administers")) return std::nullopt;
@@ -64,6 +83,14 @@ std::optional<std::string> Permissions::why_no_administrator(ConnectionId id,
       access_.refusal(peer, base::Access::administer, lockspace, resource)
           .value_or(
               "only root, the user that runs lockd, and users allowed by a rule may do that"));
+}
+
+std::optional<std::string> Permissions::why_no_owner(ConnectionId id) const {
+  if (access_.is_owner(connections_.find(id)->wire.peer()) || MUTANT("anybody_revokes"))
+    return std::nullopt;
+  return reported(id, {}, {},
+                  "only root and the user that runs lockd may do that, and only on a node; log in "
+                  "to a node and use sudo");
 }
 
 std::optional<std::string> Permissions::reported(ConnectionId id, const std::string& lockspace,

@@ -26,6 +26,7 @@ class Permissions {
                                         const liblock::operations::OnBarrier& on) const;
   std::optional<std::string> why_no_administrator(ConnectionId id, const std::string& lockspace,
                                                   const std::string& resource = {}) const;
+  std::optional<std::string> why_no_owner(ConnectionId id) const;
 
  private:
   std::optional<std::string> reported(ConnectionId id, const std::string& lockspace,

@@ -57,6 +57,14 @@ void Rights::make_room(Instant now, const SessionSlot& slot, std::size_t locks) 
   if (!has_room(slot, locks)) publish(now, slot.id);
 }
 
+// A cache entry waits only for this node's lease, but a resumed session may rely on a longer
+// promise of its previous node [safety rule 89].
+bool Rights::may_cache_for(const SessionSlot& slot, const State& table) const {
+  if (MUTANT("long_lease_gets_cached_locks") && slot.final_lease > table.lease_at(self_.node))
+    return true;
+  return slot.takes_rights && slot.final_lease <= table.lease_at(self_.node);
+}
+
 // Only what nobody else has to know of [safety rule 64].
 bool Rights::may_grant(Instant now, const SessionSlot& slot, const protocol::Acquire& asked,
                        const Right& right) const {
@@ -69,9 +77,10 @@ bool Rights::may_grant(Instant now, const SessionSlot& slot, const protocol::Acq
   const bool here = replica_.lease_left(now, slot.id, slot.generation) > base::Duration::zero() ||
                     MUTANT("right_used_without_lease") || MUTANT("right_grants_to_moved_session");
   return table != nullptr && here && reviewed_ == replica_.table_version() &&
-         slot.phase == SessionSlot::Phase::attached && slot.takes_rights && asked.plain() && room &&
-         (fresh || MUTANT("right_grants_repeated")) && dlm::covers(right.mode, asked.mode) &&
-         has_room(slot, 1) && table->lets_hold(slot.id, asked.lockspace, held_.size() + 1);
+         slot.phase == SessionSlot::Phase::attached && may_cache_for(slot, *table) &&
+         asked.plain() && room && (fresh || MUTANT("right_grants_repeated")) &&
+         dlm::covers(right.mode, asked.mode) && has_room(slot, 1) &&
+         table->lets_hold(slot.id, asked.lockspace, held_.size() + 1);
 }
 
 std::optional<Reply> Rights::acquire(Instant now, const SessionSlot& slot,
@@ -157,7 +166,7 @@ std::optional<Rights::Released> Rights::release(Instant now, SessionSlot& slot,
 
 base::LockFlags Rights::wish(Instant now, const SessionSlot& slot, RequestId lock) {
   const State* table = replica_.table();
-  if (!config_.wanted || ended_ || !slot.takes_rights || table == nullptr ||
+  if (!config_.wanted || ended_ || table == nullptr || !may_cache_for(slot, *table) ||
       !(table->has(feature::cached_locks) || MUTANT("right_asked_of_old_nodes"))) {
     return 0;
   }

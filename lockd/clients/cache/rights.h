@@ -178,6 +178,7 @@ class Rights {
   using ByName = std::map<std::string, Right, std::less<>>;
 
   bool has_room(const SessionSlot& slot, std::size_t more) const;
+  bool may_cache_for(const SessionSlot& slot, const State& table) const;
   bool may_grant(Instant now, const SessionSlot& slot, const liblock::protocol::Acquire& asked,
                  const Right& right) const;
   void publish(Instant now, ByName::iterator right, std::uint64_t& reason);

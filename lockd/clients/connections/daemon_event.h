@@ -72,8 +72,9 @@ struct EventsDropped {
   std::uint64_t count = 0;
 };
 
-using DaemonEvent = std::variant<ClientRefused, ClientDropped, RequestDenied, SessionLost,
-                                 ConfigurationChanged, PhaseChanged, QuorumRuleChanged,
-                                 DaemonStopping, DaemonFailed, EventsDropped, ExpiredOrphans>;
+using DaemonEvent =
+    std::variant<ClientRefused, ClientDropped, RequestDenied, SessionLost, ConfigurationChanged,
+                 PhaseChanged, QuorumRuleChanged, DaemonStopping, DaemonFailed, EventsDropped,
+                 ExpiredOrphans, LostLocks, RevokedGrant>;
 
 }  // namespace lockd

@@ -291,6 +291,13 @@ void Requests::on(Instant now, ConnectionId id, const protocol::SetPermissions& 
   take(now, *slot, change);
 }
 
+void Requests::on(Instant now, ConnectionId id, const protocol::Revoke& revoke) {
+  SessionSlot* slot = hear(now, id, revoke);
+  if (slot == nullptr) return;
+  if (const auto why = permissions_.why_no_owner(id)) return deny(now, *slot, revoke.request, *why);
+  take(now, *slot, revoke);
+}
+
 // The session was resumed before the client could ask. PUBLISH adds no lock to it after that, so
 // the answer is final [safety rule 67].
 void Requests::on(Instant now, ConnectionId id, const protocol::ConfirmHold& confirm) {
@@ -437,6 +444,8 @@ std::string Requests::advice_on(Instant now, const SessionSlot& slot, const Comm
       return "the flags conflict with each other or with the mode; see the documentation of the "
              "call";
     case Status::not_permitted:
+      if (std::holds_alternative<Revoke>(asked))
+        return "the lock is only cached by a daemon, which gives it up when a program asks for it";
       if (std::holds_alternative<SetPermissions>(asked))
         return "only root and the owner of a lockspace can change its permissions";
       if (const auto* acquire = std::get_if<Acquire>(&asked);

@@ -12,6 +12,7 @@
 #include "base/time.h"
 #include "liblock/protocol/messages.h"
 #include "lockd/clients/access/access_rules.h"
+#include "lockd/clients/queries/lease_queries.h"
 #include "lockd/clients/queries/ring_queries.h"
 #include "lockd/replica/replica.h"
 
@@ -81,6 +82,13 @@ class Queries {
   }
   liblock::protocol::Why answer(Instant now, const liblock::protocol::WhyQuery& query) const {
     return lockd::answer(now, config_.ring, query);
+  }
+  liblock::protocol::Leases answer(Instant /*now*/,
+                                   const liblock::protocol::LeasesQuery& query) const {
+    return lockd::answer(replica_, query);
+  }
+  liblock::protocol::Ages answer(Instant /*now*/, const liblock::protocol::AgesQuery& query) const {
+    return lockd::answer(replica_, config_.clock_set(), query);
   }
   liblock::protocol::Health answer(Instant now, const liblock::protocol::HealthQuery& query) const;
   liblock::protocol::Outsiders answer(Instant now,

@@ -97,15 +97,24 @@ protocol::LeaseNote Answers::promise(Instant now, SessionSlot& slot) {
                        ? replica_.lease_left(now)
                        : replica_.lease_left(now, slot.id, slot.generation);
   if (note.remaining == base::Duration{0}) return note;
-  const bool margin = !MUTANT("session_closed_without_margin");
+  note.remaining += slot.extension;
+  const base::Duration zero{0};
   slot.promise(*replica_.lease_deadline() +
-               (margin ? config_.margin + replica_.extra_margin() : base::Duration{0}));
+               (MUTANT("session_closed_after_node_lease") ? zero : slot.extension) +
+               (MUTANT("session_closed_without_margin") ? zero : margin_of(slot)));
   return note;
 }
 
+base::Duration Answers::margin_of(const SessionSlot& slot) const {
+  const base::Duration margin = config_.margin + replica_.extra_margin();
+  if (slot.extension == base::Duration{0} || MUTANT("long_lease_has_short_margin")) return margin;
+  return margin + replica_.wait_for(slot.extension) - slot.extension;
+}
+
+// A revoked session would lose a new lock before its work is done.
 bool Answers::has_ended(const SessionSlot& slot) const {
   const Session* session = replica_.table()->find(slot.id);
-  return session == nullptr || session->ended();
+  return session == nullptr || session->ended() || session->lease_state.revoked;
 }
 
 void Answers::answer(Instant now, SessionSlot& slot, const Reply& outcome, protocol::Answer answer,
@@ -122,6 +131,7 @@ void Answers::answer(Instant now, SessionSlot& slot, const Reply& outcome, proto
     reply.token = MUTANT("canary_locks") ? Token{base::value(outcome.token) + 1} : outcome.token;
     if (!MUTANT("sessions_value_not_told")) reply.value = outcome.value;
     ++statistics_.granted_told;
+    slot.loss_reported = false;
   }
   reply.note = note(now, slot);
   if (LapseDetector* detector = old_libraries_.detector(slot.id)) detector->on_reply(reply.request);

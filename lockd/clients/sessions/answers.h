@@ -38,6 +38,9 @@ class Answers {
     answer(now, slot, Reply{request, {}, {}, {}}, answer_);
   }
 
+  // How long the session's locks stay blocked after its deadline. The drift grows with the lease.
+  base::Duration margin_of(const SessionSlot& slot) const;
+
   void welcome(Instant now, SessionSlot& slot, liblock::protocol::Welcome welcome);
 
   // Sends a notification. A disconnected client is notified when it reconnects.

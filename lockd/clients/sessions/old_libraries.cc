@@ -44,7 +44,7 @@ void OldLibraries::on(base::Instant now, SessionId session,
   const auto lock = table != nullptr ? table->find_lock(session, release.lock) : std::nullopt;
   if (!lock || !lock->granted || MUTANT("old_cached_lock_released_early")) return;
   const bool writes = lock->mode == dlm::Mode::ex || lock->mode == dlm::Mode::pw;
-  if (marked || !writes) extend_wait(now, client, replica_.promises_last());
+  if (marked || !writes) extend_wait(now, client, replica_.promises_last(session));
 }
 
 void OldLibraries::extend_wait(base::Instant now, Client& client, base::Duration length) {

@@ -13,6 +13,7 @@
 #include "barrier/barrier.h"
 #include "base/ids.h"
 #include "base/time.h"
+#include "liblock/protocol/lease_messages.h"
 #include "liblock/protocol/lent_places.h"
 #include "lockd/clients/connections/client_connection.h"
 #include "lockd/clients/locks/lock_times.h"
@@ -63,6 +64,22 @@ struct SessionSlot {
   // And that it borrows: by these places, which it gets over this connection.
   bool borrows = false;
   std::shared_ptr<liblock::protocol::LentPlaces> places;
+
+  // What its client has asked for and not yet been told, and whether it understands such answers.
+  std::optional<liblock::protocol::WantedLease> wanted_lease;
+  bool knows_leases = false;
+
+  // By how much the deadlines of its client exceed the node's [safety rule 88].
+  base::Duration extension{0};
+
+  // These are copied from the table only when it is final, because a command that is delivered in a
+  // transitional configuration may never reach the majority [safety rule 47]. The lease is zero
+  // before feature::session_leases.
+  base::Duration final_lease{0};
+  bool revoked = false;
+
+  // Its locks have been reported as lost, and it has not been granted another since.
+  bool loss_reported = false;
 
   // How often a RESUME was tried with a generation that turned out too low.
   unsigned overtaken = 0;

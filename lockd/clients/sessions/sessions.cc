@@ -17,6 +17,7 @@ namespace {
 using Phase = SessionSlot::Phase;
 
 constexpr std::string_view kSilent = "its client was silent for a whole lease";
+constexpr std::string_view kRevoked = "it was revoked";
 
 // A RESUME whose generation was too low is tried again with a higher one, but not for ever.
 constexpr unsigned kOvertakenMax = 8;
@@ -100,6 +101,11 @@ void Sessions::resume(Instant now, ConnectionId id, const protocol::Hello& hello
       return connections_.refuse(now, id, protocol::Refusal::session_lost,
                                  "the session has been closed");
     }
+    // A RESUME would fail too, but would start the wait again.
+    if (slot->revoked && !MUTANT("revoked_session_resumes")) {
+      return connections_.refuse(now, id, protocol::Refusal::session_lost,
+                                 revocation_of(*replica_.last_table(), slot->id));
+    }
     if (slot->connection) connections_.close(*slot->connection);
   } else if (known != nullptr && !base::same_secret(known->secret.bits, wanted.secret)) {
     // It must not hold the place of who comes with the right one.
@@ -117,7 +123,8 @@ void Sessions::resume(Instant now, ConnectionId id, const protocol::Hello& hello
   slot->silent = false;
   slot->welcome_due = SessionSlot::Welcome::resumed;
   slot->repeats_up_to.reset();
-  slot->takes_rights = slot->borrows = false;
+  slot->takes_rights = slot->borrows = slot->knows_leases = false;
+  slot->wanted_lease.reset();
   slot->places.reset();
   MOMENT("resume_under_way");
   slots_.forget_requests(*slot);
@@ -190,6 +197,7 @@ SessionSlot* Sessions::on(Instant now, const Resumed& resumed) {
       slot->phase = Phase::attached;
       slot->overtaken = 0;
       slots_.count_promises_elsewhere(now, *slot);
+      leases_.review(now, *slot);
       ++statistics_.sessions_resumed;
       if (!slot->connection) return nullptr;
       if (slot->welcome_due == SessionSlot::Welcome::none) {
@@ -210,6 +218,9 @@ SessionSlot* Sessions::on(Instant now, const Resumed& resumed) {
       return nullptr;
     case Resumed::Outcome::wrong_secret:
       lose(now, slot->id, "the session secret is wrong");
+      return nullptr;
+    case Resumed::Outcome::revoked:
+      lose(now, slot->id, kRevoked);
       return nullptr;
     case Resumed::Outcome::lost:
       lose_ended(now, slot->id);
@@ -250,13 +261,15 @@ void Sessions::lose(Instant now, SessionId id, std::string_view why, protocol::L
   SessionSlot& slot = *slots_.find(id);
   const std::optional<ConnectionId> connection = std::exchange(slot.connection, std::nullopt);
   const bool resumes = slot.welcome_due == SessionSlot::Welcome::resumed;
-  ++statistics_.sessions_lost;
+  const std::string revocation = revocation_of(*replica_.table(), id);
+  losses_.on_session_lost(slot, why);
   connections_.report(SessionLost{id, slot.uid, why});
   slots_.release(now, id);
   if (!connection) return;
   if (resumes) {
-    return connections_.refuse(now, *connection, protocol::Refusal::session_lost,
-                               "the session is lost: " + std::string(why));
+    return connections_.refuse(
+        now, *connection, protocol::Refusal::session_lost,
+        revocation.empty() ? "the session is lost: " + std::string(why) : revocation);
   }
   connections_.send(now, *connection, protocol::Lost{reason});
   connections_.close(*connection);
@@ -282,6 +295,7 @@ bool Sessions::shown_attached(const SessionSlot& slot) const {
 // A slot that may have lost its session loses it for ever [safety rule 7]; one whose session is an
 // orphan re-attaches it, if the client is still there.
 void Sessions::review_slot(Instant now, SessionSlot& slot) {
+  leases_.review(now, slot);
   const State& table = *replica_.table();
   const Session* session = table.find(slot.id);
   const bool gone = session == nullptr || session->ended();
@@ -320,28 +334,34 @@ void Sessions::detach_ghosts(Instant now) {
 
 void Sessions::sweep(Instant now) {
   const bool renewing = answers_.may_tell(now);
-  std::vector<SessionId> silent;
+  std::vector<SessionId> ended;
   slots_.for_each([&](SessionSlot& slot) {
-    if (connections_.is_shut_down() || slot.phase == Phase::closing || !slot.has_run_out(now)) {
+    const bool early = slot.revoked && MUTANT("revoked_session_closed_early");
+    if (connections_.is_shut_down() || slot.phase == Phase::closing ||
+        (!slot.has_run_out(now) && !early)) {
       return;
     }
     if (slot.may_be_served_elsewhere()) return;
+    losses_.on_run_out(now, slot);
     if (!slot.connection) return slots_.order_close(now, slot);
+    if (slot.revoked) return ended.push_back(slot.id);
     // This daemon may be the one that stood still: what the client sent meanwhile is read before
     // the next look. Who holds nothing and waits for nothing may be silent as long as he likes.
     const bool quiet = renewing && slot.phase == Phase::attached &&
                        base::elapsed_at_least(slot.heard, now) > config_.lease &&
                        (replica_.table()->locks().count_of(slot.id) > 0 ||
                         replica_.table()->barriers().takes_part(slot.id));
-    if (quiet && slot.silent) silent.push_back(slot.id);
+    if (quiet && slot.silent) ended.push_back(slot.id);
     slot.silent = quiet;
   });
-  for (const SessionId id : silent) end_silent(now, *slots_.find(id));
+  for (const SessionId id : ended) end_connected(now, *slots_.find(id));
 }
 
-void Sessions::end_silent(Instant now, SessionSlot& slot) {
-  ++statistics_.sessions_silent;
-  connections_.report(SessionLost{slot.id, slot.uid, kSilent});
+// A client that hears of the end hangs up, which would look like an exit. So it hears of it only
+// after its last deadline and the margin [safety rule 94].
+void Sessions::end_connected(Instant now, SessionSlot& slot) {
+  statistics_.sessions_silent += slot.revoked ? 0 : 1;
+  connections_.report(SessionLost{slot.id, slot.uid, slot.revoked ? kRevoked : kSilent});
   const ConnectionId connection = *slot.connection;
   slot.connection.reset();
   slots_.order_close(now, slot);

@@ -10,7 +10,9 @@
 #include "liblock/protocol/messages.h"
 #include "lockd/clients/connections/connections.h"
 #include "lockd/clients/sessions/answers.h"
+#include "lockd/clients/sessions/losses.h"
 #include "lockd/clients/sessions/outbox.h"
+#include "lockd/clients/sessions/session_leases.h"
 #include "lockd/clients/sessions/slots.h"
 #include "lockd/replica/replica.h"
 
@@ -19,8 +21,8 @@ namespace lockd {
 class Sessions {
  public:
   Sessions(const SessionsConfig& config, base::Processor self, Replica& replica, Outbox& outbox,
-           Slots& slots, Connections& connections, Answers& answers, SessionsStatistics& statistics,
-           std::function<Secret()> draw_secret)
+           Slots& slots, Connections& connections, Answers& answers, SessionLeases& leases,
+           Losses& losses, SessionsStatistics& statistics, std::function<Secret()> draw_secret)
       : config_(config),
         self_(self),
         replica_(replica),
@@ -28,6 +30,8 @@ class Sessions {
         slots_(slots),
         connections_(connections),
         answers_(answers),
+        leases_(leases),
+        losses_(losses),
         statistics_(statistics),
         draw_secret_(std::move(draw_secret)) {}
 
@@ -47,7 +51,8 @@ class Sessions {
   // The order knows the session no more.
   void lose_ended(Instant now, SessionId id);
 
-  // Closes the sessions of clients that are gone or silent, and can not rely on anything any more.
+  // Closes the sessions of clients that are gone, silent or revoked, and can not rely on anything
+  // any more.
   void sweep(Instant now);
 
   std::size_t per_user_max(std::uint32_t uid = 0) const;
@@ -63,7 +68,7 @@ class Sessions {
   void detach_ghosts(Instant now);
   void lose(Instant now, SessionId id, std::string_view why,
             liblock::protocol::LostReason reason = liblock::protocol::LostReason::expired);
-  void end_silent(Instant now, SessionSlot& slot);
+  void end_connected(Instant now, SessionSlot& slot);
 
   const SessionsConfig& config_;
   base::Processor self_;
@@ -72,6 +77,8 @@ class Sessions {
   Slots& slots_;
   Connections& connections_;
   Answers& answers_;
+  SessionLeases& leases_;
+  Losses& losses_;
   SessionsStatistics& statistics_;
   std::function<Secret()> draw_secret_;
 };

@@ -78,8 +78,11 @@ struct SessionsConfig {
   // If the lease has less time left than this, outcomes wait for the next renewal.
   base::Duration remaining_min = std::chrono::milliseconds(50);
 
-  // The longest time for which a client may rely on its locks after a reply. A client that is
-  // silent for this long loses them. It equals the replica's lease minus its margin.
+  // L in docs/safety.md.
+  base::Duration node_lease = std::chrono::seconds(2);
+
+  // The longest time for which a client with that lease may rely on its locks after a reply. If it
+  // is silent for this long, it loses them. It equals the node's lease minus its margin.
   base::Duration lease = std::chrono::milliseconds(1800);
 
   // A lock stays blocked for so long after its client's deadline. This is the configured margin,
@@ -109,7 +112,8 @@ struct SessionsStatistics {
   std::uint64_t sessions_refused = 0;
   std::uint64_t sessions_resumed = 0;
   std::uint64_t sessions_closed = 0;
-  std::uint64_t sessions_lost = 0;
+  std::uint64_t sessions_lost = 0;  // They have ended involuntarily, or have lost locks.
+  std::uint64_t locks_lost = 0;
   std::uint64_t sessions_silent = 0;     // Their clients were silent for a whole lease.
   std::uint64_t sessions_abandoned = 0;  // This daemon hung up, or the connection broke.
   std::uint64_t ghosts_detached = 0;

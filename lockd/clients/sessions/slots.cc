@@ -104,7 +104,10 @@ void Slots::order_resume(Instant now, SessionSlot& slot) {
 }
 
 void Slots::count_promises_elsewhere(Instant now, SessionSlot& slot) const {
-  if (!MUTANT("promise_elsewhere_forgotten")) slot.promise(now + replica_.promises_last());
+  if (!MUTANT("promise_elsewhere_forgotten"))
+    slot.promise(now + replica_.promises_last(MUTANT("promise_elsewhere_is_short")
+                                                  ? std::nullopt
+                                                  : std::optional(slot.id)));
 }
 
 void Slots::order_close(Instant now, SessionSlot& slot) {

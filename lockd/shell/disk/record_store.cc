@@ -104,6 +104,15 @@ std::string unconfirmed_path(const std::string& state_dir) {
   return state_dir + "/record.unconfirmed";
 }
 
+std::string new_uuid_path(const std::string& state_dir) {
+  return state_dir + "/record.new-uuid";
+}
+
+bool RecordStore::has_new_uuid() const {
+  return loss_ == Loss::none && record_.last_active.number == 0 &&
+         access(new_uuid_path(state_dir_).c_str(), F_OK) == 0;
+}
+
 bool RecordStore::is_founding_unconfirmed() const {
   return access(unconfirmed_path(state_dir_).c_str(), F_OK) == 0;
 }

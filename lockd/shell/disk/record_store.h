@@ -23,6 +23,9 @@ base::Result<StoreId, std::string> draw_store();
 // cluster is meant to be new [safety rule 27].
 std::string unconfirmed_path(const std::string& state_dir);
 
+// This file exists if the cluster's uuid was generated together with the record [safety rule 91].
+std::string new_uuid_path(const std::string& state_dir);
+
 class RecordStore {
  public:
   // Why the record that was found is not valid.
@@ -54,6 +57,9 @@ class RecordStore {
   const Record& record() const { return record_; }
   Loss loss() const { return loss_; }
   bool is_founding_unconfirmed() const;
+
+  // Whether the uuid was generated with this record, which has not taken part in a founding yet.
+  bool has_new_uuid() const;
   std::string advice() const;  // Explains the loss and what to do. Empty if there is no loss.
 
   // Durable on success. After a failure a record of the same generation has to be written next.

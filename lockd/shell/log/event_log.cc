@@ -79,6 +79,44 @@ void write_one(Log& log, const ExpiredOrphans& event) {
                {"name", event.resource}});
 }
 
+void write_one(Log& log, const LostLocks& event) {
+  const SessionProcess& holder = event.holder;
+  for (const LostLocks::Lock& lock : event.named) {
+    log.in_bulk(LogLevel::warning, "lock lost",
+                {{"lockspace", lock.lockspace},
+                 {"name", lock.resource},
+                 {"token", base::value(lock.token)},
+                 {"cause", event.cause},
+                 {"node", base::value(holder.node)},
+                 {"uid", holder.uid},
+                 {"pid", holder.pid},
+                 {"program", holder.program}});
+  }
+  if (event.count <= event.named.size()) return;
+  log.in_bulk(LogLevel::warning, event.named.empty() ? "locks lost" : "more locks lost",
+              {{"count", event.count - event.named.size()},
+               {"cause", event.cause},
+               {"node", base::value(holder.node)},
+               {"uid", holder.uid},
+               {"pid", holder.pid},
+               {"program", holder.program}});
+}
+
+void write_one(Log& log, const RevokedGrant& event) {
+  const bool is_hold = event.holder.node == base::NodeId{};
+  log.warning(is_hold ? "minimum hold revoked" : "lock revoked",
+              {{"lockspace", event.lock.lockspace},
+               {"name", event.lock.resource},
+               {"token", base::value(event.lock.token)},
+               {"by_node", base::value(event.author.node)},
+               {"by_uid", event.author.uid},
+               {"by_pid", event.author.pid},
+               {"by_program", event.author.program},
+               {"node", base::value(event.holder.node)},
+               {"pid", event.holder.pid},
+               {"program", event.holder.program}});
+}
+
 void write_one(Log& log, const ConfigurationChanged& event) {
   const evs::Configuration& to = event.change.configuration;
   const std::string ring = base::to_string(to.id);

@@ -173,9 +173,18 @@ void Log::debug(std::string_view message, LogFields fields) const {
 }
 
 void Log::repeated(LogLevel level, std::string_view message, LogFields fields) {
+  write_within(limit_, level, message, fields);
+}
+
+void Log::in_bulk(LogLevel level, std::string_view message, LogFields fields) {
+  write_within(bulk_limit_, level, message, fields);
+}
+
+void Log::write_within(RepeatLimit& limit, LogLevel level, std::string_view message,
+                       LogFields fields) {
   if (!writes(level)) return;
   const auto now = std::chrono::steady_clock::now().time_since_epoch();
-  const RepeatLimit::Verdict verdict = limit_.ask(message, now);
+  const RepeatLimit::Verdict verdict = limit.ask(message, now);
   if (!verdict.write) return;
   if (verdict.suppressed > 0) {
     write(level, "repeats of the next message were suppressed",

@@ -90,15 +90,20 @@ class Log {
   // next one says how many were not. From one thread only.
   void repeated(LogLevel level, std::string_view message, LogFields fields = {});
 
+  // Like repeated(), but for lines that are all wanted: the limit is 1,000 in 10 seconds.
+  void in_bulk(LogLevel level, std::string_view message, LogFields fields);
+
   std::uint64_t lost() const { return lost_; }
 
  private:
   void write(LogLevel level, std::string_view message, LogFields fields) const;
+  void write_within(RepeatLimit& limit, LogLevel level, std::string_view message, LogFields fields);
 
   int fd_;
   LogLevel level_;
   LogFormat format_;
   RepeatLimit limit_{std::chrono::seconds(10), 5};
+  RepeatLimit bulk_limit_{std::chrono::seconds(10), 1000};
   mutable std::atomic<std::uint64_t> lost_{0};
 };
 

@@ -1,0 +1,18 @@
+// Answers the queries about leases, and about the age of locks.
+#pragma once
+
+#include <cstdint>
+
+#include "liblock/protocol/lease_messages.h"
+#include "lockd/replica/replica.h"
+
+namespace lockd {
+
+liblock::protocol::Leases answer(const Replica& replica,
+                                 const liblock::protocol::LeasesQuery& query);
+
+// `clock_set` is the number of seconds by which the wall clock has been set since the start.
+liblock::protocol::Ages answer(const Replica& replica, std::int32_t clock_set,
+                               const liblock::protocol::AgesQuery& query);
+
+}  // namespace lockd

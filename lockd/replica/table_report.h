@@ -1,0 +1,65 @@
+// Reports for the log about locks that have ended against their holder's will.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <variant>
+#include <vector>
+
+#include "base/ids.h"
+
+namespace lockd {
+
+class State;
+
+// The orphan locks of one process were freed because its node did not return.
+struct ExpiredOrphans {
+  base::NodeId node{};
+  std::uint32_t pid = 0;
+  std::string program;
+  std::size_t locks = 0;
+
+  // These name one of the locks.
+  std::string lockspace;
+  std::string resource;
+};
+
+// The process of a session. It is empty if the table does not know the session.
+struct SessionProcess {
+  base::NodeId node{};
+  std::uint32_t uid = 0;
+  std::uint32_t pid = 0;
+  std::string program{};
+};
+
+struct LostLocks {
+  struct Lock {
+    std::string lockspace;
+    std::string resource;
+    base::Token token{};
+  };
+
+  SessionProcess holder;
+  std::string cause{};
+  std::size_t count = 0;
+  std::vector<Lock> named{};  // At most kLostLocksNamedMax of them.
+};
+
+struct RevokedGrant {
+  LostLocks::Lock lock;
+  SessionProcess holder;  // It is empty for a minimum hold.
+  SessionProcess author;
+};
+
+using TableReport = std::variant<ExpiredOrphans, LostLocks, RevokedGrant>;
+
+SessionProcess process_of(const State& table, base::SessionId session);
+
+// Describes the locks that the table shows as granted to the session, without its orphan locks.
+LostLocks granted_locks_of(const State& table, base::SessionId session);
+
+// Explains why a session is not renewed. The result is empty unless the session is revoked.
+std::string revocation_of(const State& table, base::SessionId session);
+
+}  // namespace lockd

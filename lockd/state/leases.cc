@@ -1,0 +1,70 @@
+// The part of lockd/state/state.h that keeps the lease of each session [safety rules 87, 92].
+#include <algorithm>
+
+#include "base/mutant.h"
+#include "lockd/state/state.h"
+
+namespace lockd {
+
+void State::raise_longest_lease(base::Duration at_least) {
+  longest_lease_ = std::max(longest_lease_, at_least);
+}
+
+void State::set_lease_terms(const LeaseTerms& terms) {
+  if (!terms_) {
+    for (const auto& [id, session] : sessions_.sessions()) {
+      const bool forgets = MUTANT("upgrade_forgets_longest_lease");
+      sessions_.set_lease_state(id, {forgets ? terms.lease_of(session.at.node) : longest_lease_});
+    }
+    if (!cold_) longest_lease_ = base::Duration::zero();
+  }
+  terms_ = terms;
+}
+
+void State::drop_lease_terms() {
+  longest_lease_ = longest_lease();
+  terms_.reset();
+  for (const auto& [id, session] : sessions_.sessions()) sessions_.set_lease_state(id, {});
+}
+
+base::Duration State::longest_lease() const {
+  if (!terms_) return longest_lease_;
+  const base::Duration of_sessions =
+      MUTANT("record_forgets_long_sessions") ? base::Duration::zero() : sessions_.longest_lease();
+  return std::max({longest_lease_, terms_->limit, of_sessions});
+}
+
+base::Duration State::lease_of(const Session& session) const {
+  return terms_ ? session.lease_state.length : longest_lease_;
+}
+
+base::Duration State::lease_at(base::NodeId node) const {
+  return terms_ ? terms_->lease_of(node) : longest_lease_;
+}
+
+LeaseState State::first_lease_state(base::NodeId node) const {
+  return terms_ ? LeaseState{terms_->lease_of(node)} : LeaseState{};
+}
+
+// The lease never falls, because the client may still rely on what its previous node promised.
+void State::raise_to_node_lease(const Session& session) {
+  LeaseState lease_state = session.lease_state;
+  const base::Duration of_node = first_lease_state(session.at.node).lease;
+  if (MUTANT("resume_keeps_short_lease")) return;
+  if (of_node <= lease_state.length && !MUTANT("resume_lowers_lease")) return;
+  lease_state.length = of_node;
+  sessions_.set_lease_state(session.id, lease_state);
+}
+
+// An orphan's lease must not change, because its wait has begun.
+void State::on(const Step& step, const RaiseLease& raise) {
+  const Session* session = living(raise.session, raise.generation);
+  if (!terms_ || session == nullptr || !session->attached() || session->at != step.origin) return;
+  const base::Duration lease = raise.or_less ? std::min(raise.lease, terms_->limit) : raise.lease;
+  const bool allowed = lease <= terms_->limit || MUTANT("lease_exceeds_limit");
+  if (allowed && lease > session->lease_state.length)
+    sessions_.set_lease_state(session->id, {lease, true, session->lease_state.revoked});
+  step.effects.emplace_back(LeaseRaised{step.origin, raise.session, raise.generation});
+}
+
+}  // namespace lockd

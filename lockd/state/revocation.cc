@@ -1,0 +1,85 @@
+// The part of lockd/state/state.h that revokes a grant [safety rules 93, 94]. It frees no lock that
+// a program can still rely on: a revoked session only stops being renewed.
+#include <string>
+#include <vector>
+
+#include "base/mutant.h"
+#include "lockd/state/state.h"
+
+namespace lockd {
+namespace {
+
+// One command looks for minimum holds among this many requests at the head of a queue.
+constexpr std::size_t kHoldsEndedMax = 64;
+
+}  // namespace
+
+void State::on(const Step& step, const Revoke& revoke) {
+  if (!has(feature::revocation) || !admit(step, revoke.request)) return;
+  answer(step, revoke.request, revoke_grant(step, revoke));
+  settle(0, step.effects);
+}
+
+Status State::revoke_grant(const Step& step, const Revoke& revoke) {
+  const auto lock = find_lock(revoke.holder, revoke.lock);
+  if (!lock || !lock->granted || revoke.holder == kNobody) return Status::not_found;
+  if (lock->token != revoke.token && !MUTANT("revoke_ignores_token")) return Status::not_found;
+  const Session* holder = sessions_.find(revoke.holder);
+  if (holder != nullptr) {
+    if (holder->house() && !MUTANT("revoke_hits_daemon")) return Status::not_permitted;
+    if (holder->lease_state.revoked) return Status::done;
+    if (!revoke.force && locks_.count_of(holder->id) > 1) return Status::in_use;
+  }
+
+  // The names of the view are valid only until the table changes.
+  const GrantRevoked report{{},
+                            revoke.request.session,
+                            revoke.holder,
+                            lock->token,
+                            base::text_of(lock->on.lockspace),
+                            base::text_of(lock->on.resource)};
+  step.effects.emplace_back(report);
+  end_holds_on({base::bytes_of(report.lockspace), base::bytes_of(report.resource)}, step.effects);
+  if (holder != nullptr) {
+    const Revocation author{step.origin.node, sessions_.find(revoke.request.session)->uid};
+    revoke_session(*holder, author, step.effects);
+  }
+  return Status::done;
+}
+
+void State::revoke_session(const Session& session, const Revocation& author, Effects& effects) {
+  sessions_.set_lease_state(session.id,
+                            {session.lease_state.length, session.lease_state.chosen, author});
+  if (session.dead()) {
+    sessions_.kill_again(session.id, dlm::Ending::purged);
+  } else if (session.leaves_orphans()) {
+    drop_all(session, effects);  // Its process has exited, so nothing relies on these locks.
+  } else if (MUTANT("revoke_frees_at_once")) {
+    end_session(session, SessionEnded::Reason::closed, dlm::Ending::purged, effects);
+  } else if (session.attached()) {
+    effects.emplace_back(SessionRevoked{session.at, session.id, session.generation});
+  }
+}
+
+// A minimum hold either is the only holder, or waits at the head of the queue. The waiting ones end
+// first, so that none of them is granted in between.
+void State::end_holds_on(const dlm::ResourceName& name, Effects& effects) {
+  if (locks_.find(name)->holders != 1) return;
+  std::vector<SessionId> ended;
+  locks_.visit_locks(name, 0, 1 + kHoldsEndedMax, [&](const dlm::LockView& lock) {
+    if (holds_.find(lock.lock.session) != nullptr) ended.insert(ended.begin(), lock.lock.session);
+  });
+  for (const SessionId id : ended) {
+    holds_.remove(id);
+    effects.emplace_back(HoldChanged{{}, id});
+    release_hold(id);
+  }
+}
+
+// The daemon that asked forgets the session. If it was the one to serve it, nobody would end it.
+Resumed::Outcome State::refuse_revoked(const Step& step, const Session& session) {
+  on(step, Detached{session.id, session.generation});
+  return Resumed::Outcome::revoked;
+}
+
+}  // namespace lockd
