@@ -49,7 +49,7 @@ LeaseState State::first_lease_state(base::NodeId node) const {
 // The lease never falls, because the client may still rely on what its previous node promised.
 void State::raise_to_node_lease(const Session& session) {
   LeaseState lease_state = session.lease_state;
-  const base::Duration of_node = first_lease_state(session.at.node).lease;
+  const base::Duration of_node = first_lease_state(session.at.node).length;
   if (MUTANT("resume_keeps_short_lease")) return;
   if (of_node <= lease_state.length && !MUTANT("resume_lowers_lease")) return;
   lease_state.length = of_node;
