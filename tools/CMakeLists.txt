@@ -27,6 +27,7 @@ ringlock_library(lockctl_parts
     lockctl/hold/keeper_place.cc
     lockctl/lockspace_verb.cc
     lockctl/members_verb.cc
+    lockctl/revoke_verb.cc
     lockctl/rules_verb.cc
     lockctl/run/cgroup.cc
     lockctl/run/child.cc
@@ -65,6 +66,8 @@ ringlock_program(lockctl
     lockctl/admin/recover.cc
     lockctl/admin/survivor_view.cc
     lockctl/admin/tunnel.cc
+    lockctl/ask/lease_query.cc
+    lockctl/ask/revocable.cc
     lockctl/backup.cc
     lockctl/barrier.cc
     lockctl/complete.cc
@@ -76,8 +79,10 @@ ringlock_program(lockctl
     lockctl/hold/hold.cc
     lockctl/hold/keeper.cc
     lockctl/hold/process_file.cc
+    lockctl/hold/revocation_notes.cc
     lockctl/lockspaces.cc
     lockctl/main.cc
+    lockctl/revoke.cc
     lockctl/run/acquire.cc
     lockctl/run/enclosing_runs.cc
     lockctl/run/executable.cc

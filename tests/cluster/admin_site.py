@@ -38,6 +38,7 @@ class AdminSite(h.Cluster):
             return
         words = ("setup", *map(self.address, nodes), "--id", 1, *self.on(1))
         succeed(*words)
+        self.configure(1, {"cluster": {"lease_max_ms": None}})  # Otherwise each recovery would take 15 seconds.
         self.configure(1, {name: table for name, table in self.settings.items() if name != "cluster"})
         for node, token in succeed(*words, "--invite").get("tokens", {}).items():
             succeed("join", token, *self.on(node))

@@ -47,6 +47,9 @@ refuses if it hears another node. The survivors form a new cluster in which each
 locks are lost. Rules, bans, names and limits are kept. Fencing tokens continue to increase, unless
 they were ahead of the clock; in that case, use --above.
 
+The new cluster grants no lock until the longest lease that the survivors know of has expired. If the
+lost nodes may have had a higher lease_max_ms, raise that key in this node's lockd.toml first.
+
 Exit codes: 75 refused; 69 no daemon; 73 a file cannot be written; 64 usage, 77 permission,
 78 configuration.)";
 

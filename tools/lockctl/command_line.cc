@@ -15,6 +15,7 @@
 #include "tools/lockctl/hold/hold_verbs.h"
 #include "tools/lockctl/lockspace_verb.h"
 #include "tools/lockctl/members_verb.h"
+#include "tools/lockctl/revoke_verb.h"
 #include "tools/lockctl/rules_verb.h"
 #include "tools/lockctl/run/run_verb.h"
 #include "tools/lockctl/setup/setup_verb.h"
@@ -74,7 +75,7 @@ constexpr const char* kDoctorFooter =
 the clock and the agent certificates of this node only, so run it on every node.
 
 Exit codes, as for a Nagios plugin:
-  0 no problem was found
+  0 no problem was found; there may be hints
   1 there are warnings
   2 no locks are granted here, or no daemon answers)";
 
@@ -200,6 +201,7 @@ class Parser {
   }
 
   void add_administration() {
+    add_lockspace(revoke_verb_.add_to(app_));
     doctor_ = app_.add_subcommand("doctor", "Check the cluster and suggest a fix for each problem");
     doctor_->footer(kDoctorFooter);
     export_ = app_.add_subcommand("export", "Print the rules, node names and limits as JSON");
@@ -282,6 +284,8 @@ class Parser {
       options_.verb = std::move(*rules);
     } else if (auto lockspace = lockspace_verb_.options()) {
       options_.verb = std::move(*lockspace);
+    } else if (auto revoke = revoke_verb_.options()) {
+      options_.verb = std::move(*revoke);
     } else if (auto evs = evs_verbs_.options()) {
       options_.verb = std::move(*evs);
     } else if (auto agent = setup_verb_.agent_options()) {
@@ -380,6 +384,7 @@ class Parser {
   BarrierVerb barrier_verb_;
   EvsVerbs evs_verbs_;
   MembersVerb members_verb_;
+  RevokeVerb revoke_verb_;
   RulesVerb rules_verb_;
   LockspaceVerb lockspace_verb_;
   SetupVerb setup_verb_;

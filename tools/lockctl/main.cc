@@ -24,6 +24,7 @@
 #include "tools/lockctl/ask/doctor.h"
 #include "tools/lockctl/ask/evs_text.h"
 #include "tools/lockctl/ask/leader.h"
+#include "tools/lockctl/ask/lease_query.h"
 #include "tools/lockctl/backup.h"
 #include "tools/lockctl/barrier.h"
 #include "tools/lockctl/command_line.h"
@@ -34,6 +35,7 @@
 #include "tools/lockctl/evs.h"
 #include "tools/lockctl/hold/hold.h"
 #include "tools/lockctl/lockspaces.h"
+#include "tools/lockctl/revoke.h"
 #include "tools/lockctl/run/run.h"
 #include "tools/lockctl/run/signals.h"
 #include "tools/lockctl/setup/agent.h"
@@ -60,8 +62,12 @@ base::Result<Examination, Failure> examine(const std::string& socket) {
   if (!lockspaces) return base::error(lockspaces.error());
   timex clock{};  // Without modes, adjtimex() only reads.
   const bool synchronised = adjtimex(&clock) < 0 || (clock.status & STA_UNSYNC) == 0;
-  return Examination{std::move(*status), std::move(*members), std::time(nullptr), synchronised,
-                     std::move(lockspaces->lockspaces)};
+  return Examination{std::move(*status),
+                     std::move(*members),
+                     std::time(nullptr),
+                     synchronised,
+                     std::move(lockspaces->lockspaces),
+                     ask_leases(*query).value_or(protocol::Leases{})};
 }
 
 // Does one verb; answers the exit code.
@@ -225,6 +231,10 @@ class Main {
     return tell(chmod_lockspace(verb, socket_));
   }
 
+  int operator()(const RevokeOptions& verb) const {
+    return tell(revoke_grant(verb, options_.lockspace, socket_, options_.json));
+  }
+
   int operator()(const DoctorOptions&) const {
     const auto seen = examine(socket_);
     const Diagnosis diagnosis =
@@ -325,7 +335,7 @@ class Main {
   }
   int operator()(const InviteOptions& verb) const { return tell(invite(verb)); }
   int operator()(const JoinOptions& verb) const { return tell(join(verb)); }
-  int operator()(const RecoverOptions& verb) const { return tell(recover(verb)); }
+  int operator()(const RecoverOptions& verb) const { return tell(recover(verb, progress())); }
   int operator()(const EnableAgentsOptions& verb) const { return tell(enable_agents(verb)); }
   int operator()(const SetNodesOptions& verb) const { return tell(set_node_entries(verb)); }
   int operator()(const CorosyncConfigureOptions& verb) const {

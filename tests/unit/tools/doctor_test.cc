@@ -37,6 +37,21 @@ Examination three_healthy_nodes() {
   return seen;
 }
 
+TEST_CASE("the doctor hints at long leases, and warns only of a limit that differs") {
+  using std::chrono::seconds;
+  Examination seen = three_healthy_nodes();
+  seen.leases.node_lease = seen.leases.configured_limit = seen.leases.limit = seconds(2);
+  CHECK(diagnose(seen).hints.empty());
+  seen.leases.per_session = true;
+  CHECK(diagnose(seen).hints.size() == 1);
+  CHECK(diagnose(seen).worst() == Severity::ok);
+  CHECK(text_of(diagnose(seen)).starts_with("ok: no problems were found\nhint: "));
+  seen.leases.limit = seconds(5);
+  CHECK(diagnose(seen).worst() == Severity::warning);
+  seen.leases.configured_limit = seconds(5);
+  CHECK(text_of(diagnose(seen)) == "ok: no problems were found\n");
+}
+
 TEST_CASE("the doctor finds each fault, and nothing else") {
   CHECK(diagnose(three_healthy_nodes()).worst() == Severity::ok);
   struct Case {

@@ -27,7 +27,7 @@ base::Result<void, Failure> retire(const LocalNode& node, bool keeps_authority) 
   const Invitations invitations(node);
   for (const std::string& id : invitations.outstanding()) invitations.consume(id);
   for (const char* name :
-       {"/record", "/record2", lockd::kInheritanceFile, lockd::kAncestryFile,
+       {"/record", "/record2", "/record.new-uuid", lockd::kInheritanceFile, lockd::kAncestryFile,
         lockd::kPendingKeyFile, lockd::kStoredAuthorityFile, lockd::kStoredListenFile}) {
     const std::string path = node.own.state_dir + name;
     if (unlink(path.c_str()) != 0 && errno != ENOENT) return not_written(path, errno);

@@ -4,10 +4,12 @@
 
 #include <algorithm>
 
+#include "liblock/reports/duration.h"
 #include "liblock/reports/name.h"
 #include "tools/lockctl/admin/cluster_nodes.h"
 #include "tools/lockctl/admin/join_token.h"
 #include "tools/lockctl/admin/survivor_view.h"
+#include "tools/lockctl/ask/lease_query.h"
 #include "tools/lockctl/setup/local_node.h"
 
 namespace tools::lockctl {
@@ -28,7 +30,7 @@ class Recovery {
         old_config_(node_.config + ".before-recovery"),
         new_config_(node_.config + ".recovering") {}
 
-  AdminResult run() {
+  AdminResult run(const Progress& progress) {
     if (Step done = read_old_cluster(); !done) return base::error(done.error());
     if (Step done = choose_survivors(); !done) return base::error(done.error());
     const std::string uuid = uuid_text(check().successor_of(old_.uuid));
@@ -36,6 +38,12 @@ class Recovery {
     if (uuid == node_.cluster.uuid ||
         (all_survive && old_.uuid == node_.cluster.uuid && old_.generation > 0))
       return already_recovered();
+    const base::Duration limit = assumed_lease_limit();
+    const std::string assumption = "no lease is longer than " + format_duration(limit);
+    progress("Assuming that " + assumption +
+             ". If the lost nodes had a higher lease_max_ms, interrupt this command and raise the "
+             "key in " +
+             node_.config + ". Listening for the lost nodes");
     if (Step done = check_majority_is_lost(uuid); !done) return base::error(done.error());
 
     // The survivors may disagree on the old votes, and a founding needs equal lists.
@@ -51,6 +59,10 @@ class Recovery {
     report.lines.emplace_back(
         "Locks will be granted once all survivors have run this command and the longest lease has "
         "expired.");
+    report.lines.push_back("This node assumes that " + assumption +
+                           ". If the lost nodes had a higher lease_max_ms, stop lockd until that "
+                           "time has passed.");
+    report.details["lease_limit_ms"] = limit / std::chrono::milliseconds(1);
     const std::string warning =
         "The lost nodes could still restart the old cluster, and grant the same locks. Wipe them "
         "before they run again.";
@@ -89,6 +101,17 @@ class Recovery {
         kConfig,
         "this node does not know the members, so it cannot be a survivor; recover with the "
         "other nodes, and add this one afterwards");
+  }
+
+  // The new cluster waits for the larger of the record's limit and the file's [safety rule 73].
+  base::Duration assumed_lease_limit() {
+    constexpr base::Duration kUsualLease = std::chrono::seconds(2);
+    const base::Duration of_file = lease_limit_in(node_.text);
+    if (query_) {
+      if (const auto leases = ask_leases(*query_))
+        return std::max({of_file, leases->node_lease, leases->cold_start_wait});
+    }
+    return of_file > base::Duration(0) ? of_file : kUsualLease;
   }
 
   Step choose_survivors() {
@@ -189,10 +212,10 @@ class Recovery {
 
 }  // namespace
 
-AdminResult recover(const RecoverOptions& options) {
+AdminResult recover(const RecoverOptions& options, const Progress& progress) {
   auto node = LocalNode::read(options.folder);
   if (!node) return base::error(node.error());
-  return Recovery(options, std::move(*node)).run();
+  return Recovery(options, std::move(*node)).run(progress);
 }
 
 }  // namespace tools::lockctl

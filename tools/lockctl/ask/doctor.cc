@@ -10,6 +10,7 @@
 #include "liblock/reports/columns.h"
 #include "liblock/reports/duration.h"
 #include "liblock/reports/name.h"
+#include "tools/lockctl/common/options.h"
 
 namespace tools::lockctl {
 namespace {
@@ -27,6 +28,7 @@ class Doctor {
     check_disk();
     check_links();
     check_distance();
+    check_lease_limit();
     check_networks();
     check_versions();
     check_certificates();
@@ -164,6 +166,32 @@ class Doctor {
              " in [timing] on every node, and restart them one at a time");
   }
 
+  void check_lease_limit() {
+    const protocol::Leases& leases = examination_.leases;
+    if (!leases.per_session || !status_.primary) return;
+    const auto in_ms = [](base::Duration lease) {
+      return std::to_string(lease / std::chrono::milliseconds(1));
+    };
+    if (leases.configured_limit != leases.limit) {
+      warn("lease_limit",
+           "this node has lease_max_ms = " + in_ms(leases.configured_limit) +
+               ", but the limit in force is " + in_ms(leases.limit) +
+               ", which is the largest value in the ring",
+           "give all nodes the same lease_max_ms, and reload lockd on each");
+    } else if (leases.limit == leases.node_lease && leases.limit < kJobLease) {
+      diagnosis_.hints.push_back(
+          {Severity::ok, "lease_limit",
+           "no lease can be longer than " + format_duration(leases.limit) +
+               ", so a short outage terminates the jobs of \"lockctl run\"",
+           "set lease_max_ms = " + in_ms(kJobLease) +
+               " in [timing] on every node, and reload lockd. \"lockctl run\" and \"lockctl "
+               "lock\" then get a lease of " +
+               format_duration(kJobLease) +
+               " by default. Their locks stay blocked that long if their machine fails, and so do "
+               "all locks after a cold start. Other programs keep their leases"});
+    }
+  }
+
   void check_networks() {
     if (const auto broken = broken_links_of(status_.counters); !broken.empty()) {
       warn("links", "nothing arrives over " + in_words(broken),
@@ -242,6 +270,17 @@ const char* severity_word(Severity severity) {
   return severity == Severity::ok ? "ok" : severity == Severity::warning ? "warning" : "critical";
 }
 
+Json findings_json(const std::vector<Finding>& findings) {
+  Json list = Json::array();
+  for (const Finding& finding : findings) {
+    list.push_back({{"severity", severity_word(finding.severity)},
+                    {"check", finding.check},
+                    {"text", text(finding.text)},
+                    {"remedy", text(finding.remedy)}});
+  }
+  return list;
+}
+
 }  // namespace
 
 Severity Diagnosis::worst() const {
@@ -260,18 +299,16 @@ std::string text_of(const Diagnosis& diagnosis) {
     out += std::string(severity_word(finding.severity)) + ": " + printable(finding.text) + "\n";
     if (!finding.remedy.empty()) out += "  what to do: " + printable(finding.remedy) + "\n";
   }
+  for (const Finding& hint : diagnosis.hints)
+    out += "hint: " + hint.text + "\n  what to do: " + hint.remedy + "\n";
   return out;
 }
 
 std::string json_of(const Diagnosis& diagnosis) {
-  Json findings = Json::array();
-  for (const Finding& finding : diagnosis.findings) {
-    findings.push_back({{"severity", severity_word(finding.severity)},
-                        {"check", finding.check},
-                        {"text", text(finding.text)},
-                        {"remedy", text(finding.remedy)}});
-  }
-  return line({{"severity", severity_word(diagnosis.worst())}, {"findings", findings}});
+  Json json = {{"severity", severity_word(diagnosis.worst())},
+               {"findings", findings_json(diagnosis.findings)}};
+  if (!diagnosis.hints.empty()) json["hints"] = findings_json(diagnosis.hints);
+  return line(json);
 }
 
 }  // namespace tools::lockctl

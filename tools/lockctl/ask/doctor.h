@@ -23,6 +23,7 @@ struct Finding {
 
 struct Diagnosis {
   std::vector<Finding> findings;
+  std::vector<Finding> hints{};  // These do not affect the exit code.
 
   Severity worst() const;
 };
@@ -33,6 +34,7 @@ struct Examination {
   std::int64_t now = 0;  // Seconds since 1970.
   bool clock_is_synchronised = true;
   std::vector<protocol::LockspaceItem> lockspaces{};
+  protocol::Leases leases{};  // An older daemon leaves it empty.
 };
 
 Diagnosis diagnose(const Examination& examination);

@@ -36,6 +36,7 @@ std::string json_of(const RunReport& report) {
                          {"held_seconds", seconds(report.held)}};
   if (!report.still_running.empty()) told["still_running"] = report.still_running;
   if (report.timed_out) told["timed_out"] = true;
+  if (!report.revocation.empty()) told["revocation"] = text(report.revocation);
   return line(told);
 }
 

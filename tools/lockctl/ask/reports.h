@@ -23,7 +23,8 @@ struct RunReport {
   std::vector<pid_t> still_running;  // Processes that outlived a lost lock.
   base::Duration waited{0};
   base::Duration held{0};
-  bool timed_out = false;  // The command exceeded --max-time.
+  bool timed_out = false;    // The command exceeded --max-time.
+  std::string revocation{};  // Says who has revoked the lost lock, if anybody has.
 };
 
 struct MembersChanged {

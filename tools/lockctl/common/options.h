@@ -24,6 +24,16 @@ namespace tools::lockctl {
 // once; or stopped, to be looked at. A command that is stopped ends with lockctl at the latest.
 enum class OnLost { term, kill, freeze };
 
+// The lease that a command asks for (docs/leases.md). A length of 0 selects the node's lease.
+struct LeaseOption {
+  base::Duration length{0};
+  bool or_less = false;  // The cluster's limit is accepted if it is lower.
+};
+
+// Losing a job usually costs more than waiting this long for a machine that has failed. It is also
+// the limit of a new cluster.
+constexpr base::Duration kJobLease = std::chrono::seconds(15);
+
 struct RunOptions {
   std::string name;
   std::vector<std::string> command;
@@ -33,6 +43,8 @@ struct RunOptions {
   unsigned slots = 0;                  // Of a semaphore; 0: a usual lock.
   std::optional<base::Duration> wait;  // None: until the lock is ours. 0: not at all.
   base::Duration grace = std::chrono::milliseconds(300);
+  bool grace_is_given = false;
+  LeaseOption lease{};
   OnLost on_lost = OnLost::term;
   int busy_code = kBusy;
   bool until_all_end = false;                   // Held as long as what the command started lives.
@@ -83,6 +95,7 @@ struct LockOptions {
   bool read_value = false;
   int follow = 0;  // The process whose end frees the lock; 0: the shell.
   bool detach = false;
+  LeaseOption lease{};
 };
 
 struct ConvertOptions {
@@ -103,6 +116,14 @@ struct UnlockOptions {
 struct HeldOptions {
   std::string name;
   bool detached = false;
+};
+
+struct RevokeOptions {
+  std::string name;
+  std::optional<std::uint64_t> token;  // Without it, the user must confirm the grant.
+  bool force = false;                  // The holder may lose other locks too.
+  bool dry_run = false;
+  std::optional<base::Duration> wait;  // The default depends on the holder's lease.
 };
 
 struct StatusOptions {
@@ -317,7 +338,7 @@ using Verb =
                  DoctorOptions, ExportOptions, RestoreOptions, RotateKeyOptions, InviteOptions,
                  JoinOptions, EnableAgentsOptions, RecoverOptions, ListBansOptions, BanOptions,
                  SetNodesOptions, CorosyncConfigureOptions, CorosyncReloadOptions,
-                 LeaveLockspaceOptions, ChmodLockspaceOptions, RaiseTokensOptions>;
+                 LeaveLockspaceOptions, ChmodLockspaceOptions, RaiseTokensOptions, RevokeOptions>;
 
 struct Options {
   std::string socket;

@@ -67,7 +67,28 @@ std::string checked_wait(const std::string& text) {
   return text.starts_with("-1") ? answer + ". To wait indefinitely, omit --wait" : answer;
 }
 
+std::string checked_lease(const std::string& text) {
+  constexpr base::Duration kLeaseMax = std::chrono::minutes(10);
+  const auto lease = parse_duration(text);
+  if (text.starts_with('-') || (lease && *lease > kLeaseMax))
+    return "a lease must be between 0 and 10m; use for example 30s, or 0 for the node's lease";
+  return checked_duration(text);
+}
+
 }  // namespace
+
+void add_lease(CLI::App& verb, std::string& lease, const std::string& usual) {
+  verb.add_option("--lease", lease,
+                  "Keep the lock through outages of up to this time minus 3s. Others wait this "
+                  "long if the machine fails. 0 selects the node's lease (default: " +
+                      usual + ")")
+      ->type_name("D")
+      ->check(checked_lease);
+}
+
+LeaseOption job_lease_of(const std::string& text) {
+  return {duration_of(text).value_or(kJobLease), text.empty()};
+}
 
 void RequestOptions::add_to(CLI::App& verb) {
   auto* shared = verb.add_flag("-s,--shared", shared_, "Request a shared lock (mode PR)");

@@ -8,6 +8,7 @@
 
 #include "base/lock_flags.h"
 #include "base/time.h"
+#include "tools/lockctl/common/options.h"
 
 namespace tools::lockctl {
 
@@ -25,6 +26,14 @@ std::string checked_duration(const std::string& text);
 
 // `text` must have been checked. Returns nothing if it is empty, meaning the option was not given.
 std::optional<base::Duration> duration_of(const std::string& text);
+
+// Adds --lease. `usual` describes the default in the help text.
+void add_lease(CLI::App& verb, std::string& lease, const std::string& usual);
+
+// Returns the lease of a job. Without --lease, that is kJobLease or the cluster's limit.
+LeaseOption job_lease_of(const std::string& text);
+
+constexpr const char* kJobLeaseText = "15s, or lease_max_ms if that is lower";
 
 // Adds the options that membership changes and rule changes share.
 void add_change_terms(CLI::App& verb, bool& dry_run, std::uint32_t& from, std::string& wait);

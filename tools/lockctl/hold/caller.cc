@@ -57,6 +57,13 @@ std::optional<FoundKeeper> Caller::find_taken(const std::vector<std::string>& fo
   return find(folders, std::move(id), true);
 }
 
+std::vector<std::string> Caller::possible_sessions() const {
+  std::vector<std::string> names;
+  names.reserve(sessions_.size());
+  for (const Session& session : sessions_) names.push_back(session.name);
+  return names;
+}
+
 std::optional<FoundKeeper> Caller::find(const std::vector<std::string>& folders, KeeperId id,
                                         bool also_refused) const {
   for (const Session& session : sessions_) {

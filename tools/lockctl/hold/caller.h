@@ -48,6 +48,9 @@ class Caller {
   // request for that lock was refused.
   std::optional<FoundKeeper> find_taken(const std::vector<std::string>& folders, KeeperId id) const;
 
+  // The values of KeeperId::session under which the caller's locks may have been taken.
+  std::vector<std::string> possible_sessions() const;
+
  private:
   explicit Caller(base::Result<Callers, Nobody> callers) : callers_(std::move(callers)) {}
 

@@ -18,6 +18,7 @@
 #include "tools/lockctl/hold/caller.h"
 #include "tools/lockctl/hold/keeper.h"
 #include "tools/lockctl/hold/keeper_place.h"
+#include "tools/lockctl/hold/revocation_notes.h"
 
 namespace tools::lockctl {
 namespace {
@@ -104,7 +105,24 @@ std::optional<Failure> refuse_second(const std::vector<std::string>& folders, co
                              "the lock separately, give the subshell its own LOCKCTL_SESSION"};
 }
 
-Failure not_held(const std::vector<std::string>& folders, const KeeperId& id) {
+// Returns an empty string unless the caller's lock has ended by a revocation.
+std::string find_revocation(const std::vector<std::string>& folders, KeeperId id,
+                            const Caller& caller, bool detached) {
+  std::vector<std::string> sessions;
+  if (!detached) sessions = caller.possible_sessions();
+  if (detached || caller.is_typed()) sessions.emplace_back(RevocationNotes::kDetached);
+  for (const std::string& session : sessions) {
+    id.session = session;
+    for (const std::string& folder : folders) {
+      if (std::string note = RevocationNotes(folder).read(id); !note.empty()) return note;
+    }
+  }
+  return {};
+}
+
+Failure not_held(const std::vector<std::string>& folders, const KeeperId& id,
+                 const std::string& revocation) {
+  if (!revocation.empty()) return {kLost, loss_text(revocation)};
   std::string text = "this shell does not hold it: it was never taken, was released, or was lost";
   for (const std::string& folder : folders) {
     if (KeeperPlace::detached(folder, id.lock_text()).empty()) continue;
@@ -152,6 +170,7 @@ base::Result<void, Failure> hold(const LockOptions& options, const HoldPlace& pl
   plan.wanted.name = options.name;
   plan.wanted.mode = static_cast<lock_mode>(options.mode);
   plan.wanted.wait = options.wait;
+  plan.wanted.lease = options.lease;
   if (options.read_value) plan.wanted.flags |= LOCK_FLAG_VALUE;
   auto keeper = StartedKeeper::start(plan);
   if (!keeper) return base::error(keeper.error());
@@ -177,7 +196,8 @@ base::Result<KeeperAnswer, Failure> ask_keeper(const std::string& name, const Ho
   const KeeperId id = id_of(name, place, caller);
   auto keeper = detached ? std::nullopt : caller.find_keeper(*folders, id);
   if (!keeper && (detached || caller.is_typed())) keeper = find_detached(*folders, id);
-  if (!keeper) return base::error(not_held(*folders, id));
+  const auto revocation = [&] { return find_revocation(*folders, id, caller, detached); };
+  if (!keeper) return base::error(not_held(*folders, id, revocation()));
   request.whose = keeper->whose;
   const base::Buffer bytes = encode(request);
   std::array<std::byte, kKeeperMessageMax> answered;
@@ -190,7 +210,7 @@ base::Result<KeeperAnswer, Failure> ask_keeper(const std::string& name, const Ho
   ::close(keeper->connection);
   const auto answer =
       size > 0 ? decode_answer({answered.data(), static_cast<std::size_t>(size)}) : std::nullopt;
-  if (!answer) return base::error(Failure{kLost, "the lock was lost"});
+  if (!answer) return base::error(Failure{kLost, loss_text(revocation())});
   if (answer->exit_code != kOk) return base::error(Failure{answer->exit_code, answer->message});
   return *answer;
 }

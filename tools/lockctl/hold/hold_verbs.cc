@@ -36,7 +36,7 @@ Deadlocks between scripts that wait for each other in a cycle are not detected, 
 
 Exit codes:
   75 the lock is busy, or waiting for it would deadlock
-  79 the lock is not held, or was lost
+  79 the lock is not held, or was lost or revoked
   69 no daemon or no quorum; 64 usage, 77 permission, 78 configuration, 70 internal)";
 
 std::string checked_lock_value(const std::string& text) {
@@ -57,6 +57,7 @@ std::vector<CLI::App*> HoldVerbs::add_to(CLI::App& app) {
   lock_ = add_verb(app, "lock", "Take a lock for the calling script, and print its fencing token",
                    name_);
   lock_request_.add_to(*lock_);
+  add_lease(*lock_, lease_, kJobLeaseText);
   lock_->add_flag("--read-value", lock_options_.read_value, "Also print the lock's value");
   auto* follow =
       lock_->add_option("--follow", lock_options_.follow,
@@ -94,6 +95,7 @@ std::optional<Verb> HoldVerbs::options() const {
     options.name = name_;
     options.mode = lock_request_.mode().value_or(base::LockMode::ex);
     options.wait = lock_request_.wait();
+    options.lease = job_lease_of(lease_);
     return options;
   }
   if (convert_->parsed()) return convert_options();

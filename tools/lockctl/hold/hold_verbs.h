@@ -34,6 +34,7 @@ class HoldVerbs {
   RequestOptions convert_request_;
   std::string name_;
   std::string value_;
+  std::string lease_;
   bool detached_ = false;
 };
 

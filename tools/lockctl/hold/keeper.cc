@@ -16,6 +16,7 @@
 
 #include "base/os/clocks.h"
 #include "liblock/reports/failure.h"
+#include "tools/lockctl/hold/revocation_notes.h"
 #include "tools/lockctl/run/signals.h"
 
 namespace tools::lockctl {
@@ -85,6 +86,8 @@ class Keeper {
       send(starter_, answer_of({kLost, "the process that the lock was requested for has exited"}));
     } else if (send(starter_, stand(held_.outcome))) {
       while (!over_) turn();
+      if (const std::string revocation = held_.revocation(); !revocation.empty() && !unlocked_)
+        RevocationNotes(plan_.folder).write(plan_.id, !plan_.followed, revocation);
     }
     place_.leave();
   }
@@ -166,10 +169,14 @@ class Keeper {
                "the background process that holds the lock runs a different version of lockctl"}));
     } else if (request->whose != plan_.id.text()) {
       answer(connection, answer_of({kLost, "this shell does not hold it"}));
-    } else if (request->verb == KeeperVerb::convert) {
-      convert(connection, *request);
     } else if (request->verb == KeeperVerb::unlock) {
       unlock(connection, *request);
+    } else if (const std::string revocation = held_.revocation(); !revocation.empty()) {
+      // The script may still be working, so the lock is kept until its deadline.
+      const std::string advice = "; stop the work, and run \"lockctl unlock\" to release it now";
+      answer(connection, answer_of({kLost, revocation + advice}));
+    } else if (request->verb == KeeperVerb::convert) {
+      convert(connection, *request);
     } else {
       answer(connection, stand({}));
     }
@@ -242,7 +249,9 @@ class Keeper {
     const int error = lock_release_with(client(), &held_.grant, flags, value);
     // What comes next finds the place free, whatever the daemon's word was.
     place_.leave();
-    over_ = true;
+    over_ = unlocked_ = true;
+    if (const std::string revocation = held_.revocation(); error != 0 && !revocation.empty())
+      return answer(connection, answer_of({kLost, loss_text(revocation)}));
     answer(connection, error == 0 ? KeeperAnswer{} : answer_of(failure(error)));
   }
 
@@ -289,6 +298,7 @@ class Keeper {
   std::vector<int> connections_;
   std::optional<Conversion> conversion_;
   bool over_ = false;
+  bool unlocked_ = false;
 };
 
 void keep(const KeeperPlan& plan, KeeperPlace place, int starter) {
@@ -304,6 +314,7 @@ void keep(const KeeperPlan& plan, KeeperPlace place, int starter) {
     send(starter, answer_of(listening.error()));
     return;
   }
+  RevocationNotes(plan.folder).remove(plan.id);
   Keeper(plan, std::move(place), std::move(*held), *listening, starter).run();
 }
 

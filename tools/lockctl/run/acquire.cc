@@ -4,6 +4,7 @@
 #include <poll.h>
 
 #include <algorithm>
+#include <array>
 #include <cstdio>
 #include <string_view>
 #include <thread>
@@ -73,6 +74,8 @@ class Acquisition {
   base::Result<Held, Failure> run() {
     lock_options options{};
     options.command = wanted_.holder.c_str();
+    (wanted_.lease.or_less ? options.preferred_lease_ms : options.lease_ms) =
+        std::chrono::ceil<std::chrono::milliseconds>(wanted_.lease.length).count();
     auto connected = connect(options, wanted_.socket, patience_, AtLimit::wait,
                              [this](const std::string& what) { tell(what); });
     if (!connected) return base::error(connected.error());
@@ -240,6 +243,16 @@ class Acquisition {
 };
 
 }  // namespace
+
+std::string Held::revocation() const {
+  std::array<char, 256> text{};
+  lock_revocation(client.get(), &grant, text.data(), text.size());
+  return printable(text.data());
+}
+
+std::string loss_text(const std::string& revocation) {
+  return revocation.empty() ? "the lock was lost" : revocation;
+}
 
 base::Result<Held, Failure> acquire(const Wanted& wanted) {
   return Acquisition(wanted).run();

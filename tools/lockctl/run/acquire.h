@@ -10,6 +10,7 @@
 #include "base/time.h"
 #include "liblock/reports/client.h"
 #include "liblock/reports/failure.h"
+#include "tools/lockctl/common/options.h"
 #include "tools/lockctl/common/using_reports.h"
 
 namespace tools::lockctl {
@@ -35,6 +36,7 @@ struct Wanted {
 
   unsigned flags = 0;  // Of enum lock_request_flag.
   unsigned slots = 0;  // Of a semaphore.
+  LeaseOption lease{};
 };
 
 struct Held {
@@ -42,7 +44,13 @@ struct Held {
   lock_grant grant{};
   lock_outcome outcome{};  // How it was granted, and the value, if it was read.
   std::string socket;
+
+  // Says who has revoked the lock. The result is empty if it was not revoked.
+  std::string revocation() const;
 };
+
+// Returns the result of Held::revocation(), or "the lock was lost" if that is empty.
+std::string loss_text(const std::string& revocation);
 
 base::Result<Held, Failure> acquire(const Wanted& wanted);
 

@@ -3,6 +3,7 @@
 #include <poll.h>
 
 #include <algorithm>
+#include <array>
 #include <filesystem>
 #include <sstream>
 #include <system_error>
@@ -54,6 +55,15 @@ int cause_of(int error, const std::string& socket) {
   if (lock_connect(&options, &client) != 0) return error;
   lock_close(client);
   return LOCK_ERROR_NOT_QUORATE;
+}
+
+// The advice names the cluster's limit, and says how to raise it.
+std::optional<Failure> refused_lease(const lock_options& options, int error) {
+  if (options.lease_ms == 0 || (error != LOCK_ERROR_INVALID && error != LOCK_ERROR_VERSION))
+    return std::nullopt;
+  std::array<char, 512> advice{};
+  if (lock_advice(nullptr, advice.data(), advice.size()) == 0) return std::nullopt;
+  return Failure{kConfig, std::string("--lease was refused: ") + advice.data(), error};
 }
 
 }  // namespace
@@ -108,6 +118,7 @@ base::Result<Client, Failure> connect(lock_options options, const std::string& s
     lock_client* client = nullptr;
     const int error = lock_connect(&options, &client);
     if (error == 0) return Client(client);
+    if (const auto refused = refused_lease(options, error)) return base::error(*refused);
     const bool full = error == LOCK_ERROR_LIMIT && at_limit == AtLimit::wait && !at_once;
     patience.note(full);
     known = known || full || (patience.is_for_lock() && may_be_restarting(socket));

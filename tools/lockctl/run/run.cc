@@ -52,6 +52,7 @@ void tell(const std::string& name, const std::string& what) {
 RunReport report_of(const Ran& ran) {
   RunReport report;
   report.lost = ran.lost;
+  report.revocation = ran.revocation;
   report.still_running = ran.ending.pids;
   report.timed_out = ran.timed_out;
   report.exit_code = ran.timed_out ? kTimedOut : ran.exit_code;
@@ -80,7 +81,7 @@ base::Result<RunReport, Failure> run_under(const RunOptions& options, Held held,
   // The daemon's word is awaited, so that who comes next finds the lock free. The work is done
   // either way.
   const auto release = [&] { lock_release(held.client.get(), &held.grant); };
-  Wrapped wrapped(options, held);
+  Wrapped wrapped(options, held, to_tell);
   const auto ran = wrapped.run();
   if (!ran) {
     release();
@@ -96,10 +97,12 @@ base::Result<RunReport, Failure> run_under(const RunOptions& options, Held held,
   int signal = 0;
   if (!ran->lost && !ran->asked_to_end && options.hold_at_least && !options.return_at_once) {
     signal = wrapped.keep(granted + *options.hold_at_least);
-    if (lock_is_held(held.client.get(), &held.grant) != 1 && to_tell) {
-      tell(options.name,
-           "the lock was lost after the command had exited but before --hold-at-least had elapsed; "
-           "the job may run again elsewhere");
+    const std::string revocation = held.revocation();
+    const bool lost = lock_is_held(held.client.get(), &held.grant) != 1 || !revocation.empty();
+    if (lost && to_tell) {
+      tell(options.name, loss_text(revocation) +
+                             " after the command had exited but before --hold-at-least had "
+                             "elapsed; the job may run again elsewhere");
     }
   }
   RunReport report = report_of(*ran);
@@ -107,7 +110,7 @@ base::Result<RunReport, Failure> run_under(const RunOptions& options, Held held,
   report.token = held.grant.token;
   report.held = base::read_clock(CLOCK_BOOTTIME) - granted;
   if (!report.lost) release();
-  if (report.lost && to_tell) tell(options.name, "the lock was lost" + fate(*ran));
+  if (report.lost && to_tell) tell(options.name, loss_text(ran->revocation) + fate(*ran));
   if (signal != 0) {
     die_of(signal, getpid());
     report.exit_code = kSignal + signal;  // The first process of a container does not die of it.
@@ -131,6 +134,7 @@ base::Result<RunReport, Failure> run(const RunOptions& options, const std::strin
   wanted.mode = static_cast<lock_mode>(options.mode);
   wanted.slots = options.slots;
   wanted.wait = options.wait;
+  wanted.lease = options.lease;
   wanted.hold_at_least = options.hold_at_least;
   wanted.tell = !json && !options.quiet && isatty(STDERR_FILENO) == 1;
   const base::Duration asked = base::read_clock(CLOCK_BOOTTIME);

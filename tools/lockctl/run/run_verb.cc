@@ -14,6 +14,7 @@ constexpr const char* kRunFooter = R"(Examples:
   lockctl run backup --wait 10m -- ./backup.sh   waits 10 minutes at most
   lockctl run backup -n -- ./backup.sh           does not wait
   lockctl run backup --slots 3 -- ./backup.sh    up to three at a time
+  lockctl run backup --lease 2m -- ./backup.sh   survives longer outages, if lease_max_ms allows
 
 With the same crontab entry on several machines, only one of them runs the job:
   0 3 * * * lockctl run backup -n --quiet --hold-at-least 30s -- ./backup.sh
@@ -22,7 +23,7 @@ The command gets LOCK_NAME, LOCK_TOKEN and LOCK_MODE in its environment.
 
 Exit codes:
    75 the lock is busy, and the command did not run (--busy-code changes this code)
-   79 the lock was lost, and the command was terminated in time
+   79 the lock was lost or revoked, and the command was terminated in time
    80 the lock was lost, and a process that the command started was not terminated in time
    69 no daemon or no quorum; 64 usage, 77 permission, 78 configuration, 70 internal
   124 the command exceeded --max-time and was terminated
@@ -75,7 +76,7 @@ void CommandOptions::add_to(CLI::App& verb) {
                 "background processes");
   verb.add_option("--grace", grace_,
                   "How long the command has to exit if the lock is lost; this period ends before "
-                  "the lease expires (default: 300ms)")
+                  "the lease expires, and is at most half of it (default: 300ms)")
       ->type_name("D")
       ->check(checked_duration);
   verb.add_option(
@@ -94,6 +95,7 @@ RunOptions CommandOptions::options() const {
   RunOptions options = options_;
   options.command = command_->results();
   options.grace = duration_of(grace_).value_or(options_.grace);
+  options.grace_is_given = !grace_.empty();
   if (on_lost_ == "kill") options.on_lost = OnLost::kill;
   if (on_lost_ == "freeze") options.on_lost = OnLost::freeze;
   return options;
@@ -131,6 +133,7 @@ CLI::App* RunVerb::add_to(CLI::App& app) {
           "124. SIGKILL follows SIGTERM after 10s, or after --grace if that is longer")
       ->type_name("D")
       ->check(checked_duration);
+  add_lease(*verb, lease_, kJobLeaseText);
   command_.add_to(*verb);
   return verb;
 }
@@ -139,6 +142,7 @@ RunOptions RunVerb::options() const {
   RunOptions options = command_.options();
   options.label = label_;
   options.slots = slots_;
+  options.lease = job_lease_of(lease_);
   options.mode = request_.mode().value_or(base::LockMode::ex);
   if (options.slots > 1 && options.mode != base::LockMode::ex) {
     throw CLI::ValidationError("--slots", "cannot be combined with --shared or --mode");
@@ -174,6 +178,7 @@ std::vector<CLI::App*> ElectionVerbs::add_to(CLI::App& app) {
       ->required()
       ->check(checked_leader_value);
   request_.add_wait_to(*elect_);
+  add_lease(*elect_, lease_, "0");
   command_.add_to(*elect_);
 
   leader_ = app.add_subcommand("leader",
@@ -200,6 +205,7 @@ std::optional<Verb> ElectionVerbs::options() const {
   if (elect_->parsed()) {
     RunOptions options = command_.options();
     options.label = value_;
+    options.lease.length = duration_of(lease_).value_or(base::Duration(0));
     options.wait = request_.wait();
     return options;
   }

@@ -44,6 +44,7 @@ class RunVerb {
   std::string label_;
   std::string hold_at_least_;
   std::string max_time_;
+  std::string lease_;
   bool return_at_once_ = false;
 };
 
@@ -61,6 +62,7 @@ class ElectionVerbs {
   CommandOptions command_;
   RequestOptions request_;
   std::string value_;
+  std::string lease_;
   LeaderOptions leader_options_;
   std::string wait_;
 };

@@ -12,6 +12,7 @@
 
 #include "base/os/clocks.h"
 #include "liblock/api/handle.h"
+#include "liblock/reports/duration.h"
 #include "liblock/reports/failure.h"
 #include "liblock/reports/name.h"
 #include "tools/lockctl/run/enclosing_runs.h"
@@ -36,6 +37,8 @@ base::Result<Ran, Failure> Wrapped::run() {
   const base::Instant start = base::read_clocks();
   renew();
   if (lost_) {
+    if (const std::string revocation = held_.revocation(); !revocation.empty())
+      return base::error(Failure{kLost, "the command did not start, because " + revocation});
     return base::error(Failure{kUnavailable, "the lease expired before the command could start"});
   }
   if (auto cgroup = Cgroup::create()) cgroup_.emplace(std::move(*cgroup));
@@ -43,6 +46,7 @@ base::Result<Ran, Failure> Wrapped::run() {
   // Not to somebody whose output another program of the pipeline shows: that one wants the keys.
   if (isatty(STDIN_FILENO) == 1 && isatty(STDOUT_FILENO) == 1) terminal.lend();
   const base::Duration grace = std::min(options_.grace, (until_.boot - start.boot) / 2);
+  if (grace < options_.grace) warn_of_short_grace(grace);
   liblock::Client& client = held_.client->client;
   const int connection = client.share_sockets([this](int socket) { guard_.keep_open(socket); });
   const auto started = guard_.start(command(), {until_, grace, options_.on_lost, connection});
@@ -61,6 +65,10 @@ base::Result<Ran, Failure> Wrapped::run() {
   while (const auto late = signals_.next()) note(*late);
   terminal.take_back();
   ran.lost = !held || !ran.ending.left_alone;
+  if (ran.lost) {
+    report_loss();
+    ran.revocation = held_.revocation();
+  }
   ran.frozen = guard_.latest().frozen;
   ran.exit_code = news_.exit_code;
   ran.timed_out = timed_out_;
@@ -78,6 +86,7 @@ int Wrapped::keep(base::Duration until) {
     }
     const base::Duration left = until - base::read_clock(CLOCK_BOOTTIME);
     if (left <= base::Duration(0) || lock_is_held(held_.client.get(), &held_.grant) != 1) return 0;
+    if (!held_.revocation().empty()) return 0;
     std::array<pollfd, 2> news = {
         {{lock_fd(held_.client.get()), POLLIN, 0}, {signals_.fd(), POLLIN, 0}}};
     ::poll(news.data(), news.size(), poll_timeout_ms(until));
@@ -149,7 +158,10 @@ void Wrapped::attend(Terminal& terminal) {
 
 void Wrapped::heed(const GuardNews& news, Terminal& terminal) {
   const GuardNews before = std::exchange(news_, news);
-  if (news.frozen && !before.frozen) tell_frozen(news);
+  if (news.frozen && !before.frozen) {
+    report_loss();
+    tell_frozen(news);
+  }
   if (news.ended && !before.ended) {
     // What it has left behind gets signals from us.
     had_terminal_ = terminal.is_lent();
@@ -208,7 +220,8 @@ void Wrapped::renew() {
   if (lost_) return;
   const base::Instant now = base::read_clocks();
   const std::uint64_t valid = lock_valid_for_ns(held_.client.get(), &held_.grant);
-  if (valid == 0) {
+  // A revoked lease is never renewed, so the command need not run until its end.
+  if (valid == 0 || !held_.revocation().empty()) {
     lost_ = true;
     if (running_) guard_.lose(until_);
     return;
@@ -219,15 +232,35 @@ void Wrapped::renew() {
   if (running_) guard_.extend(until_);
 }
 
+// The guard stops the command before the deadline, so the daemon would only see a normal exit.
+void Wrapped::report_loss() {
+  if (!std::exchange(loss_is_reported_, true)) held_.client->client.report_loss();
+}
+
+void Wrapped::warn_of_short_grace(base::Duration grace) const {
+  if (!warns_ || !options_.grace_is_given || options_.on_lost != OnLost::term) return;
+  const base::Duration needed =
+      std::chrono::ceil<std::chrono::seconds>(2 * options_.grace) + std::chrono::seconds(3);
+  const std::string remedy = needed <= std::chrono::minutes(10)
+                                 ? "--lease " + format_duration(needed) + " or a shorter --grace"
+                                 : "a shorter --grace, because --lease is at most 10m";
+  std::fprintf(stderr,
+               "lockctl: %s: warning: --grace %s does not fit into the lease, so the command has "
+               "only %s to exit if the lock is lost; use %s\n",
+               printable(options_.name).c_str(), format_duration(options_.grace).c_str(),
+               format_duration(grace).c_str(), remedy.c_str());
+}
+
 void Wrapped::tell_frozen(const GuardNews& news) const {
   const std::string thaw = cgroup_ ? "echo 0 > " + cgroup_->path() + "/cgroup.freeze; " : "";
   std::string groups;
   for (std::uint32_t i = 0; i < news.pid_count; ++i) groups += " -" + std::to_string(news.pids[i]);
   if (news.unnamed > 0) groups += " (and " + std::to_string(news.unnamed) + " more groups)";
   std::fprintf(stderr,
-               "lockctl: %s: the lock was lost; the command is stopped. Resume it without the lock "
+               "lockctl: %s: %s; the command is stopped. Resume it without the lock "
                "with \"%skill -CONT --%s\", or terminate it with \"kill -TERM %d\"\n",
-               printable(options_.name).c_str(), thaw.c_str(), groups.c_str(), getpid());
+               printable(options_.name).c_str(), loss_text(held_.revocation()).c_str(),
+               thaw.c_str(), groups.c_str(), getpid());
 }
 
 }  // namespace tools::lockctl

@@ -25,7 +25,8 @@ namespace tools::lockctl {
 
 // The outcome of a command that ran under a lock.
 struct Ran {
-  bool lost = false;  // The lock was lost while the command ran.
+  bool lost = false;       // The lock was lost while the command ran.
+  std::string revocation;  // Says who has revoked the lost lock, if anybody has.
   Ending ending;
   bool frozen = false;        // The command was frozen before it was killed.
   int exit_code = 0;          // Its own, or 128 + N, if the lock was not lost.
@@ -37,13 +38,15 @@ struct Ran {
 
 class Wrapped {
  public:
-  Wrapped(const RunOptions& options, Held& held) : options_(options), held_(held) {}
+  // With `warns`, a --grace that does not fit into the lease is reported on standard error.
+  Wrapped(const RunOptions& options, Held& held, bool warns)
+      : options_(options), held_(held), warns_(warns) {}
 
   // Runs the command to completion. The lock is still held afterwards, unless it was lost.
   base::Result<Ran, Failure> run();
 
-  // After run(), keeps the lock until `until` on the boot clock, unless it is lost. Returns the
-  // signal that interrupted the wait, or 0.
+  // After run(), keeps the lock until `until` on the boot clock, unless it is lost or revoked.
+  // Returns the signal that interrupted the wait, or 0.
   int keep(base::Duration until);
 
  private:
@@ -59,10 +62,13 @@ class Wrapped {
   void stop_like(int stopped_by, Terminal& terminal);
   void go_on();
   void renew();
+  void report_loss();
+  void warn_of_short_grace(base::Duration grace) const;
   void tell_frozen(const GuardNews& news) const;
 
   const RunOptions& options_;
   Held& held_;
+  bool warns_;
   Signals signals_;
   std::optional<Cgroup> cgroup_;
   Guard guard_;
@@ -70,6 +76,7 @@ class Wrapped {
   GuardNews news_{};
   bool running_ = false;
   bool lost_ = false;
+  bool loss_is_reported_ = false;
   bool had_terminal_ = false;
   bool asked_to_end_ = false;
   bool timed_out_ = false;

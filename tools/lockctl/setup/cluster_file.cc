@@ -142,12 +142,18 @@ std::string node_entry(const ClusterNode& node) {
 
 std::string new_cluster_file(const std::string& writer, const std::string& name,
                              const std::string& uuid, const std::vector<ClusterNode>& nodes,
-                             const OwnPart& own) {
+                             const OwnPart& own, base::Duration lease_limit) {
   std::string file = "# The configuration of lockd, written by \"" + writer +
                      "\". The manual page lockd.toml(5) has all\n"
                      "# keys. \"lockd --check-config\" finds mistakes.\n";
   file += lines_of(keys_of(own));
   file += "\n[cluster]\nname = " + toml_string(name) + "\nuuid = " + toml_string(uuid) + "\n";
+  // The key is not in [timing], because scripts append that table to this file.
+  if (lease_limit > base::Duration(0)) {
+    file +=
+        "# This is the longest lease that a program can get, and the wait after a cold start.\n" +
+        lines_of({{"lease_max_ms", std::to_string(lease_limit / std::chrono::milliseconds(1))}});
+  }
   for (const ClusterNode& node : nodes) file += node_entry(node);
   return file;
 }
@@ -192,6 +198,13 @@ ClusterIdentity identity_in(const std::string& file) {
                           table["cluster"]["generation"].value_or(std::uint32_t{0})};
   for (char& c : cluster.uuid) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
   return cluster;
+}
+
+base::Duration lease_limit_in(const std::string& file) {
+  const toml::table table = toml::parse(file);
+  const int limit =
+      table["timing"]["lease_max_ms"].value_or(table["cluster"]["lease_max_ms"].value_or(0));
+  return std::chrono::milliseconds(std::max(limit, table["timing"]["lease_ms"].value_or(0)));
 }
 
 std::string with_nodes(const std::string& file, const std::vector<ClusterNode>& nodes) {

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "base/result.h"
+#include "base/time.h"
 
 namespace tools::lockctl {
 
@@ -41,10 +42,10 @@ std::string with_port(const std::string& address);
 // Returns the address without its port and brackets.
 std::string host_of(const std::string& address);
 
-// `writer` is the command named in the file's opening comment.
+// `writer` is the command named in the file's opening comment. A `lease_limit` of 0 is left out.
 std::string new_cluster_file(const std::string& writer, const std::string& name,
                              const std::string& uuid, const std::vector<ClusterNode>& nodes,
-                             const OwnPart& own);
+                             const OwnPart& own, base::Duration lease_limit = {});
 
 // Returns the nodes that a file lists. The error gives the location of the mistake.
 base::Result<std::vector<ClusterNode>, std::string> nodes_in(const std::string& file);
@@ -63,6 +64,9 @@ std::string node_entry(const ClusterNode& node);
 
 OwnPart own_part_in(const std::string& file);
 ClusterIdentity identity_in(const std::string& file);
+
+// Returns the larger of lease_max_ms and lease_ms, or 0 if the file sets neither.
+base::Duration lease_limit_in(const std::string& file);
 
 // Returns the file unchanged if it already has these ids and first addresses.
 std::string with_nodes(const std::string& file, const std::vector<ClusterNode>& nodes);

@@ -97,7 +97,8 @@ base::Result<NodePlan, Failure> plan_new_cluster(const SetupOptions& options) {
   if (uuid.empty())
     return refuse(kInternal, "/proc/sys/kernel/random/uuid cannot be read; mount /proc");
   plan.file = new_cluster_file("lockctl setup", options.name, uuid, plan.nodes,
-                               own_part(options, plan.self));
+                               own_part(options, plan.self), kJobLease);
+  plan.has_new_uuid = true;
   return plan;
 }
 
@@ -288,6 +289,7 @@ class Setup {
     }
     std::vector<std::string> words = {lockd_, "init", "--config", fresh};
     if (joins()) words.emplace_back("--join");
+    if (plan.has_new_uuid && !joins()) words.emplace_back("--new-uuid");
     const Ended ended = run_program(words, account_);
     if (ended.exit_code == kNotFound)
       return refuse(kCannotCreate, "cannot find the program lockd; install it first");
@@ -295,6 +297,7 @@ class Setup {
     if (ended.exit_code != 0) return refuse(ended.exit_code, told);
     written.add_folder(record);
     written.add(record + "/record.unconfirmed");
+    written.add(record + "/record.new-uuid");
     written.add(record + "/record2");
     written.add(record + "/record");
     if (Wrote made = write_daemon_files(plan, record, written); !made) return made;

@@ -37,6 +37,8 @@ struct NodePlan {
   // These go into the state directory, unless they are empty (lockd/admin/files.h).
   std::string stored_authority{};
   std::string stored_listen{};
+
+  bool has_new_uuid = false;  // This command has generated it, so no long lease can be running.
 };
 
 base::Result<SetupReport, Failure> set_up(const SetupOptions& options);

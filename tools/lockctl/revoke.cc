@@ -1,0 +1,232 @@
+#include "tools/lockctl/revoke.h"
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <cstdio>
+#include <iostream>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "liblock/api/handle.h"
+#include "liblock/reports/duration.h"
+#include "liblock/reports/name.h"
+#include "tools/lockctl/ask/lease_query.h"
+#include "tools/lockctl/ask/revocable.h"
+#include "tools/lockctl/run/patience.h"
+
+namespace tools::lockctl {
+namespace {
+
+constexpr base::Duration kGrantPollInterval = std::chrono::milliseconds(100);
+
+// The wait for a lease starts again when the holder's node fails or the ring changes.
+constexpr base::Duration kWaitBeyondLease = std::chrono::seconds(60);
+
+constexpr std::size_t kTokensNamedMax = 8;
+
+std::string tokens_in_words(const std::vector<Revocable>& grants) {
+  std::string words = grants.size() == 1 ? "token " : "tokens ";
+  for (std::size_t i = 0; i < std::min(grants.size(), kTokensNamedMax); ++i)
+    words += (i == 0 ? "" : ", ") + std::to_string(grants[i].token());
+  return words + (grants.size() > kTokensNamedMax ? " and others" : "");
+}
+
+Failure too_old_to_revoke() {
+  return {kConfig, "this cluster cannot revoke locks yet; update lockd on all nodes"};
+}
+
+class Revocation {
+ public:
+  Revocation(const RevokeOptions& options, std::string lockspace, std::string socket, bool json)
+      : options_(options),
+        lockspace_(std::move(lockspace)),
+        socket_(std::move(socket)),
+        name_(printable(options.name)),
+        json_(json) {}
+
+  AdminResult run() {
+    if (Step done = check_may_revoke(); !done) return base::error(done.error());
+    const auto grant = find_grant();
+    if (!grant) return base::error(grant.error());
+    say(text_of(options_.name, *grant));
+    AdminReport report;
+    report.details = {{"name", text(options_.name)},
+                      {"token", grant->token()},
+                      {"holder", holder_json(*grant)},
+                      {"ended", false}};
+    if (options_.dry_run) return report;
+
+    // A second revocation changes nothing, so it needs no confirmation.
+    if (!grant->session.revoked) {
+      Step done = confirm(*grant);
+      if (done) done = submit(*grant);
+      if (!done) return base::error(done.error());
+      report.changed = true;
+    }
+    if (!grant->is_minimum_hold() && !grant->lock.orphan) {
+      say("The grant is revoked. It ends when the holder exits, or else within about " +
+          format_duration(grant->session.lease) + ".\n");
+    }
+    if (options_.wait == base::Duration(0)) return report;
+    if (Step done = await_end(*grant); !done) return base::error(done.error());
+    report.details["ended"] = true;
+    report.lines.push_back("The grant with token " + std::to_string(grant->token()) +
+                           " has ended.");
+    return report;
+  }
+
+ private:
+  using Step = base::Result<void, Failure>;
+
+  // Each step has a session of its own, because a session would expire while the user decides.
+  base::Result<Client, Failure> open_session() const {
+    lock_options options{};
+    options.command = "lockctl revoke";
+    Patience patience(std::nullopt);
+    return connect(options, socket_, patience, AtLimit::fail, [](const std::string&) {});
+  }
+
+  // The daemon checks its version and the user before it looks for the grant. So a revocation that
+  // names no grant finds these errors before the user is asked anything.
+  Step check_may_revoke() const {
+    const auto session = open_session();
+    if (!session) return base::error(session.error());
+    const int error = (*session)->client.revoke({});
+    if (error == LOCK_ERROR_VERSION || error == LOCK_ERROR_INVALID)
+      return base::error(too_old_to_revoke());
+    if (error != LOCK_ERROR_NOT_FOUND)
+      return base::error(failure_of(error, session->get(), socket_));
+    return {};
+  }
+
+  base::Result<Revocable, Failure> find_grant() const {
+    auto query = Query::connect(socket_);
+    if (!query) return base::error(query.error());
+    const auto showing = query->locks_on(lockspace_, options_.name);
+    if (!showing) return base::error(showing.error());
+    if (showing->stale) return base::error(query->failure(LOCK_ERROR_NOT_QUORATE));
+    auto grant = choose(*showing);
+    if (!grant) return grant;
+    const auto leases = ask_leases(*query, {grant->lock.session});
+    if (!leases) return base::error(leases.error());
+    grant->session = leases->sessions.front();
+    return grant;
+  }
+
+  base::Result<Revocable, Failure> choose(const Showing& showing) const {
+    const std::vector<Revocable> grants = revocable_grants(showing);
+    if (grants.empty()) {
+      const bool is_blocked = std::ranges::any_of(showing.locks, &ShownLock::granted);
+      return base::error(Failure{
+          kLost, "nothing was revoked, because no program holds " + name_ +
+                     (is_blocked ? ". The cluster is waiting for old leases to expire" : "")});
+    }
+    if (options_.token) {
+      const auto found = std::ranges::find(grants, *options_.token, &Revocable::token);
+      if (found != grants.end()) return *found;
+      Failure failure = has_ended(*options_.token);
+      failure.message += ". The lock is now held with " + tokens_in_words(grants);
+      return base::error(failure);
+    }
+    if (grants.size() == 1) return grants.front();
+    say(text_of(showing));
+    return base::error(Failure{kUsage, name_ + " has several holders, with " +
+                                           tokens_in_words(grants) + "; choose one with --token"});
+  }
+
+  Step confirm(const Revocable& grant) const {
+    if (grant.other_locks() > 0 && !options_.force) return base::error(has_other_locks());
+    if (options_.token) return {};
+    if (!json_ && isatty(STDIN_FILENO) == 1 && isatty(STDOUT_FILENO) == 1) {
+      say("Revoke this grant? [y/N] ");
+      std::string answer;
+      std::getline(std::cin, answer);
+      if (answer == "y" || answer == "Y" || answer == "yes") return {};
+    }
+    return base::error(Failure{
+        kUsage, "nothing was revoked. To revoke this grant, repeat the command with --token " +
+                    std::to_string(grant.token())});
+  }
+
+  // The daemon compares the session, the request and the token, so a later grant is never affected.
+  Step submit(const Revocable& grant) const {
+    const auto session = open_session();
+    if (!session) return base::error(session.error());
+    const ShownLock& lock = grant.lock;
+    const int error =
+        (*session)->client.revoke({lock.session, lock.request, lock.token, options_.force});
+    if (error == 0) return {};
+    if (error == LOCK_ERROR_NOT_FOUND) return base::error(has_ended(grant.token()));
+    if (error == LOCK_ERROR_BUSY) return base::error(has_other_locks());
+    if (error == LOCK_ERROR_LOST || is_transient(error)) {
+      return base::error(Failure{
+          kUnavailable,
+          "the daemon or the quorum was lost, so it is unknown whether the grant was revoked; "
+          "repeat the command with --token " +
+              std::to_string(grant.token())});
+    }
+    return base::error(failure_of(error, session->get(), socket_));
+  }
+
+  Step await_end(const Revocable& grant) const {
+    const Patience patience(options_.wait.value_or(grant.session.lease + kWaitBeyondLease));
+    while (!is_known_to_be_over(grant.lock)) {
+      if (patience.is_over()) {
+        return base::error(
+            Failure{kBusy,
+                    "the grant is revoked, but it has not ended yet; to wait longer, repeat the "
+                    "command with --token " +
+                        std::to_string(grant.token())});
+      }
+      std::this_thread::sleep_for(kGrantPollInterval);
+    }
+    return {};
+  }
+
+  // The token is not compared, because a conversion changes it.
+  bool is_known_to_be_over(const ShownLock& grant) const {
+    auto query = Query::connect(socket_);
+    if (!query) return false;
+    const auto showing = query->locks_on(lockspace_, options_.name);
+    if (!showing || showing->stale) return false;
+    return std::ranges::none_of(showing->locks, [&](const ShownLock& lock) {
+      // After a cold start, a reservation without a session stands for all earlier holders.
+      return lock.granted && (value(lock.session) == 0 ||
+                              (lock.session == grant.session && lock.request == grant.request));
+    });
+  }
+
+  Failure has_ended(std::uint64_t token) const {
+    return {kLost, "nothing was revoked, because " + name_ + " is not held with token " +
+                       std::to_string(token) + " any more"};
+  }
+
+  static Failure has_other_locks() {
+    return {kBusy,
+            "nothing was revoked, because the holder would lose its other locks too; use --force "
+            "to accept that"};
+  }
+
+  void say(const std::string& words) const {
+    if (json_) return;
+    std::fputs(words.c_str(), stdout);
+    std::fflush(stdout);
+  }
+
+  const RevokeOptions& options_;
+  std::string lockspace_;
+  std::string socket_;
+  std::string name_;  // In printable form.
+  bool json_;
+};
+
+}  // namespace
+
+AdminResult revoke_grant(const RevokeOptions& options, const std::string& lockspace,
+                         const std::string& socket, bool json) {
+  return Revocation(options, lockspace, socket, json).run();
+}
+
+}  // namespace tools::lockctl
