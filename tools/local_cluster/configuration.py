@@ -6,6 +6,9 @@ from typing import Any
 
 Table = dict[str, Any]
 
+# The setting that `lockctl setup` gives to a new cluster.
+LONG_LEASES: Table = {"cluster": {"lease_max_ms": 15000}}
+
 
 def new_cluster(name: str) -> Table:
     """The settings that identify a new cluster."""
