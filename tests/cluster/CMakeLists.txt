@@ -66,6 +66,8 @@ ringlock_pytest_pair(journal_recovery journal_plants journal_recovery_test.py pl
 
 ringlock_pytest(absences absences_test.py)
 ringlock_pytest(lockspaces lockspaces_test.py)
+ringlock_pytest(leases leases_test.py -k "not full_length")
+ringlock_pytest(revoke revoke_test.py)
 ringlock_pytest(pacemaker_guard pacemaker_test.py -k guard)
 ringlock_pytest(pacemaker pacemaker_test.py -k "not guard")
 ringlock_pytest(long_job examples_test.py -k test_long_job)
@@ -74,7 +76,8 @@ ringlock_pytest(consumers examples_test.py -k test_consumers ENVIRONMENT ${toolc
 
 add_test(NAME released_programs COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/released/programs ${PROJECT_BINARY_DIR}/released)
 set_tests_properties(released_programs PROPERTIES FIXTURES_SETUP released SKIP_RETURN_CODE 77 PROCESSORS 2 TIMEOUT 7200)
-set_tests_properties(released released_update promise absences lockspaces PROPERTIES FIXTURES_REQUIRED released)
+set_tests_properties(released released_update promise absences lockspaces leases revoke
+  PROPERTIES FIXTURES_REQUIRED released)
 
 # These tests run alone. Their daemons have short time-outs, and a lock that is lost without a fault is an error.
 ringlock_pytest(sick_nodes sick_nodes_test.py SERIAL)
@@ -94,6 +97,7 @@ ringlock_script_test(chaos tests/cluster/chaos --seconds 30)
 ringlock_script_test(demo_partition tools/drill/partition.py --seconds 23
   --script ${PROJECT_SOURCE_DIR}/tools/drill/partition.script --report ${CMAKE_CURRENT_BINARY_DIR}/partition-report)
 set_tests_properties(chaos demo_partition PROPERTIES RUN_SERIAL TRUE)
+set_tests_properties(chaos PROPERTIES FIXTURES_REQUIRED released)
 ringlock_script_test(demo tools/demos/demo.py)
 ringlock_script_test(demo_recovery tools/demos/demo_recovery.py)
 

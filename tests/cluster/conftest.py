@@ -3,6 +3,7 @@
 import pytest
 
 from admin_site import AdminSite
+from lease_jobs import started_jobs
 from member_site import Site
 
 
@@ -16,3 +17,10 @@ def site(networks_if_possible, start_cluster):
 def admin_site(namespace, start_cluster):
     """A function that starts an AdminSite with so many nodes."""
     return lambda count, **options: start_cluster(count, kind=AdminSite, **options)
+
+
+@pytest.fixture
+def start_job():
+    """A function that starts a lease_jobs.Job, which is killed when the test ends."""
+    with started_jobs() as start:
+        yield start
