@@ -27,7 +27,9 @@ std::string advice_for(int error, lock_client* client) {
 }
 
 int Operation::obstacle() const {
-  if (!is_pending()) return LOCK_ERROR_TIMEOUT;
+  // The operation may have failed just after the caller's last wait, and that failure is the
+  // reason.
+  if (!is_pending()) return status() < 0 ? status() : LOCK_ERROR_TIMEOUT;
   if (awaited_) {
     const int state = lock_state(awaited_->handle());
     if (state == LOCK_STATE_CONNECTING) return LOCK_ERROR_DAEMON_GONE;

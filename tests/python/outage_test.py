@@ -40,6 +40,20 @@ def test_a_first_call_names_the_missing_quorum(cluster):
         assert raised.value.code == ringlock.library.NOT_QUORATE
 
 
+def test_an_outage_is_reported_if_the_library_gives_up_just_after_the_deadline(ringlock_daemon, monkeypatch):
+    liblock = ringlock.library.liblock
+    obstacle = liblock.lock_ticket_obstacle
+
+    def obstacle_after_failure(ticket):
+        liblock.lock_ticket_wait(ticket, h.DEADLINE * 1000)
+        return obstacle(ticket)
+
+    with ringlock.Client() as client, ringlock_daemon.paused(), pytest.raises(ringlock.UnavailableError):
+        monkeypatch.setattr(liblock, "lock_ticket_obstacle", obstacle_after_failure)
+        client.answer_timeout = 0.1
+        client.leader("web")
+
+
 def test_a_queued_request_reports_a_daemon_that_freezes(ringlock_daemon, other):
     other.lock("a").acquire()
     with ThreadPoolExecutor(1) as pool:
