@@ -32,7 +32,7 @@ def call_all(functions):
 
 
 class Scene:
-    """Each method creates one situation for the locks with the given names. Node 1 observes it."""
+    """Each method creates one situation for the locks with the given names. Node 1 or an agent observes it."""
 
     def __init__(self, site, client):
         self.site, self.client = site, client
@@ -43,7 +43,9 @@ class Scene:
     def elected(self, names):
         for name in names:
             self.client.elect(name, value="me").acquire()
-            h.wait_until(lambda: self.site.answer(1, "show", name)["holders"], "node 1 knows the holder")
+        # An agent may be connected to any node.
+        for node in (1, 2, 3):
+            h.wait_until(lambda: self.site.answer(node, "show", names[-1])["holders"], f"node {node} knows the holders")
 
     def shared(self, names):
         for name in names:
