@@ -29,6 +29,7 @@ int milliseconds_up(Duration time) {
 }
 
 int connect(const lock_options* options, lock_client** client) {
+  connect_advice.clear();
   liblock::ClientOptions wanted;
   lock_options given{};
   if (options != nullptr) {

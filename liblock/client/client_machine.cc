@@ -200,7 +200,7 @@ void ClientMachine::settle_lease_of_old_daemon() {
 }
 
 void ClientMachine::on(const protocol::Revoked& revoked) {
-  common_.tell(Revoked{revoked.cause, grants_.ids()});
+  if (held() > 0) common_.tell(Revoked{revoked.cause, grants_.ids()});
 }
 
 void ClientMachine::on(const protocol::Reply& reply) {

@@ -253,6 +253,9 @@ base::Result<Messages, DecodeError> decode_content(Bytes content, std::size_t co
     if constexpr (requires { message.detailed; }) message.detailed = grown;
     in("", message);
     if (!in.finish()) return base::error(DecodeError::malformed);
+    if constexpr (std::is_same_v<Message, Capabilities>) {
+      if (message.grown() != grown) return base::error(DecodeError::malformed);
+    }
     return Messages{std::move(message)};
   }
 }

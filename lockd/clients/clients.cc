@@ -170,7 +170,7 @@ void Clients::on(Instant now, ConnectionId id, const protocol::Hello& hello) {
     connections_.send(now, id, welcome);
     return;
   }
-  if (config_.witness && !restarts_the_daemon(connection.wire.peer(), hello)) {
+  if (config_.witness && !may_use_witness(connection.wire.peer(), hello)) {
     return connections_.refuse(
         now, id, protocol::Refusal::no_clients,
         std::string(base::fixed_phrase::kWitness) + "; connect to the daemon on another node");
@@ -204,9 +204,12 @@ void Clients::check_gateway(Instant now, ConnectionId id, const ClientConnection
     connections_.refuse(now, id, protocol::Refusal::not_permitted, std::move(*why));
 }
 
-// Nodes take turns to restart by a lock (debian/lockd-restart). A witness needs that lock too.
-bool Clients::restarts_the_daemon(const Peer& peer, const protocol::Hello& hello) const {
-  return hello.kind != protocol::HelloKind::evs && hello.command.starts_with("lockd-restart ") &&
+// Nodes take turns to restart by a lock (debian/lockd-restart). A witness needs that lock too, and
+// an administrator may revoke a lock there.
+bool Clients::may_use_witness(const Peer& peer, const protocol::Hello& hello) const {
+  const bool is_known =
+      hello.command.starts_with("lockd-restart ") || hello.command == "lockctl revoke";
+  return hello.kind != protocol::HelloKind::evs && is_known &&
          (access_.is_owner(peer) || MUTANT("witness_serves_any_user"));
 }
 

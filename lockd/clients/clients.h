@@ -111,7 +111,7 @@ class Clients {
   void on(Instant now, ConnectionId id, const liblock::protocol::ActFor& request);
   void on(Instant now, ConnectionId id, const liblock::protocol::ProcessId& client);
   void check_gateway(Instant now, ConnectionId id, const ClientConnection& wire);
-  bool restarts_the_daemon(const Peer& peer, const liblock::protocol::Hello& hello) const;
+  bool may_use_witness(const Peer& peer, const liblock::protocol::Hello& hello) const;
   void on(Instant now, ConnectionId id, const liblock::protocol::Keepalive& keepalive);
   void on(Instant now, ConnectionId id, const liblock::protocol::Close& close);
   void on(Instant now, ConnectionId id, const liblock::protocol::UnderRights& word);

@@ -65,6 +65,7 @@ void State::revoke_session(const Session& session, const Revocation& author, Eff
 // first, so that none of them is granted in between.
 void State::end_holds_on(const dlm::ResourceName& name, Effects& effects) {
   if (locks_.find(name)->holders != 1) return;
+  work_.hold_search = 2 * (1 + kHoldsEndedMax);
   std::vector<SessionId> ended;
   locks_.visit_locks(name, 0, 1 + kHoldsEndedMax, [&](const dlm::LockView& lock) {
     if (holds_.find(lock.lock.session) != nullptr) ended.insert(ended.begin(), lock.lock.session);

@@ -19,6 +19,9 @@ struct CommandWork {
   // The rights and holds that a PUBLISH names, or the rights of the nodes that depart.
   std::uint64_t rights = 0;
 
+  // The most steps that a REVOKE walks in search of minimum holds.
+  std::uint64_t hold_search = 0;
+
   // What the state contained before the command.
   std::uint64_t sessions = 0;
   std::uint64_t lockspaces = 0;  // Joined ones.
@@ -28,7 +31,7 @@ struct CommandWork {
 
   // The bound in formats without bounded steps: a command walks no more steps along lists than it
   // changes locks. Each kind of work has a bound of its own, and cannot borrow from another kind.
-  std::uint64_t bound() const { return 2 * locks.changed + locks.searched + others; }
+  std::uint64_t bound() const { return 2 * locks.changed + locks.searched + others + hold_search; }
 
   // The bound with bounded steps, which does not depend on the number of locks in the table.
   std::uint64_t bound(std::uint64_t purge_step, std::uint64_t looks) const {
@@ -44,7 +47,7 @@ struct CommandWork {
 
     const std::uint64_t visited = 8 * (sessions + 1) * (lockspaces + 1) * (parties + 1);
     return 2 * std::min(locks.changed, changed) + std::min(locks.searched, searched) +
-           std::min(others, visited);
+           std::min(others, visited) + hold_search;
   }
 };
 

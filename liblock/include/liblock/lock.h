@@ -21,8 +21,8 @@ int main(void) {
  *
  * A lock can still be lost, for example if the local daemon dies or the machine is cut off from the
  * cluster. Each lock therefore has a deadline, which is extended as long as the daemon responds.
-Set
- * lease_ms in lock_options if the work must survive longer outages.
+ * By default, a lock survives an outage of about one second. If the work must survive a longer one,
+ * set lease_ms in lock_options.
  *  - Call lock_is_held() before each action that the lock protects. It reads the clocks in the
  *    calling thread, so the result is correct even after the program has been suspended.
  *  - Poll lock_lost_fd() to be notified of a loss while you wait or work.
