@@ -58,8 +58,8 @@ def test_a_job_survives_each_kind_of_outage(namespace, start_cluster, start_job,
         places = {"paused-node": paused.socket(1), "cut-node": cut.socket(1), "no-quorum": split.socket(1),
                   "paused-lockctl": site.socket(1), "cut-agent": site.outside}
         jobs = {name: start_job(socket, name, "--lease", f"{lease}s") for name, socket in places.items()}
-        rivals = [start_job(cluster.socket(2), name, "--wait", "5m", wait=False)
-                  for cluster, name in ((paused, "paused-node"), (cut, "cut-node"), (site, "paused-lockctl"), (site, "cut-agent"))]
+        contested = {"paused-node": paused, "cut-node": cut, "paused-lockctl": site, "cut-agent": site}
+        rivals = [start_job(cluster.socket(2), name, "--wait", "5m", wait=False) for name, cluster in contested.items()]
         agent_ports = "{" + ", ".join(map(str, site.ports)) + "}"
         drop_packets(*packets_of(cut, 1), f"ip daddr {split.endpoint(1)[0]} meta l4proto udp",
                      f"tcp dport {agent_ports}", f"tcp sport {agent_ports}")
