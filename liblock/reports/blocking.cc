@@ -41,6 +41,7 @@ std::string who(const ShownLock& lock) {
 std::string fate(const ShownLock& lock) {
   if (lock.orphan)
     return "; its process has exited, and the lock remains until it is adopted or dropped";
+  if (lock.revoked) return "; it has been revoked, and its lease must expire first";
   if (lock.orphaned) return "; its node or process is gone, and its lease must expire first";
   return "";
 }

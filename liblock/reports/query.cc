@@ -5,6 +5,7 @@
 #include <chrono>
 #include <ctime>
 #include <iterator>
+#include <map>
 #include <string_view>
 #include <thread>
 #include <tuple>
@@ -95,9 +96,49 @@ void Query::add_last_calls(Showing& showing) const {
   }
 }
 
+std::optional<protocol::Leases> Query::leases(std::vector<protocol::SessionId> sessions) const {
+  const std::size_t count = sessions.size();
+  auto answer = ask<protocol::Leases>(protocol::LeasesQuery{0, std::move(sessions)});
+  if (!answer || answer->sessions.size() != count) return std::nullopt;
+  return std::move(*answer);
+}
+
+void Query::add_leases(std::span<Showing> locks) const {
+  constexpr std::size_t kHoldersMax = 1024;
+  std::map<protocol::SessionId, std::vector<ShownLock*>> holders;
+  for (Showing& showing : locks) {
+    for (ShownLock& lock :
+         std::span(showing.locks).first(std::min(showing.locks.size(), kHoldersMax))) {
+      if (lock.granted && !lock.orphan) holders[lock.session].push_back(&lock);
+    }
+  }
+  for (auto next = holders.begin(); next != holders.end();) {
+    std::vector<protocol::SessionId> sessions;
+    for (; next != holders.end() && sessions.size() < protocol::kShowLocksMax; ++next)
+      sessions.push_back(next->first);
+    const auto answer = leases(sessions);
+    if (!answer) return;
+    for (std::size_t i = 0; i < sessions.size(); ++i) {
+      const protocol::SessionLease& found = answer->sessions[i];
+      if (found.lease == base::Duration::zero()) continue;
+      for (ShownLock* lock : holders.at(sessions[i])) {
+        lock->lease = found.lease;
+        lock->revoked = found.revoked;
+      }
+    }
+  }
+}
+
+std::optional<protocol::Ages> Query::ages(std::uint64_t cursor) const {
+  const auto answer = ask<protocol::Ages>(protocol::AgesQuery{0, cursor});
+  return answer ? std::optional(*answer) : std::nullopt;
+}
+
 base::Result<Showing, Failure> Query::show(const std::string& lockspace, const std::string& name) {
   auto showing = locks_on(lockspace, name);
-  if (showing) add_last_calls(*showing);
+  if (!showing) return showing;
+  add_leases({&*showing, 1});
+  add_last_calls(*showing);
   return showing;
 }
 
@@ -111,6 +152,7 @@ base::Result<LockPage, Failure> Query::page(const LockList& list, const LockChoi
     if (!showing) return base::error(showing.error());
     page.locks.push_back(std::move(*showing));
   }
+  add_leases(page.locks);
   return page;
 }
 
@@ -203,10 +245,12 @@ base::Result<Waits, Failure> Query::waits() {
       ++waits.left_out;
       continue;
     }
-    auto showing = show(lock.lockspace, lock.resource);
+    auto showing = locks_on(lock.lockspace, lock.resource);
     if (!showing) return base::error(showing.error());
+    add_last_calls(*showing);
     waits.resources.push_back(std::move(*showing));
   }
+  add_leases(waits.resources);
   return waits;
 }
 
@@ -229,6 +273,7 @@ base::Result<FullStatus, Failure> Query::full_status() {
   if (full.advice.empty() && !full.status.primary)
     full.advice = outsiders(full.health).value_or(protocol::Outsiders{}).advice;
   if (const auto info = corosync_info()) full.corosync = info->votes;
+  full.leases = leases({});
   std::ranges::copy(full.health.counters, std::back_inserter(full.status.counters));
   return full;
 }

@@ -4,6 +4,7 @@
 
 #include <functional>
 #include <optional>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
@@ -39,8 +40,16 @@ class Query {
   base::Result<LockList, Failure> list(const std::string& lockspace, const std::string& prefix);
   base::Result<Showing, Failure> show(const std::string& lockspace, const std::string& name);
 
-  // The same without when each program made its last call, which costs a question each.
+  // The same without leases, and without the programs' last calls, which cost a query each.
   base::Result<Showing, Failure> locks_on(const std::string& lockspace, const std::string& name);
+
+  // Adds the leases of the first 1,024 holders of each lock, with one query for 64 sessions. It
+  // adds nothing if the daemon is older or does not answer.
+  void add_leases(std::span<Showing> locks) const;
+
+  // Returns the oldest grant and the oldest waiter in one part of the table. The first cursor is 0.
+  // The result is empty if the daemon is older or does not answer.
+  std::optional<protocol::Ages> ages(std::uint64_t cursor) const;
 
   // So many of the chosen locks, from this place on.
   base::Result<LockPage, Failure> page(const LockList& list, const LockChoice& choice,
@@ -116,6 +125,7 @@ class Query {
   // None: an older daemon, which does not know the question.
   std::optional<protocol::ClusterView> cluster() const;
   std::optional<protocol::Names> names() const;
+  std::optional<protocol::Leases> leases(std::vector<protocol::SessionId> sessions) const;
 
   // The result is empty if the daemon is too old for the query.
   protocol::Health health() const;

@@ -15,8 +15,9 @@ namespace {
 const char* const kNobody = "unknown; earlier leases must expire first";
 
 std::string standing(const ShownLock& lock) {
-  if (!lock.waiting) return lock.orphan ? "holds, orphan" : "holds";
-  return (lock.granted ? "converts " : "waits ") + std::to_string(lock.position);
+  const std::string revoked = lock.revoked ? ", revoked" : "";
+  if (!lock.waiting) return (lock.orphan ? "holds, orphan" : "holds") + revoked;
+  return (lock.granted ? "converts " : "waits ") + std::to_string(lock.position) + revoked;
 }
 
 Cell mode(const ShownLock& lock) {
@@ -30,6 +31,12 @@ Cell age(const ShownLock& lock) {
   if (lock.since == 0) return {"-", Json()};
   const std::uint32_t seconds = lock.now - std::min(lock.since, lock.now);
   return {seconds == 0 ? "0s" : format_duration(std::chrono::seconds(seconds)), seconds};
+}
+
+Cell lease(const ShownLock& lock) {
+  if (!lock.granted) return {"-"};
+  if (!lock.lease) return {"-", Json()};
+  return {format_duration(*lock.lease), seconds(*lock.lease)};
 }
 
 // In whole seconds: the daemon hears of calls a few times in a lease.
@@ -67,6 +74,9 @@ const Column<ShownLock> kShown[] = {
     {nullptr, "owner", [](auto& v) { return cell::count(v.owner); }},
     {nullptr, "since", [](auto& v) { return cell::json(or_null(v.since != 0, v.since)); }},
     {"SINCE", "age_seconds", [](auto& v) { return age(v); }},
+    {"LEASE", "lease_seconds", [](auto& v) { return lease(v); },
+     [](auto& v) { return v.lease.has_value(); }},
+    {nullptr, "revoked", [](auto& v) { return cell::only_if(v.granted, v.revoked); }},
     {"FLAGS", nullptr, [](auto& v) { return flags(v.flags); },
      [](auto& v) { return v.flags != 0; }},
     {"LAST CALL", "last_call_seconds", [](auto& v) { return last_call(v); },

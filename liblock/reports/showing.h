@@ -18,6 +18,11 @@ struct ShownLock : protocol::ShowLock {
   // The time since its program's last call. Empty if another daemon serves the program.
   std::optional<base::Duration> last_call{};
   std::uint32_t now = 0;  // The Unix time of the query.
+
+  // Only a holder has a lease. It is empty for a minimum hold or an orphan, and with an older
+  // daemon.
+  std::optional<base::Duration> lease{};
+  bool revoked = false;  // The holder keeps the lock until its lease expires.
 };
 
 struct Showing {

@@ -196,6 +196,38 @@ Json corosync_json(const std::optional<protocol::VoteState>& votes) {
           {"wait_for_all", votes->wait_for_all}};
 }
 
+std::string lease_limit(const protocol::Leases& leases, bool primary) {
+  const std::string configured =
+      "; this node's lease_max_ms is " + format_duration(leases.configured_limit);
+  // A node that has not had a quorum since its start has no table, which holds the limit.
+  if (!leases.per_session && !primary) return "unknown without a quorum" + configured;
+  const char* meaning = leases.per_session ? ", the longest lease that a program can choose"
+                                           : ", until all nodes have been updated";
+  return format_duration(leases.limit) + meaning +
+         (leases.configured_limit == leases.limit ? "" : configured);
+}
+
+std::vector<Row> lease_rows(const FullStatus& full) {
+  std::vector<Row> rows = {{"lease", format_duration(full.status.lease)}};
+  if (!full.leases) return rows;
+  const protocol::Leases& leases = *full.leases;
+  rows.push_back({"limit", lease_limit(leases, full.status.primary)});
+  rows.push_back({"waits", format_duration(leases.failover_wait) +
+                               " for a failover with the node's lease, " +
+                               format_duration(leases.cold_start_wait) + " for a cold start"});
+  return rows;
+}
+
+Json leases_json(const std::optional<protocol::Leases>& leases) {
+  if (!leases) return nullptr;
+  return {{"per_session", leases->per_session},
+          {"node_lease_seconds", seconds(leases->node_lease)},
+          {"limit_seconds", seconds(leases->limit)},
+          {"configured_limit_seconds", seconds(leases->configured_limit)},
+          {"failover_wait_seconds", seconds(leases->failover_wait)},
+          {"cold_start_wait_seconds", seconds(leases->cold_start_wait)}};
+}
+
 std::string ring_details(const FullStatus& full) {
   const protocol::Status& status = full.status;
   const protocol::RingStatus& ring = full.ring;
@@ -230,12 +262,13 @@ std::string text_of(const FullStatus& full) {
       {"votes",
        n(status.votes) + " of " + n(status.votes_configured) + ", quorum " + n(status.quorum)},
       {"epoch", n(status.epoch) + ", the table is held by " + n(status.holders)},
-      {"lease", format_duration(status.lease)},
       {"locks", n(status.locks) + ", of them " + n(status.waiting) + " waiting, on " +
                     n(status.resources) + " names"},
       {"sessions", n(status.sessions) + ", of them " + n(status.orphaned) + " orphaned"},
       {"lockd", printable(status.daemon)},
   };
+  const std::vector<Row> of_leases = lease_rows(full);
+  rows.insert(rows.begin() + 2, of_leases.begin(), of_leases.end());
   const std::vector<Row> of_ring = ring_rows(status, full.ring);
   rows.insert(rows.begin() + 2, of_ring.begin(), of_ring.end());
   if (!full.name.empty()) rows.insert(rows.begin(), {"name", printable(full.name)});
@@ -288,6 +321,7 @@ std::string json_of(const FullStatus& full) {
                     {"corosync", corosync_json(full.corosync)},
                     {"holders", status.holders},
                     {"lease_seconds", seconds(status.lease)},
+                    {"leases", leases_json(full.leases)},
                     {"sessions", status.sessions},
                     {"orphaned", status.orphaned},
                     {"resources", status.resources},

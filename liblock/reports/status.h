@@ -21,6 +21,7 @@ struct FullStatus {
   bool only_ring = false;
   bool counters = false;
   std::optional<protocol::VoteState> corosync{};  // An older daemon leaves it empty.
+  std::optional<protocol::Leases> leases{};       // An older daemon leaves it empty.
 };
 
 struct Reasons {

@@ -5,6 +5,7 @@
 #include "liblock/reports/lists.h"
 #include "liblock/reports/members.h"
 #include "liblock/reports/status.h"
+#include "tests/unit/has.h"
 #include "tests/unit/tools/shown_locks.h"
 #include "tools/lockctl/ask/evs_text.h"
 #include "tools/lockctl/ask/leader.h"
@@ -88,6 +89,32 @@ TEST_CASE("the status tells how the ring is in a few lines") {
   forming.counters = true;
   CHECK(text_of(forming).find("token     none: a new ring is being formed\n") != std::string::npos);
   CHECK(text_of(forming).find("activations                 4\n") != std::string::npos);
+}
+
+TEST_CASE("the status gives the lease limit and the real waits, unless the daemon is older") {
+  using namespace std::chrono_literals;
+  FullStatus full;
+  full.status.primary = true;
+  CHECK_FALSE(has(text_of(full), "limit"));
+  CHECK(json::parse(json_of(full))["leases"].is_null());
+
+  full.leases = protocol::Leases{0, true, 2s, 15s, 15s, 2010ms, 60s, {}};
+  CHECK(has(text_of(full),
+            "limit     15s, the longest lease that a program can choose\n"
+            "waits     2.01s for a failover with the node's lease, 1m0s for a cold start\n"));
+  CHECK(json::parse(json_of(full))["leases"] == json{{"per_session", true},
+                                                     {"node_lease_seconds", 2},
+                                                     {"limit_seconds", 15},
+                                                     {"configured_limit_seconds", 15},
+                                                     {"failover_wait_seconds", 2.01},
+                                                     {"cold_start_wait_seconds", 60}});
+  full.leases->limit = 30s;
+  CHECK(has(text_of(full), "can choose; this node's lease_max_ms is 15s\n"));
+  full.leases->per_session = false;
+  full.leases->limit = 2s;
+  CHECK(has(text_of(full), "limit     2s, until all nodes have been updated; this node's"));
+  full.status.primary = false;
+  CHECK(has(text_of(full), "limit     unknown without a quorum; this node's"));
 }
 
 TEST_CASE("the ring in detail is a line for each node, and the counters of the ring") {

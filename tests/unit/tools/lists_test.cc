@@ -264,6 +264,24 @@ TEST_CASE("the last call of a holder is shown where the daemon knows it") {
   CHECK(told["holders"][1]["last_call_seconds"].is_null());
 }
 
+TEST_CASE("a holder is shown with its lease, and as revoked if it is") {
+  ShownLock revoked = holder(1, LockMode::pr);
+  revoked.lease = std::chrono::seconds(90);
+  revoked.revoked = true;
+  const Showing shown = showing({revoked, holder(2, LockMode::pr), waiter(3, LockMode::ex, 1)});
+  CHECK(text_of(shown) ==
+        "                MODE  TOKEN  NODE  PID  UID   SINCE  LEASE  COMMAND\n"
+        "holds, revoked  PR    101    1     1    1000  5s     1m30s  p1\n"
+        "holds           PR    102    2     2    1000  5s     -      p2\n"
+        "waits 1         EX    -      3     3    1000  5s     -      p3\n");
+  const json told = json::parse(json_of(shown));
+  CHECK(told["holders"][0]["lease_seconds"] == 90);
+  CHECK(told["holders"][0]["revoked"] == true);
+  CHECK(told["holders"][1]["lease_seconds"].is_null());
+  CHECK(told["holders"][1]["revoked"] == false);
+  CHECK_FALSE(told["waiters"][0].contains("lease_seconds"));
+}
+
 TEST_CASE("flags have a column of their names when somebody has any") {
   ShownLock flagged = holder(1, LockMode::ex);
   flagged.flags = base::lock_flag::value_block | base::lock_flag::persistent;

@@ -49,6 +49,18 @@ TEST_CASE("the screen says how it stands, who holds what, and what has happened"
   CHECK(all(seen) == "no daemon\n");
 }
 
+TEST_CASE("the screen gives the lease of a holder, and says if it is revoked") {
+  TopView seen = view();
+  std::vector<ShownLock>& locks = seen.locks[0].locks;
+  locks[0].lease = std::chrono::seconds(15);
+  CHECK(has(all(seen), "WAITING  LEASE  HOLDER\n"));
+  CHECK(has(all(seen), "1        15s    tar on node 2\n"));
+  locks[0].revoked = true;
+  CHECK(has(all(seen), "15s, revoked  tar on node 2\n"));
+  locks.insert(locks.begin(), lock("cat", true));
+  CHECK(has(all(seen), "-, 1 revoked  cat on node 2 and 1 more\n"));
+}
+
 TEST_CASE("it has as many lines as the terminal, however many locks there are") {
   TopView seen = view();
   seen.locks.assign(500, seen.locks[0]);

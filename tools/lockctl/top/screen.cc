@@ -44,6 +44,22 @@ std::string person(const ShownLock& lock) {
          std::to_string(value(lock.node));
 }
 
+// Gives the lease of the first holder, which is the one that the row names.
+std::string lease_in_words(const Showing& lock) {
+  const auto first = std::ranges::find_if(lock.locks, &ShownLock::granted);
+  const bool known = first != lock.locks.end() && first->lease;
+  std::string text = known ? format_duration(*first->lease) : "-";
+  const auto revoked = std::ranges::count_if(lock.locks, &ShownLock::revoked);
+  if (revoked == 0) return text;
+  const bool shared = std::ranges::count_if(lock.locks, &ShownLock::granted) > 1;
+  return text + ", " + (shared ? std::to_string(revoked) + " " : "") + "revoked";
+}
+
+bool has_lease(const Showing& lock) {
+  return std::ranges::any_of(lock.locks,
+                             [](const ShownLock& one) { return one.lease.has_value(); });
+}
+
 Row row_of(const Showing& lock) {
   const auto holds = [](const ShownLock& one) { return one.granted; };
   const auto holders = std::ranges::count_if(lock.locks, holds);
@@ -88,6 +104,10 @@ void add_locks(std::vector<Line>& lines, const TopView& view, std::size_t room) 
   std::vector<Row> rows = {{"NAME", "MODE", "HELD FOR", "WAITING", "HOLDER"}};
   for (const Showing& lock : view.locks) {
     if (rows.size() <= room) rows.push_back(row_of(lock));
+  }
+  if (std::ranges::any_of(view.locks, has_lease)) {
+    for (std::size_t i = 0; i < rows.size(); ++i)
+      rows[i].insert(rows[i].end() - 1, i == 0 ? "LEASE" : lease_in_words(view.locks[i - 1]));
   }
   const std::string text = table(rows);
   Look look = Look::title;
