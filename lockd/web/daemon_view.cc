@@ -1,6 +1,7 @@
 #include "lockd/web/daemon_view.h"
 
 #include <algorithm>
+#include <ctime>
 #include <utility>
 #include <vector>
 
@@ -103,8 +104,9 @@ JsonAnswer DaemonView::locks(const LocksWanted& wanted) {
 JsonAnswer DaemonView::lock(const std::string& lockspace, const std::string& name) {
   auto query = connect();
   if (!query) return base::error(query.error());
-  const auto showing = query->locks_on(lockspace, name);
+  auto showing = query->locks_on(lockspace, name);
   if (!showing) return base::error(showing.error());
+  query->add_leases({&*showing, 1});
   const liblock::reports::Blockings blockings{*showing, liblock::reports::blockings_of(*showing)};
   Json json = parsed(json_of(*showing));
   json["why"] = parsed(json_of(blockings));
@@ -162,6 +164,9 @@ std::string DaemonView::metrics() {
     if (auto status = query->full_status()) reading.status = std::move(*status);
     if (auto members = query->members()) reading.members = std::move(*members);
     reading.meters = query->meters();
+    if (reading.status)
+      reading.oldest = ages_.step([&](std::uint64_t cursor) { return query->ages(cursor); });
+    reading.now = static_cast<std::uint32_t>(std::time(nullptr));
     return metrics_of(reading);
   });
 }

@@ -11,6 +11,7 @@
 #include "liblock/reports/happenings.h"
 #include "liblock/reports/lists.h"
 #include "liblock/reports/query.h"
+#include "lockd/web/age_scan.h"
 
 namespace lockd::web {
 
@@ -77,6 +78,7 @@ class DaemonView {
   Cached<LockList> locks_;
   Cached<std::string> not_ready_;
   Cached<std::string> metrics_;
+  AgeScan<> ages_;  // The mutex of `metrics_` guards it.
   Cached<bool> rules_limit_reading_;
 };
 

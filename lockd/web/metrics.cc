@@ -27,7 +27,7 @@ constexpr Row kCounters[] = {
     {"sessions_opened", "sessions_opened_total", "Sessions that clients of this node have opened."},
     {"sessions_resumed", "sessions_resumed_total", "Sessions resumed on a new connection."},
     {"sessions_lost", "sessions_lost_total",
-     "Sessions on this node that were lost, with their locks, before the client closed them."},
+     "Sessions on this node that lost locks, or were lost before the client closed them."},
     {"sessions_refused", "sessions_refused_total", "Sessions refused because a limit was reached."},
     {"requests_denied", "requests_denied_total", "Requests that the access rules have denied."},
     {"connections_refused", "connections_refused_total",
@@ -136,6 +136,42 @@ void add_locks(Exposition& out, const protocol::Status& status) {
             static_cast<double>(status.orphaned));
   out.gauge("connections", "Programs that are connected to this node.",
             static_cast<double>(counter(status, "connections_open")));
+}
+
+void add_leases(Exposition& out, const liblock::reports::FullStatus& full) {
+  out.gauge("lease_seconds", "How long a lock remains valid after the last contact with its node.",
+            seconds(full.status.lease));
+  if (!full.leases) return;  // An older daemon reports none of the following.
+  out.gauge("lease_limit_seconds", "The longest lease that a program can choose.",
+            seconds(full.leases->limit));
+  out.gauge("failover_wait_seconds",
+            "How long the others wait to free this node's locks if it fails, unless their programs "
+            "have chosen longer leases.",
+            seconds(full.leases->failover_wait));
+  out.gauge("cold_start_wait_seconds",
+            "How long no locks would be granted after a restart of all nodes.",
+            seconds(full.leases->cold_start_wait));
+  out.counter(
+      "locks_lost_total",
+      "Locks that programs lost. One of the remaining nodes counts the locks of a node that "
+      "has failed or is cut off.",
+      counter(full.status, "locks_lost"));
+  out.counter("revocations_total",
+              "Grants that an administrator revoked. Only one node counts each revocation.",
+              counter(full.status, "revocations"));
+}
+
+void add_ages(Exposition& out, const OldestLocks& oldest, std::uint32_t now) {
+  // The time of a grant can lie in the future, because it comes from another node's clock.
+  const auto age = [now](std::uint32_t since) {
+    return since == 0 ? 0 : now - std::min(since, now);
+  };
+  out.gauge("oldest_holder_seconds",
+            "The age of the oldest grant in the cluster, or 0. Leaders of elections count too.",
+            age(oldest.held_since));
+  out.gauge("oldest_waiter_seconds",
+            "The age of the oldest waiting request in the cluster, or 0. Candidates count too.",
+            age(oldest.waiting_since));
 }
 
 void add_ring(Exposition& out, const liblock::reports::FullStatus& full) {
@@ -256,8 +292,8 @@ std::string metrics_of(const Reading& reading) {
   add_cluster(out, status);
   add_members(out, reading.members);
   add_locks(out, status);
-  out.gauge("lease_seconds", "How long a lock remains valid after the last contact with its node.",
-            seconds(status.lease));
+  if (reading.oldest) add_ages(out, *reading.oldest, reading.now);
+  add_leases(out, *reading.status);
   add_ring(out, *reading.status);
   add_links(out, reading.status->health.links);
   add_probation(out, reading.status->health);

@@ -12,6 +12,7 @@
 #include "liblock/protocol/messages.h"
 #include "liblock/reports/members.h"
 #include "liblock/reports/status.h"
+#include "lockd/web/age_scan.h"
 
 namespace lockd::web {
 
@@ -19,6 +20,8 @@ struct Reading {
   std::optional<liblock::reports::FullStatus> status;  // Empty if the daemon does not respond.
   liblock::reports::MemberList members;
   std::optional<liblock::protocol::Meters> meters;  // Empty if the daemon is too old.
+  std::optional<OldestLocks> oldest;  // Also empty during the first pass over a large table.
+  std::uint32_t now = 0;              // The Unix time of the reading.
 };
 
 std::string metrics_of(const Reading& reading);

@@ -1,6 +1,6 @@
 """lockd-web against real daemons: metrics that Prometheus accepts, health checks, the JSON API, who may ask; and the live page
 in a real browser, if there is one. The alert rules and the dashboard against a real Prometheus that asks three lockd-web: every
-query has an answer, and the alert for a lost quorum fires."""
+query has an answer, and the alerts for a lost quorum and a lost lock fire."""
 
 import contextlib
 import fcntl
@@ -14,6 +14,7 @@ import signal
 import socket
 import struct
 import subprocess
+import sys
 import tempfile
 import termios
 import time
@@ -25,8 +26,9 @@ import pytest
 
 import harness as h
 import browser
-from agent_site import AgentSite
+from agent_site import LONG, AgentSite
 from harness import check
+from lease_jobs import LAST_RELEASE, LONGEST
 from web_server import WEB, Web
 
 EX_USAGE = 64
@@ -89,6 +91,108 @@ def test_what_it_tells():
         for node in (2, 3):
             cluster.start(node)
         h.wait_until(lambda: web.get("health/ready")[0] == 200, "ready again")
+
+
+def revoke_while_it_hangs(cluster, job):
+    """The job needs a lease that outlasts the test, so that it keeps its lock."""
+    job.send_signal(signal.SIGSTOP)
+    cluster.answer(1, "revoke", job.name, "--token", str(job.token), "--wait", "0")
+
+
+def test_leases_and_revocations_are_shown_everywhere(start_cluster, start_job):
+    cluster = start_cluster(3, LONGEST)
+    hung = start_job(cluster.socket(2), "hung", "--lease", "10m")
+    start_job(cluster.socket(3), "working", "--lease", "5m")
+    start_job(cluster.socket(1), "hung", "--lease", "5m", wait=False)
+    h.wait_until(lambda: cluster.status(1)["locks"] == 3, "node 1 knows all requests")
+    with contextlib.ExitStack() as stack:
+        webs = [stack.enter_context(Web(cluster.socket(node))) for node in (1, 2, 3)]
+        leases = cluster.status(1)["leases"]
+        assert (leases["node_lease_seconds"], leases["limit_seconds"]) == (2, 600)
+        assert 2 <= leases["failover_wait_seconds"] < 3 and 600 <= leases["cold_start_wait_seconds"] < 610
+        for name in ("failover_wait_seconds", "cold_start_wait_seconds"):
+            assert webs[0].metric(name) == leases[name]
+        assert webs[0].metric("lease_limit_seconds") == 600
+        assert re.search(r"^limit +10m0s, .*\nwaits +2.* for a failover", cluster.lockctl(1, "status").stdout, re.M)
+
+        revoke_while_it_hangs(cluster, hung)
+        assert re.search(r"^holds, revoked .* 10m0s ", cluster.lockctl(1, "show", "hung").stdout, re.M)
+        assert "it has been revoked" in cluster.lockctl(1, "why", "hung").stdout
+        top = cluster.lockctl(1, "top", stdin=subprocess.DEVNULL).stdout
+        assert re.search(r"^hung .* 10m0s, revoked .*\nworking .* 5m0s  ", top, re.M), top
+        locks = [*webs[0].api("locks")["locks"], webs[0].api("lock?name=hung")]
+        assert [(one["lease_seconds"], one["revoked"]) for lock in locks for one in lock["holders"]] == [
+            (600, True), (300, False), (600, True)]
+        h.wait_until(lambda: sum(web.metric("revocations_total") for web in webs) == 1, "the revocation is counted")
+
+
+# The oldest grant and the oldest request come first. The rest needs several queries for leases, and several for ages.
+CROWD = """
+import sys, threading, ringlock
+first = ringlock.Client(sys.argv[1], rights=False, lease=600)
+first.lock("oldest").acquire()
+threading.Thread(target=ringlock.Client(sys.argv[1], lease=600).lock("oldest").acquire, daemon=True).start()
+sys.stdin.readline()
+readers = [ringlock.Client(sys.argv[1], name=str(lease), lease=lease) for lease in range(300, 370)]
+held = [reader.lock("read", shared=True).acquire() for reader in readers]
+held += [first.lock_all([f"{group}/{one}" for one in range(8)]).acquire() for group in range(500)]
+print(flush=True)
+sys.stdin.read()
+"""
+
+
+def test_leases_and_ages_in_a_crowded_table(start_cluster):
+    cluster = start_cluster(1, LONGEST)
+    environment = {**os.environ, "PYTHONPATH": os.path.join(h.ROOT, "liblock", "python"),
+                   "RINGLOCK_LIBRARY": os.path.join(h.BUILD, "liblock", "liblock.so")}
+
+    def ages():
+        return web.metric("oldest_holder_seconds"), web.metric("oldest_waiter_seconds")
+
+    with Web(cluster.socket(1)) as web:
+        assert ages() == (0, 0)
+        with subprocess.Popen([sys.executable, "-c", CROWD, cluster.socket(1)], env=environment, text=True,
+                              stdin=subprocess.PIPE, stdout=subprocess.PIPE) as crowd:
+            h.wait_until(lambda: min(ages()) >= 2, "the holder and the waiter age")
+            print(file=crowd.stdin, flush=True)
+            assert crowd.stdout.readline()
+            readers = cluster.answer(1, "show", "read")["holders"]
+            assert [(one["command"], one["lease_seconds"]) for one in readers] == [(str(n), n) for n in range(300, 370)]
+
+            h.wait_until(lambda: web.metric("locks") == 4072, "the metrics describe the full table")
+            oldest = cluster.answer(1, "show", "oldest")
+            found = dict(re.findall(r"^ringlock_oldest_(\w+)_seconds (\d+)$", web.get("metrics")[1], re.M))
+            assert int(found["waiter"]) >= 2
+            assert int(found["holder"]) - int(found["waiter"]) == oldest["waiters"][0]["since"] - oldest["holders"][0]["since"]
+        h.wait_until(lambda: ages() == (0, 0), "no lock is left")
+
+
+def test_lost_locks_are_counted(start_cluster, start_job):
+    cluster = start_cluster(3, LONGEST)
+    with Web(cluster.socket(1)) as first, Web(cluster.socket(2)) as second:
+        start_job(cluster.socket(3), "on a failed node", "--lease", "5s")
+        cluster.kill(3)
+        h.wait_until(lambda: first.metric("locks_lost_total") + second.metric("locks_lost_total") == 1, "one is counted")
+        before = first.metric("locks_lost_total")
+        start_job(cluster.socket(1), "without a quorum", "--lease", "5s")
+        cluster.kill(2)
+        h.wait_until(lambda: first.metric("locks_lost_total") == before + 1, "the other is counted")
+        assert first.metric("sessions_lost_total") == 1
+
+
+def test_an_older_daemon_reports_no_leases(start_cluster, start_job):
+    cluster = start_cluster(0)
+    cluster.versions = {1: h.released(LAST_RELEASE)}
+    cluster.settings = h.merged(cluster.settings, {"timing": {"lease_ms": LONG}})
+    cluster.found([1])
+    start_job(cluster.socket(1), "a")
+    assert cluster.status(1)["leases"] is None
+    for words in (["status"], ["show", "a"], ["top"]):
+        printed = cluster.lockctl(1, *words, stdin=subprocess.DEVNULL)
+        assert (printed.returncode, printed.stderr) == (0, "") and not re.search("^limit|LEASE", printed.stdout, re.M)
+    with Web(cluster.socket(1)) as web:
+        assert web.api("locks")["locks"][0]["holders"][0]["lease_seconds"] is None
+        assert web.metric("locks") == 1 and not re.search("oldest|lease_limit|locks_lost", web.get("metrics")[1])
 
 
 def test_without_a_daemon():
@@ -267,6 +371,23 @@ def test_the_live_page():
         page.wait_for("return document.querySelector('h1').innerText === 'Locks are being granted'", "all is well again")
 
 
+def test_the_live_page_shows_leases(start_cluster, start_job):
+    browser.require()
+    cluster = start_cluster(1, LONGEST)
+    job = start_job(cluster.socket(1), "backup", "--lease", "10m")
+    start_job(cluster.socket(1), "report", "--lease", "450s")
+    with Web(cluster.socket(1)) as web, browser.Browser() as page:
+        page.open(web.address, width=1000)
+        page.wait_for("return /lease 10 min[^]*lease 450 s/.test(document.querySelector('.lock-table').innerText)", "leases")
+        assert "revoked" not in page.text(".lock-table")
+        revoke_while_it_hangs(cluster, job)
+        page.wait_for("return document.querySelector('.lock-table .bad')?.innerText === 'revoked'", "the revocation")
+        page.run("document.querySelector('.lock-table summary').click()")
+        page.wait_for("return document.querySelector('.reasons').innerText.includes('has been revoked')", "the explanation")
+        page.picture("live-revoked")
+        assert page.overlaps() == [] and page.errors() == []
+
+
 # ---- Monitoring ----
 
 MONITORING = os.path.join(h.ROOT, "lockd", "web", "monitoring")
@@ -353,7 +474,7 @@ def test_rules():
 
 @pytest.mark.monitoring
 @pytest.mark.usefixtures("prometheus_installed")
-def test_dashboard_and_alert():
+def test_dashboard_and_alert(start_job):
     with contextlib.ExitStack() as stack:
         cluster = stack.enter_context(h.Cluster(3))
         folder = stack.enter_context(tempfile.TemporaryDirectory(prefix="ringlock-prometheus."))
@@ -368,10 +489,12 @@ def test_dashboard_and_alert():
             h.wait_until(lambda one=expression: prometheus.query(one), f"{title}: {expression}")
         print(f"{len(expressions())} queries of the dashboard have answers")
 
+        job = start_job(cluster.socket(1), "backup")
         cluster.kill(2, 3)
+        job.ended()
 
         def firing():
             return {alert["labels"]["alertname"] for alert in prometheus.ask("alerts")["alerts"] if alert["state"] == "firing"}
 
-        h.wait_until(lambda: "RinglockNoQuorum" in firing(), "the alert fires")
+        h.wait_until(lambda: {"RinglockNoQuorum", "RinglockLocksLost", "RinglockSessionsLost"} <= firing(), "the alerts fire")
         print(f"firing: {' '.join(sorted(firing()))}")

@@ -89,6 +89,32 @@ groups:
           summary: "Programs on {{ $labels.instance }} lost their locks"
           description: "Their node was unreachable for longer than the lease, or the programs were paused. See \"lockctl why --all\"."
 
+      # Unlike RinglockSessionsLost, this also covers the programs of a node that has failed.
+      - alert: RinglockLocksLost
+        expr: sum by (job, cluster) (increase(ringlock_locks_lost_total[5m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Locks were lost, so the work that they protected may have been interrupted"
+          description: "Search the lockd logs for \"lock lost\", which names each lock and the cause. A job with a longer lease (lockctl run --lease) survives longer outages."
+
+      # The leader of an election is an old holder by design, and its candidates are old waiters. So these two alerts only
+      # inform. If your locks are always short, lower their thresholds and raise their severity.
+      - alert: RinglockOldHolder
+        expr: max by (job, cluster) (ringlock_oldest_holder_seconds and ringlock_quorum == 1) > 24 * 3600
+        for: 5m
+        labels: {severity: info}
+        annotations:
+          summary: "A lock has been held for {{ $value | humanizeDuration }}"
+          description: "This is normal for the leader of an election. \"lockctl top\" shows how long each lock has been held. If a holder hangs, free its lock with \"lockctl revoke NAME\"."
+
+      - alert: RinglockOldWaiter
+        expr: max by (job, cluster) (ringlock_oldest_waiter_seconds and ringlock_quorum == 1) > 3600
+        for: 5m
+        labels: {severity: info}
+        annotations:
+          summary: "A program has been waiting for a lock for {{ $value | humanizeDuration }}"
+          description: "This is normal for a candidate in an election. \"lockctl ls\" shows which locks have waiters, and \"lockctl why NAME\" shows what blocks them. If the holder hangs, free its lock with \"lockctl revoke NAME\"."
+
       - alert: RinglockLeaseShort
         expr: ringlock_lease_left_seconds < 0.5 * ringlock_lease_seconds and ringlock_quorum == 1
         for: 1m

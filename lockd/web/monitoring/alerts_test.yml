@@ -15,6 +15,9 @@ tests:
       - {series: 'ringlock_votes_configured{instance="a"}', values: "3x60"}
       - {series: 'ringlock_member_up{instance="a",member="2"}', values: "1x60"}
       - {series: 'ringlock_sessions_lost_total{instance="a"}', values: "5x60"}
+      - {series: 'ringlock_locks_lost_total{instance="a"}', values: "7x60"}
+      - {series: 'ringlock_oldest_holder_seconds{instance="a"}', values: "21600+60x60"}
+      - {series: 'ringlock_oldest_waiter_seconds{instance="a"}', values: "0+30x60"}
       - {series: 'ringlock_ring_changes_total{instance="a"}', values: "1+0.1x60"}
       - {series: 'ringlock_lease_left_seconds{instance="a"}', values: "1.7x60"}
       - {series: 'ringlock_lease_seconds{instance="a"}', values: "1.8x60"}
@@ -48,6 +51,38 @@ tests:
         exp_samples:
           - {labels: '{alertname="RinglockMemberAbsent"}', value: 2}
 
+  - name: lost locks raise one alert for the cluster, which ends by itself
+    interval: 1m
+    input_series:
+      - {series: 'ringlock_locks_lost_total{job="ringlock",instance="a"}', values: "0x9 1x20"}
+      - {series: 'ringlock_locks_lost_total{job="ringlock",instance="b"}', values: "4x9 6x20"}
+    promql_expr_test:
+      - {expr: "count(ALERTS)", eval_time: 9m, exp_samples: []}
+      - expr: ALERTS
+        eval_time: 10m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="RinglockLocksLost",alertstate="firing",job="ringlock",severity="warning"}', value: 1}
+      - {expr: "count(ALERTS)", eval_time: 20m, exp_samples: []}
+
+  - name: an election only informs, once for the cluster, and the outdated table of a minority does not count
+    interval: 1m
+    input_series:
+      - {series: 'ringlock_quorum{job="ringlock-a",instance="a"}', values: "1x10"}
+      - {series: 'ringlock_oldest_holder_seconds{job="ringlock-a",instance="a"}', values: "90000+60x10"}
+      - {series: 'ringlock_oldest_waiter_seconds{job="ringlock-a",instance="a"}', values: "4000+60x10"}
+      - {series: 'ringlock_quorum{job="ringlock-a",instance="b"}', values: "1x10"}
+      - {series: 'ringlock_oldest_holder_seconds{job="ringlock-a",instance="b"}', values: "90000+60x10"}
+      - {series: 'ringlock_oldest_waiter_seconds{job="ringlock-a",instance="b"}', values: "4000+60x10"}
+      - {series: 'ringlock_quorum{job="ringlock-b",instance="c"}', values: "0x10"}
+      - {series: 'ringlock_oldest_holder_seconds{job="ringlock-b",instance="c"}', values: "90000+60x10"}
+      - {series: 'ringlock_oldest_waiter_seconds{job="ringlock-b",instance="c"}', values: "4000+60x10"}
+    promql_expr_test:
+      - expr: ALERTS{alertname=~"RinglockOld.*"}
+        eval_time: 10m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="RinglockOldHolder",alertstate="firing",job="ringlock-a",severity="info"}', value: 1}
+          - {labels: 'ALERTS{alertname="RinglockOldWaiter",alertstate="firing",job="ringlock-a",severity="info"}', value: 1}
+
   - name: everything is wrong
     interval: 1m
     input_series:
@@ -71,6 +106,9 @@ tests:
       - {series: 'ringlock_disk_sync_seconds{instance="b"}', values: "2x430"}
       - {series: 'ringlock_ring_changes_total{instance="b"}', values: "0+2x430"}
       - {series: 'ringlock_sessions_lost_total{instance="b"}', values: "0+1x430"}
+      - {series: 'ringlock_locks_lost_total{instance="b"}', values: "0+1x430"}
+      - {series: 'ringlock_oldest_holder_seconds{instance="b"}', values: "86400+60x430"}
+      - {series: 'ringlock_oldest_waiter_seconds{instance="b"}', values: "0+60x430"}
       - {series: 'ringlock_lease_left_seconds{instance="b"}', values: "0.2x430"}
       - {series: 'ringlock_lease_seconds{instance="b"}', values: "1.8x430"}
       - {series: 'ringlock_ring_packets_sent_total{instance="b"}', values: "0+6000x430"}
@@ -90,12 +128,15 @@ tests:
           - {labels: '{alertname="RinglockDown"}', value: 1}
           - {labels: '{alertname="RinglockLeaseShort"}', value: 1}
           - {labels: '{alertname="RinglockLinkLossy"}', value: 1}
+          - {labels: '{alertname="RinglockLocksLost"}', value: 1}
           - {labels: '{alertname="RinglockMemberAbsent"}', value: 1}
           - {labels: '{alertname="RinglockMemberOnProbation"}', value: 1}
           - {labels: '{alertname="RinglockNoQuorum"}', value: 1}
           - {labels: '{alertname="RinglockNoSpareVote"}', value: 1}
           - {labels: '{alertname="RinglockNoVote"}', value: 1}
           - {labels: '{alertname="RinglockNotReady"}', value: 1}
+          - {labels: '{alertname="RinglockOldHolder"}', value: 1}
+          - {labels: '{alertname="RinglockOldWaiter"}', value: 1}
           - {labels: '{alertname="RinglockRecordNotWritten"}', value: 1}
           - {labels: '{alertname="RinglockRetransmissions"}', value: 1}
           - {labels: '{alertname="RinglockRingUnstable"}', value: 1}

@@ -24,6 +24,11 @@ export function ago(seconds) {
   return `${Math.max(0, Math.floor(seconds / length))} ${name}`;
 }
 
+// Unlike ago(), this does not round: 90 -> "90 s", and 120 -> "2 min".
+export function leaseInWords(seconds) {
+  return seconds % 60 === 0 ? `${seconds / 60} min` : `${seconds} s`;
+}
+
 export function nodesInWords(nodes) {
   if (nodes.length === 1) return `node ${nodes[0]}`;
   return `nodes ${nodes.slice(0, -1).join(", ")} and ${nodes.at(-1)}`;

@@ -5,7 +5,7 @@
 
 import { element } from "./dom.js";
 import { lockParts } from "./locks.js";
-import { ago, ask, count } from "./live_words.js";
+import { ago, ask, count, leaseInWords } from "./live_words.js";
 
 const ON_A_PAGE = 50;
 const TYPING = 200; // Milliseconds without a key until it asks.
@@ -107,8 +107,7 @@ class LockRow {
     if (!this.details.open) return;
     try {
       const { why, holders } = await ask("lock", this.asked);
-      const lines = [...holders.map((holder) => `${personOf(holder)} has held it for ${ago(holder.age_seconds)}, with token ${holder.token}.`),
-        ...why.waits.map(({ sentence }) => sentence)];
+      const lines = [...holders.map(holderInWords), ...why.waits.map(({ sentence }) => sentence)];
       this.reasons.replaceChildren(...lines.map((line) => element("li", {}, line)));
     } catch {
       // The page says that nobody answers.
@@ -120,13 +119,20 @@ function personOf({ command, node, pid }) {
   return `${command || "A program"} (node ${node}, process ${pid})`;
 }
 
+function holderInWords(holder) {
+  const lease = holder.lease_seconds ? ` and a lease of ${leaseInWords(holder.lease_seconds)}` : "";
+  const revoked = holder.revoked ? " It has been revoked, and loses the lock when its lease expires." : "";
+  return `${personOf(holder)} has held it for ${ago(holder.age_seconds)}, with token ${holder.token}${lease}.${revoked}`;
+}
+
 // As locks.js has it.
 function shownLock({ lockspace, name, holders, waiters }) {
   const modes = (lock) => (lock.mode === "EX" ? "" : ` ${lock.mode}`);
   return {
     name: lockspace === "default" ? name : `${lockspace} / ${name}`,
     holders: holders.map((holder) => ({ node: holder.node, program: `${holder.command}${modes(holder)}`, token: holder.token,
-      held: `for ${ago(holder.age_seconds)}` })),
+      held: `for ${ago(holder.age_seconds)}`, lease: holder.lease_seconds && leaseInWords(holder.lease_seconds),
+      revoked: holder.revoked })),
     waiters: waiters.map((waiter) => ({ node: waiter.node, program: waiter.command })),
   };
 }

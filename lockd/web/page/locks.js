@@ -3,6 +3,7 @@
 // lockList(locks) returns a <ul>. To update the list, replace the element.
 //   locks: [{ name, conflict, holders: [{ node, program, since, token }], waiters: [{ node, program }] }]
 //   since: seconds on the page's clock. Alternatively, `held` gives the duration as text.
+//   A holder can also have `lease`, as text, and `revoked`.
 //   token: a string, because JavaScript rounds large numbers, or null if there is no token.
 //   conflict: true if two holders have incompatible modes. Only `name` and `holders` are required.
 
@@ -22,7 +23,9 @@ export function lockParts(lock) {
       lock.holders.map((holder) => element("span", { class: "holder" }, `${place(holder)}`,
         holder.token && element("small", {}, `token ${holder.token}`),
         holder.since !== undefined && element("small", {}, `since ${inSeconds(holder.since)}`),
-        holder.held && element("small", {}, holder.held)))),
+        holder.held && element("small", {}, holder.held),
+        holder.lease && element("small", {}, `lease ${holder.lease}`),
+        holder.revoked && element("small", { class: "bad" }, "revoked")))),
     element("span", { class: "waiter" }, waiters.length > 0 && waiting(waiters)),
   ];
 }

@@ -28,6 +28,74 @@ TEST_CASE("a daemon that does not answer is a metric too") {
   CHECK(has(metrics_of({}), "ringlock_up 0\n"));
 }
 
+TEST_CASE("what an older daemon does not report is not a metric") {
+  Reading reading;
+  reading.status.emplace();
+  for (const char* name : {"lease_limit", "_wait_seconds", "locks_lost", "revocations", "oldest"})
+    CHECK_FALSE(has(metrics_of(reading), name));
+}
+
+TEST_CASE("an age is 0 if there is no such lock, or if it began in the future") {
+  Reading reading;
+  reading.status.emplace();
+  reading.now = 1000;
+  reading.oldest = OldestLocks{400, 0};
+  CHECK(has(metrics_of(reading), "\nringlock_oldest_holder_seconds 600\n"));
+  CHECK(has(metrics_of(reading), "\nringlock_oldest_waiter_seconds 0\n"));
+  reading.oldest->held_since = 1001;
+  CHECK(has(metrics_of(reading), "\nringlock_oldest_holder_seconds 0\n"));
+}
+
+struct ScanClock : std::chrono::steady_clock {
+  static inline time_point current;
+  static time_point now() { return current; }
+};
+
+// A table of 1,000 parts, with its oldest holder in part 700 and its only waiter in part 3.
+struct LargeTable {
+  std::optional<OldestLocks> scrape() {
+    asked = 0;
+    return scan.step([&](std::uint64_t part) -> std::optional<liblock::protocol::Ages> {
+      ++asked;
+      ScanClock::current += delay;
+      if (!answers) return std::nullopt;
+      return {{0, part < 999, part + 1, part == 700 ? oldest : 900U, part == 3 ? 800U : 0U}};
+    });
+  }
+
+  AgeScan<ScanClock> scan;
+  std::uint32_t oldest = 100;
+  std::chrono::milliseconds delay{0};
+  bool answers = true;
+  std::size_t asked = 0;
+};
+
+TEST_CASE("a large table is scanned over several scrapes, which report the last complete pass") {
+  LargeTable table;
+  for (int scrape = 0; scrape < 3; ++scrape) {
+    CHECK_FALSE(table.scrape().has_value());
+    CHECK(table.asked == AgeScan<>::kPartsPerStep);
+  }
+  const OldestLocks first = table.scrape().value();
+  CHECK(first.held_since == 100);
+  CHECK(first.waiting_since == 800);
+
+  table.oldest = 0;
+  for (int scrape = 0; scrape < 3; ++scrape) CHECK(table.scrape().value().held_since == 100);
+  CHECK(table.scrape().value().held_since == 900);
+
+  table.answers = false;
+  CHECK_FALSE(table.scrape().has_value());
+  CHECK(table.asked == 1);
+}
+
+TEST_CASE("a slow daemon does not prolong a scrape") {
+  LargeTable table;
+  table.delay = AgeScan<>::kStepDuration / 5;
+  table.scrape();
+  CHECK(table.asked == 5);
+}
+
 TEST_CASE("who may ask") {
   const auto verdict = [](const Access& access, const std::string& host, const std::string& token,
                           bool certified = false) {
