@@ -174,3 +174,15 @@ def test_lockctl_sees_the_same_leader(web, node):
     held = web.hold("e", path="leader/campaign", value="a: " + "v" * 61)
     assert node.lockctl(1, "leader", "e").stdout == "a: " + "v" * 61 + "\n"
     web.release(held)
+
+
+def test_a_revocation_ends_the_locks_of_one_caller(start_cluster, start_web):
+    cluster = start_cluster(1, {"timing": {"lease_ms": 4000}})
+    web = start_web(cluster)
+    revoked, second, of_bob = web.hold("a"), web.hold("b"), web.hold("c", headers=BOB)
+    h.wait_until(lambda: cluster.status(1)["locks"] == 3, "the table has all locks")
+    cluster.answer(1, "revoke", "a", "--token", revoked.first["token"], "--force")
+    assert [hold.next_event()["event"] for hold in (revoked, second)] == ["lost", "lost"]
+    assert web.renew(revoked).refusal == (410, "gone")
+    assert int(web.hold("a").first["token"]) > int(revoked.first["token"])
+    assert web.release(of_bob, headers=BOB)
