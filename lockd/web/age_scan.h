@@ -8,7 +8,7 @@
 #include <optional>
 #include <utility>
 
-#include "liblock/protocol/lease_messages.h"
+#include "liblock/protocol/messages.h"
 
 namespace lockd::web {
 
