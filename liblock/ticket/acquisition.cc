@@ -1,11 +1,21 @@
 #include "liblock/ticket/acquisition.h"
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 #include "liblock/api/handle.h"
 
 namespace liblock::ticket {
+namespace {
+
+std::string revocation_of(lock_client* client, const lock_grant& grant) {
+  std::array<char, 256> text{};
+  lock_revocation(client, &grant, text.data(), text.size());
+  return text.data();
+}
+
+}  // namespace
 
 void Acquisition::start(const std::shared_ptr<Connection>& connection,
                         std::vector<lock_request> requests, std::uint64_t waiter) {
@@ -38,9 +48,9 @@ void Acquisition::request(const std::vector<lock_request>& requests) {
 
 void Acquisition::start(const Acquisition& shared) {
   claim_ = shared.claim_;
-  ended_ = valid_for_ns() == 0;
-  if (!ended_) ++claim_->tickets;
-  finish(ended_ ? LOCK_ERROR_LOST : 0);
+  if (valid_for_ns() == 0) return finish_level(LOCK_ERROR_LOST);
+  ++claim_->tickets;
+  finish(0);
 }
 
 void Acquisition::on_outcome(lock_client* client, const lock_outcome* outcome, void* argument) {
@@ -60,6 +70,15 @@ void Acquisition::on_outcomes(lock_client*, const lock_outcome* outcomes, std::s
 
 int Acquisition::status() const {
   return holds_lock() && valid_for_ns() == 0 ? LOCK_ERROR_LOST : Operation::status();
+}
+
+std::string Acquisition::advice() const {
+  return status() == LOCK_ERROR_LOST ? revocation() : Operation::advice();
+}
+
+// The locks were granted together in one session, so a revocation covers all of them.
+std::string Acquisition::revocation() const {
+  return holds_lock() ? revocation_of(connection()->handle(), first_grant()) : revocation_;
 }
 
 std::uint64_t Acquisition::token(std::size_t index) const {
@@ -82,8 +101,14 @@ void Acquisition::end() {
   if (ended_ || !claim_->connection) return;
   if (!is_granted()) return withdraw(LOCK_ERROR_CANCELLED);
   if (--claim_->tickets == 0) return release();
-  finish(status());
+  finish_level(status());
+}
+
+// Ends this ticket, while other tickets keep the claim.
+void Acquisition::finish_level(int status) {
+  if (status != 0) revocation_ = revocation();
   ended_ = true;
+  finish(status);
 }
 
 Acquisition::Claim Acquisition::take_claim() {
@@ -102,6 +127,7 @@ void Acquisition::withdraw(int error) {
 }
 
 void Acquisition::release() {
+  released_ = first_grant();
   const Claim claim = take_claim();
   await_callback(claim.connection);
   claim.connection->handle()->client.call_and_dispatch([&] { release(claim); });
@@ -114,16 +140,21 @@ void Acquisition::release(const Claim& claim) {
     if (error == 0) {
       ++unconfirmed_releases_;
     } else {
-      release_error_ = error == LOCK_ERROR_NOT_HELD ? LOCK_ERROR_LOST : error;
+      note_release_error(error == LOCK_ERROR_NOT_HELD ? LOCK_ERROR_LOST : error, client);
     }
   }
   if (unconfirmed_releases_ == 0) finish(release_error_);
 }
 
-void Acquisition::on_released(lock_client*, int error, const lock_grant*, void* argument) {
+void Acquisition::note_release_error(int error, lock_client* client) {
+  release_error_ = error;
+  revocation_ = revocation_of(client, released_);
+}
+
+void Acquisition::on_released(lock_client* client, int error, const lock_grant*, void* argument) {
   const auto self = registry().find<Acquisition>(argument);
   if (!self) return;
-  if (error != 0) self->release_error_ = error;
+  if (error != 0) self->note_release_error(error, client);
   if (--self->unconfirmed_releases_ == 0) self->finish(self->release_error_);
 }
 

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <memory>
+#include <string>
 #include <vector>
 
 #include "liblock/ticket/connection.h"
@@ -17,6 +18,7 @@ class Acquisition : public Operation {
   void start(const Acquisition& shared);
 
   int status() const override;
+  std::string advice() const override;
   void end() override;
   bool holds_lock() const override { return !ended_ && is_granted(); }
 
@@ -24,6 +26,9 @@ class Acquisition : public Operation {
   bool is_granted() const { return token(0) != 0; }
   std::uint64_t token(std::size_t index) const;
   std::uint64_t valid_for_ns() const;
+
+  // The sentence of lock_revocation() for any of the locks, or an empty string.
+  std::string revocation() const;
 
   // The locks must be granted.
   const std::shared_ptr<Connection>& connection() const { return claim_->connection; }
@@ -48,11 +53,15 @@ class Acquisition : public Operation {
   void withdraw(int error);
   void release();
   void release(const Claim& claim);
+  void note_release_error(int error, lock_client* client);
+  void finish_level(int status);
 
   std::shared_ptr<Claim> claim_ = std::make_shared<Claim>();
   bool ended_ = false;
   std::size_t unconfirmed_releases_ = 0;
   int release_error_ = 0;
+  lock_grant released_{};   // The first lock, once its release has begun.
+  std::string revocation_;  // Set if the ticket has ended with an error.
 };
 
 // The ticket of lock_ticket_keep().

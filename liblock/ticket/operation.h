@@ -33,7 +33,7 @@ class Operation {
 
   lock_ticket id() const { return id_; }
   lock_ticket client() const { return client_; }
-  const std::string& advice() const { return advice_; }
+  virtual std::string advice() const { return advice_; }
 
   virtual int status() const { return status_; }
   bool is_pending() const { return status() == LOCK_TICKET_PENDING; }

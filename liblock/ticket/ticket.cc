@@ -147,6 +147,12 @@ int lock_ticket_connect(lock_ticket ticket, lock_ticket client, const lock_optio
   });
 }
 
+uint64_t lock_ticket_lease_ms(lock_ticket connection) {
+  return number_from<Connecting>(connection, [](const Connecting& connected) {
+    return connected.connection() ? lock_lease_ms(connected.connection()->handle()) : 0;
+  });
+}
+
 void lock_ticket_close(lock_ticket client) {
   locked([&](Lock&) {
     registry().remove_all_of(client);
@@ -183,6 +189,13 @@ uint64_t lock_ticket_token(lock_ticket lock, size_t index) {
 
 uint64_t lock_ticket_valid_for_ns(lock_ticket lock) {
   return number_from<Acquisition>(lock, [](const Acquisition& one) { return one.valid_for_ns(); });
+}
+
+size_t lock_ticket_revocation(lock_ticket lock, char* text, size_t size) {
+  liblock::copy_text({}, text, size);
+  return number_from<Acquisition>(lock, [&](const Acquisition& one) {
+    return liblock::copy_text(one.revocation(), text, size);
+  });
 }
 
 int lock_ticket_read(lock_ticket ticket, lock_ticket_item* item, void* data, size_t size) {

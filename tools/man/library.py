@@ -133,10 +133,10 @@ def read_header(path: str) -> Header:
 # The functions of each header, as people look for them. A page has the name of its first function.
 PAGES = {
     "lock": {
-        "lock_connect lock_close": "connect to the lock daemon",
+        "lock_connect lock_lease_ms lock_close": "connect to the lock daemon",
         "lock_acquire lock_try lock_release lock_token": "acquire and release a lock",
         "lock_is_held lock_valid_for_ns lock_health": "check whether a lock is still held",
-        "lock_on_lost lock_lost_fd lock_next_lost lock_on_jeopardy": "detect lost locks",
+        "lock_on_lost lock_lost_fd lock_next_lost lock_on_jeopardy lock_revocation": "detect lost locks",
         "lock_interrupt lock_wake": "interrupt waits from another thread or a signal handler",
         "lock_dispatch lock_fd lock_timeout_ms lock_state": "use cluster locks in an event loop",
         "lock_acquire_async lock_release_async lock_cancel": "acquire and release a lock without blocking",
@@ -191,8 +191,9 @@ PAGES = {
     "ticket": {
         "lock_ticket_new lock_ticket_wait lock_ticket_obstacle lock_ticket_advice lock_ticket_read lock_ticket_end "
         "lock_ticket_free": "follow an operation without callbacks",
-        "lock_ticket_connect lock_ticket_close": "connect a language binding",
-        "lock_ticket_acquire lock_ticket_share lock_ticket_keep lock_ticket_token lock_ticket_valid_for_ns":
+        "lock_ticket_connect lock_ticket_lease_ms lock_ticket_close": "connect a language binding",
+        "lock_ticket_acquire lock_ticket_share lock_ticket_keep lock_ticket_token lock_ticket_valid_for_ns "
+        "lock_ticket_revocation":
             "take locks from a language binding",
         "lock_ticket_arrive lock_ticket_show lock_ticket_confirm_busy lock_ticket_find_leader lock_ticket_watch_leader "
         "lock_ticket_enter_group lock_ticket_send":

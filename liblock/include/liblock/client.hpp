@@ -12,6 +12,7 @@
 #include <algorithm>
 #include <chrono>
 #include <cstddef>
+#include <cstdint>
 #include <memory>
 #include <optional>
 #include <stop_token>
@@ -29,6 +30,7 @@ struct options {
   bool own_thread = true;                       // See lock_options.no_thread.
   std::chrono::milliseconds silence{0};         // See lock_options.silence_ms.
   bool rights = true;                           // See lock_options.no_rights.
+  std::chrono::milliseconds lease{0};           // See lock_options.lease_ms.
 };
 
 // The name of a lock, and its lockspace.
@@ -72,6 +74,7 @@ class stop_word {
 
 class client {
  public:
+  // Throws errc::invalid or errc::version, with the remedy, if the lease cannot be granted in full.
   explicit client(const options& wanted = {}) {
     lock_options plain{};
     plain.size = sizeof plain;
@@ -81,8 +84,14 @@ class client {
     plain.no_thread = wanted.own_thread ? 0 : 1;
     plain.silence_ms = detail::milliseconds(wanted.silence);
     plain.no_rights = wanted.rights ? 0 : 1;
+    plain.lease_ms = wanted.lease.count();
     listeners_ = std::make_shared<detail::listeners>();
-    check(lock_connect(&plain, &client_), "lock_connect");
+    check(nullptr, lock_connect(&plain, &client_), 0, "lock_connect");
+    // An older library would ignore the field. It lacks lock_lease_ms(), so this call fails there.
+    if (plain.lease_ms > 0 && lease() < wanted.lease) {
+      lock_close(client_);
+      check(LOCK_ERROR_VERSION, "lock_connect: liblock has ignored the lease; update the library");
+    }
   }
   client(client&& other) noexcept
       : client_(std::exchange(other.client_, nullptr)), listeners_(std::move(other.listeners_)) {}
@@ -95,6 +104,11 @@ class client {
     if (client_ == nullptr) return;
     listeners_->close(client_);
     lock_close(client_);
+  }
+
+  // Returns the lease that the cluster has granted, or zero if options::lease was zero.
+  std::chrono::milliseconds lease() const {
+    return std::chrono::milliseconds(static_cast<std::int64_t>(lock_lease_ms(client_)));
   }
 
   // Waits indefinitely.

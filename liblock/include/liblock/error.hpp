@@ -98,11 +98,17 @@ inline std::string quoted(std::string_view name) {
 // Appends the library's explanation of the error, if there is one.
 inline std::string with_advice(lock_client* client, int error, std::string what) {
   const bool has_reason = error == LOCK_ERROR_INVALID || error == LOCK_ERROR_LIMIT ||
-                          error == LOCK_ERROR_PERMISSION || error == LOCK_ERROR_SYSTEM;
+                          error == LOCK_ERROR_PERMISSION || error == LOCK_ERROR_SYSTEM ||
+                          error == LOCK_ERROR_VERSION;
   char advice[512] = "";
   if (has_reason && lock_advice(client, advice, sizeof advice) > 0)
     what += ": " + std::string(advice);
   return what;
+}
+
+// Appends the sentence of lock_revocation(), unless it is empty.
+inline std::string with_revocation(const std::string& what, const std::string& revocation) {
+  return revocation.empty() ? what : what + ": " + revocation;
 }
 
 }  // namespace detail

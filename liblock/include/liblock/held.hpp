@@ -17,8 +17,10 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <new>
 #include <optional>
 #include <stop_token>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -162,6 +164,15 @@ class held {
     return listeners_ ? listeners_->lost_token(client_, grant_) : std::stop_token();
   }
 
+  // Says who has revoked the lock, or returns an empty string. A revoked lock is in jeopardy until
+  // its deadline, and is then lost. The result remains available if release() returns an error.
+  std::string revocation() const {
+    if (client_ == nullptr) return revocation_;
+    char text[256] = "";
+    lock_revocation(client_, &grant_, text, sizeof text);
+    return text;
+  }
+
   // Converts the lock, and waits indefinitely. If the call throws, the lock keeps its mode unless
   // LOCK_NOTE_DEMOTED is set.
   void convert(mode wanted, const terms& how = {}) { check_conversion(change(wanted, how, -1)); }
@@ -189,7 +200,19 @@ class held {
   std::error_code release(unsigned flags, const void* value) noexcept {
     if (client_ == nullptr) return errc::not_held;
     forget();
-    return code_of(lock_release_with(std::exchange(client_, nullptr), &grant_, flags, value));
+    const int error = lock_release_with(client_, &grant_, flags, value);
+    if (error != 0) keep_revocation();
+    client_ = nullptr;
+    return code_of(error);
+  }
+
+  // A released lock may outlive its client, so it cannot ask later.
+  void keep_revocation() noexcept {
+    try {
+      revocation_ = revocation();
+    } catch (const std::bad_alloc&) {
+      revocation_.clear();
+    }
   }
 
   // Uses FORCE, because an exception may have left a conversion pending.
@@ -212,6 +235,7 @@ class held {
     std::swap(mode_, other.mode_);
     std::swap(notes_, other.notes_);
     std::swap(value_, other.value_);
+    std::swap(revocation_, other.revocation_);
   }
 
   void note(const lock_outcome& outcome) {
@@ -246,7 +270,10 @@ class held {
     return error;
   }
 
-  void check_conversion(int error) const { check(client_, error, grant_.id, "lock_convert"); }
+  void check_conversion(int error) const {
+    if (error == 0) return;
+    check(client_, error, grant_.id, detail::with_revocation("lock_convert", revocation()));
+  }
 
   lock_client* client_ = nullptr;
   lock_grant grant_{};
@@ -254,6 +281,7 @@ class held {
   mode mode_ = mode::nl;
   unsigned notes_ = 0;
   std::optional<value_block> value_;
+  std::string revocation_;  // Set by a release that failed.
 };
 
 }  // namespace ringlock

@@ -17,6 +17,7 @@
 #include <map>
 #include <mutex>
 #include <optional>
+#include <string>
 #include <system_error>
 #include <thread>
 #include <utility>
@@ -109,6 +110,13 @@ class shared_mutex {
     return mine == held_.end() ? std::chrono::nanoseconds(0) : mine->second.valid_for();
   }
 
+  // Says who has revoked the calling thread's lock, or returns an empty string.
+  std::string revocation() const {
+    const std::lock_guard guard(mutex_);
+    const auto mine = held_.find(std::this_thread::get_id());
+    return mine == held_.end() ? std::string() : mine->second.revocation();
+  }
+
  private:
   template <typename Rep, typename Period>
   static std::chrono::milliseconds up(const std::chrono::duration<Rep, Period>& time) {
@@ -179,6 +187,7 @@ class mutex {
 
   std::uint64_t token() const { return shared_.token(); }
   std::chrono::nanoseconds valid_for() const { return shared_.valid_for(); }
+  std::string revocation() const { return shared_.revocation(); }
 
  private:
   shared_mutex shared_;
@@ -197,7 +206,8 @@ class recursive_mutex {
   void lock() {
     const bool again = is_mine();
     if (again && valid_for() <= std::chrono::nanoseconds(0)) {
-      throw std::system_error(errc::lost, "ringlock::recursive_mutex::lock");
+      throw std::system_error(
+          errc::lost, detail::with_revocation("ringlock::recursive_mutex::lock", revocation()));
     }
     if (!again) mutex_.lock();
     begin();
@@ -230,6 +240,9 @@ class recursive_mutex {
   // These describe the calling thread's lock, and return zero if it has none.
   std::uint64_t token() const { return mutex_.token(); }
   std::chrono::nanoseconds valid_for() const { return mutex_.valid_for(); }
+
+  // Says who has revoked the calling thread's lock, or returns an empty string.
+  std::string revocation() const { return mutex_.revocation(); }
 
  private:
   template <typename Take>

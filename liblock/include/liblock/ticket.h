@@ -45,7 +45,8 @@ LOCK_API int lock_ticket_wait(lock_ticket ticket, unsigned timeout_ms);
  * merely silent counts as gone after 250 ms. */
 LOCK_API int lock_ticket_obstacle(lock_ticket ticket);
 
-/* Copies the explanation of the ticket's error, as lock_advice() does. */
+/* Copies the explanation of the ticket's error, as lock_advice() does. For a lost lock, it copies
+ * the result of lock_ticket_revocation(). */
 LOCK_API size_t lock_ticket_advice(lock_ticket ticket, char* text, size_t size);
 
 /* Releases a lock, withdraws a request or an arrival, leaves a group, or stops a watch. It returns
@@ -62,6 +63,9 @@ LOCK_API void lock_ticket_free(lock_ticket ticket);
  * `client`, which is any number from lock_ticket_new(). */
 LOCK_API int lock_ticket_connect(lock_ticket ticket, lock_ticket client,
                                  const lock_options* options);
+
+/* Returns what lock_lease_ms() returns, or 0 if the connection is not established. */
+LOCK_API uint64_t lock_ticket_lease_ms(lock_ticket connection);
 
 /* Ends and frees all tickets that belong to `client`, including granted locks. */
 LOCK_API void lock_ticket_close(lock_ticket client);
@@ -86,6 +90,10 @@ LOCK_API uint64_t lock_ticket_token(lock_ticket lock, size_t index);
 
 /* Returns how long all locks of the ticket are certainly still held. */
 LOCK_API uint64_t lock_ticket_valid_for_ns(lock_ticket lock);
+
+/* Says who has revoked a lock of the ticket, as lock_revocation() does. The result remains
+ * available if lock_ticket_end() has failed. */
+LOCK_API size_t lock_ticket_revocation(lock_ticket lock, char* text, size_t size);
 
 /* What an item describes, and what its data is. */
 enum lock_ticket_item_kind {

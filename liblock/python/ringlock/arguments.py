@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import datetime
 import enum
+import fractions
 import math
 
 from . import library
@@ -28,6 +29,20 @@ def seconds_of(timeout: Timeout) -> float:
     if timeout != timeout:
         raise ValueError("a time must not be NaN; use None to wait without a limit")
     return float(max(timeout, 0)) if timeout < 1e18 else math.inf
+
+
+def lease_milliseconds(lease: float | datetime.timedelta | None) -> int:
+    """Rounds up, so that no lease is shortened. Only None gives 0, which asks for no particular lease."""
+    if lease is None:
+        return 0
+    seconds = lease.total_seconds() if isinstance(lease, datetime.timedelta) else lease
+    if isinstance(seconds, bool) or not hasattr(seconds, "__float__"):
+        raise TypeError(f"a lease must be a number of seconds, a timedelta or None, not {lease!r}")
+    if not 0 <= seconds <= library.LEASE_SECONDS_MAX:
+        raise ValueError(f"a lease must be from 0 to {library.LEASE_SECONDS_MAX} seconds, not {lease!r}; "
+                         "use None for the node's lease")
+    # In binary arithmetic, 4.03 s would become 4031 ms and exceed a limit of 4030 ms.
+    return max(math.ceil(fractions.Fraction(repr(float(seconds))) * 1000), 1)
 
 
 def encode_name(name: str | bytes) -> bytes:

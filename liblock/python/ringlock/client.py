@@ -9,7 +9,7 @@ import os
 import typing
 
 from . import library
-from .arguments import Timeout
+from .arguments import Timeout, lease_milliseconds
 from .barriers import Barrier
 from .groups import Group
 from .jobs import Once
@@ -26,10 +26,14 @@ class Client(Connectable):
     In a forked child, or after pickling, it holds nothing and connects again when it is used."""
 
     def __init__(self, socket: str | os.PathLike[str] | None = None, *, name: str | None = None, rights: bool = True,
-                 lazy: bool = False) -> None:
+                 lazy: bool = False, lease: float | datetime.timedelta | None = None) -> None:
         """`socket` defaults to LOCKD_SOCKET or the system's socket. `name` is the label that `lockctl show` prints. Without
-        `rights`, no lock is granted from the node's cache. A `lazy` client connects when it is first used."""
-        self._session = Session(None if socket is None else os.fsencode(socket), name.encode() if name else None, rights)
+        `rights`, no lock is granted from the node's cache. A `lazy` client connects when it is first used.
+
+        With a `lease`, the locks survive an outage of about that time minus three seconds, and others wait for that long if
+        this machine fails. Connecting raises LockError if the cluster cannot grant it."""
+        self._session = Session(None if socket is None else os.fsencode(socket), name.encode() if name else None, rights,
+                                lease_milliseconds(lease))
         if not lazy:
             self.session()
 
@@ -40,6 +44,11 @@ class Client(Connectable):
         """Connects now, unless the client is connected already."""
         run(self._session.connect(math.inf))
         return self._session
+
+    @property
+    def lease(self) -> float | None:
+        """The granted lease in seconds. It is None if the client has not asked for a lease, or is not connected."""
+        return self._session.granted_lease_ms() / 1000 or None
 
     def lock(self, name: str | bytes, *, shared: bool = False, lockspace: str = "default", timeout: Timeout = None) -> Lock:
         """Returns a lock that waits up to `timeout`. Any number of readers can hold it `shared`."""
@@ -86,9 +95,9 @@ class Client(Connectable):
         return Leaders(Session(self._session.socket, None, True, query_only=True), lockspace, name)
 
     def as_candidate(self, value: str) -> Client:
-        """Returns another client of the same daemon, with this name."""
-        socket = self._session.socket
-        return Client(None if socket is None else os.fsdecode(socket), name=value, rights=False)
+        """Returns another client of the same daemon, with this name and the same lease."""
+        socket, lease = self._session.socket, self._session.lease_ms / 1000 or None
+        return Client(None if socket is None else os.fsdecode(socket), name=value, rights=False, lease=lease)
 
     def barrier(self, name: str | bytes, parties: int, *, lockspace: str = "default") -> Barrier:
         """Returns a barrier for this number of processes, threads or tasks."""

@@ -28,7 +28,7 @@ class SkippedError(BusyError):
 
 
 class LostError(LockError):
-    """The lock was lost, and other programs may have held it since."""
+    """The lock was lost, and other programs may have held it since. The message says if an administrator has revoked it."""
 
 
 class DeadlockError(LockError):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import ctypes
 import functools
 import math
 import threading
@@ -85,6 +86,13 @@ class Held:
         if self._lost is None:
             self._lost = LossEvent(self)
         return self._lost
+
+    @property
+    def revocation(self) -> str | None:
+        """Says who has revoked the lock, or is None. A revoked lock is held until its deadline, and is then lost."""
+        text = ctypes.create_string_buffer(256)
+        liblock.lock_ticket_revocation(self._ticket.number, text, len(text))
+        return text.value.decode(errors="replace") or None
 
     def _is_lost(self) -> bool:
         return (not self.is_held() and not self.released) or self._was_lost

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import ctypes
 import os
-from ctypes import POINTER, c_char, c_char_p, c_int, c_int32, c_size_t, c_uint, c_uint32, c_uint64, c_void_p
+from ctypes import POINTER, c_char, c_char_p, c_int, c_int32, c_int64, c_size_t, c_uint, c_uint32, c_uint64, c_void_p
 
 NULL_MODE, SHARED, EXCLUSIVE = 0, 3, 5
 TRY = 0x1
 AGREED, SAFE = 2, 3
 SLOTS_MAX, PARTS_MAX, KEEP_SECONDS_MAX, MESSAGE_BYTES_MAX = 65535, 64, 86400, 1 << 20
+LEASE_SECONDS_MAX = 600
 
 # The statuses of a ticket.
 PENDING = 1
@@ -23,7 +24,7 @@ HOLDER, WAITER, NO_LEADER, PARTICIPANT, SELF, MESSAGE, VIEW = range(7)
 class Options(ctypes.Structure):
     _fields_ = [("size", c_size_t), ("socket_path", c_char_p), ("command", c_char_p), ("answer_timeout_ms", c_int),
                 ("query_only", c_int), ("quorum_now", c_int), ("unused", c_int), ("no_thread", c_int), ("silence_ms", c_int),
-                ("no_rights", c_int)]
+                ("no_rights", c_int), ("lease_ms", c_int64)]
 
 
 class Request(ctypes.Structure):
@@ -57,12 +58,15 @@ _FUNCTIONS: dict[str, tuple[object, tuple[object, ...]]] = {
     "lock_ticket_end": (c_int, (_TICKET,)),
     "lock_ticket_free": (None, (_TICKET,)),
     "lock_ticket_connect": (c_int, (_TICKET, _TICKET, POINTER(Options))),
+    # A library without this function would ignore Options.lease_ms, so the import must fail with it.
+    "lock_ticket_lease_ms": (c_uint64, (_TICKET,)),
     "lock_ticket_close": (None, (_TICKET,)),
     "lock_ticket_acquire": (c_int, (_TICKET, _TICKET, POINTER(Request), c_size_t, c_uint64)),
     "lock_ticket_share": (c_int, (_TICKET, _TICKET)),
     "lock_ticket_keep": (c_int, (_TICKET, _TICKET, c_uint)),
     "lock_ticket_token": (c_uint64, (_TICKET, c_size_t)),
     "lock_ticket_valid_for_ns": (c_uint64, (_TICKET,)),
+    "lock_ticket_revocation": (c_size_t, (_TICKET, *_BYTES)),
     "lock_ticket_read": (c_int, (_TICKET, POINTER(Item), *_BYTES)),
     "lock_ticket_arrive": (c_int, (_TICKET, _TICKET, POINTER(Barrier), *_BYTES)),
     "lock_ticket_show": (c_int, (_TICKET, _TICKET, c_char_p, *_BYTES)),

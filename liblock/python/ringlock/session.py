@@ -16,16 +16,23 @@ from .tickets import Steps, Ticket
 class Session:
     """The connection closes when this object has been collected and no lock or request uses it."""
 
-    def __init__(self, socket: bytes | None, label: bytes | None, rights: bool, *, query_only: bool = False,
+    def __init__(self, socket: bytes | None, label: bytes | None, rights: bool, lease_ms: int = 0, *, query_only: bool = False,
                  parent: Session | None = None) -> None:
-        """A session with a `parent` serves one operation, and ends with that operation or with the parent."""
+        """A session with a `parent` serves one operation, and ends with that operation or with the parent. It has the
+        parent's lease."""
         self.socket, self.label, self.rights, self._query_only, self._parent = socket, label, rights, query_only, parent
+        self.lease_ms: int = parent.lease_ms if parent else lease_ms
         self._connection = Ticket()
         self.client: int = parent.client if parent else self._connection.number
         self.closed = False
 
     def __reduce__(self) -> tuple[object, ...]:
-        return Session, (self.socket, self.label, self.rights), {"closed": self.closed}
+        # An older package can load a session without a lease, and refuses one with a lease.
+        lease = (self.lease_ms,) if self.lease_ms else ()
+        return Session, (self.socket, self.label, self.rights, *lease), {"closed": self.closed}
+
+    def granted_lease_ms(self) -> int:
+        return int(liblock.lock_ticket_lease_ms(self._connection.number))
 
     def socket_path(self) -> bytes | None:
         return self.socket if self.socket is not None else os.environb.get(b"LOCKD_SOCKET") or None
@@ -39,7 +46,7 @@ class Session:
     def connect(self, deadline: float) -> Steps[None]:
         self.check_open()
         options = library.Options(ctypes.sizeof(library.Options), self.socket_path(), self.label, query_only=self._query_only,
-                                  no_rights=not self.rights)
+                                  no_rights=not self.rights, lease_ms=self.lease_ms)
         status = liblock.lock_ticket_connect(self._connection.number, self.client, options)
         self.check_open()
         if status := (yield from self._connection.outcome(status, deadline)):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import datetime
 import os
 import select
 import shutil
@@ -39,9 +40,9 @@ class Daemon:
             self.socket = line.removeprefix("LOCKD_SOCKET=").rstrip("\n")
             self._process, self._cleanup = process, stack.pop_all()
 
-    def client(self) -> Client:
+    def client(self, *, lease: float | datetime.timedelta | None = None) -> Client:
         """Returns a new client, which can stand in for another machine. It is closed with the daemon."""
-        return self._cleanup.enter_context(Client(self.socket))
+        return self._cleanup.enter_context(Client(self.socket, lease=lease))
 
     @contextlib.contextmanager
     def paused(self) -> typing.Iterator[None]:
@@ -53,9 +54,11 @@ class Daemon:
         finally:
             self._process.send_signal(signal.SIGCONT)
 
-    def lose_locks(self) -> None:
-        """Pauses the daemon until all held locks are lost, including those of other processes. This takes a few seconds."""
-        with Client(self.socket, rights=False) as client:
+    def lose_locks(self, *, lease: float | datetime.timedelta | None = None) -> None:
+        """Pauses the daemon until all held locks are lost, including those of other processes. This takes a few seconds.
+
+        If clients have chosen their leases, pass the longest one."""
+        with Client(self.socket, rights=False, lease=lease) as client:
             probe = client.lock("probe", lockspace="ringlock.testing", timeout=_TIMEOUT)
             with contextlib.suppress(LostError), probe as held, self.paused():
                 # Another client's lease may have been renewed a little later than this one.

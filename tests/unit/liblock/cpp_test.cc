@@ -200,6 +200,41 @@ TEST_CASE("a holder hears who waits, and that his lock is lost") {
   CHECK(job.lost_token().stop_requested());
 }
 
+TEST_CASE("a lease that is negative or too long is refused with the remedy") {
+  const FakeDaemon daemon;
+  // The last two would be valid leases if they were cut to 32 bits.
+  for (const auto lease : {-1ms, 600'001ms, 4'294'968'296ms, -4'294'966'296ms}) {
+    ringlock::options wanted{daemon.path(), "test"};
+    wanted.lease = lease;
+    CHECK_THROWS_WITH_AS(ringlock::client{wanted}, doctest::Contains("between 0 and 600000 ms"),
+                         std::system_error);
+  }
+  CHECK(client_of(daemon).lease() == 0ms);
+}
+
+TEST_CASE("the holder of a revoked lock can read who has revoked it") {
+  FakeDaemon daemon;
+  const char* const cause = "the lock was revoked by root on node 2";
+  std::optional<ringlock::client> client = client_of(daemon);
+  ringlock::held job = client->acquire("jobs");
+  {
+    ringlock::recursive_mutex mutex(*client, "report");
+    const std::lock_guard guard(mutex);
+    CHECK(job.revocation().empty());
+    daemon.tell_all(liblock::protocol::Revoked{cause});
+    REQUIRE(comes([&] { return job.revocation() == cause; }));
+    CHECK(mutex.revocation() == cause);
+    daemon.forget_sessions();
+    REQUIRE(comes([&] { return !job.is_held(); }));
+    CHECK_THROWS_WITH(mutex.lock(), doctest::Contains(cause));
+  }
+  CHECK_THROWS_WITH(job.convert(ringlock::mode::pr), doctest::Contains(cause));
+  CHECK(job.release() == ringlock::errc::lost);
+  CHECK(client->acquire("jobs").revocation().empty());
+  client.reset();
+  CHECK(job.revocation() == cause);
+}
+
 TEST_CASE("what a program does when a lock is lost delays no other lock") {
   FakeDaemon daemon;
   daemon.lease_ns = 400'000'000;
