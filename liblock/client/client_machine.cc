@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <type_traits>
 #include <variant>
+#include <vector>
 
 #include "base/fixed_phrases.h"
 #include "base/mutant.h"
@@ -200,7 +201,14 @@ void ClientMachine::settle_lease_of_old_daemon() {
 }
 
 void ClientMachine::on(const protocol::Revoked& revoked) {
-  if (held() > 0) common_.tell(Revoked{revoked.cause, grants_.ids()});
+  // A program that was stopped or cut off has lost its locks before it reads this.
+  std::vector<RequestId> grants = grants_.ids();
+  for (const RequestId id : common_.requests.ids()) {
+    const auto* release = common_.requests.find<ReleaseCommand>(id);
+    if (release != nullptr && grants_.is_lost(release->lock)) grants.push_back(release->lock);
+  }
+  std::ranges::sort(grants);
+  if (!grants.empty()) common_.tell(Revoked{revoked.cause, std::move(grants)});
 }
 
 void ClientMachine::on(const protocol::Reply& reply) {

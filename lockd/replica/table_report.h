@@ -43,7 +43,7 @@ struct LostLocks {
   SessionProcess holder;
   std::string cause{};
   std::size_t count = 0;
-  std::vector<Lock> named{};  // At most kLostLocksNamedMax of them.
+  std::vector<Lock> named{};  // At most 16 of them.
 };
 
 struct RevokedGrant {

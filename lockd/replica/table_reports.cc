@@ -1,7 +1,6 @@
 #include "lockd/replica/table_reports.h"
 
 #include "base/fixed_phrases.h"
-#include "liblock/protocol/lease_messages.h"
 
 namespace lockd {
 
@@ -12,17 +11,17 @@ SessionProcess process_of(const State& table, SessionId session) {
 }
 
 LostLocks granted_locks_of(const State& table, SessionId session) {
-  using liblock::protocol::kLostLocksNamedMax;
+  constexpr std::size_t kNamedMax = 16;
   const std::size_t all = table.locks().count_of(session);
   LostLocks locks{process_of(table, session), {}, all - table.locks().orphans_of(session)};
 
   // Waiting requests come first, and few sessions have many of them.
-  std::vector<dlm::LockView> views = table.locks_of(session, 2 * kLostLocksNamedMax);
+  std::vector<dlm::LockView> views = table.locks_of(session, 2 * kNamedMax);
   if (views.size() < all && views.back().waiting) views = table.locks_of(session, all);
   for (const dlm::LockView& view : views) {
     if (!view.granted) {
       --locks.count;
-    } else if (!view.orphan && locks.named.size() < kLostLocksNamedMax) {
+    } else if (!view.orphan && locks.named.size() < kNamedMax) {
       locks.named.push_back(
           {base::text_of(view.on.lockspace), base::text_of(view.on.resource), view.token});
     }

@@ -1,7 +1,7 @@
 #include "lockd/state/lease_terms.h"
 
 #include "dlm/slots.h"
-#include "liblock/protocol/terms.h"
+#include "liblock/protocol/messages.h"
 #include "lockd/state/image.h"
 
 namespace lockd {

@@ -39,8 +39,13 @@ Status State::revoke_grant(const Step& step, const Revoke& revoke) {
                             base::text_of(lock->on.lockspace),
                             base::text_of(lock->on.resource)};
   step.effects.emplace_back(report);
-  end_holds_on({base::bytes_of(report.lockspace), base::bytes_of(report.resource)}, step.effects);
-  if (holder != nullptr) {
+  if (lock->mode != dlm::Mode::nl)
+    end_holds_on({base::bytes_of(report.lockspace), base::bytes_of(report.resource)}, step.effects);
+  if (holder == nullptr) {
+    holds_.remove(revoke.holder);
+    step.effects.emplace_back(HoldChanged{{}, revoke.holder});
+    release_hold(revoke.holder);
+  } else {
     const Revocation author{step.origin.node, sessions_.find(revoke.request.session)->uid};
     revoke_session(*holder, author, step.effects);
   }
@@ -61,15 +66,15 @@ void State::revoke_session(const Session& session, const Revocation& author, Eff
   }
 }
 
-// A minimum hold either is the only holder, or waits at the head of the queue. The waiting ones end
-// first, so that none of them is granted in between.
+// Ends the minimum holds that wait at the head of the queue, and would be granted next.
 void State::end_holds_on(const dlm::ResourceName& name, Effects& effects) {
-  if (locks_.find(name)->holders != 1) return;
-  work_.hold_search = 2 * (1 + kHoldsEndedMax);
+  work_.hold_search = 2 * kHoldsEndedMax;
   std::vector<SessionId> ended;
-  locks_.visit_locks(name, 0, 1 + kHoldsEndedMax, [&](const dlm::LockView& lock) {
-    if (holds_.find(lock.lock.session) != nullptr) ended.insert(ended.begin(), lock.lock.session);
-  });
+  locks_.visit_locks(name, locks_.find(name)->holders, kHoldsEndedMax,
+                     [&](const dlm::LockView& lock) {
+                       if (holds_.find(lock.lock.session) != nullptr)
+                         ended.insert(ended.begin(), lock.lock.session);
+                     });
   for (const SessionId id : ended) {
     holds_.remove(id);
     effects.emplace_back(HoldChanged{{}, id});

@@ -90,7 +90,7 @@ class Log {
   // next one says how many were not. From one thread only.
   void repeated(LogLevel level, std::string_view message, LogFields fields = {});
 
-  // Like repeated(), but for lines that are all wanted: the limit is 1,000 in 10 seconds.
+  // Like repeated(), but for lines that are all wanted: the limit is 1,000 a minute.
   void in_bulk(LogLevel level, std::string_view message, LogFields fields);
 
   std::uint64_t lost() const { return lost_; }
@@ -103,7 +103,7 @@ class Log {
   LogLevel level_;
   LogFormat format_;
   RepeatLimit limit_{std::chrono::seconds(10), 5};
-  RepeatLimit bulk_limit_{std::chrono::seconds(10), 1000};
+  RepeatLimit bulk_limit_{std::chrono::minutes(1), 1000};
   mutable std::atomic<std::uint64_t> lost_{0};
 };
 
