@@ -24,7 +24,8 @@ SIMULATOR_SAMPLE = {
     "dlm_token_repeats", "dlm_grant_incompatible", "state_departure_frees_at_once", "wait_two_percent_short",
     "file_has_a_say", "right_is_no_obstacle", "core_is_blamed", "stalls_are_free", "news_of_a_restart_is_an_accusation",
     "missed_grant_loses_notes", "orphans_lost_in_restart", "forwarder_end_frees_locks", "hold_ends_early",
-    "cached_locks_outrun_clock", "recovery_sees_only_ring",
+    "cached_locks_outrun_clock", "recovery_sees_only_ring", "orphan_waits_for_node_lease", "limit_not_recorded",
+    "revoke_frees_at_once", "revoked_session_renewed",
 }
 
 # The same holds for these, and the simulator must report them as a violation of this property.
@@ -32,6 +33,11 @@ CHECKERS = {
     "process_hears_before_its_view": "P1", "lost_processes_untold": "P2", "messages_before_views": "P3",
     "one_process_of_a_node_hears": "P4", "processes_end_in_silence": "P5",
 }
+
+# The seeds of `staged` take the plans in tests/sim/staged_plans.cc in turn. These mutants need one plan, and seldom
+# show even there, so a search tries the seeds of that plan first.
+STAGED_PLANS = 16
+PLAN_OF_MUTANT = {"bad_link_is_admitted": 9, "shared_loss_has_a_culprit": 10}
 
 
 @dataclass
@@ -48,8 +54,9 @@ class Requirement:
 
 
 @functools.cache
-def seeds(workload: str) -> list[Finder]:
-    return [Finder("seed", f"{workload} {seed}") for seed in range(1, SEEDS + 1)]
+def seeds(workload: str, plan: int | None) -> list[Finder]:
+    numbers = sorted(range(1, SEEDS + 1), key=lambda seed: (seed - 1) % STAGED_PLANS + 1 != plan)
+    return [Finder("seed", f"{workload} {seed}") for seed in numbers]
 
 
 def listed_workloads(source: str) -> dict[str, str]:
@@ -102,7 +109,7 @@ class Catalogue:
             elif mutant in self._modelled or mutant not in self._workloads:
                 yield Requirement(mutant, "a case in its row" if row else "a unit test", row or self._all_cases)
             elif not self._sampled(mutant):
-                yield Requirement(mutant, "any test", row + seeds(self._workloads[mutant]), any_case=True)
+                yield Requirement(mutant, "any test", row + self._seeds(mutant), any_case=True)
             if self._sampled(mutant):
                 yield self._by_simulator(mutant)
 
@@ -113,7 +120,10 @@ class Catalogue:
     def _sampled(mutant: str) -> bool:
         return mutant in SIMULATOR_SAMPLE or mutant in CHECKERS
 
+    def _seeds(self, mutant: str) -> list[Finder]:
+        return seeds(self._workloads[mutant], PLAN_OF_MUTANT.get(mutant))
+
     def _by_simulator(self, mutant: str) -> Requirement:
         checker = CHECKERS.get(mutant)
         description = f"the checker {checker}" if checker else "the simulator"
-        return Requirement(mutant, description, seeds(self._workloads[mutant]), checker=checker)
+        return Requirement(mutant, description, self._seeds(mutant), checker=checker)

@@ -26,7 +26,7 @@ ringlock_test(evs_checker_test SOURCES evs_checker_test.cc LINKS sim_evs_checker
 # The judge of locks and replicas: needs the types of dlm and evs, none of their code.
 add_library(sim_lock_checker STATIC
   lock_absences.cc lock_beliefs.cc lock_checker.cc lock_epochs.cc lock_holds.cc lock_order.cc lock_queues.cc
-  lock_results.cc lock_spaces.cc lock_values.cc)
+  lock_results.cc lock_revocations.cc lock_spaces.cc lock_values.cc)
 target_link_libraries(sim_lock_checker PUBLIC base PRIVATE ringlock_warnings)
 ringlock_test(lock_checker_test SOURCES lock_checker_test.cc LINKS sim_lock_checker)
 
@@ -40,8 +40,13 @@ add_library(sim_majority_checker STATIC majority_checker.cc)
 target_link_libraries(sim_majority_checker PUBLIC base PRIVATE ringlock_warnings)
 ringlock_test(majority_checker_test SOURCES majority_checker_test.cc LINKS sim_majority_checker)
 
-# The fault plans of the workloads sick, onset, staged, slow and links.
-add_library(sim_plans STATIC dead_link_plans.cc fault_plan.cc sick_plans.cc slow_plans.cc staged_plans.cc)
+# The checker of leases and of the length of waits.
+add_library(sim_lease_checker STATIC lease_checker.cc)
+target_link_libraries(sim_lease_checker PUBLIC base PRIVATE ringlock_warnings)
+ringlock_test(lease_checker_test SOURCES lease_checker_test.cc LINKS sim_lease_checker)
+
+# The fault plans of the workloads sick, onset, staged, slow, links and outages.
+add_library(sim_plans STATIC dead_link_plans.cc fault_plan.cc outage_plans.cc sick_plans.cc slow_plans.cc staged_plans.cc)
 target_link_libraries(sim_plans PUBLIC base PRIVATE ringlock_warnings)
 
 # The planted bugs by name. What links a mutable library links this.
@@ -57,10 +62,10 @@ add_library(sim_world STATIC
   agents.cc aim.cc aimed_faults.cc barrier_script.cc client.cc client_hoard.cc client_probe.cc client_script.cc
   client_timeouts.cc clients.cc disk.cc faults.cc files.cc lasting_partition.cc liars.cc lossy_ring.cc machine.cc
   members.cc network.cc observe.cc process_checker.cc process_play.cc read_barriers.cc run_options.cc
-  sick_nodes.cc traits.cc users.cc wire_tap.cc world.cc bans.cc disasters.cc)
+  sick_nodes.cc traits.cc users.cc wire_tap.cc world.cc bans.cc disasters.cc leases.cc revocations.cc)
 target_link_libraries(sim_world
   PUBLIC lockd_core_mutable liblock_core_mutable sim_mutants sim_barrier_checker sim_evs_checker sim_lock_checker sim_seal_checker
-    sim_majority_checker sim_plans lockd_recovery_mutable
+    sim_lease_checker sim_majority_checker sim_plans lockd_recovery_mutable
   PRIVATE ringlock_warnings)
 
 ringlock_program(ringlock-sim SOURCES runner.cc sim_main.cc LINKS sim_world)
@@ -84,6 +89,7 @@ add_test(NAME sim_members COMMAND ${sim_test} members ${workload_seeds})
 add_test(NAME sim_barriers COMMAND ${sim_test} barriers ${workload_seeds})
 add_test(NAME sim_sick COMMAND ${sim_test} sick ${planned_seeds})
 add_test(NAME sim_onset COMMAND ${sim_test} onset ${onset_seeds})
+add_test(NAME sim_outages COMMAND ${sim_test} outages ${onset_seeds})
 add_test(NAME sim_slow COMMAND ${sim_test} slow ${planned_seeds})
 add_test(NAME sim_staged COMMAND ${sim_test} staged ${staged_seeds})
 add_test(NAME sim_replay COMMAND ${sim_test} replay)
@@ -97,5 +103,5 @@ if(NOT RINGLOCK_SANITIZE)
     COMMAND ${Python3_EXECUTABLE} -B -m mutants.rules_test ${PROJECT_BINARY_DIR} $<TARGET_FILE:table_vs_model_test>
     WORKING_DIRECTORY ${PROJECT_SOURCE_DIR}/tests)
 endif()
-set_tests_properties(sim_seeds sim_members sim_barriers sim_sick sim_onset sim_slow sim_staged
+set_tests_properties(sim_seeds sim_members sim_barriers sim_sick sim_onset sim_outages sim_slow sim_staged
   PROPERTIES TIMEOUT 1200 PROCESSORS 2)

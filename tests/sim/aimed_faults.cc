@@ -48,7 +48,7 @@ bool World::hit(std::size_t node, const Shot& shot) {
     case AimedFault::agent_link_reset:
       return reset_links_of(node);
     case AimedFault::client_pause:
-      if (connected) pause_client(*shot.client, about_a_lease());
+      if (connected) pause_client(*shot.client, about_a_lease(*shot.client));
       return connected;
     case AimedFault::client_death:
       if (connected) kill_client(*shot.client);
@@ -86,8 +86,9 @@ std::optional<std::size_t> World::client_of(std::size_t node) {
 }
 
 // The hardest pause ends after the client's deadline, and before its daemon gives the session up.
-Duration World::about_a_lease() {
-  const Duration lease = options_.lease - options_.lease_margin;
+Duration World::about_a_lease(std::size_t client) {
+  const Duration lease =
+      std::max(options_.lease, clients_[client]->wire().granted_lease()) - options_.lease_margin;
   return random_.between(lease * 5 / 6, lease * 7 / 6);
 }
 
@@ -100,7 +101,7 @@ Duration World::read_time_in_call(std::size_t index) {
   count_hit(client.server, *moment, AimedFault::client_pause);
   coverage_.add("fault.pause_in_call");
   const Duration until =
-      std::max(now_, std::min(now_ + about_a_lease(), options_.faulty_time - Duration(1)));
+      std::max(now_, std::min(now_ + about_a_lease(index), options_.faulty_time - Duration(1)));
   client.paused = client_is_behind_ = true;
   while (queue_.next_at() <= until && !violated()) step_to_next();
   client_is_behind_ = false;

@@ -10,7 +10,8 @@ namespace {
 
 using std::chrono::milliseconds;
 
-liblock::ClientConfig client_config(base::Random& random, const Traffic& traffic) {
+liblock::ClientConfig client_config(base::Random& random, const Traffic& traffic,
+                                    const AskedLease& lease) {
   liblock::ClientConfig config;
   for (auto& byte : config.instance) byte = static_cast<std::byte>(random.below(256));
   config.command = "simulated";
@@ -18,6 +19,11 @@ liblock::ClientConfig client_config(base::Random& random, const Traffic& traffic
   // Some act as the library of version 0.3.0, which knows no margin.
   if (random.chance(traffic.old_libraries ? 4 : 1, 6))
     config.version = base::feature::client_margin.version - 1;
+  if (lease.length > Duration(0)) {
+    config.version = lease.old_protocol ? base::feature::session_leases.version - 1
+                                        : base::kNewestProtocolVersion;
+    config.lease = {lease.length, lease.or_less};
+  }
   if (traffic.gateways && config.version == base::kNewestProtocolVersion && random.chance(1, 2)) {
     config.caller = "simulated";
     config.borrows = false;
@@ -52,7 +58,7 @@ std::uint64_t number_in(const std::optional<dlm::ValueBlock>& value) {
 
 Client::Client(std::size_t machine, const VirtualClock& clock, base::Random random,
                LockChecker& checker, Resources& resources, const Traffic& traffic,
-               std::uint64_t number)
+               std::uint64_t number, const AskedLease& lease)
     : server(machine),
       machine_(machine),
       clock_(clock),
@@ -61,7 +67,7 @@ Client::Client(std::size_t machine, const VirtualClock& clock, base::Random rand
       resources_(resources),
       traffic_(traffic),
       number_(number),
-      wire_(client_config(random_, traffic)) {}
+      wire_(client_config(random_, traffic, lease)) {}
 
 void Client::take_part(const BarrierPlan& plan, BarrierChecker& checker, Coverage& coverage) {
   barriers_.emplace(plan, clock_, random_, checker, coverage, wire_, number_);
@@ -132,6 +138,11 @@ void Client::hear(Duration now, const liblock::Event& event) {
     at_session_limit = turned_away->refusal == liblock::protocol::Refusal::limit;
   } else if (std::holds_alternative<liblock::Opened>(event)) {
     at_session_limit = false;
+  } else if (std::holds_alternative<liblock::Disabled>(event)) {
+    disabled = true;
+  } else if (std::holds_alternative<liblock::Revoked>(event)) {
+    last_event = "revoked";
+    ignores_revocation_ = random_.chance(3, 4);
   }
 }
 
@@ -255,6 +266,7 @@ void Client::tell_deadlines(Duration now) {
 // Requests that waited in a session that ended go on in the next.
 void Client::on_session(Duration now) {
   const auto before = std::exchange(session_, wire_.session());
+  ignores_revocation_ = false;
   if (barriers_) barriers_->on_session(*session_);
   for (const auto& [id, request] : requests_) {
     if (request.granted) continue;

@@ -20,6 +20,7 @@
 #include "liblock/client/client_machine.h"
 #include "tests/sim/barrier_script.h"
 #include "tests/sim/coverage.h"
+#include "tests/sim/lease_checker.h"
 #include "tests/sim/lock_checker.h"
 #include "tests/sim/run_options.h"
 #include "tests/sim/virtual_clock.h"
@@ -62,7 +63,8 @@ struct LeftBehind {
 class Client {
  public:
   Client(std::size_t machine, const VirtualClock& clock, base::Random random, LockChecker& checker,
-         Resources& resources, const Traffic& traffic, std::uint64_t number);
+         Resources& resources, const Traffic& traffic, std::uint64_t number,
+         const AskedLease& lease = {});
 
   // It is one of those that are at barriers, and takes no locks.
   void take_part(const BarrierPlan& plan, BarrierChecker& checker, Coverage& coverage);
@@ -77,6 +79,10 @@ class Client {
   std::uint32_t pid() const { return forwarded_ ? 2 : 1; }
   bool is_gateway() const { return !wire_.config().caller.empty(); }
   bool is_old() const { return wire_.config().version < base::feature::client_margin.version; }
+  bool is_current() const { return wire_.config().version == base::kNewestProtocolVersion; }
+  AskedLease asked_lease() const {
+    return {wire_.config().lease.length, wire_.config().lease.or_less, !is_current()};
+  }
 
   // The script's next step, due at next_act().
   void act(Duration now);
@@ -95,6 +101,8 @@ class Client {
 
   // Ends what dead processes of these nodes have left behind.
   void drop_orphans(Duration now, base::NodeId node);
+
+  void revoke(Duration now, const liblock::operations::Revoke& grant);
 
   // The process dies. What it leaves behind others may hear of, who then try to adopt it.
   void die(Duration now);
@@ -140,6 +148,8 @@ class Client {
   std::shared_ptr<liblock::protocol::LentPlaces>
       page;                       // The last one that a daemon shared with it.
   bool at_session_limit = false;  // Its daemon refused it for that reason.
+  bool disabled = false;          // Its lease was refused.
+  Duration last_lease{};          // The one that it had when the world last looked.
 
   // The access rules deny it all names that begin like this, and it was granted one all the same.
   std::optional<std::string> forbidden;
@@ -243,7 +253,8 @@ class Client {
   const Traffic traffic_;
   const std::uint64_t number_;
   liblock::ClientMachine wire_;
-  const bool forwarded_ = traffic_.gateways && !is_gateway() && !is_old() && random_.chance(1, 2);
+  const bool forwarded_ =
+      traffic_.gateways && !is_gateway() && is_current() && random_.chance(1, 2);
   std::optional<BarrierScript> barriers_;
   std::optional<base::SessionId> session_;
   std::map<base::RequestId, Request> requests_;
@@ -256,6 +267,7 @@ class Client {
   bool joined_ = false;
   bool winding_down_ = false;
   bool letting_go_ = false;
+  bool ignores_revocation_ = false;            // It uses its locks until their deadline.
   std::uint64_t own_name_ = random_.below(2);  // Of the lock that it has nearly for itself.
 };
 

@@ -129,6 +129,9 @@ void Client::ask_for_hold(Duration now, base::RequestId id) {
 
 // Whether it goes on as it is.
 bool Client::keeps(Duration now, Request& request) {
+  // A program asks for a long lease in order to work through an outage.
+  const bool works_on = wire_.granted_lease() > Duration(0) && wire_.in_jeopardy(clock_now(now));
+  if (ignores_revocation_ || (works_on && !winding_down_)) return true;
   if (request.role == Role::transaction) return is_of_transaction(request);
   if (request.role == Role::cached && request.mode != dlm::Mode::nl) {
     return !request.blocked && !letting_go_;
@@ -431,6 +434,10 @@ void Client::visit_lockspace(Duration now) {
 
 void Client::drop_orphans(Duration now, base::NodeId node) {
   if (const auto operation = wire_.drop_orphans(clock_now(now), {}, node, 0)) operates(*operation);
+}
+
+void Client::revoke(Duration now, const liblock::operations::Revoke& grant) {
+  if (const auto operation = wire_.revoke(clock_now(now), grant)) operates(*operation);
 }
 
 void Client::note_use(const Request& request) {

@@ -22,16 +22,17 @@ std::unique_ptr<Client> World::new_client(std::size_t index) {
   Traffic traffic = options_.traffic;
   if (lies) traffic = {.own = true, .alone = true, .brief = true};
   if (probes) traffic = {.large_requests = options_.plan->large_requests};
-  auto client = std::make_unique<Client>(
-      machine, machines_[machine]->clock(), random_.fork(), lies ? liars_checker_ : lock_checker_,
-      lies ? liars_resources_ : resources_, traffic, ++clients_made_);
+  auto client = std::make_unique<Client>(machine, machines_[machine]->clock(), random_.fork(),
+                                         lies ? liars_checker_ : lock_checker_,
+                                         lies ? liars_resources_ : resources_, traffic,
+                                         ++clients_made_, lies ? AskedLease{} : draw_lease(index));
   if (lies && (client->is_old() || !client->wire().config().borrows)) return new_client(index);
   client->lies = lies;
   client->time_in_call = [this, index] { return read_time_in_call(index); };
   if (index == 0) client->hoard = options_.many_holders;
   if (options_.limits && random_.chance(2, 3))
     client->hoard = options_.limits->locks_per_session - 1;
-  choose_user(*client);
+  if (options_.revoke_every == Duration(0) || index != kRevoker) choose_user(*client);
   client->roams = random_.chance(1, 3) && !probes;
   if (probes) {
     const bool judged = contains(options_.plan->judged(), machine);
@@ -77,6 +78,7 @@ void World::to_client(const Occurrence& occurrence) {
     case Happening::client_acts:
       client.act(now_);
       queue_.push(std::max(client.next_act(), now_), Happening::client_acts, occurrence.node);
+      if (end_if_refused(occurrence.node)) return;
       if (client.paused || healed_ || !client.blocks_with_hoard() || !random_.chance(1, 3)) break;
       coverage_.add("client.ended_with_many");
       return kill_client(occurrence.node);
@@ -102,6 +104,7 @@ void World::after_client(std::size_t index) {
   if (const auto session = client.wire().session(); session && client.lies) {
     lock_checker_.client_closed(now_, *session);  // A liar is promised nothing.
   }
+  note_lease_of(client);
   if (traces_traffic() && !client.last_event.empty()) {
     say(client.machine(), "client " + std::to_string(index) + " " + client.last_event);
     client.last_event.clear();

@@ -63,6 +63,9 @@ enum class Happening : std::uint8_t {
   ban,             // An administrator bans or unbans an agent.
   raise_tokens,    // An administrator raises the fencing tokens.
   disaster,        // The run's disaster takes its next step.
+  limit_change,    // An administrator changes the limit of leases.
+  revocation,      // A client tries to revoke a grant.
+  holder_fails,    // Fault `number` hits a revoked holder or its machine `node`.
 };
 
 struct Occurrence {

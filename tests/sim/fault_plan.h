@@ -13,6 +13,7 @@
 
 #include "base/random.h"
 #include "base/time.h"
+#include "tests/sim/lease_checker.h"
 #include "tests/sim/link_faults.h"
 #include "tests/sim/majority_checker.h"
 #include "tests/sim/node_set.h"
@@ -57,6 +58,12 @@ struct FaultPlan {
   bool only_probes = false;       // No other clients run.
   std::optional<Duration> lease;  // It replaces the default.
 
+  // The probes of these nodes ask for this lease, which is also the limit unless that changes.
+  NodeSet with_session_lease = 0;
+  Duration session_lease{};
+  Duration limit_change_every{};
+  bool pauses_programs = false;  // A pause stops the node's clients too.
+
   Duration change_every{};  // The member set changes this often, and so the ring forms anew.
   NodeSet removed = 0;      // These nodes are removed from the members at `removal_at`.
   Duration removal_at{};
@@ -67,6 +74,11 @@ struct FaultPlan {
   std::size_t nodes() const { return votes.size(); }
   NodeSet all() const { return first_nodes(nodes()); }
   bool is_majority(NodeSet set) const;
+
+  AskedLease lease_of_client(std::size_t client) const {
+    if (!contains(with_session_lease, client)) return {};
+    return {session_lease, limit_change_every > Duration(0)};
+  }
 
   // The nodes of all majorities that may keep the promise.
   NodeSet judged() const;
@@ -92,6 +104,9 @@ FaultPlan draw_slow_plan(base::Random& random);
 
 // One of several distant nodes fails once, and the others must keep their locks (slow_plans.cc).
 FaultPlan draw_distant_failure(base::Random& random);
+
+// Programs with long leases must keep their locks through an outage (outage_plans.cc).
+FaultPlan draw_outage_plan(base::Random& random);
 
 // The sets of dead links that leave a fully connected majority, one for each number from 1 on.
 // After the last one they repeat (dead_link_plans.cc).

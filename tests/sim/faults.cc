@@ -113,6 +113,8 @@ void World::went_down(std::size_t node) {
 void World::restart(std::size_t node) {
   say(node, "start");
   acting_ = node;
+  if (!healed_ && !options_.plan && (now_ == Duration(0) || leases_random_.chance(1, 2)))
+    configure_leases(node);
   machines_[node]->start(now_);
   after_machine(node);
 }
@@ -199,11 +201,15 @@ void World::break_connection(std::size_t index) {
   queue_.push(pipe_time(index), Happening::daemon_gone, index, *client.connection);
 }
 
-// Another process takes its place.
 void World::kill_client(std::size_t index) {
-  Client& client = *clients_[index];
-  say(client.machine(), "client " + std::to_string(index) + " dies");
+  say(clients_[index]->machine(), "client " + std::to_string(index) + " dies");
   coverage_.add("fault.client_death");
+  replace_client(index);
+}
+
+// The process ends, and another one takes its place.
+void World::replace_client(std::size_t index) {
+  Client& client = *clients_[index];
   count(client);
   client.die(now_);
   if (client.connection) {

@@ -22,7 +22,7 @@ void LockChecker::Impl::decide_on_orphans(const Applied& applied, const OrderedE
   Session& session = sessions_[end.session];
   const auto boot = boot_of(session.at);
   const bool node_stayed_away = end.with_node && !is_present(session.at.node, boot);
-  if (end.how == OrderedEnd::How::forced || node_stayed_away) {
+  if (end.how == OrderedEnd::How::forced || node_stayed_away || session.revoked) {
     session.keeps_orphans = false;
   } else if (!session.ended) {
     session.keeps_orphans = boot.has_value();
@@ -45,6 +45,7 @@ bool LockChecker::Impl::must_stay(LockName name) const {
 bool LockChecker::Impl::may_adopt(const Applied& applied, SessionId adopter, SessionId owner) {
   const Session& session = sessions_[owner];
   if (session.ended_by == OrderedPlace{} || contains(applied.unsettled, owner)) return false;
+  if (session.revoked) return false;
   const auto boot = boot_of(session.at);
   if (boot && boot != presence_.at(session.at.node).boot) return false;
   return session.at.node == applied.sender.node ||

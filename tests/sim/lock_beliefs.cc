@@ -259,7 +259,7 @@ void LockChecker::Impl::client_lost(TrueTime at, LockName name) {
   lock.lost = !lock.over;
   client_ended(name);
   lock.deadline = deadline_of(name);
-  if (sessions_[name.session].forced) return;
+  if (sessions_[name.session].forced || sessions_[name.session].revoked) return;
   if (!undisturbed_from_ || locks_[name].ok_at < *undisturbed_from_) return;
   report("NFE", text(at) + text(name) + " is lost, undisturbed " + text(*undisturbed_from_) +
                     "and ever since");

@@ -1,7 +1,7 @@
 // Judges a run of a whole cluster by what locks promise: ME, ME-T, TM, LIN, NPG, NLR, RX, FIFO, LF,
-// NFE, NLW, NLO, LVB, NDL, BLK, ALL, ONE, RES, HOLD, ORPHAN and SPACE for locks and lockspaces, E10
-// to E12 for the replicas. It knows what clients, daemons and replicas told, and nothing of how
-// they work. The properties are stated in docs/testing.md.
+// NFE, NLW, NLO, LVB, NDL, BLK, ALL, ONE, RES, HOLD, REVOKE, ORPHAN and SPACE for locks and
+// lockspaces, E10 to E12 for the replicas. It knows what clients, daemons and replicas told, and
+// nothing of how they work. The properties are stated in docs/testing.md.
 //
 // Reports are made in the order of true time. Times are true time: the simulator's own clock, or
 // one boot clock where all processes run on one machine. Memory is a record a request, a session
@@ -95,6 +95,18 @@ struct OrderedHold {
   dlm::LockName request;
 };
 
+// A command that asks for the revocation of a grant.
+struct OrderedRevoke {
+  // nothing_to_do: the answer says that the grant has ended, or was revoked before.
+  enum class Outcome : std::uint8_t { refused, nothing_to_do, revoked };
+
+  dlm::LockName lock;
+  base::Token token{};
+  bool force = false;
+  bool by_root = true;
+  Outcome outcome = Outcome::refused;
+};
+
 // Another mode for a lock, as its client asks for it.
 struct AskedConversion {
   dlm::RequestId operation{};
@@ -171,6 +183,8 @@ struct Applied {
 
   // If the command adopts an orphan: the sessions that are still closing or wait for their node.
   std::vector<base::SessionId> unsettled{};
+
+  std::optional<OrderedRevoke> revoke{};
 };
 
 // The content of the command that makes an epoch active.

@@ -204,6 +204,7 @@ class LockChecker::Impl {
     bool hung_up = false;  // By its client, who has not been promised anything since.
     bool ended = false;    // In the order.
     bool forced = false;   // By a forced leave.
+    bool revoked = false;  // In the order.
     bool exempt = false;   // By one in an older format, which promises nothing.
     std::vector<LockName> believed;
     Processor at;              // Who serves it, or did last,
@@ -388,6 +389,10 @@ class LockChecker::Impl {
   // Minimum holds: lock_holds.cc.
   void begin_hold(const Applied& applied, const OrderedHold& ordered);
   void check_hold_freed(const Applied& applied, LockName name);
+
+  // Revocations: lock_revocations.cc. These run before and after the effects of a command.
+  void begin_revocation(const Applied& applied, const OrderedRevoke& revoke);
+  void check_revoked(const Applied& applied);
 
   // Short absences of daemons: lock_absences.cc.
   void note_presence(const Applied& applied);

@@ -1427,4 +1427,24 @@ TEST_CASE("SPACE: from format 3 on a member is not recovered while a session of 
   CHECK(after_failure(recovered, kQ2, 2) == kNothing);
 }
 
+TEST_CASE("REVOKE: a revocation must hit the grant that it names, and no other") {
+  using Outcome = OrderedRevoke::Outcome;
+  // At this point A holds s with token 5, and has released k. C holds s and waits for k.
+  const auto after = [](const OrderedRevoke& revoke, bool resumes = false) {
+    Applied applied = command(kP1, 1, 5, {});
+    applied.place.index = 1;
+    applied.revoke = revoke;
+    if (resumes) applied.attached = {{revoke.lock.session, kP1}};
+    return good_history().with_before("B asks for t", applies(35, kP1, applied)).violations();
+  };
+  const std::set<std::string> seen{"REVOKE"};
+  CHECK(after({lock(kA, 2), Token{5}, false, true, Outcome::revoked}) == kNothing);
+  CHECK(after({lock(kA, 1), Token{1}, false, true, Outcome::nothing_to_do}) == kNothing);
+  CHECK(after({lock(kA, 1), Token{1}, false, true, Outcome::revoked}) == seen);
+  CHECK(after({lock(kA, 2), Token{4}, false, true, Outcome::revoked}) == seen);
+  CHECK(after({lock(kA, 2), Token{5}, false, true, Outcome::nothing_to_do}) == seen);
+  CHECK(after({lock(kA, 2), Token{5}, false, false, Outcome::revoked}) == seen);
+  CHECK(after({lock(kA, 2), Token{5}, false, true, Outcome::revoked}, true) == seen);
+}
+
 }  // namespace sim

@@ -92,6 +92,7 @@ void LockChecker::Impl::apply_in_order(const Applied& applied) {
   note_presence(applied);
   note_results(applied);
   if (applied.hold) begin_hold(applied, *applied.hold);
+  if (applied.revoke) begin_revocation(applied, *applied.revoke);
   std::vector<std::vector<bool>> steps;
   for (const dlm::Deadlock& deadlock : applied.deadlocks) steps.push_back(true_steps(deadlock));
   for (const OrderedEnd& end : applied.ended) end_session(applied, end);
@@ -143,6 +144,7 @@ void LockChecker::Impl::apply_in_order(const Applied& applied) {
     }
   }
   check_parts(applied);
+  check_revoked(applied);
   check_deadlocks(applied, steps);
   // Queues are checked after the step that finishes the postponed work.
   unchecked_queues_.insert(touched.begin(), touched.end());
@@ -480,7 +482,7 @@ void LockChecker::Impl::free(const Applied& applied, const dlm::Effect& effect) 
   const Session& session = sessions_[name.session];
   // A request that still waited when its process ended leaves no orphan.
   if (session.closed && session.ended_by == applied.place && !lock.session_had_ended &&
-      (lock.ordered_flags & persistent) != 0) {
+      !session.revoked && (lock.ordered_flags & persistent) != 0) {
     wrong("ORPHAN", "with its process, which it should outlive");
   } else if (must_stay(name)) {
     wrong("ORPHAN", "although it is an orphan whose node has not failed");

@@ -80,14 +80,14 @@ evs::Config ring_config(std::size_t index, const RunOptions& options) {
 }
 
 // Short leases and few tokens, so that waits run out and ranges end within a run.
-lockd::ReplicaConfig replica_config(std::size_t index, const RunOptions& options,
+lockd::ReplicaConfig replica_config(std::size_t index, const RunOptions& options, Duration lease,
                                     lockd::Format reads, std::vector<lockd::ReplicaNode> listed) {
   lockd::ReplicaConfig config;
   config.cluster = kCluster;
   config.self = node_id(index);
   config.reads = reads;
   config.nodes = std::move(listed);
-  config.lease = options.lease;
+  config.lease = lease;
   config.lease_margin = options.lease_margin;
   config.clock_drift_ppm = std::max<std::uint32_t>(options.drift_of(index), 1);
   if (options.plan) return config;
@@ -171,7 +171,10 @@ void Machine::start(Duration true_time) {
   life_ = std::make_unique<Life>(config_, random_, now, seal_checker_, trace, ++lives_);
   if (options_.with_daemons()) {
     lockd::DaemonConfig config =
-        lockd::DaemonConfig::from(replica_config(index_, options_, reads_, listed_));
+        lockd::DaemonConfig::from(replica_config(index_, options_, lease_, reads_, listed_));
+    config.replica.lease_limit = lease_limit();
+    // The mark stays on the first disk for ever.
+    config.replica.new_uuid = options_.new_uuid && index_ == 0 && disks_ == 1;
     config.replica.boot_id = boots();
     config.replica.cluster = cluster_;
     if (disk_.record()->last_active.number == 0) {
@@ -250,6 +253,24 @@ void Machine::set_token_timeout(Duration timeout) {
   config_.fail_to_receive_timeout = 3 * token;
 }
 
+void Machine::set_lease_limit(Duration true_time, Duration limit) {
+  lease_limit_ = limit;
+  if (!running()) return;
+  life_->daemon->set_lease_limit(lease_limit());
+  drain(clock_.at(true_time));
+}
+
+// An older version does not know the key.
+Duration Machine::lease_limit() const {
+  return reads_ < base::feature::session_leases.format ? lease_ : std::max(lease_, lease_limit_);
+}
+
+void Machine::record_lease_limit() {
+  lockd::Record record = *disk_.record();
+  record.lease_max = lease_limit();
+  disk_.write(record);
+}
+
 void Machine::new_disk(lockd::RecordRole role) {
   CHECK(!running());
   disk_ = Disk(index_, ++disks_, role);
@@ -262,7 +283,7 @@ void Machine::was_active(std::uint64_t epoch, const lockd::MemberSetPtr& set) {
   record.last_active = {epoch, set->founded};
   // A disaster can only preserve what the records knew before it.
   if (options_.disaster != Disaster::none) {
-    record.lease_max = options_.lease;
+    record.lease_max = options_.disaster == Disaster::restore ? lease_limit() : lease_;
     record.drift_max_ppm = options_.drift_max();
   }
   disk_.write(record);
@@ -277,7 +298,7 @@ void Machine::recover(Duration true_time, const lockd::ClusterId& cluster) {
   cluster_ = cluster;
   inherited_ = *disk_.record();
   const lockd::Legacy legacy = lockd::recovered_legacy(
-      inherited_, {kSlowTokenClock.ceiling(wall_time(true_time)), options_.lease});
+      inherited_, {kSlowTokenClock.ceiling(wall_time(true_time)), lease_limit()});
   new_disk(lockd::RecordRole::voter);
   lockd::Record record = *disk_.record();
   record.token_ceiling = legacy.token_ceiling;

@@ -71,6 +71,14 @@ class Machine : private evs::TraceSink {
   // default.
   void set_token_timeout(Duration timeout);
 
+  // These edit lease_ms and lease_max_ms. Only the limit can change while the daemon runs.
+  void set_lease(Duration lease) { lease_ = lease; }
+  void set_lease_limit(Duration true_time, Duration limit);
+  Duration lease_limit() const;
+
+  // While down: `lockd init` records the limit, so that a founding waits for it.
+  void record_lease_limit();
+
   // While down: another version of the daemon.
   void update(lockd::Format reads) { reads_ = reads; }
   void update_at_next_start() { update_installed_ = true; }
@@ -156,6 +164,8 @@ class Machine : private evs::TraceSink {
   base::WallTime wall_clock_error_{0};
   lockd::Format reads_;
   bool update_installed_ = false;
+  Duration lease_ = options_.lease;
+  Duration lease_limit_ = options_.lease_limit;
   std::optional<lockd::RecordWrite> writing_;
   std::unique_ptr<Life> life_;
   bool leaving_ = false;

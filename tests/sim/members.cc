@@ -47,8 +47,13 @@ void World::found_before() {
 void World::begin_members() {
   if (!options_.sets) return;
   drawer_.resize(machines_.size());
-  const bool fresh = options_.change_every > Duration(0) && random_.chance(1, 4);
-  if (options_.from_last_format || (!options_.updates && !fresh)) found_before();
+  const bool fresh =
+      options_.change_every > Duration(0) && random_.chance(1, options_.new_uuid ? 2 : 4);
+  if (options_.from_last_format || (!options_.updates && !fresh)) {
+    found_before();
+  } else if (options_.lease_limit > Duration(0)) {
+    for (auto& machine : machines_) machine->record_lease_limit();
+  }
   queue_.push(now_ + kNoticeEvery, Happening::notices, 0);
   schedule(Happening::member_change, options_.change_every);
   schedule(Happening::rule_change, options_.rule_change_every);

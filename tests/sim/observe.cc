@@ -198,6 +198,7 @@ void World::activated(const lockd::Epoch& epoch, const std::vector<base::Process
   told.cold = !activate.donor;
   told.donor = holders.front();
   told.donor_epoch = activate.donor ? activate.donor->epoch.number + offset : 0;
+  note_lease_terms(told.epoch, activate);
   lock_checker_.activated(now_, machines_[acting_]->processor(), configuration.kind, told);
   say(acting_, "ACTIVATE epoch " + std::to_string(epoch.number) +
                    (told.cold ? " cold"
@@ -246,6 +247,8 @@ void World::applied(const lockd::Epoch& epoch, const evs::Delivery& delivery,
     told.sender_boot = boots_.at(told.sender);
     read_orphans_and_holds(*command, state, told);
     if (told.hold) houses_.erase(told.hold->hold.session);
+    if (const auto* revoke = std::get_if<lockd::Revoke>(&*command))
+      told.revoke = read_revocation(*revoke, state, effects);
   }
   check_work(state);
   if (told.by == told.sender) {
@@ -311,6 +314,9 @@ void World::applied(const lockd::Epoch& epoch, const evs::Delivery& delivery,
         told.behind_agents.emplace_back(session->id, session->uid);
     } else if (const auto* settled = std::get_if<lockd::Settled>(&effect)) {
       lose_result(*settled);
+    } else if (const auto* revoked = std::get_if<lockd::GrantRevoked>(&effect)) {
+      if (told.kind == evs::ConfigurationKind::regular && state.find(revoked->holder) != nullptr)
+        lease_checker_.revoked(now_, told.by, revoked->holder);
     } else if (std::holds_alternative<lockd::OrphansReturned>(effect)) {
       coverage_.add("locks.orphans_returned");
     } else if (const auto* resumed = std::get_if<lockd::Resumed>(&effect)) {

@@ -227,6 +227,7 @@ RunOptions draw_focused(std::uint64_t seed, base::Random& random) {
 std::optional<Workload> planned_workload(std::uint64_t seed) {
   if (seed % 397 == 50) return Workload::sick;
   if (seed % 397 == 150) return Workload::slow;
+  if (seed % 199 == 100) return Workload::outages;
   if (seed % 41 == 20) return Workload::onset;
   if (seed % 13 == 6) return Workload::disaster;
   return std::nullopt;
@@ -237,11 +238,12 @@ RunOptions draw_planned(std::uint64_t seed, Workload workload, base::Random& ran
   RunOptions o;
   o.seed = seed;
   o.workload = workload;
-  o.plan = workload == Workload::sick     ? draw_sick_plan(random)
-           : workload == Workload::onset  ? draw_onset_plan(random)
-           : workload == Workload::staged ? draw_staged_plan(seed, random)
-           : workload == Workload::slow   ? draw_slow_plan(random)
-                                          : dead_link_plan(seed);
+  o.plan = workload == Workload::sick      ? draw_sick_plan(random)
+           : workload == Workload::onset   ? draw_onset_plan(random)
+           : workload == Workload::staged  ? draw_staged_plan(seed, random)
+           : workload == Workload::slow    ? draw_slow_plan(random)
+           : workload == Workload::outages ? draw_outage_plan(random)
+                                           : dead_link_plan(seed);
   o.nodes = o.plan->nodes();
   o.witness = o.plan->promise.witnesses != 0;
   o.faulty_time = o.plan->promise.until;
@@ -252,6 +254,8 @@ RunOptions draw_planned(std::uint64_t seed, Workload workload, base::Random& ran
   const lockd::ReplicaConfig defaults;
   o.lease = o.plan->lease.value_or(defaults.lease);
   o.lease_margin = o.lease / (defaults.lease / defaults.lease_margin);
+  o.lease_limit = o.plan->session_lease;
+  o.limit_change_every = o.plan->limit_change_every;
   o.drift_ppm = defaults.clock_drift_ppm;
   o.clients = o.nodes - (o.witness ? 1 : 0);
   if (workload != Workload::links && !o.plan->only_probes &&
@@ -292,6 +296,40 @@ void draw_administration(RunOptions& o) {
   if (o.agents > 0 && !o.core && random.chance(1, 3))
     o.ban_every = random.between(milliseconds(200), milliseconds(1000));
   if (calm && random.chance(1, 16)) o.raise_every = milliseconds(1000);
+}
+
+// Long leases matter when a holder is away for longer than its node's lease, or the table is lost.
+void draw_faults_for_leases(RunOptions& o, base::Random& random) {
+  o.faulty_time += milliseconds(1000);
+  if (o.disaster == Disaster::restore) {
+    o.faulty_time += o.lease_limit - o.lease;  // The snapshots must know the limit from the start.
+  } else if (random.chance(1, 2)) {
+    o.limit_change_every = random.between(milliseconds(300), milliseconds(2000));
+  }
+  if (random.chance(1, 4)) o.pause_every = random.between(milliseconds(500), milliseconds(2000));
+  if (o.disaster != Disaster::none || !random.chance(1, 3)) return;
+  o.crash_every = random.between(milliseconds(800), milliseconds(2500));
+  o.blackouts = random.chance(2, 3);
+}
+
+// These have a stream of their own too. Leases stay short, so that waits end within a run.
+void draw_leases(RunOptions& o) {
+  base::Random random(o.seed ^ 0x6c6561736573u);
+  if (!o.with_daemons()) return;
+  const bool long_leases = random.chance(o.from_last_format ? 8 : o.sets ? 4 : 1, 12);
+  if (o.sets && o.clients > 1 && random.chance(long_leases ? 5 : 1, 12))
+    o.revoke_every = random.between(milliseconds(100), milliseconds(800));
+  // These would seldom meet a revocation by chance.
+  if (o.revoke_every > Duration(0) && o.is_focused() && random.chance(1, 3)) {
+    o.traffic.holds |= !o.poor_clock;
+    o.traffic.orphans = true;
+    o.client_fault_every = random.between(milliseconds(200), milliseconds(1000));
+  }
+  if (!long_leases) return;
+  o.lease_limit = std::min<Duration>(random.between(2 * o.lease, 4 * o.lease), milliseconds(3000));
+  if (random.chance(1, 3)) o.longer_node_lease = random.between(o.lease * 5 / 4, 2 * o.lease);
+  o.new_uuid = o.sets && random.chance(1, 2);
+  if (!o.faultless) draw_faults_for_leases(o, random);
 }
 
 // Drops what was drawn but does not go together with the rest.
@@ -343,7 +381,7 @@ const std::map<std::string, Workload>& workloads() {
       {"focused", Workload::focused},   {"sick", Workload::sick},
       {"onset", Workload::onset},       {"slow", Workload::slow},
       {"links", Workload::links},       {"staged", Workload::staged},
-      {"disaster", Workload::disaster}};
+      {"disaster", Workload::disaster}, {"outages", Workload::outages}};
   return by_name;
 }
 
@@ -368,6 +406,7 @@ RunOptions RunOptions::from_seed(std::uint64_t seed, std::optional<Workload> wor
   if (workload == Workload::disaster) draw_disaster(o, random);
   reconcile(o);
   draw_administration(o);
+  draw_leases(o);
   return o;
 }
 
@@ -387,6 +426,11 @@ std::string RunOptions::to_string() const {
   text += " pause_ms=" + ms(pause_every) + " message_ms=" + ms(message_every);
   if (with_daemons()) {
     text += " lease_ms=" + ms(lease) + " clients=" + std::to_string(clients);
+    if (lease_limit > Duration(0)) text += " lease_limit_ms=" + ms(lease_limit);
+    if (longer_node_lease > Duration(0)) text += " longer_lease_ms=" + ms(longer_node_lease);
+    if (limit_change_every > Duration(0)) text += " limit_change_ms=" + ms(limit_change_every);
+    if (revoke_every > Duration(0)) text += " revoke_ms=" + ms(revoke_every);
+    text += new_uuid ? " new-uuid" : "";
     text += " client_fault_ms=" + ms(client_fault_every);
     text += disk_loss ? " disk-loss" : "";
     text += witness ? " witness" : "";

@@ -3,6 +3,7 @@
 // together hide each other.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -24,11 +25,12 @@ enum class Workload : std::uint8_t {
   disaster,  // As `focused`, but the majority is lost, or all disks are restored from snapshots.
 
   // These have a fault plan, and the product's default time-outs and lease.
-  sick,    // A minority of the votes is half alive.
-  onset,   // The same for a few seconds: most splits happen when a fault begins or ends.
-  staged,  // Situations for which single rules exist.
-  slow,    // All links are lossy or long, or all nodes are busy.
-  links,   // Some links are dead; the seeds go through all such graphs.
+  sick,     // A minority of the votes is half alive.
+  onset,    // The same for a few seconds: most splits happen when a fault begins or ends.
+  staged,   // Situations for which single rules exist.
+  slow,     // All links are lossy or long, or all nodes are busy.
+  links,    // Some links are dead; the seeds go through all such graphs.
+  outages,  // Programs with long leases outlast an outage, or the limit of leases changes.
 };
 
 // By the names that people type.
@@ -128,6 +130,14 @@ struct RunOptions {
   // Of runs with daemons.
   Duration lease{};
   Duration lease_margin{};
+
+  // If there is a limit, clients ask for leases. No node ever has a higher one than this.
+  Duration lease_limit{};
+  Duration limit_change_every{};  // The nodes then also start with different limits.
+  Duration longer_node_lease{};   // Some daemons start with this instead of `lease`.
+  bool new_uuid = false;          // The first node has generated the cluster's uuid.
+  Duration revoke_every{};
+
   bool witness = false;  // The last node is one.
   bool slow_disks = false;
   bool sluggish_disks = false;  // Every write is slow.
@@ -200,6 +210,8 @@ struct RunOptions {
   bool is_focused() const {
     return workload == Workload::focused || workload == Workload::disaster;
   }
+  Duration node_lease_max() const { return std::max(lease, longer_node_lease); }
+  Duration lease_max() const { return std::max(lease, lease_limit); }
   std::uint32_t drift_of(std::size_t node) const {
     return poor_clock == node ? kPoorDriftPpm : drift_ppm;
   }

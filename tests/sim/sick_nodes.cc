@@ -57,6 +57,13 @@ void World::set_away(std::size_t node, bool away) {
   network_.faults().set(
       node, absence == Absence::outage ? LinkFault::cut_from(options_.plan->all()) : episode.links);
   gone_[node] = absence == Absence::crash || absence == Absence::stop;
+  if (options_.plan->pauses_programs && node < serving()) {
+    if (absence == Absence::pause) {
+      pause_client(node, options_.faulty_time);
+    } else {
+      resume_client(node);
+    }
+  }
   if (absence == Absence::stop) return stop(node);
   if (absence == Absence::crash) return crash(node);
   if (absence == Absence::pause) return pause(node, options_.faulty_time);

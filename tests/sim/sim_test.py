@@ -3,8 +3,8 @@
 the same seed, exit codes as documented, and planted bugs found by a judge.
 
 usage: sim_test.py PATH-OF-RINGLOCK-SIM seeds SEEDS | members SEEDS | barriers SEEDS | sick SEEDS | onset SEEDS
-                                        | staged SEEDS | slow SEEDS | links ROUNDS | replay | usage | canaries
-                                        | loss
+                                        | staged SEEDS | slow SEEDS | outages SEEDS | links ROUNDS | replay | usage
+                                        | canaries | loss
 
 SEEDS is a count, or FIRST-LAST. In each of ROUNDS, every graph of dead links is run once.
 """
@@ -50,6 +50,11 @@ NAMED_COUNTERS = [
     "members.updated", "undisturbed.healed", "undisturbed.from_the_start",
     "disaster.restored", "disaster.refused", "disaster.recovered", "disaster.second_refused", "disaster.second_recovered",
     "tokens.raised", "tokens.cache_limited", "clocks.one_poor", "clocks.wrong_time", "agents.dismissed",
+    "leases.long", "leases.long_behind_agent", "leases.lowered", "leases.raised", "leases.refused",
+    "leases.limit_raised", "leases.limit_lowered", "leases.long_cold_start", "leases.new_uuid_founding",
+    "leases.after_update", "revoke.running_holder", "revoke.absent_holder", "revoke.orphan_lock", "revoke.minimum_hold",
+    "revoke.repeated", "revoke.late", "revoke.needs_force", "revoke.cached_lock", "revoke.by_user",
+    "revoke.holder_failed",
 ]
 # These kinds have to be met in each block of seeds, the others in the whole run.
 IN_EACH_BLOCK = ("fault.", "members.", "files.", "rights.given", "rights.lent", "rights.granted", "rights.asked",
@@ -74,6 +79,7 @@ SICK_COUNTERS = [
 ]
 STAGED_COUNTERS = ["sick.relapsed", "sick.member_removed", "sick.members_changed", "ring.sick_nodes_removed"]
 SLOW_COUNTERS = ["plan.far", "plan.distant_failure", "plan.busy", "plan.lossy", "sick.single_pause"]
+OUTAGE_COUNTERS = ["plan.long_absence", "plan.lost_quorum", "plan.changing_limit", "leases.long"]
 
 # The sizes of the workload `links`, and whether a link can be dead in one direction only.
 GRAPHS = [(3, True), (4, True), (5, False)]
@@ -257,6 +263,8 @@ if __name__ == "__main__":
         seeds(program, sys.argv[3], SICK_COUNTERS, "--workload", what)
     elif what == "slow":
         seeds(program, sys.argv[3], SLOW_COUNTERS, "--workload", "slow")
+    elif what == "outages":
+        seeds(program, sys.argv[3], OUTAGE_COUNTERS, "--workload", "outages")
     elif what == "staged":
         seeds(program, sys.argv[3], STAGED_COUNTERS, "--workload", "staged")
     elif what == "links":

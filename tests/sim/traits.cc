@@ -124,6 +124,9 @@ constexpr Trait kTraits[] = {
      }},
     {kFeature, "member_changes", "members.changed", with_member_changes},
     {kFeature, "updates", "members.updated", nullptr},
+    {kFeature, "long_leases", "leases.long", nullptr},
+    {kFeature, "changed_limits", "leases.limit_lowered", nullptr},
+    {kFeature, "revocations", "revoke.done", nullptr},
     {kFeature, "sealing", "runs.sealed", nullptr},
 
     {kFault, "packet_loss", "ring.packets_retransmitted",

@@ -19,6 +19,7 @@ void WireTap::written(TrueTime at, const base::Processor& by, std::uint64_t conn
   const auto promise = [&](const protocol::LeaseNote& note) {
     if (!tap.session || note.remaining <= Duration(0)) return;
     checker_.lease_promised(at, *tap.session, clock.when_either(note.echo + note.remaining));
+    lease_checker_.promised(at, by, *tap.session);
   };
   for (;;) {
     const auto frame = tap.cutter.next();
@@ -44,6 +45,8 @@ void WireTap::written(TrueTime at, const base::Processor& by, std::uint64_t conn
       }
     } else if (const auto* state = std::get_if<protocol::State>(&*response)) {
       promise(state->note);
+    } else if (const auto* lease = std::get_if<protocol::LeaseGranted>(&*response)) {
+      promise(lease->note);
     }
   }
 }

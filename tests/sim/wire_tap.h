@@ -9,6 +9,7 @@
 #include "base/bytes.h"
 #include "liblock/protocol/codec.h"
 #include "tests/sim/barrier_checker.h"
+#include "tests/sim/lease_checker.h"
 #include "tests/sim/lock_checker.h"
 #include "tests/sim/virtual_clock.h"
 
@@ -16,8 +17,8 @@ namespace sim {
 
 class WireTap {
  public:
-  WireTap(LockChecker& checker, BarrierChecker& barrier_checker)
-      : checker_(checker), barrier_checker_(barrier_checker) {}
+  WireTap(LockChecker& checker, BarrierChecker& barrier_checker, LeaseChecker& lease_checker)
+      : checker_(checker), barrier_checker_(barrier_checker), lease_checker_(lease_checker) {}
 
   // Bytes of a connection, by the daemon `by`; `clock` is the client's.
   void written(TrueTime at, const base::Processor& by, std::uint64_t connection,
@@ -36,6 +37,7 @@ class WireTap {
 
   LockChecker& checker_;
   BarrierChecker& barrier_checker_;
+  LeaseChecker& lease_checker_;
   std::map<std::uint64_t, Tap> taps_;
 };
 

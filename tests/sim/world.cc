@@ -37,6 +37,17 @@ constexpr evs::TraceEvent kMembershipEvents[] = {
     evs::TraceEvent::enter_recovery,       evs::TraceEvent::recovered,
     evs::TraceEvent::install_transitional, evs::TraceEvent::token_lost};
 
+// A daemon adds the drift of both sides to a wait, and then measures it on its slower clock.
+LeaseChecker::Bounds lease_bounds(const RunOptions& options) {
+  constexpr double kMillion = 1e6;
+  constexpr int kRotationsPerCommand = 8;
+  const double drift = options.drift_max() / kMillion;
+  const double slowest = VirtualClock::fastest_ppm(options.clocks, options.drift_max()) / kMillion;
+  const Duration rotation = options.delay_max * static_cast<int>(options.nodes);
+  return {options.node_lease_max(), (1 + drift) / (1 - drift) / (1 - slowest),
+          milliseconds(400) + kRotationsPerCommand * rotation};
+}
+
 }  // namespace
 
 World::World(const RunOptions& options, bool trace)
@@ -47,11 +58,13 @@ World::World(const RunOptions& options, bool trace)
       lock_checker_(options.nodes, options.clocks != Clocks::astray, options.lease_margin),
       barrier_checker_(VirtualClock::fastest_ppm(options.clocks, options.drift_max()),
                        options.faultless),
+      lease_checker_(lease_bounds(options)),
       sickness_(options.nodes),
       liars_checker_(options.nodes),
       deferred_(options.nodes),
-      wire_tap_(lock_checker_, barrier_checker_),
+      wire_tap_(lock_checker_, barrier_checker_, lease_checker_),
       agents_random_(options.seed ^ 0x6c696e6b73u),
+      leases_random_(options.seed ^ 0x6c696d6974u),
       aim_(options_),
       disk_fails_until_(options.nodes),
       core_(options.nodes, true),
@@ -107,6 +120,8 @@ RunResult World::run() {
     schedule(Happening::client_pause, options_.pause_every);
     schedule(Happening::client_fault, options_.client_fault_every);
   }
+  schedule(Happening::limit_change, options_.limit_change_every);
+  schedule(Happening::revocation, options_.revoke_every);
   if (options_.liars) queue_.push(now_, Happening::lie, 0);
   queue_.push(options_.faulty_time, Happening::heal, 0);
 
@@ -127,6 +142,7 @@ RunResult World::run() {
       restful = at_rest() ? restful + 1 : 0;
       if (restful == 3) {
         rested = true;
+        check_final_limit();
         break;
       }
       // Each grant may have to wait until a sluggish disk has reserved its token.
@@ -167,6 +183,7 @@ RunResult World::run() {
     }
     coverage_.add("processes.views", processes_->checker().views());
   }
+  if (lease_checker_.violation()) found.push_back(*lease_checker_.violation());
   if (seal_checker_.violation()) found.push_back({"seal", *seal_checker_.violation()});
   if (majority_checker_ && majority_checker_->violation()) {
     found.push_back({"HM", *majority_checker_->violation()});
@@ -180,7 +197,8 @@ RunResult World::run() {
 
 bool World::violated() {
   return !violations_.empty() || lock_checker_.violated() || barrier_checker_.violated() ||
-         seal_checker_.violation() || (processes_ && !processes_->checker().violations().empty()) ||
+         lease_checker_.violation() || seal_checker_.violation() ||
+         (processes_ && !processes_->checker().violations().empty()) ||
          (majority_checker_ && majority_checker_->violation());
 }
 
@@ -407,7 +425,7 @@ void World::to_world(const Occurrence& occurrence) {
       if (healed_) break;
       if (const std::size_t client = random_.below(clients_.size()); !clients_[client]->paused) {
         const Duration any = random_.between(milliseconds(1), milliseconds(2500));
-        pause_client(client, random_.chance(1, 2) ? about_a_lease() : any);
+        pause_client(client, random_.chance(1, 2) ? about_a_lease(client) : any);
       }
       schedule(Happening::client_pause, options_.pause_every);
       break;
@@ -468,6 +486,16 @@ void World::to_world(const Occurrence& occurrence) {
       break;
     case Happening::disaster:
       continue_disaster();
+      break;
+    case Happening::limit_change:
+      change_limit();
+      break;
+    case Happening::revocation:
+      revoke();
+      break;
+    case Happening::holder_fails:
+      if (!healed_ && hit(occurrence.node, Shot(shots_[occurrence.number])))
+        coverage_.add("revoke.holder_failed");
       break;
     case Happening::lie:
       lie();
@@ -588,6 +616,7 @@ void World::look() {
     }
   }
   whole_for_ = whole() ? whole_for_ + 1 : 0;
+  check_waits();
   barrier_checker_.whole(whole_for_ > 0 ? std::optional(now_ - (whole_for_ - 1) * kRestStep)
                                         : std::nullopt);
   if (undisturbed_ || partition_lasts_ || whole_for_ == 0 || !members_right_ || format_rises())
@@ -632,6 +661,10 @@ bool World::at_rest() const {
     const lockd::State& table = *machine->daemon().replica().table();
     if (table.counts().locks > 0 || table.counts().outcomes > 0) return false;
     if (!table.barriers().open_steps().empty()) return false;
+    const auto is_revoked = [](const auto& one) {
+      return one.second.lease_state.revoked.has_value();
+    };
+    if (std::ranges::any_of(table.sessions(), is_revoked)) return false;
   }
   for (const auto& client : clients_) {
     if (core_[client->server] && !client->at_rest()) return false;

@@ -22,6 +22,7 @@
 #include "tests/sim/coverage.h"
 #include "tests/sim/event_queue.h"
 #include "tests/sim/evs_checker.h"
+#include "tests/sim/lease_checker.h"
 #include "tests/sim/lock_checker.h"
 #include "tests/sim/machine.h"
 #include "tests/sim/majority_checker.h"
@@ -82,6 +83,7 @@ class World : public MachineObserver, private base::MomentListener {
   void lose_result(const lockd::Settled& settled);
   void break_connection(std::size_t client);
   void kill_client(std::size_t client);
+  void replace_client(std::size_t client);
   void end_write(std::size_t node, std::uint64_t id);
   void heal();
 
@@ -96,7 +98,7 @@ class World : public MachineObserver, private base::MomentListener {
   bool hit(std::size_t node, const Shot& shot);
   void count_hit(std::size_t node, std::string_view moment, AimedFault fault);
   std::optional<std::size_t> client_of(std::size_t node);
-  Duration about_a_lease();
+  Duration about_a_lease(std::size_t client);
   Duration read_time_in_call(std::size_t client);
 
   // Runs with a fault plan: sick_nodes.cc.
@@ -164,6 +166,27 @@ class World : public MachineObserver, private base::MomentListener {
   void note_notice(std::size_t from, std::size_t to);
   void switch_off(std::size_t node);
   void switch_on();
+
+  // Leases and their limit: leases.cc.
+  Duration draw_limit();
+  void configure_leases(std::size_t node);
+  void change_limit();
+  void note_lease_terms(std::uint64_t epoch, const lockd::Activate& activate);
+  void prepare_limit_for_recover(std::size_t node);
+  AskedLease draw_lease(std::size_t client);
+  void note_lease_of(Client& client);
+  bool end_if_refused(std::size_t index);
+  Duration longest_lease_of(base::SessionId session) const;
+  LeaseChecker::Waits waits_in(const lockd::State& table) const;
+  void check_waits();
+  void check_final_limit();
+
+  // Revocations: revocations.cc.
+  static constexpr std::size_t kRevoker = 1;  // This client is root in runs that have them.
+  void revoke();
+  void aim_at_holder(base::SessionId holder);
+  OrderedRevoke read_revocation(const lockd::Revoke& revoke, const lockd::State& state,
+                                const lockd::Effects& effects);
 
   // Bans of agents: bans.cc.
   void change_ban();
@@ -266,6 +289,7 @@ class World : public MachineObserver, private base::MomentListener {
   SealChecker seal_checker_;
   LockChecker lock_checker_;
   BarrierChecker barrier_checker_;
+  LeaseChecker lease_checker_;
   std::optional<MajorityChecker> majority_checker_;  // In runs with a fault plan.
   std::vector<Sickness> sickness_;
   BarrierPlan barrier_plan_;
@@ -280,6 +304,11 @@ class World : public MachineObserver, private base::MomentListener {
   std::vector<std::optional<std::size_t>> connections_;  // By number: whose.
   WireTap wire_tap_;
   base::Random agents_random_;
+  base::Random leases_random_;
+  std::map<base::SessionId, Duration> asked_leases_;
+  std::map<std::uint64_t, Duration> limits_by_epoch_;
+  bool had_shared_lease_ = false;  // An epoch had a format without leases per session.
+  std::vector<liblock::operations::Revoke> revocations_;
   std::vector<Agent> agents_;
   std::optional<ProcessPlay> processes_;
   std::map<std::uint64_t, AgentLink> links_;        // By number.
