@@ -30,9 +30,10 @@ class PromiseCluster(Site):
     """Three daemons, and an agent whose link can be reset. The agent's socket is that of the node OUTSIDE.
     It uses only daemons of today's version."""
 
-    def __init__(self, lease_ms, margin_ms, versions=()):
+    def __init__(self, lease_ms, margin_ms, versions=(), lease_max_ms=None):
         # A busy machine must not break the ring. A daemon that stops in good order does not need the time-out.
-        super().__init__(settings={"timing": {"lease_ms": lease_ms, "lease_margin_ms": margin_ms, "token_timeout_ms": 600},
+        super().__init__(settings={"timing": {"lease_ms": lease_ms, "lease_margin_ms": margin_ms, "token_timeout_ms": 600,
+                                              "lease_max_ms": lease_max_ms},
                                    "network": {"busy_polling": False}})
         self.versions.update(versions)
         self.lease, self.margin = lease_ms * MS, margin_ms * MS
@@ -66,9 +67,9 @@ class PromiseCluster(Site):
     def await_agent(self):
         wait_until(lambda: self.lockctl(OUTSIDE, "run", "-n", "probe", "--", "true").returncode == 0, "the agent serves")
 
-    def program(self, *nodes, library=TODAY):
+    def program(self, *nodes, library=TODAY, lease_ms=0):
         """A program that uses the first of these nodes, and the others when that one is gone."""
-        self.programs_open.append(Program(library, ":".join(map(self.socket, nodes))))
+        self.programs_open.append(Program(library, ":".join(map(self.socket, nodes)), lease_ms))
         return self.programs_open[-1]
 
     def has_cached(self, program, name):
@@ -88,14 +89,14 @@ class PromiseCluster(Site):
 
 
 class Program:
-    """One client of liblock, with default options."""
+    """One client of liblock, with default options apart from its lease."""
 
-    def __init__(self, library_name, address):
+    def __init__(self, library_name, address, lease_ms=0):
         self.library_name = library_name
         self.library = load_file(library_path(library_name))
         self.client = ctypes.c_void_p()
         self.threads = []
-        options = Options(ctypes.sizeof(Options), address.encode(), b"promise_test", h.DEADLINE * 1000, 0, 0)
+        options = Options(ctypes.sizeof(Options), address.encode(), b"promise_test", h.DEADLINE * 1000, lease_ms=lease_ms)
         error = self.library.lock_connect(ctypes.byref(options), ctypes.byref(self.client))
         check(error == 0, f"{library_name} connects to {address}: {error}")
 

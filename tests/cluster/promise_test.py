@@ -5,8 +5,10 @@ Most tests run a second time, with the libraries of the releases that cache lock
 
 import ctypes
 import os
+import re
 import signal
 import subprocess
+import sys
 import time
 
 import pytest
@@ -158,6 +160,73 @@ def test_the_margin_is_kept_when_the_agent_comes_back_at_the_deadline(libraries)
 def await_table(cluster, contests):
     for contest in contests:
         wait_until(lambda of=contest: (cluster.ask(1, "show", of.name) or {}).get("holders"), "the lock is in the table")
+
+
+# ---- Long leases and revocation ----
+
+LONG_JOB = os.path.join(h.BUILD, "tests", "cluster", "long_job")
+
+
+def test_a_long_lease_keeps_its_promise():
+    """One holder is revoked, and the other one loses its daemon."""
+    with PromiseCluster(**SHORT, lease_max_ms=5000) as cluster:
+        contests = [Contest(cluster, cluster.program(node, lease_ms=5000), cluster.program(3), name)
+                    for node, name in ((2, "revoked"), (1, "orphaned"))]
+        take(contests)
+        command = [h.LOCKCTL, "--socket", cluster.socket(3), "revoke", "revoked", "--token", str(contests[0].grant.token)]
+        with h.Daemon(command, cluster.path("revoke.log")):
+            cluster.kill(1)
+            for contest in contests:
+                contest.let_rival_ask()
+            # Nobody releases, so each lock must last as long as its latest promise.
+            wait_until(lambda: [contest.is_held() or not contest.rival_answer for contest in contests] == [False, False],
+                       "each rival gets its lock")
+        for contest in contests:
+            contest.check_promise()
+
+
+def long_job(cluster, node, seconds, lease):
+    return h.run(LONG_JOB, str(seconds), str(lease), env={**os.environ, "LOCKD_SOCKET": cluster.socket(node)})
+
+
+@pytest.mark.parametrize("node", [1, OUTSIDE])
+def test_a_cpp_program_chooses_its_lease_and_learns_of_a_revocation(node):
+    with PromiseCluster(**SHORT, lease_max_ms=4000) as cluster:
+        assert long_job(cluster, node, 0, 1).stdout == "the lease is 2500 ms\nit is my turn\ndone\n"
+        for lease, remedy in ((-1, "between 0 and 600000 ms"), (601, "between 0 and 600000 ms"), (5, "raise lease_max_ms")):
+            refused = long_job(cluster, node, 0, lease)
+            assert (refused.returncode, refused.stdout) == (1, "") and remedy in refused.stderr
+
+        environment = {**os.environ, "LOCKD_SOCKET": cluster.socket(node)}
+        with h.Daemon([LONG_JOB, "3600", "4"], cluster.path("job.log"), preferred=False, env=environment) as job:
+            job.await_log("it is my turn")
+            holders = wait_until(lambda: cluster.answer(2, "show", "jobs")["holders"], "the lock is in the table")
+            h.call(h.LOCKCTL, "--socket", cluster.socket(2), "revoke", "jobs", "--token", str(holders[0]["token"]))
+            assert job.wait(h.DEADLINE) == 1
+            assert job.log().startswith("the lease is 4000 ms\nit is my turn\nthe lock was lost\nthe lock was revoked by ")
+
+
+PYTHON_CLIENT = "import ringlock, sys; print(ringlock.Client(sys.argv[1], lease=float(sys.argv[2])).lease)"
+
+
+def python_client(cluster, node, lease, library=TODAY):
+    environment = {**os.environ, "PYTHONPATH": os.path.join(h.ROOT, "liblock", "python"),
+                   "RINGLOCK_LIBRARY": library_path(library)}
+    return h.run(sys.executable, "-c", PYTHON_CLIENT, cluster.socket(node), str(lease), env=environment)
+
+
+def test_nothing_old_shortens_a_lease():
+    """Node 3 has an old daemon, and so node 1 has an old cluster format."""
+    with PromiseCluster(**SHORT, versions={3: h.released(h.RELEASES[-1])}) as cluster:
+        for node in (1, 3):
+            # An old daemon reports its lease together with an allowance for clock drift.
+            assert re.match(r"the lease is 250\d ms\n", long_job(cluster, node, 0, 1).stdout)
+            assert 2.5 <= float(python_client(cluster, node, 1).stdout) < 2.51
+            for refused in (long_job(cluster, node, 0, 3), python_client(cluster, node, 3)):
+                assert (refused.returncode, refused.stdout) == (1, "") and "update lockd on all nodes" in refused.stderr
+
+        refused = python_client(cluster, 1, 3, library=h.RELEASES[-1])
+        assert "ImportError" in refused.stderr and "Install the package liblock0" in refused.stderr
 
 
 # ---- A forced leave ----

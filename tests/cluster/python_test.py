@@ -5,6 +5,7 @@ import contextlib
 import datetime
 import multiprocessing
 import os
+import pickle
 import re
 import signal
 import subprocess
@@ -12,8 +13,13 @@ import sys
 import threading
 import time
 
+import pytest
+
 import harness as h
 from harness import check, wait_until
+from promise_contests import PromiseCluster
+
+from ringlock_nodes import OUTSIDE
 
 PACKAGE = os.path.join(h.ROOT, "liblock", "python")
 os.environ["RINGLOCK_LIBRARY"] = os.path.join(h.BUILD, "liblock", "liblock.so")
@@ -107,6 +113,72 @@ def test_a_lock_is_lost(cluster):
         raises(ringlock.LostError, lock.__exit__, None, None, None)
         with ringlock.Client(cluster.socket(2)) as other:
             other.lock("a").acquire(h.DEADLINE).release()
+
+
+@pytest.fixture
+def leasing(start_cluster):
+    """Three nodes and an agent. The limit is a number that binary arithmetic would round up."""
+    return start_cluster(2000, 200, lease_max_ms=4030, kind=PromiseCluster)
+
+
+def test_a_lease_that_makes_no_sense_is_refused_before_connecting():
+    for lease in (-1, -1e-9, datetime.timedelta(microseconds=-1), 600.0001, 2 ** 64 + 5, 10 ** 400, float("inf"), float("nan")):
+        with pytest.raises(ValueError, match="from 0 to 600 seconds"):
+            ringlock.Client(lazy=True, lease=lease)
+    for lease in ("15s", True, [15]):
+        with pytest.raises(TypeError, match="seconds, a timedelta or None"):
+            ringlock.Client(lazy=True, lease=lease)
+
+
+def test_a_client_gets_the_lease_that_it_asks_for(leasing):
+    for socket in map(leasing.socket, (1, OUTSIDE)):
+        for lease, granted in ((None, None), (0, 2), (1e-9, 2), (3, 3), (3.0001, 3.001), (4.03, 4.03),
+                               (datetime.timedelta(seconds=3, microseconds=1), 3.001)):
+            with ringlock.Client(socket, lease=lease) as client:
+                assert client.lease == granted
+        for lazy in (False, True):
+            with pytest.raises(ringlock.LockError, match="limit of 4030 ms.*raise lease_max_ms") as raised:
+                ringlock.Client(socket, lease=4.0301, lazy=lazy).lock("a").acquire()
+            assert raised.value.code == ringlock.library.INVALID
+
+        with ringlock.Client(socket, lease=4.03) as client, client.as_candidate("me") as candidate:
+            with pickle.loads(pickle.dumps(client)) as copy:
+                for lock in (client.lock("a"), candidate.lock("a"), copy.lock("a"), client.elect("a", value="me")):
+                    with lock as held:
+                        wait_until(lambda: held.valid_for > 2, f"{lock} is valid for longer than the node's lease")
+
+
+def test_a_long_lease_outlasts_the_default_one(start_cluster):
+    cluster = start_cluster(2000, 200, lease_max_ms=300_000, kind=PromiseCluster)
+    for node in (1, OUTSIDE):
+        cluster.await_agent()
+        with ringlock.Client(cluster.socket(node), lease=300) as patient, ringlock.Client(cluster.socket(node)) as hasty:
+            kept, lost = patient.lock("kept").acquire(), hasty.lock(f"lost {node}").acquire()
+            paused = cluster.outside.agent if node == OUTSIDE else cluster.daemons[node]
+            paused.send_signal(signal.SIGSTOP)
+            try:
+                assert lost.lost.wait(h.DEADLINE) and lost.revocation is None
+                deadline = time.monotonic() + kept.valid_for
+            finally:
+                paused.send_signal(signal.SIGCONT)
+            wait_until(lambda: time.monotonic() + kept.valid_for > deadline + 1, "the long lease is renewed")
+            kept.release()
+
+
+@pytest.mark.parametrize("node", [1, OUTSIDE])
+def test_the_holder_of_a_revoked_lock_is_told_so(leasing, node):
+    with ringlock.Client(leasing.socket(node), lease=3) as client:
+        outer, inner = client.rlock("job").acquire(), client.rlock("job").acquire()
+        pair = client.lock_all(["a", "b"]).acquire()
+        assert outer.revocation is None
+        h.call(h.LOCKCTL, "--socket", leasing.socket(2), "revoke", "job", "--token", str(outer.token), "--force")
+        assert not outer.is_held() and "revoked by" in outer.revocation
+        for call in (client.rlock("job").acquire, inner.release, outer.release, pair.release):
+            with pytest.raises(ringlock.LostError, match="the lock was revoked by .* on node 2"):
+                call()
+        assert all("revoked by" in held.revocation for held in (outer, inner, pair))
+        with client.lock("job", timeout=h.DEADLINE) as again:
+            assert again.revocation is None and client.lease == 3
 
 
 def test_forked_children(start_cluster):

@@ -21,7 +21,9 @@ class Grant(ctypes.Structure):
 
 class Options(ctypes.Structure):
     _fields_ = [("size", ctypes.c_size_t), ("socket_path", ctypes.c_char_p), ("command", ctypes.c_char_p),
-                ("answer_timeout_ms", ctypes.c_int), ("query_only", ctypes.c_int), ("quorum_now", ctypes.c_int)]
+                ("answer_timeout_ms", ctypes.c_int), ("query_only", ctypes.c_int), ("quorum_now", ctypes.c_int),
+                ("unused", ctypes.c_int), ("no_thread", ctypes.c_int), ("silence_ms", ctypes.c_int), ("no_rights", ctypes.c_int),
+                ("lease_ms", ctypes.c_int64), ("preferred_lease_ms", ctypes.c_int64)]
 
 
 LOST_FN = ctypes.CFUNCTYPE(None, ctypes.c_void_p, ctypes.POINTER(Grant), ctypes.c_void_p)
@@ -49,8 +51,9 @@ def load_file(path: str) -> ctypes.CDLL:
 class Locks:
     """One client of one daemon."""
 
-    def __init__(self, build: str, address: str, answer_timeout_ms: int = 2000) -> None:
-        self.library = load(build)
+    def __init__(self, build: str, address: str, answer_timeout_ms: int = 2000, library: str | None = None) -> None:
+        """`library` is the path of a liblock to use instead of the build's."""
+        self.library = load_file(library) if library else load(build)
         self.options = Options(ctypes.sizeof(Options), address.encode(), b"drill", answer_timeout_ms, 0, 0)
         self.client: typing.Any = None
         self.lost: set[int] = set()  # Tokens whose loss was told.
@@ -59,6 +62,10 @@ class Locks:
     def note_loss(self, _client: object, grant: typing.Any, _arg: object) -> None:
         if grant:
             self.lost.add(grant.contents.token)
+
+    def ask_for_lease(self, milliseconds: int, or_less: bool = False) -> None:
+        """The next connection asks for this lease."""
+        self.options.lease_ms, self.options.preferred_lease_ms = (0, milliseconds) if or_less else (milliseconds, 0)
 
     def connect(self) -> bool:
         """Whether there is a client now."""
