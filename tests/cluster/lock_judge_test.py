@@ -38,8 +38,9 @@ class Client:
             self.tell(told, "return", op=self.op, result=result, **(answer or {}))
         return self.op
 
-    def acquire(self, asked, told, token, until, lock="k", mode="EX"):
-        return self.operation(asked, told, "ok", "acquire", {"token": token, "until": until}, lock=lock, mode=mode)
+    def acquire(self, asked, told, token, until, lock="k", mode="EX", lease=None):
+        answer = {"token": token, "until": until, **({"lease": round(lease * MS)} if lease else {})}
+        return self.operation(asked, told, "ok", "acquire", answer, lock=lock, mode=mode)
 
     def refused(self, asked, told, result, lock="k", mode="EX"):
         return self.operation(asked, told, result, "acquire", lock=lock, mode=mode)
@@ -1081,6 +1082,54 @@ def test_margin():
                      lambda _, faults: faults.kill(90, "a")):
         assert found(90, gives_up) == {} and found(90 - NS, gives_up) == broken
     assert found(100, lambda _, faults: faults.fault(75, 300, "pause_client", client="a")) == broken
+
+
+def found_with_margin(tell):
+    with tempfile.TemporaryDirectory() as folder:
+        written(tell, folder)
+        return lock_judge.judge(folder, margin=0.02).found
+
+
+@pytest.mark.parametrize("is_revoked", [False, True])
+def test_a_revoked_or_long_lease_is_not_freed_early(is_revoked):
+    def found(granted):
+        def tell(h):
+            a, b = two(h)
+            a.acquire(1, 2, 5, 400, lease=420)
+            if is_revoked:
+                Faults(h).fault(10, 500, "revoke", harmless=True, lock="k", token=5)
+                a.lost(400, 5)
+            b.acquire(3, granted, 6, granted + 100)
+        return found_with_margin(tell)
+
+    assert [found(at) for at in (120, 400, 420 - NS, 420)] == [{"ME": 1}, {"PROMISE": 1}, {"PROMISE": 1}, {}]
+
+
+def test_a_revocation_excuses_only_the_loss_of_its_grant():
+    def found(at, lock, token):
+        def tell(h):
+            a = Client(h, "a")
+            a.acquire(1, 2, 5, 100)
+            Faults(h).fault(at, 500, "revoke", harmless=True, lock=lock, token=token)
+            a.lost(100, 5)
+        return found_with_margin(tell)
+
+    assert found(10, "k", 5) == {}
+    assert found(101, "k", 5) == found(10, "k", 4) == found(10, "l", 5) == {"NFE": 1}
+
+
+def test_a_long_lease_excuses_only_its_own_late_extension():
+    def found(lease, paused):
+        def tell(h):
+            a, b = two(h)
+            b.acquire(1, 2, 4, 1000, "l", lease=1000)
+            a.acquire(1, 2, 5, 102, lease=lease)
+            Faults(h).fault(30, 30 + paused, "pause_client", client="a")
+            a.valid(31 + paused, 5, 131 + paused)
+        return found_with_margin(tell)
+
+    assert found(None, 124) == found(400, 499) == {}
+    assert found(None, 125) == found(400, 500) == {"BELIEF": 1}
 
 
 def test_canary():

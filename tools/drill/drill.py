@@ -9,6 +9,7 @@ import subprocess
 import sys
 import time
 
+import leases
 import lock_judge
 from doomed import DoomedClients
 from faults import Faults
@@ -63,6 +64,7 @@ class Clients:
         self.processes = {}  # By name: "node.place.life".
         self.started = 0
         self.special = {}  # By "node.place": the locks and the address of a worker that does not take the common locks.
+        self.options = {}  # By "node.place": the options of worker.py.
         for node in nodes.ids:
             for place in range(1, of_node + 1):
                 self.start(f"{node}.{place}.1")
@@ -80,13 +82,22 @@ class Clients:
         for place in self.special:
             self.start(f"{place}.1")
 
+    def add_jobs(self, lease, libraries):
+        """Workers with long leases and with these old libraries, and their rivals."""
+        for place in leases.places(self.nodes.ids, OUTSIDE, lease, str(LOCKS), libraries):
+            name = f"{place.node}.{place.name}"
+            self.special[name] = place.locks, ":".join(map(self.nodes.address, [place.node, *place.spares]))
+            self.options[name] = place.options
+            self.start(f"{name}.1")
+
     def start(self, name):
         self.started += 1
         common = str(LOCKS), self.nodes.address(int(name.split(".")[0]))
-        locks, address = self.special.get(name.rpartition(".")[0], common)
+        place = name.rpartition(".")[0]
+        locks, address = self.special.get(place, common)
         pipe = subprocess.PIPE if locks.startswith("own:") else None
         self.processes[name] = subprocess.Popen(
-            [*becoming(FIRST), *PYTHON, os.path.join(HERE, "worker.py"), name, self.history,
+            [*becoming(FIRST), *PYTHON, os.path.join(HERE, "worker.py"), *self.options.get(place, ()), name, self.history,
              str(self.seed * 10000 + self.started), locks, self.system, self.build, address, *self.resources],
             stdin=pipe, stdout=pipe, bufsize=0)
 
@@ -145,9 +156,9 @@ class Drill:
     """Runs one cluster for so many seconds in `folder`; the history is in folder/history."""
 
     def __init__(self, build, folder, count=5, profile="fast", seed=1, clients_of_node=CLIENTS_OF_NODE,
-                 system="ringlock", greed=Greed(), compared=False, caching=False):
+                 system="ringlock", greed=Greed(), compared=False, caching=False, mixed=False, libraries=()):
         """`compared`: with another system, so that there is only what both can have. `caching`: there are also workers
-        whose locks are cached."""
+        whose locks are cached. `mixed`: there are also jobs with long leases, and with the old `libraries`."""
         self.history = os.path.join(folder, "history")
         self.system = SYSTEMS[system]
         self.lease = self.system.leases[profile]
@@ -162,6 +173,10 @@ class Drill:
         self.greed = greed
         self.compared = compared
         self.caching = caching
+        self.libraries = libraries
+        self.jobs = [leases.JobFiles(self.history, job) for job in leases.JOBS] if mixed else []
+        if mixed:
+            self.nodes.lease_max = leases.LONG[-1] * self.lease
         self.clients = self.doomed = self.greedy = None
 
     def run(self, play, story_seconds=None):
@@ -176,7 +191,8 @@ class Drill:
                 if story_seconds is not None:
                     self.tell(resources, story_seconds)
                 self.start_clients(resources)
-                self.faults = Faults(self.nodes, self.clients, self.recorder, self.seed, self.lease, self.doomed, self.greedy)
+                self.faults = Faults(self.nodes, self.clients, self.recorder, self.seed, self.lease, self.doomed, self.greedy,
+                                     self.jobs)
                 play()
                 self.recover()
                 self.end_clients()
@@ -201,6 +217,8 @@ class Drill:
                                self.clients_of_node, outside)
         if self.caching:
             self.clients.add_caching()
+        if self.jobs:
+            self.clients.add_jobs(self.lease, self.libraries)
         self.clients.await_start()
         if self.system.name == "ringlock" and not self.compared:
             self.doomed = DoomedClients(self.build, self.history, self.nodes, self.seed)
@@ -238,10 +256,35 @@ class Drill:
     def inject(self, seconds):
         """Faults as the seed draws them, for so long."""
         end = time.monotonic() + seconds
+        if {"set_limit", "restart_all"} <= self.faults.kinds.keys():
+            self.start_cold_under_long_lease()
         while (now := time.monotonic()) < end:
             self.faults.step(now)
             self.check_alive()
             time.sleep(self.faults.next_pause())
+
+    def start_cold_under_long_lease(self):
+        """The limit falls while a long lease runs, and then the table is lost. The records must still cover that lease. Random
+        faults seldom come in this order."""
+        def hang_long_holder():
+            for job in self.jobs:
+                if (holder := job.last_holder()) and holder.has_place(leases.LONG_PLACE):
+                    job.hang(holder.token)
+                    return True
+            return False
+
+        wait_until(hang_long_holder, "a job with a long lease to hold its lock")
+        self.lower_limit(2 * leases.LONG[-1] * self.lease)  # A higher limit would itself lengthen the cold start.
+        self.faults.restart_all(time.monotonic())
+
+    def lower_limit(self, seconds):
+        """Lowers the limit to the node's lease for so many seconds, and returns when it has fallen."""
+        def has_fallen(node):
+            status = self.nodes.ask(node, "status")
+            return status and status["leases"] and status["leases"]["limit_seconds"] < 1.5 * self.lease
+
+        self.faults.set_limit(time.monotonic(), 1, seconds)
+        wait_until(lambda: all(map(has_fallen, self.nodes.ids)), "the limit of leases to fall")
 
     def check_alive(self):
         self.nodes.check_alive()

@@ -8,6 +8,7 @@ import typing
 
 import history
 from doomed import MOMENTS
+from leases import LONG, Revocation
 from ringlock_nodes import OUT, OUTSIDE
 
 
@@ -17,8 +18,10 @@ KINDS = {"kill_daemon": 3, "pause_daemon": 3, "kill_client": 3, "pause_client": 
 # Of Ringlock alone. Where nodes have no interfaces of their own, or there can be no second user, nothing happens.
 CHANGES = {"remove_member": 1, "set_votes": 1, "fill_disk": 1, "take_interface": 2, "kill_asking": 3, "greedy_user": 0.5,
            "stop_daemon": 3, "restart_agent": 2, "reset_link": 3}
+# Only where the drill has jobs with different leases (leases.py).
+OF_LEASES = {"revoke": 3, "set_limit": 2}
 # By these nobody else may lose a lock.
-HARMLESS = ("kill_asking", "greedy_user")
+HARMLESS = ("kill_asking", "greedy_user", *OF_LEASES)
 
 
 def limit_files(process, length):
@@ -29,18 +32,19 @@ def limit_files(process, length):
 class Faults:
     """Draws what happens next, and does it. `lease` in seconds is what pauses and cuts are measured by."""
 
-    def __init__(self, nodes, clients, recorder, seed, lease, doomed=None, greedy=None):
+    def __init__(self, nodes, clients, recorder, seed, lease, doomed=None, greedy=None, jobs=()):
         self.nodes = nodes
         self.clients = clients  # With names, alive(name), kill(name), signal(name, number).
         self.doomed = doomed  # Clients that die in the middle of a request.
         self.greedy = greedy  # Another user.
+        self.jobs = jobs  # The JobFiles of locks that can be revoked.
         self.recorder = recorder
         self.random = random.Random(seed)
         self.lease = lease
         self.number = 0
         self.active = {}  # Number -> (when it ends, kind, how it ends, whom it concerns).
-        self.kinds = {**KINDS, **(CHANGES if nodes.members else {})}
-        self.counts = {kind: 0 for kind in (*KINDS, *CHANGES)}
+        self.kinds = {**KINDS, **(CHANGES if nodes.members else {}), **(OF_LEASES if jobs else {})}
+        self.counts = {kind: 0 for kind in (*KINDS, *CHANGES, *OF_LEASES)}
         self.events = []  # For whom the same is to happen (Replay).
 
     def step(self, now):
@@ -290,6 +294,27 @@ class Faults:
             self.number += 1
             self.recorder.write(event="fault", kind="kill_client", id=self.number, client=name, harmless=True,
                                 **{"from": before})
+
+    def revoke(self, now, seconds=None):
+        """A job hangs, and the administrator revokes its grant from any node. Returns the Revocation, if there is one."""
+        job, node = self.random.choice(self.jobs), self.some_node()
+        holder = job.last_holder()
+        if node is None or holder is None:
+            return None
+        seconds = (LONG[-1] + 1) * self.lease if seconds is None else float(seconds)
+        self.begin(now, "revoke", seconds, lambda: revocation.end(), node=node, lock=job.lock, token=holder.token)
+        revocation = Revocation(self.nodes, node, job, holder.token)
+        return revocation
+
+    def set_limit(self, now, leases=None, seconds=None):
+        """The limit of leases is lowered to so many of the node's, and later raised again."""
+        if self.is_concerned(("cluster", "limit")):
+            return
+        leases = self.random.randrange(1, LONG[-1]) if leases is None else int(leases)
+        seconds = self.duration() if seconds is None else float(seconds)
+        self.begin(now, "set_limit", seconds, lambda: self.nodes.set_lease_max(LONG[-1] * self.lease), ("cluster", "limit"),
+                   leases=leases)
+        self.nodes.set_lease_max(leases * self.lease)
 
     def restart_all(self, now):
         running = [node for node in self.nodes.ids if self.nodes.runs(node) and not self.is_concerned(("node", node))]

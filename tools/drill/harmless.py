@@ -9,18 +9,21 @@ import typing
 
 import history
 from doomed import LOCK, MOMENTS
+from leases import Revocation
 from nodes import START_SECONDS, Failure, wait_until
 from users import FIRST, becoming
 
 ROUNDS = 3  # While the greedy user has all that he gets.
 FILL_SECONDS = 180  # A loaded machine gives him little time.
 NEW_LOCK_SECONDS = 30
+REVOCATIONS_MAX = 10
 LOOKS = 5  # At the descriptors of a daemon.
 
 
 class Harmless:
     """A time in which nothing goes wrong but this: another user takes all that he is given, and clients die in the middle of
-    requests. All that went wrong before is over, so that a loss has no excuse."""
+    requests. Where leases are mixed, a grant is also revoked and the limit changes. All that went wrong before is over, so
+    that a loss has no excuse."""
 
     def __init__(self, drill: typing.Any) -> None:
         self.drill = drill
@@ -28,6 +31,7 @@ class Harmless:
 
     def run(self) -> collections.Counter[str]:
         """What the greedy user had, if there can be one."""
+        revocation = self.administer()
         self.drill.faults.greedy_user(time.monotonic(), float("inf"))
         deadline = time.monotonic() + FILL_SECONDS
         taken = None
@@ -43,12 +47,37 @@ class Harmless:
             rounds += taken is not None
             if taken is None and time.monotonic() > deadline:
                 raise Failure(f"the greedy user did not reach the quota within {FILL_SECONDS} s")
+        self.await_freed(revocation)
         self.drill.faults.heal()
         for moment in MOMENTS:
             # One can be late by chance, not all.
             if self.at_once[moment] == 0:
                 raise Failure(f"the locks of killed clients ({moment}) were not released until their leases expired")
         return taken or collections.Counter()
+
+    def administer(self) -> Revocation | None:
+        """Lowers the limit for a moment, and begins a revocation."""
+        if "set_limit" in self.drill.faults.kinds:
+            self.drill.lower_limit(0)
+            self.drill.faults.end_due(time.monotonic())
+        return self.revoke() if "revoke" in self.drill.faults.kinds else None
+
+    def revoke(self) -> Revocation:
+        revocation: Revocation | None = self.drill.faults.revoke(time.monotonic(), float("inf"))
+        if revocation is None:
+            raise Failure("a job has never held its lock")
+        return revocation
+
+    def await_freed(self, revocation: Revocation | None) -> None:
+        """A revocation can miss its grant by chance, so it is repeated."""
+        tries = 1
+        while revocation is not None:
+            wait_until(revocation.has_ended, "a revoked lock to be freed")
+            if revocation.process.returncode == 0:
+                return
+            if tries == REVOCATIONS_MAX:
+                raise Failure(f"{tries} revocations in a row have failed; see revoke.log")
+            revocation, tries = self.revoke(), tries + 1
 
     def kill(self, moment: str) -> None:
         """While somebody waits for what it has."""

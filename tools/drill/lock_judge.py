@@ -47,7 +47,7 @@ COUNTERS = ("operations", "granted", "taken_over", "released", "refused", "lost"
             "token_regressions", "unserved", "lost_without_fault", "late_writes", "violations", "wrongly_refused",
             "refusals_not_judged", "applied", "extended", "late_extensions", "timeouts", "longest_wait_ms",
             "late_releases", "stuck_locks", "vanished", "clients", "killed", "paused", "resource_lives", "locks",
-            "faults", "lines", "quiet_ms", "length_ms", "broken_promises", "deadlocks")
+            "faults", "lines", "quiet_ms", "length_ms", "broken_promises", "deadlocks", "revoked")
 
 
 @dataclasses.dataclass(slots=True)
@@ -124,7 +124,7 @@ class Judge:
         self.uses = {}      # By client and operation.
         self.timeouts = []  # (lock, when it was asked for).
         self.longest_wait = 0
-        self.longest = 0    # The longest time that anybody was told to rely on a lock.
+        self.longest = 0    # The longest time for which a grant without a `lease` could be relied on.
         self.late = []      # Extensions after the deadline that was told before.
 
     # ---- Saying ----
@@ -261,8 +261,11 @@ class Judge:
         token, until = row.get("token"), row.get("until")
         if type(token) is not int or token <= 0 or type(until) is not int or until < 0:
             raise client.file.wrong(number, "a grant must have a `token` above 0 and an `until`")
-        grant = Grant(client, lock, MODES.index(what), token, since, line, at, number, until)
-        self.longest = max(self.longest, until - at)
+        lease = row.get("lease", 0)
+        if type(lease) is not int or lease < 0:
+            raise client.file.wrong(number, f"`lease` cannot be {lease!r}")
+        grant = Grant(client, lock, MODES.index(what), token, since, line, at, number, until, lease)
+        self.note_validity(grant, until - at)
         if until <= at and not self.faults.was_paused(client.name, since, at):
             self.found("BELIEF", lock, [grant.who], f"{grant} arrived at {self.ms(at)} but expired at {self.ms(until)}",
                        grant.where())
@@ -289,8 +292,13 @@ class Judge:
         elif row["until"] > at:
             self.extension(grant, at, row["until"], where)
 
+    def note_validity(self, grant, validity):
+        """A long lease must not excuse the late extensions of other clients."""
+        if grant.lease == 0:
+            self.longest = max(self.longest, validity)
+
     def extension(self, grant, at, until, where):
-        self.longest = max(self.longest, until - at)
+        self.note_validity(grant, until - at)
         grant.promised = max(grant.promised, until)
         if grant.over == math.inf and at <= grant.until:
             self.counts["extended"] += 1
@@ -311,8 +319,8 @@ class Judge:
     def late_extensions(self):
         """Who asks too late may be told of an extension that had come in time. Not if he stood still for longer than
         any can last."""
-        least = self.longest * LEASE_MARGIN
         for grant, over, at, again, where in self.late:
+            least = max(self.longest, grant.lease) * LEASE_MARGIN
             pause = self.faults.stood_still(grant.client.name, grant.told, at, least)
             if pause is not None:
                 self.found("BELIEF", grant.lock, [grant.who], f"{grant} was due to expire at {self.ms(over)} and its "
@@ -321,7 +329,9 @@ class Judge:
 
     def loss(self, client, number, at, lock, token, text):
         self.counts["lost"] += 1
-        if self.faults.quiet(at):
+        if self.faults.was_revoked(lock, token, at):
+            self.counts["revoked"] += 1
+        elif self.faults.quiet(at):
             self.found("NFE", lock, [(client.name, token)], f"{client.name} {text} at {self.ms(at)}, without a fault",
                        f"{client.file.name}:{number}")
 

@@ -34,13 +34,15 @@ class Client:
 class Grant:
     """An acquire that was answered ok, and what its client believed by it."""
     __slots__ = ("client", "lock", "mode", "token", "asked", "asked_line", "told", "told_line", "until", "begins",
-                 "over", "cause", "pieces", "release_asked", "release_ok", "lost", "promised")
+                 "over", "cause", "pieces", "release_asked", "release_ok", "lost", "promised", "lease", "validity")
 
-    def __init__(self, client, lock, mode, token, asked, asked_line, told, told_line, until):
+    def __init__(self, client, lock, mode, token, asked, asked_line, told, told_line, until, lease=0):
         self.client, self.lock, self.mode, self.token = client, lock, mode, token
         self.asked, self.asked_line, self.told, self.told_line = asked, asked_line, told, told_line
         self.until = until                     # The greatest deadline told.
         self.promised = until                  # The same, but no loss or late extension lowers it.
+        self.lease = lease                     # What its client has asked for, or 0.
+        self.validity = until - told           # When it was granted.
         self.begins = told
         self.over, self.cause = math.inf, ""   # What ended the belief before its deadline.
         self.pieces = ()                       # (start, end, cause). More than one: it was extended too late.
@@ -115,6 +117,7 @@ class Faults:
         self.all = []  # (kind, from, until, client).
         self.harmful = []  # (from, until) of those that can cost somebody else a lock.
         self.killed, self.paused = {}, collections.defaultdict(list)
+        self.revoked = {}  # By token and lock: when its revocation was first requested.
         self.finish = None
         self.last, self.lines = 0, 0
         if file is not None:
@@ -158,6 +161,10 @@ class Faults:
                     if client in self.killed:
                         raise file.wrong(number, f"{client} was already killed")
                     self.killed[client] = (begin, at)
+                if kind == "revoke":
+                    if type(row.get("lock")) is not str or type(row.get("token")) is not int:
+                        raise file.wrong(number, "a revocation must have a `lock` and a `token`")
+                    self.revoked.setdefault((row["token"], row["lock"]), begin)
                 open_faults[row["id"]] = (kind, begin, at, client, row.get("harmless") is True)
         for fault in open_faults.values():
             # A client that was killed does not come back, and its death is over at once.
@@ -175,6 +182,9 @@ class Faults:
         """A pause of the client between these instants that took so long at least, or None."""
         return next((pause for pause in self.paused.get(client, ())
                      if begin <= pause[0] and min(pause[1], end) - pause[0] >= least), None)
+
+    def was_revoked(self, lock, token, at):
+        return self.revoked.get((token, lock), math.inf) <= at
 
     def quiet(self, at):
         index = bisect.bisect_right(self.loud_from, at) - 1

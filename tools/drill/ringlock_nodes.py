@@ -4,6 +4,7 @@ and a machine outside the cluster."""
 import os
 import re
 import shutil
+import signal
 import socket
 import subprocess
 import threading
@@ -30,6 +31,7 @@ PORT = 5600
 class RinglockNodes(Nodes):  # type: ignore[misc]  # Older files have no types.
     first_service = "the first primary component"
     outside: "Outside | None"
+    lease_max: float | None = None  # The limit with which the cluster starts, in seconds.
 
     def __init__(self, build: str, folder: str, count: int, profile: str, seed: int) -> None:
         super().__init__(build, folder, count, seed)
@@ -53,8 +55,9 @@ class RinglockNodes(Nodes):  # type: ignore[misc]  # Older files have no types.
     def prepare(self) -> None:
         own = self.own = self.listen()
         identity = {"name": "drill", "uuid": str(uuid.UUID(int=self.seed, version=4)), "profile": self.profile}
+        limit = {} if self.lease_max is None else {"lease_max_ms": round(self.lease_max * 1000)}
         self.cluster.create_files(self.ids, lambda node, by: own[node] if node == by else str(self.relay.links[by, node]),
-                                  {"cluster": identity})
+                                  {"cluster": {**identity, **limit}})
         hosts = {node: "127.0.0.1" if self.interfaces is None else self.interfaces.host(node) for node in self.ids}
         self.outside = Outside(self, hosts)
 
@@ -78,6 +81,17 @@ class RinglockNodes(Nodes):  # type: ignore[misc]  # Older files have no types.
     def command(self, node: int) -> list[str]:
         within = [] if self.interfaces is None else self.interfaces.within(node)
         return [*within, *self.cluster.command(node)]
+
+    def set_lease_max(self, seconds: float) -> None:
+        """Changes the limit in all files, and reloads the daemons. One that is starting or stopping may miss the change."""
+        for node in self.ids:
+            with open(self.config(node), encoding="utf-8") as file:
+                text = re.sub(r"(?m)^lease_max_ms = .*$", f"lease_max_ms = {round(seconds * 1000)}", file.read())
+            with open(f"{self.config(node)}.new", "w", encoding="utf-8") as file:
+                file.write(text)
+            os.replace(f"{self.config(node)}.new", self.config(node))
+            if node not in self.stopping and node not in self.members.busy and self.has_started(node):
+                self.processes[node].send_signal(signal.SIGHUP)
 
     def led_by(self, node: int) -> int | None:
         """The representative of the primary component that it stands in, or None."""

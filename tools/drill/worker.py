@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """A client of a drill: takes locks, uses the resources under them, gives them back, and records all of it.
 
-  worker.py NAME FOLDER SEED LOCKS SYSTEM BUILD ADDRESS RESOURCE=SOCKET...
+  worker.py [--leases MS,...] [--library FILE] NAME FOLDER SEED LOCKS SYSTEM BUILD ADDRESS RESOURCE=SOCKET...
 
 Each choice is drawn from SEED. It works until SIGTERM, and then ends what it is at. Before each use it asks whether the
 lock is still held; between that and the use it may be stopped for any time, as any program may.
@@ -12,8 +12,12 @@ LOCKS says which locks it takes:
   own:NAME     one lock again and again, so that its daemon caches or lends it. After a byte on its standard input,
                it writes a byte at its next cached grant and holds that lock for a while, so a fault can be aimed at it.
   rival:NAME   the lock of that worker, soon after each fault
+  job:NAME     the lock NAME, for about a second at a time, or until it is lost if the job is made to hang (leases.py)
+
+With --leases it often opens a new session, and asks for one of these leases. --library selects another liblock.
 """
 
+import argparse
 import json
 import os
 import random
@@ -24,6 +28,7 @@ import sys
 import time
 
 from history import ClientRecorder, Refused, now
+from leases import JobFiles
 from systems import SYSTEMS
 
 ACQUIRE_SECONDS = 5
@@ -40,25 +45,42 @@ BRIEF_SECONDS = 0.01  # A cached lock that is held for much longer goes into the
 OWN_USE_SHARE = 0.03  # Of the turns with an own lock, those that use the resources. The others hold it only briefly.
 RIVAL_SECONDS = 1  # Between two turns of a rival, if no fault comes.
 RIVAL_DELAY_SECONDS = 0.02, 0.1  # So that the fault does its harm first.
+JOB_USES = 5, 20
+JOB_STEP_SECONDS = 0.05
+HUNG_USES = 200  # A hung job outlasts the longest lease of any profile.
+NEW_SESSION_SHARE = 0.3  # Of the turns of a worker that chooses its lease.
 
 
 class Worker:
-    def __init__(self, name, folder, seed, locks, system, client, resources):
+    def __init__(self, name, folder, seed, locks, system, client, resources, leases_ms=()):
         self.random = random.Random(seed)
         self.choice = choice_of(locks, folder, self.random, SHARED_SHARE if system.shared else 0)
         self.locks = client
         self.resources = resources
         self.recorder = ClientRecorder(folder, name)
         self.over = False
+        self.leases_ms = leases_ms
+        self.lease = {}  # What the history says about the lease that it has asked for.
 
     def run(self):
         while not self.over:
+            if self.leases_ms:
+                self.choose_lease()
             if self.locks.connect():
                 self.turn()
             else:
                 time.sleep(0.05)
         self.recorder.record("end")  # Before others can have its locks.
         self.locks.close()
+
+    def choose_lease(self):
+        """The limit of the cluster changes, so it may refuse or lower the lease."""
+        if self.locks.client is not None and self.random.random() >= NEW_SESSION_SHARE:
+            return
+        self.locks.close()
+        lease_ms = self.random.choice(self.leases_ms)
+        self.locks.ask_for_lease(lease_ms, or_less=self.random.random() < 0.5)
+        self.lease = {"lease": lease_ms * 1_000_000}
 
     def turn(self):
         lock, mode = self.choice.next_lock()
@@ -73,7 +95,7 @@ class Worker:
             self.recorder.record("return", op=op, result="lost")
             self.locks.release(grant)
             return
-        self.recorder.record("return", at, op=op, result="ok", token=grant.token, until=until)
+        self.recorder.record("return", at, op=op, result="ok", token=grant.token, until=until, **self.lease)
         self.use(lock, mode, grant, until)
         op = self.recorder.invoke(call="release", lock=lock, token=grant.token)
         self.recorder.record("return", op=op, result=self.locks.release(grant))
@@ -82,7 +104,7 @@ class Worker:
         uses = self.choice.uses(grant)
         if uses == 0:
             time.sleep(self.random.uniform(0, BRIEF_SECONDS))
-        for _ in range(uses):
+        for _ in self.job_steps(grant, uses) if isinstance(self.choice, JobLock) else range(uses):
             until = self.look(lock, grant, until)
             if until == 0:
                 return
@@ -91,6 +113,15 @@ class Worker:
             for resource in self.resources:
                 resource.use(self.recorder, "read" if mode == "PR" else "write", lock, grant.token)
         self.look(lock, grant, until)
+
+    def job_steps(self, grant, uses):
+        files = self.choice.files
+        files.note_holder(grant.token, self.recorder.name)
+        for step in range(HUNG_USES):
+            if self.over or (step >= uses and not files.hangs(grant.token)):
+                return
+            yield step
+            time.sleep(JOB_STEP_SECONDS)
 
     def look(self, lock, grant, until):
         """The deadline that the library tells now, or 0 if the lock is lost. `until` is the one that it told before."""
@@ -171,10 +202,25 @@ class RivalLock:
         return 1
 
 
+class JobLock:
+    """A lock that is held for long enough to be revoked, or to be hit by a fault."""
+
+    def __init__(self, name, folder, chance):
+        self.name = name
+        self.files = JobFiles(folder, name)
+        self.random = chance
+
+    def next_lock(self):
+        return self.name, "EX"
+
+    def uses(self, _grant):
+        return self.random.randint(*JOB_USES)
+
+
 def choice_of(locks, folder, chance, shared_share):
     kind, _, name = locks.partition(":")
     if name:
-        return {"own": OwnLock, "rival": RivalLock}[kind](name, folder, chance)
+        return {"own": OwnLock, "rival": RivalLock, "job": JobLock}[kind](name, folder, chance)
     return CommonLocks(int(locks), chance, shared_share)
 
 
@@ -209,10 +255,17 @@ class Resource:
         return "gone"
 
 
-def main(name, folder, seed, locks, system, build, address, *resources):
+def main():
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--leases", type=lambda text: [*map(int, text.split(","))], default=[])
+    parser.add_argument("--library")
+    parser.add_argument("words", nargs="+")
+    options = parser.parse_args()
+    name, folder, seed, locks, system, build, address, *resources = options.words
     system = SYSTEMS[system]
-    worker = Worker(name, folder, int(seed), locks, system, system.locks(build, address),
-                    [Resource(*resource.split("=", 1)) for resource in resources])
+    client = system.locks(build, address, **({"library": options.library} if options.library else {}))
+    worker = Worker(name, folder, int(seed), locks, system, client,
+                    [Resource(*resource.split("=", 1)) for resource in resources], options.leases)
 
     def end(*_):
         worker.over = True
@@ -222,4 +275,4 @@ def main(name, folder, seed, locks, system, build, address, *resources):
 
 
 if __name__ == "__main__":
-    main(*sys.argv[1:])
+    main()
