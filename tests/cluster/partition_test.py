@@ -13,6 +13,7 @@ import browser as chromium
 import harness as h
 from harness import check
 
+import lease_story
 import nodes
 import report
 import sick_story
@@ -21,6 +22,7 @@ from faults import KINDS, Faults, Replay
 from lock_records import Belief
 from probe import Service, service
 from story import HOLDER, NEXT, Moment
+from systems import SYSTEMS
 
 DRILL = os.path.join(h.ROOT, "tools", "drill")
 
@@ -72,6 +74,41 @@ def test_the_sick_story_is_told_as_it_was():
     check("lost its lock" in told["wrong"] and "Not all nodes" in told["wrong"], f"what went wrong is said: {told}")
     holders = [holder["node"] for lock in told["steps"][1]["network"]["locks"] for holder in lock["holders"]]
     check(holders == [1, 4], f"who still holds a lock: {holders}")
+
+
+def test_the_lease_story_is_told_as_it_was():
+    def told(renewed=19, violations=(), **changes):
+        spans = {"JOB": (10, 20), "SERVICE": (10, 13), "STANDBY": (14, 21), "NEXT_JOB": (20, 21), **changes}
+        moments = [Moment(getattr(lease_story, name), span[0] * SECOND, span[1] * SECOND, span[0])
+                   for name, span in spans.items() if span]
+        return lease_story.tell(lease_story.Outage({moment.client: moment for moment in moments}, 11 * SECOND, 18 * SECOND,
+                                                   renewed and renewed * SECOND, violations))
+
+    good = told()
+    assert good["wrong"] == "" and [step["at"] for step in good["steps"]] == [0, 4, 9]
+    assert "stopped 2.00 s after the split" in good["steps"][1]["text"] and "healed after 7.00 s" in good["steps"][2]["text"]
+    lost = told(renewed=None, JOB=(10, 13), NEXT_JOB=(14, 21))
+    assert "should have kept its lock" in lost["wrong"] and "throughout" not in lost["steps"][2]["text"]
+    assert "during the partition" in told(STANDBY=None)["wrong"] and "during the partition" in told(STANDBY=(19, 21))["wrong"]
+    assert "before the network split" in told(SERVICE=(10, 11))["wrong"]
+    assert "never granted again" in told(NEXT_JOB=None)["wrong"]
+    assert "ME: lock backup" in told(violations=["ME: lock backup"])["wrong"]
+    assert lease_story.tell(None)["steps"] == []
+
+
+def check_lease_story(told):
+    """The job stays on node 1, while the other lock moves from node 2 to node 5 during the partition."""
+    assert told["wrong"] == "", told
+    holders = [[[holder["node"] for holder in lock["holders"]] for lock in step["network"]["locks"]] for step in told["steps"]]
+    assert holders == [[[1], [2]], [[1], [5]], [[1], [5]]]
+    assert [len(step["network"]["sides"]) for step in told["steps"]] == [1, 2, 1]
+
+
+def test_a_long_job_outlasts_a_partition():
+    check_lease_story(lease_story.tell(lease_story.play(SYSTEMS["ringlock"], h.BUILD, 1, 3)))
+    for seconds in ("-1", "13", "nan"):
+        refused = drill(f"--outage-seconds={seconds}")
+        assert refused.returncode == 2 and "at most 12 seconds" in refused.stderr
 
 
 def test_two_holders_are_found():
@@ -152,7 +189,7 @@ return Math.min(...[...texts].map((one) => {
 
 def shortest(folder):
     """The stories, and a few seconds in which nothing goes wrong."""
-    ended = drill("--seconds", "0", "--sick-seconds", "2", "--report", folder)
+    ended = drill("--seconds", "0", "--sick-seconds", "2", "--outage-seconds", "3", "--report", folder)
     check(ended.returncode == 0 and ended.stdout.splitlines()[-1].startswith("RESULT checks="), f"the drill: {ended}")
     return os.path.join(folder, "report.html")
 
@@ -192,6 +229,13 @@ def shows_sick_story(browser, data):
     check(all(step["granting"] < 1 for step in story["steps"][1:]), f"each fault had an effect: {story}")
     told = browser.text(".steps")
     check(all(step["title"] in told and step["text"] in told for step in story["steps"]), f"the page tells it: {told}")
+
+
+def shows_lease_story(browser, data):
+    told = data["systems"][0]["lease_story"]
+    check_lease_story(told)
+    shown = browser.text(".steps")
+    check(all(step["title"] in shown and step["text"] in shown for step in told["steps"]), f"the page tells it: {shown}")
 
 
 def is_explored(browser):
@@ -286,6 +330,7 @@ def test_the_page():
             window.open(page)
             shows_story(window, data)
             shows_sick_story(window, data)
+            shows_lease_story(window, data)
             is_explored(window)
             is_readable(window, page, "report")
             is_readable(window, bad, "two-systems")

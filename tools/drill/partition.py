@@ -3,15 +3,16 @@
 faults and reports the results. tools/demo partition builds Ringlock and starts this program.
 
   tools/demo partition [--seconds N] [--seed S] [--profile default|fast] [--script FILE] [--report FOLDER]
-                       [--against etcd|redlock|redlock-fsync] [--story | --no-story] [--sick-seconds N]
+                       [--against etcd|redlock|redlock-fsync] [--story | --no-story] [--sick-seconds N] [--outage-seconds N]
 
-The run begins with two scenarios. In one, the leading node becomes unhealthy: first it freezes repeatedly, and then it loses
+The run begins with three scenarios. In one, the leading node becomes unhealthy: first it freezes repeatedly, and then it loses
 90 % of its packets. The report shows whether the other nodes kept their locks and continued to grant new ones. Each of the
-two faults lasts --sick-seconds (default: 10; 0 skips the scenario), and the default time-outs always apply. In the other
+two faults lasts --sick-seconds (default: 10; 0 skips the scenario), and the default time-outs always apply. In another
 scenario the network splits, the program that holds a lock on the minority side stops, and only then does the majority side
-get the lock.
+get the lock. In the third, a job with a lease of 15 s outlasts a partition of --outage-seconds (default: 8; at most 12; 0
+skips the scenario), while a program with the default lease of 2 s fails over. --against omits that one.
 
-Faults are then injected for --seconds, either at random or from a script. --seed and --script skip the two scenarios unless
+Faults are then injected for --seconds, either at random or from a script. --seed and --script skip the scenarios unless
 --story is also given.
 
 A script has one line per fault, SECONDS KIND [ARGUMENT...]. See tools/drill/partition.script for a full example.
@@ -60,6 +61,7 @@ import report
 from faults import CHANGES, KINDS
 from history import now
 from interfaces import enter
+from lease_story import OUTAGE_SECONDS_MAX
 from performance import Performance
 from ringlock_nodes import OUTSIDE
 from systems import SYSTEMS, has_tokens
@@ -262,7 +264,10 @@ def parse():
     parser.add_argument("--against", choices=[name for name in SYSTEMS if name != "ringlock"])
     parser.add_argument("--story", action=argparse.BooleanOptionalAction)
     parser.add_argument("--sick-seconds", type=float, default=10)
+    parser.add_argument("--outage-seconds", type=float, default=8)
     options = parser.parse_args()
+    if not 0 <= options.outage_seconds <= OUTAGE_SECONDS_MAX:
+        parser.error(f"--outage-seconds needs at most {OUTAGE_SECONDS_MAX} seconds, or 0 to skip the scenario of the long job")
     if not 0 <= options.sick_seconds < float("inf"):
         parser.error("--sick-seconds needs a number of seconds, or 0 to skip the unhealthy node scenario")
     system = SYSTEMS[options.against or "ringlock"]
@@ -304,7 +309,7 @@ def main():
     verdict = performance.verdict
     with open(os.path.join(options.report, "report.json"), "w", encoding="utf-8") as file:
         json.dump({"system": system.name, "story": performance.data["story"], "sick_story": performance.data["sick_story"],
-                   **verdict.as_json()}, file)
+                   "lease_story": performance.data["lease_story"], **verdict.as_json()}, file)
     return conclude(system, verdict, options.report)
 
 
@@ -314,7 +319,8 @@ def tell(performance):
     print(f"\n{performance.system.title}: {counters['granted']} locks granted, {counters['lost']} lost, "
           f"{counters['taken_over']} taken over, {counters['violations']} violations.")
     for title, story in (("The network splits", performance.data["story"]),
-                         ("One node is unhealthy", performance.data["sick_story"])):
+                         ("One node is unhealthy", performance.data["sick_story"]),
+                         ("A long job outlasts a partition", performance.data["lease_story"])):
         if not story:
             continue
         print(f"\n{title}:")

@@ -6,6 +6,7 @@ import tempfile
 import time
 import typing
 
+import lease_story
 import report
 import sick_story
 from drill import Drill
@@ -27,6 +28,7 @@ class Options(typing.Protocol):
     against: str | None
     story: bool
     sick_seconds: float
+    outage_seconds: float
 
 
 class Performance:
@@ -48,6 +50,10 @@ class Performance:
             scenes = None
             if self.options.story and self.options.sick_seconds > 0:
                 scenes = sick_story.play(self.system, os.environ["RINGLOCK_BUILD"], seed, self.options.sick_seconds)
+            of_leases = None
+            if self.options.story and self.options.outage_seconds > 0 and not self.options.against:
+                of_leases = lease_story.tell(lease_story.play(self.system, os.environ["RINGLOCK_BUILD"], seed,
+                                                              self.options.outage_seconds))
             drill = Drill(os.environ["RINGLOCK_BUILD"], folder, profile=profile, seed=seed,
                           system=self.system.name, compared=self.options.against is not None)
             drill.nodes.preferred = True
@@ -59,6 +65,7 @@ class Performance:
             self.data = report.system(report.Run(self.system.title, about, has_tokens(self.system), drill.nodes.ids,
                                                  self.verdict, report.read_faults(drill.history)), self.began)
             self.data["sick_story"] = scenes and sick_story.tell(scenes)
+            self.data["lease_story"] = of_leases
         finally:
             shutil.rmtree(folder, ignore_errors=True)
 

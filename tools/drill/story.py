@@ -2,10 +2,11 @@
 """The first scenario of a report: a program holds a lock while five nodes split into groups of two and three. It runs before
 the other programs of the chaos test start, and the text is generated from the recorded history. Its programs run this file:
 
-  story.py NAME FOLDER SYSTEM BUILD ADDRESS LOCK RESOURCE=SOCKET...
+  story.py NAME FOLDER SYSTEM BUILD ADDRESS LOCK LEASE_MS RESOURCE=SOCKET...
 
 Each program acquires one lock, works while holding it, and stops when it cannot rely on the lock any longer. It prints
-"asking" and "holding". When its standard input is closed, it releases the lock and exits.
+"asking" and "holding". When its standard input is closed, it releases the lock and exits. A LEASE_MS of 0 selects the usual
+lease.
 """
 
 import os
@@ -99,6 +100,7 @@ class Player:
         self.build, self.system, self.nodes, self.recorder, self.history = build, system, nodes, recorder, history
         self.resources = [f"{name}={path}" for name, path in resources.items()]
         self.programs: list[subprocess.Popen[str]] = []
+        self.names: list[str] = []
         self.began = time.monotonic()
 
     def play(self) -> None:
@@ -119,16 +121,18 @@ class Player:
         self.nodes.heal()
         self.recorder.write(event="heal", id=SPLIT)
 
-    def start(self, name: str) -> subprocess.Popen[str]:
+    def start(self, name: str, lock: str = LOCK, lease_ms: int = 0) -> subprocess.Popen[str]:
         node = int(name.split(".", maxsplit=1)[0])
         program = subprocess.Popen(
             [*becoming(FIRST), *PYTHON, os.path.realpath(__file__), name, self.history, self.system, self.build,
-             self.nodes.address(node), LOCK, *self.resources], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+             self.nodes.address(node), lock, str(lease_ms), *self.resources], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+            text=True)
         if self.nodes.preferred:
             prefer(program.pid)
         assert program.stdout is not None
         os.set_blocking(program.stdout.fileno(), False)
         self.programs.append(program)
+        self.names.append(name)
         return program
 
     def says(self, program: subprocess.Popen[str], word: str) -> bool:
@@ -153,7 +157,7 @@ class Player:
                 program.kill()
                 program.wait()
                 self.recorder.write(event="fault", kind="kill_client", id=f"{SPLIT}{number}",
-                                    client=(HOLDER, NEXT)[number], **{"from": before})
+                                    client=self.names[number], **{"from": before})
 
 
 Told = dict[str, typing.Any]
@@ -235,9 +239,11 @@ class Teller:
         return ""
 
 
-def main(name: str, folder: str, system: str, build: str, address: str, lock: str, *resources: str) -> None:
-    Holder(name, folder, lock, SYSTEMS[system].locks(build, address),
-           [Resource(*resource.split("=", 1)) for resource in resources]).run()
+def main(name: str, folder: str, system: str, build: str, address: str, lock: str, lease_ms: str, *resources: str) -> None:
+    locks = SYSTEMS[system].locks(build, address)
+    if int(lease_ms) > 0:
+        locks.ask_for_lease(int(lease_ms))
+    Holder(name, folder, lock, locks, [Resource(*resource.split("=", 1)) for resource in resources]).run()
 
 
 if __name__ == "__main__":

@@ -1,10 +1,11 @@
-// The report page of `tools/demo partition`: two scenarios of three steps each, followed by the whole run.
+// The report page of `tools/demo partition`: three scenarios of three steps each, followed by the whole run.
 // tools/drill/report.py bundles this module, its imports and the data into one file.
 //
-// The element #data has { systems: [{ name, about, tokens, story, sick_story, timeline, counters, kinds, violations }] }, the
-// first of which is Ringlock. An optional second system was run under the same faults.
+// The element #data has { systems: [{ name, about, tokens, story, sick_story, lease_story, timeline, counters, kinds,
+// violations }] }, the first of which is Ringlock. An optional second system was run under the same faults.
 //   story: { steps: [{ at, title, text, network }], wrong } or null    network: as in network.js; wrong: empty if all went well
 //   sick_story: the same, for an unhealthy node
+//   lease_story: the same, for a job with a long lease; only Ringlock has it
 //   timeline: as in timeline.js, with `locks`, their names, and `left_out`, how many bars are not in it
 //   counters, kinds: { name: number }    violations: [text]
 
@@ -43,6 +44,7 @@ function stories(systems) {
     ...systems.map(({ name, story: told }) => story(told, `A network partition with ${name}`, isCompared && name)),
     ...systems.map(({ name, sick_story: told }) =>
       story(told, `An unhealthy node with ${name}`, isCompared ? `One node is unhealthy: ${name}` : "One node is unhealthy")),
+    story(systems[0].lease_story, "Two leases during a network partition", "A long job outlasts a partition"),
   ];
 }
 
