@@ -81,7 +81,7 @@ FOLDERS["tests"] = list(FOLDERS)
 # new one is a reason to think again. Tests go in everywhere.
 DOORS = {
     "liblock/protocol": ["codec", "messages", "lent_places", "lock_messages", "barrier_messages", "operations",
-                         "trays"],
+                         "lease_messages", "trays"],
     "liblock/client": ["client_machine", "event", "busy_check", "holders", "succession"],
     "liblock/api": ["ask", "daemon_version", "link", "clocks", "copy_text", "defaults", "descriptor", "error", "guarded", "owner",
                     "polling", "quiet_thread", "arguments", "handle", "holder_queries"],

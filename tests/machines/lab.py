@@ -67,6 +67,7 @@ class Lab:
         """Sets up a cluster on running machines, and waits until all of them have the lock table."""
         first, *others = machines = [self[node] for node in nodes]
         first.do(f"lockctl setup --no-start {' '.join(map(self.networks.address, nodes))}")
+        first.do(f"sed -i '/^lease_max_ms/d' {CONFIG}")  # The tests choose the lease of their jobs with `lease_ms`.
         for node in witnesses:
             first.do(f"sed -i '/^id = {node}$/a witness = true' {CONFIG}")
         if lease_ms:

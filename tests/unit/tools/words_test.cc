@@ -252,7 +252,7 @@ std::string completed(const std::string& kept, const std::string& typed,
 
 TEST_CASE("commands are offered with their help") {
   CHECK(offered({"r"}) ==
-        Words{"run", "ready", "ring-log", "rules", "restore", "recover", "raise-tokens"});
+        Words{"run", "ready", "ring-log", "rules", "revoke", "restore", "recover", "raise-tokens"});
   CHECK(cursor({"ru"}).words.front().help.starts_with("Run a command"));
   CHECK(offered({"members", "set-v"}) == Words{"set-votes"});
   CHECK(offered({"setup", "a"}) == Words{"agent"});
