@@ -48,8 +48,11 @@ base::Result<void, std::string> ReplicaConfig::validate() const {
   if (lease_margin < Duration::zero() || lease <= lease_margin) {
     return wrong("lease: must be longer than lease_margin");
   }
-  if (std::max(lease, lease_limit) > std::chrono::hours(24)) {
-    return wrong("lease, lease_limit: must not be longer than a day");
+  if (lease > std::chrono::hours(24)) {
+    return wrong("lease: must not be longer than a day");
+  }
+  if (lease_limit > std::chrono::hours(24)) {
+    return wrong("lease_limit: must not be longer than a day");
   }
   if (clock_drift_ppm > kDriftPpmMax) {
     return wrong("clock_drift_ppm: must be at most " + std::to_string(kDriftPpmMax));

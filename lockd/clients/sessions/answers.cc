@@ -97,10 +97,14 @@ protocol::LeaseNote Answers::promise(Instant now, SessionSlot& slot) {
                        ? replica_.lease_left(now)
                        : replica_.lease_left(now, slot.id, slot.generation);
   if (note.remaining == base::Duration{0}) return note;
-  note.remaining += slot.extension;
+  // A silent client counts from an old stamp and would gain nothing, but every ring change would
+  // keep its locks blocked for another whole lease.
   const base::Duration zero{0};
+  const bool is_silent = base::elapsed_at_least(slot.heard, now) > config_.lease;
+  const base::Duration extension = is_silent ? zero : slot.extension;
+  note.remaining += extension;
   slot.promise(*replica_.lease_deadline() +
-               (MUTANT("session_closed_after_node_lease") ? zero : slot.extension) +
+               (MUTANT("session_closed_after_node_lease") ? zero : extension) +
                (MUTANT("session_closed_without_margin") ? zero : margin_of(slot)));
   return note;
 }
