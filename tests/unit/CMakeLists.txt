@@ -120,6 +120,13 @@ ringlock_test(lockd_recovery_test MUTABLE
     lockd/replica/clocks_test.cc
     lockd/replica/relatives_test.cc
   LINKS ideal_evs test_cluster lockd_recovery)
+ringlock_test(lockd_leases_test MUTABLE
+  SOURCES
+    lockd/clients/leases_test.cc
+    lockd/clients/losses_test.cc
+    lockd/clients/revocation_test.cc
+    lockd/state/leases_test.cc
+  LINKS test_cluster)
 ringlock_test(lockd_replica_test MUTABLE
   SOURCES
     lockd/replica/ring_policy_test.cc

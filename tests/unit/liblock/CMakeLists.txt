@@ -18,7 +18,7 @@ endforeach()
 ringlock_test(liblock_machine_test MUTABLE
   SOURCES
     barriers_test.cc codec_test.cc machine_conversions_test.cc
-    holders_test.cc machine_lockspaces_test.cc
+    holders_test.cc machine_leases_test.cc machine_lockspaces_test.cc
     machine_malformed_test.cc evs_machine_test.cc
     machine_test.cc promise_test.cc requests_test.cc
   LINKS liblock_core)

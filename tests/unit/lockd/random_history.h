@@ -600,6 +600,9 @@ class History {
   void on(std::uint32_t, const BarrierOpened&) {}
   void on(std::uint32_t, const HoldChanged&) {}
   void on(std::uint32_t, const OrphansReturned&) {}
+  void on(std::uint32_t, const LeaseRaised&) {}
+  void on(std::uint32_t, const SessionRevoked&) {}
+  void on(std::uint32_t, const GrantRevoked&) {}
   void on(std::uint32_t, const Unsearched&) {}
 
   // ---- Judgement

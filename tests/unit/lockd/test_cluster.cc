@@ -131,6 +131,7 @@ void Cluster::start(std::size_t index) {
   Node& node = nodes_[index];
   ReplicaConfig config = config_;
   config.self = config_.nodes[index].id;
+  if (configure) configure(index, config);
   node.self = {config.self, base::Incarnation{++last_incarnation_}};
   const auto draw_secret = [this] {
     Secret secret;

@@ -5,6 +5,7 @@
 #include <chrono>
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -91,6 +92,9 @@ class Cluster {
   std::map<ConnectionId, std::shared_ptr<protocol::Trays>> trays;
   bool gives_trays = false;
 
+  // Changes the configuration of a node at each later start.
+  std::function<void(std::size_t node, ReplicaConfig&)> configure;
+
   explicit Cluster(std::size_t nodes, bool witness_last = false, Format reads = kFormatOfLists,
                    std::uint64_t token_range = ReplicaConfig().token_range);
 
@@ -133,6 +137,7 @@ class Cluster {
   void pass(base::Duration time);
 
   Daemon& daemon(std::size_t node) { return *nodes_.at(node).daemon; }
+  Record& record(std::size_t node) { return nodes_.at(node).record.value(); }
   const ReplicaConfig& config() const { return config_; }
 
   // The ring moves its token: evidence is renewed. Stops when false.

@@ -338,6 +338,23 @@ TEST_CASE("a right that ended alone takes its locks along, and the client hears 
   CHECK(rig.rights(0).lost == 1);
 }
 
+TEST_CASE("a daemon grants nothing from a cache entry that ended while it was away") {
+  Rig rig;
+  Client& client = rig.open(0, 1);
+  Client& other = rig.open(1, 2);
+  rig.earn(client, "a");
+  rig.cluster.break_ring(0);
+  rig.cluster.form({1, 2});
+  const SessionId house = *rig.table(1).houses().begin();
+  rig.cluster.daemon(1).order(rig.cluster.now, Expire{*rig.table(1).find(house)->mark()});
+  rig.cluster.settle();
+  rig.take(other, "a");
+  rig.cluster.form_all();
+  rig.cluster.pass(100ms);
+  Client& newcomer = rig.open(0, 3);
+  CHECK(newcomer.answer(newcomer.acquire("a")).value().answer == Answer::queued);
+}
+
 TEST_CASE("who has gone on at another daemon is not put into the table [safety rule 67]") {
   Rig rig;
   Client& client = rig.cluster.open(0, 0, 1);

@@ -67,36 +67,36 @@ TEST_CASE("the wait covers the lease on clocks that drift apart") {
 
 TEST_CASE("a wait is over when both clocks say so") {
   OrphanWaits waits;
-  waits.add(mark(1, 1, 1), at(10s));
-  CHECK(waits.take_due(at(12s, 11s), 2s, 10).empty());
-  CHECK(waits.take_due(at(11s, 12s), 2s, 10).empty());
-  CHECK(waits.take_due(at(12s, 12s), 2s, 10).size() == 1);
+  waits.add(mark(1, 1, 1), at(10s), 2s);
+  CHECK(waits.take_due(at(12s, 11s), 0s, 10).empty());
+  CHECK(waits.take_due(at(11s, 12s), 0s, 10).empty());
+  CHECK(waits.take_due(at(12s, 12s), 0s, 10).size() == 1);
 }
 
 TEST_CASE(
     "a mark keeps the stamp it first got, and another mark of the session has its own [safety rule "
     "9]") {
   OrphanWaits waits;
-  waits.add(mark(1, 1, 1), at(10s));
-  waits.add(mark(1, 1, 1), at(11s));
-  waits.add(mark(1, 2, 1), at(13s));
-  CHECK(waits.take_due(at(12s), 2s, 10) == std::vector{mark(1, 1, 1)});
-  CHECK(waits.take_due(at(14s), 2s, 10).empty());
-  CHECK(waits.take_due(at(15s), 2s, 10) == std::vector{mark(1, 2, 1)});
+  waits.add(mark(1, 1, 1), at(10s), 2s);
+  waits.add(mark(1, 1, 1), at(11s), 2s);
+  waits.add(mark(1, 2, 1), at(13s), 2s);
+  CHECK(waits.take_due(at(12s), 0s, 10) == std::vector{mark(1, 1, 1)});
+  CHECK(waits.take_due(at(14s), 0s, 10).empty());
+  CHECK(waits.take_due(at(15s), 0s, 10) == std::vector{mark(1, 2, 1)});
 }
 
 TEST_CASE(
     "marks that are due are given once, at most as many as asked for, and again after a retry") {
   OrphanWaits waits;
   for (std::uint64_t i = 1; i <= 5; ++i) {
-    waits.add(mark(i, 1, 1), at(10s));
+    waits.add(mark(i, 1, 1), at(10s), 2s);
   }
-  CHECK(waits.take_due(at(20s), 2s, 3).size() == 3);
+  CHECK(waits.take_due(at(20s), 0s, 3).size() == 3);
   CHECK(waits.taken() == 3);
-  CHECK(waits.take_due(at(20s), 2s, 3).size() == 2);
-  CHECK(waits.take_due(at(20s), 2s, 3).empty());
+  CHECK(waits.take_due(at(20s), 0s, 3).size() == 2);
+  CHECK(waits.take_due(at(20s), 0s, 3).empty());
   waits.retry();
-  CHECK(waits.take_due(at(20s), 2s, 9).size() == 5);
+  CHECK(waits.take_due(at(20s), 0s, 9).size() == 5);
   CHECK(waits.remove(SessionId{2}));
   CHECK_FALSE(waits.remove(SessionId{2}));
   CHECK(waits.taken() == 4);
@@ -104,10 +104,21 @@ TEST_CASE(
 
 TEST_CASE("a time-out is asked for when the slower clock will be there") {
   OrphanWaits waits;
-  CHECK_FALSE(waits.next_due(at(0s), 2s).has_value());
-  waits.add(mark(1, 1, 1), at(10s));
-  CHECK(waits.next_due(at(11s, 10s), 2s) == 13s);
-  CHECK(waits.next_due(at(30s), 2s) == 30s);
+  CHECK_FALSE(waits.next_due(at(0s), 0s).has_value());
+  waits.add(mark(1, 1, 1), at(10s), 2s);
+  CHECK(waits.next_due(at(11s, 10s), 0s) == 13s);
+  CHECK(waits.next_due(at(30s), 0s) == 30s);
+}
+
+TEST_CASE("a short wait ends before a long one that began earlier") {
+  OrphanWaits waits;
+  waits.add(mark(1, 1, 1), at(10s), 15s);
+  waits.add(mark(2, 1, 1), at(11s), 2s);
+  CHECK(waits.next_due(at(11s), 20ms) == 13020ms);
+  CHECK(waits.take_due(at(14s), 20ms, 10) == std::vector{mark(2, 1, 1)});
+  waits.set_length(mark(1, 1, 1), 20s);
+  CHECK(waits.take_due(at(29s), 20ms, 10).empty());
+  CHECK(waits.take_due(at(31s), 20ms, 10) == std::vector{mark(1, 1, 1)});
 }
 
 TEST_CASE("the last token of each ring is kept with the ring, and never moves back") {
@@ -348,6 +359,29 @@ TEST_CASE("a lease grows only in a ring whose ACTIVATE was delivered [safety rul
   }
   world.run(100ms);
   CHECK(world.replica(2).lease_left(world.now(world[2])) > 1s);
+}
+
+TEST_CASE("the tokens of a ring count before its ACTIVATE is delivered [safety rule 4]") {
+  Three world;
+  for (auto& [node, host] : world.hosts()) host.disk_stuck = true;
+  world.install({1, 2, 3});
+  world.run(1s);
+  const Instant last_token = world[2].evidence.last_receipt;
+  for (const std::uint32_t node : {1u, 2u, 3u}) {
+    world[node].disk_stuck = false;
+    world.write(node);
+  }
+  // Only node 1 delivers the ACTIVATE in the regular configuration, so only it can renew its lease.
+  for (int step = 0; step < 2; ++step) {
+    world.order(1);
+    world.deliver(1);
+  }
+  REQUIRE(phase(world, 1) == ReplicaPhase::active);
+  world[1].frozen = true;
+  world.install({2, 3});
+  world.until_granted(5s);
+  REQUIRE(granted(world[2], world.waiter, world.waiting).has_value());
+  CHECK(base::elapsed_at_least(last_token, world.now(world[2])) >= world[2].config.wait_for(2s));
 }
 
 TEST_CASE("while the clocks of a node disagree its lease is not renewed") {

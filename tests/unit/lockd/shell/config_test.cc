@@ -252,6 +252,20 @@ TEST_CASE("a host name is an address, and what else changed in a file is named")
   CHECK(changed_keys(*config, *other) == std::vector<std::string>{"[log] level", "[node 2] votes"});
 }
 
+TEST_CASE("the lease limit may stand in two tables, and is never below the lease") {
+  const auto parse = [](const std::string& cluster, const std::string& timing) {
+    return parse_config(kHead + kClusterTable + cluster + kNodes + "[timing]\n" + timing, "f");
+  };
+  const std::string from_setup = "lease_max_ms = 15000\n";
+  CHECK(parse("", "lease_ms = 3000\n")->lease_limit == milliseconds(3000));
+  CHECK(parse(from_setup, "")->lease_limit == milliseconds(15000));
+  CHECK(parse(from_setup, "lease_max_ms = 4000\n")->lease_limit == milliseconds(4000));
+  CHECK(parse(from_setup, "lease_ms = 20000\n")->lease_limit == milliseconds(20000));
+  CHECK(has(parse("", "lease_max_ms = 600001\n").error(), "from 100 to 600000"));
+  CHECK(changed_keys(*parse("", ""), *parse(from_setup, "")).empty());
+  CHECK(assumed_legacy(*parse(from_setup, "")).lease == milliseconds(15000));
+}
+
 TEST_CASE("addresses are numbers or host names, and have a port") {
   for (const std::string bad : {"localhost", "300.0.0.1:5500", "a b:5500", "-a:5500", "a..:5500",
                                 "[a]:5500", "127.0.0.1", "127.0.0.1:0", "127.0.0.1:65536",

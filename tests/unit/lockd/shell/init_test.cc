@@ -10,6 +10,7 @@
 #include "base/token_clock.h"
 #include "lockd/replica/config.h"
 #include "lockd/shell/disk/record_file.h"
+#include "lockd/shell/disk/record_store.h"
 #include "lockd/shell/init.h"
 #include "tests/unit/has.h"
 #include "tests/unit/lockd/lives.h"
@@ -43,6 +44,18 @@ TEST_CASE("init makes a folder for its user alone, and a voter that has promised
   CHECK(record.attempts.empty());
   CHECK(record.last_active.number == 0);
   CHECK(std::distance(std::filesystem::directory_iterator(state_dir), {}) == 1);
+}
+
+TEST_CASE("a record that replaces a lost one does not inherit its new uuid [safety rule 91]") {
+  const TemporaryFolder folder;
+  const auto has_new_uuid = [&] {
+    return RecordStore::examine(folder.path(), kCluster, kSelf)->has_new_uuid();
+  };
+  REQUIRE(initialize(folder.path(), kCluster, kSelf, RecordRole::voter, {.new_uuid = true}));
+  CHECK(has_new_uuid());
+  std::filesystem::remove(record_path(folder.path()));
+  REQUIRE(initialize(folder.path(), kCluster, kSelf, RecordRole::voter));
+  CHECK_FALSE(has_new_uuid());
 }
 
 TEST_CASE("each store has an id of its own") {

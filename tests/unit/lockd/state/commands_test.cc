@@ -76,6 +76,8 @@ std::vector<Command> one_of_each() {
       {kRing, BarrierTimeOut{kKey}},
       {kRing, NodePresent{0x77}},
       {kRing, SetPermissions{request(16), 0640, "l"}},
+      {kRing, RaiseLease{SessionId{0x21}, Generation{2}, base::Duration{0x1234}, true}},
+      {kRing, Revoke{request(16), SessionId{0x22}, RequestId{6}, Token{0x77}, true}},
   };
 }
 
@@ -162,6 +164,9 @@ TEST_CASE("a command's bytes are those of docs/wire.md") {
       second + "19" + "880000000000000001",
       second + "22" + "7700000000000000",
       second + "23" + session + "1000000000000000" + "0e00000000000000" + "a001" + "016c",
+      second + "24" + session + "3412000000000000" + "01",
+      second + "25" + session + "1000000000000000" + "0e00000000000000" + "2200000000000000" +
+          "0600000000000000" + "7700000000000000" + "01",
   };
   const std::vector<Command> commands = one_of_each();
   REQUIRE(commands.size() == golden.size());

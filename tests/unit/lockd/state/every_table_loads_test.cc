@@ -27,7 +27,9 @@ void check_nothing_is_forgotten(const State& state) {
   });
 }
 
-void run_until_reloaded_each_time(std::uint64_t seed, Format first, Format last) {
+void run_until_reloaded_each_time(
+    std::uint64_t seed, Format first, Format last,
+    void (*check_when_idle)(const State&) = check_nothing_is_forgotten) {
   CAPTURE(seed);
   CAPTURE(first);
   CAPTURE(last);
@@ -43,6 +45,9 @@ void run_until_reloaded_each_time(std::uint64_t seed, Format first, Format last)
     for (Bench* bench : {&steady, &reloaded}) {
       if (i == 0 && cold) bench->state.start_cold(ring(1), 1, {});
       if (i == 0 || i == kCommands / 2) bench->use(i == 0 ? first : last);
+      if (bench->state.has(feature::session_leases))
+        bench->state.set_lease_terms(
+            {std::chrono::seconds(15), {{kOne.node, std::chrono::seconds(2)}}});
     }
     if (random.chance(1, 80)) {
       const Departure departure = commands.departure();
@@ -57,7 +62,7 @@ void run_until_reloaded_each_time(std::uint64_t seed, Format first, Format last)
     REQUIRE(steady.state.changes() == reloaded.state.changes());
     REQUIRE(reloaded.reload(limits));
     REQUIRE(steady.state.digest() == reloaded.state.digest());
-    if (!steady.state.purge_pending()) check_nothing_is_forgotten(steady.state);
+    if (!steady.state.purge_pending()) check_when_idle(steady.state);
   }
 }
 
@@ -69,6 +74,11 @@ TEST_CASE("every table that commands can build loads, and goes on like its origi
     run_until_reloaded_each_time(seed, 5, 6);
     run_until_reloaded_each_time(seed, 6, 6);
   }
+}
+
+TEST_CASE("every table with leases, revocations and minimum holds loads too") {
+  for (std::uint64_t seed = 1; seed <= 100; ++seed)
+    run_until_reloaded_each_time(seed, seed % 2 == 0 ? 11 : 12, 12, [](const State&) {});
 }
 
 TEST_CASE("a table that a PUBLISH of format 5 has taken beyond its limits loads") {

@@ -57,6 +57,8 @@ class RandomCommands {
     if (random_.chance(1, 8) && !state.houses().empty()) return publish(state, clients);
     if (random_.chance(1, barriers_in_ten_ > 1 ? 5 : 20))
       return {session.at, of_lockspaces(session)};
+    if (state.lease_terms() != nullptr && random_.chance(1, 12))
+      return {session.at, of_leases(state, session)};
     if (random_.chance(barriers_in_ten_, 10)) return {session.at, of_barriers(state, session)};
     return {session.at, of_locks(state, session)};
   }
@@ -187,6 +189,22 @@ class RandomCommands {
       return Convert{request(session), id, mode(), flags(flag::for_conversion), 0, value};
     const dlm::LockFlags keep = random_.chance(1, 2) ? flag::keep : 0;
     return Release{request(session), id, lock.token, flags(flag::for_release) | keep, value};
+  }
+
+  // The target of a revocation can be any session, also an ended one, or a minimum hold.
+  Command::Body of_leases(const State& state, const Session& session) {
+    const auto& holds = state.minimum_holds().all();
+    const SessionId target = !holds.empty() && random_.chance(1, 4)
+                                 ? one_of(holds).first
+                                 : one_of(state.sessions()).first;
+    const std::vector<dlm::LockView> locks = state.locks_of(target, 100);
+    if (locks.empty() || random_.chance(1, 2)) {
+      return RaiseLease{session.id, session.generation, std::chrono::seconds(random_.below(20)),
+                        random_.chance(1, 2)};
+    }
+    const dlm::LockView lock = one_of(locks);
+    return Revoke{request(session), target, lock.lock.acquired_by, lock.token,
+                  random_.chance(3, 4)};
   }
 
   Command::Body of_barriers(const State& state, const Session& session) {

@@ -1,0 +1,121 @@
+// How the client asks for its lease, renews it, and learns of a revocation.
+#include <doctest/doctest.h>
+
+#include "tests/unit/liblock/machine_wire.h"
+
+namespace liblock_test {
+namespace {
+
+ClientConfig with_lease(Duration length, bool or_less = false) {
+  ClientConfig config;
+  config.lease = {length, or_less};
+  return config;
+}
+
+TEST_CASE("a client asks for no lock until it has its lease") {
+  Wire wire(with_lease(15s));
+  wire.open();
+  const RequestId request = wire.acquire("a");
+  CHECK_FALSE(wire.machine.ready());
+  CHECK(wire.all_sent<protocol::Acquire>().empty());
+  wire.say(protocol::LeaseGranted{15s, 13s, wire.note(15s)});
+  CHECK(wire.machine.granted_lease() == 15s);
+  CHECK(wire.only_sent<protocol::Acquire>().request == request);
+}
+
+TEST_CASE("a long lease is in jeopardy as soon as a short one, and lasts longer") {
+  Wire wire(with_lease(15s));
+  wire.open();
+  wire.say(protocol::LeaseGranted{15s, 13s, wire.note(15s)});
+  const RequestId lock = wire.hold("a", 5);
+  wire.pass(900ms);
+  CHECK_FALSE(wire.machine.in_jeopardy(wire.now));
+  wire.pass(200ms);
+  CHECK(wire.machine.in_jeopardy(wire.now));
+  wire.pass(1s);
+  CHECK_FALSE(wire.machine.has_lease(wire.now));
+  CHECK(wire.machine.valid_for(wire.now, lock) == 12900ms);
+}
+
+TEST_CASE("a lease that the cluster refuses disables the client") {
+  Wire wire(with_lease(15s));
+  wire.open();
+  wire.say(protocol::Refused{protocol::Refusal::limit, "raise lease_max_ms"});
+  CHECK(wire.only_event<Disabled>().advice == "raise lease_max_ms");
+}
+
+TEST_CASE("an older daemon never shortens a lease silently [safety rule 92]") {
+  const auto is_accepted = [](const ClientConfig& config, std::uint16_t version) {
+    Wire wire(config);
+    wire.connect();
+    wire.welcome(false, 7, version);
+    if (version >= base::feature::client_margin.version) wire.say(protocol::Margin{200ms});
+    CHECK(wire.machine.ready() == wire.all_events<Disabled>().empty());
+    return wire.machine.ready();
+  };
+  for (const std::uint16_t version : {std::uint16_t{1}, std::uint16_t{10}}) {
+    CHECK(is_accepted(with_lease(2s), version));
+    CHECK(is_accepted(with_lease(15s, true), version));
+    CHECK_FALSE(is_accepted(with_lease(3s), version));
+  }
+}
+
+TEST_CASE("a client near its deadline repeats a keep-alive that brought no time") {
+  Wire wire;
+  wire.open();
+  const RequestId lock = wire.hold("a", 5);
+  const auto sends_keepalive_after = [&](Duration time) {
+    wire.clear();
+    wire.pass(time);
+    wire.tick();
+    return !wire.all_sent<protocol::Keepalive>().empty();
+  };
+  REQUIRE(sends_keepalive_after(1500ms));
+  wire.say(protocol::State{false, 1, wire.note(0s)});
+  REQUIRE(sends_keepalive_after(50ms));
+  wire.say(protocol::State{true, 1, wire.note()});
+  CHECK(wire.machine.valid_for(wire.now, lock) == kLease);
+  CHECK_FALSE(sends_keepalive_after(400ms));
+}
+
+TEST_CASE("a revoked lock is held until its deadline, and the program learns the cause") {
+  Wire wire;
+  wire.open();
+  const RequestId lock = wire.hold("a", 5);
+  const std::string cause = "the lock was revoked by root on node 2";
+  SUBCASE("from its daemon") {
+    wire.say(protocol::Revoked{cause});
+    CHECK(wire.machine.valid_for(wire.now, lock) == kLease);
+    CHECK(wire.machine.wants_connection());
+  }
+  SUBCASE("after it was stopped beyond its deadline") {
+    wire.pass(2 * kLease);
+    wire.say(protocol::Revoked{cause});
+  }
+  SUBCASE("when it tries to resume") {
+    wire.disconnect();
+    wire.reconnect();
+    wire.say(protocol::Refused{protocol::Refusal::session_lost, cause});
+  }
+  const auto revoked = wire.all_events<liblock::Revoked>().at(0);
+  CHECK(revoked.cause == cause);
+  CHECK(revoked.grants == std::vector{lock});
+}
+
+TEST_CASE("a client reports a lost lock, even after a reconnect, unless its daemon is older") {
+  for (const std::uint16_t version : {std::uint16_t{10}, base::kNewestProtocolVersion}) {
+    Wire wire;
+    wire.open();
+    const RequestId lock = wire.hold("a", 5);
+    wire.disconnect();
+    wire.pass(kLease);
+    wire.reconnect();
+    wire.welcome(true, 7, version);
+    const auto reports = wire.all_sent<protocol::LocksLost>();
+    REQUIRE(reports.size() == (version == 10 ? 0 : 1));
+    if (version != 10) CHECK(reports[0] == protocol::LocksLost{1, {lock}});
+  }
+}
+
+}  // namespace
+}  // namespace liblock_test

@@ -1,0 +1,156 @@
+// How the table keeps each session's lease.
+#include <doctest/doctest.h>
+
+#include <chrono>
+
+#include "lockd/replica/snapshot_transfer.h"
+#include "tests/unit/lockd/state/state_fixture.h"
+
+namespace lockd {
+namespace {
+
+using namespace std::chrono_literals;
+
+// Node 1 has a lease of 2 s, and node 2 one of 5 s.
+struct LeaseBench : Bench {
+  explicit LeaseBench(Format format = kNewestFormat) { activate(format); }
+
+  void activate(Format format, const std::vector<Departure>& departures = {},
+                base::Duration lease_max = 5s) {
+    Activate message;
+    message.departures = departures;
+    message.lease_max = lease_max;
+    message.set.emplace().format = format;
+    message.set->members.push_back(
+        {.id = base::NodeId{1}, .name = "", .addresses = {}, .more = {}});
+    message.leases = {15s, {{kOne.node, 2s}, {kTwo.node, 5s}}};
+    Effects effects;
+    apply_activate(now_ring, message, state, effects);
+    REQUIRE(reload());
+  }
+
+  void raise(const Client& by, base::Duration lease, bool or_less = false) {
+    apply(by.at, RaiseLease{by.session, by.generation, lease, or_less});
+    REQUIRE(reload());
+  }
+
+  void join(Client& by, const std::string& lockspace) {
+    apply(by.at,
+          JoinLockspace{by.request(by.next++), JoinLockspace::Kind::create, 0666, lockspace});
+  }
+
+  void expire(const Client& orphan) {
+    apply(kTwo, Expire{mark_of(orphan)});
+    while (state.purge_pending()) apply(kTwo, Purge{});
+  }
+
+  base::Duration lease_of(const Client& one) const {
+    return state.lease_of(*state.find(one.session));
+  }
+};
+
+TEST_CASE("a lease lies between the node's lease and the limit, and never falls [safety rule 87]") {
+  LeaseBench bench;
+  Client program = bench.client(kOne, 1);
+  CHECK(bench.lease_of(program) == 2s);
+  bench.raise(program, 16s);
+  CHECK(bench.lease_of(program) == 2s);
+
+  bench.resume(kTwo, program, 2);
+  CHECK(bench.lease_of(program) == 5s);
+  bench.resume(kOne, program, 3);
+  CHECK(bench.lease_of(program) == 5s);
+
+  bench.raise(program, 10s);
+  CHECK(bench.lease_of(program) == 5s);  // The generation is out of date.
+  program.generation = Generation{3};
+  bench.raise(program, 3s);
+  CHECK(bench.lease_of(program) == 5s);
+  bench.raise(program, 16s, true);
+  CHECK(bench.lease_of(program) == 15s);
+}
+
+TEST_CASE("the lease of an orphan does not change while it waits") {
+  LeaseBench bench;
+  const Client program = bench.client(kOne, 1);
+  bench.apply(kOne, Detached{program.session, program.generation});
+  bench.raise(program, 10s);
+  CHECK(bench.lease_of(program) == 2s);
+}
+
+TEST_CASE("sessions enter format 12 with the table's longest lease [safety rule 92]") {
+  LeaseBench bench(Format{11});
+  bench.activate(Format{11}, {}, 30s);
+  const Client old = bench.client(kOne, 1);
+  bench.activate(kNewestFormat, {}, 30s);
+  CHECK(bench.lease_of(old) == 30s);
+  CHECK(bench.lease_of(bench.client(kOne, 2)) == 2s);
+  CHECK(bench.state.longest_lease() == 30s);
+  bench.apply(kOne, Close{old.session, old.generation});
+  CHECK(bench.state.longest_lease() == 15s);
+}
+
+TEST_CASE("a table returns to format 11 after a void attempt [safety rule 92]") {
+  LeaseBench bench(Format{11});
+  Client program = bench.client(kOne, 1);
+  const Client other = bench.client(kTwo, 1);
+  bench.apply(kOne, Acquire{program.request(program.next++),
+                            "default",
+                            "a",
+                            dlm::Mode::ex,
+                            base::lock_flag::persistent,
+                            {},
+                            0});
+  bench.apply(kOne, Close{program.session, program.generation});
+  bench.activate(kNewestFormat);
+  bench.activate(Format{11}, {{kOne, ring(1)}});
+  CHECK(bench.state.lease_terms() == nullptr);
+  CHECK(bench.lease_of(other) >= 5s);
+}
+
+TEST_CASE("a long lease delays the recovery of only the lockspaces that it uses [safety rule 88]") {
+  LeaseBench bench;
+  Client mount = bench.client(kOne, 1, 0);
+  Client survivor = bench.client(kTwo, 1, 0);
+  for (const char* name : {"journal", "default", "joined"}) {
+    bench.join(mount, name);
+    bench.join(survivor, name);
+  }
+  Client backup = bench.client(kOne, 2, 0);
+  bench.raise(backup, 15s);
+  bench.acquire(backup, "backup");
+  bench.join(backup, "joined");
+  bench.activate(kNewestFormat, {{kOne, ring(1)}});
+
+  for (const Mark& mark : bench.state.orphans()) {
+    if (mark.session != backup.session) bench.expire({kOne, mark.session});
+  }
+  REQUIRE(bench.reload());
+  const auto is_recovered = [&](const char* name) {
+    return bench.state.lockspaces().find(name)->gone.empty();
+  };
+  CHECK(is_recovered("journal"));
+  CHECK_FALSE(is_recovered("default"));
+  CHECK_FALSE(is_recovered("joined"));
+  bench.expire(backup);
+  CHECK(is_recovered("default"));
+  CHECK(is_recovered("joined"));
+}
+
+TEST_CASE("a revocation survives a snapshot, and the table refuses every resume [safety rule 93]") {
+  LeaseBench bench;
+  Client holder = bench.client(kOne, 1);
+  const Reply granted = bench.acquire(holder, "a");
+  Client root = bench.client(kTwo, 1, 0);
+  bench.apply(kTwo,
+              Revoke{root.request(root.next++), holder.session, granted.request, granted.token});
+  REQUIRE(bench.reload());
+  CHECK(bench.resume(kTwo, holder, 2) == Resumed::Outcome::revoked);
+  CHECK(bench.state.find(holder.session)->attached());
+  CHECK(bench.resume(kOne, holder, 2) == Resumed::Outcome::revoked);
+  CHECK(bench.state.find(holder.session)->orphaned());
+  CHECK(bench.state.locks().count_of(holder.session) == 1);
+}
+
+}  // namespace
+}  // namespace lockd
