@@ -21,6 +21,7 @@ nav:
       - Examples: examples/README.md
   - Guides:
       - Operating a cluster: docs/operating.md
+      - Leases: docs/leases.md
       - Commands under a lock: docs/commands.md
       - Python: docs/python.md
       - Python recipes: docs/python-recipes.md
