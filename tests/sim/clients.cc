@@ -32,7 +32,7 @@ std::unique_ptr<Client> World::new_client(std::size_t index) {
   if (index == 0) client->hoard = options_.many_holders;
   if (options_.limits && random_.chance(2, 3))
     client->hoard = options_.limits->locks_per_session - 1;
-  if (options_.revoke_every == Duration(0) || index != kRevoker) choose_user(*client);
+  if (options_.revoke_every == Duration(0) || index != revoker()) choose_user(*client);
   client->roams = random_.chance(1, 3) && !probes;
   if (probes) {
     const bool judged = contains(options_.plan->judged(), machine);

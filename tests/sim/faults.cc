@@ -217,7 +217,9 @@ void World::replace_client(std::size_t index) {
     disconnect(index);
   }
   const std::uint64_t timer_number = client.timer_number;
-  const std::vector<LeftBehind> left = client.left_behind();
+  std::vector<LeftBehind> left = client.left_behind();
+  // An orphan that is adopted at once would never meet a restart.
+  if (options_.quick_restarts && random_.chance(3, 4)) left.clear();
   clients_[index] = new_client(index);
   clients_[index]->hear_of(left);
   clients_[random_.below(clients_.size())]->hear_of(left);

@@ -60,6 +60,8 @@ void World::note_lease_terms(std::uint64_t epoch, const lockd::Activate& activat
   const Duration limit = activate.has_session_leases() ? activate.leases.limit : options_.lease;
   lease_checker_.activated(limit);
   limits_by_epoch_[epoch] = limit;
+  // The update gives each session this lease, which may come from the limit of a void attempt.
+  if (!activate.has_session_leases()) lease_checker_.activated(activate.lease_max);
   if (options_.lease_limit == Duration(0) || !activate.has_session_leases()) return;
   const Machine& machine = *machines_[acting_];
   const bool voted = std::ranges::count(activate.voters, machine.processor()) > 0;

@@ -36,11 +36,16 @@ std::vector<Revoke> grants_in(const lockd::State& table) {
 
 }  // namespace
 
+// The first client may be behind an agent, and the second may be the liar.
+std::size_t World::revoker() const {
+  return options_.liars ? 2 : 1;
+}
+
 void World::revoke() {
   if (healed_) return;
   schedule(Happening::revocation, options_.revoke_every);
   const std::size_t index =
-      leases_random_.chance(2, 3) ? kRevoker : leases_random_.below(options_.clients);
+      leases_random_.chance(2, 3) ? revoker() : leases_random_.below(options_.clients);
   Client& client = *clients_[index];
   const Machine& machine = *machines_[client.server];
   if (client.paused || client.lies || !client.wire().ready() || !machine.running()) return;

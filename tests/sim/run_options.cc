@@ -319,6 +319,8 @@ void draw_leases(RunOptions& o) {
   const bool long_leases = random.chance(o.from_last_format ? 8 : o.sets ? 4 : 1, 12);
   if (o.sets && o.clients > 1 && random.chance(long_leases ? 5 : 1, 12))
     o.revoke_every = random.between(milliseconds(100), milliseconds(800));
+  // Revocations work only after the update.
+  if (o.revoke_every > Duration(0) && o.from_last_format) o.faulty_time = milliseconds(8000);
   // These would seldom meet a revocation by chance.
   if (o.revoke_every > Duration(0) && o.is_focused() && random.chance(1, 3)) {
     o.traffic.holds |= !o.poor_clock;

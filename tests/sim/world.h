@@ -182,7 +182,7 @@ class World : public MachineObserver, private base::MomentListener {
   void check_final_limit();
 
   // Revocations: revocations.cc.
-  static constexpr std::size_t kRevoker = 1;  // This client is root in runs that have them.
+  std::size_t revoker() const;  // This client is root in runs that have them.
   void revoke();
   void aim_at_holder(base::SessionId holder);
   OrderedRevoke read_revocation(const lockd::Revoke& revoke, const lockd::State& state,
