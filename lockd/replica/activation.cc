@@ -99,6 +99,8 @@ void Activation::begin_persisting(Instant now) {
   const Choice& choice = *round_->choice();
   statistics_.attempts_refuted += choice.refuted;
   chosen_at_ = now;
+  if (!table_wait_ && may_be_missing_table()) table_wait_.emplace(now, config_.lease);
+  table_wait_over_ = table_wait_ && table_wait_->over(now);
   if (!std::binary_search(choice.voters.begin(), choice.voters.end(), self_)) {
     return;
   }
@@ -146,12 +148,27 @@ void Activation::propose() {
       ring_.regular().members.front() != self_) {
     return;
   }
+  if (!table_wait_over_ && may_be_missing_table()) return;
   const bool prompt = round_->choice() != nullptr && format() >= feature::prompt_epochs.format &&
                       !MUTANT("epoch_waits_for_slow_disk");
   if (std::optional<Activate> activate = round_->proposal(patience_ && !prompt)) {
     activate_sent_ = true;
     ring_.send(std::move(*activate));
   }
+}
+
+// Daemons that restart together can form a majority just before they meet the node that has kept
+// the table. A cold start would then end the long leases in that table, so it is delayed briefly.
+// This delays no grant, because the wait of a cold start counts from the beginning of the ring.
+bool Activation::may_be_missing_table() const {
+  const Choice* chosen = round_->choice();
+  if (chosen == nullptr || chosen->donor || format() < feature::session_leases.format ||
+      chosen->cold_lease <= config_.lease || MUTANT("cold_start_ignores_absent_table")) {
+    return false;
+  }
+  return std::ranges::any_of(chosen->basis->set->members, [&](const Member& member) {
+    return !chosen->leases.node_leases.contains(member.id);
+  });
 }
 
 bool Activation::accept(const Activate& activate) {
@@ -166,6 +183,8 @@ bool Activation::accept(const Activate& activate) {
 
 void Activation::confirm(std::uint64_t token_ceiling) {
   ++statistics_.activations;
+  table_wait_.reset();
+  table_wait_over_ = false;
   delivered_.back().regular = true;
   delivered_.erase(delivered_.begin(), std::prev(delivered_.end()));
   if (may_write()) {
@@ -217,14 +236,16 @@ void Activation::handle_timeout(Instant now) {
       base::elapsed_at_least(*chosen_at_, now) < config_.persist_timeout)
     return;
   patience_ = false;
+  table_wait_over_ = table_wait_ && table_wait_->over(now);
   propose();
   if (!activate_sent_) upgrade_backoff_.on_timeout(now, *choice(), config_.hold_off);
 }
 
 std::optional<Duration> Activation::next_timeout() const {
-  if (!chosen_at_ || epoch_.active || !patience_ || ring_.regular().members.front() != self_)
-    return std::nullopt;
-  return base::MinimumWait(*chosen_at_, config_.persist_timeout).due(ring_.now());
+  if (!chosen_at_ || epoch_.active || ring_.regular().members.front() != self_) return std::nullopt;
+  if (patience_) return base::MinimumWait(*chosen_at_, config_.persist_timeout).due(ring_.now());
+  if (may_be_missing_table() && !table_wait_over_) return table_wait_->due(ring_.now());
+  return std::nullopt;
 }
 
 std::uint64_t Activation::token_range() const {

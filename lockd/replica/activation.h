@@ -8,6 +8,7 @@
 #include <set>
 #include <vector>
 
+#include "base/minimum_wait.h"
 #include "lockd/replica/epoch_state.h"
 #include "lockd/replica/format1/format1.h"
 #include "lockd/replica/round.h"
@@ -61,10 +62,13 @@ class Activation : private ReplicaContext {
  private:
   void compare_claims();
   void propose();
+  bool may_be_missing_table() const;
 
   RecordKeeper& keeper_;
   std::optional<Round> round_;
   std::optional<Instant> chosen_at_;
+  std::optional<base::MinimumWait> table_wait_;  // It spans ring changes, until an epoch begins.
+  bool table_wait_over_ = false;
   bool patience_ = true;
   bool persisted_sent_ = false;
   bool activate_sent_ = false;

@@ -120,6 +120,26 @@ TEST_CASE("a long lease outlasts a partition, a lost quorum and a restart") {
   CHECK(rig.events<LostLocks>().empty());
 }
 
+TEST_CASE("daemons that restart together wait briefly for the node that has the table") {
+  LeaseRig rig;
+  Holder holder = rig.hold(0, "a", 15s);
+  rig.cluster.kill(1);
+  rig.cluster.kill(2);
+  rig.cluster.form_all();
+  rig.cluster.start(1);
+  rig.cluster.start(2);
+  rig.cluster.form({1, 2});
+  SUBCASE("it arrives, and its job goes on") {
+    rig.cluster.pass(1s);
+    rig.cluster.form_all();
+    CHECK(LeaseRig::renew(holder) > 14s);
+  }
+  SUBCASE("it stays away, and the first grant comes no later") {
+    rig.cluster.pass(2100ms);
+    rig.check_rival_waits_for(holder, "a");
+  }
+}
+
 TEST_CASE("the margin covers the drift over a long lease [safety rule 88]") {
   LeaseRig rig(10min);
   Client& client = *rig.open(0, {10min}).client;
