@@ -72,6 +72,12 @@ void Client::work_if_due(Instant now) {
   if (next && *next <= now.boot && !polling_.active()) work();
 }
 
+// A program that was stopped past its deadline may have an unread notice of a revocation. The
+// notice can be matched to a lost lock only until that lock is released.
+void Client::read_if_lost(const lock_grant& grant) {
+  if (machine_.valid_for(read_clocks(), RequestId{grant.id}) == Duration::zero()) work();
+}
+
 void Client::read_all() {
   for (int i = 0; i < Link::kReadsMax; ++i) {
     const std::optional<base::Bytes> bytes = link_.read();

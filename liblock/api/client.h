@@ -236,6 +236,7 @@ class Client {
   bool wait(Lock& lock, std::optional<Duration> until, const std::function<bool()>& done);
   void work();
   void work_if_due(Instant now);
+  void read_if_lost(const lock_grant& grant);
   void connect_if_wanted();
   void read_all();
   void finish_turn();

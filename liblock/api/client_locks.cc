@@ -296,6 +296,7 @@ int Client::release(const lock_grant& grant, LockFlags flags,
                     const std::optional<ValueBlock>& value) {
   Call lock(*this);
   if (flags == 0 && machine_.give_back_lent(read_clocks(), RequestId{grant.id})) return 0;
+  if ((flags & base::lock_flag::force) == 0) read_if_lost(grant);
   const auto asked = machine_.release(read_clocks(), RequestId{grant.id}, flags, value);
   if (asked) notify_.erase(RequestId{grant.id});
   return finish(lock, asked, std::nullopt);
@@ -308,6 +309,7 @@ int Client::release_async(const lock_grant& grant, LockFlags flags,
   if (flags == 0 && machine_.give_back_lent(read_clocks(), acquire)) {
     return complete_at_once(acquire, callback, Released{acquire, true, acquire});
   }
+  if ((flags & base::lock_flag::force) == 0) read_if_lost(grant);
   const auto asked = machine_.release(read_clocks(), RequestId{grant.id}, flags, value);
   if (asked) notify_.erase(RequestId{grant.id});
   return finish(lock, asked, callback);

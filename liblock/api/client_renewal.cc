@@ -66,6 +66,7 @@ Duration Client::granted_lease() {
 
 std::string Client::revocation(const lock_grant& grant) {
   Call lock(*this);
+  read_if_lost(grant);
   return std::ranges::binary_search(revoked_.grants, RequestId{grant.id}) ? revoked_.cause : "";
 }
 

@@ -181,6 +181,24 @@ def test_the_holder_of_a_revoked_lock_is_told_so(leasing, node):
             assert again.revocation is None and client.lease == 3
 
 
+def test_a_holder_that_wakes_after_its_revocation_is_told_so(leasing):
+    program = """import os, ringlock, signal, sys
+try:
+    with ringlock.Client(sys.argv[1]).lock("hung") as held:
+        print(held.token, flush=True)
+        os.kill(os.getpid(), signal.SIGSTOP)
+except ringlock.LostError as error:
+    print(error)"""
+    with subprocess.Popen([sys.executable, "-B", "-c", program, leasing.socket(1)], cwd=PACKAGE, stdout=subprocess.PIPE,
+                          text=True) as holder:
+        try:
+            os.waitid(os.P_PID, holder.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
+            h.call(h.LOCKCTL, "--socket", leasing.socket(2), "revoke", "hung", "--token", holder.stdout.readline().strip())
+        finally:
+            holder.send_signal(signal.SIGCONT)
+        assert "revoked by" in holder.stdout.read()
+
+
 def test_forked_children(start_cluster):
     cluster = start_cluster(1)
     with ringlock.Client(cluster.socket(1)) as client:
