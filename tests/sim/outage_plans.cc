@@ -37,10 +37,8 @@ FaultPlan long_outage(bool loses_quorum, base::Random& random) {
   NodeSet away = 0;
   for (std::size_t i = 0; i < count; ++i) {
     const std::size_t node = (first + i) % plan.nodes();
-    // A majority of restarted daemons can start cold before it meets a node that has the table, so
-    // only a minority restarts. An orderly stop would wait if the others needed this node.
-    const std::size_t kinds = !loses_quorum ? std::size(kAbsences) : i < plan.nodes() / 2 ? 3 : 2;
-    const Absence absence = kAbsences[random.below(kinds)];
+    // An orderly stop would wait for the others if they needed this node.
+    const Absence absence = kAbsences[random.below(std::size(kAbsences) - (loses_quorum ? 1 : 0))];
     plan.episodes.push_back({"away", node, from, {}, absence, seconds(60), {}});
     plan.episodes.push_back({"well", node, from + down});
     away |= only(node);
