@@ -123,7 +123,7 @@ void Client::hear(Duration now, const liblock::Event& event) {
     if (found == requests_.end()) return;
     if (released->in_time) {
       checker_.client_released(now, name_of(released->request));
-    } else if (wire_.session() == session_) {
+    } else if (wire_.session() == session_ && !disabled) {  // Otherwise the outcome is unknown.
       checker_.client_not_released(now, name_of(released->request));
     }
     end(released->request);

@@ -147,9 +147,9 @@ LeaseChecker::Waits World::waits_in(const lockd::State& table) const {
     if (!session.orphaned() && !session.lease_state.revoked) continue;
     const std::string name = "session " + std::to_string(base::value(id)) + " in generation " +
                              std::to_string(base::value(session.generation));
-    // After a failure, a refused resume can start the wait again.
-    if (session.lease_state.revoked)
-      waits["the revoked " + name] = longest_lease_of(id) * (options_.faultless ? 1 : 2);
+    // A refused resume after a failure starts the wait again, and so does a forced leave.
+    const int leases = options_.faultless && !session.ended() ? 1 : 2;
+    if (session.lease_state.revoked) waits["the revoked " + name] = longest_lease_of(id) * leases;
     if (session.orphaned()) waits["the orphaned " + name] = longest_lease_of(id);
   }
   for (const base::Processor& gone : table.lockspaces().gone()) {
