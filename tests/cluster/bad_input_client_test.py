@@ -222,7 +222,9 @@ def test_a_thousand_connections(start_cluster):
 
 
 def test_too_many_locks(start_cluster):
-    cluster = start_cluster(1)
+    # The daemon frees a session's locks in one step. The address sanitizer makes that step too slow for the default lease.
+    sanitized = "ASAN_OPTIONS" in os.environ
+    cluster = start_cluster(1, {"timing": {"lease_ms": 20_000}}) if sanitized else start_cluster(1)
     with h.holder(cluster, 1, "precious"):
         with wire.session(cluster, 1) as client:
             batch = 100
