@@ -128,6 +128,9 @@ inline constexpr Feature session_leases{12, 11, "leases per session"};
 // An administrator can revoke a grant [safety rules 93, 94].
 inline constexpr Feature revocation{12, 11, "revocations"};
 
+// The table has sessions that belong to no daemon [safety rules 95 to 99].
+inline constexpr Feature http_sessions{12, 11, "HTTP sessions"};
+
 // Clients report the locks that they have lost, and the daemon reports the age of the oldest lock.
 inline constexpr Feature lock_monitoring{1, 11, "reports on lost and old locks"};
 

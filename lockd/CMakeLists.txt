@@ -17,6 +17,8 @@ ringlock_library(lockd_state MUTABLE
     state/barriers.cc
     state/command.cc
     state/hold_commands.cc
+    state/http_commands.cc
+    state/http_sessions.cc
     state/image_loader.cc
     state/image_writer.cc
     state/lease_terms.cc
@@ -80,6 +82,8 @@ ringlock_library(lockd_core MUTABLE
     clients/groups/group_flow.cc
     clients/groups/instance_clients.cc
     clients/groups/instances.cc
+    clients/http/http_calls.cc
+    clients/http/http_results.cc
     clients/locks/barrier_outcomes.cc
     clients/locks/deadlock_patrol.cc
     clients/locks/missed_result.cc

@@ -160,7 +160,7 @@ void ClientMachine::flush() {
 
 template <typename Message>
 void ClientMachine::on(const Message& message) {
-  if constexpr (kIsOfInstances<Message>) {
+  if constexpr (kIsOfInstances<Message> || std::is_same_v<Message, protocol::HttpAnswer>) {
     connection_.protocol_error();
   } else if constexpr (kIsNews<Message>) {
     questions_.on_news(message.query, message);

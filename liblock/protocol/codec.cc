@@ -135,6 +135,7 @@ template <> constexpr std::uint8_t kType<LeaseGranted> = 122;
 template <> constexpr std::uint8_t kType<Revoked> = 123;
 template <> constexpr std::uint8_t kType<Leases> = 124;
 template <> constexpr std::uint8_t kType<Ages> = 125;
+template <> constexpr std::uint8_t kType<HttpAnswer> = 126;
 template <> constexpr std::uint8_t kType<KeepLock> = 128;
 template <> constexpr std::uint8_t kType<ActFor> = 129;
 template <> constexpr std::uint8_t kType<ProcessId> = 130;
@@ -145,6 +146,12 @@ template <> constexpr std::uint8_t kType<Revoke> = 135;
 template <> constexpr std::uint8_t kType<LocksLost> = 136;
 template <> constexpr std::uint8_t kType<LeasesQuery> = 137;
 template <> constexpr std::uint8_t kType<AgesQuery> = 138;
+template <> constexpr std::uint8_t kType<HttpOpen> = 139;
+template <> constexpr std::uint8_t kType<HttpRenew> = 140;
+template <> constexpr std::uint8_t kType<HttpClose> = 141;
+template <> constexpr std::uint8_t kType<HttpOperate> = 142;
+template <> constexpr std::uint8_t kType<HttpPoll> = 143;
+template <> constexpr std::uint8_t kType<HttpCancel> = 144;
 
 // A message that has grown has a second type for its new form: a program that does not know the new
 // one takes the old one as it always was.
@@ -184,6 +191,10 @@ static_assert(base::AccessRule::kNameBytesMax == kResourceBytesMax);
 static_assert(64 + 2 * kTextBytesMax + base::kAccessRulesMax + base::kAccessRulesBytesMax <
               kRequestBytesMax);
 static_assert(64 + kAdviceBytesMax < kResponseBytesMax);
+static_assert(64 + kHttpOperationsMax * (24 + kLockspaceBytesMax + kResourceBytesMax) <
+              kRequestBytesMax);
+static_assert(64 + kAdviceBytesMax + kHttpEventsMax * (32 + HttpResult::kShortAdviceBytesMax) <
+              kResponseBytesMax);
 static_assert(64 + kAdminBytesMax < kRequestBytesMax);
 static_assert(kListItemsMax * (64 + kLockspaceBytesMax + kResourceBytesMax + kCommandBytesMax) <
               kResponseBytesMax);

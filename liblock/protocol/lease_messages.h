@@ -5,6 +5,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -95,16 +96,31 @@ struct Revoked {
   friend bool operator==(const Revoked&, const Revoked&) = default;
 };
 
+// The client of an HTTP session. Its caller and its label are in the session's text.
+struct HttpClient {
+  std::string address;
+  std::uint32_t renewed = 0;  // Seconds since 1970.
+
+  static void fields(auto& io, auto& v) {
+    io.text("address", v.address, kTextBytesMax);
+    io("renewed", v.renewed);
+  }
+
+  friend bool operator==(const HttpClient&, const HttpClient&) = default;
+};
+
 // The lease is zero if the table has no such session, as for a minimum hold.
 struct SessionLease {
   Duration lease{0};
   bool revoked = false;
   std::uint32_t locks = 0;  // Granted and waiting.
+  std::optional<HttpClient> http{};
 
   static void fields(auto& io, auto& v) {
     io("lease", v.lease);
     io("revoked", v.revoked);
     io("locks", v.locks);
+    io("http", v.http);
   }
 
   friend bool operator==(const SessionLease&, const SessionLease&) = default;

@@ -32,6 +32,7 @@
 #include "liblock/protocol/corosync_messages.h"
 #include "liblock/protocol/evs_messages.h"
 #include "liblock/protocol/health_messages.h"
+#include "liblock/protocol/http_messages.h"
 #include "liblock/protocol/lease_messages.h"
 #include "liblock/protocol/lock_messages.h"
 #include "liblock/protocol/member_messages.h"
@@ -174,18 +175,17 @@ struct ProcessId {
   friend bool operator==(const ProcessId&, const ProcessId&) = default;
 };
 
-using RequestVariant =
-    std::variant<Hello, Acquire, Release, Cancel, Keepalive, Close, List, Show, StatusQuery,
-                 MembersQuery, EvsJoin, EvsLeave, EvsMulticast, EvsGroupsQuery, RingStatusQuery,
-                 RingLogQuery, WhyQuery, AcquireAll, Convert, DropOrphans, JoinLockspace,
-                 LeaveLockspace, DeadlockQuery, LockspacesQuery, Watch, BarrierCreate,
-                 BarrierChange, BarrierArrive, BarrierLeave, BarrierWithdraw, BarrierCancel,
-                 BarrierDelete, BarrierConfirm, BarrierMore, BarriersQuery, LastCallQuery,
-                 ClusterQuery, ChangeMember, MetersQuery, UnderRights, RulesQuery, EvsEnter,
-                 EvsExit, EvsFollow, EvsProcessesQuery, StopNode, ChangeKey, KeysQuery, NamesQuery,
-                 NameMember, EvsPosted, Capabilities, ConfirmHold, HealthQuery, ChangeBan,
-                 BansQuery, AdminCall, CorosyncCall, KeepLock, ActFor, ProcessId, SetPermissions,
-                 RaiseTokens, OutsidersQuery, Revoke, LocksLost, LeasesQuery, AgesQuery>;
+using RequestVariant = std::variant<
+    Hello, Acquire, Release, Cancel, Keepalive, Close, List, Show, StatusQuery, MembersQuery,
+    EvsJoin, EvsLeave, EvsMulticast, EvsGroupsQuery, RingStatusQuery, RingLogQuery, WhyQuery,
+    AcquireAll, Convert, DropOrphans, JoinLockspace, LeaveLockspace, DeadlockQuery, LockspacesQuery,
+    Watch, BarrierCreate, BarrierChange, BarrierArrive, BarrierLeave, BarrierWithdraw,
+    BarrierCancel, BarrierDelete, BarrierConfirm, BarrierMore, BarriersQuery, LastCallQuery,
+    ClusterQuery, ChangeMember, MetersQuery, UnderRights, RulesQuery, EvsEnter, EvsExit, EvsFollow,
+    EvsProcessesQuery, StopNode, ChangeKey, KeysQuery, NamesQuery, NameMember, EvsPosted,
+    Capabilities, ConfirmHold, HealthQuery, ChangeBan, BansQuery, AdminCall, CorosyncCall, KeepLock,
+    ActFor, ProcessId, SetPermissions, RaiseTokens, OutsidersQuery, Revoke, LocksLost, LeasesQuery,
+    AgesQuery, HttpOpen, HttpRenew, HttpClose, HttpOperate, HttpPoll, HttpCancel>;
 
 // ---- Daemon to client ----
 
@@ -294,7 +294,7 @@ using ResponseVariant =
                  BarriersPage, LastCall, ClusterView, ChangeAnswer, Meters, HoldSettled, Lent,
                  Rules, EvsDenied, EvsView, EvsSettled, EvsQuorum, EvsProcesses, NodeAnswer, Keys,
                  Names, Margin, Health, Bans, AdminAnswer, VoteState, CorosyncInfo, KeyChanged,
-                 Outsiders, LeaseGranted, Revoked, Leases, Ages>;
+                 Outsiders, LeaseGranted, Revoked, Leases, Ages, HttpAnswer>;
 
 // ---- Any request, and any response ----
 

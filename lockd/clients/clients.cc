@@ -36,6 +36,8 @@ Clients::Clients(const SessionsConfig& config, base::Processor self, Replica& re
       barriers_(config_, replica, outbox_, connections_, answers_),
       leases_(config_, replica, outbox_, rights_, connections_, answers_),
       losses_(config_, replica, connections_, statistics_),
+      http_calls_(config_, replica, Permissions(self.node, replica, access_, connections_), outbox_,
+                  connections_, answers_, statistics_, draw_secret),
       sessions_(config_, self, replica, outbox_, slots_, connections_, answers_, leases_, losses_,
                 statistics_, std::move(draw_secret)),
       watcher_clients_(replica, access_, queries, watchers, connections_),
@@ -127,6 +129,8 @@ void Clients::on(Instant now, ConnectionId id, const Request& request) {
     requests_.on(now, id, request);
   } else if constexpr (requires { barriers_.on(now, id, request); }) {
     barriers_.on(now, id, request);
+  } else if constexpr (requires { http_calls_.on(now, id, request); }) {
+    http_calls_.on(now, id, request);
   } else if constexpr (requires { watcher_clients_.on(now, id, request); }) {
     watcher_clients_.on(now, id, request);
   } else if constexpr (requires { instance_clients_.on(now, id, request); }) {
@@ -281,6 +285,7 @@ void Clients::on(Instant now, ConnectionId id, const protocol::ClusterQuery& que
 
 void Clients::on(Instant now, ConnectionId id, const protocol::StatusQuery& query) {
   protocol::Status status = queries_.answer(now, query);
+  const State* table = replica_.last_table();
   const std::pair<const char*, std::uint64_t> counters[] = {
       {"connections_open", connections()},
       {"connections_refused", statistics_.connections_refused},
@@ -294,6 +299,8 @@ void Clients::on(Instant now, ConnectionId id, const protocol::StatusQuery& quer
       {"sessions_lost", statistics_.sessions_lost},
       {"locks_lost", statistics_.locks_lost + replica_.statistics().locks_expired},
       {"revocations", replica_.statistics().revocations},
+      {"http_sessions", table != nullptr ? table->http_sessions().all().size() : 0},
+      {"http_renewals", statistics_.http_renewals},
       {"requests_denied", statistics_.requests_denied},
       {"grants_told", statistics_.granted_told},
       {"rights", rights_.size()},
@@ -411,6 +418,7 @@ void Clients::review(Instant now) {
     recheck_waiting_ = true;
     rights_.review(now);
     sessions_.review(now);
+    http_calls_.review();
   }
   const std::uint64_t restrictions = replica_.table()->lockspaces().restrictions();
   if (std::exchange(reviewed_restrictions_, restrictions) != restrictions) new_rules_ = true;
@@ -420,6 +428,7 @@ void Clients::review(Instant now) {
 
 void Clients::advance(Instant now) {
   outbox_.retry(now);
+  http_calls_.advance(now);
   if (barriers_.has_full_command()) barriers_.order_receipts(now);
   const bool serving = may_tell(now);
   if (serving) tell_rights(now);
@@ -441,9 +450,9 @@ void Clients::advance(Instant now) {
 
 std::optional<base::Duration> Clients::next_timeout() const {
   std::optional<base::Duration> next = next_sweep_;
-  for (const auto& due :
-       {waits_.next_timeout(), barriers_.receipts_due(), rights_.next_timeout(),
-        outbox_.next_timeout(), old_libraries_.next_timeout(), corosync_clients_.next_timeout()}) {
+  for (const auto& due : {waits_.next_timeout(), barriers_.receipts_due(), rights_.next_timeout(),
+                          outbox_.next_timeout(), old_libraries_.next_timeout(),
+                          corosync_clients_.next_timeout(), http_calls_.next_timeout()}) {
     if (due) next = next ? std::min(*next, *due) : due;
   }
   return next;
@@ -454,12 +463,14 @@ void Clients::handle_timeout(Instant now) {
   requests_.submit_delayed(now);
   requests_.end_waits(now);
   rights_.handle_timeout(now);
+  http_calls_.handle_timeout(now);
   if (barriers_.receipts_due() && *barriers_.receipts_due() <= now.boot) {
     barriers_.order_receipts(now);
   }
   if (!next_sweep_ || now.boot < *next_sweep_) return;
   connections_.drop_speechless(now);
   sessions_.sweep(now);
+  http_calls_.sweep();
   next_sweep_.reset();
   if (connections() > 0 || sessions() > 0) next_sweep_ = now.boot + config_.lease / 8;
 }

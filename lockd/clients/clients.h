@@ -16,6 +16,7 @@
 #include "lockd/clients/corosync/corosync_clients.h"
 #include "lockd/clients/groups/instance_clients.h"
 #include "lockd/clients/groups/instances.h"
+#include "lockd/clients/http/http_calls.h"
 #include "lockd/clients/locks/barrier_outcomes.h"
 #include "lockd/clients/locks/lock_times.h"
 #include "lockd/clients/locks/news.h"
@@ -127,6 +128,7 @@ class Clients {
   void on(Instant now, const Resumed& resumed);
   void on(Instant now, const Replied& replied);
   void on(Instant now, const Unsearched& unsearched);
+  void on(Instant now, const HttpApplied& applied) { http_calls_.on(now, applied); }
   bool is_for_house(SessionId session) const;
   void tell_rights(Instant now);
 
@@ -154,6 +156,7 @@ class Clients {
   BarrierOutcomes barriers_;
   SessionLeases leases_;
   Losses losses_;
+  HttpCalls http_calls_;
   Sessions sessions_;
   WatcherClients watcher_clients_;
   InstanceClients instance_clients_;

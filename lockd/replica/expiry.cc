@@ -19,8 +19,11 @@ void Expiry::on_effect(Instant now, const Effect& effect) {
   if (const auto* orphan = std::get_if<BecameOrphan>(&effect)) {
     ++statistics_.orphans_marked;
     freeze(now, orphan->mark);
+  } else if (const auto* renewed = std::get_if<HttpRenewed>(&effect)) {
+    restart_http_wait(now, renewed->mark);
   } else if (const auto* ended = std::get_if<SessionEnded>(&effect)) {
-    statistics_.orphans_expired += ended->reason == SessionEnded::Reason::expired ? 1 : 0;
+    if (ended->reason == SessionEnded::Reason::expired && ended->at.incarnation != kNoDaemon)
+      ++statistics_.orphans_expired;
     // Who closes a session again hears that it has ended, also while its persistent locks are
     // still there and wait for the end of the lease.
     const Session* session = epoch_.table->state.find(ended->session);
@@ -42,12 +45,16 @@ void Expiry::on_effect(Instant now, const Effect& effect) {
 
 void Expiry::update_waits() {
   for (const Mark& mark : epoch_.table->state.orphans()) waits_.set_length(mark, orphan_wait(mark));
+  for (const Mark& mark : http_marks()) waits_.set_length(mark, orphan_wait(mark));
 }
 
 void Expiry::restart(Instant now) {
   waits_.clear();
   for (const Mark& mark : epoch_.table->state.orphans()) {
     freeze(now, mark);
+  }
+  if (!MUTANT("http_wait_not_loaded")) {
+    for (const Mark& mark : http_marks()) restart_http_wait(now, mark);
   }
   barrier_clocks_.restart(now, epoch_.table->state.barriers().open_steps());
   hold_timers_.clear();
@@ -91,6 +98,22 @@ void Expiry::freeze(Instant now, const Mark& mark) {
     from = now + -(orphan_wait(mark) + stagger());
   }
   waits_.add(mark, from, orphan_wait(mark));
+}
+
+// A renewal can be later than the ring's last token, so the wait counts from now [safety rule 96].
+void Expiry::restart_http_wait(Instant now, const Mark& mark) {
+  waits_.remove(mark.session);
+  if (MUTANT("http_wait_from_install")) return freeze(now, mark);
+  waits_.add(mark, now, orphan_wait(mark));
+}
+
+std::vector<Mark> Expiry::http_marks() const {
+  const State& table = epoch_.table->state;
+  std::vector<Mark> marks;
+  for (const auto& [id, session] : table.http_sessions().all()) {
+    if (const auto mark = table.find(id)->mark()) marks.push_back(*mark);
+  }
+  return marks;
 }
 
 Duration Expiry::promises_last(std::optional<SessionId> session) const {

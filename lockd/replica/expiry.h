@@ -1,9 +1,10 @@
-// The waits that a holder of the table measures on its own clocks: for orphans, a cold start,
-// barriers and minimum holds. When one is over, it orders the command that ends it [safety rules 4,
-// 8, 52].
+// The waits that a holder of the table measures on its own clocks: for orphans, HTTP sessions, a
+// cold start, barriers and minimum holds. When one is over, it orders the command that ends it
+// [safety rules 4, 8, 52].
 #pragma once
 
 #include <optional>
+#include <vector>
 
 #include "lockd/replica/barrier_clocks.h"
 #include "lockd/replica/epoch_state.h"
@@ -49,6 +50,8 @@ class Expiry : private ReplicaContext {
 
   void restart(Instant now);
   void freeze(Instant now, const Mark& mark);
+  void restart_http_wait(Instant now, const Mark& mark);
+  std::vector<Mark> http_marks() const;
   void start_barrier_clock(Instant now, barrier::OutcomeKey key);
   void reset_hold_timer(Instant now, SessionId id);
   void expire_orphans(Instant now);

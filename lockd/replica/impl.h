@@ -98,6 +98,7 @@ class Replica::Impl {
   bool clocks_agree_ = true;
   OwnCommands own_{config_.commands_max, config_.command_bytes_max};
   HeldEffects held_;
+  std::vector<SessionId> changed_http_sessions_;
   bool may_tell_ = false;  // Decided at each evidence, until the next event.
 };
 

@@ -47,6 +47,9 @@ std::optional<Effect> Replica::poll_effect() {
 std::vector<TableReport> Replica::take_reports() {
   return impl_->reports_.take();
 }
+std::vector<SessionId> Replica::take_changed_http_sessions() {
+  return std::exchange(impl_->changed_http_sessions_, {});
+}
 bool Replica::tokens_reserved() const {
   return impl_->tokens_reserved();
 }

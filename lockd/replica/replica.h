@@ -215,6 +215,9 @@ class Replica {
   // Call this after each delivery.
   std::vector<TableReport> take_reports();
 
+  // The HTTP sessions that have changed since the last call. Call this after handle_evidence().
+  std::vector<SessionId> take_changed_http_sessions();
+
   // Whether a majority has reserved all tokens that table() shows. It can be ahead of the outcomes,
   // so nobody may be answered from it until then.
   bool tokens_reserved() const;

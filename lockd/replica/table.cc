@@ -76,6 +76,8 @@ void Replica::Impl::take_effects(Instant now, Effects&& effects, std::uint64_t c
   for (Effect& effect : effects) {
     expiry_.on_effect(now, effect);
     reports_.on_effect(effect);
+    if (const auto* changed = std::get_if<HttpChanged>(&effect))
+      changed_http_sessions_.push_back(changed->id);
     const Processor at = std::visit([](const auto& e) { return e.at; }, effect);
     if (at != self_) {
       continue;

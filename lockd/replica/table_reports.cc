@@ -63,6 +63,9 @@ void TableReports::report_expiry(SessionId id) {
   LostLocks lost = granted_locks_of(table, id);
   if (lost.count == 0) return;
   lost.cause = revocation_of(table, id);
+  if (const HttpSession* http = table.http_sessions().find(id);
+      http != nullptr && lost.cause.empty())
+    lost.cause = "its HTTP client at " + http->address + " stopped renewing, and its lease expired";
   if (lost.cause.empty()) lost.cause = "its node failed or was cut off, and its lease expired";
   statistics_.locks_expired += counts_for_ring() ? lost.count : 0;
   reports_.emplace_back(std::move(lost));

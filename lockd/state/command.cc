@@ -48,6 +48,10 @@ template <> constexpr std::uint8_t kKind<NodePresent> = 34;
 template <> constexpr std::uint8_t kKind<SetPermissions> = 35;
 template <> constexpr std::uint8_t kKind<RaiseLease> = 36;
 template <> constexpr std::uint8_t kKind<Revoke> = 37;
+template <> constexpr std::uint8_t kKind<OpenHttp> = 38;
+template <> constexpr std::uint8_t kKind<RenewHttp> = 39;
+template <> constexpr std::uint8_t kKind<CloseHttp> = 40;
+template <> constexpr std::uint8_t kKind<OperateHttp> = 41;
 
 // A command that has grown has a second kind for its new form.
 template <typename Body> constexpr std::uint8_t kGrownKind = 0;

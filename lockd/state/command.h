@@ -21,6 +21,7 @@
 #include "liblock/protocol/operations.h"
 #include "lockd/members/member_set.h"
 #include "lockd/state/barrier_commands.h"
+#include "lockd/state/http_commands.h"
 #include "lockd/state/request.h"
 
 namespace lockd {
@@ -324,12 +325,13 @@ struct RaiseLease {
 };
 
 struct Command {
-  using Body = std::variant<Open, Resume, Detached, Close, Acquire, Release, Cancel, Expire, Purge,
-                            ColdEnd, AcquireAll, Convert, TimeOut, DropOrphans, JoinLockspace,
-                            LeaveLockspace, BarrierCreate, BarrierChange, BarrierArrive,
-                            BarrierLeave, BarrierWithdraw, BarrierCancel, BarrierDelete,
-                            BarrierAcknowledge, BarrierTimeOut, ChangeMembers, EndDeadlock, Publish,
-                            KeepLock, HoldTick, NodePresent, SetPermissions, RaiseLease, Revoke>;
+  using Body =
+      std::variant<Open, Resume, Detached, Close, Acquire, Release, Cancel, Expire, Purge, ColdEnd,
+                   AcquireAll, Convert, TimeOut, DropOrphans, JoinLockspace, LeaveLockspace,
+                   BarrierCreate, BarrierChange, BarrierArrive, BarrierLeave, BarrierWithdraw,
+                   BarrierCancel, BarrierDelete, BarrierAcknowledge, BarrierTimeOut, ChangeMembers,
+                   EndDeadlock, Publish, KeepLock, HoldTick, NodePresent, SetPermissions,
+                   RaiseLease, Revoke, OpenHttp, RenewHttp, CloseHttp, OperateHttp>;
 
   // The regular configuration in which it was multicast, as its RingMessage says. Numbered in
   // another, it is dropped by all.

@@ -216,10 +216,37 @@ struct GrantRevoked {
   friend bool operator==(const GrantRevoked&, const GrantRevoked&) = default;
 };
 
-using Effect =
-    std::variant<Opened, Resumed, Replied, Settled, Superseded, BecameOrphan, SessionEnded, Blocked,
-                 Deadlocked, LockspaceChanged, BarrierEnded, BarrierOpened, Unsearched, HoldChanged,
-                 OrphansReturned, LeaseRaised, SessionRevoked, GrantRevoked>;
+// The outcome of a command on an HTTP session. A lock request that the table already knows has the
+// status `already_answered`.
+struct HttpApplied {
+  Processor at;
+  HttpTicket ticket{};
+  Status status{};
+  SessionId opened{};
+
+  friend bool operator==(const HttpApplied&, const HttpApplied&) = default;
+};
+
+// An HTTP session has a new mark. Every replica starts its wait again [safety rule 96].
+struct HttpRenewed {
+  Processor at;
+  Mark mark;
+
+  friend bool operator==(const HttpRenewed&, const HttpRenewed&) = default;
+};
+
+// The calls that wait for this HTTP session, at any daemon, may have an answer now.
+struct HttpChanged {
+  Processor at;
+  SessionId id{};
+
+  friend bool operator==(const HttpChanged&, const HttpChanged&) = default;
+};
+
+using Effect = std::variant<Opened, Resumed, Replied, Settled, Superseded, BecameOrphan,
+                            SessionEnded, Blocked, Deadlocked, LockspaceChanged, BarrierEnded,
+                            BarrierOpened, Unsearched, HoldChanged, OrphansReturned, LeaseRaised,
+                            SessionRevoked, GrantRevoked, HttpApplied, HttpRenewed, HttpChanged>;
 using Effects = std::vector<Effect>;
 
 }  // namespace lockd

@@ -15,12 +15,12 @@ constexpr RequestId kRequestOfHold{1};
 
 void State::on(const Step& step, const KeepLock& keep) {
   if (!has(feature::minimum_holds) || !admit(step, keep.request)) return;
-  answer(step, keep.request, begin_hold(keep, step.effects));
+  answer(step, keep.request, begin_hold(*sessions_.find(keep.request.session), keep, step.effects));
   settle(0, step.effects);
 }
 
-Status State::begin_hold(const KeepLock& keep, Effects& effects) {
-  const Session& session = *sessions_.find(keep.request.session);
+Status State::begin_hold(const Session& session, const liblock::operations::KeepLock& keep,
+                         Effects& effects) {
   const auto lock = find_lock(session.id, keep.lock);
   if (!lock || !lock->granted || session.lease_state.revoked) return Status::no_such_lock;
   if (lock->mode != dlm::Mode::ex || lock->slots != 0 || !keep.has_valid_time())

@@ -54,6 +54,7 @@ void State::Loader::read_head() {
     if (head.count8(1) == 1) state_.terms_ = LeaseTerms::deserialize(head);
     state_.sessions_.deserialize_lease_states(head);
   }
+  if (state_.has(feature::http_sessions)) state_.http_ = HttpSessions::deserialize(head);
   if (state_.has(feature::shares) != shares) head.fail();
   failed_ = !barriers || !head.finish();
   if (barriers) state_.barriers_ = std::move(*barriers);
@@ -110,7 +111,7 @@ bool State::consistent() const {
     if (!session || session->ended()) return false;
   }
   if (barriers_.next_generation() > locks_.next_token()) return false;
-  return owners == locks_.sessions();
+  return owners == locks_.sessions() && has_consistent_http_sessions();
 }
 
 }  // namespace lockd

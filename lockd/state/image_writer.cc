@@ -71,6 +71,7 @@ void State::write_head(base::Buffer& out) const {
     if (terms_) terms_->serialize(writer);
     sessions_.serialize_lease_states(writer);
   }
+  if (has(feature::http_sessions)) http_.serialize(writer);
   set_length(out, begin);
 }
 

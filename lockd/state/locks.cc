@@ -117,15 +117,20 @@ void State::on(const Step& step, const Acquire& acquire) {
     locks_.adopt({lock, *orphan, flags}, changes_);
     return answer_with_changes(step, acquire.request);
   }
-  if (!lets_lock(session, 1)) return answer(step, acquire.request, Status::too_many_locks);
-  if (cold_ && !locks_.find(name)) {
-    if (acquire.flags & no_queue) return answer(step, acquire.request, Status::busy);
-    if (!reserve(name)) return answer(step, acquire.request, Status::too_many_locks);
-  }
-  locks_.acquire(dlm::Acquire{lock, name, acquire.mode, acquire.flags, acquire.owner,
-                              acquire.patience, acquire.slots},
-                 changes_);
+  const Status status = acquire_new(session, {lock, name, acquire.mode, acquire.flags,
+                                              acquire.owner, acquire.patience, acquire.slots});
+  if (changes_.empty()) return answer(step, acquire.request, status);
   answer_with_changes(step, acquire.request);
+}
+
+Status State::acquire_new(const Session& session, const dlm::Acquire& acquire) {
+  if (!lets_lock(session, 1)) return Status::too_many_locks;
+  if (cold_ && !locks_.find(acquire.on)) {
+    if (acquire.flags & no_queue) return Status::busy;
+    if (!reserve(acquire.on)) return Status::too_many_locks;
+  }
+  locks_.acquire(acquire, changes_);
+  return status_of(changes_.front());
 }
 
 void State::on(const Step& step, const AcquireAll& all) {
@@ -257,7 +262,9 @@ void State::settle(std::size_t first, Effects& effects) {
     const dlm::Effect change = changes_[i];
     const Session* session = sessions_.find(change.lock.session);
     if (!session) continue;
-    if (!session->ended()) {
+    if (session->unattached()) {
+      settle_http(*session, change, effects);
+    } else if (!session->ended()) {
       settle_one(*session, change, effects);
     } else if (change.kind == dlm::Effect::Kind::granted && !MUTANT("state_purge_forgets_waiter")) {
       // The program of an evicted session may still rely on a lock that it was converting.

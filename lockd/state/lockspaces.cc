@@ -227,7 +227,7 @@ void State::keep_earlier_lives(const Processor& gone) {
     for (const SessionId id : *left) {
       ++work_.others;
       const Processor& at = sessions_.find(id)->at;
-      if (at.node != gone.node || at == gone) continue;
+      if (at.node != gone.node || at == gone || http_.find(id) != nullptr) continue;
       std::set<std::string> locked;
       for (const std::string& name : names) {
         if (locks_.holds_in(id, base::bytes_of(name))) locked.insert(name);

@@ -62,7 +62,8 @@ void State::return_lockspaces(const Step& step) {
     for (const SessionId id : *left) {
       ++work_.others;
       const Session& session = *sessions_.find(id);
-      if (session.at.node == step.origin.node && !session.house()) unresumed.push_back(id);
+      if (session.house() || http_.find(id) != nullptr) continue;
+      if (session.at.node == step.origin.node) unresumed.push_back(id);
     }
   }
   for (const Processor& gone : lockspaces_.gone()) {

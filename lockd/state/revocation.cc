@@ -63,6 +63,8 @@ void State::revoke_session(const Session& session, const Revocation& author, Eff
     end_session(session, SessionEnded::Reason::closed, dlm::Ending::purged, effects);
   } else if (session.attached()) {
     effects.emplace_back(SessionRevoked{session.at, session.id, session.generation});
+  } else if (session.unattached()) {
+    effects.emplace_back(HttpChanged{{}, session.id});
   }
 }
 

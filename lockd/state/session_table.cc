@@ -116,6 +116,8 @@ Standing standing_of(base::ByteReader& in) {
       return BequeathedOrphan{in.ring()};
     case 5:
       return AwaitsNode{in.ring()};
+    case 6:
+      return Unattached{};
     default:
       in.fail();
       return Dead{};
@@ -205,6 +207,7 @@ const RingId* Session::ring_of_orphan() const {
 }
 
 std::optional<Mark> Session::mark() const {
+  if (unattached()) return Mark{id, generation, {}};
   const RingId* ring = ring_of_orphan();
   if (!ring) return std::nullopt;
   return Mark{id, generation, *ring};
@@ -304,6 +307,12 @@ void SessionTable::attach(SessionId id, const Processor& at, Generation generati
     session.at = at;
     session.generation = generation;
     session.standing = Attached{};
+  });
+}
+
+void SessionTable::raise_generation(SessionId id) {
+  edit(id, [](Session& session) {
+    session.generation = Generation{base::value(session.generation) + 1};
   });
 }
 

@@ -120,7 +120,18 @@ struct AwaitsNode {
   friend bool operator==(const AwaitsNode&, const AwaitsNode&) = default;
 };
 
-using Standing = std::variant<Attached, Orphaned, Dead, Bequeathed, BequeathedOrphan, AwaitsNode>;
+// An open HTTP session. It always waits for the EXPIRE of its mark, and each renewal gives it a new
+// one [safety rule 95].
+struct Unattached {
+  friend bool operator==(const Unattached&, const Unattached&) = default;
+};
+
+// An HTTP session counts towards the limits of the node that opened it. With this incarnation in
+// Session::at, the departures and returns of that node's daemons do not affect it.
+constexpr base::Incarnation kNoDaemon{~std::uint64_t{0}};
+
+using Standing =
+    std::variant<Attached, Orphaned, Dead, Bequeathed, BequeathedOrphan, AwaitsNode, Unattached>;
 
 // The administrator who has revoked a session.
 struct Revocation {
@@ -167,6 +178,7 @@ struct Session {
   std::uint64_t digest = 0;
 
   bool attached() const { return std::holds_alternative<Attached>(standing); }
+  bool unattached() const { return std::holds_alternative<Unattached>(standing); }
   bool orphaned() const { return ring_of_orphan() != nullptr; }
   bool dead() const { return std::holds_alternative<Dead>(standing); }
   bool bequeathed() const { return std::holds_alternative<Bequeathed>(standing); }
@@ -186,7 +198,7 @@ struct Session {
   // The ring that its node was missed in. Null if nobody waits for it.
   const RingId* ring_of_orphan() const;
 
-  // The name of its wait, if it is orphaned.
+  // The name of its wait, if it is orphaned or unattached.
   std::optional<Mark> mark() const;
 
   // A daemon's own, which no OPEN made: its locks are the rights that its node keeps.
@@ -256,6 +268,7 @@ class SessionTable {
   // Changes. The sessions named must be known, and not dead except for the last three: CHECK.
   void add(Session session);
   void attach(SessionId id, const Processor& at, Generation generation);
+  void raise_generation(SessionId id);
   void orphan(SessionId id, const RingId& ring);
   void evict(SessionId id, const RingId& ring);  // An orphan keeps the mark that it has.
   void kill(SessionId id, dlm::Ending how);

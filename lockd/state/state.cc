@@ -54,7 +54,7 @@ void State::apply(Processor origin, const Command& command, Effects& effects) {
     for (const Publish::Right& right : publish->rights) work_.rights += 2 + right.holds.size();
   }
   barriers_.set_ring(command.ring);
-  const Step step{origin, command.ring, effects};
+  const Step step{origin, command.ring, effects, command.second};
   if (watched_) sessions_gone_.clear();
   std::visit([&](const auto& body) { on(step, body); }, command.body);
   if (lockspaces_.has_keepers()) settle_lockspaces(effects);
@@ -186,7 +186,8 @@ void State::on(const Step& step, const Resume& resume) {
 
 Resumed::Outcome State::resume_session(const Step& step, const Resume& resume) {
   const Session* session = sessions_.find(resume.session);
-  if (!session || session->ended() || session->house()) return Resumed::Outcome::lost;
+  if (!session || session->ended() || session->house() || session->unattached())
+    return Resumed::Outcome::lost;
   if (resume.secret != session->secret) return Resumed::Outcome::wrong_secret;
   if (resume.instance != session->instance && !MUTANT("state_resume_without_proof")) {
     return Resumed::Outcome::another_process;
@@ -242,6 +243,7 @@ void State::on(const Step& step, const Expire& expire) {
 void State::end_session(const Session& session, SessionEnded::Reason reason, dlm::Ending how,
                         Effects& effects) {
   effects.push_back(SessionEnded{session.at, session.id, session.generation, reason});
+  if (session.unattached()) effects.emplace_back(HttpChanged{{}, session.id});
   end_at_barriers(session, effects);
   results_.remove(session.id);
   const bool leaves_nothing =
@@ -350,6 +352,7 @@ std::size_t State::free_some(SessionId id, std::size_t budget, Effects& effects)
     } else {
       without_effect += lockspaces_.remove_user(id);
       if (watched_) sessions_gone_.push_back(*session);
+      http_.remove(id);
       sessions_.remove(id);
     }
     settle_lockspaces(effects);
@@ -417,7 +420,8 @@ StateCounts State::counts() const {
 }
 
 std::uint64_t State::digest() const {
-  std::uint64_t digest = dlm::mix(locks_.digest(), sessions_.digest() + results_.digest());
+  std::uint64_t digest =
+      dlm::mix(locks_.digest(), sessions_.digest() + results_.digest() + http_.digest());
   digest = dlm::mix(digest, lockspaces_.digest() + boots_.digest());
   digest = dlm::mix(digest, barriers_.digest());
   digest = dlm::mix(digest, static_cast<std::uint64_t>(longest_lease_.count()));

@@ -26,6 +26,7 @@
 #include "lockd/members/membership.h"
 #include "lockd/state/command.h"
 #include "lockd/state/effects.h"
+#include "lockd/state/http_sessions.h"
 #include "lockd/state/lease_terms.h"
 #include "lockd/state/lockspace_table.h"
 #include "lockd/state/minimum_holds.h"
@@ -138,6 +139,10 @@ class State {
 
   // May be dead.
   const Session* find(SessionId id) const { return sessions_.find(id); }
+
+  // The open HTTP session with this id, secret and caller, or null. It may be revoked.
+  const Session* find_http(const HttpCredentials& credentials) const;
+  const HttpSessions& http_sessions() const { return http_; }
 
   // The session that this OPEN made; none if it made none, or its session has ended.
   const Session* find_opened(const Processor& by, OpenNumber number) const;
@@ -257,6 +262,7 @@ class State {
     Processor origin;
     RingId ring;
     Effects& effects;
+    std::uint32_t second = 0;
   };
 
   // These enclose each command, and the departures of an ACTIVATE.
@@ -307,7 +313,8 @@ class State {
   // Minimum holds: hold_commands.cc.
   void on(const Step& step, const KeepLock& keep);
   void on(const Step& step, const HoldTick& tick);
-  Status begin_hold(const KeepLock& keep, Effects& effects);
+  Status begin_hold(const Session& session, const liblock::operations::KeepLock& keep,
+                    Effects& effects);
   void release_hold(SessionId id);
 
   // Leases: leases.cc.
@@ -322,10 +329,28 @@ class State {
   void end_holds_on(const dlm::ResourceName& name, Effects& effects);
   Resumed::Outcome refuse_revoked(const Step& step, const Session& session);
 
+  // HTTP sessions: http_commands.cc.
+  void on(const Step& step, const OpenHttp& open);
+  void on(const Step& step, const RenewHttp& renew);
+  void on(const Step& step, const CloseHttp& close);
+  void on(const Step& step, const OperateHttp& command);
+  void renew_http(const Step& step, SessionId id);
+  Status operate_http(const Session& session, const OperateHttp& command, Effects& effects);
+  Status lock_http(const Session& session, const OperateHttp& command, Effects& effects);
+  Status keep_http(const Session& session, const HttpOperation& operation, Effects& effects);
+  Status release_http(const Session& session, RequestId lock, Effects& effects);
+  void end_http_request(const Session& session, RequestId lock, Status why, Effects& effects);
+  void settle_http(const Session& session, const dlm::Effect& change, Effects& effects);
+  bool has_consistent_http_sessions() const;
+
   // Rights of nodes: rights.cc.
   void on(const Step& step, const Publish& publish);
   std::optional<SessionId> house_of(const Processor& daemon);
   void strand_rights(SessionId house, Effects& effects);
+
+  // Asks the lock table for a new lock. If a limit or a cold start prevents that, changes_ stays
+  // empty.
+  Status acquire_new(const Session& session, const dlm::Acquire& acquire);
 
   // Remembers and tells the reply.
   void answer(const Step& step, const Request& request, const Reply& reply);
@@ -430,6 +455,7 @@ class State {
   barrier::Table barriers_;
   MinimumHolds holds_;
   StoredResults results_;
+  HttpSessions http_;
   NodeBoots boots_;
   std::optional<RingId> cold_;
 

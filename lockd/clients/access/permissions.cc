@@ -36,16 +36,27 @@ bool Permissions::adopts_of_another(const SessionSlot& slot,
   return left_by != nullptr && left_by->uid != slot.uid;
 }
 
+std::optional<std::string> Permissions::lock_refusal(ConnectionId id, const std::string& lockspace,
+                                                     const std::string& resource) const {
+  if (access_.empty() && lockspace != kReservedLockspace) return std::nullopt;
+  const Peer& peer = connections_.find(id)->wire.peer();
+  auto why = access_.refusal(peer, base::Access::lock, lockspace, resource);
+  if (!why) why = reservation(access_, peer, lockspace);
+  return why;
+}
+
+std::optional<std::string> Permissions::why_denied(ConnectionId id, const std::string& lockspace,
+                                                   const std::string& resource) const {
+  return reported(id, lockspace, resource, lock_refusal(id, lockspace, resource));
+}
+
 // Which rule keeps the client from this lock; none: it may have it. What the table shows it with
 // already was asked for before the rule, and is only asked again. Its name has to be the same: the
 // client chooses the numbers. The table of this node knows all that the session had when it came.
 std::optional<std::string> Permissions::why_denied(ConnectionId id, const SessionSlot& slot,
                                                    RequestId request, const std::string& lockspace,
                                                    const std::string& resource) const {
-  if (access_.empty() && lockspace != kReservedLockspace) return std::nullopt;
-  const Peer& peer = connections_.find(id)->wire.peer();
-  auto why = access_.refusal(peer, base::Access::lock, lockspace, resource);
-  if (!why) why = reservation(access_, peer, lockspace);
+  const auto why = lock_refusal(id, lockspace, resource);
   const State* table = why ? replica_.last_table() : nullptr;
   const auto known = table ? table->find_lock(slot.id, request) : std::nullopt;
   const bool again = known && base::text_of(known->on.lockspace) == lockspace &&

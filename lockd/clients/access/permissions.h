@@ -24,11 +24,15 @@ class Permissions {
                                         const std::string& resource) const;
   std::optional<std::string> why_denied(ConnectionId id, const SessionSlot& slot, RequestId request,
                                         const liblock::operations::OnBarrier& on) const;
+  std::optional<std::string> why_denied(ConnectionId id, const std::string& lockspace,
+                                        const std::string& resource) const;
   std::optional<std::string> why_no_administrator(ConnectionId id, const std::string& lockspace,
                                                   const std::string& resource = {}) const;
   std::optional<std::string> why_no_owner(ConnectionId id) const;
 
  private:
+  std::optional<std::string> lock_refusal(ConnectionId id, const std::string& lockspace,
+                                          const std::string& resource) const;
   std::optional<std::string> reported(ConnectionId id, const std::string& lockspace,
                                       const std::string& name,
                                       std::optional<std::string> why) const;

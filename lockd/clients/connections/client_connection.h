@@ -69,6 +69,8 @@ class ClientConnection {
   // Cuts the bytes from the client.
   liblock::protocol::FrameCutter& frames() { return cutter_; }
 
+  void allow_unwritten(std::size_t unwritten_max) { unwritten_max_ = unwritten_max; }
+
   // From the next request on it may send messages to groups, and be sent as much.
   void expect_groups(std::size_t unwritten_max);
 

@@ -23,7 +23,8 @@ void keep_earlier(std::uint32_t& earliest, std::uint32_t since) {
 
 }  // namespace
 
-protocol::Leases answer(const Replica& replica, const protocol::LeasesQuery& query) {
+protocol::Leases answer(const Replica& replica, std::int32_t clock_set,
+                        const protocol::LeasesQuery& query) {
   const State* table = replica.last_table();
   const LeaseStatus status = replica.leases();
   protocol::Leases leases{query.query,
@@ -40,6 +41,8 @@ protocol::Leases answer(const Replica& replica, const protocol::LeasesQuery& que
     if (session == nullptr) continue;
     shown = {table->lease_of(*session), session->lease_state.revoked.has_value(),
              static_cast<std::uint32_t>(table->locks().count_of(id))};
+    if (const HttpSession* http = table->http_sessions().find(id))
+      shown.http = {http->address, http->renewed_second + static_cast<std::uint32_t>(clock_set)};
   }
   return leases;
 }

@@ -8,10 +8,9 @@
 
 namespace lockd {
 
-liblock::protocol::Leases answer(const Replica& replica,
-                                 const liblock::protocol::LeasesQuery& query);
-
 // `clock_set` is the number of seconds by which the wall clock has been set since the start.
+liblock::protocol::Leases answer(const Replica& replica, std::int32_t clock_set,
+                                 const liblock::protocol::LeasesQuery& query);
 liblock::protocol::Ages answer(const Replica& replica, std::int32_t clock_set,
                                const liblock::protocol::AgesQuery& query);
 

@@ -85,7 +85,7 @@ class Queries {
   }
   liblock::protocol::Leases answer(Instant /*now*/,
                                    const liblock::protocol::LeasesQuery& query) const {
-    return lockd::answer(replica_, query);
+    return lockd::answer(replica_, config_.clock_set(), query);
   }
   liblock::protocol::Ages answer(Instant /*now*/, const liblock::protocol::AgesQuery& query) const {
     return lockd::answer(replica_, config_.clock_set(), query);

@@ -244,6 +244,8 @@ void Watchers::applied(const Command& command, const State& state, const Effects
   const std::uint32_t second = watchers_.empty() ? 0 : by_the_clock(command.second);
   on_changes(second, command, state);
   on_denied(second, command, state, effects);
+  if (const auto* http = std::get_if<OperateHttp>(&command.body))
+    on_denied(second, *http, state, std::get<HttpApplied>(effects.back()).status);
   on_sessions(second, state, effects);
   on_lockspaces(second, state);
 }
@@ -366,6 +368,23 @@ void Watchers::on_denied(std::uint32_t second, const Command& command, const Sta
   }
 }
 
+void Watchers::on_denied(std::uint32_t second, const OperateHttp& command, const State& state,
+                         Status status) {
+  const HttpOperation& operation = command.operation;
+  const auto reason = reason_of(status);
+  if (!reason || operation.kind != HttpOperation::Kind::lock) return;
+  protocol::LockWatched event;
+  event.event = WatchedEvent::denied;
+  event.reason = *reason;
+  event.request = operation.lock;
+  event.lockspace = operation.lockspace;
+  event.resource = operation.resource;
+  event.mode = event.wants = operation.shared ? dlm::Mode::pr : dlm::Mode::ex;
+  event.second = second;
+  describe(state, command.credentials.key.session, event);
+  offer(WatchedEvent::denied, std::move(event));
+}
+
 void Watchers::on_sessions(std::uint32_t second, const State& state, const Effects& effects) {
   const auto tell = [&](protocol::SessionChange change, SessionId id) {
     if (is_house(state, id)) return;
@@ -389,6 +408,8 @@ void Watchers::on_sessions(std::uint32_t second, const State& state, const Effec
       if (resumed->outcome == Resumed::Outcome::resumed) {
         tell(protocol::SessionChange::resumed, resumed->session);
       }
+    } else if (const auto* applied = std::get_if<HttpApplied>(&effect)) {
+      if (applied->opened != SessionId{}) tell(protocol::SessionChange::opened, applied->opened);
     } else if (const auto* orphan = std::get_if<BecameOrphan>(&effect)) {
       tell(protocol::SessionChange::orphaned, orphan->mark.session);
     } else if (const auto* ended = std::get_if<SessionEnded>(&effect)) {

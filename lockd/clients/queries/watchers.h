@@ -114,6 +114,8 @@ class Watchers final : public TableWatcher {
   void on_changes(std::uint32_t second, const Command& command, const State& state);
   void on_denied(std::uint32_t second, const Command& command, const State& state,
                  const Effects& effects);
+  void on_denied(std::uint32_t second, const OperateHttp& command, const State& state,
+                 Status status);
   void on_sessions(std::uint32_t second, const State& state, const Effects& effects);
   void on_lockspaces(std::uint32_t second, const State& state);
   void remember_lockspaces(const State& state);

@@ -38,6 +38,7 @@ class Outbox {
   void discard(SessionId session);
 
   bool lacks_room() const { return !waiting_.empty() && !held_until_; }
+  std::size_t size() const { return waiting_.size(); }
 
  private:
   static SessionId session_of(const Command::Body& body);

@@ -19,6 +19,12 @@ std::string in_milliseconds(base::Duration lease) {
 
 }  // namespace
 
+std::string lease_limit_advice(base::Duration wanted, base::Duration limit) {
+  return "a lease of " + in_milliseconds(wanted) + " ms exceeds the cluster's limit of " +
+         in_milliseconds(limit) +
+         " ms; ask for less, or raise lease_max_ms in lockd.toml on every node and reload lockd";
+}
+
 void SessionLeases::ask(Instant now, SessionSlot& slot, const protocol::WantedLease& wanted) {
   // A connection asks only once, so a client cannot fill the ring with these commands.
   if (std::exchange(slot.knows_leases, true)) return;
@@ -69,9 +75,7 @@ void SessionLeases::refuse(Instant now, SessionSlot& slot, base::Duration wanted
                                    limit);
   }
   connections_.refuse(now, *slot.connection, protocol::Refusal::limit,
-                      lease + " exceeds the cluster's limit of " + limit +
-                          "; ask for less, or raise lease_max_ms in lockd.toml on every node and "
-                          "reload lockd");
+                      lease_limit_advice(wanted, replica_.leases().limit));
 }
 
 void SessionLeases::review(Instant now, SessionSlot& slot) {

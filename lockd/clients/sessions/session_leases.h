@@ -11,6 +11,8 @@
 
 namespace lockd {
 
+std::string lease_limit_advice(base::Duration wanted, base::Duration limit);
+
 class SessionLeases {
  public:
   SessionLeases(const SessionsConfig& config, const Replica& replica, Outbox& outbox,

@@ -117,6 +117,7 @@ struct SessionsStatistics {
   std::uint64_t sessions_silent = 0;     // Their clients were silent for a whole lease.
   std::uint64_t sessions_abandoned = 0;  // This daemon hung up, or the connection broke.
   std::uint64_t ghosts_detached = 0;
+  std::uint64_t http_renewals = 0;
   std::uint64_t granted_told = 0;
   std::uint64_t told_from_table = 0;
   std::uint64_t tries_not_quorate = 0;

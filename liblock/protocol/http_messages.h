@@ -1,0 +1,212 @@
+// The messages with which a gateway uses the HTTP sessions of one caller (docs/http-sessions.md).
+// They need client protocol 11, and a connection that has sent ActFor and has no session itself.
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "liblock/protocol/terms.h"
+
+namespace liblock::protocol {
+
+constexpr std::size_t kHttpLabelBytesMax = 64;
+constexpr std::size_t kHttpAddressBytesMax = 96;
+constexpr std::size_t kHttpOperationsMax = 64;  // In one call.
+constexpr std::size_t kHttpEventsMax = 256;     // In one answer.
+
+// A connection may have this many unanswered operations, opens and closes.
+constexpr std::size_t kHttpCommandsMax = 256;
+
+struct HttpSessionKey {
+  SessionId session{};
+  std::array<std::byte, 16> secret{};
+
+  static void fields(auto& io, auto& v) {
+    io("session", v.session);
+    io("secret", v.secret);
+  }
+
+  friend bool operator==(const HttpSessionKey&, const HttpSessionKey&) = default;
+};
+
+struct HttpOperation {
+  enum class Kind : std::uint8_t { lock, keep, release };
+  enum class Wait : std::uint8_t { queue, only_try, once };
+
+  Kind kind = Kind::lock;
+  RequestId lock{};
+
+  // These are for Kind::lock.
+  std::string lockspace{};
+  std::string resource{};
+  bool shared = false;
+  std::uint16_t slots = 0;  // It is 0 for an ordinary lock.
+  Wait wait = Wait::queue;
+  bool notify = false;
+
+  // This is for Kind::keep.
+  std::uint32_t at_least_ms = 0;
+
+  static void fields(auto& io, auto& v) {
+    io.word("kind", v.kind, Kind::lock, Kind::release);
+    io("lock", v.lock);
+    if (v.kind == Kind::keep) io("at_least_ms", v.at_least_ms);
+    if (v.kind != Kind::lock) return;
+    io.name("lockspace", v.lockspace, kLockspaceBytesMax);
+    io.name("resource", v.resource, kResourceBytesMax);
+    io("shared", v.shared);
+    io("slots", v.slots);
+    io.word("wait", v.wait, Wait::queue, Wait::once);
+    io("notify", v.notify);
+  }
+
+  friend bool operator==(const HttpOperation&, const HttpOperation&) = default;
+};
+
+// ---- Gateway to daemon ----
+
+// The gateway numbers its calls. Each gets one HttpAnswer, in any order.
+
+struct HttpOpen {
+  std::uint64_t call = 0;
+  std::uint32_t lease_ms = 0;
+  bool or_less = false;  // The client accepts the cluster's limit if that is lower.
+  std::string label;
+  std::string address;
+
+  static void fields(auto& io, auto& v) {
+    io("call", v.call);
+    io("lease_ms", v.lease_ms);
+    io("or_less", v.or_less);
+    io.text("label", v.label, kHttpLabelBytesMax);
+    io.text("address", v.address, kHttpAddressBytesMax);
+  }
+
+  friend bool operator==(const HttpOpen&, const HttpOpen&) = default;
+};
+
+struct HttpSessionCall {
+  std::uint64_t call = 0;
+  HttpSessionKey key;
+
+  static void fields(auto& io, auto& v) {
+    io("call", v.call);
+    io("key", v.key);
+  }
+
+  friend bool operator==(const HttpSessionCall&, const HttpSessionCall&) = default;
+};
+
+struct HttpRenew : HttpSessionCall {};
+struct HttpClose : HttpSessionCall {};
+
+struct HttpOperate : HttpSessionCall {
+  RequestId acknowledged{};
+  std::vector<HttpOperation> operations;
+
+  static void fields(auto& io, auto& v) {
+    HttpSessionCall::fields(io, v);
+    io("acknowledged", v.acknowledged);
+    io.list("operations", v.operations, kHttpOperationsMax);
+  }
+
+  friend bool operator==(const HttpOperate&, const HttpOperate&) = default;
+};
+
+// Waits for events with a number above `after`. If `lock` is set, it waits instead until that
+// request has left the queue.
+struct HttpPoll : HttpSessionCall {
+  std::uint64_t after = 0;
+  RequestId lock{};
+
+  static void fields(auto& io, auto& v) {
+    HttpSessionCall::fields(io, v);
+    io("after", v.after);
+    io("lock", v.lock);
+  }
+
+  friend bool operator==(const HttpPoll&, const HttpPoll&) = default;
+};
+
+// The gateway no longer wants the answer to a poll.
+struct HttpCancel {
+  std::uint64_t call = 0;
+
+  static void fields(auto& io, auto& v) { io("call", v.call); }
+
+  friend bool operator==(const HttpCancel&, const HttpCancel&) = default;
+};
+
+// ---- Daemon to gateway ----
+
+enum class HttpError : std::uint8_t {
+  none,
+  invalid,
+  denied,
+  conflict,
+  gone,
+  limit,
+  unavailable,
+  unsupported
+};
+
+// The result of an operation, or an event. It never carries time [safety rule 97].
+struct HttpResult {
+  enum class State : std::uint8_t { granted, waiting, busy, retry, kept, released };
+
+  RequestId lock{};
+  State state = State::released;  // It has no meaning if there is an error.
+  Token token{};
+  bool wanted = false;
+  bool repeated = false;    // The request was known before this operation.
+  std::uint64_t event = 0;  // It is 0 in the result of an operation.
+  HttpError error = HttpError::none;
+  std::string advice{};
+
+  static void fields(auto& io, auto& v) {
+    io("lock", v.lock);
+    io.word("state", v.state, State::granted, State::released);
+    io("token", v.token);
+    io("wanted", v.wanted);
+    io("repeated", v.repeated);
+    io("event", v.event);
+    io.word("error", v.error, HttpError::none, HttpError::unsupported);
+    io.text("advice", v.advice, kShortAdviceBytesMax);
+  }
+
+  static constexpr std::size_t kShortAdviceBytesMax = 220;
+
+  friend bool operator==(const HttpResult&, const HttpResult&) = default;
+};
+
+struct HttpAnswer {
+  std::uint64_t call = 0;
+  HttpError error = HttpError::none;
+  std::string advice{};
+
+  // These answer HttpOpen and HttpRenew.
+  HttpSessionKey key{};
+  Duration lease{0};
+  Duration valid_for{0};
+  std::uint64_t last_event = 0;
+
+  std::vector<HttpResult> results{};
+
+  static void fields(auto& io, auto& v) {
+    io("call", v.call);
+    io.word("error", v.error, HttpError::none, HttpError::unsupported);
+    io.text("advice", v.advice, kAdviceBytesMax);
+    io("key", v.key);
+    io("lease", v.lease);
+    io("valid_for", v.valid_for);
+    io("last_event", v.last_event);
+    io.list("results", v.results, kHttpEventsMax);
+  }
+
+  friend bool operator==(const HttpAnswer&, const HttpAnswer&) = default;
+};
+
+}  // namespace liblock::protocol

@@ -1,0 +1,212 @@
+// The part of lockd/state/state.h that serves HTTP sessions [safety rules 95 to 99].
+#include <algorithm>
+#include <chrono>
+#include <string>
+#include <utility>
+
+#include "base/mutant.h"
+#include "dlm/slots.h"
+#include "lockd/state/state.h"
+
+namespace lockd {
+namespace {
+
+// The result is never 0.
+std::uint64_t hash_of_arguments(const HttpOperation& lock) {
+  std::uint64_t hash = dlm::mix(lock.lockspace.size(), lock.slots);
+  hash = dlm::mix(hash, 4 * static_cast<std::uint64_t>(lock.wait) + (lock.shared ? 2 : 0) +
+                            (lock.notify ? 1 : 0));
+  hash = dlm::hash_bytes(hash, base::bytes_of(lock.lockspace));
+  return dlm::hash_bytes(hash, base::bytes_of(lock.resource)) | 1;
+}
+
+dlm::Acquire acquire_of(SessionId session, const HttpOperation& lock) {
+  dlm::Acquire acquire{{session, lock.lock},
+                       {base::bytes_of(lock.lockspace), base::bytes_of(lock.resource)},
+                       lock.shared ? dlm::Mode::pr : dlm::Mode::ex};
+  if (lock.wait != HttpOperation::Wait::queue) acquire.flags |= base::lock_flag::no_queue;
+  if (lock.notify) acquire.flags |= base::lock_flag::notify;
+  acquire.slots = lock.slots;
+  return acquire;
+}
+
+}  // namespace
+
+const Session* State::find_http(const HttpCredentials& credentials) const {
+  const Session* session = sessions_.find(credentials.key.session);
+  if (session == nullptr || !session->unattached()) return nullptr;
+  const bool has_secret = base::same_secret(session->secret.bits, credentials.key.secret) ||
+                          MUTANT("http_secret_ignored");
+  const bool is_caller =
+      http_.find(session->id)->caller == credentials.caller || MUTANT("http_caller_ignored");
+  return has_secret && is_caller ? session : nullptr;
+}
+
+// ---- The life of a session ----
+
+void State::on(const Step& step, const OpenHttp& open) {
+  const auto refuse = [&](Status status) {
+    step.effects.emplace_back(HttpApplied{step.origin, open.ticket, status});
+  };
+  if (!has(feature::http_sessions) || !terms_) return refuse(Status::invalid);
+  base::Duration lease = std::chrono::milliseconds(open.lease_ms);
+  if (open.or_less) lease = std::min(lease, terms_->limit);
+  if (lease > terms_->limit && !MUTANT("http_lease_exceeds_limit")) return refuse(Status::invalid);
+  if (!lets_open(step.origin.node, open.uid)) return refuse(Status::full);
+
+  Session session;
+  const SessionId id = session.id = SessionId{base::value(locks_.draw_token())};
+  session.secret.bits = open.secret;
+  session.at = session.opened_by = Processor{step.origin.node, kNoDaemon};
+  session.number = OpenNumber{1};  // The number 0 would make it a daemon's own session.
+  session.standing = Unattached{};
+  session.uid = session.gid = open.uid;
+  session.program = std::string(base::kCallerPrefix) + open.caller +
+                    std::string(base::kAgentSeparator) + open.label;
+  session.lease_state.length = std::max(lease, terms_->lease_of(step.origin.node));
+  sessions_.add(std::move(session));
+  http_.add(id, {open.caller, open.address});
+  renew_http(step, id);
+  step.effects.emplace_back(HttpChanged{{}, id});
+  step.effects.emplace_back(HttpApplied{step.origin, open.ticket, Status::done, id});
+}
+
+void State::on(const Step& step, const RenewHttp& renew) {
+  for (const auto& [ticket, credentials] : renew.renewals) {
+    const Session* session = find_http(credentials);
+    const bool renews = session != nullptr &&
+                        (!session->lease_state.revoked || MUTANT("http_revoked_session_renewed"));
+    if (renews) renew_http(step, session->id);
+    step.effects.emplace_back(
+        HttpApplied{step.origin, ticket, renews ? Status::done : Status::session_lost});
+  }
+}
+
+// An EXPIRE that is on its way misses the new mark [safety rule 96].
+void State::renew_http(const Step& step, SessionId id) {
+  if (!MUTANT("http_renewal_keeps_mark")) sessions_.raise_generation(id);
+  http_.set_renewed(id, step.second);
+  step.effects.emplace_back(HttpRenewed{{}, *sessions_.find(id)->mark()});
+}
+
+void State::on(const Step& step, const CloseHttp& close) {
+  const Session* session = find_http(close.credentials);
+  step.effects.emplace_back(HttpApplied{step.origin, close.ticket,
+                                        session != nullptr ? Status::done : Status::session_lost});
+  if (session == nullptr) return;
+  end_session(*session, SessionEnded::Reason::closed, dlm::Ending::closed, step.effects);
+  free_some(session->id, limits_.purge_step, step.effects);
+}
+
+// ---- Its requests [safety rule 98] ----
+
+void State::on(const Step& step, const OperateHttp& command) {
+  const Session* session = find_http(command.credentials);
+  const Status status =
+      session != nullptr ? operate_http(*session, command, step.effects) : Status::session_lost;
+  step.effects.emplace_back(HttpApplied{step.origin, command.ticket, status});
+}
+
+Status State::operate_http(const Session& session, const OperateHttp& command, Effects& effects) {
+  const HttpOperation& operation = command.operation;
+  http_.erase_ended(session.id, session.acknowledged, command.acknowledged);
+  sessions_.acknowledge(session.id, command.acknowledged);
+  const std::uint64_t ahead = base::value(operation.lock) - base::value(session.acknowledged);
+  if (operation.lock > session.acknowledged && ahead > limits_.sessions.unacknowledged_max)
+    return Status::too_many_requests;
+  if (operation.kind == HttpOperation::Kind::release)
+    return release_http(session, operation.lock, effects);
+  if (session.lease_state.revoked) return Status::session_lost;
+  if (operation.kind == HttpOperation::Kind::keep) return keep_http(session, operation, effects);
+  return lock_http(session, command, effects);
+}
+
+Status State::lock_http(const Session& session, const OperateHttp& command, Effects& effects) {
+  const HttpOperation& operation = command.operation;
+  const HttpSession& http = *http_.find(session.id);
+  const std::uint64_t arguments = hash_of_arguments(operation);
+  if (const HttpRequest* known = http.find(operation.lock)) {
+    const bool differs = known->arguments != 0 && known->arguments != arguments;
+    return differs && !MUTANT("http_arguments_ignored") ? Status::different
+                                                        : Status::already_answered;
+  }
+  if (operation.lock <= session.acknowledged && !MUTANT("http_acknowledged_executed"))
+    return Status::already_answered;
+
+  const dlm::Acquire acquire = acquire_of(session.id, operation);
+  std::optional<Status> refused =
+      command.denied ? Status::not_permitted : refusal(session, operation.lockspace);
+  if (!refused && !http_.has_room_for(http.caller)) refused = Status::too_many_locks;
+  const Status status = refused ? *refused : acquire_new(session, acquire);
+  const bool is_live = status == Status::granted || status == Status::queued;
+  if (is_live || !MUTANT("http_refusal_forgotten")) {
+    http_.put(session.id, operation.lock,
+              {arguments, is_live ? std::nullopt : std::optional(status)});
+  }
+  settle(1, effects);
+  return status;
+}
+
+Status State::keep_http(const Session& session, const HttpOperation& operation, Effects& effects) {
+  const HttpRequest* known = http_.find(session.id)->find(operation.lock);
+  if (known == nullptr) return Status::no_such_lock;
+  if (known->kept && !MUTANT("http_keep_repeated")) return Status::done;
+  const Status status = begin_hold(session, {operation.lock, operation.at_least_ms}, effects);
+  HttpRequest request = *known;
+  request.kept = status == Status::done;
+  http_.put(session.id, operation.lock, request);
+  settle(0, effects);
+  return status;
+}
+
+Status State::release_http(const Session& session, RequestId lock, Effects& effects) {
+  const HttpRequest* known = http_.find(session.id)->find(lock);
+  if (known == nullptr && MUTANT("http_early_release_forgotten")) return Status::released;
+  end_http_request(session, lock, Status::released, effects);
+  locks_.release({{session.id, lock}, {}, base::lock_flag::force, {}}, changes_);
+  settle(1, effects);
+  return Status::released;
+}
+
+void State::end_http_request(const Session& session, RequestId lock, Status why, Effects& effects) {
+  effects.emplace_back(HttpChanged{{}, session.id});
+  if (lock <= session.acknowledged) return http_.erase(session.id, lock);
+  const HttpRequest* known = http_.find(session.id)->find(lock);
+  HttpRequest request = known != nullptr ? *known : HttpRequest{};
+  request.ended = why;
+  request.event = 0;
+  http_.put(session.id, lock, request);
+}
+
+// A request has no time-out and no owner. So it leaves the queue without a grant only if it is a
+// try that has waited for a cached lock [safety rule 99].
+void State::settle_http(const Session& session, const dlm::Effect& change, Effects& effects) {
+  using Kind = dlm::Effect::Kind;
+  const RequestId lock = change.lock.acquired_by;
+  if (change.kind == Kind::cancelled) return end_http_request(session, lock, Status::busy, effects);
+  if (change.kind != Kind::granted && change.kind != Kind::blocks) return;
+  if (!MUTANT("http_event_forgotten")) http_.add_event(session.id, lock);
+  effects.emplace_back(HttpChanged{{}, session.id});
+}
+
+// Each open HTTP session has its details, and its unfinished requests are exactly its locks.
+bool State::has_consistent_http_sessions() const {
+  for (const auto& [id, session] : sessions_.sessions()) {
+    if (session.unattached() && (http_.find(id) == nullptr || session.at.incarnation != kNoDaemon))
+      return false;
+  }
+  for (const auto& [id, http] : http_.all()) {
+    const Session* session = sessions_.find(id);
+    if (session != nullptr && session->dead()) continue;
+    if (session == nullptr || !session->unattached()) return false;
+    std::size_t live = 0;
+    for (const auto& [lock, request] : http.requests) {
+      if (request.ended.has_value() == find_lock(id, lock).has_value()) return false;
+      live += request.ended ? 0 : 1;
+    }
+    if (live != locks_.count_of(id)) return false;
+  }
+  return true;
+}
+
+}  // namespace lockd

@@ -1,0 +1,163 @@
+#include "lockd/state/http_sessions.h"
+
+#include <utility>
+
+#include "base/check.h"
+#include "dlm/slots.h"
+#include "lockd/state/shares.h"
+
+namespace lockd {
+namespace {
+
+// The requests are digested one by one.
+std::uint64_t http_digest(SessionId id, const HttpSession& session) {
+  std::uint64_t digest = dlm::hash_bytes(base::value(id), base::bytes_of(session.caller));
+  digest = dlm::hash_bytes(digest, base::bytes_of(session.address));
+  return dlm::mix(dlm::mix(digest, session.renewed_second), session.last_event);
+}
+
+std::uint64_t http_digest(SessionId id, RequestId lock, const HttpRequest& request) {
+  const std::uint64_t ended = request.ended ? 1 + static_cast<std::uint64_t>(*request.ended) : 0;
+  std::uint64_t digest = dlm::mix(request.kept ? 2 : 1, base::value(id));
+  for (const std::uint64_t word : {base::value(lock), request.arguments, ended, request.event})
+    digest = dlm::mix(digest, word);
+  return digest;
+}
+
+}  // namespace
+
+const HttpRequest* HttpSession::find(RequestId lock) const {
+  const auto found = requests.find(lock);
+  return found == requests.end() ? nullptr : &found->second;
+}
+
+const HttpSession* HttpSessions::find(SessionId id) const {
+  const auto found = sessions_.find(id);
+  return found == sessions_.end() ? nullptr : &found->second;
+}
+
+bool HttpSessions::has_room_for(const std::string& caller) const {
+  return lets_take(kRequestsMax, requests_, 1, false, [&] {
+    const auto found = requests_by_caller_.find(caller);
+    return found == requests_by_caller_.end() ? 0 : found->second;
+  });
+}
+
+void HttpSessions::add(SessionId id, HttpSession session) {
+  digest_ += http_digest(id, session);
+  const bool added = sessions_.emplace(id, std::move(session)).second;
+  CHECK(added);
+}
+
+void HttpSessions::remove(SessionId id) {
+  const HttpSession* session = find(id);
+  if (session == nullptr) return;
+  while (!session->requests.empty()) erase(id, session->requests.begin()->first);
+  digest_ -= http_digest(id, *session);
+  sessions_.erase(id);
+}
+
+void HttpSessions::set_renewed(SessionId id, std::uint32_t second) {
+  HttpSession& session = sessions_.at(id);
+  digest_ -= http_digest(id, session);
+  session.renewed_second = second;
+  digest_ += http_digest(id, session);
+}
+
+void HttpSessions::put(SessionId id, RequestId lock, const HttpRequest& request) {
+  HttpSession& session = sessions_.at(id);
+  const auto [stored, is_new] = session.requests.try_emplace(lock);
+  if (is_new) {
+    ++requests_;
+    ++requests_by_caller_[session.caller];
+  } else {
+    digest_ -= http_digest(id, lock, stored->second);
+    session.events.erase(stored->second.event);
+  }
+  stored->second = request;
+  digest_ += http_digest(id, lock, request);
+  if (request.event != 0) session.events.emplace(request.event, lock);
+}
+
+void HttpSessions::erase(SessionId id, RequestId lock) {
+  HttpSession& session = sessions_.at(id);
+  const auto request = session.requests.extract(lock);
+  if (!request) return;
+  digest_ -= http_digest(id, lock, request.mapped());
+  session.events.erase(request.mapped().event);
+  --requests_;
+  const auto count = requests_by_caller_.find(session.caller);
+  if (--count->second == 0) requests_by_caller_.erase(count);
+}
+
+void HttpSessions::erase_ended(SessionId id, RequestId after, RequestId up_to) {
+  const auto& requests = sessions_.at(id).requests;
+  for (auto next = requests.upper_bound(after); next != requests.end() && next->first <= up_to;) {
+    const auto& [lock, request] = *next++;
+    if (request.ended) erase(id, lock);
+  }
+}
+
+void HttpSessions::add_event(SessionId id, RequestId lock) {
+  HttpSession& session = sessions_.at(id);
+  HttpRequest request = session.requests.at(lock);
+  digest_ -= http_digest(id, session);
+  request.event = ++session.last_event;
+  digest_ += http_digest(id, session);
+  put(id, lock, request);
+}
+
+void HttpSessions::serialize(base::ByteWriter& out) const {
+  out.u32(static_cast<std::uint32_t>(sessions_.size()));
+  for (const auto& [id, session] : sessions_) {
+    out.u64(base::value(id));
+    out.bytes16(base::bytes_of(session.caller));
+    out.bytes16(base::bytes_of(session.address));
+    out.u32(session.renewed_second);
+    out.u64(session.last_event);
+    out.u32(static_cast<std::uint32_t>(session.requests.size()));
+    for (const auto& [lock, request] : session.requests) {
+      out.u64(base::value(lock));
+      out.u64(request.arguments);
+      out.u8(request.ended ? 1 : 0);
+      if (request.ended) out.u8(static_cast<std::uint8_t>(*request.ended));
+      out.u8(request.kept ? 1 : 0);
+      out.u64(request.event);
+    }
+  }
+}
+
+HttpSessions HttpSessions::deserialize(base::ByteReader& in) {
+  HttpSessions table;
+  SessionId last{};
+  for (std::uint32_t left = in.u32(); left > 0 && !in.failed(); --left) {
+    const SessionId id{in.u64()};
+    HttpSession session{in.text16(base::kCallerNameBytesMax),
+                        in.text16(liblock::protocol::kHttpAddressBytesMax), in.u32(), in.u64()};
+    if (id <= std::exchange(last, id)) in.fail();
+    if (in.failed()) break;
+    table.add(id, std::move(session));
+    table.read_requests(in, id);
+  }
+  return table;
+}
+
+void HttpSessions::read_requests(base::ByteReader& in, SessionId id) {
+  const HttpSession& session = sessions_.at(id);
+  RequestId last{};
+  for (std::uint32_t left = in.u32(); left > 0 && !in.failed(); --left) {
+    const RequestId lock{in.u64()};
+    HttpRequest request{in.u64()};
+    if (in.count8(1) == 1)
+      request.ended = static_cast<Status>(in.count8(static_cast<std::uint32_t>(kLastStatus)));
+    request.kept = in.count8(1) == 1;
+    request.event = in.u64();
+    if (lock <= std::exchange(last, lock) || request.event > session.last_event ||
+        session.events.contains(request.event)) {
+      in.fail();
+    }
+    put(id, lock, request);
+  }
+}
+
+}  // namespace lockd
