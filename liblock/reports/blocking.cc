@@ -31,7 +31,8 @@ bool is_slot(const ShownLock& lock) {
 
 std::string who(const ShownLock& lock) {
   if (value(lock.session) == 0) return "an unknown holder (earlier leases must expire first)";
-  std::string text = "node " + std::to_string(value(lock.node));
+  std::string text = lock.http ? "the HTTP client at " + printable(lock.http->address)
+                               : "node " + std::to_string(value(lock.node));
   if (lock.pid != 0) text += " pid " + std::to_string(lock.pid);
   if (!lock.command.empty()) text += " (" + printable(lock.command) + ")";
   return text;

@@ -109,7 +109,8 @@ void Query::add_leases(std::span<Showing> locks) const {
   for (Showing& showing : locks) {
     for (ShownLock& lock :
          std::span(showing.locks).first(std::min(showing.locks.size(), kHoldersMax))) {
-      if (lock.granted && !lock.orphan) holders[lock.session].push_back(&lock);
+      const bool may_be_http = lock.pid == 0 && lock.command.starts_with(base::kCallerPrefix);
+      if ((lock.granted && !lock.orphan) || may_be_http) holders[lock.session].push_back(&lock);
     }
   }
   for (auto next = holders.begin(); next != holders.end();) {
@@ -122,6 +123,8 @@ void Query::add_leases(std::span<Showing> locks) const {
       const protocol::SessionLease& found = answer->sessions[i];
       if (found.lease == base::Duration::zero()) continue;
       for (ShownLock* lock : holders.at(sessions[i])) {
+        lock->http = found.http;
+        if (!lock->granted) continue;
         lock->lease = found.lease;
         lock->revoked = found.revoked;
       }

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <sstream>
 
+#include "base/callers.h"
 #include "liblock/reports/duration.h"
 #include "liblock/reports/name.h"
 #include "liblock/reports/value.h"
@@ -27,9 +28,9 @@ Cell mode(const ShownLock& lock) {
 }
 
 // The clocks of two nodes may differ: nothing began in the future.
-Cell age(const ShownLock& lock) {
-  if (lock.since == 0) return {"-", Json()};
-  const std::uint32_t seconds = lock.now - std::min(lock.since, lock.now);
+Cell age(std::uint32_t since, std::uint32_t now) {
+  if (since == 0) return {"-", Json()};
+  const std::uint32_t seconds = now - std::min(since, now);
   return {seconds == 0 ? "0s" : format_duration(std::chrono::seconds(seconds)), seconds};
 }
 
@@ -45,6 +46,23 @@ Cell last_call(const ShownLock& lock) {
   if (!lock.last_call) return {"-", Json()};
   const auto seconds = std::chrono::floor<std::chrono::seconds>(*lock.last_call);
   return {(seconds.count() == 0 ? "0s" : format_duration(seconds)) + " ago", seconds.count()};
+}
+
+Cell last_renewal(const ShownLock& lock) {
+  if (!lock.http) return {"-"};
+  const Cell ago = age(lock.http->renewed, lock.now);
+  return {ago.text + " ago", ago.json};
+}
+
+// The text of an HTTP session has the form "caller:NAME: LABEL".
+Cell http_caller(const ShownLock& lock) {
+  const std::string owner = lock.command.substr(0, lock.command.find(base::kAgentSeparator));
+  if (!lock.http || !owner.starts_with(base::kCallerPrefix)) return {};
+  return cell::name(owner.substr(base::kCallerPrefix.size()));
+}
+
+Cell http_label(const ShownLock& lock) {
+  return lock.http ? cell::name(base::label_of_session(lock.uid, lock.command)) : Cell{};
 }
 
 Cell flags(base::LockFlags flags) {
@@ -73,7 +91,7 @@ const Column<ShownLock> kShown[] = {
     {nullptr, "flags", [](auto& v) { return flags(v.flags); }},
     {nullptr, "owner", [](auto& v) { return cell::count(v.owner); }},
     {nullptr, "since", [](auto& v) { return cell::json(or_null(v.since != 0, v.since)); }},
-    {"SINCE", "age_seconds", [](auto& v) { return age(v); }},
+    {"SINCE", "age_seconds", [](auto& v) { return age(v.since, v.now); }},
     {"LEASE", "lease_seconds", [](auto& v) { return lease(v); },
      [](auto& v) { return v.lease.has_value(); }},
     {nullptr, "revoked", [](auto& v) { return cell::only_if(v.granted, v.revoked); }},
@@ -81,6 +99,12 @@ const Column<ShownLock> kShown[] = {
      [](auto& v) { return v.flags != 0; }},
     {"LAST CALL", "last_call_seconds", [](auto& v) { return last_call(v); },
      [](auto& v) { return v.last_call.has_value(); }},
+    {nullptr, "caller", [](auto& v) { return http_caller(v); }},
+    {nullptr, "label", [](auto& v) { return http_label(v); }},
+    {"ADDRESS", "address", [](auto& v) { return v.http ? cell::name(v.http->address) : Cell{"-"}; },
+     [](auto& v) { return v.http.has_value(); }},
+    {"RENEWED", "renewed_seconds_ago", [](auto& v) { return last_renewal(v); },
+     [](auto& v) { return v.http.has_value(); }},
     {nullptr, "token", [](auto& v) { return cell::only_if(v.granted, value(v.token)); }},
     {nullptr, "converts_to",
      [](auto& v) { return cell::only_if(v.granted, or_null(v.waiting, to_string(v.wants))); }},

@@ -23,6 +23,7 @@ struct ShownLock : protocol::ShowLock {
   // daemon.
   std::optional<base::Duration> lease{};
   bool revoked = false;  // The holder keeps the lock until its lease expires.
+  std::optional<protocol::HttpClient> http{};
 };
 
 struct Showing {

@@ -26,8 +26,12 @@ std::string text_of(const std::string& name, const Revocable& grant) {
                            std::to_string(grant.token());
   if (grant.is_minimum_hold()) return held + " by a minimum hold.\n";
   std::string out = held + ".\n  holder:      " + printable(lock.command) + "\n";
-  out += "  process:     pid " + std::to_string(lock.pid) + ", uid " + std::to_string(lock.uid) +
-         ", on node " + base::to_string(lock.node);
+  if (grant.session.http) {
+    out += "  HTTP client: " + printable(grant.session.http->address);
+  } else {
+    out += "  process:     pid " + std::to_string(lock.pid) + ", uid " + std::to_string(lock.uid) +
+           ", on node " + base::to_string(lock.node);
+  }
   out += lock.orphan ? " (it has exited)\n" : lock.orphaned ? " (unreachable)\n" : "\n";
   out += "  lease:       " + format_duration(grant.session.lease) +
          (grant.session.revoked ? " (already revoked)\n" : "\n");
