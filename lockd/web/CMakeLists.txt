@@ -4,10 +4,12 @@ ringlock_library(web_gateway
     gateway/arrival.cc
     gateway/calls.cc
     gateway/caller_session.cc
+    gateway/daemon_link.cc
     gateway/gateway.cc
     gateway/holds.cc
     gateway/leaders.cc
     gateway/lookups.cc
+    gateway/session_relay.cc
   LINKS liblock_core)
 
 # Metrics, health checks and the live page, with its files inside.
@@ -28,19 +30,29 @@ ringlock_library(web_parts
     local_user.cc
     metrics.cc
     site.cc
+    tls_connection.cc
+    tls_credentials.cc
     ${CMAKE_CURRENT_BINARY_DIR}/files.cc
   LINKS liblock_reports PkgConfig::MICROHTTPD PkgConfig::GNUTLS)
 ringlock_library(web_locks
   SOURCES
+    locks/api_metrics.cc
     locks/callers.cc
     locks/certificates.cc
     locks/daemon_sockets.cc
+    locks/errors.cc
+    locks/handshakes.cc
     locks/lock_service.cc
+    locks/readiness.cc
+    locks/request_fields.cc
     locks/requests.cc
     locks/responses.cc
+    locks/session_requests.cc
+    locks/session_responses.cc
+    locks/stream_requests.cc
     locks/streaming_server.cc
   LINKS web_parts web_gateway)
-ringlock_program(lockd-web SOURCES program/main.cc LINKS web_locks)
+ringlock_program(lockd-web SOURCES program/main.cc program/reloader.cc LINKS web_locks)
 target_compile_definitions(lockd-web PRIVATE RINGLOCK_VERSION="${PROJECT_VERSION}")
 # Scripts and `lockd --dev` expect the program beside lockctl.
 set_target_properties(lockd-web PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tools)

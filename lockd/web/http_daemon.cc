@@ -2,11 +2,11 @@
 
 #include <arpa/inet.h>
 #include <gnutls/gnutls.h>
-#include <gnutls/x509.h>
 #include <netinet/in.h>
 #include <strings.h>
 #include <sys/socket.h>
 
+#include <array>
 #include <cerrno>
 #include <cstring>
 #include <string_view>
@@ -42,7 +42,7 @@ std::optional<SocketAddress> address_of(const HttpOptions& options) {
 
 // libmicrohttpd does not say why it failed to start, and version 1.0 overwrites errno. Binding the
 // address again shows whether the address is the reason.
-std::string reason_of_failure(const SocketAddress& address, bool tls) {
+std::string reason_of_failure(const SocketAddress& address) {
   const liblock::Descriptor probe(socket(address.storage.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0));
   const int on = 1;
   if (!probe || setsockopt(probe.get(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) != 0 ||
@@ -50,8 +50,7 @@ std::string reason_of_failure(const SocketAddress& address, bool tls) {
            sizeof address.storage) != 0) {
     return std::strerror(errno);
   }
-  return tls ? "the HTTPS server did not start; check the certificate and its key"
-             : "the HTTP server did not start; check the limits on open files and threads";
+  return "the HTTP server did not start; check the limits on open files and threads";
 }
 
 }  // namespace
@@ -62,23 +61,24 @@ base::Result<HttpDaemon, std::string> start_daemon(const HttpOptions& options, u
   auto address = address_of(options);
   if (!address) return base::error(options.host + " is not an IP address");
   if (address->ipv6) flags |= MHD_USE_IPv6;
-  const auto add_pem = [&](MHD_OPTION option, const std::string& pem) {
-    if (!pem.empty()) settings.push_back({option, 0, const_cast<char*>(pem.c_str())});
-  };
-  if (!options.certificate.empty()) {
+  const auto credentials = options.tls != nullptr ? options.tls->get() : nullptr;
+  if (credentials) {
     flags |= MHD_USE_TLS;
-    settings.push_back({MHD_OPTION_HTTPS_PRIORITIES, 0, const_cast<char*>(kTlsVersions)});
+    const auto add = [&](MHD_OPTION option, const char* text) {
+      settings.push_back({option, 0, const_cast<char*>(text)});
+    };
+    add(MHD_OPTION_HTTPS_PRIORITIES, kTlsVersions);
+    // libmicrohttpd does not start without these, and reads them only once.
+    add(MHD_OPTION_HTTPS_MEM_CERT, credentials->texts().certificate.c_str());
+    add(MHD_OPTION_HTTPS_MEM_KEY, credentials->texts().key.c_str());
   }
-  add_pem(MHD_OPTION_HTTPS_MEM_CERT, options.certificate);
-  add_pem(MHD_OPTION_HTTPS_MEM_KEY, options.key);
-  add_pem(MHD_OPTION_HTTPS_MEM_TRUST, options.client_authority);
   settings.push_back({MHD_OPTION_SOCK_ADDR, 0, &address->storage});
   settings.push_back({MHD_OPTION_END, 0, nullptr});
 
   HttpDaemon daemon(MHD_start_daemon(flags, options.port, nullptr, nullptr, handler, context,
                                      MHD_OPTION_ARRAY, settings.data(), MHD_OPTION_END));
   if (daemon) return daemon;
-  const std::string why = reason_of_failure(*address, !options.certificate.empty());
+  const std::string why = reason_of_failure(*address);
   return base::error("cannot listen on " + options.host + " port " + std::to_string(options.port) +
                      ": " + why);
 }
@@ -91,6 +91,20 @@ std::uint16_t port_of(const HttpDaemon& daemon) {
 std::string header(MHD_Connection* connection, const char* name) {
   const char* value = MHD_lookup_connection_value(connection, MHD_HEADER_KIND, name);
   return value == nullptr ? "" : value;
+}
+
+std::string last_header(MHD_Connection* connection, const char* name) {
+  struct Search {
+    const char* name;
+    const char* value;
+  } search{name, ""};
+  const auto visit = [](void* context, MHD_ValueKind, const char* key, const char* value) {
+    auto& wanted = *static_cast<Search*>(context);
+    if (value != nullptr && strcasecmp(key, wanted.name) == 0) wanted.value = value;
+    return MHD_YES;
+  };
+  MHD_get_connection_values(connection, MHD_HEADER_KIND, visit, &search);
+  return search.value;
 }
 
 std::string argument(MHD_Connection* connection, const char* name) {
@@ -108,17 +122,20 @@ std::optional<std::string> bearer_token(MHD_Connection* connection) {
   return value.substr(kBearer.size());
 }
 
-bool is_certified(MHD_Connection* connection) {
-  const MHD_ConnectionInfo* info =
-      MHD_get_connection_info(connection, MHD_CONNECTION_INFO_GNUTLS_SESSION);
-  if (info == nullptr || info->tls_session == nullptr) return false;
-  auto* session = static_cast<gnutls_session_t>(info->tls_session);
-  unsigned status = 0;
-  std::string client = GNUTLS_KP_TLS_WWW_CLIENT;
-  gnutls_typed_vdata_st purpose{GNUTLS_DT_KEY_PURPOSE_OID,
-                                reinterpret_cast<unsigned char*>(client.data()), 0};
-  return gnutls_certificate_verify_peers(session, &purpose, 1, &status) == GNUTLS_E_SUCCESS &&
-         status == 0;
+gnutls_session_t tls_session_of(MHD_Connection* connection) {
+  return static_cast<gnutls_session_t>(
+      MHD_get_connection_info(connection, MHD_CONNECTION_INFO_GNUTLS_SESSION)->tls_session);
+}
+
+std::string peer_of(MHD_Connection* connection) {
+  const sockaddr* peer =
+      MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CLIENT_ADDRESS)->client_addr;
+  const void* address = &reinterpret_cast<const sockaddr_in*>(peer)->sin_addr;
+  if (peer->sa_family == AF_INET6)
+    address = &reinterpret_cast<const sockaddr_in6*>(peer)->sin6_addr;
+  std::array<char, INET6_ADDRSTRLEN> text{};
+  inet_ntop(peer->sa_family, address, text.data(), text.size());
+  return text.data();
 }
 
 int socket_of(MHD_Connection* connection) {

@@ -10,17 +10,18 @@
 #include <vector>
 
 #include "base/result.h"
+#include "lockd/web/tls_credentials.h"
 
 namespace lockd::web {
+
+// A connection is closed if its TLS handshake takes longer.
+constexpr unsigned kHandshakeSeconds = 15;
 
 struct HttpOptions {
   std::string host = "127.0.0.1";  // An IP address, without brackets.
   std::uint16_t port = 0;          // 0 selects any free port.
 
-  // PEM data. The first two enable TLS, and the third enables client certificates.
-  std::string certificate;
-  std::string key;
-  std::string client_authority;
+  const CurrentCredentials* tls = nullptr;  // It is null for plain HTTP.
 };
 
 struct StopDaemon {
@@ -28,21 +29,24 @@ struct StopDaemon {
 };
 using HttpDaemon = std::unique_ptr<MHD_Daemon, StopDaemon>;
 
-// Adds the flags and settings for the address and for TLS.
+// Adds the flags and settings for the address and for TLS. With TLS, the caller must create a
+// TlsConnection for each connection.
 base::Result<HttpDaemon, std::string> start_daemon(const HttpOptions& options, unsigned flags,
                                                    MHD_AccessHandlerCallback handler, void* context,
                                                    std::vector<MHD_OptionItem> settings);
 
 std::uint16_t port_of(const HttpDaemon& daemon);
 int socket_of(MHD_Connection* connection);
+gnutls_session_t tls_session_of(MHD_Connection* connection);
+
+// Returns the IP address of the other end.
+std::string peer_of(MHD_Connection* connection);
 
 // These return an empty string if the request has no such header or query parameter.
 std::string header(MHD_Connection* connection, const char* name);
+std::string last_header(MHD_Connection* connection, const char* name);
 std::string argument(MHD_Connection* connection, const char* name);
 
 std::optional<std::string> bearer_token(MHD_Connection* connection);
-
-// Whether the peer presented a client certificate signed by the listener's CA.
-bool is_certified(MHD_Connection* connection);
 
 }  // namespace lockd::web

@@ -1,13 +1,12 @@
 #include "lockd/web/http_server.h"
 
-#include <gnutls/gnutls.h>
-#include <gnutls/x509.h>
 #include <microhttpd.h>
 
 #include <cstring>
 #include <utility>
 
 #include "lockd/web/local_user.h"
+#include "lockd/web/tls_connection.h"
 
 namespace lockd::web {
 namespace {
@@ -16,7 +15,8 @@ namespace {
 constexpr unsigned kThreads = 4;
 // The rest is for connections that have been ended, but not yet closed.
 constexpr unsigned kConnectionsMax = 2 * OpenConnections::kMax;
-constexpr unsigned kSilenceSeconds = 15;
+// libmicrohttpd counts an unfinished handshake as silence.
+constexpr unsigned kSilenceSeconds = kHandshakeSeconds;
 constexpr std::size_t kRequestBytesMax = std::size_t{32} * 1024;
 
 constexpr std::pair<const char*, const char*> kHeaders[] = {
@@ -38,11 +38,24 @@ std::string authorization(MHD_Connection* connection) {
   return text;
 }
 
-void on_connection(void* shared, MHD_Connection* connection, void**,
+// With TLS, the context of a connection owns its TlsConnection.
+void on_connection(void* self, MHD_Connection* connection, void** context,
                    MHD_ConnectionNotificationCode code) {
-  OpenConnections& connections = static_cast<HttpServer::Shared*>(shared)->connections;
-  if (code == MHD_CONNECTION_NOTIFY_STARTED) return connections.opened(socket_of(connection));
-  connections.closing(socket_of(connection));
+  auto& shared = *static_cast<HttpServer::Shared*>(self);
+  if (code == MHD_CONNECTION_NOTIFY_STARTED) {
+    if (shared.tls != nullptr)
+      *context = new TlsConnection(tls_session_of(connection), *shared.tls, Audience::readers);
+    shared.connections.opened(socket_of(connection));
+  } else {
+    shared.connections.closing(socket_of(connection));
+    delete static_cast<TlsConnection*>(*context);
+  }
+}
+
+bool is_certified(MHD_Connection* connection) {
+  auto* tls = static_cast<TlsConnection*>(
+      MHD_get_connection_info(connection, MHD_CONNECTION_INFO_SOCKET_CONTEXT)->socket_context);
+  return tls != nullptr && tls->verify_client();
 }
 
 MHD_Result send(MHD_Connection* connection, const HttpResponse& answer) {
@@ -88,25 +101,16 @@ MHD_Result handle(void* self, MHD_Connection* connection, const char* path, cons
 
 }  // namespace
 
-bool has_certificate(const std::string& pem) {
-  gnutls_x509_crt_t certificate = nullptr;
-  if (gnutls_x509_crt_init(&certificate) != GNUTLS_E_SUCCESS) return false;
-  std::string copy = pem;
-  const gnutls_datum_t text{reinterpret_cast<unsigned char*>(copy.data()),
-                            static_cast<unsigned>(copy.size())};
-  const int result = gnutls_x509_crt_import(certificate, &text, GNUTLS_X509_FMT_PEM);
-  gnutls_x509_crt_deinit(certificate);
-  return result == GNUTLS_E_SUCCESS;
-}
-
 base::Result<HttpServer, std::string> HttpServer::start(const HttpOptions& options,
                                                         Handler handler) {
   HttpServer server;
   server.shared_ = std::make_unique<Shared>();
   server.shared_->handler = std::move(handler);
+  server.shared_->tls = options.tls;
 
+  // With epoll, libmicrohttpd would retry an unfinished TLS handshake in a busy loop.
   auto daemon = start_daemon(
-      options, MHD_USE_AUTO | MHD_USE_INTERNAL_POLLING_THREAD, handle, server.shared_.get(),
+      options, MHD_USE_POLL | MHD_USE_INTERNAL_POLLING_THREAD, handle, server.shared_.get(),
       {{MHD_OPTION_THREAD_POOL_SIZE, kThreads, nullptr},
        {MHD_OPTION_CONNECTION_LIMIT, kConnectionsMax, nullptr},
        {MHD_OPTION_NOTIFY_CONNECTION, reinterpret_cast<std::intptr_t>(&on_connection),

@@ -36,9 +36,6 @@ struct HttpResponse {
   std::string body;
 };
 
-// Whether the text contains a PEM certificate.
-bool has_certificate(const std::string& pem);
-
 class HttpServer {
  public:
   using Handler = std::function<HttpResponse(const HttpRequest&)>;
@@ -51,6 +48,7 @@ class HttpServer {
   // State shared with libmicrohttpd's threads.
   struct Shared {
     Handler handler;
+    const CurrentCredentials* tls = nullptr;
     OpenConnections connections;
   };
 

@@ -29,6 +29,7 @@ constexpr Row kCounters[] = {
     {"sessions_lost", "sessions_lost_total",
      "Sessions on this node that lost locks, or were lost before the client closed them."},
     {"sessions_refused", "sessions_refused_total", "Sessions refused because a limit was reached."},
+    {"http_renewals", "http_renewals_total", "Renewals of HTTP sessions through this node."},
     {"requests_denied", "requests_denied_total", "Requests that the access rules have denied."},
     {"connections_refused", "connections_refused_total",
      "Connections refused because a limit was reached."},
@@ -134,6 +135,8 @@ void add_locks(Exposition& out, const protocol::Status& status) {
   out.gauge("sessions_orphaned",
             "Sessions whose program or daemon is gone. They expire automatically.",
             static_cast<double>(status.orphaned));
+  out.gauge("http_sessions", "HTTP sessions in the cluster.",
+            static_cast<double>(counter(status, "http_sessions")));
   out.gauge("connections", "Programs that are connected to this node.",
             static_cast<double>(counter(status, "connections_open")));
 }

@@ -68,10 +68,6 @@ using Page = HttpResponse (*)(DaemonView& view, const HttpRequest& request);
 
 const std::map<std::string_view, Page>& pages() {
   static const std::map<std::string_view, Page> all = {
-      {"/metrics",
-       [](DaemonView& view, auto&) {
-         return HttpResponse{200, kMetrics, view.metrics()};
-       }},
       {"/health/live",
        [](DaemonView& view, auto&) {
          const JsonAnswer status = view.status();
@@ -137,6 +133,7 @@ std::string Site::why_hidden(const HttpRequest& request) const {
 
 HttpResponse Site::serve(const HttpRequest& request) const {
   constexpr std::string_view kFiles = "/page/";
+  if (request.path == "/metrics") return {200, kMetrics, view_.metrics() + own_metrics_()};
   const auto page = pages().find(request.path);
   if (page != pages().end()) return page->second(view_, request);
   std::string_view name = request.path;

@@ -1,6 +1,8 @@
 // Routes requests to the page, the JSON API, the metrics and the health checks.
 #pragma once
 
+#include <functional>
+#include <string>
 #include <string_view>
 
 #include "lockd/web/access.h"
@@ -11,8 +13,11 @@ namespace lockd::web {
 
 class Site {
  public:
-  // The view must outlive this object.
-  Site(DaemonView& view, Access access) : view_(view), access_(std::move(access)) {}
+  using OwnMetrics = std::function<std::string()>;
+
+  // The view must outlive this object. /metrics adds `own_metrics` to those of the daemon.
+  Site(DaemonView& view, Access access, OwnMetrics own_metrics)
+      : view_(view), access_(std::move(access)), own_metrics_(std::move(own_metrics)) {}
 
   // Thread-safe.
   HttpResponse answer(const HttpRequest& request) const;
@@ -23,6 +28,7 @@ class Site {
 
   DaemonView& view_;
   Access access_;
+  OwnMetrics own_metrics_;
 };
 
 // Returns an embedded file of the page, or an empty string if no file has this name.

@@ -198,9 +198,9 @@ def test_an_older_daemon_reports_no_leases(start_cluster, start_job):
 def test_without_a_daemon():
     with Web("/nonexistent/lockd.sock") as web:
         check(web.get("health/live")[0] == web.get("api/v1/status")[0] == 503, "not alive")
-        check(web.get("metrics") == (200, "# HELP ringlock_up Whether the daemon is responding.\n"
-                                          "# TYPE ringlock_up gauge\nringlock_up 0\n"),
-              "monitoring hears it")
+        status, text = web.get("metrics")
+        samples = [line for line in text.splitlines() if not line.startswith(("#", "ringlock_web_"))]
+        check((status, samples) == (200, ["ringlock_up 0"]), "monitoring hears it")
 
 
 def test_who_may_ask(start_cluster):

@@ -10,17 +10,12 @@ import pytest
 
 import harness as h
 from agent_site import AgentSite, write
-from lock_api import ALICE, BOB, TOKENS, Response, certify, tls_options
+from lock_api import ALICE, BOB, TOKENS, Response, add_rule, certify, tls_options
 from web_server import WEB, Web
 
 USER = 4242
 JSON = {"Content-Type": "application/json"}
 DENIED, UNKNOWN = (403, "denied"), (401, "unauthorized")
-
-
-def add_rule(cluster, rule):
-    cluster.answer(1, "rules", "add", *rule.split())
-    cluster.await_service(cluster.nodes)
 
 
 def refusal_to_start(node, *options):

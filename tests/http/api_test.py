@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 import harness as h
-from lock_api import ALICE, BOB, await_queue
+from lock_api import ALICE, BOB, Session, await_queue, lock, release
 
 SOURCES = Path(h.ROOT) / "lockd/web/locks"
 DESCRIPTION = json.loads((SOURCES / "openapi.json").read_text())
@@ -50,14 +50,21 @@ def test_the_server_follows_the_description(method, path, web, node, start_web):
     jsonschema = pytest.importorskip("jsonschema")
     operation = OPERATIONS[method, path]
     held = web.hold("held", path="leader/campaign", value="v")
+    parameters, secret = {"id": held.first["id"]}, {}
+    in_session = path.startswith("/v1/sessions")
+    if in_session:
+        session = Session(web)
+        session.operate(lock(3, "event"), lock(1, "event"), release(3))
+        parameters = {"id": session.opened["id"], "lock": 2 if operation["operationId"] == "lockInSession" else 1}
+        secret = {"Ringlock-Secret": session.opened["secret"]}
 
     def status_of(body, headers=ALICE, server=web):
         if isinstance(body, dict) and body.get("name") == example.get("name", 0):
             body = body | {"name": secrets.token_hex()}
-        response = server.send(method, path.format(id=held.first["id"]) + "?name=held", body, headers)
+        response = server.send(method, path.format(**parameters) + "?name=held", body, headers | secret)
         schema = operation["responses"][str(response.raw.status)]["content"][response.raw.getheader("Content-Type")]["schema"]
         jsonschema.validate(response.first, schema)
-        if "id" in response.first:
+        if response.first.get("event") == "granted":
             assert server.release(response)
             jsonschema.validate(response.next_event(), schema)
         return response.raw.status
@@ -68,9 +75,10 @@ def test_the_server_follows_the_description(method, path, web, node, start_web):
     if "security" in operation:
         assert status_of(example, {}) == 200
         return
-    assert [status_of(example, {}), status_of(example, ALICE | {"Origin": "null"}), status_of(b" " * 4097)] == [401, 403, 413]
+    too_large = b" " * (32769 if path.endswith("operations") else 4097)
+    assert [status_of(example, {}), status_of(example, ALICE | {"Origin": "null"}), status_of(too_large)] == [401, 403, 413]
     without_daemon = status_of(example, server=start_web(node, socket=node.path("none")))
-    assert without_daemon == (200 if method == "DELETE" else 410 if "{id}" in path else 503)
+    assert without_daemon == (503 if in_session else 200 if method == "DELETE" else 410 if "{id}" in path else 503)
     if not request:
         return
     brief = example | {"wait_ms": 1} if "wait_ms" in example else example
@@ -78,7 +86,7 @@ def test_the_server_follows_the_description(method, path, web, node, start_web):
     bodies += [brief | {key: value} for key, schema in request["schema"]["properties"].items() for value in values_to_try(schema)]
     for body in bodies:
         is_valid = jsonschema.Draft7Validator(request["schema"]).is_valid(body)
-        assert status_of(body) in ((200, 409) if is_valid else (400,)), body
+        assert status_of(body) in ((200, 409, 422) if is_valid else (400,)), body
 
 
 def test_only_the_holder_can_release_and_may_repeat_it(web):
@@ -89,7 +97,8 @@ def test_only_the_holder_can_release_and_may_repeat_it(web):
     assert web.release(held)
     assert [held.next_event(), held.next_event()] == [{"event": "released"}, None]
     second = web.hold("a", wait_ms=0)
-    assert not web.release(held)
+    assert web.release(held)
+    assert not web.release(held, headers=BOB)
     assert web.renew(second).first["state"] == "held"
 
 
@@ -103,6 +112,15 @@ def test_a_waiter_can_be_asked_about_and_released(web, node):
     assert waiter.refusal == (410, "gone")
     web.release(held)
     web.hold("a", wait_ms=0)
+
+
+def test_only_a_holder_that_asks_is_notified(web):
+    notified, plain = web.hold("a", mode="shared", notify=True), web.hold("a", mode="shared")
+    waiter = web.take("a", headers=BOB)
+    assert notified.next_event() == {"event": "wanted"}
+    assert web.release(notified) and web.release(plain)
+    assert notified.next_event() == plain.next_event() == {"event": "released"}
+    assert waiter.first["event"] == "granted"
 
 
 @pytest.mark.parametrize("kind", [{}, {"path": "leader/campaign", "value": "v"}])

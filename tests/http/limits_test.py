@@ -2,12 +2,11 @@
 
 import contextlib
 import random
-import socket
 
 import pytest
 
 import harness as h
-from lock_api import ALICE, BOB, Response, await_queue
+from lock_api import ALICE, BOB, Response, await_queue, connect
 
 
 @pytest.fixture
@@ -18,11 +17,6 @@ def small_web(node, start_web):
     yield web
     assert web.release(held, headers=BOB)
     assert Response(web.read_url, "GET", "/health/ready").raw.status == 200
-
-
-def connect(web):
-    host, port = web.address.split(":")
-    return socket.create_connection((host, port), timeout=h.DEADLINE)
 
 
 def raw_request(body):
@@ -55,7 +49,7 @@ def test_damaged_and_abandoned_requests(small_web, node, seed):
         for _ in range(choices.randrange(3)):
             at = choices.randrange(len(request))
             request[at:at + choices.choice((0, 1, 20))] = choices.randbytes(1)
-        with connect(small_web) as connection, contextlib.suppress(ConnectionError):
+        with connect(small_web.url) as connection, contextlib.suppress(ConnectionError):
             connection.sendall(request)
     await_queue(node, "bystander", 0)
 
@@ -80,12 +74,12 @@ def test_too_many_candidates_are_refused(web, node):
 
 
 def test_clients_that_never_read_or_write_keep_nobody_out(small_web, stack):
-    deaf = stack.enter_context(connect(small_web))
+    deaf = stack.enter_context(connect(small_web.url))
     deaf.setblocking(False)
     with contextlib.suppress(BlockingIOError):
         while True:
             deaf.sendall(b"GET /v1/openapi.json HTTP/1.1\r\nHost: x\r\n\r\n" * 100)
-    silent = [stack.enter_context(connect(small_web)) for _ in range(1500)]
+    silent = [stack.enter_context(connect(small_web.url)) for _ in range(1500)]
     small_web.hold("a")
     silent[0].setblocking(False)
     assert silent[0].recv(1) == b"", "the oldest has made room"

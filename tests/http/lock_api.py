@@ -1,11 +1,13 @@
 """Runs lockd-web with its lock API, and sends plain HTTP requests to it."""
 
+import copy
 import http.client
 import json
 import os
 import re
 import secrets
 import shutil
+import socket
 import subprocess
 import urllib.parse
 
@@ -92,6 +94,72 @@ class LockWeb:
 
     def release(self, hold, **options):
         return self.send("DELETE", f"/v1/holds/{hold.first['id']}", **options).first["was_held"]
+
+
+class Session:
+    """An HTTP session, which is renewed only on request."""
+
+    def __init__(self, web, headers=ALICE, **fields):
+        def answered():
+            response = web.send("POST", "/v1/sessions", fields, headers)
+            return response.raw.status != 503 and response.first
+
+        self.web, self.opened = web, h.wait_until(answered, "the server can open a session")
+        assert "id" in self.opened, self.opened
+        self.headers = headers | {"Ringlock-Secret": self.opened["secret"]}
+
+    def at(self, web, headers=None):
+        """The same session at another server, or with other headers."""
+        other = copy.copy(self)
+        other.web, other.headers = web, self.headers | (headers or {})
+        return other
+
+    def send(self, method, path="", body=None):
+        return self.web.send(method, f"/v1/sessions/{self.opened['id']}{path}", body, self.headers)
+
+    def insist(self, *request):
+        """Repeats a request while the server is unavailable."""
+        return h.wait_until(lambda: (response := self.send(*request)).raw.status != 503 and response, "the server answers")
+
+    def operate(self, *operations, acknowledged=0):
+        answer = self.insist("POST", "/operations", {"acknowledged": acknowledged, "operations": operations}).first
+        assert "results" in answer, answer
+        return answer["results"]
+
+    def outcomes(self, *operations, **options):
+        return [result.get("state") or result["error"] for result in self.operate(*operations, **options)]
+
+    def events(self, after=0):
+        return self.insist("GET", f"/events?after={after}").first["events"]
+
+
+def lock(number, name, *flags, **fields):
+    return {"op": "lock", "lock": number, "name": name, **dict.fromkeys(flags, True), **fields}
+
+
+def keep(number, milliseconds):
+    return {"op": "keep", "lock": number, "at_least_ms": milliseconds}
+
+
+def release(number):
+    return {"op": "release", "lock": number}
+
+
+def connect(url):
+    address = urllib.parse.urlsplit(url)
+    return socket.create_connection((address.hostname, address.port), timeout=h.DEADLINE)
+
+
+def metrics(web, tls=None):
+    """All samples by their name and labels, without the common prefix."""
+    lines = Response(web.read_url, "GET", "/metrics", tls=tls).raw.read().decode().splitlines()
+    samples = (line.removeprefix("ringlock_").rsplit(" ", 1) for line in lines if not line.startswith("#"))
+    return {name: float(value) for name, value in samples}
+
+
+def add_rule(cluster, rule):
+    cluster.answer(1, "rules", "add", *rule.split())
+    cluster.await_service(cluster.nodes)
 
 
 def await_queue(cluster, name, length, node=1):

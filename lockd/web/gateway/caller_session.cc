@@ -5,10 +5,11 @@
 
 namespace lockd::web::gateway {
 
-CallerSession::CallerSession(ClientConfig config, Duration linger, Replies& replies)
+CallerSession::CallerSession(ClientConfig config, Duration linger, Replies& replies,
+                             Holds::OnRelease on_release)
     : machine_(std::move(config)),
       lookups_(machine_),
-      holds_(machine_, lookups_, replies),
+      holds_(machine_, lookups_, replies, std::move(on_release)),
       leaders_(machine_, lookups_, replies),
       arrival_(machine_, replies),
       linger_(linger) {}
@@ -21,7 +22,7 @@ void CallerSession::start(Instant now, CallId id, const Call& call) {
           holds_.start(now, id, one);
         } else if constexpr (requires { leaders_.start(now, id, one); }) {
           leaders_.start(now, id, one);
-        } else {
+        } else if constexpr (requires { arrival_.start(now, id, one); }) {
           arrival_.start(now, id, one);
         }
       },
@@ -37,9 +38,7 @@ void CallerSession::abandon(Instant now, CallId id) {
 // While the lease lasts, the daemon may come back and resume the session with its waiters.
 void CallerSession::handle_unreachable(Instant now, const std::string& reason) {
   machine_.handle_disconnected(now);
-  if (!machine_.has_lease(now))
-    refuse_pending(now, {Error::unavailable,
-                         "this server cannot reach lockd (" + reason + "); try another server"});
+  if (!machine_.has_lease(now)) refuse_pending(now, daemon_is_unreachable(reason));
 }
 
 void CallerSession::advance(Instant now) {

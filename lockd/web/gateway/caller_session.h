@@ -7,6 +7,7 @@
 
 #include "lockd/web/gateway/arrival.h"
 #include "lockd/web/gateway/calls.h"
+#include "lockd/web/gateway/channel.h"
 #include "lockd/web/gateway/holds.h"
 #include "lockd/web/gateway/leaders.h"
 #include "lockd/web/gateway/lookups.h"
@@ -19,29 +20,26 @@ using liblock::Disabled;
 using liblock::Event;
 using liblock::Refused;
 
-class CallerSession {
+class CallerSession final : public Channel {
  public:
-  // After this time without a lease, waiting callers are sent to another server.
-  static constexpr Duration kOutageMax = std::chrono::seconds(2);
-
   // The session stays open for `linger` after its last use.
-  CallerSession(ClientConfig config, Duration linger, Replies& replies);
-  CallerSession(const CallerSession&) = delete;
-  CallerSession& operator=(const CallerSession&) = delete;
+  CallerSession(ClientConfig config, Duration linger, Replies& replies,
+                Holds::OnRelease on_release);
 
-  // The owner calls advance() before start(), and after every input, also to the machine.
-  void start(Instant now, CallId id, const Call& call);
-  void abandon(Instant now, CallId id);
-  void handle_unreachable(Instant now, const std::string& reason);
-  void advance(Instant now);
-  ClientMachine& machine() { return machine_; }
+  // The call must not be a SessionCall.
+  void start(Instant now, CallId id, const Call& call) override;
+  void abandon(Instant now, CallId id) override;
+  void advance(Instant now) override;
+  std::optional<Duration> next_timeout() const override;
+  bool has_hold(const std::string& hold) const override { return holds_.contains(hold); }
 
-  std::optional<Duration> next_timeout() const;
-  bool has_hold(const std::string& hold) const { return holds_.contains(hold); }
-
-  // A session that is closing accepts no calls. One that is closed can be destroyed.
-  enum class Phase : std::uint8_t { open, closing, closed };
-  Phase phase() const { return phase_; }
+  bool wants_connection() const override { return machine_.wants_connection(); }
+  std::optional<base::Buffer> poll_transmit() override { return machine_.poll_transmit(); }
+  void handle_connected(Instant now) override { machine_.handle_connected(now); }
+  void handle_unreachable(Instant now, const std::string& reason) override;
+  void handle_bytes(Instant now, base::Bytes bytes) override { machine_.handle_bytes(now, bytes); }
+  void handle_disconnected(Instant now) override { machine_.handle_disconnected(now); }
+  Phase phase() const override { return phase_; }
 
  private:
   template <typename Event>

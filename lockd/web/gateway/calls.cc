@@ -35,4 +35,23 @@ Refusal refusal_of(CallError error) {
   return refusal_of(error == CallError::disabled ? Failure::disabled : Failure::invalid);
 }
 
+Refusal refusal_of(protocol::HttpError error, const std::string& advice) {
+  switch (error) {
+    case protocol::HttpError::invalid:
+      return {Error::invalid, advice};
+    case protocol::HttpError::denied:
+      return {Error::denied, advice};
+    case protocol::HttpError::conflict:
+      return {Error::conflict, advice};
+    case protocol::HttpError::gone:
+      return {Error::gone, advice};
+    case protocol::HttpError::limit:
+      return {Error::limit, advice};
+    case protocol::HttpError::unsupported:
+      return {Error::unsupported, advice};
+    default:
+      return {Error::unavailable, advice};
+  }
+}
+
 }  // namespace lockd::web::gateway

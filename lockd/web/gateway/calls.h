@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "liblock/client/client_machine.h"
+#include "lockd/web/gateway/session_calls.h"
 
 namespace lockd::web::gateway {
 
@@ -37,7 +38,8 @@ struct Name {
   friend auto operator<=>(const Name&, const Name&) = default;
 };
 
-// The replies are Held and later Ended, or one Refusal.
+// The replies are Held and later Ended, or one Refusal. With the flag `notify`, Wanted can come
+// between them.
 struct Take {
   std::string hold;  // A secret that names the hold in later calls.
   LockRequest lock;
@@ -70,13 +72,16 @@ struct Arrive {
   std::optional<Duration> wait;
 };
 
-using Call = std::variant<Take, Renew, Keep, Release, FindLeader, Arrive>;
+using Call = std::variant<Take, Renew, Keep, Release, FindLeader, Arrive, SessionCall>;
 
 struct Held {
   std::string hold;
   Token token{};
   Duration valid_for{};
 };
+
+// Another request waits for the lock.
+struct Wanted {};
 
 struct Ended {
   bool lost = false;
@@ -111,7 +116,8 @@ enum class Error : std::uint8_t {
   broken,
   gone,
   limit,
-  unavailable
+  unavailable,
+  unsupported
 };
 
 struct Refusal {
@@ -121,7 +127,9 @@ struct Refusal {
 
 struct Reply {
   CallId call{};
-  std::variant<Held, Ended, Renewed, Kept, Freed, Leader, Passed, Refusal> outcome;
+  std::variant<Held, Wanted, Ended, Renewed, Kept, Freed, Leader, Passed, SessionOpened,
+               SessionRenewed, SessionClosed, Results, HttpResult, Events, Refusal>
+      outcome;
   bool is_last = true;
 };
 
@@ -130,5 +138,6 @@ using Replies = std::deque<Reply>;
 // `advice` is the daemon's explanation, which may be empty.
 Refusal refusal_of(Failure failure, const std::string& advice = {});
 Refusal refusal_of(CallError error);
+Refusal refusal_of(protocol::HttpError error, const std::string& advice);
 
 }  // namespace lockd::web::gateway

@@ -1,12 +1,22 @@
 #include "lockd/web/gateway/gateway.h"
 
-#include <chrono>
 #include <vector>
+
+#include "lockd/web/gateway/caller_session.h"
+#include "lockd/web/gateway/session_relay.h"
 
 namespace lockd::web::gateway {
 namespace {
 
-constexpr Duration kSharedSessionLinger = std::chrono::seconds(60);
+// Waiters must not use up the room for renewals and releases.
+bool may_wait(const Call& call) {
+  const auto* session_call = std::get_if<SessionCall>(&call);
+  if (session_call == nullptr || std::holds_alternative<PollEvents>(*session_call)) return true;
+  const auto* operate = std::get_if<Operate>(session_call);
+  if (operate == nullptr || !operate->is_single) return false;
+  const auto* operation = std::get_if<HttpOperation>(&operate->operations.front());
+  return operation != nullptr && operation->kind == HttpOperation::Kind::lock;
+}
 
 // Returns the existing hold that the call refers to, or null if the call starts something new.
 const std::string* hold_named_in(const Call& call) {
@@ -23,7 +33,7 @@ void Gateway::start(Instant now, CallId id, const std::string& caller, const Cal
   if (const std::string* hold = hold_named_in(call)) {
     number = find_hold(now, caller, *hold);
     if (!number && std::holds_alternative<Release>(call))
-      return replies_.push_back({id, Freed{false}});
+      return replies_.push_back({id, Freed{releases_.contains(now, {caller, *hold})}});
     if (!number) return replies_.push_back({id, hold_is_gone()});
   } else {
     const auto admitted = admit(now, id, caller, call);
@@ -56,12 +66,16 @@ base::Result<SessionNumber, Refusal> Gateway::admit(Instant now, CallId id,
   if (take != nullptr && find_hold(now, caller, take->hold))
     return base::error(Refusal{
         Error::conflict, "this id is in use; release it, and choose a new id for each attempt"});
-  if (!call_quota_.has_room_for(caller))
+  if (take != nullptr) releases_.forget({caller, take->hold});
+  const bool waits = may_wait(call);
+  if (waits && !call_quota_.has_room_for(caller))
     return base::error(Refusal{Error::limit,
                                "this caller holds or waits for too many locks on this server; "
                                "release some, or raise --max-holders"});
 
-  Key key{caller, ""};
+  // The relay has a share of its own, so that the caller's streams cannot crowd it out.
+  const bool is_relayed = std::holds_alternative<SessionCall>(call);
+  Key key{is_relayed ? "sessions of " + caller : caller, ""};
   std::string label = "lockd-web for " + caller;
   if (take != nullptr && take->leader_value) {
     key.second = take->hold;
@@ -70,34 +84,43 @@ base::Result<SessionNumber, Refusal> Gateway::admit(Instant now, CallId id,
     key.second = "arrival " + std::to_string(base::value(id));
   }
   auto number = find(now, key);
-  if (!number && !session_quota_.has_room_for(caller))
+  if (!number && !session_quota_.has_room_for(key.first))
     return base::error(Refusal{Error::limit,
                                "this server has too many callers, candidates and barrier "
                                "participants; use another server"});
-  if (!number) number = open(key, label);
-  call_quota_.take(caller);
-  calls_.emplace(id, OpenCall{caller, *number});
+  if (!number) {
+    number = add(key, is_relayed ? std::make_unique<SessionRelay>(now, caller, replies_)
+                                 : new_session(key, label));
+  }
+  if (waits) call_quota_.take(caller);
+  calls_.emplace(id, OpenCall{caller, *number, waits});
   return *number;
 }
 
-SessionNumber Gateway::open(const Key& key, const std::string& label) {
+std::unique_ptr<Channel> Gateway::new_session(const Key& key, const std::string& label) {
   const bool is_shared = key.second.empty();
   ClientConfig config;
   config.instance = instance_;
   config.caller = key.first;
   config.command = label;
   config.under_rights = is_shared;  // Other nodes must see a leader at once.
+  return std::make_unique<CallerSession>(
+      std::move(config), is_shared ? kChannelLinger : Duration::zero(), replies_,
+      [this, caller = key.first](Instant now, const std::string& hold) {
+        releases_.add(now, {caller, hold});
+      });
+}
+
+SessionNumber Gateway::add(const Key& key, std::unique_ptr<Channel> channel) {
   last_session_ = SessionNumber{base::value(last_session_) + 1};
-  const Duration linger = is_shared ? kSharedSessionLinger : Duration::zero();
-  sessions_.emplace(last_session_, Entry{key, std::make_unique<CallerSession>(std::move(config),
-                                                                              linger, replies_)});
+  sessions_.emplace(last_session_, Entry{key, std::move(channel)});
   open_sessions_.emplace(key, last_session_);
   session_quota_.take(key.first);
   return last_session_;
 }
 
 void Gateway::advance(Instant now, SessionNumber number) {
-  using Phase = CallerSession::Phase;
+  using Phase = Channel::Phase;
   Entry& entry = sessions_.at(number);
   const bool was_open = entry.session->phase() == Phase::open;
   entry.session->advance(now);
@@ -114,22 +137,25 @@ void Gateway::advance(Instant now, SessionNumber number) {
   if (entry.due) timers_.emplace(*entry.due, number);
 }
 
-void Gateway::abandon(Instant now, CallId id) {
+std::optional<SessionNumber> Gateway::end_call(CallId id) {
   const auto call = calls_.extract(id);
-  if (!call) return;
-  call_quota_.give_back(call.mapped().caller);
-  const SessionNumber number = call.mapped().session;
-  if (!sessions_.contains(number)) return;  // Its last reply is still in the queue.
-  session(number).abandon(now, id);
-  advance(now, number);
+  if (!call) return std::nullopt;
+  if (call.mapped().waits) call_quota_.give_back(call.mapped().caller);
+  return call.mapped().session;
+}
+
+void Gateway::abandon(Instant now, CallId id) {
+  const auto number = end_call(id);
+  if (!number || !sessions_.contains(*number)) return;  // Its last reply may still be in the queue.
+  session(*number).abandon(now, id);
+  advance(now, *number);
 }
 
 std::optional<Reply> Gateway::poll_reply() {
   if (replies_.empty()) return std::nullopt;
   Reply reply = std::move(replies_.front());
   replies_.pop_front();
-  if (!reply.is_last) return reply;
-  if (const auto call = calls_.extract(reply.call)) call_quota_.give_back(call.mapped().caller);
+  if (reply.is_last) end_call(reply.call);
   return reply;
 }
 
@@ -139,15 +165,15 @@ std::optional<SessionNumber> Gateway::poll_changed() {
 }
 
 bool Gateway::wants_connection(SessionNumber number) {
-  return session(number).machine().wants_connection();
+  return session(number).wants_connection();
 }
 
 std::optional<base::Buffer> Gateway::poll_transmit(SessionNumber number) {
-  return session(number).machine().poll_transmit();
+  return session(number).poll_transmit();
 }
 
 void Gateway::handle_connected(Instant now, SessionNumber number) {
-  session(number).machine().handle_connected(now);
+  session(number).handle_connected(now);
   advance(now, number);
 }
 
@@ -157,12 +183,12 @@ void Gateway::handle_unreachable(Instant now, SessionNumber number, const std::s
 }
 
 void Gateway::handle_bytes(Instant now, SessionNumber number, base::Bytes bytes) {
-  session(number).machine().handle_bytes(now, bytes);
+  session(number).handle_bytes(now, bytes);
   advance(now, number);
 }
 
 void Gateway::handle_disconnected(Instant now, SessionNumber number) {
-  session(number).machine().handle_disconnected(now);
+  session(number).handle_disconnected(now);
   advance(now, number);
 }
 

@@ -1,5 +1,5 @@
 // A gateway takes locks for callers that cannot use the daemon's socket. This class finds or opens
-// the session for each call, and enforces the limits. It is pure: after each input, the driver
+// the channel for each call, and enforces the limits. It is pure: after each input, the driver
 // drains poll_changed() and poll_reply().
 #pragma once
 
@@ -12,18 +12,20 @@
 #include <string>
 #include <utility>
 
-#include "lockd/web/gateway/caller_session.h"
 #include "lockd/web/gateway/calls.h"
+#include "lockd/web/gateway/channel.h"
 #include "lockd/web/gateway/quota.h"
+#include "lockd/web/gateway/recent_releases.h"
 
 namespace lockd::web::gateway {
 
-// Each session has its own connection to the daemon.
+// The number of a channel, which has its own connection to the daemon.
 enum class SessionNumber : std::uint64_t {};
 
 class Gateway {
  public:
-  // A caller has one session, and one more for each candidate and each wait at a barrier.
+  // A caller has one channel for its HTTP sessions and one for its streams. Each stream of a
+  // candidate and each wait at a barrier needs another.
   static constexpr std::size_t kSessionsMax = 1024;
 
   // `calls_max` limits the calls that hold, wait or watch.
@@ -52,6 +54,7 @@ class Gateway {
   std::optional<Duration> next_timeout() const;
 
   std::size_t sessions() const { return sessions_.size(); }
+  std::size_t open_calls() const { return calls_.size(); }
 
  private:
   // The caller, and what the session is reserved for. The second is empty for the shared session.
@@ -59,27 +62,31 @@ class Gateway {
 
   struct Entry {
     Key key;
-    std::unique_ptr<CallerSession> session;
+    std::unique_ptr<Channel> session;
     std::optional<Duration> due{};
   };
   struct OpenCall {
     std::string caller;
     SessionNumber session{};
+    bool waits = true;  // Only such calls count towards the quota.
   };
 
-  CallerSession& session(SessionNumber number) { return *sessions_.at(number).session; }
+  Channel& session(SessionNumber number) { return *sessions_.at(number).session; }
   std::optional<SessionNumber> find(Instant now, const Key& key);
   std::optional<SessionNumber> find_hold(Instant now, const std::string& caller,
                                          const std::string& hold);
   base::Result<SessionNumber, Refusal> admit(Instant now, CallId id, const std::string& caller,
                                              const Call& call);
-  SessionNumber open(const Key& key, const std::string& label);
+  std::unique_ptr<Channel> new_session(const Key& key, const std::string& label);
+  SessionNumber add(const Key& key, std::unique_ptr<Channel> channel);
+  std::optional<SessionNumber> end_call(CallId id);
   void advance(Instant now, SessionNumber number);
 
   protocol::Instance instance_;
   Quota call_quota_;
   Quota session_quota_{kSessionsMax};
   Replies replies_;
+  RecentReleases releases_;
   SessionNumber last_session_{};
   std::map<SessionNumber, Entry> sessions_;
   std::map<Key, SessionNumber> open_sessions_;

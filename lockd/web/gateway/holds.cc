@@ -73,6 +73,7 @@ void Holds::start(Instant now, CallId call, const Release& release) {
       replies_.push_back({hold->call, Ended{false}});
     if (const auto operation = remove(now, *hold)) {
       releases_.emplace(*operation, call);
+      on_release_(now, release.hold);
       return;
     }
   }
@@ -129,6 +130,12 @@ void Holds::refuse_pending(Instant now, const Refusal& refusal) {
 void Holds::on(Instant now, const Granted& granted) {
   if (Hold* hold = find(granted.request))
     replies_.push_back({hold->call, Held{hold->secret, granted.token, promise(now, *hold)}, false});
+}
+
+void Holds::on(Instant, const liblock::Blocked& blocked) {
+  const Hold* hold = find(blocked.request);
+  if (hold != nullptr && std::holds_alternative<Holding>(hold->state))
+    replies_.push_back({hold->call, Wanted{}, false});
 }
 
 void Holds::on(Instant now, const Failed& failed) {

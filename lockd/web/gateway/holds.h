@@ -2,6 +2,7 @@
 // promised for each, and frees none earlier unless the caller releases it [safety rules 75 to 77].
 #pragma once
 
+#include <functional>
 #include <map>
 #include <optional>
 #include <set>
@@ -25,8 +26,14 @@ using liblock::Released;
 
 class Holds {
  public:
-  Holds(ClientMachine& machine, Lookups& lookups, Replies& replies)
-      : machine_(machine), lookups_(lookups), replies_(replies) {}
+  // It is called with the id of each hold that lasted until its release.
+  using OnRelease = std::function<void(Instant, const std::string&)>;
+
+  Holds(ClientMachine& machine, Lookups& lookups, Replies& replies, OnRelease on_release)
+      : machine_(machine),
+        lookups_(lookups),
+        replies_(replies),
+        on_release_(std::move(on_release)) {}
 
   void start(Instant now, CallId call, const Take& take);
   void start(Instant now, CallId call, const Renew& renew);
@@ -41,6 +48,7 @@ class Holds {
 
   void on(Instant now, const Granted& granted);
   void on(Instant now, const Failed& failed);
+  void on(Instant now, const liblock::Blocked& blocked);
   void on(Instant now, const GrantLost& lost);
   void on(Instant now, const Released& released);
   void on(Instant now, const Done& done);
@@ -84,6 +92,7 @@ class Holds {
   ClientMachine& machine_;
   Lookups& lookups_;
   Replies& replies_;
+  OnRelease on_release_;
   std::map<CallId, Hold> holds_;
   std::map<std::string, CallId> by_secret_;
   std::map<RequestId, CallId> by_request_;

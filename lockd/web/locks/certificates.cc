@@ -1,5 +1,7 @@
 #include "lockd/web/locks/certificates.h"
 
+#include <gnutls/x509.h>
+
 #include <array>
 #include <span>
 #include <vector>
@@ -33,27 +35,15 @@ struct PeerChain {
 
 }  // namespace
 
-CallerCertificates::CallerCertificates(const std::string& read_authority) {
-  CHECK(gnutls_x509_trust_list_init(&readers_, 0) == 0);
-  std::string pem = read_authority;
-  const gnutls_datum_t text{reinterpret_cast<unsigned char*>(pem.data()),
-                            static_cast<unsigned>(pem.size())};
-  if (!pem.empty())
-    gnutls_x509_trust_list_add_trust_mem(readers_, &text, nullptr, GNUTLS_X509_FMT_PEM, 0, 0);
-}
-
-CallerCertificates::~CallerCertificates() {
-  gnutls_x509_trust_list_deinit(readers_, 1);
-}
-
-std::optional<CertifiedName> CallerCertificates::identify(MHD_Connection* connection) const {
-  if (!is_certified(connection)) return std::nullopt;
-  PeerChain chain(static_cast<gnutls_session_t>(
-      MHD_get_connection_info(connection, MHD_CONNECTION_INFO_GNUTLS_SESSION)->tls_session));
+std::optional<CertifiedName> identify_caller(TlsConnection& connection) {
+  if (!connection.verify_client()) return std::nullopt;
+  PeerChain chain(connection.session());
   if (!chain.is_valid || chain.certificates.empty()) return std::nullopt;
+  gnutls_x509_trust_list_t readers = nullptr;
+  gnutls_certificate_get_trust_list(connection.credentials().handle(Audience::readers), &readers);
   unsigned status = 0;
   const int error = gnutls_x509_trust_list_verify_crt(
-      readers_, chain.certificates.data(), static_cast<unsigned>(chain.certificates.size()), 0,
+      readers, chain.certificates.data(), static_cast<unsigned>(chain.certificates.size()), 0,
       &status, nullptr);
   if (error != 0 || (status & GNUTLS_CERT_SIGNER_NOT_FOUND) == 0) return std::nullopt;
 

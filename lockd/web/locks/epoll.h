@@ -23,6 +23,7 @@ class Epoll {
   void change(int socket, std::uint32_t events, std::uint64_t number) {
     control(EPOLL_CTL_MOD, socket, events, number);
   }
+  void remove(int socket) { control(EPOLL_CTL_DEL, socket, 0, 0); }
 
   // Does not wait. The result is valid until the next call.
   std::span<const epoll_event> ready() {

@@ -11,6 +11,7 @@
 
 #include "base/os/clocks.h"
 #include "liblock/api/defaults.h"
+#include "lockd/web/locks/errors.h"
 #include "lockd/web/locks/requests.h"
 #include "lockd/web/locks/responses.h"
 #include "lockd/web/site.h"
@@ -21,6 +22,8 @@ namespace {
 // The sessions at the daemon and the other listener need these descriptors.
 constexpr std::size_t kReservedDescriptors = gateway::Gateway::kSessionsMax + 640;
 constexpr std::size_t kSpareConnections = 512;
+
+constexpr base::Duration kReadinessPollInterval = std::chrono::milliseconds(5);
 
 // Raises the limit of open files as far as it goes. A holder needs a second connection to renew.
 std::size_t connections_for(std::size_t holders) {
@@ -41,6 +44,12 @@ bool may_be_from_page(const ApiRequest& request) {
          !request.header("Content-Type").starts_with("application/json");
 }
 
+bool wants_heartbeats(const ApiRequest& request, const gateway::Call& call) {
+  return (std::holds_alternative<gateway::Take>(call) ||
+          std::holds_alternative<gateway::Arrive>(call)) &&
+         request.header("Ringlock-Heartbeats") == "1";
+}
+
 }  // namespace
 
 base::Result<std::unique_ptr<LockService>, liblock::reports::Failure> LockService::start(
@@ -48,14 +57,6 @@ base::Result<std::unique_ptr<LockService>, liblock::reports::Failure> LockServic
   const auto wrong = [](std::string message) {
     return base::error(liblock::reports::Failure{liblock::reports::kConfig, std::move(message)});
   };
-  const std::string& authority = options.http.client_authority;
-  if (!authority.empty() && !has_certificate(authority))
-    return wrong(
-        "the --caller-ca file contains no certificate; specify the CA certificate in PEM format");
-  if (!authority.empty() && authority == options.read_authority)
-    return wrong(
-        "certificates signed by --client-ca are for read-only access; use a different CA for "
-        "--caller-ca");
   auto sockets = liblock::socket_paths(options.socket.c_str());
   if (!sockets)
     return wrong("the path of lockd's socket is too long; specify a shorter one with --socket");
@@ -73,7 +74,7 @@ base::Result<std::unique_ptr<LockService>, liblock::reports::Failure> LockServic
                  "lockd-web: the limit on open files allows only %zu holders; raise it to reach "
                  "--max-holders\n",
                  limited.holders_max);
-  if (options.http.certificate.empty() && !is_loopback(options.http.host))
+  if (options.http.tls == nullptr && !is_loopback(options.http.host))
     std::fputs(
         "lockd-web: warning: tokens cross the network unencrypted; use --certificate and --key\n",
         stderr);
@@ -83,10 +84,11 @@ base::Result<std::unique_ptr<LockService>, liblock::reports::Failure> LockServic
 LockService::LockService(const LockOptions& options, std::vector<std::string> sockets,
                          std::size_t connections)
     : options_(options),
-      certificates_(options.read_authority),
+      metrics_(connections, options.holders_max),
+      readiness_(options.socket),
       gateway_(liblock::draw_instance().value(), options.holders_max),
       sockets_(gateway_, std::move(sockets)),
-      server_(*this, certificates_, {connections, options.caller_timeout_seconds}) {}
+      server_(*this, metrics_, {connections, options.caller_timeout_seconds}) {}
 
 base::Result<void, std::string> LockService::load_callers() {
   if (options_.callers_file.empty()) return {};
@@ -101,11 +103,13 @@ base::Result<void, std::string> LockService::load_callers() {
 }
 
 void LockService::run() {
-  std::array<pollfd, 3> sources{{{sockets_.descriptor(), POLLIN, 0},
+  std::array<pollfd, 4> sources{{{sockets_.descriptor(), POLLIN, 0},
                                  {server_.hang_up_descriptor(), POLLIN, 0},
+                                 {server_.handshake_descriptor(), POLLIN, 0},
                                  {server_.descriptor(), POLLIN, 0}}};
   for (;;) {
     base::Duration wait = server_.idle_time();
+    if (readiness_.is_busy()) wait = std::min(wait, kReadinessPollInterval);
     if (const auto due = gateway_.next_timeout())
       wait = std::clamp(*due - base::read_clocks().boot, base::Duration::zero(), wait);
     poll(sources.data(), sources.size(),
@@ -117,6 +121,9 @@ void LockService::run() {
     server_.run();
     sockets_.flush();
     send_replies();
+    while (const auto ready = readiness_.poll_response())
+      server_.respond(ready->first, ready->second);
+    metrics_.set_load(server_.connections(), gateway_.open_calls());
   }
 }
 
@@ -125,25 +132,43 @@ void LockService::send_replies() {
     server_.respond(reply->call, response_to(*reply));
 }
 
-bool LockService::on_request(CallId id, const ApiRequest& request) {
-  if ((request.method == "GET" || request.method == "HEAD") && is_public_path(request.path)) {
-    server_.respond(
-        id, {200, std::string(request.path == "/health" ? "{}\n" : file_named("openapi.json"))});
+bool LockService::is_from_caller(const ApiRequest& request) {
+  return authenticate(request).has_value();
+}
+
+// Returns false if the path needs credentials.
+bool LockService::serve_public(CallId id, std::string_view path) {
+  if (path == kHealthPath) {
+    server_.respond(id, {200, "{}\n"});
+  } else if (path == kReadyPath) {
+    readiness_.ask(id);
+  } else if (path == kOpenApiPath) {
+    server_.respond(id, {200, std::string(file_named("openapi.json"))});
+  } else {
     return false;
   }
+  return true;
+}
+
+StreamingServer::Handling LockService::on_request(CallId id, const ApiRequest& request) {
+  StreamingServer::Handling handling{route_of(request)};
+  if (serve_public(id, handling.route.path)) return handling;
   const auto caller = authenticate(request);
+  handling.is_authenticated = caller.has_value();
   if (!caller) {
     server_.respond(id, caller.error());
   } else if (const auto call = parse_request(request); !call) {
     server_.respond(id, call.error());
   } else {
+    handling.wants_heartbeats = wants_heartbeats(request, *call);
     gateway_.start(base::read_clocks(), id, *caller, *call);
     send_replies();
   }
-  return caller.has_value();
+  return handling;
 }
 
 void LockService::on_end(CallId id) {
+  readiness_.abandon(id);
   gateway_.abandon(base::read_clocks(), id);
 }
 

@@ -12,8 +12,10 @@
 #include "base/result.h"
 #include "liblock/reports/failure.h"
 #include "lockd/web/gateway/gateway.h"
+#include "lockd/web/locks/api_metrics.h"
 #include "lockd/web/locks/callers.h"
 #include "lockd/web/locks/daemon_sockets.h"
+#include "lockd/web/locks/readiness.h"
 #include "lockd/web/locks/streaming_server.h"
 
 namespace lockd::web {
@@ -25,9 +27,8 @@ struct LockOptions {
   std::size_t holders_max = 50'000;
   int caller_timeout_seconds = 10;
 
-  // These credentials allow reading, and must never name a caller.
+  // This token allows reading, and must never name a caller.
   std::string read_token;
-  std::string read_authority;
 };
 
 class LockService : private StreamingServer::Listener {
@@ -36,6 +37,7 @@ class LockService : private StreamingServer::Listener {
       const LockOptions& options);
 
   std::uint16_t port() const { return server_.port(); }
+  const ApiMetrics& metrics() const { return metrics_; }
 
   // Serves until the process ends.
   [[noreturn]] void run();
@@ -49,15 +51,18 @@ class LockService : private StreamingServer::Listener {
   LockService(const LockOptions& options, std::vector<std::string> sockets,
               std::size_t connections);
 
-  bool on_request(CallId id, const ApiRequest& request) override;
+  bool is_from_caller(const ApiRequest& request) override;
+  StreamingServer::Handling on_request(CallId id, const ApiRequest& request) override;
   void on_end(CallId id) override;
   base::Result<std::string, ApiResponse> authenticate(const ApiRequest& request);
+  bool serve_public(CallId id, std::string_view path);
   void send_replies();
 
   const LockOptions options_;
   std::mutex callers_mutex_;
   Callers callers_;
-  CallerCertificates certificates_;
+  ApiMetrics metrics_;
+  Readiness readiness_;
   gateway::Gateway gateway_;
   DaemonSockets sockets_;
   StreamingServer server_;

@@ -1,4 +1,4 @@
-// Checks a request to the lock API, and turns it into a call of the gateway.
+// Finds the route of a request to the lock API, and turns it into a call of the gateway.
 #pragma once
 
 #include "base/result.h"
@@ -8,9 +8,13 @@
 namespace lockd::web {
 
 // The server answers GET and HEAD for these paths itself, without authentication.
-bool is_public_path(std::string_view path);
+constexpr std::string_view kHealthPath = "/health";
+constexpr std::string_view kReadyPath = "/health/ready";
+constexpr std::string_view kOpenApiPath = "/v1/openapi.json";
 
-// The error is the response to send. A request for a lock without an id gets a random one.
+RouteName route_of(const ApiRequest& request);
+
+// The error is the response to send.
 base::Result<gateway::Call, ApiResponse> parse_request(const ApiRequest& request);
 
 }  // namespace lockd::web

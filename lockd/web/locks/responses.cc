@@ -3,6 +3,9 @@
 #include <chrono>
 #include <nlohmann/json.hpp>
 
+#include "lockd/web/locks/errors.h"
+#include "lockd/web/locks/session_responses.h"
+
 namespace lockd::web {
 namespace {
 
@@ -30,6 +33,10 @@ ApiResponse object_of(const std::string& fields) {
 ApiResponse encode(const gateway::Held& held) {
   return object_of(R"("event":"granted","id":")" + held.hold + R"(","token":")" +
                    std::to_string(base::value(held.token)) + "\"," + valid_ms(held.valid_for));
+}
+
+ApiResponse encode(const gateway::Wanted&) {
+  return object_of(R"("event":"wanted")");
 }
 
 ApiResponse encode(const gateway::Ended& ended) {
@@ -61,28 +68,11 @@ ApiResponse encode(const gateway::Passed& passed) {
 }
 
 ApiResponse encode(const gateway::Refusal& refusal) {
-  using enum gateway::Error;
-  switch (refusal.error) {
-    case invalid:
-      return error_response(400, "invalid", refusal.message);
-    case denied:
-      return error_response(403, "denied", refusal.message);
-    case busy:
-      return error_response(409, "busy", refusal.message);
-    case timeout:
-      return error_response(409, "timeout", refusal.message);
-    case conflict:
-      return error_response(409, "conflict", refusal.message);
-    case broken:
-      return error_response(409, "broken", refusal.message);
-    case gone:
-      return error_response(410, "gone", refusal.message);
-    case limit:
-      return error_response(429, "limit", refusal.message);
-    case unavailable:
-      break;
-  }
-  return error_response(503, "unavailable", refusal.message);
+  return error_response(refusal);
+}
+
+ApiResponse encode(const auto& session_reply) {
+  return {200, session_json(session_reply) + '\n'};
 }
 
 }  // namespace
@@ -92,10 +82,6 @@ ApiResponse response_to(const gateway::Reply& reply) {
       std::visit([](const auto& outcome) { return encode(outcome); }, reply.outcome);
   response.is_last = reply.is_last;
   return response;
-}
-
-ApiResponse error_response(unsigned status, const char* error, const std::string& message) {
-  return {status, line_of({{"error", error}, {"message", message}})};
 }
 
 }  // namespace lockd::web

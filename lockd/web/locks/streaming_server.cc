@@ -28,6 +28,9 @@ constexpr std::size_t kDiscardedBytesMax = std::size_t{16} * 1024 * 1024;
 // Proxies close a response that is silent for about a minute.
 constexpr std::uint64_t kHeartbeatSeconds = 20;
 
+// A request that is refused promptly gets the status of its error, even if it asks for heartbeats.
+constexpr std::uint64_t kQuietSeconds = 4;
+
 // The kernel of a paused client answers these probes. A machine that has vanished does not.
 bool detect_vanishing(int socket, int seconds) {
   const auto set = [socket](int level, int option, int value) {
@@ -40,6 +43,7 @@ bool detect_vanishing(int socket, int seconds) {
 }  // namespace
 
 base::Result<void, std::string> StreamingServer::listen(const HttpOptions& options) {
+  tls_ = options.tls;
   const auto connections = static_cast<std::intptr_t>(limits_.connections + kClosingConnectionsMax);
   auto daemon = start_daemon(
       options, MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME, on_bytes, this,
@@ -58,6 +62,7 @@ int StreamingServer::descriptor() const {
 }
 
 base::Duration StreamingServer::idle_time() const {
+  if (handshakes_.has_ready()) return base::Duration::zero();
   constexpr MHD_UNSIGNED_LONG_LONG kLongest = 500;  // No second may pass without its heartbeats.
   MHD_UNSIGNED_LONG_LONG milliseconds = kLongest;
   MHD_get_timeout(daemon_.get(), &milliseconds);
@@ -66,16 +71,20 @@ base::Duration StreamingServer::idle_time() const {
 
 void StreamingServer::run() {
   send_heartbeats();
+  handshakes_.resume_ready();
   MHD_run(daemon_.get());
+  handshakes_.suspend_unfinished();
 }
 
-// Each second serves a part of the streams, so that renewals never wait behind all of them.
 void StreamingServer::send_heartbeats() {
   const auto second =
       static_cast<std::uint64_t>(base::read_clocks().boot / std::chrono::seconds(1));
   if (std::exchange(heartbeat_second_, second) == second) return;
   for (const auto& [id, connection] : exchanges_) {
-    if ((base::value(id) + second) % kHeartbeatSeconds == 0 && connection->exchange->is_stream)
+    Exchange& exchange = *connection->exchange;
+    if (second < exchange.heartbeat_second) continue;
+    exchange.heartbeat_second = second + kHeartbeatSeconds;
+    if (exchange.output ? exchange.is_stream : exchange.handling.wants_heartbeats)
       respond(id, {200, "{\"event\":\"heartbeat\"}\n", false});
   }
 }
@@ -87,6 +96,7 @@ void StreamingServer::on_connection(void* self, MHD_Connection* handle, void**,
   const auto found = server.connections_.find(socket_of(handle));
   server.end_exchange(found->second);
   server.idle_.remove(found->second.idle_place);
+  server.handshakes_.remove(found->second.handshake);
   server.connections_.erase(found);
 }
 
@@ -96,6 +106,10 @@ void StreamingServer::accept(MHD_Connection* handle) {
   }
   const int socket = socket_of(handle);
   Connection& connection = connections_[socket] = {handle, socket, idle_.add(socket, false)};
+  if (tls_ != nullptr) {
+    connection.tls.emplace(tls_session_of(handle), *tls_, Audience::callers);
+    connection.handshake = handshakes_.add(handle);
+  }
   if (!detect_vanishing(socket, limits_.caller_timeout_seconds) ||
       !hang_ups_.add(socket, EPOLLRDHUP | EPOLLONESHOT, static_cast<std::uint64_t>(socket)))
     drop(connection);
@@ -144,38 +158,60 @@ MHD_Result StreamingServer::on_bytes(void* self, MHD_Connection* handle, const c
     if (std::strtoull(length.c_str(), nullptr, 10) <= kDiscardedBytesMax) return MHD_YES;
     exchange.body_bytes = kDiscardedBytesMax;
   } else if (const std::size_t count = std::exchange(*size, 0); count > 0) {
-    exchange.body_bytes += count;
-    if (exchange.body_bytes <= kApiBodyBytesMax) exchange.body.append(body, count);
+    server.add_to_body(connection, {body, count});
     return exchange.body_bytes <= kDiscardedBytesMax ? MHD_YES : MHD_NO;
   }
   if (!std::exchange(exchange.is_dispatched, true)) server.dispatch(connection, method, path);
-  if (exchange.output) return begin_response(connection);
+  if (exchange.output) return server.begin_response(connection);
   if (connection.is_gone) return MHD_NO;
   connection.is_suspended = true;
   MHD_suspend_connection(handle);
   return MHD_YES;
 }
 
-void StreamingServer::dispatch(Connection& connection, const char* method, const char* path) {
+void StreamingServer::add_to_body(Connection& connection, std::string_view part) {
   Exchange& exchange = *connection.exchange;
+  const bool was_small = exchange.body_bytes <= kApiBodyBytesMax;
+  exchange.body_bytes += part.size();
+  if (was_small && exchange.body_bytes > kApiBodyBytesMax &&
+      listener_.is_from_caller(request_of(connection, part)))
+    exchange.body_bytes_max = kBatchBytesMax;
+  if (exchange.body_bytes <= exchange.body_bytes_max) exchange.body += part;
+}
+
+ApiRequest StreamingServer::request_of(Connection& connection, std::string_view body) {
   MHD_Connection* handle = connection.handle;
-  const std::string body = std::exchange(exchange.body, {});
   ApiRequest request;
-  request.method = method;
-  request.path = path;
   request.body = body;
-  request.is_too_large = exchange.body_bytes > kApiBodyBytesMax;
   request.token = bearer_token(handle);
   request.header = [handle](const char* name) { return header(handle, name); };
+  request.last_header = [handle](const char* name) { return last_header(handle, name); };
   request.argument = [handle](const char* name) { return argument(handle, name); };
-  if (!request.token && !connection.certified)
-    connection.certified = certificates_.identify(handle);
+  request.peer = [handle] { return peer_of(handle); };
+  if (request.token || !connection.tls) return request;
+  if (!connection.certified || connection.tls->is_outdated())
+    connection.certified = identify_caller(*connection.tls);
   if (connection.certified && std::time(nullptr) <= connection.certified->expires)
     request.certified_name = connection.certified->name;
+  return request;
+}
+
+void StreamingServer::dispatch(Connection& connection, const char* method, const char* path) {
+  Exchange& exchange = *connection.exchange;
+  const std::string body = std::exchange(exchange.body, {});
+  ApiRequest request = request_of(connection, body);
+  request.method = method;
+  request.path = path;
+  request.is_too_large = exchange.body_bytes > exchange.body_bytes_max;
+  // Each second serves a part of the streams, so that renewals never wait behind all of them.
+  exchange.heartbeat_second = heartbeat_second_ + kQuietSeconds +
+                              base::value(exchange.id) % (kHeartbeatSeconds - kQuietSeconds);
   exchanges_.emplace(exchange.id, &connection);
-  connection.is_authenticated = listener_.on_request(exchange.id, request);
+  exchange.handling = listener_.on_request(exchange.id, request);
+  connection.is_authenticated = exchange.handling.is_authenticated;
   // A client that does not read a finished response is as good as idle.
-  if (!exchange.output || exchange.is_stream) idle_.remove(connection.idle_place);
+  if (connection.is_authenticated && (!exchange.output || exchange.is_stream))
+    idle_.remove(connection.idle_place);
 }
 
 void StreamingServer::respond(CallId id, const ApiResponse& response) {
@@ -211,7 +247,8 @@ MHD_Result StreamingServer::begin_response(Connection& connection) {
   if (is_stream) MHD_add_response_header(response, "X-Accel-Buffering", "no");
   if (output.status == MHD_HTTP_UNAUTHORIZED)
     MHD_add_response_header(response, "WWW-Authenticate", "Bearer");
-  if (output.allow != nullptr) MHD_add_response_header(response, "Allow", output.allow);
+  if (!output.allow.empty()) MHD_add_response_header(response, "Allow", output.allow.c_str());
+  metrics_.count_response(connection.exchange->handling.route, output.status);
   const MHD_Result queued = MHD_queue_response(connection.handle, output.status, response);
   MHD_destroy_response(response);
   return queued;

@@ -12,9 +12,11 @@
 #include "base/time.h"
 #include "lockd/web/gateway/calls.h"
 #include "lockd/web/http_daemon.h"
+#include "lockd/web/locks/api_metrics.h"
 #include "lockd/web/locks/certificates.h"
 #include "lockd/web/locks/epoll.h"
 #include "lockd/web/locks/exchange.h"
+#include "lockd/web/locks/handshakes.h"
 #include "lockd/web/locks/idle_connections.h"
 
 namespace lockd::web {
@@ -23,13 +25,22 @@ class StreamingServer {
  public:
   using CallId = gateway::CallId;
 
+  struct Handling {
+    RouteName route;
+    bool is_authenticated = false;
+    bool wants_heartbeats = false;  // A heartbeat may precede the first response.
+  };
+
   // The server calls these only from run().
   class Listener {
    public:
     virtual ~Listener() = default;
 
-    // Calls respond() now or later. Returns whether the request came from a known caller.
-    virtual bool on_request(CallId id, const ApiRequest& request) = 0;
+    // Only a known caller may send more than kApiBodyBytesMax. The body is still incomplete.
+    virtual bool is_from_caller(const ApiRequest& request) = 0;
+
+    // Calls respond() now or later.
+    virtual Handling on_request(CallId id, const ApiRequest& request) = 0;
 
     // The response is complete, or the client is gone.
     virtual void on_end(CallId id) = 0;
@@ -40,18 +51,20 @@ class StreamingServer {
     int caller_timeout_seconds = 0;
   };
 
-  StreamingServer(Listener& listener, const CallerCertificates& certificates, Limits limits)
-      : listener_(listener), certificates_(certificates), limits_(limits) {}
+  StreamingServer(Listener& listener, ApiMetrics& metrics, Limits limits)
+      : listener_(listener), metrics_(metrics), limits_(limits) {}
 
   base::Result<void, std::string> listen(const HttpOptions& options);
   std::uint16_t port() const { return port_of(daemon_); }
+  std::size_t connections() const { return connections_.size(); }
 
   // Does nothing if the client is gone.
   void respond(CallId id, const ApiResponse& response);
 
-  // Call run() when descriptor() is readable or idle_time() has passed, and end_closed() before it
+  // Call run() when a descriptor is readable or idle_time() has passed, and end_closed() before it
   // when hang_up_descriptor() is readable.
   int descriptor() const;
+  int handshake_descriptor() const { return handshakes_.descriptor(); }
   int hang_up_descriptor() const { return hang_ups_.descriptor(); }
   base::Duration idle_time() const;
   void end_closed();
@@ -62,6 +75,9 @@ class StreamingServer {
     CallId id{};
     std::string body{};
     std::size_t body_bytes = 0;  // This includes the bytes that were too many to keep.
+    std::size_t body_bytes_max = kApiBodyBytesMax;
+    Handling handling{};
+    std::uint64_t heartbeat_second = 0;
     bool is_dispatched = false;
     bool is_stream = false;
     std::optional<ApiResponse> output{};  // Its line is what has not been sent yet.
@@ -74,6 +90,8 @@ class StreamingServer {
     bool is_suspended = false;
     bool is_corked = false;
     bool is_gone = false;
+    Handshakes::Id handshake{};
+    std::optional<TlsConnection> tls{};
     std::optional<CertifiedName> certified{};
     std::optional<Exchange> exchange{};
   };
@@ -88,17 +106,21 @@ class StreamingServer {
   static ssize_t read_stream(void* connection, std::uint64_t position, char* to, std::size_t room);
 
   void accept(MHD_Connection* handle);
+  void add_to_body(Connection& connection, std::string_view part);
+  static ApiRequest request_of(Connection& connection, std::string_view body);
   void dispatch(Connection& connection, const char* method, const char* path);
   void end_exchange(Connection& connection);
-  static MHD_Result begin_response(Connection& connection);
+  MHD_Result begin_response(Connection& connection);
   static void cork(Connection& connection, bool on);
   static void resume(Connection& connection);
   static void drop(Connection& connection);
   void send_heartbeats();
 
   Listener& listener_;
-  const CallerCertificates& certificates_;
+  ApiMetrics& metrics_;
   Limits limits_;
+  const CurrentCredentials* tls_ = nullptr;
+  Handshakes handshakes_;
   Epoll hang_ups_;  // libmicrohttpd does not watch a suspended connection.
   IdleConnections idle_;
   std::map<int, Connection> connections_;

@@ -171,6 +171,22 @@ groups:
           summary: "lockd on {{ $labels.instance }} could not reload its configuration or its keys"
           description: "lockd would fail to restart with these files. Fix the error shown in its log, then reload it."
 
+      - alert: RinglockWebReloadFailed
+        expr: ringlock_web_reload_failed == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "lockd-web on {{ $labels.instance }} could not reload its certificates or its callers"
+          description: "lockd-web would fail to restart with these files. Fix the error shown in its log, then reload it."
+
+      - alert: RinglockWebCertificateExpires
+        expr: ringlock_web_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        for: 2h
+        labels: {severity: warning}
+        annotations:
+          summary: "The certificate of lockd-web on {{ $labels.instance }} expires within 14 days"
+          description: "Renew the certificate, then reload lockd-web."
+
       - alert: RinglockAgentCertificateExpires
         expr: ringlock_agent_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         for: 2h

@@ -100,6 +100,8 @@ tests:
       - {series: 'ringlock_network_link_broken{instance="b",member="2",link="2"}', values: "1x430"}
       - {series: 'ringlock_other_cluster_heard{instance="b"}', values: "1x430"}
       - {series: 'ringlock_reload_failed{instance="b"}', values: "1x430"}
+      - {series: 'ringlock_web_reload_failed{instance="b"}', values: "1x430"}
+      - {series: 'ringlock_web_certificate_expiry_timestamp_seconds{instance="b"}', values: "86400x430"}
       - {series: 'ringlock_agent_certificate_expiry_timestamp_seconds{instance="b"}', values: "86400x430"}
       - {series: 'ringlock_agents_refused_total{instance="b"}', values: "0+60x430"}
       - {series: 'ringlock_record_write_failures_total{instance="b"}', values: "0+1x430"}
@@ -144,3 +146,5 @@ tests:
           - {labels: '{alertname="RinglockStrangeDatagrams"}', value: 1}
           - {labels: '{alertname="RinglockTwoClusters"}', value: 1}
           - {labels: '{alertname="RinglockVersionsDiffer"}', value: 1}
+          - {labels: '{alertname="RinglockWebCertificateExpires"}', value: 1}
+          - {labels: '{alertname="RinglockWebReloadFailed"}', value: 1}

@@ -8,15 +8,13 @@
 #include <CLI/CLI.hpp>
 #include <cstdio>
 #include <cstdlib>
-#include <fstream>
-#include <iterator>
-#include <optional>
 #include <string>
 #include <thread>
 
 #include "base/os/secret_file.h"
 #include "liblock/reports/failure.h"
 #include "lockd/web/locks/lock_service.h"
+#include "lockd/web/program/reloader.h"
 #include "lockd/web/site.h"
 
 namespace {
@@ -27,30 +25,17 @@ struct Options {
   std::string listen = "127.0.0.1:7080";
   std::string socket;
   std::string token_file;
-  std::string certificate;
-  std::string key;
-  std::string client_authority;
+  web::TlsPaths tls;
   std::vector<std::string> names;
   std::string lock_listen = "127.0.0.1:7081";
-  std::string caller_authority;
   web::LockOptions locks;
 
-  bool serves_locks() const { return !locks.callers_file.empty() || !caller_authority.empty(); }
+  bool serves_locks() const { return !locks.callers_file.empty() || !tls.caller_authority.empty(); }
 };
 
 int fail(int code, const std::string& text) {
   std::fprintf(stderr, "lockd-web: %s\n", text.c_str());
   return code;
-}
-
-// The whole file; none, after a word about it, if it can not be read. No name: no text.
-std::optional<std::string> text_in(const std::string& path) {
-  if (path.empty()) return "";
-  std::ifstream file(path, std::ios::binary);
-  std::string text(std::istreambuf_iterator<char>(file), {});
-  if (file && !text.empty()) return text;
-  fail(liblock::reports::kConfig, path + " cannot be read or is empty");
-  return std::nullopt;
 }
 
 // It is no error, because such files have always been accepted here.
@@ -65,11 +50,13 @@ void warn_if_others_can_write(const std::string& path) {
 
 // Everything is there, and not more is open than people want.
 std::string wrong_with(const Options& options, const web::HttpOptions& http) {
-  const bool tls = !options.certificate.empty();
-  if (tls != !options.key.empty()) return "--certificate and --key must be used together";
-  if (!options.client_authority.empty() && !tls) return "--client-ca needs --certificate and --key";
-  if (!options.caller_authority.empty() && !tls) return "--caller-ca needs --certificate and --key";
-  const bool guarded = !options.token_file.empty() || !options.client_authority.empty();
+  const bool tls = !options.tls.certificate.empty();
+  if (tls != !options.tls.key.empty()) return "--certificate and --key must be used together";
+  if (!options.tls.reader_authority.empty() && !tls)
+    return "--client-ca needs --certificate and --key";
+  if (!options.tls.caller_authority.empty() && !tls)
+    return "--caller-ca needs --certificate and --key";
+  const bool guarded = !options.token_file.empty() || !options.tls.reader_authority.empty();
   if (!web::is_loopback(http.host) && !guarded) {
     return "anyone who can reach " + http.host +
            " could read the names of all locks and programs; use --token-file or --client-ca, or "
@@ -90,16 +77,16 @@ bool read_address(const std::string& text, web::HttpOptions& http) {
 
 std::string url_of(const web::HttpOptions& http, std::uint16_t port) {
   const bool ipv6 = http.host.find(':') != std::string::npos;
-  return (http.certificate.empty() ? "http://" : "https://") +
+  return (http.tls == nullptr ? "http://" : "https://") +
          (ipv6 ? "[" + http.host + "]" : http.host) + ":" + std::to_string(port);
 }
 
 void add_lock_options(CLI::App& app, Options& options) {
   app.add_option("--callers", options.locks.callers_file,
                  "Serve the lock API to the callers listed in this file, one name and token "
-                 "per line. SIGHUP reloads the file")
+                 "per line")
       ->type_name("FILE");
-  app.add_option("--caller-ca", options.caller_authority,
+  app.add_option("--caller-ca", options.tls.caller_authority,
                  "Serve the lock API to clients with a certificate signed by this CA (PEM). The "
                  "common name is the caller's name")
       ->type_name("FILE");
@@ -116,38 +103,39 @@ void add_lock_options(CLI::App& app, Options& options) {
       ->check(CLI::Range(2, 3600));
 }
 
-int serve(const Options& options, const web::HttpOptions& http, const web::Access& access) {
+int serve(const Options& options, const web::HttpOptions& http, const web::Access& access,
+          web::Reloader& reloader) {
   web::DaemonView view(liblock::reports::socket_in_use(options.socket));
-  const web::Site site(view, access);
   sigset_t end;
   sigemptyset(&end);
   sigaddset(&end, SIGTERM);
   sigaddset(&end, SIGINT);
-  if (options.serves_locks()) sigaddset(&end, SIGHUP);
+  sigaddset(&end, SIGHUP);
   pthread_sigmask(SIG_BLOCK, &end, nullptr);  // For all threads to come.
   signal(SIGPIPE, SIG_IGN);
-  auto server = web::HttpServer::start(
-      http, [&site](const web::HttpRequest& request) { return site.answer(request); });
-  if (!server) return fail(liblock::reports::kUnavailable, server.error());
   std::unique_ptr<web::LockService> locks;
   if (options.serves_locks()) {
     auto started = web::LockService::start(options.locks);
     if (!started) return fail(started.error().exit_code, started.error().message);
     locks = std::move(*started);
   }
+  const web::Site site(view, access, [&] {
+    web::Exposition out;
+    reloader.write_metrics(out);
+    if (locks) locks->metrics().write(out);
+    return out.text();
+  });
+  auto server = web::HttpServer::start(
+      http, [&site](const web::HttpRequest& request) { return site.answer(request); });
+  if (!server) return fail(liblock::reports::kUnavailable, server.error());
   std::printf("%s/\n", url_of(http, server->port()).c_str());
   if (locks) std::printf("RINGLOCK_URL=%s\n", url_of(options.locks.http, locks->port()).c_str());
   std::fflush(stdout);
   std::thread([&view] { view.listen(); }).detach();
   if (locks) std::thread([&locks] { locks->run(); }).detach();
   int signal_number = 0;
-  while (sigwait(&end, &signal_number) == 0 && signal_number == SIGHUP) {
-    const auto loaded = locks->load_callers();
-    std::fprintf(stderr, "lockd-web: %s\n",
-                 loaded
-                     ? "reloaded the callers"
-                     : ("reload failed, keeping the previous callers: " + loaded.error()).c_str());
-  }
+  while (sigwait(&end, &signal_number) == 0 && signal_number == SIGHUP)
+    reloader.reload(locks.get());
   // No lock is released here, because its caller may still rely on it [safety rule 76].
   std::quick_exit(0);  // The listener waits for the daemon, and has nothing to finish.
 }
@@ -166,7 +154,12 @@ int main(int argc, char** argv) {
       "\n"
       "Without a token or client certificates, /api/ serves only users who may use lockd's "
       "socket.\n\nThe lock API has its own port and is disabled without --callers or "
-      "--caller-ca.\nIts OpenAPI description is at /v1/openapi.json.");
+      "--caller-ca.\nThese pages on that port need no credentials:\n"
+      "  /v1/openapi.json  the description of sessions, streams and all other requests\n"
+      "  /health           200 while this server runs\n"
+      "  /health/ready     200 if the daemon answers, and has a quorum and a lease\n"
+      "\n"
+      "SIGHUP reloads the callers, the certificate, its key and the CAs. Connections stay open.");
   Options options;
   app.set_version_flag("--version", std::string("lockd-web ") + RINGLOCK_VERSION);
   app.add_option("--listen", options.listen, "Listen address (default: 127.0.0.1:7080)")
@@ -179,10 +172,11 @@ int main(int argc, char** argv) {
          "Require the token in this file, sent as \"Authorization: Bearer TOKEN\" or as the "
          "password in a browser")
       ->type_name("FILE");
-  app.add_option("--certificate", options.certificate, "Enable TLS with this certificate (PEM)")
+  app.add_option("--certificate", options.tls.certificate, "Enable TLS with this certificate (PEM)")
       ->type_name("FILE");
-  app.add_option("--key", options.key, "The certificate's private key (PEM)")->type_name("FILE");
-  app.add_option("--client-ca", options.client_authority,
+  app.add_option("--key", options.tls.key, "The certificate's private key (PEM)")
+      ->type_name("FILE");
+  app.add_option("--client-ca", options.tls.reader_authority,
                  "Require a client certificate signed by this CA (PEM)")
       ->type_name("FILE");
   app.add_option("--name", options.names, "A host name that browsers may use to reach this machine")
@@ -207,31 +201,19 @@ int main(int argc, char** argv) {
   if (const std::string wrong = wrong_with(options, http); !wrong.empty())
     return fail(liblock::reports::kUsage, wrong);
 
-  web::Access access{"", !options.client_authority.empty(), options.names};
-  const auto token = text_in(options.token_file);
-  const auto certificate = text_in(options.certificate);
-  const auto key = text_in(options.key);
-  const auto authority = text_in(options.client_authority);
-  const auto caller_authority = text_in(options.caller_authority);
-  if (!token || !certificate || !key || !authority || !caller_authority)
-    return liblock::reports::kConfig;
-  for (const std::string& path : {options.token_file, options.key}) warn_if_others_can_write(path);
+  web::Access access{"", !options.tls.reader_authority.empty(), options.names};
+  const auto token = web::read_option_file(options.token_file);
+  if (!token) return fail(token.error().exit_code, token.error().message);
+  for (const std::string& path : {options.token_file, options.tls.key})
+    warn_if_others_can_write(path);
   access.token = token->substr(0, token->find_first_of("\r\n"));
   if (!options.token_file.empty() && access.token.empty())
     return fail(liblock::reports::kConfig, options.token_file + " has no token in its first line");
-  if (access.certificates && !web::has_certificate(*authority)) {
-    return fail(liblock::reports::kConfig,
-                options.client_authority +
-                    " contains no certificate; --client-ca needs the CA certificate in PEM format");
-  }
-  http.certificate = *certificate;
-  http.key = *key;
-  http.client_authority = *authority;
-  options.locks.http.certificate = *certificate;
-  options.locks.http.key = *key;
-  options.locks.http.client_authority = *caller_authority;
+  web::Reloader reloader(options.tls);
+  if (const auto loaded = reloader.load_tls(); !loaded)
+    return fail(loaded.error().exit_code, loaded.error().message);
+  http.tls = options.locks.http.tls = reloader.tls();
   options.locks.socket = liblock::reports::socket_in_use(options.socket);
   options.locks.read_token = access.token;
-  options.locks.read_authority = *authority;
-  return serve(options, http, access);
+  return serve(options, http, access, reloader);
 }

@@ -1,0 +1,74 @@
+// The calls on HTTP sessions, and their replies. docs/http-sessions.md describes them as requests.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <variant>
+#include <vector>
+
+#include "liblock/protocol/http_messages.h"
+
+namespace lockd::web::gateway {
+
+using liblock::protocol::HttpOperation;
+using liblock::protocol::HttpResult;
+using liblock::protocol::HttpSessionKey;
+
+// All texts and lists must be within the limits of http_messages.h.
+
+struct OpenSession {
+  std::optional<std::uint32_t> lease_ms;
+  std::string label;
+  std::string address;
+};
+
+struct RenewSession {
+  HttpSessionKey key;
+};
+
+struct CloseSession {
+  HttpSessionKey key;
+};
+
+struct Operate {
+  HttpSessionKey key;
+  base::RequestId acknowledged{};
+
+  // An invalid operation is represented by its result, which the reply repeats in its place.
+  std::vector<std::variant<HttpOperation, HttpResult>> operations;
+
+  // The reply is then an HttpResult without an error, or a Refusal. A repeated lock request waits
+  // for its grant.
+  bool is_single = false;
+};
+
+struct PollEvents {
+  HttpSessionKey key;
+  std::uint64_t after = 0;
+};
+
+using SessionCall = std::variant<OpenSession, RenewSession, CloseSession, Operate, PollEvents>;
+
+struct SessionOpened {
+  HttpSessionKey key;
+  base::Duration lease{};
+  base::Duration valid_for{};
+};
+
+struct SessionRenewed {
+  base::Duration valid_for{};
+  std::uint64_t last_event = 0;
+};
+
+struct SessionClosed {};
+
+struct Results {
+  std::vector<HttpResult> results;
+};
+
+struct Events {
+  std::vector<HttpResult> events;
+};
+
+}  // namespace lockd::web::gateway
