@@ -1,6 +1,9 @@
 package ringlock
 
-import "time"
+import (
+	"context"
+	"time"
+)
 
 // An instant is a reading of two clocks, because Go's monotonic clock stops during suspend.
 type instant struct {
@@ -26,4 +29,38 @@ func shorter(a, b time.Duration) time.Duration {
 		return a
 	}
 	return b
+}
+
+func longer(a, b time.Duration) time.Duration {
+	if a > b {
+		return a
+	}
+	return b
+}
+
+// wholeMilliseconds rounds a positive duration up.
+func wholeMilliseconds(duration time.Duration) int64 {
+	return (duration - 1).Milliseconds() + 1
+}
+
+// hasPassed treats the zero time as never.
+func hasPassed(limit time.Time) bool {
+	return !limit.IsZero() && time.Until(limit) <= 0
+}
+
+// sleep reports whether the time passed before the context ended.
+func sleep(ctx context.Context, duration time.Duration) bool {
+	return !await(ctx.Done(), duration)
+}
+
+// await reports whether the signal came before the time-out.
+func await(signal <-chan struct{}, timeout time.Duration) bool {
+	timer := time.NewTimer(timeout)
+	defer timer.Stop()
+	select {
+	case <-signal:
+		return true
+	case <-timer.C:
+		return false
+	}
 }

@@ -14,10 +14,15 @@ var (
 	ErrBusy        = &Error{"busy", "the lock is in use"}
 	ErrTimeout     = &Error{"timeout", "the wait has timed out"}
 	ErrUnavailable = &Error{"unavailable", "no server works"}
+	ErrUnsupported = &Error{"unsupported", "the cluster cannot grant the lease"}
+	ErrBroken      = &Error{"broken", "a participant has left the barrier"}
 	ErrLost        = &Error{"lost", "the lock was lost; another holder may have run at the same time"}
 )
 
-var errGone = &Error{Code: "gone"}
+var (
+	errGone  = &Error{Code: "gone"}
+	errLimit = &Error{Code: "limit"}
+)
 
 func (e *Error) Error() string {
 	return "ringlock: " + e.Message
@@ -31,4 +36,8 @@ func (e *Error) Is(target error) bool {
 
 func invalid(format string, values ...any) error {
 	return &Error{"invalid", fmt.Sprintf(format, values...)}
+}
+
+func unavailable(format string, values ...any) error {
+	return &Error{ErrUnavailable.Code, fmt.Sprintf(format, values...)}
 }

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
-	"sync/atomic"
 	"time"
 )
 
@@ -23,17 +22,23 @@ type Leader struct {
 // Campaign waits until this caller leads. Others can read the value, which has up to 64 bytes.
 // Unlock resigns.
 func (c *Client) Campaign(ctx context.Context, name, value string, options ...Option) (*Lock, error) {
-	return c.acquire(ctx, request{path: "/v1/leader/campaign", Name: name, Value: value}, options)
+	return c.acquire(ctx, &request{path: campaignPath, Name: name, Value: value}, options)
 }
 
 // Leader returns the leader, or nil if there is none.
 func (c *Client) Leader(ctx context.Context, name string) (*Leader, error) {
 	var r reply
-	err := c.withFailover(ctx, time.Time{}, func(server string, _ *atomic.Bool) (err error) {
-		r, err = c.call(ctx, requestTimeout, http.MethodGet, server+"/v1/leader"+c.query(name), nil)
+	err := c.withFailover(ctx, time.Time{}, func(server *server, _ *outage) (err error) {
+		r, err = c.askLeader(ctx, server, name)
 		return err
 	})
 	return r.leader(), err
+}
+
+func (c *Client) askLeader(ctx context.Context, server *server, name string) (reply, error) {
+	r, err := c.call(ctx, c.pooled, requestTimeout, http.MethodGet, server.url+"/v1/leader"+c.query(name), nil)
+	c.servers.leaveAfter(server, err)
+	return r, err
 }
 
 // WatchLeader calls changed with the present leader and after each change, or with nil while there
@@ -47,8 +52,10 @@ func (c *Client) WatchLeader(ctx context.Context, name string, changed func(*Lea
 		}
 	}
 	for {
-		err := c.withFailover(ctx, time.Time{}, func(server string, _ *atomic.Bool) error {
-			return c.watch(ctx, server+"/v1/leader/watch"+c.query(name), report)
+		err := c.withFailover(ctx, time.Time{}, func(server *server, _ *outage) error {
+			err := c.watch(ctx, server.url+"/v1/leader/watch"+c.query(name), report)
+			c.servers.leaveAfter(server, err)
+			return err
 		})
 		if err != nil {
 			return err
@@ -60,7 +67,7 @@ func (c *Client) WatchLeader(ctx context.Context, name string, changed func(*Lea
 func (c *Client) watch(ctx context.Context, url string, report func(reply)) error {
 	ctx, cancel := context.WithTimeout(ctx, watchPeriod)
 	defer cancel()
-	body, err := c.open(ctx, http.MethodGet, url, nil)
+	body, err := c.open(ctx, c.pooled, http.MethodGet, url, nil)
 	if err != nil {
 		return err
 	}

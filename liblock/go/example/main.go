@@ -21,6 +21,7 @@ func writeReport(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	defer client.Close()
 	lock, err := client.Lock(ctx, "report")
 	if err != nil {
 		return err

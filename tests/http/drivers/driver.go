@@ -12,6 +12,8 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"ringlock"
@@ -20,6 +22,7 @@ import (
 var (
 	client *ringlock.Client
 	lock   *ringlock.Lock
+	many   []*ringlock.Lock
 )
 
 func must[T any](value T, err error) T {
@@ -40,12 +43,37 @@ func describe(leader *ringlock.Leader) string {
 	return fmt.Sprint(leader.Token, " ", leader.Value)
 }
 
-func take(ctx context.Context, kind, name, wait, argument string) (*ringlock.Lock, error) {
-	var options []ringlock.Option
-	if wait != "forever" {
-		options = append(options, ringlock.Wait(milliseconds(wait)))
+func waitOptions(wait string) []ringlock.Option {
+	if wait == "forever" || wait == "-" {
+		return nil
 	}
+	return []ringlock.Option{ringlock.Wait(milliseconds(wait))}
+}
+
+// countMany runs the function concurrently for each index of many, and counts the successes.
+func countMany(succeeds func(i int) bool) int32 {
+	var group sync.WaitGroup
+	var count atomic.Int32
+	for i := range many {
+		group.Add(1)
+		go func(i int) {
+			defer group.Done()
+			if succeeds(i) {
+				count.Add(1)
+			}
+		}(i)
+	}
+	group.Wait()
+	return count.Load()
+}
+
+func take(ctx context.Context, kind, name, wait, argument string) (*ringlock.Lock, error) {
+	options := waitOptions(wait)
 	switch {
+	case kind == "notify":
+		return client.Lock(ctx, name, append(options, ringlock.Notify())...)
+	case kind == "once":
+		return client.LockOnce(ctx, name, milliseconds(argument))
 	case kind == "shared":
 		return client.Lock(ctx, name, append(options, ringlock.Shared())...)
 	case kind == "semaphore":
@@ -56,6 +84,14 @@ func take(ctx context.Context, kind, name, wait, argument string) (*ringlock.Loc
 		return client.TryLock(ctx, name)
 	}
 	return client.Lock(ctx, name, options...)
+}
+
+func remember(taken *ringlock.Lock, err error) (any, error) {
+	if taken == nil {
+		return "skipped", err
+	}
+	lock = taken
+	return lock.Token(), nil
 }
 
 func run(w []string) (result any, err error) {
@@ -69,11 +105,43 @@ func run(w []string) (result any, err error) {
 			config.Token, config.TLS = "", &tls.Config{RootCAs: x509.NewCertPool(), Certificates: []tls.Certificate{pair}}
 			config.TLS.RootCAs.AppendCertsFromPEM(must(os.ReadFile(w[4] + "/ca.pem")))
 		}
+		config.Streams, config.Label = os.Getenv("DRIVER_STREAMS") == "1", os.Getenv("DRIVER_LABEL")
+		if lease := os.Getenv("DRIVER_LEASE_MS"); lease != "" {
+			config.Lease = milliseconds(lease)
+		}
 		client, err = ringlock.New(config)
 	case "take":
-		if lock, err = take(ctx, w[1], w[2], w[3], w[4]); err == nil {
-			return lock.Token(), nil
+		return remember(take(ctx, w[1], w[2], w[3], w[4]))
+	case "within":
+		ctx, cancel := context.WithTimeout(ctx, milliseconds(w[1]))
+		defer cancel()
+		if result, err = remember(client.Lock(ctx, w[2])); errors.Is(err, context.DeadlineExceeded) {
+			return "error cancelled", nil
 		}
+		return result, err
+	case "wanted":
+		<-lock.Wanted()
+	case "barrier":
+		passed, err := client.Barrier(ctx, w[1], must(strconv.Atoi(w[2])), w[3], waitOptions(w[4])...)
+		if err != nil {
+			return nil, err
+		}
+		return fmt.Sprint(passed.Index, " ", strings.Join(passed.Values, ",")), nil
+	case "many":
+		many = make([]*ringlock.Lock, must(strconv.Atoi(w[2])))
+		return countMany(func(i int) bool {
+			var err error
+			if many[i], err = client.Lock(ctx, w[1]+strconv.Itoa(i)); err != nil {
+				fmt.Fprintln(os.Stderr, err)
+			}
+			return err == nil
+		}), nil
+	case "many-valid":
+		return countMany(func(i int) bool { return many[i] != nil && many[i].ValidFor() > 0 }), nil
+	case "many-release":
+		return countMany(func(i int) bool { return many[i] != nil && many[i].Unlock() == nil }), nil
+	case "compute":
+		time.Sleep(milliseconds(w[1]))
 	case "cancel":
 		time.AfterFunc(200*time.Millisecond, cancel)
 		_, err = client.Lock(ctx, w[1])

@@ -1,0 +1,188 @@
+package ringlock
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"sync"
+	"time"
+)
+
+// A message is an HTTP request that is safe to repeat.
+type message struct {
+	method, path string
+	headers      string // Each line ends with CRLF.
+	body         []byte
+}
+
+// A connectionPool sends the requests of one session. Unlike http.Transport, it does all the work in
+// the calling goroutine. It connects only when it has no idle connection, so it never has more
+// connections than there were simultaneous requests, and no request waits for another.
+type connectionPool struct {
+	tls *tls.Config
+
+	mu     sync.Mutex
+	idle   []*connection
+	closed bool
+}
+
+type connection struct {
+	server *server
+	socket net.Conn
+	writer io.Writer
+	limit  io.LimitedReader
+	reader *bufio.Reader
+	buffer bytes.Buffer
+}
+
+// exchange sends the message, and decodes a successful response into result.
+func (p *connectionPool) exchange(ctx context.Context, server *server, timeout time.Duration, m message, result any) (err error) {
+	deadline := time.Now().Add(timeout)
+	for {
+		c := p.take(server)
+		reused := c != nil
+		if !reused {
+			if c, err = p.dial(ctx, server, deadline); err != nil {
+				return err
+			}
+		}
+		stop := c.closeWith(ctx)
+		response, err := c.roundTrip(m, deadline)
+		stop()
+		if err == nil {
+			err = c.decode(response.StatusCode, result)
+		}
+		if err == nil && !response.Close && c.reader.Buffered() == 0 && ctx.Err() == nil {
+			p.put(c)
+			return nil
+		}
+		c.socket.Close()
+		if err == nil || ctx.Err() != nil {
+			return err
+		}
+		p.closeIdle()
+		// A server may close an idle connection at any time, which is not a failure.
+		if !reused || response != nil || isTimeout(err) {
+			return err
+		}
+	}
+}
+
+func isTimeout(err error) bool {
+	var failure net.Error
+	return errors.As(err, &failure) && failure.Timeout()
+}
+
+// take returns an idle connection to the server if there is one, and closes those to other servers.
+func (p *connectionPool) take(server *server) *connection {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	kept := p.idle[:0]
+	for _, c := range p.idle {
+		if c.server == server {
+			kept = append(kept, c)
+		} else {
+			c.socket.Close()
+		}
+	}
+	if p.idle = kept; len(kept) == 0 {
+		return nil
+	}
+	p.idle = kept[:len(kept)-1]
+	return kept[len(kept)-1]
+}
+
+func (p *connectionPool) put(c *connection) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.closed {
+		c.socket.Close()
+	} else {
+		p.idle = append(p.idle, c)
+	}
+}
+
+func (p *connectionPool) closeIdle() {
+	p.take(nil)
+}
+
+// close makes the pool keep no more connections. Requests still work.
+func (p *connectionPool) close() {
+	p.mu.Lock()
+	p.closed = true
+	p.mu.Unlock()
+	p.closeIdle()
+}
+
+func (p *connectionPool) dial(ctx context.Context, server *server, deadline time.Time) (*connection, error) {
+	dialer := net.Dialer{Deadline: deadline, KeepAlive: -1}
+	socket, err := dialer.DialContext(ctx, "tcp", server.address)
+	if err != nil {
+		return nil, err
+	}
+	channel := socket
+	if server.parsed.Scheme == "https" {
+		config := p.tls.Clone()
+		config.NextProtos = nil
+		if config.ServerName == "" {
+			config.ServerName = server.parsed.Hostname()
+		}
+		channel = tls.Client(socket, config) // The first write performs the handshake.
+	}
+	c := &connection{server: server, socket: socket, writer: channel, limit: io.LimitedReader{R: channel}}
+	c.reader = bufio.NewReader(&c.limit)
+	return c, nil
+}
+
+// closeWith closes the connection if the context ends before stop has returned.
+func (c *connection) closeWith(ctx context.Context) (stop func()) {
+	if ctx.Done() == nil {
+		return func() {}
+	}
+	stopped := make(chan struct{})
+	go func() {
+		select {
+		case <-ctx.Done():
+			c.socket.Close()
+			<-stopped
+		case <-stopped:
+		}
+	}()
+	return func() { stopped <- struct{}{} }
+}
+
+// roundTrip leaves the body of the response in the buffer.
+func (c *connection) roundTrip(m message, deadline time.Time) (*http.Response, error) {
+	if err := c.socket.SetDeadline(deadline); err != nil {
+		return nil, err
+	}
+	c.buffer.Reset()
+	fmt.Fprintf(&c.buffer, "%s %s%s HTTP/1.1\r\nHost: %s\r\n%sContent-Length: %d\r\n\r\n%s",
+		m.method, c.server.parsed.EscapedPath(), m.path, c.server.parsed.Host, m.headers, len(m.body), m.body)
+	if _, err := c.buffer.WriteTo(c.writer); err != nil {
+		return nil, err
+	}
+	c.limit.N = maxReplyBytes
+	response, err := http.ReadResponse(c.reader, nil)
+	if err == nil {
+		_, err = c.buffer.ReadFrom(response.Body)
+	}
+	return response, err
+}
+
+func (c *connection) decode(status int, result any) error {
+	if status != http.StatusOK {
+		return errorInBody(status, c.buffer.Bytes())
+	}
+	if json.Unmarshal(c.buffer.Bytes(), result) != nil {
+		return errForeignReply
+	}
+	return nil
+}

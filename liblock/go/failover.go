@@ -1,0 +1,121 @@
+package ringlock
+
+import (
+	"context"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+)
+
+const retryInterval = 100 * time.Millisecond
+
+// An outage records the consecutive failures of one call, and decides when it gives up.
+type outage struct {
+	since    time.Time
+	failures int
+	// These count how many of the latest failures had the same lasting cause.
+	limits, certificates int
+
+	server *server
+	last   error
+}
+
+func newOutage() outage {
+	return outage{since: time.Now()}
+}
+
+func (o *outage) add(server *server, err error) {
+	o.failures++
+	o.limits = streak(o.limits, hasStatus(err, http.StatusTooManyRequests))
+	o.certificates = streak(o.certificates, isBadCertificate(err))
+	o.server, o.last = server, err
+}
+
+func streak(length int, continues bool) int {
+	if continues {
+		return length + 1
+	}
+	return 0
+}
+
+func isBadCertificate(err error) bool {
+	return errors.As(err, new(x509.UnknownAuthorityError)) || errors.As(err, new(x509.HostnameError)) ||
+		errors.As(err, new(x509.CertificateInvalidError)) || errors.As(err, new(x509.SystemRootsError))
+}
+
+// verdict returns nil while the call should go on, which it does until each server has been tried.
+func (o *outage) verdict(c *Client, until time.Time) error {
+	switch servers := c.servers.count; {
+	case o.failures < servers:
+		return nil
+	case o.limits >= servers:
+		return &Error{errLimit.Code, fmt.Sprintf("all servers report a limit; %s: %v", o.server.url, o.last)}
+	case o.certificates >= servers:
+		return unavailable("no server has a valid certificate; check Config.TLS and the URL %s: %v", o.server.url, o.last)
+	case time.Since(o.since) >= c.config.OutageTimeout || hasPassed(until):
+		return o.describe()
+	}
+	return nil
+}
+
+func (o *outage) describe() error {
+	if o.last == nil {
+		return unavailable("no server has answered in time; check the servers and the network")
+	}
+	return unavailable("no server works; %s: %v", o.server.url, o.last)
+}
+
+// withFailover calls try for one server after another, until one succeeds or refuses, or the outage
+// has a verdict. If a server worked for a while before it failed, try resets the outage.
+func (c *Client) withFailover(ctx context.Context, until time.Time, try func(*server, *outage) error) error {
+	o := newOutage()
+	for server := c.servers.preferred.Load(); ctx.Err() == nil; server = server.next {
+		err := try(server, &o)
+		if final := finalError(err); err == nil || final != nil {
+			return final
+		}
+		if ctx.Err() != nil {
+			break
+		}
+		c.servers.leave(server)
+		o.add(server, err)
+		if err := o.verdict(c, until); err != nil {
+			return err
+		}
+		if o.failures >= c.servers.count {
+			sleep(ctx, retryInterval)
+		}
+	}
+	return ctx.Err()
+}
+
+// hedge starts the attempts 0, 1, 2 and so on, until one succeeds or the context ends. The next one
+// starts after the given delay, or a tenth of it after a failure. Slow attempts keep running, and
+// the oldest is cancelled if there would be more than width.
+func hedge(ctx context.Context, width int, delay func(n int) time.Duration, attempt func(ctx context.Context, n int) bool) {
+	ctx, finish := context.WithCancel(ctx)
+	defer finish()
+	var slow []func()
+	for n := 0; ctx.Err() == nil; n++ {
+		if len(slow) == width {
+			slow[0]()
+			slow = slow[1:]
+		}
+		own, cancel := context.WithCancel(ctx)
+		done := make(chan struct{})
+		go func(n int) {
+			defer close(done)
+			defer cancel()
+			if attempt(own, n) {
+				finish()
+			}
+		}(n)
+		if await(done, delay(n)) {
+			sleep(ctx, delay(n)/10)
+		} else {
+			slow = append(slow, func() { cancel(); <-done })
+		}
+	}
+}

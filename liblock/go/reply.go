@@ -1,0 +1,99 @@
+package ringlock
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+)
+
+// A longer response counts as a failure of the server. Only barriers have a higher limit.
+const maxReplyBytes = 256 << 10
+
+// reply has the fields of all responses and events outside sessions.
+type reply struct {
+	Event   string `json:"event"`
+	Token   uint64 `json:"token,string"`
+	ValidMS int64  `json:"valid_ms"`
+	Value   string `json:"value"`
+	WasHeld bool   `json:"was_held"`
+	Error   string `json:"error"`
+	Message string `json:"message"`
+}
+
+func (r reply) valid() time.Duration {
+	return time.Duration(r.ValidMS) * time.Millisecond
+}
+
+var errForeignReply = errors.New("the response with status 200 did not come from the lock API; check the URL")
+
+// An error with any other combination of code and status comes from a proxy or another program.
+var statusOfCode = map[string]int{
+	"invalid":            http.StatusBadRequest,
+	"unauthorized":       http.StatusUnauthorized,
+	"denied":             http.StatusForbidden,
+	"not_found":          http.StatusNotFound,
+	"method_not_allowed": http.StatusMethodNotAllowed,
+	"busy":               http.StatusConflict,
+	"timeout":            http.StatusConflict,
+	"conflict":           http.StatusConflict,
+	"broken":             http.StatusConflict,
+	"gone":               http.StatusGone,
+	"too_large":          http.StatusRequestEntityTooLarge,
+	"unsupported":        http.StatusUnprocessableEntity,
+	"limit":              http.StatusTooManyRequests,
+	"unavailable":        http.StatusServiceUnavailable,
+}
+
+// A statusError is an unsuccessful response.
+type statusError struct {
+	status  int
+	refusal *Error // This is nil unless the response came from the lock API.
+}
+
+func errorInBody(status int, body []byte) error {
+	var r reply
+	if json.Unmarshal(body, &r) != nil || statusOfCode[r.Error] != status || r.Message == "" {
+		return &statusError{status: status}
+	}
+	return r.failure()
+}
+
+// failure converts a reply that has an error, which may also be a line in a stream.
+func (r reply) failure() error {
+	status, known := statusOfCode[r.Error]
+	if !known {
+		return errForeignReply
+	}
+	return &statusError{status, &Error{r.Error, r.Message}}
+}
+
+func (e *statusError) Error() string {
+	if e.refusal == nil {
+		return fmt.Sprintf("the status %d did not come from the lock API; check the URL and the proxy", e.status)
+	}
+	return fmt.Sprintf("%s (status %d)", e.refusal.Message, e.status)
+}
+
+func (e *statusError) Is(target error) bool {
+	return e.refusal != nil && e.refusal.Is(target)
+}
+
+func hasStatus(err error, status int) bool {
+	response, ok := err.(*statusError)
+	return ok && response.status == status
+}
+
+// finalError returns the error for the program, or nil if another attempt might succeed.
+func finalError(err error) error {
+	switch err := err.(type) {
+	case *Error:
+		return err
+	case *statusError:
+		if err.refusal != nil && !err.Is(ErrUnavailable) && !err.Is(errLimit) && !err.Is(errGone) {
+			return err.refusal
+		}
+	}
+	return nil
+}

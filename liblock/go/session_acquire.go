@@ -1,0 +1,166 @@
+package ringlock
+
+import (
+	"context"
+	"errors"
+	"time"
+)
+
+const (
+	unlockTimeout = 3 * time.Second
+	// A call that gives up waits this long to leave the queue, in case the program then exits.
+	withdrawalTimeout = 100 * time.Millisecond
+	// If the default lease is refused, the client uses streams for this long before it asks again.
+	streamsPeriod = time.Minute
+)
+
+var errUseStreams = errors.New("the cluster does not grant sessions")
+
+func (c *Client) acquireInSession(ctx context.Context, r *request) (*Lock, error) {
+	for since := r.started; ctx.Err() == nil; sleep(ctx, retryInterval) {
+		t := c.newTicket(r, since)
+		if t == nil {
+			return nil, errUseStreams
+		}
+		lock, err := t.awaitLock(ctx)
+		if err == nil {
+			return lock, nil
+		}
+		sent, queued := t.withdraw()
+		switch {
+		case errors.Is(err, ErrUnsupported) && c.config.Lease == 0 && !sent:
+			c.mu.Lock()
+			c.streamsUntil = time.Now().Add(streamsPeriod)
+			c.mu.Unlock()
+			return nil, errUseStreams
+		case err != errSessionEnded && err != errAskAgain:
+			return nil, err
+		case err == errAskAgain || queued:
+			since = time.Now()
+		case r.path == oncePath && sent:
+			// Another attempt could meet the lock of this one, and then nobody would run the job.
+			return nil, unavailable("the job has not run here, because the session ended while it was requesting the lock")
+		case time.Since(since) >= c.config.OutageTimeout:
+			return nil, unavailable("the session ended before the request was answered; check the servers and the network")
+		}
+	}
+	return nil, ctx.Err()
+}
+
+// newTicket submits the request to a suitable session. It returns nil while the client uses streams.
+func (c *Client) newTicket(r *request, since time.Time) *ticket {
+	t := &ticket{request: r, changed: make(chan struct{}, 1), outage: outage{since: since}}
+	if r.Notify {
+		t.wanted = make(chan struct{})
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch candidate := r.path == campaignPath; {
+	case !candidate && c.session != nil && t.join(c.session):
+	case time.Now().Before(c.streamsUntil):
+		return nil
+	case candidate:
+		t.join(newSession(c, r.Value, true))
+	default:
+		c.session = newSession(c, c.config.Label, false)
+		t.join(c.session)
+	}
+	return t
+}
+
+// join fails if the session has ended.
+func (t *ticket) join(s *session) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.lease.hasEnded() {
+		return false
+	}
+	t.session = s
+	t.submit(opLock, t.outage)
+	return true
+}
+
+// awaitLock waits for the grant and the minimum hold. After an error, the caller must withdraw.
+func (t *ticket) awaitLock(ctx context.Context) (*Lock, error) {
+	s, r := t.session, t.request
+	cancelled := ctx.Done()
+	var timer *time.Timer
+	var due <-chan time.Time
+	if r.isLimited() {
+		timer = time.NewTimer(time.Until(r.until()))
+		defer timer.Stop()
+		due = timer.C
+	}
+	for {
+		select {
+		case <-t.changed:
+		case <-s.lease.ctx.Done():
+		case <-due:
+			if left := firstAnswerTimeout - time.Since(r.started); left > 0 {
+				timer.Reset(left)
+			}
+		case <-cancelled:
+			return nil, ctx.Err()
+		}
+		s.mu.Lock()
+		lock, err := t.advance()
+		if t.operation == opKeep {
+			cancelled = nil // Others may already be skipping the job, so it is too late to cancel.
+		}
+		s.mu.Unlock()
+		if lock != nil || err != nil {
+			return lock, err
+		}
+	}
+}
+
+// advance returns neither a lock nor an error while the call has to wait. It needs the mutex.
+func (t *ticket) advance() (*Lock, error) {
+	switch lease, r := t.session.lease, t.request; {
+	case t.err != nil:
+		return nil, t.err
+	case lease.hasEnded() || t.granted && lease.left() == 0:
+		return nil, errSessionEnded
+	case t.granted && (r.atLeast == 0 || t.kept):
+		return newLock(t, lease, t.token, t.wanted), nil
+	case t.granted && t.operation == opLock:
+		t.submit(opKeep, newOutage())
+	case !r.isLimited() || !hasPassed(r.until()):
+	case t.queued:
+		return nil, ErrTimeout
+	case time.Since(r.started) >= firstAnswerTimeout:
+		return nil, t.outage.describe()
+	}
+	return nil, nil
+}
+
+// withdraw gives up the request, and reports how far it had come.
+func (t *ticket) withdraw() (sent, queued bool) {
+	t.session.mu.Lock()
+	t.release()
+	sent, queued = t.number != 0, t.queued
+	t.session.mu.Unlock()
+	if queued {
+		t.awaitRelease(withdrawalTimeout)
+	}
+	return sent, queued
+}
+
+func (t *ticket) unlock() bool {
+	t.session.mu.Lock()
+	t.release()
+	t.session.mu.Unlock()
+	return t.awaitRelease(unlockTimeout)
+}
+
+// awaitRelease reports whether the cluster confirms the release in time.
+func (t *ticket) awaitRelease(timeout time.Duration) bool {
+	for end := time.Now().Add(timeout); ; {
+		t.session.mu.Lock()
+		removed, released := t.removed, t.released
+		t.session.mu.Unlock()
+		if removed || !await(t.changed, time.Until(end)) {
+			return released
+		}
+	}
+}

@@ -1,0 +1,64 @@
+package ringlock
+
+import (
+	"context"
+	"hash/maphash"
+	"net/http"
+	"time"
+)
+
+const maxSessionRenewals = 2
+
+// keepRenewing renews the session until it is lost or no longer used.
+func (s *session) keepRenewing() {
+	for sleep(s.lease.ctx, s.untilRenewal()) {
+		s.mu.Lock()
+		if s.isEmpty() && !s.used {
+			s.lease.end()
+		}
+		s.used = false
+		s.mu.Unlock()
+		s.renew()
+	}
+}
+
+// untilRenewal aims at a third of the lease, less a random part that spreads the clients.
+func (s *session) untilRenewal() time.Duration {
+	// In Go 1.19, math/rand would give every process the same numbers.
+	jitter := time.Duration(new(maphash.Hash).Sum64() % uint64(s.length/20))
+	return longer(s.lease.left()-s.length*2/3-jitter, s.length/10)
+}
+
+func (s *session) renew() {
+	servers := s.client.servers
+	first := servers.preferred.Load()
+	hedge(s.lease.ctx, maxSessionRenewals, s.renewalDelay, func(ctx context.Context, attempt int) bool {
+		server := first
+		for i := 0; i < attempt%servers.count; i++ {
+			server = server.next
+		}
+		if attempt > 0 {
+			s.pool.closeIdle()
+		}
+		var renewed struct {
+			reply
+			LastEvent uint64 `json:"last_event"`
+		}
+		sent, left := now(), s.lease.left()
+		if left == 0 || s.call(ctx, server, left, http.MethodPut, "", nil, &renewed) != nil || renewed.ValidMS <= 0 {
+			return false
+		}
+		s.lease.extend(sent.add(renewed.valid()))
+		servers.preferred.CompareAndSwap(first, server)
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.movePoll()
+		s.expectEvent(renewed.LastEvent)
+		return true
+	})
+}
+
+// renewalDelay shrinks again near the deadline, so that the end of an outage is not missed.
+func (s *session) renewalDelay(attempt int) time.Duration {
+	return longer(shorter(s.attemptTimeout(attempt), s.lease.left()/3), shorter(minAttemptTimeout, s.length/8))
+}

@@ -1,0 +1,144 @@
+package ringlock
+
+import (
+	"container/list"
+	"errors"
+)
+
+var errAskAgain = errors.New("the request has to be repeated with a new number")
+
+// A ticket is the state of one numbered lock request in a session. The session's mutex protects its
+// fields, and all methods in this file need it.
+type ticket struct {
+	session *session
+	request *request
+	changed chan struct{} // This wakes the call that waits for the ticket.
+	wanted  chan struct{}
+
+	number    uint64        // This is zero until the ticket is put into a batch.
+	operation operation     // This is the latest operation that the program has asked for.
+	place     *list.Element // This is nil once that operation is answered.
+	outage    outage
+
+	// These record what the cluster has reported. None of them is ever reset.
+	queued, granted, kept, notified, released bool
+	token                                     uint64
+	err                                       error
+
+	listening bool
+	removed   bool
+}
+
+// submit replaces an unanswered operation, and keeps its place in the queue.
+func (t *ticket) submit(op operation, o outage) {
+	s := t.session
+	t.operation, t.outage, s.used = op, o, true
+	if t.place == nil {
+		t.place = s.queue.PushBack(t)
+	}
+	s.wakeSender()
+}
+
+func (t *ticket) dequeue() {
+	if t.place != nil {
+		t.session.queue.Remove(t.place)
+		t.place = nil
+	}
+}
+
+// isHeld reports whether the program may have the lock although its operation is still unanswered,
+// because an event has overtaken the result. Only the program may release such a ticket.
+func (t *ticket) isHeld() bool {
+	return t.operation == opLock && t.granted
+}
+
+// release frees the lock or cancels the request.
+func (t *ticket) release() {
+	switch {
+	case t.removed || t.operation == opRelease:
+	case t.number == 0:
+		t.remove()
+	default:
+		t.submit(opRelease, newOutage())
+		t.updateListening()
+	}
+}
+
+func (t *ticket) remove() {
+	t.dequeue()
+	delete(t.session.tickets, t.number)
+	t.removed = true
+	t.updateListening()
+	signal(t.changed)
+}
+
+// fail ends a call that has not returned a lock. An earlier attempt may have been granted, even if
+// the last one was refused, so the number is released.
+func (t *ticket) fail(err error) {
+	if t.err == nil {
+		t.err = err
+	}
+	t.release()
+	signal(t.changed)
+}
+
+func (t *ticket) handleResult(sent operation, r result) {
+	if r.Error == errGone.Code {
+		t.session.lease.end()
+	}
+	if sent != t.operation {
+		return
+	}
+	t.dequeue()
+	switch {
+	case sent == opRelease:
+		t.released = r.State == "released"
+		t.remove()
+	case r.State == "granted":
+		t.handleGrant(r)
+	case t.isHeld():
+	case r.Error == errGone.Code:
+		t.fail(errSessionEnded)
+	case r.Error != "":
+		t.fail(&Error{r.Error, r.Message})
+	case r.State == "waiting":
+		t.queued = true
+		t.updateListening()
+	case r.State == "kept":
+		t.kept = true
+	case r.State == "busy":
+		t.err = ErrBusy
+		t.remove()
+	case r.State == "retry":
+		t.err = errAskAgain
+		t.remove()
+	default:
+		t.fail(unavailable("the server has reported the request as %q; try again", r.State))
+	}
+	signal(t.changed)
+}
+
+// handleGrant accepts results and events in any order, and any number of times.
+func (t *ticket) handleGrant(r result) {
+	if !t.granted {
+		t.granted, t.token = true, r.Token
+		signal(t.changed)
+	}
+	if r.Wanted && t.wanted != nil && !t.notified {
+		t.notified = true
+		close(t.wanted)
+	}
+	t.updateListening()
+}
+
+func (t *ticket) updateListening() {
+	expectsEvent := t.queued && !t.granted || t.granted && t.wanted != nil && !t.notified
+	switch listening := expectsEvent && !t.removed && t.operation != opRelease; {
+	case listening && !t.listening:
+		t.listening = true
+		t.session.addListener()
+	case !listening && t.listening:
+		t.listening = false
+		t.session.poll.listeners--
+	}
+}
