@@ -5,9 +5,8 @@ import ringlock.Ringlock;
 public final class Example {
   /** Runs the example. */
   public static void main(String[] args) throws InterruptedException {
-    Ringlock client = Ringlock.builder().build();
-
-    try (Lock lock = client.lock("report").interruptOnLoss()) {
+    try (Ringlock client = Ringlock.builder().build();
+        Lock lock = client.lock("report").interruptOnLoss()) {
       Thread.sleep(100); // The work goes here.
       System.out.println("wrote the report with token " + lock.token());
     }

@@ -8,14 +8,21 @@ import java.nio.file.Path;
 import java.security.KeyStore;
 import java.security.cert.CertificateFactory;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.Arrays;
+import java.util.List;
 import java.util.Optional;
 import java.util.Scanner;
+import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
 import javax.net.ssl.KeyManagerFactory;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.TrustManagerFactory;
+import ringlock.Barrier;
 import ringlock.Leader;
 import ringlock.Lock;
 import ringlock.LockRequest;
@@ -25,6 +32,7 @@ import ringlock.RinglockException;
 /** Drives the Java client. tests/http/client_drivers.py describes the commands. */
 final class Driver {
   private static final PrintStream OUT = new PrintStream(System.out, true, UTF_8);
+  private static final List<Lock> MANY = new ArrayList<>();
   private static Ringlock client;
   private static Lock lock;
 
@@ -52,6 +60,8 @@ final class Driver {
     switch (kind) {
       case "shared":
         return client.shared(name);
+      case "notify":
+        return client.exclusive(name).notifyWhenWanted();
       case "semaphore":
         return client.semaphore(name, Integer.parseInt(argument));
       case "leader":
@@ -62,13 +72,12 @@ final class Driver {
   }
 
   private static Object take(LockRequest request, String wait) throws InterruptedException {
-    lock =
-        wait.equals("forever")
-            ? request.acquire()
-            : request.tryAcquire(Duration.ofMillis(Long.parseLong(wait))).orElse(null);
-    if (lock == null) {
+    Lock taken =
+        wait.equals("forever") ? request.acquire() : request.tryAcquire(millis(wait)).orElse(null);
+    if (taken == null) {
       return wait.equals("0") ? "error busy" : "error timeout";
     }
+    lock = taken;
     return lock.token();
   }
 
@@ -79,22 +88,116 @@ final class Driver {
     }
   }
 
+  private static Duration millis(String number) {
+    return Duration.ofMillis(Long.parseLong(number));
+  }
+
+  private static Ringlock connect(String[] words) throws Exception {
+    var builder = Ringlock.builder().servers(words[1].split(",")).lockspace(words[3]);
+    builder.streams("1".equals(System.getenv("DRIVER_STREAMS")));
+    builder.label(System.getenv().getOrDefault("DRIVER_LABEL", ""));
+    String lease = System.getenv().getOrDefault("DRIVER_LEASE_MS", "");
+    if (!lease.isEmpty()) {
+      builder.lease(millis(lease));
+    }
+    return words[2].equals("certificate")
+        ? builder.sslContext(tls(words[4])).build()
+        : builder.token(words[2]).build();
+  }
+
+  private static Object within(long millis, String name) {
+    Thread caller = Thread.currentThread();
+    var finished = new CountDownLatch(1);
+    var alarm =
+        CompletableFuture.runAsync(
+            () -> {
+              try {
+                if (!finished.await(millis, TimeUnit.MILLISECONDS)) {
+                  caller.interrupt();
+                }
+              } catch (InterruptedException e) {
+                throw new IllegalStateException(e);
+              }
+            });
+    try {
+      return take(client.exclusive(name), "forever");
+    } catch (InterruptedException e) {
+      return "error cancelled";
+    } finally {
+      finished.countDown();
+      alarm.join();
+      Thread.interrupted();
+    }
+  }
+
+  /** Returns the results of the tasks that succeed. */
+  private static List<Lock> concurrently(List<Callable<Lock>> tasks) throws InterruptedException {
+    var threads = Executors.newFixedThreadPool(300);
+    List<Lock> results = new ArrayList<>();
+    for (var result : threads.invokeAll(tasks)) {
+      try {
+        results.add(result.get());
+      } catch (ExecutionException e) {
+        System.err.println(e.getMessage());
+      }
+    }
+    threads.shutdown();
+    return results;
+  }
+
+  private static int takeMany(String prefix, int count) throws InterruptedException {
+    List<Callable<Lock>> tasks = new ArrayList<>();
+    for (int i = 0; i < count; i++) {
+      String name = prefix + i;
+      tasks.add(() -> client.lock(name));
+    }
+    List<Lock> granted = concurrently(tasks);
+    MANY.addAll(granted);
+    return granted.size();
+  }
+
+  private static int releaseMany() throws InterruptedException {
+    var tasks = MANY.stream().map(held -> Executors.callable(held::close, held)).toList();
+    MANY.clear();
+    return concurrently(tasks).size();
+  }
+
+  private static String arrive(Barrier barrier, String value, String wait)
+      throws InterruptedException {
+    var result = wait.equals("forever") ? barrier.await(value) : barrier.await(value, millis(wait));
+    return result.index() + " " + String.join(",", result.values());
+  }
+
   private static Object run(String[] words) throws Exception {
     switch (words[0]) {
       case "connect":
-        var builder = Ringlock.builder().servers(words[1].split(",")).lockspace(words[3]);
-        client =
-            (words[2].equals("certificate")
-                    ? builder.sslContext(tls(words[4]))
-                    : builder.token(words[2]))
-                .build();
+        client = connect(words);
         return "ok";
       case "take":
+        if (words[1].equals("once")) {
+          Optional<Lock> job = client.once(words[2], millis(words[4]));
+          lock = job.orElse(lock);
+          return job.isPresent() ? lock.token() : "skipped";
+        }
         return take(request(words[1], words[2], words[4]), words[3]);
       case "cancel":
-        CompletableFuture.delayedExecutor(200, TimeUnit.MILLISECONDS)
-            .execute(Thread.currentThread()::interrupt);
-        return client.lock(words[1]);
+        return within(200, words[1]).equals("error cancelled");
+      case "within":
+        return within(Long.parseLong(words[1]), words[2]);
+      case "wanted":
+        lock.wanted().toCompletableFuture().join();
+        return "ok";
+      case "barrier":
+        return arrive(client.barrier(words[1], Integer.parseInt(words[2])), words[3], words[4]);
+      case "many":
+        return takeMany(words[1], Integer.parseInt(words[2]));
+      case "many-valid":
+        return MANY.stream().filter(held -> !held.validFor().isZero()).count();
+      case "many-release":
+        return releaseMany();
+      case "compute":
+        Thread.sleep(Long.parseLong(words[1]));
+        return "ok";
       case "valid":
         return lock.validFor().toMillis();
       case "loss":
@@ -109,7 +212,7 @@ final class Driver {
         }
         return "ok";
       case "once":
-        return client.once(words[1], Duration.ofMillis(Long.parseLong(words[2])), held -> {});
+        return client.once(words[1], millis(words[2]), held -> {});
       case "leader":
         return describe(client.election(words[1]).leader());
       case "watch":
@@ -129,13 +232,13 @@ final class Driver {
     Scanner lines = new Scanner(System.in);
     while (lines.hasNextLine()) {
       String[] words =
-          Arrays.stream(lines.nextLine().split(" "))
+          Arrays.stream(lines.nextLine().split(" ", -1))
               .map(word -> URLDecoder.decode(word, UTF_8))
               .toArray(String[]::new);
       try {
         OUT.println(run(words));
       } catch (InterruptedException e) {
-        OUT.println(words[0].equals("cancel") ? "true" : "ok");
+        OUT.println("ok");
       } catch (RinglockException e) {
         System.err.println(e.getMessage());
         OUT.println("error " + e.code());

@@ -1,15 +1,15 @@
 package ringlock;
 
-import java.util.Map;
+import java.util.concurrent.TimeUnit;
 
-/** The time that a reply promises, counted from before its request was sent. */
+/** The time that a reply promises, counted from before its request was sent. It is immutable. */
 final class Deadline {
   private final Moment sent;
   private final long validNanos;
 
-  Deadline(Moment sent, Map<String, String> reply) {
+  Deadline(Moment sent, Reply reply) {
     this.sent = sent;
-    validNanos = Long.parseLong(reply.getOrDefault("valid_ms", "0")) * 1_000_000;
+    validNanos = TimeUnit.MILLISECONDS.toNanos(Math.max(0, reply.number("valid_ms")));
   }
 
   long leftNanos() {

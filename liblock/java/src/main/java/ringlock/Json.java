@@ -1,49 +1,42 @@
 package ringlock;
 
+import java.util.ArrayList;
 import java.util.HashMap;
+import java.util.List;
 import java.util.Map;
-import java.util.regex.Matcher;
-import java.util.regex.Pattern;
-import java.util.stream.Collectors;
+import java.util.StringJoiner;
 
-/** Writes and reads the flat JSON objects of the lock API. The JDK has no JSON library. */
+/** Writes flat JSON objects, and reads any JSON. The JDK has no library for this. */
 final class Json {
-  private static final Pattern TOKEN =
-      Pattern.compile("\"((?:[^\"\\\\]++|\\\\.)*+)\"|[{}\\[\\]]|[-+.\\w]+");
-  private static final Pattern ESCAPE = Pattern.compile("\\\\(u\\p{XDigit}{4}|.)");
+  // Text that is nested more deeply counts as invalid.
+  private static final int DEPTH_MAX = 32;
 
-  private Json() {}
+  private final String text;
+  private int position;
 
-  static String write(Map<String, Object> fields) {
-    return fields.entrySet().stream()
-        .map(field -> literal(field.getKey()) + ":" + literal(field.getValue()))
-        .collect(Collectors.joining(",", "{", "}"));
+  private Json(String text) {
+    this.text = text;
   }
 
-  /** Returns the scalar fields as text. A line that is not a whole object has none. */
-  static Map<String, String> read(String line) {
-    Map<String, String> fields = new HashMap<>();
-    String key = null;
-    int depth = 0;
-    Matcher token = TOKEN.matcher(line);
-    while (token.find()) {
-      if ("{[".contains(token.group())) {
-        depth++;
-        key = null;
-      } else if ("}]".contains(token.group())) {
-        depth--;
-      } else if (depth == 1 && key == null) {
-        key = text(token);
-      } else if (depth == 1) {
-        fields.put(key, text(token));
-        key = null;
-      }
+  static String write(Map<String, Object> fields) {
+    StringJoiner object = new StringJoiner(",", "{", "}");
+    fields.forEach((key, value) -> object.add(literal(key) + ":" + literal(value)));
+    return object.toString();
+  }
+
+  /** Returns a Map, List, String, Long, Double or Boolean, or null if the text is invalid. */
+  static Object read(String text) {
+    Json reader = new Json(text.strip());
+    try {
+      Object value = reader.value(0);
+      return reader.position == reader.text.length() ? value : null;
+    } catch (IllegalArgumentException | IndexOutOfBoundsException e) {
+      return null;
     }
-    return depth == 0 ? fields : Map.of();
   }
 
   private static String literal(Object value) {
-    if (value instanceof Number) {
+    if (value instanceof Number || value instanceof Boolean) {
       return value.toString();
     }
     StringBuilder text = new StringBuilder("\"");
@@ -57,20 +50,73 @@ final class Json {
     return text.append('"').toString();
   }
 
-  private static String text(Matcher token) {
-    if (token.group(1) == null) {
-      return token.group();
+  private Object value(int depth) {
+    require(depth < DEPTH_MAX);
+    if (skip('{')) {
+      Map<String, Object> object = new HashMap<>();
+      while (!skip('}')) {
+        require((object.isEmpty() || skip(',')) && skip('"'));
+        String key = restOfString();
+        require(skip(':'));
+        object.put(key, value(depth + 1));
+      }
+      return object;
     }
-    return ESCAPE
-        .matcher(token.group(1))
-        .replaceAll(escape -> Matcher.quoteReplacement(unescape(escape.group(1))));
+    if (skip('[')) {
+      List<Object> array = new ArrayList<>();
+      while (!skip(']')) {
+        require(array.isEmpty() || skip(','));
+        array.add(value(depth + 1));
+      }
+      return array;
+    }
+    return skip('"') ? restOfString() : scalar();
   }
 
-  private static String unescape(String code) {
-    if (code.length() > 1) {
-      return String.valueOf((char) Integer.parseInt(code.substring(1), 16));
+  private String restOfString() {
+    StringBuilder string = new StringBuilder();
+    for (char c = text.charAt(position++); c != '"'; c = text.charAt(position++)) {
+      string.append(c == '\\' ? unescape(text.charAt(position++)) : c);
     }
-    int control = "bfnrt".indexOf(code);
-    return control < 0 ? code : String.valueOf("\b\f\n\r\t".charAt(control));
+    return string.toString();
+  }
+
+  private char unescape(char code) {
+    if (code != 'u') {
+      return "\"\\/\b\f\n\r\t".charAt("\"\\/bfnrt".indexOf(code));
+    }
+    position += 4;
+    return (char) Integer.parseUnsignedInt(text, position - 4, position, 16);
+  }
+
+  private Object scalar() {
+    int start = position;
+    while (position < text.length() && ",]}".indexOf(text.charAt(position)) < 0) {
+      position++;
+    }
+    String word = text.substring(start, position).strip();
+    if (word.equals("true") || word.equals("false")) {
+      return Boolean.valueOf(word);
+    }
+    try {
+      return word.equals("null") ? null : Long.valueOf(word);
+    } catch (NumberFormatException e) {
+      return Double.valueOf(word);
+    }
+  }
+
+  private boolean skip(char expected) {
+    while (Character.isWhitespace(text.charAt(position))) {
+      position++;
+    }
+    boolean found = text.charAt(position) == expected;
+    position += found ? 1 : 0;
+    return found;
+  }
+
+  private static void require(boolean valid) {
+    if (!valid) {
+      throw new IllegalArgumentException();
+    }
   }
 }

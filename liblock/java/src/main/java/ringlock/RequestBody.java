@@ -1,23 +1,26 @@
 package ringlock;
 
-import java.net.http.HttpRequest.BodyPublisher;
-import java.net.http.HttpRequest.BodyPublishers;
+import java.net.http.HttpRequest;
 import java.nio.ByteBuffer;
-import java.util.Map;
 import java.util.concurrent.Flow;
 
-/** The JSON body of a request, which records whether it may have reached the server. */
-final class RequestBody implements BodyPublisher {
-  private final BodyPublisher content;
-  private volatile boolean sent;
+/** The body of a request, which records whether it may have been sent. It is thread-safe. */
+final class RequestBody implements HttpRequest.BodyPublisher {
+  private final HttpRequest.BodyPublisher content;
+  private boolean sent;
+  private boolean withheld;
 
-  RequestBody(Map<String, Object> fields) {
-    content =
-        fields.isEmpty() ? BodyPublishers.noBody() : BodyPublishers.ofString(Json.write(fields));
+  RequestBody(String json) {
+    content = HttpRequest.BodyPublishers.ofString(json);
   }
 
-  boolean wasSent() {
+  synchronized boolean wasSent() {
     return sent;
+  }
+
+  /** Ensures that a body that has not been sent never will be, since a cancellation takes time. */
+  synchronized void withhold() {
+    withheld = true;
   }
 
   @Override
@@ -25,9 +28,14 @@ final class RequestBody implements BodyPublisher {
     return content.contentLength();
   }
 
+  // The HttpClient fails a request whose body is shorter than announced.
   @Override
   public void subscribe(Flow.Subscriber<? super ByteBuffer> subscriber) {
-    sent = true;
-    content.subscribe(subscriber);
+    (startSending() ? content : HttpRequest.BodyPublishers.noBody()).subscribe(subscriber);
+  }
+
+  private synchronized boolean startSending() {
+    sent |= !withheld;
+    return !withheld;
   }
 }

@@ -1,10 +1,10 @@
 package ringlock;
 
-import java.net.http.HttpClient;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Optional;
 import javax.net.ssl.SSLContext;
 
 /**
@@ -13,13 +13,19 @@ import javax.net.ssl.SSLContext;
  * <p>A lock has no time to live. The client renews it in the background, and reports when it can no
  * longer be sure that the lock is held. Failures are thrown as {@link RinglockException}.
  */
-public final class Ringlock {
-  private final Servers servers;
+public final class Ringlock implements AutoCloseable {
+  private static final Duration MINIMUM_HOLD_MAX = Duration.ofHours(24);
+
+  private final Client client;
   private final String lockspace;
 
   private Ringlock(Builder builder) {
-    servers =
-        new Servers(builder.http.build(), builder.servers, builder.token, builder.outageTimeout);
+    client =
+        new Client(
+            builder.checkedServers(),
+            new Transport(builder.token, builder.sslContext),
+            EventLoop.millis(builder.outageTimeout),
+            builder.sessionOptions());
     lockspace = builder.lockspace;
   }
 
@@ -35,7 +41,7 @@ public final class Ringlock {
 
   /** Describes a lock that has one holder at a time. */
   public LockRequest exclusive(String name) {
-    return request("/v1/locks", name);
+    return request("/v1/locks", name, 0);
   }
 
   /** Describes a lock that other shared holders may have at the same time. */
@@ -45,12 +51,17 @@ public final class Ringlock {
 
   /** Describes one slot of a semaphore. */
   public LockRequest semaphore(String name, int slots) {
-    return request("/v1/semaphores", name).with("slots", slots);
+    return request("/v1/semaphores", name, 0).with("slots", slots);
   }
 
   /** Returns the election with this name. */
   public Election election(String name) {
-    return new Election(servers, lockspace, name);
+    return new Election(client, lockspace, name);
+  }
+
+  /** Returns the barrier with this name, which opens when this many participants have arrived. */
+  public Barrier barrier(String name, int parties) {
+    return new Barrier(client, lockspace, name, parties);
   }
 
   /**
@@ -60,18 +71,44 @@ public final class Ringlock {
    */
   public <E extends Exception> boolean once(String name, Duration atLeast, Job<E> job)
       throws E, InterruptedException {
-    try (Lock lock = request("/v1/once", name).takeJob().orElse(null)) {
+    try (Lock lock = once(name, atLeast).orElse(null)) {
       if (lock == null) {
         return false;
       }
-      lock.keep(atLeast);
       job.run(lock);
       return true;
     }
   }
 
-  private LockRequest request(String path, String name) {
-    return new LockRequest(servers, path, Map.of("lockspace", lockspace, "name", name));
+  /**
+   * Takes the lock of a job, which the caller runs before it closes the lock.
+   *
+   * @param atLeast how long others skip the job even if it ends sooner, from zero to 24 hours
+   * @return nothing if the job is running elsewhere, or was started less than {@code atLeast} ago
+   */
+  public Optional<Lock> once(String name, Duration atLeast) throws InterruptedException {
+    if (atLeast.isNegative() || atLeast.compareTo(MINIMUM_HOLD_MAX) > 0) {
+      throw new RinglockException("invalid", "a minimum hold must be between zero and 24 hours");
+    }
+    return request(LockSpec.JOB_PATH, name, atLeast.toMillis()).takeUnlessBusy(Exchange.NO_TIMEOUT);
+  }
+
+  /**
+   * Ends the client's sessions, connections and threads, and waits up to three seconds for that.
+   * Waiting and later calls fail with the code "closed". Before Java 21, idle connections and one
+   * thread of the JDK remain until a garbage collection.
+   *
+   * <p>A lock that is still open is reported as lost. Since its work may still be running, it is
+   * freed only when it is closed too, or after its deadline.
+   */
+  @Override
+  public void close() {
+    client.close();
+  }
+
+  private LockRequest request(String path, String name, long keepMillis) {
+    Map<String, Object> fields = Map.of("lockspace", lockspace, "name", name);
+    return new LockRequest(client, new LockSpec(path, fields, null, keepMillis));
   }
 
   /** Work that runs under a lock. */
@@ -83,15 +120,15 @@ public final class Ringlock {
 
   /** Configures a client. */
   public static final class Builder {
-    private final HttpClient.Builder http =
-        HttpClient.newBuilder()
-            .version(HttpClient.Version.HTTP_1_1)
-            .proxy(HttpClient.Builder.NO_PROXY);
     private List<String> servers =
         List.of(System.getenv().getOrDefault("RINGLOCK_URL", "").split(","));
     private String token = System.getenv().getOrDefault("RINGLOCK_TOKEN", "");
     private String lockspace = "default";
     private Duration outageTimeout = Duration.ofSeconds(10);
+    private SSLContext sslContext;
+    private long leaseMillis;
+    private String label = "";
+    private boolean streams;
 
     private Builder() {}
 
@@ -109,7 +146,7 @@ public final class Ringlock {
 
     /** Supplies a private authority or a client certificate. */
     public Builder sslContext(SSLContext context) {
-      http.sslContext(context);
+      sslContext = Objects.requireNonNull(context);
       return this;
     }
 
@@ -125,9 +162,51 @@ public final class Ringlock {
       return this;
     }
 
+    /**
+     * Sets how long the cluster keeps the locks of this client while it is silent. If the cluster
+     * cannot grant this lease, calls fail with the code "unsupported". By default the client asks
+     * for 15 seconds, and uses streams if that is refused.
+     */
+    public Builder lease(Duration lease) {
+      if (EventLoop.millis(lease) == 0) {
+        throw new IllegalArgumentException("the lease must be at least a millisecond");
+      }
+      leaseMillis = EventLoop.millis(lease);
+      return this;
+    }
+
+    /**
+     * Sets the text by which administrators recognise the session. It is cut to 64 bytes. The
+     * default has the host name, the program and the process id.
+     */
+    public Builder label(String label) {
+      this.label = Names.cut(label, Names.LABEL_BYTES_MAX);
+      return this;
+    }
+
+    /** Sets whether each lock is held by a stream at one server, instead of by a session. */
+    public Builder streams(boolean streams) {
+      this.streams = streams;
+      return this;
+    }
+
     /** Returns the client. It does not connect yet. */
     public Ringlock build() {
       return new Ringlock(this);
+    }
+
+    private Sessions.Options sessionOptions() {
+      return new Sessions.Options(
+          streams, leaseMillis, label.isEmpty() ? Names.defaultLabel() : label);
+    }
+
+    private Servers checkedServers() {
+      if (servers.isEmpty()
+          || !servers.stream().allMatch(url -> url.strip().matches("https?://\\S+"))) {
+        throw new IllegalArgumentException(
+            servers + " are not URLs like http://127.0.0.1:7081; set RINGLOCK_URL or the servers");
+      }
+      return new Servers(servers.stream().map(Server::new).toList());
     }
   }
 }

@@ -5,6 +5,7 @@ public final class RinglockException extends RuntimeException {
   private static final long serialVersionUID = 1;
 
   private final String code;
+  private boolean fromLockApi;
 
   RinglockException(String code, String message) {
     super(message);
@@ -20,13 +21,36 @@ public final class RinglockException extends RuntimeException {
         "lost", "the lock was lost; another holder may have run at the same time");
   }
 
-  /** Returns "lost", or an error code of the HTTP API such as "denied" or "unavailable". */
+  static RinglockException closed() {
+    return new RinglockException("closed", "the client is closed; build a new one");
+  }
+
+  /** Returns "lost", "closed", or a code of the HTTP API such as "denied" or "unavailable". */
   public String code() {
     return code;
   }
 
-  /** Returns whether another attempt would fail in the same way. */
+  boolean is(String code) {
+    return this.code.equals(code);
+  }
+
+  /** Marks the error as an answer of lockd-web, unlike one of a proxy or the network. */
+  RinglockException fromLockApi() {
+    fromLockApi = true;
+    return this;
+  }
+
+  boolean isFromLockApi() {
+    return fromLockApi;
+  }
+
+  RinglockException causedBy(Throwable cause) {
+    initCause(cause);
+    return this;
+  }
+
+  /** Returns whether an attempt at another server would fail in the same way. */
   boolean isRefusal() {
-    return !code.equals("unavailable") && !code.equals("gone");
+    return !is("unavailable") && !is("gone") && !is("limit");
   }
 }

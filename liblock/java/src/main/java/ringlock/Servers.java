@@ -1,103 +1,69 @@
 package ringlock;
 
-import java.net.URI;
-import java.net.http.HttpClient;
-import java.net.http.HttpRequest;
-import java.time.Duration;
 import java.util.List;
-import java.util.Map;
-import java.util.concurrent.atomic.AtomicBoolean;
-import java.util.function.Consumer;
 
-/** Sends requests, and moves on to the next server when one fails. */
+/** The list of servers, and the one that new requests try first. */
 final class Servers {
-  static final Duration REQUEST_TIMEOUT = Duration.ofSeconds(3);
-  static final long RETRY_MILLIS = 100;
+  private final List<Server> all;
+  private Server preferred;
+  private RinglockException recentFailure;
 
-  /**
-   * A server that has worked for a while sets {@code alive}, which restarts the outage time-out.
-   */
-  interface Attempt<T> {
-    T run(String server, AtomicBoolean alive) throws InterruptedException;
+  Servers(List<Server> all) {
+    this.all = all;
+    preferred = all.get(0);
   }
 
-  private final HttpClient http;
-  private final List<String> urls;
-  private final String token;
-  private final Duration outageTimeout;
-  private volatile int preferred;
+  int count() {
+    return all.size();
+  }
 
-  Servers(HttpClient http, List<String> urls, String token, Duration outageTimeout) {
-    this.http = http;
-    this.urls = urls.stream().map(url -> url.strip().replaceFirst("/+$", "")).toList();
-    this.token = token.strip();
-    this.outageTimeout = outageTimeout;
-    if (urls.isEmpty() || !this.urls.stream().allMatch(url -> url.matches("https?://\\S+"))) {
-      throw new IllegalArgumentException(
-          urls + " are not URLs like http://127.0.0.1:7081; set RINGLOCK_URL or the servers");
+  Server preferred() {
+    return preferred;
+  }
+
+  /** Makes later requests avoid the server, and returns the next one. */
+  Server leave(Server server) {
+    Server next = all.get((all.indexOf(server) + 1) % all.size());
+    if (preferred == server) {
+      preferred = next;
     }
-    if (!this.token.matches("[!-~]*")) {
-      throw new IllegalArgumentException("the token must be ASCII without spaces");
+    return next;
+  }
+
+  /** Returns the last failure, or null if a server has answered since. */
+  RinglockException recentFailure() {
+    return recentFailure;
+  }
+
+  Rotation rotation() {
+    return new Rotation();
+  }
+
+  /** The way of one request through the list. Time-outs and pauses grow with each round. */
+  final class Rotation {
+    private Server server = preferred;
+    private int failures;
+
+    Server server() {
+      return server;
     }
-  }
 
-  Exchange send(String method, String url, Map<String, Object> fields) {
-    return send(method, url, fields, line -> {});
-  }
-
-  Exchange send(
-      String method,
-      String url,
-      Map<String, Object> fields,
-      Consumer<Map<String, String>> listener) {
-    var body = new RequestBody(fields);
-    var request =
-        HttpRequest.newBuilder(URI.create(url))
-            .method(method, body)
-            .header("Content-Type", "application/json");
-    if (!token.isEmpty()) {
-      request.header("Authorization", "Bearer " + token);
+    long timeoutMillis() {
+      return 1000L << Math.min(failures / count(), 2);
     }
-    return new Exchange(http, request.build(), body, listener);
-  }
 
-  /**
-   * Tries one server after another, until one succeeds or refuses. After it has tried them all, it
-   * gives up at the end of the outage time-out, or of {@code limit} unless that is null.
-   */
-  <T> T withFailover(Duration limit, Attempt<T> attempt) throws InterruptedException {
-    long start = System.nanoTime();
-    long outage = start;
-    int failures = 0;
-    int next = preferred;
-    while (true) {
-      AtomicBoolean alive = new AtomicBoolean();
-      String server = urls.get(next);
-      try {
-        return attempt.run(server, alive);
-      } catch (RinglockException e) {
-        if (e.isRefusal()) {
-          throw e;
-        }
-        next = (next + 1) % urls.size();
-        preferred = next;
-        if (alive.get()) {
-          outage = System.nanoTime();
-          failures = 0;
-        }
-        if (++failures < urls.size()) {
-          continue;
-        }
-        if (left(outageTimeout, outage).isNegative()
-            || limit != null && left(limit, start).isNegative()) {
-          throw RinglockException.unavailable("no server works; " + server + ": " + e.getMessage());
-        }
-        Thread.sleep(RETRY_MILLIS);
+    /** Moves to the next server, and returns the pause before the next attempt. */
+    long advance(RinglockException failure) {
+      recentFailure = failure;
+      server = leave(server);
+      return ++failures % count() == 0 ? 100L * Math.min(failures / count(), 5) : 0;
+    }
+
+    void onAnswer(Server from) {
+      recentFailure = null;
+      if (failures > 0) {
+        preferred = from;
       }
     }
-  }
-
-  static Duration left(Duration limit, long startNanos) {
-    return limit.minusNanos(System.nanoTime() - startNanos);
   }
 }

@@ -1,0 +1,53 @@
+package ringlock;
+
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+
+/** A barrier that opens when a fixed number of participants have arrived. It is reusable. */
+public final class Barrier {
+  private final Client client;
+  private final String lockspace;
+  private final String name;
+  private final int parties;
+
+  /**
+   * What the participants learn when the barrier opens.
+   *
+   * @param index the position of this participant's value
+   * @param values the values of all participants, in the same order for each of them
+   */
+  public record Result(int index, List<String> values) {}
+
+  Barrier(Client client, String lockspace, String name, int parties) {
+    this.client = client;
+    this.lockspace = lockspace;
+    this.name = Objects.requireNonNull(name, "name");
+    this.parties = parties;
+  }
+
+  /**
+   * Arrives with a value, and waits for the others. An interrupt breaks the barrier for them.
+   *
+   * @throws RinglockException with the code "broken" if a participant has failed
+   */
+  public Result await(String value) throws InterruptedException {
+    return arrive(value, Exchange.NO_TIMEOUT);
+  }
+
+  /**
+   * Arrives with a value, and waits for the others for a limited time.
+   *
+   * @throws RinglockException with the code "timeout" if the arrival was withdrawn after that time
+   */
+  public Result await(String value, Duration wait) throws InterruptedException {
+    return arrive(value, EventLoop.millis(wait));
+  }
+
+  private Result arrive(String value, long waitMillis) throws InterruptedException {
+    Map<String, Object> fields =
+        Map.of("lockspace", lockspace, "name", name, "parties", parties, "value", value);
+    return new Arrival(client, fields, waitMillis).run();
+  }
+}

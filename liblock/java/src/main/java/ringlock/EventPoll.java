@@ -1,0 +1,86 @@
+package ringlock;
+
+import java.util.HashMap;
+import java.util.Map;
+
+/** Polls for the events of a session while a request waits or a holder wants to be notified. */
+final class EventPoll {
+  // A server answers after 20 s at the latest.
+  private static final long SILENCE_MILLIS = 25_000;
+  private static final long OVERDUE_MILLIS = 1000;
+
+  private final Session session;
+  private final Client client;
+  private final RepeatedRequest request;
+  private final EventLoop.Timer overdue;
+
+  // A hold subscribes before it is sent, because its event can overtake its result.
+  private final Map<Long, SessionHold> subscribers = new HashMap<>();
+  private long after;
+  private boolean polling;
+
+  EventPoll(Client client, Session session) {
+    this.session = session;
+    this.client = client;
+    request = new RepeatedRequest(client);
+    overdue = client.loop.timer();
+  }
+
+  void subscribe(SessionHold hold) {
+    subscribers.put(hold.number(), hold);
+  }
+
+  void unsubscribe(SessionHold hold) {
+    subscribers.remove(hold.number());
+  }
+
+  void start() {
+    if (!polling) {
+      poll();
+    }
+  }
+
+  void stop() {
+    polling = false;
+    overdue.cancel();
+    request.cancel();
+  }
+
+  /** Replaces a poll that misses an event, or whose server the renewals have left. */
+  void onRenewed(Server server, long lastEvent) {
+    if (polling && request.exchange().server != server) {
+      overdue.set(0, this::poll);
+    } else if (polling && lastEvent > after && !overdue.isSet()) {
+      overdue.set(OVERDUE_MILLIS, this::poll);
+    }
+  }
+
+  private void poll() {
+    overdue.cancel();
+    request.cancel();
+    polling = !subscribers.isEmpty() && !session.hasEnded();
+    if (polling) {
+      Request get = session.request("GET", "/events?after=" + after, "");
+      request.start(
+          (server, timeout) -> new Exchange(client, server, get, SILENCE_MILLIS),
+          this::onEvents,
+          error -> {
+            if (error.is("gone")) {
+              session.onLost();
+            }
+          });
+    }
+  }
+
+  private void onEvents(Reply reply) {
+    for (Reply event : reply.objects("events")) {
+      LockStatus status = LockStatus.of(event);
+      after = Math.max(after, event.number("number"));
+      SessionHold hold = subscribers.get(status.lock());
+      if (hold != null) {
+        hold.onStatus(status);
+      }
+    }
+    poll();
+  }
+}

@@ -1,0 +1,45 @@
+package ringlock;
+
+/** Chooses between sessions and streams, and finds the session for a request. */
+final class Sessions {
+  private static final long DEFAULT_LEASE_MILLIS = 15_000;
+  private static final long FALLBACK_MILLIS = 60_000;
+
+  /** The settings of the builder. A lease of 0 stands for the default. */
+  record Options(boolean streams, long leaseMillis, String label) {}
+
+  private final Client client;
+  private final Options options;
+  private Session shared;
+  private long streamsUntil;
+
+  Sessions(Client client, Options options) {
+    this.client = client;
+    this.options = options;
+  }
+
+  boolean areInUse() {
+    return !options.streams() && EventLoop.now() >= streamsUntil;
+  }
+
+  /** A candidate gets a session of its own, because the label is the leader's value. */
+  Session sessionFor(LockSpec spec) {
+    long lease = options.leaseMillis() == 0 ? DEFAULT_LEASE_MILLIS : options.leaseMillis();
+    if (spec.value() != null) {
+      return new Session(client, lease, spec.value(), false);
+    }
+    if (shared == null || !shared.checkValid()) {
+      shared = new Session(client, lease, options.label(), true);
+    }
+    return shared;
+  }
+
+  /** Switches to streams for a while. It returns false if the application has chosen a lease. */
+  boolean fallBack() {
+    if (options.leaseMillis() != 0) {
+      return false;
+    }
+    streamsUntil = EventLoop.now() + FALLBACK_MILLIS;
+    return true;
+  }
+}

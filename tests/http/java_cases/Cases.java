@@ -1,0 +1,185 @@
+import java.lang.management.ManagementFactory;
+import java.time.Duration;
+import java.time.temporal.ChronoUnit;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Scanner;
+import java.util.concurrent.Callable;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.ForkJoinPool;
+import java.util.concurrent.FutureTask;
+import java.util.concurrent.Semaphore;
+import ringlock.Lock;
+import ringlock.Ringlock;
+import ringlock.RinglockException;
+
+/** The Java side of ../java_test.py. The arguments are the name of a method and of a mode. */
+final class Cases {
+  private static final Scanner INPUT = new Scanner(System.in);
+  private static Ringlock.Builder builder;
+  private static Ringlock client;
+
+  private static void print(Object... values) {
+    System.out.println(List.of(values));
+  }
+
+  private static void awaitTest() {
+    print("ready");
+    INPUT.nextLine();
+  }
+
+  private static String outcome(Callable<?> call) throws Exception {
+    try {
+      call.call();
+      return "ok";
+    } catch (RinglockException e) {
+      return e.code();
+    }
+  }
+
+  private static FutureTask<String> inThread(Callable<?> call) {
+    var task = new FutureTask<>(() -> outcome(call));
+    new Thread(task).start();
+    return task;
+  }
+
+  private static boolean isInterrupted() {
+    return Thread.currentThread().isInterrupted();
+  }
+
+  private static void closeAfterLoss(Lock lock) {
+    lock.lost().toCompletableFuture().join();
+    try {
+      lock.close();
+    } catch (RinglockException e) {
+      if (!e.code().equals("lost")) {
+        throw e;
+      }
+    }
+  }
+
+  static void nestedLoss() throws Exception {
+    Lock outer = client.lock("outer").interruptOnLoss();
+    Lock inner = client.lock("inner").interruptOnLoss();
+    awaitTest();
+    outer.lost().toCompletableFuture().join();
+    closeAfterLoss(inner);
+    boolean betweenBlocks = isInterrupted();
+    closeAfterLoss(outer);
+    print(betweenBlocks, isInterrupted(), outcome(() -> client.lock("next")));
+  }
+
+  static void foreignInterrupt() throws Exception {
+    Lock lock = client.lock("foreign").interruptOnLoss();
+    Thread.currentThread().interrupt();
+    awaitTest();
+    closeAfterLoss(lock);
+    print(isInterrupted());
+  }
+
+  static void pausedJob() throws Exception {
+    print(client.once("job", Duration.ofHours(1), lock -> print(lock.validFor().isZero())));
+  }
+
+  static void blockedPool() throws Exception {
+    var blocked = new CountDownLatch(ForkJoinPool.getCommonPoolParallelism());
+    for (int i = 0; i < ForkJoinPool.getCommonPoolParallelism(); i++) {
+      ForkJoinPool.commonPool()
+          .execute(
+              () -> {
+                blocked.countDown();
+                new Semaphore(0).acquireUninterruptibly();
+              });
+    }
+    blocked.await();
+    client.lock("a").close();
+    print(ForkJoinPool.commonPool().getQueuedSubmissionCount());
+  }
+
+  static void threadsStarted() throws Exception {
+    client.lock("first");
+    var threads = ManagementFactory.getThreadMXBean();
+    final long before = threads.getTotalStartedThreadCount();
+    for (int i = 0; i < 100; i++) {
+      client.lock("a").close();
+    }
+    System.out.println(threads.getTotalStartedThreadCount() - before);
+  }
+
+  static void blockedCallback() throws Exception {
+    var called = new CountDownLatch(1);
+    Lock lock = client.exclusive("a").notifyWhenWanted().acquire();
+    lock.wanted()
+        .thenRun(
+            () -> {
+              called.countDown();
+              new Semaphore(0).acquireUninterruptibly();
+            });
+    var waiter = inThread(() -> client.lock("a"));
+    called.await();
+    lock.close();
+    print(waiter.get());
+  }
+
+  static void close() throws Exception {
+    final Lock open = client.lock("open");
+    final var waiter = inThread(() -> client.lock("taken"));
+    final var candidate = inThread(() -> client.election("taken").candidate("me").acquire());
+    final var participant = inThread(() -> client.barrier("b", 2).await(""));
+    final var watcher =
+        inThread(
+            () -> {
+              client.election("e").watch(leader -> {});
+              return null;
+            });
+    awaitTest();
+    client.close();
+    client.close();
+    String later = outcome(() -> client.lock("a"));
+    print(waiter.get(), candidate.get(), participant.get(), watcher.get(), later, open.validFor());
+    awaitTest();
+    closeAfterLoss(open);
+    while (true) {
+      awaitTest();
+      if (Runtime.version().feature() < 21) {
+        System.gc();
+      }
+    }
+  }
+
+  static void ranges() throws Exception {
+    Duration forever = ChronoUnit.FOREVER.getDuration();
+    client = builder.outageTimeout(forever).build();
+    for (Duration wait : List.of(forever, Duration.ofDays(30), forever.negated())) {
+      client.exclusive("a").tryAcquire(wait).orElseThrow().close();
+    }
+    print(client.barrier("b", 1).await("\"\\\n", forever).values().equals(List.of("\"\\\n")));
+    for (int hours : List.of(-1, 7 * 24)) {
+      print(outcome(() -> client.once("job", Duration.ofHours(hours))));
+    }
+    for (int hours : List.of(0, 0, 24, 0)) {
+      print(client.once("job", Duration.ofHours(hours), lock -> {}));
+    }
+  }
+
+  // Escapes make these names so long that 64 of them exceed the size of a batch.
+  static void awkwardBatch() throws Exception {
+    client = builder.label("\n" + Character.toString(0x1F512).repeat(20)).build();
+    List<String> names = new ArrayList<>(List.of(Character.toString(0xD800), "x".repeat(40_000)));
+    for (int i = 0; i < 100; i++) {
+      names.add(i + Character.toString(0x1F512).repeat(63));
+    }
+    var calls = names.stream().map(name -> inThread(() -> client.lock(name))).toList();
+    print("ready");
+    for (var call : calls) {
+      print(call.get());
+    }
+  }
+
+  public static void main(String[] args) throws Exception {
+    builder = Ringlock.builder().streams(args[1].equals("streams"));
+    builder.lease(Duration.ofMillis(Long.getLong("lease")));
+    client = builder.build();
+    Cases.class.getDeclaredMethod(args[0]).invoke(null);
+  }
+}

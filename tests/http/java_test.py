@@ -1,0 +1,189 @@
+"""What is particular to the Java client: interrupts, threads, closing, durations, and the reading of JSON."""
+
+import contextlib
+import signal
+import socket
+import socketserver
+import threading
+from pathlib import Path
+
+import pytest
+
+import harness as h
+from client_drivers import Driver
+from client_packages import BUILD_SECONDS, JAVA
+from lock_api import TOKENS, await_queue, tls_options
+
+LEASE_MS = 3000
+TIMING = {"timing": {"lease_ms": LEASE_MS}}
+in_both_modes = pytest.mark.parametrize("mode", ["sessions", "streams"])
+
+
+@pytest.fixture(scope="module")
+def class_path(installed, tmp_path_factory):
+    driver, folder = installed("java")[0], tmp_path_factory.mktemp("cases")
+    library = driver[driver.index("-cp") + 1]
+    h.call("javac", "-cp", library, "-d", folder, Path(__file__).parent / "java_cases/Cases.java", timeout=BUILD_SECONDS)
+    return f"{library}:{folder}"
+
+
+@pytest.fixture
+def start_case(class_path, stack):
+    """A function that runs a method of Cases.java."""
+    def start(method: str, mode: str, *urls: str, lease_ms: int = 15_000, pool_threads: int = 1) -> Driver:
+        options = f"-Dlease={lease_ms}", f"-Djava.util.concurrent.ForkJoinPool.common.parallelism={pool_threads}"
+        return stack.enter_context(Driver(method, [*JAVA, *options, "-cp", class_path, "Cases", method, mode],
+                                          RINGLOCK_URL=",".join(urls), RINGLOCK_TOKEN=TOKENS["alice"]))
+    return start
+
+
+def pause_beyond_the_deadline(web, *cases: Driver) -> None:
+    for case in cases:
+        case.signal(signal.SIGSTOP)
+    held = web.hold("clock")
+    assert web.take("clock", wait_ms=LEASE_MS).refusal == (409, "timeout")
+    web.release(held)
+    for case in cases:
+        case.signal(signal.SIGCONT)
+
+
+def thread_names(pid: int) -> list[str]:
+    names = []
+    for task in Path(f"/proc/{pid}/task").iterdir():
+        with contextlib.suppress(OSError):
+            names.append((task / "comm").read_text().strip())
+    return names
+
+
+@in_both_modes
+def test_only_the_librarys_interrupt_ends_with_the_outermost_lost_block(mode, start_case, start_cluster, start_web):
+    web = start_web(start_cluster(1, TIMING))
+    nested, foreign = (start_case(method, mode, web.url, lease_ms=LEASE_MS) for method in ("nestedLoss", "foreignInterrupt"))
+    assert nested.read() == foreign.read() == "[ready]"
+    pause_beyond_the_deadline(web, nested, foreign)
+    assert nested.ask() == "[true, false, ok]"
+    assert foreign.ask() == "[true]"
+
+
+def test_a_job_on_a_stream_runs_after_a_pause_that_follows_its_grant(start_case, start_cluster, start_web, start_proxy):
+    web = start_web(start_cluster(1, TIMING))
+    proxy = start_proxy(web)
+    proxy.stall_next = b"/keep"
+    case = start_case("pausedJob", "streams", proxy.url)
+    h.wait_until(lambda: proxy.stall_next is None, "the client asks for the minimum hold")
+    pause_beyond_the_deadline(web, case)
+    assert [case.read(), case.read()] == ["[false]", "[true]"]
+
+
+@in_both_modes
+def test_a_failover_leaves_no_task_in_a_blocked_common_pool(mode, start_case, web):
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        case = start_case("blockedPool", mode, f"http://127.0.0.1:{closed.getsockname()[1]}", web.url, pool_threads=2)
+        assert case.read() == "[0]"
+
+
+@in_both_modes
+def test_requests_do_not_start_a_thread_each(mode, start_case, web):
+    """Java 17 starts a thread for each asynchronous task if the common pool has only one."""
+    assert int(start_case("threadsStarted", mode, web.url, pool_threads=1).read()) < 50, "200 requests share their threads"
+
+
+def test_a_callback_that_blocks_does_not_stop_the_client(start_case, web):
+    assert start_case("blockedCallback", "sessions", web.url).read() == "[ok]"
+
+
+@in_both_modes
+def test_closing_ends_calls_threads_and_connections_but_frees_no_open_lock(mode, start_case, node, web):
+    h.require_programs("ss")
+    taken = web.hold("taken")
+    case = start_case("close", mode, web.url)
+    assert case.read() == "[ready]"
+    await_queue(node, "taken", 2)
+    assert "ringlock" in thread_names(case.process.pid)
+    assert [case.ask(), case.read()] == ["[closed, closed, closed, closed, closed, PT0S]", "[ready]"]
+    await_queue(node, "taken", 0)
+    assert web.take("open", wait_ms=0).refusal == (409, "busy")
+    assert case.ask() == "[ready]"
+    web.hold("open", wait_ms=0)
+
+    def has_threads() -> bool:
+        case.ask()  # Before Java 21, this collects garbage.
+        return any(name.startswith(("ringlock", "HttpClient")) for name in thread_names(case.process.pid))
+
+    h.wait_until(lambda: not has_threads(), "the threads end")
+    assert f"pid={case.process.pid}," not in h.call("ss", "--tcp", "--numeric", "--processes")
+    assert web.release(taken)
+
+
+@in_both_modes
+def test_any_wait_is_accepted_and_a_minimum_hold_has_a_range(mode, start_case, web):
+    case = start_case("ranges", mode, web.url)
+    assert [case.read() for _ in range(7)] == ["[true]", "[invalid]", "[invalid]", "[true]", "[true]", "[true]", "[false]"]
+
+
+def test_long_and_invalid_names_do_not_spoil_a_batch(start_case, web, start_proxy):
+    proxy = start_proxy(web)
+    proxy.delivers.clear()
+    case = start_case("awkwardBatch", "sessions", proxy.url)
+    assert case.read() == "[ready]"
+    proxy.delivers.set()
+    assert [case.read() for _ in range(102)] == ["[invalid]"] * 2 + ["[ok]"] * 100
+
+
+def test_a_session_goes_on_after_its_token_was_refused_for_a_while(start_clients, web):
+    [client] = start_clients(["java"], web.url)
+    assert client.take("a").isdigit()
+    callers = Path(web.callers).read_text()
+
+    def reload(text: str, status: int) -> None:
+        Path(web.callers).write_text(text)
+        web.process.send_signal(signal.SIGHUP)
+        h.wait_until(lambda: web.send("GET", "/v1/leader?name=e").raw.status == status, "the server has read the file")
+
+    reload(callers.replace(TOKENS["alice"], "another-token-0123456789"), 401)
+    assert client.take("b") == "error unauthorized"
+    reload(callers, 200)
+    assert client.ask("many", "n", 1100) == "1100", "the refused number does not hold back the window"
+    assert client.ask("release") == "ok"
+
+
+def test_a_trusted_certificate_for_another_host_is_refused(start_driver, node, start_web, tmp_path, capfd):
+    web = start_web(node, *tls_options(tmp_path), host="127.0.0.2")
+    client = start_driver("java")
+    client.connect(web.url, token="certificate", folder=tmp_path)
+    assert client.take("a") == "error unavailable"
+    assert "certificate failed verification" in capfd.readouterr().err
+
+
+LEADER = '{"event": "leader", "new": [{"a": null}, 1.5], "value": "ü\\u00fc\\/", "token": "7"}'.encode()
+OK = b"HTTP/1.1 200 OK\r\nConnection: close\r\n"
+VALID = [
+    OK + b"\r\n" + LEADER + b"\n",
+    OK + b"Transfer-Encoding: chunked\r\n\r\n" + b"".join(b"1\r\n%c\r\n" % byte for byte in LEADER) + b"0\r\n\r\n",
+]
+INVALID = [
+    b"SSH-2.0-x\r\n", b"HTTP/1.1 204 No Content\r\n\r\n", b"HTTP/1.1 302 Found\r\n\r\n" + LEADER,
+    OK + b"Content-Length: 999\r\n\r\n" + LEADER + b"\n",
+    *(OK + b"\r\n" + body for body in (b"{}", b"[" * 100_000, LEADER[:-1], LEADER + b"x", LEADER.replace(b'"7"', b'"x"'),
+                                       b" " * (16 << 20) + LEADER)),
+]
+
+
+def test_any_valid_json_is_read_and_a_malformed_response_fails_over(start_driver, web, stack):
+    paths = []
+
+    class Handler(socketserver.BaseRequestHandler):
+        def handle(self) -> None:
+            paths.append(self.request.recv(4096).split()[1])
+            with contextlib.suppress(OSError):
+                self.request.sendall(response)
+
+    server = stack.enter_context(socketserver.TCPServer(("127.0.0.1", 0), Handler))
+    threading.Thread(target=server.serve_forever, args=[0.05]).start()
+    stack.callback(server.shutdown)
+    client = start_driver("java")
+    for response in VALID + INVALID:
+        client.connect(f"http://127.0.0.1:{server.server_address[1]}/prefix/", web.url)
+        assert client.ask("leader", "e") == ("7 üü/" if response in VALID else "none"), response[:100]
+    assert paths == [b"/prefix/v1/leader?lockspace=default&name=e"] * len(VALID + INVALID)
