@@ -1,29 +1,28 @@
 import { types } from "node:util";
+import { Call } from "./call.js";
+import { checkClaim, type Claim } from "./claim.js";
 import { hasCode, RinglockError } from "./error.js";
 import type { Reply } from "./exchange.js";
-import { Hold, type Lock } from "./lock.js";
-import { type ClientOptions, REQUEST_TIMEOUT_MS, Servers } from "./servers.js";
-
-// A watch is opened again after this time, so that a frozen server is noticed.
-const WATCH_PERIOD_MS = 5000;
-
-export interface WaitOptions {
-  /** Limits the time in the queue. The error's code is then "timeout", or "busy" for a limit of 0. */
-  waitMs?: number;
-  /** Ends the wait. It has no effect on a granted lock. */
-  signal?: AbortSignal;
-}
-
-export interface LockOptions extends WaitOptions {
-  /** Other shared holders may have the lock at the same time. */
-  shared?: boolean;
-  /** Makes the name a semaphore with this many slots, and takes one of them. */
-  slots?: number;
-}
+import type { Lock } from "./lock.js";
+import type { BarrierOptions, ClientOptions, LockOptions, WaitOptions } from "./options.js";
+import { Pool } from "./pool.js";
+import { Servers } from "./servers.js";
+import { Sessions } from "./sessions/sessions.js";
+import { arrive } from "./streams/barrier.js";
+import { withFailover } from "./streams/failover.js";
+import { acquireStream } from "./streams/hold.js";
+import { askForLeader, queryOf, watchLeader } from "./streams/leaders.js";
 
 export interface Leader {
   value: string;
   token: bigint;
+}
+
+export interface BarrierResult {
+  /** The position of this participant in `values`. */
+  index: number;
+  /** The values of all participants, in the same order for each of them. */
+  values: string[];
 }
 
 export type Work<T> = (lock: Lock) => T | Promise<T>;
@@ -31,12 +30,17 @@ export type OnceResult<T> = { ran: true; value: T } | { ran: false };
 
 /** Takes distributed locks through lockd-web. An idle client does not keep the process alive. */
 export class Client {
-  readonly #servers: Servers;
+  readonly #pool: Pool;
+  readonly #sessions: Sessions;
   readonly #lockspace: string;
+  readonly #outageTimeoutMs: number;
 
   constructor(options: ClientOptions = {}) {
-    this.#servers = new Servers(options);
+    const servers = Servers.from(options);
+    this.#pool = new Pool(servers);
+    this.#sessions = new Sessions(servers, options);
     this.#lockspace = options.lockspace ?? "default";
+    this.#outageTimeoutMs = options.outageTimeoutMs ?? 10_000;
   }
 
   /** Runs the work under a lock, and rejects with the code "lost" if the lock did not last. */
@@ -47,46 +51,49 @@ export class Client {
 
   /** Waits for a lock, which the caller must release. Locks are not reentrant. */
   lock(name: string, options: LockOptions = {}): Promise<Lock> {
-    const { slots, shared } = options;
-    const path = slots === undefined ? "/v1/locks" : "/v1/semaphores";
-    return this.#acquire(path, { name, slots, mode: shared ? "shared" : undefined }, options);
+    const claim: Claim = {
+      kind: "lock",
+      name,
+      lockspace: this.#lockspace,
+      mode: options.shared ? "shared" : undefined,
+      slots: options.slots,
+      notify: options.notify ? true : undefined,
+    };
+    return this.#acquire(claim, options);
   }
 
-  /** Runs the job unless it is running elsewhere, or was started less than `atLeastMs` ago. */
+  /**
+   * Runs the job unless it is running elsewhere, or was started less than `atLeastMs` ago. That
+   * minimum hold is at most 24 hours, and 0 sets none.
+   */
   async once<T>(name: string, atLeastMs: number, job: Work<T>): Promise<OnceResult<T>> {
     refuseGenerator(job);
-    let hold: Hold;
-    let abandoned = false;
+    const lock = await this.lockOnce(name, atLeastMs);
+    return lock ? { ran: true, value: await runAndRelease(lock, job) } : { ran: false };
+  }
+
+  /** Like `once`, but returns the lock for the caller to release, or null to skip the job. */
+  async lockOnce(name: string, atLeastMs: number): Promise<Lock | null> {
     try {
-      hold = await this.#acquire("/v1/once", { name }, {}, () => (abandoned = true));
+      const job = { name, lockspace: this.#lockspace, atLeastMs: Math.ceil(atLeastMs ?? NaN) };
+      return await this.#acquire({ kind: "once", ...job }, {});
     } catch (error) {
-      if (!hasCode(error, "busy")) throw error;
-      if (!abandoned) return { ran: false };
-      throw new RinglockError(
-        "unavailable",
-        "the job may not have run: its lock is taken, " +
-          "possibly by an earlier attempt whose response was lost",
-      );
+      if (hasCode(error, "busy")) return null;
+      throw error;
     }
-    return runAndRelease(hold, async () => {
-      await hold.keep(atLeastMs);
-      return { ran: true, value: refuseGenerator(await job(hold)) };
-    });
   }
 
   /** Waits until this caller leads. Others can read the value, which has up to 64 bytes. */
   campaign(name: string, value: string, options: WaitOptions = {}): Promise<Lock> {
-    return this.#acquire("/v1/leader/campaign", { name, value }, options);
+    return this.#acquire({ kind: "campaign", name, lockspace: this.#lockspace, value }, options);
   }
 
   /** Returns the leader, or null if there is none. */
   async leader(name: string): Promise<Leader | null> {
-    const path = `/v1/leader${this.#query(name)}`;
-    return leaderIn(
-      await this.#servers.withFailover((server) =>
-        this.#servers.send("GET", server + path, REQUEST_TIMEOUT_MS).finish(),
-      ),
-    );
+    const query = queryOf(name, this.#lockspace);
+    const ask = (server: string, ms: number) => askForLeader(this.#pool, server, query, ms);
+    const call = this.#newCall({});
+    return leaderIn(await call.run(() => withFailover(this.#pool, call, ask)));
   }
 
   /** Yields the present leader and each change, or null while there is no leader. */
@@ -94,58 +101,38 @@ export class Client {
     name: string,
     { signal }: { signal?: AbortSignal } = {},
   ): AsyncGenerator<Leader | null, void> {
-    const path = `/v1/leader/watch${this.#query(name)}`;
-    let last: Reply | undefined;
-    let close = () => {};
-    const onAbort = () => close();
-    signal?.addEventListener("abort", onAbort);
-    try {
-      for (;;) {
-        const { first, replies } = await this.#servers.withFailover(async (server) => {
-          const stream = this.#servers.send("GET", server + path, WATCH_PERIOD_MS);
-          close = stream.close;
-          const { value } = await stream.replies.next();
-          if (!value?.event) throw new Error("the response has no event");
-          return { first: value, replies: stream.replies };
-        }, signal);
-        // A stream that breaks is opened again, and a lasting error shows then.
-        const next = async () => (await replies.next().catch(() => undefined))?.value;
-        for (let reply: Reply | undefined = first; reply; reply = await next()) {
-          if (reply.event !== "leader" && reply.event !== "no_leader") continue;
-          if (!last || reply.token !== last.token) yield leaderIn(reply);
-          last = reply;
-        }
-      }
-    } finally {
-      close();
-      signal?.removeEventListener("abort", onAbort);
-    }
+    const query = queryOf(name, this.#lockspace);
+    const newCall = () => this.#newCall({ signal });
+    for await (const line of watchLeader(this.#pool, query, newCall, signal)) yield leaderIn(line);
   }
 
-  async #acquire(
-    path: string,
-    fields: object,
-    { waitMs = Infinity, signal }: WaitOptions,
-    onAbandoned?: () => void,
-  ): Promise<Hold> {
-    if (typeof waitMs !== "number" || !(waitMs >= 0))
-      throw new RinglockError("invalid", "waitMs must be a number, and not negative");
-    const until = performance.now() + waitMs;
-    const attempt = (server: string, alive: () => void) => {
-      const left = waitMs === 0 ? 0 : Math.max(1, Math.ceil(until - performance.now()));
-      const all = {
-        ...fields,
-        lockspace: this.#lockspace,
-        wait_ms: left === Infinity ? undefined : left,
-      };
-      const hold = new Hold(this.#servers, server, path, all);
-      return hold.granted(alive, signal).finally(() => hold.abandoned && onAbandoned?.());
-    };
-    return this.#servers.withFailover(attempt, signal, until);
+  /**
+   * Waits until `parties` participants have arrived. It rejects with the code "broken" if one of
+   * them disconnects. After "unavailable", the arrival may or may not have been counted.
+   */
+  async barrier(
+    name: string,
+    parties: number,
+    options: BarrierOptions = {},
+  ): Promise<BarrierResult> {
+    const { value, waitMs, signal } = options;
+    const arrival = { name, lockspace: this.#lockspace, parties, value };
+    const call = this.#newCall({ waitMs: waitMs === 0 ? 1 : waitMs, signal });
+    return call.run(() => arrive(this.#pool, arrival, call));
   }
 
-  #query(name: string): string {
-    return `?name=${encodeURIComponent(name)}&lockspace=${encodeURIComponent(this.#lockspace)}`;
+  async #acquire(claim: Claim, options: WaitOptions): Promise<Lock> {
+    checkClaim(claim);
+    const call = this.#newCall(options);
+    return call.run(
+      async () =>
+        (await this.#sessions.acquire(claim, call)) ?? acquireStream(this.#pool, claim, call),
+      (late) => late.release().catch(() => undefined),
+    );
+  }
+
+  #newCall(options: WaitOptions): Call {
+    return new Call(this.#pool.servers.count, this.#outageTimeoutMs, options);
   }
 }
 

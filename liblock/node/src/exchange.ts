@@ -1,17 +1,61 @@
 import type { ClientRequest, IncomingMessage } from "node:http";
-import { RinglockError } from "./error.js";
+import type { TLSSocket } from "node:tls";
+import { ForeignResponse, RinglockError, UntrustedCertificate } from "./error.js";
+import { countDown } from "./timing.js";
 
-const MAX_LINE_LENGTH = 65536;
+// The longest line has the escaped values of a barrier's 4,096 participants.
+const MAX_LINE_LENGTH = 8 * 1024 * 1024;
 
-/** The fields of all responses and events. */
+const ERRORS_BY_STATUS: Record<number, string[] | undefined> = {
+  400: ["invalid"],
+  401: ["unauthorized"],
+  403: ["denied"],
+  404: ["not_found"],
+  405: ["method_not_allowed"],
+  409: ["busy", "timeout", "conflict", "broken"],
+  410: ["gone"],
+  413: ["too_large"],
+  422: ["unsupported"],
+  429: ["limit"],
+  503: ["unavailable"],
+};
+
+/** The result of an operation in a session, or an event. */
+export interface LockState {
+  lock: number;
+  state?: string;
+  token?: string;
+  wanted?: boolean;
+  error?: string;
+  message?: string;
+}
+
+/** The fields of all responses and lines. */
 export interface Reply {
   event?: string;
   token?: string;
   valid_ms?: number;
   value?: string;
   was_held?: boolean;
+  index?: number;
+  values?: string[];
+  id?: string;
+  secret?: string;
+  lease_ms?: number;
+  last_event?: number;
+  results?: LockState[];
+  events?: (LockState & { number: number })[];
   error?: string;
   message?: string;
+}
+
+export interface ExchangeOptions {
+  /** Limits the whole exchange. */
+  timeoutMs?: number;
+  /** Limits the time for a new connection, including its handshake. */
+  connectTimeoutMs?: number;
+  /** The exchange does not keep the process alive. */
+  background?: boolean;
 }
 
 /** One request, and the JSON lines of its response. */
@@ -21,51 +65,80 @@ export class Exchange {
   /** Whether the request may have reached the server. */
   connected = false;
 
-  constructor(request: ClientRequest, timeoutMs?: number) {
+  constructor(request: ClientRequest, options: ExchangeOptions) {
     this.#request = request;
+    this.#limit(options.timeoutMs);
     request.on("socket", (socket) => {
-      if (request.reusedSocket) this.connected = true;
-      else socket.once("connect", () => (this.connected = true));
+      if (options.background) socket.unref();
+      this.connected = !socket.connecting;
+      if (this.connected) return;
+      const cancel = this.#limit(options.connectTimeoutMs);
+      socket.once("encrypted" in socket ? "secureConnect" : "connect", () => {
+        this.connected = true;
+        cancel?.();
+      });
     });
     this.replies = readReplies(
-      new Promise((resolve, reject) => request.on("response", resolve).on("error", reject)),
+      new Promise((resolve, reject) => {
+        request.on("response", resolve).on("error", (error) => {
+          const unverified = (request.socket as TLSSocket | null)?.authorizationError;
+          reject(unverified && !this.connected ? new UntrustedCertificate(error) : error);
+        });
+      }),
     );
-    if (timeoutMs === undefined) return;
-    const timer = setTimeout(this.close, timeoutMs);
-    request.on("close", () => clearTimeout(timer));
   }
 
   /** Reads the response to its end, and returns the last line. */
   async finish(): Promise<Reply> {
     let last: Reply | undefined;
     for await (const reply of this.replies) last = reply;
-    if (!last) throw new Error("the response is empty");
+    if (!last) throw new ForeignResponse(200);
     return last;
   }
 
   readonly close = (): void => {
     if (!this.#request.destroyed) this.#request.destroy(new Error("the server does not answer"));
   };
+
+  #limit(ms?: number): (() => void) | undefined {
+    if (ms === undefined) return undefined;
+    const cancel = countDown(ms, this.close);
+    this.#request.on("close", cancel);
+    return cancel;
+  }
 }
 
 async function* readReplies(pending: Promise<IncomingMessage>): AsyncGenerator<Reply, undefined> {
   const response = await pending;
-  const foreign = () =>
-    new Error(`the status ${response.statusCode} did not come from the lock API; check the URL`);
-  let refusal: RinglockError | undefined;
+  const status = response.statusCode ?? 0;
+  let refusal: Reply | undefined;
   let rest = "";
   for await (const chunk of response.setEncoding("utf8")) {
     if (!response.headers["content-type"]?.includes("json") || rest.length > MAX_LINE_LENGTH)
-      throw foreign();
+      throw new ForeignResponse(status);
     const lines = (rest + chunk).split("\n");
     rest = lines.pop() ?? "";
     for (const line of lines) {
-      const reply = JSON.parse(line) as Reply;
-      if (typeof reply.error === "string")
-        refusal = new RinglockError(reply.error, reply.message ?? reply.error);
-      else if (response.statusCode === 200) yield reply;
-      else throw foreign();
+      const reply = parse(line, status);
+      // An error is thrown at the end of the response, so that the connection can be reused.
+      if (status === 200 && reply.error === undefined) yield reply;
+      else refusal = reply;
     }
   }
-  if (refusal) throw refusal;
+  if (refusal || status !== 200) throw errorOf(refusal ?? parse(rest, status), status);
+}
+
+function parse(line: string, status: number): Reply {
+  try {
+    return Object(JSON.parse(line));
+  } catch {
+    throw new ForeignResponse(status);
+  }
+}
+
+// After a heartbeat, any error arrives with the status 200.
+function errorOf({ error = "", message }: Reply, status: number): Error {
+  const codes = status === 200 ? Object.values(ERRORS_BY_STATUS).flat() : ERRORS_BY_STATUS[status];
+  if (!codes?.includes(error) || typeof message !== "string") return new ForeignResponse(status);
+  return new RinglockError(error, status >= 429 ? `${message} (status ${status})` : message);
 }

@@ -1,5 +1,5 @@
 export { Client } from "./client.js";
-export type { Leader, LockOptions, OnceResult, WaitOptions, Work } from "./client.js";
+export type { BarrierResult, Leader, OnceResult, Work } from "./client.js";
 export { RinglockError } from "./error.js";
 export type { Lock } from "./lock.js";
-export type { ClientOptions } from "./servers.js";
+export type { BarrierOptions, ClientOptions, LockOptions, WaitOptions } from "./options.js";

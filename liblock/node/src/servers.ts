@@ -1,41 +1,28 @@
-import http from "node:http";
-import https from "node:https";
-import { setTimeout as sleep } from "node:timers/promises";
-import type { SecureContextOptions } from "node:tls";
-import { isRefusal, RinglockError } from "./error.js";
-import { Exchange } from "./exchange.js";
+import { createSecureContext, type ConnectionOptions } from "node:tls";
+import { messageOf, RinglockError } from "./error.js";
+import type { ClientOptions } from "./options.js";
 
-export const REQUEST_TIMEOUT_MS = 3000;
-export const RETRY_INTERVAL_MS = 100;
-
-export interface ClientOptions {
-  /** The URLs to try, in order. The default is the comma-separated RINGLOCK_URL. */
-  servers?: string[];
-  /** Identifies the caller. The default is RINGLOCK_TOKEN. */
-  token?: string;
-  /** A private authority (`ca`), or a client certificate (`cert` and `key`). */
-  tls?: SecureContextOptions;
-  /** Separates the names of applications. The default is "default". */
-  lockspace?: string;
-  /** How long a call keeps trying while no server works. The default is 10,000. */
-  outageTimeoutMs?: number;
+/** What a thread needs to reach the servers. */
+export interface ServerSettings {
+  urls: string[];
+  headers: Record<string, string>;
+  tls: ConnectionOptions;
+  /** The index of the server to try first, in shared memory. */
+  preferred: Int32Array;
 }
 
-/** Sends requests, and moves on to the next server when one fails. */
+/** The servers' URLs, the credentials for them, and the choice of the one to try first. */
 export class Servers {
-  readonly #urls: string[];
-  readonly #headers: Record<string, string> = { "Content-Type": "application/json" };
-  readonly #outageTimeoutMs: number;
-  readonly #plain: http.Agent;
-  readonly #secure: https.Agent;
-  #preferred = 0;
+  #tls?: ConnectionOptions;
 
-  constructor(options: ClientOptions) {
-    const urls = options.servers?.length
+  constructor(readonly settings: ServerSettings) {}
+
+  static from(options: ClientOptions): Servers {
+    const given = options.servers?.length
       ? options.servers
       : (process.env.RINGLOCK_URL ?? "").split(",");
-    this.#urls = urls.map((url) => url.trim().replace(/\/+$/, ""));
-    for (const url of this.#urls) {
+    const urls = [...new Set(given.map((url) => url.trim().replace(/\/+$/, "")))];
+    for (const url of urls) {
       if (!/^https?:\/\/\S+$/.test(url))
         throw new RinglockError(
           "invalid",
@@ -45,50 +32,40 @@ export class Servers {
     const token = (options.token ?? process.env.RINGLOCK_TOKEN ?? "").trim();
     if (/[^!-~]/.test(token))
       throw new RinglockError("invalid", "the token must be ASCII without spaces");
-    if (token) this.#headers.Authorization = `Bearer ${token}`;
-    this.#outageTimeoutMs = options.outageTimeoutMs ?? 10_000;
-    this.#plain = new http.Agent({ keepAlive: true });
-    this.#secure = new https.Agent({ keepAlive: true, ...options.tls });
+    const headers: Record<string, string> = { "Content-Type": "application/json" };
+    if (token) headers.Authorization = `Bearer ${token}`;
+    const preferred = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
+    return new Servers({ urls, headers, tls: { ...options.tls }, preferred });
   }
 
-  send(method: string, url: string, timeoutMs?: number, fields?: object): Exchange {
-    const options = { method, headers: this.#headers };
-    const request = url.startsWith("https:")
-      ? https.request(url, { ...options, agent: this.#secure })
-      : http.request(url, { ...options, agent: this.#plain });
-    return new Exchange(request.end(fields && JSON.stringify(fields)), timeoutMs);
+  get count(): number {
+    return this.settings.urls.length;
   }
 
-  /**
-   * Tries one server after another, until one succeeds or refuses. After it has tried them all, it
-   * gives up at the time `until`, or at the end of the outage time-out. `alive` restarts the latter.
-   */
-  async withFailover<T>(
-    attempt: (server: string, alive: () => void) => Promise<T>,
-    signal?: AbortSignal,
-    until = Infinity,
-  ): Promise<T> {
-    let outage = performance.now();
-    let failures = 0;
-    const alive = () => {
-      outage = performance.now();
-      failures = 0;
-    };
-    for (let i = this.#preferred; ;) {
-      signal?.throwIfAborted();
-      const server = this.#urls[i];
-      try {
-        return await attempt(server, alive);
-      } catch (cause) {
-        signal?.throwIfAborted();
-        if (isRefusal(cause)) throw cause;
-        this.#preferred = i = (i + 1) % this.#urls.length;
-        if (++failures < this.#urls.length) continue;
-        if (performance.now() >= Math.min(until, outage + this.#outageTimeoutMs)) {
-          throw new RinglockError("unavailable", `no server works; ${server}: ${cause}`, { cause });
-        }
-        await sleep(RETRY_INTERVAL_MS);
-      }
+  get preferred(): string {
+    return this.settings.urls[Atomics.load(this.settings.preferred, 0)];
+  }
+
+  set preferred(server: string) {
+    Atomics.store(this.settings.preferred, 0, this.settings.urls.indexOf(server));
+  }
+
+  /** Makes later requests avoid a server that has failed, and returns the next one. */
+  leave(server: string): string {
+    const index = this.settings.urls.indexOf(server);
+    const next = (index + 1) % this.count;
+    Atomics.compareExchange(this.settings.preferred, 0, index, next);
+    return this.settings.urls[next];
+  }
+
+  /** All connections share one context, because it costs more than a handshake. */
+  get tls(): ConnectionOptions {
+    const { tls } = this.settings;
+    try {
+      this.#tls ??= { ...tls, secureContext: tls.secureContext ?? createSecureContext(tls) };
+    } catch (cause) {
+      throw new RinglockError("invalid", `the tls option is wrong: ${messageOf(cause)}`, { cause });
     }
+    return this.#tls;
   }
 }

@@ -7,8 +7,25 @@ import { Client, RinglockError } from "ringlock";
 let client;
 let lock;
 let release;
+let many = [];
 
 const describe = (leader) => (leader ? `${leader.token} ${leader.value}` : "none");
+const parseWait = (wait) => (wait === "forever" ? undefined : Number(wait));
+
+async function fulfilled(promises) {
+  const results = await Promise.allSettled(promises);
+  return results.filter(({ status }) => status === "fulfilled").map(({ value }) => value);
+}
+
+async function aborted(signal) {
+  if (!signal.aborted) await once(signal, "abort");
+}
+
+function adopt(granted) {
+  lock = granted;
+  release = lock.release;
+  return lock.token;
+}
 
 function enterBlock(name, options) {
   return new Promise((entered, refused) => {
@@ -35,31 +52,64 @@ const commands = {
       token === "certificate"
         ? { tls: { ca: read("ca.pem"), cert: read("client.pem"), key: read("client.key") } }
         : { token };
-    client = new Client({ servers: urls.split(","), lockspace, ...credentials });
+    const { DRIVER_STREAMS, DRIVER_LEASE_MS, DRIVER_LABEL } = process.env;
+    client = new Client({
+      servers: urls.split(","),
+      lockspace,
+      streams: DRIVER_STREAMS === "1",
+      leaseMs: DRIVER_LEASE_MS ? Number(DRIVER_LEASE_MS) : undefined,
+      label: DRIVER_LABEL,
+      ...credentials,
+    });
   },
   async take(kind, name, wait, argument) {
-    const waitMs = wait === "forever" ? undefined : Number(wait);
-    if (kind === "leader") {
-      lock = await client.campaign(name, argument, { waitMs });
-      release = lock.release;
-    } else {
-      lock = await enterBlock(name, {
-        waitMs,
-        shared: kind === "shared",
-        slots: kind === "semaphore" ? Number(argument) : undefined,
-      });
+    if (kind === "once") {
+      const granted = await client.lockOnce(name, Number(argument));
+      return granted ? adopt(granted) : "skipped";
     }
+    const waitMs = parseWait(wait);
+    if (kind === "leader") return adopt(await client.campaign(name, argument, { waitMs }));
+    lock = await enterBlock(name, {
+      waitMs,
+      shared: kind === "shared",
+      notify: kind === "notify",
+      slots: kind === "semaphore" ? Number(argument) : undefined,
+    });
     return lock.token;
+  },
+  async within(time, name) {
+    const signal = AbortSignal.timeout(Number(time));
+    try {
+      return adopt(await client.lock(name, { signal }));
+    } catch (error) {
+      if (error !== signal.reason) throw error;
+      return "error cancelled";
+    }
+  },
+  async barrier(name, parties, value, wait) {
+    const options = { value, waitMs: parseWait(wait) };
+    const { index, values } = await client.barrier(name, Number(parties), options);
+    return `${index} ${values}`;
+  },
+  async many(prefix, count) {
+    const calls = Array.from({ length: Number(count) }, (_, i) => client.lock(prefix + i));
+    const granted = await fulfilled(calls);
+    many = many.concat(granted);
+    return granted.length;
+  },
+  "many-valid": () => many.filter((each) => each.validForMs() > 0).length,
+  "many-release": async () =>
+    (await fulfilled(many.splice(0).map((each) => each.release()))).length,
+  compute(time) {
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, Number(time));
   },
   cancel: (name) =>
     client
       .lock(name, { signal: AbortSignal.timeout(200) })
       .catch((error) => error.name === "TimeoutError"),
   valid: () => Math.floor(lock.validForMs()),
-  async loss() {
-    const { signal } = lock;
-    if (!signal.aborted) await once(signal, "abort");
-  },
+  loss: () => aborted(lock.signal),
+  wanted: () => aborted(lock.wanted),
   release: () => release(),
   once: async (name, time) => (await client.once(name, Number(time), () => 7)).value === 7,
   async generators(name) {

@@ -1,0 +1,41 @@
+// Builds the ES module in dist/ and the CommonJS module in dist/cjs/. npm runs this script for this
+// directory, and for the package.json in the repository's root, which a git URL requires.
+import { execFileSync, execSync } from "node:child_process";
+import { copyFileSync, existsSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { dirname } from "node:path";
+import { fileURLToPath } from "node:url";
+
+process.chdir(dirname(fileURLToPath(import.meta.url)));
+
+// npm does not install the compilers of a directory that it links. The options override those that
+// are inherited from the user's own npm command.
+if (!existsSync("node_modules/esbuild") || !existsSync("node_modules/typescript")) {
+  execSync(
+    "npm ci --prefix . --no-global --no-dry-run --include dev --include optional " +
+      "--ignore-scripts --prefer-offline --no-audit --no-fund",
+    { stdio: ["ignore", "ignore", "inherit"] },
+  );
+}
+
+const { buildSync } = await import("esbuild");
+const options = { bundle: true, platform: "node", target: "node18" };
+
+// The thread's code is embedded as a string, which bundlers and test runners leave unchanged.
+const thread = buildSync({ ...options, entryPoints: ["src/sessions/worker.ts"], write: false });
+const define = { WORKER_SOURCE: JSON.stringify(thread.outputFiles[0].text) };
+
+rmSync("dist", { recursive: true, force: true });
+for (const [outdir, format, type] of [
+  ["dist", "esm", "module"],
+  ["dist/cjs", "cjs", "commonjs"],
+]) {
+  buildSync({ ...options, entryPoints: ["src/index.ts"], outdir, format, define });
+  writeFileSync(`${outdir}/package.json`, JSON.stringify({ type }));
+}
+
+execFileSync(process.execPath, ["node_modules/typescript/bin/tsc", "--emitDeclarationOnly"], {
+  stdio: "inherit",
+});
+for (const file of readdirSync("dist")) {
+  if (file.endsWith(".d.ts")) copyFileSync(`dist/${file}`, `dist/cjs/${file}`);
+}

@@ -1,0 +1,134 @@
+import { clearTimeout, setTimeout } from "node:timers";
+import { onAbort } from "./abort.js";
+import { monotonicMs } from "./clock.js";
+import { hasCode, messageOf, RinglockError, UntrustedCertificate } from "./error.js";
+import type { WaitOptions } from "./options.js";
+import { countDown, MAX_ATTEMPT_TIMEOUT_MS, MAX_DELAY_MS } from "./timing.js";
+
+// Even the shortest wait allows for one silent server and the response of the next.
+const FIRST_RESPONSE_MS = 1500;
+// A server's own verdict at the end of a wait takes a moment to arrive.
+const LAST_RESPONSE_MS = 300;
+
+/** Decides when one call of the program gives up: by its signal, its wait limit or an outage. */
+export class Call {
+  /** Whether the call has given up. The program has then received its error. */
+  ended = false;
+  /** Withdraws the current attempt when the call gives up. */
+  onEnd?: () => void;
+  readonly #serverCount: number;
+  readonly #outageTimeoutMs: number;
+  readonly #waitMs: number;
+  readonly #until: number;
+  readonly #signal?: AbortSignal;
+  #queuedIn?: "session" | "stream";
+  #outage?: { failures: number; limits: number; ms: number; server: string; cause: unknown };
+  #reject?: (error: unknown) => void;
+  #stopTimer?: () => void;
+  #unsubscribe?: () => void;
+
+  constructor(serverCount: number, outageTimeoutMs: number, options: WaitOptions) {
+    const { waitMs = Infinity, signal } = options;
+    if (typeof waitMs !== "number" || !(waitMs >= 0))
+      throw new RinglockError("invalid", "waitMs must be a number, and not negative");
+    this.#serverCount = serverCount;
+    this.#outageTimeoutMs = outageTimeoutMs;
+    this.#waitMs = waitMs;
+    this.#until = monotonicMs() + waitMs;
+    this.#signal = signal;
+  }
+
+  get onlyTries(): boolean {
+    return this.#waitMs === 0;
+  }
+
+  /** The field `wait_ms`. A wait that is too long for a server is limited only by this class. */
+  get serverWaitMs(): number | undefined {
+    const left = this.onlyTries ? 0 : Math.max(1, Math.ceil(this.#until - monotonicMs()));
+    return left > MAX_DELAY_MS ? undefined : left;
+  }
+
+  /** Returns the result of `work`, unless the call gives up first. `discard` gets a late result. */
+  run<T>(work: () => Promise<T>, discard?: (late: T) => void): Promise<T> {
+    return new Promise((resolve, reject) => {
+      const signal = this.#signal;
+      signal?.throwIfAborted();
+      this.#reject = reject;
+      if (signal) this.#unsubscribe = onAbort(signal, () => this.end(signal.reason));
+      if (this.#waitMs > 0 && this.#waitMs < Infinity) this.#watchLimit();
+      work().then(
+        (result) => {
+          if (this.ended) return discard?.(result);
+          this.#stopWatching();
+          resolve(result);
+        },
+        (error) => this.end(error),
+      );
+    });
+  }
+
+  end(error: unknown): void {
+    if (this.ended) return;
+    this.ended = true;
+    this.#stopWatching();
+    this.onEnd?.();
+    this.#reject?.(error);
+  }
+
+  /** Records that the request is queued. For a stream, the server enforces the wait limit. */
+  queued(where: "session" | "stream"): void {
+    this.#queuedIn = where;
+    if (where === "session" && monotonicMs() >= this.#until) this.#expire();
+  }
+
+  /** Restarts the outage time-out. */
+  serverWorks(): void {
+    this.#outage = undefined;
+  }
+
+  /** Records a failed attempt that took `ms`. The call tries every server before it gives up. */
+  failed(server: string, cause: unknown, ms: number): void {
+    this.#queuedIn = undefined;
+    const outage = (this.#outage ??= { failures: 0, limits: 0, ms: 0, server, cause });
+    if (!(outage.cause instanceof UntrustedCertificate)) Object.assign(outage, { server, cause });
+    // A longer attempt has spent its time in a queue, or in a blocked event loop.
+    outage.ms += Math.min(ms, MAX_ATTEMPT_TIMEOUT_MS);
+    outage.limits = hasCode(cause, "limit") ? outage.limits + 1 : 0;
+    if (++outage.failures < this.#serverCount) return;
+    if (outage.limits >= this.#serverCount) return this.end(cause);
+    // One more attempt is allowed, because the first may have used a stale connection.
+    const overdue = outage.failures > this.#serverCount && monotonicMs() >= this.#until;
+    const untrusted = outage.cause instanceof UntrustedCertificate;
+    if (overdue || untrusted || outage.ms >= this.#outageTimeoutMs) this.end(this.#unavailable());
+  }
+
+  #watchLimit(): void {
+    const left = Math.ceil(this.#until - monotonicMs());
+    if (left > 0) {
+      const timer = setTimeout(() => this.#watchLimit(), Math.min(left, MAX_DELAY_MS));
+      this.#stopTimer = () => clearTimeout(timer);
+    } else if (this.#queuedIn === "session") {
+      this.#expire();
+    } else {
+      const grace = Math.max(FIRST_RESPONSE_MS - this.#waitMs, LAST_RESPONSE_MS);
+      this.#stopTimer = countDown(grace, () => this.#expire());
+    }
+  }
+
+  #expire(): void {
+    if (!this.#queuedIn) return this.end(this.#unavailable());
+    this.end(new RinglockError("timeout", `the wait has reached its limit of ${this.#waitMs} ms`));
+  }
+
+  #unavailable(): RinglockError {
+    if (!this.#outage) return new RinglockError("unavailable", "no server has answered in time");
+    const { server, cause } = this.#outage;
+    const message = `no server works; ${server}: ${messageOf(cause)}`;
+    return new RinglockError("unavailable", message, { cause });
+  }
+
+  #stopWatching(): void {
+    this.#stopTimer?.();
+    this.#unsubscribe?.();
+  }
+}

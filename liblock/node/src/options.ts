@@ -1,0 +1,51 @@
+import type { ConnectionOptions } from "node:tls";
+
+export interface ClientOptions {
+  /** The URLs to try, in order. The default is the comma-separated RINGLOCK_URL. */
+  servers?: string[];
+  /** Identifies the caller. The default is RINGLOCK_TOKEN. */
+  token?: string;
+  /**
+   * A private authority (`ca`), or a client certificate (`cert` and `key`). A function or a
+   * `secureContext` cannot be passed to the thread that renews sessions, and so implies `streams`.
+   */
+  tls?: ConnectionOptions;
+  /** Separates the names of applications. The default is "default". */
+  lockspace?: string;
+  /** How long a call keeps trying while no server works. The default is 10,000. */
+  outageTimeoutMs?: number;
+  /**
+   * The lease of the session. Calls fail with the code "unsupported" if it is not available. By
+   * default the client asks for 15,000, and falls back to streams.
+   */
+  leaseMs?: number;
+  /** Names the session in `lockctl show`. The default has the host, the program and its pid. */
+  label?: string;
+  /** Holds each lock through a connection of its own, and ignores `leaseMs` and `label`. */
+  streams?: boolean;
+}
+
+export interface WaitOptions {
+  /** Limits the time in the queue. The error's code is then "timeout", or "busy" for a limit of 0. */
+  waitMs?: number;
+  /** Ends the wait. It has no effect on a granted lock. */
+  signal?: AbortSignal;
+}
+
+export interface LockOptions extends WaitOptions {
+  /** Other shared holders may have the lock at the same time. */
+  shared?: boolean;
+  /** Makes the name a semaphore with this many slots, and takes one of them. */
+  slots?: number;
+  /** Makes the lock's `wanted` signal abort when another request has to wait for it. */
+  notify?: boolean;
+}
+
+export interface BarrierOptions {
+  /** Up to 256 bytes for the other participants. */
+  value?: string;
+  /** After this time the call fails with the code "timeout", and the others go on waiting. */
+  waitMs?: number;
+  /** Ends the wait, which breaks the barrier for the others. */
+  signal?: AbortSignal;
+}

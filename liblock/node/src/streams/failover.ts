@@ -1,0 +1,33 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Call } from "../call.js";
+import { monotonicMs } from "../clock.js";
+import { isRefusal } from "../error.js";
+import type { Pool } from "../pool.js";
+import { attemptTimeoutMs, RETRY_INTERVAL_MS } from "../timing.js";
+
+/** Asks for heartbeats during a wait, so that a proxy does not take the server for dead. */
+export const HEARTBEATS = { "Ringlock-Heartbeats": "1" };
+
+/** Tries one server after another, until one succeeds or refuses, or the call gives up. */
+export async function withFailover<T>(
+  pool: Pool,
+  call: Call,
+  attempt: (server: string, connectTimeoutMs: number) => Promise<T>,
+): Promise<T> {
+  const { servers } = pool;
+  let server = servers.preferred;
+  let since = monotonicMs();
+  for (let failures = 0; !call.ended;) {
+    try {
+      return await attempt(server, attemptTimeoutMs(failures, servers.count));
+    } catch (error) {
+      if (call.ended || isRefusal(error)) throw error;
+      call.failed(server, error, monotonicMs() - since);
+    }
+    since = monotonicMs();
+    pool.closeIdle(server);
+    server = servers.leave(server);
+    if (++failures >= servers.count) await sleep(RETRY_INTERVAL_MS);
+  }
+  throw new Error("the call has given up");
+}

@@ -1,0 +1,100 @@
+"""What is particular to the Node.js client: its event loop, its renewal thread and its module formats."""
+
+import json
+import os
+import shutil
+from pathlib import Path
+
+import pytest
+
+import harness as h
+from client_packages import ROOT, SOURCES, require_version
+from lock_api import TOKENS, tls_options
+
+LEASE_MS = 3000
+SESSION = {"leaseMs": LEASE_MS}
+STREAMS = {"streams": True}
+BOTH = pytest.mark.parametrize("options", [SESSION, STREAMS], ids=["session", "streams"])
+
+
+@pytest.fixture
+def short_node(start_cluster):
+    return start_cluster(1, {"timing": {"lease_ms": 2000, "lease_max_ms": LEASE_MS}})
+
+
+@pytest.fixture
+def run(installed, tmp_path):
+    """A function that runs a scenario of node_scenarios.mjs. A warning fails it too."""
+    program = shutil.copy(Path(__file__).with_name("node_scenarios.mjs"), Path(installed("node")[0][1]).parent)
+
+    def run_scenario(name, web, *flags, **options):
+        environment = os.environ | {"RINGLOCK_URL": web.url, "RINGLOCK_TOKEN": TOKENS["alice"]}
+        ended = h.run("node", *flags, program, name, json.dumps(options), env=environment, cwd=tmp_path)
+        assert ended.returncode == 0 and not ended.stderr, ended.stderr
+    return run_scenario
+
+
+def test_a_program_that_computes_from_its_first_grant_keeps_the_lock(run, short_node, start_web, tmp_path):
+    preload = tmp_path / "preload.cjs"
+    preload.write_text('require("assert")(require("worker_threads").isMainThread);')
+    run("computeAfterFirstGrant", start_web(short_node), "--require", preload, computeMs=LEASE_MS + 500, **SESSION)
+
+
+def test_one_thread_renews_with_every_kind_of_tls_option(run, short_node, start_web, tmp_path):
+    run("tlsOptions", start_web(short_node, *tls_options(tmp_path)), computeMs=LEASE_MS, **SESSION)
+
+
+@BOTH
+def test_jobs_that_block_each_other_all_run(run, short_node, start_web, options):
+    run("computingJobs", start_web(short_node), computeMs=1800, **options)
+
+
+@BOTH
+def test_a_blocked_event_loop_does_not_count_as_a_silent_server(run, web, start_proxy, options):
+    proxy = start_proxy(web)
+    run("computeDuringRequests", proxy, computeMs=1600, **options)
+    assert sum(b'"release"' in data or b"DELETE /v1/holds" in data for _, data in proxy.requests) == 1
+
+
+def test_a_burst_with_tls_shares_one_connection(run, node, start_web, tmp_path):
+    run("burst", start_web(node, *tls_options(tmp_path)), **SESSION)
+
+
+@BOTH
+def test_a_bad_certificate_is_reported_before_the_outage_time_out(run, node, start_web, tmp_path, options):
+    run("badCertificate", start_web(node, *tls_options(tmp_path)), **options)
+
+
+@BOTH
+def test_many_long_waits_share_a_signal_without_a_warning(run, web, options):
+    run("sharedSignal", web, **options)
+
+
+@BOTH
+def test_a_wrong_argument_fails_only_its_own_call(run, web, options):
+    run("ranges", web, **options)
+
+
+@BOTH
+def test_disposing_of_a_lock_releases_it(run, web, options):
+    run("dispose", web, **options)
+
+
+def test_require_and_import_work_in_one_program(run, web):
+    run("commonJs", web, **SESSION)
+
+
+def test_a_process_that_may_not_start_threads_uses_streams(run, web, start_proxy):
+    require_version("node", "--version", (20,))
+    known = h.call("node", "--help")
+    flags = [flag for flag in ("--permission", "--experimental-permission", "--allow-net") if f"  {flag}" in known]
+    proxy = start_proxy(web)
+    run("lock", proxy, *flags, "--allow-fs-read=*", "--no-warnings")
+    assert any(b"POST /v1/locks" in data for _, data in proxy.requests)
+
+
+def test_the_root_package_describes_the_same_package():
+    root = json.loads((ROOT / "package.json").read_text().replace("liblock/node/", ""))
+    package = json.loads((SOURCES / "node/package.json").read_text())
+    assert root.pop("private")
+    assert root == {key: value for key, value in package.items() if key not in ("type", "prettier", "devDependencies")}
