@@ -132,11 +132,14 @@ Status State::lock_http(const Session& session, const OperateHttp& command, Effe
   }
   if (operation.lock <= session.acknowledged && !MUTANT("http_acknowledged_executed"))
     return Status::already_answered;
+  if (operation.lock <= http.refused_up_to || !http_.has_room_for(http.caller)) {
+    http_.refuse_up_to(session.id, operation.lock);
+    return Status::too_many_locks;
+  }
 
   const dlm::Acquire acquire = acquire_of(session.id, operation);
-  std::optional<Status> refused =
+  const std::optional<Status> refused =
       command.denied ? Status::not_permitted : refusal(session, operation.lockspace);
-  if (!refused && !http_.has_room_for(http.caller)) refused = Status::too_many_locks;
   const Status status = refused ? *refused : acquire_new(session, acquire);
   const bool is_live = status == Status::granted || status == Status::queued;
   if (is_live || !MUTANT("http_refusal_forgotten")) {
@@ -171,7 +174,10 @@ Status State::release_http(const Session& session, RequestId lock, Effects& effe
 void State::end_http_request(const Session& session, RequestId lock, Status why, Effects& effects) {
   effects.emplace_back(HttpChanged{{}, session.id});
   if (lock <= session.acknowledged) return http_.erase(session.id, lock);
-  const HttpRequest* known = http_.find(session.id)->find(lock);
+  const HttpSession& http = *http_.find(session.id);
+  const HttpRequest* known = http.find(lock);
+  if (known == nullptr && !http_.has_room_for(http.caller))
+    return http_.refuse_up_to(session.id, lock);
   HttpRequest request = known != nullptr ? *known : HttpRequest{};
   request.ended = why;
   request.event = 0;

@@ -1,5 +1,6 @@
 #include "lockd/state/http_sessions.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/check.h"
@@ -13,6 +14,7 @@ namespace {
 std::uint64_t http_digest(SessionId id, const HttpSession& session) {
   std::uint64_t digest = dlm::hash_bytes(base::value(id), base::bytes_of(session.caller));
   digest = dlm::hash_bytes(digest, base::bytes_of(session.address));
+  digest = dlm::mix(digest, base::value(session.refused_up_to));
   return dlm::mix(dlm::mix(digest, session.renewed_second), session.last_event);
 }
 
@@ -61,6 +63,13 @@ void HttpSessions::set_renewed(SessionId id, std::uint32_t second) {
   HttpSession& session = sessions_.at(id);
   digest_ -= http_digest(id, session);
   session.renewed_second = second;
+  digest_ += http_digest(id, session);
+}
+
+void HttpSessions::refuse_up_to(SessionId id, RequestId lock) {
+  HttpSession& session = sessions_.at(id);
+  digest_ -= http_digest(id, session);
+  session.refused_up_to = std::max(session.refused_up_to, lock);
   digest_ += http_digest(id, session);
 }
 
@@ -115,6 +124,7 @@ void HttpSessions::serialize(base::ByteWriter& out) const {
     out.bytes16(base::bytes_of(session.address));
     out.u32(session.renewed_second);
     out.u64(session.last_event);
+    out.u64(base::value(session.refused_up_to));
     out.u32(static_cast<std::uint32_t>(session.requests.size()));
     for (const auto& [lock, request] : session.requests) {
       out.u64(base::value(lock));
@@ -133,7 +143,8 @@ HttpSessions HttpSessions::deserialize(base::ByteReader& in) {
   for (std::uint32_t left = in.u32(); left > 0 && !in.failed(); --left) {
     const SessionId id{in.u64()};
     HttpSession session{in.text16(base::kCallerNameBytesMax),
-                        in.text16(liblock::protocol::kHttpAddressBytesMax), in.u32(), in.u64()};
+                        in.text16(liblock::protocol::kHttpAddressBytesMax), in.u32(), in.u64(),
+                        RequestId{in.u64()}};
     if (id <= std::exchange(last, id)) in.fail();
     if (in.failed()) break;
     table.add(id, std::move(session));
@@ -153,7 +164,7 @@ void HttpSessions::read_requests(base::ByteReader& in, SessionId id) {
     request.kept = in.count8(1) == 1;
     request.event = in.u64();
     if (lock <= std::exchange(last, lock) || request.event > session.last_event ||
-        session.events.contains(request.event)) {
+        session.events.contains(request.event) || requests_ >= kRequestsMax) {
       in.fail();
     }
     put(id, lock, request);

@@ -26,6 +26,11 @@ struct HttpSession {
   std::string address;
   std::uint32_t renewed_second = 0;  // Unix time, which is only shown.
   std::uint64_t last_event = 0;
+
+  // No new request up to this number is started. It replaces the entries for which there is no
+  // room.
+  RequestId refused_up_to{};
+
   std::map<RequestId, HttpRequest> requests{};
   std::map<std::uint64_t, RequestId> events{};  // An index of `requests`.
 
@@ -50,6 +55,7 @@ class HttpSessions {
 
   // These need a known session.
   void set_renewed(SessionId id, std::uint32_t second);
+  void refuse_up_to(SessionId id, RequestId lock);
   void put(SessionId id, RequestId lock, const HttpRequest& request);
   void erase(SessionId id, RequestId lock);
   void erase_ended(SessionId id, RequestId after, RequestId up_to);

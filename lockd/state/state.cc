@@ -345,6 +345,11 @@ std::size_t State::free_some(SessionId id, std::size_t budget, Effects& effects)
   const std::size_t used = changes_.size() - before;
   std::size_t without_effect =
       how == dlm::Ending::closed ? locks_.orphans_of(id) - orphans_before : 0;
+  if (http_.find(id) != nullptr) {
+    for (const dlm::Effect& change : std::span(changes_).subspan(before)) {
+      if (change.lock.session == id) http_.erase(id, change.lock.acquired_by);
+    }
+  }
   settle(before, effects);
   if (all && id != kNobody) {
     if (locks_.count_of(id) > 0) {

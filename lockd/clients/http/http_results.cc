@@ -54,7 +54,9 @@ HttpResult present_state(const State& table, SessionId session, RequestId lock) 
     return {lock, HttpResult::State::granted, view->token, view->notified != dlm::Mode::nl};
   }
   const HttpRequest* request = table.http_sessions().find(session)->find(lock);
-  return result_of_status(lock, request != nullptr ? *request->ended : Status::released);
+  if (request != nullptr) return result_of_status(lock, *request->ended);
+  const bool is_forgotten = lock <= table.find(session)->acknowledged;
+  return result_of_status(lock, is_forgotten ? Status::released : Status::too_many_locks);
 }
 
 // Whether a program or a minimum hold has the lock. liblock/client/busy_check.h has the same rule
