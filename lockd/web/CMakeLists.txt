@@ -1,5 +1,5 @@
 # The pure core of lockd-web's lock API.
-ringlock_library(web_gateway
+ringlock_library(web_gateway MUTABLE
   SOURCES
     gateway/arrival.cc
     gateway/calls.cc
