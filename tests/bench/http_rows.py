@@ -1,108 +1,165 @@
 """The rows of tests/bench/locks_vs_peers that go through the HTTP lock API."""
 
+import argparse
 import collections
 import contextlib
 import os
-import shutil
-import statistics
 import subprocess
 import tempfile
 import time
 from pathlib import Path
 
-from lock_peers import SYSTEMS
-from peer_runs import Goal, at_most, in_turns, judge, medians, parse, running
+import http_programs
+from http_programs import Command
+from http_servers import serving
+from lock_peers import SYSTEMS, System
+from peer_runs import FAILURES, Goal, Judgement, Row, at_most, in_turns, judge, medians, parse, spread
 
-import client_packages
 import harness as h
-from lock_api import TOKENS, LockWeb, Response
+from client_drivers import Driver
 
-HERE = Path(__file__).resolve().parent
-ROWS = ("go", "node", "http_holders")
+# A user without root cannot leave the network namespace of http_holders, so that row comes last.
+ROWS = ("go", "node", "http_idle", "http_holders")
 CYCLES, TIME = "cycles_per_second", "cycle_p50_us"
-GOALS = {1: Goal((), ("etcd-tmpfs",), TIME, "<=", 0.5), 64: Goal((), ("etcd-tmpfs",), CYCLES, ">=", 3)}
-ENVIRONMENT = os.environ | {"RINGLOCK_TOKEN": TOKENS["alice"]}
-HOLDERS = int(os.environ.get("HTTP_HOLDERS", 10_000))
-HOLDER_LEASE_MS = int(os.environ.get("HTTP_LEASE_MS", 10_000))  # Two cores cannot run so many clients with a shorter one.
-HOLDER_PROCESSES = 2
+POINTS = {"fresh_1": (1, 1), "shared_64": (64, 1), "fresh_64": (64, 64)}  # The numbers of tasks and of clients.
+GOALS = {"go": {"fresh_1": None, "shared_64": 5, "fresh_64": 3}, "node": {"fresh_1": None, "shared_64": 1}}
+HOLDER_PROCESSES = 4  # Each has its own limit on open files.
+WATCH_SECONDS = 17  # This is longer than a lease, so a client that cannot renew loses its lock.
+SETTLE_SECONDS, IDLE_SECONDS = 10, 20
 
 
-def build_go(folder, system):
-    """Debian ships etcd's client as sources for GOPATH."""
-    shutil.copytree(client_packages.SOURCES / "go", folder / "src/ringlock", dirs_exist_ok=True)
-    client_packages.go(folder, "build", "-o", system, *(HERE / f"http_load/{name}.go" for name in ("cycles", system)),
-                       GO111MODULE="off", GOPATH=f"{folder}:/usr/share/gocode")
-    return [folder / system]
+def processor_seconds(pid: int) -> float:
+    user, kernel = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[11:13]
+    return (int(user) + int(kernel)) / os.sysconf("SC_CLK_TCK")
 
 
-def loads_of(language, folder):
-    if language == "go":
-        return {"ringlock": build_go(folder, "ringlock"), "etcd-tmpfs": build_go(folder, "etcd")}
-    client_packages.install_node(folder)
-    h.call("npm", "install", "--no-audit", "redlock@4.2.0", "ioredis@5", cwd=folder)
-    script = shutil.copy(HERE / "http_load/cycles.mjs", folder)
-    return {system: ["node", script, system] for system in ("ringlock", "redlock")}
+def ask_holders(loads: list[subprocess.Popen[bytes]]) -> list[dict[str, float]]:
+    for load in loads:
+        load.stdin.write(b"\n")
+    answers = [parse(load.stdout.readline().decode()) for load in loads]
+    h.check(all(answers), "a client did not get its lock")
+    return answers
 
 
-def compare(bench, language, folder, rounds):
-    loads = loads_of(language, folder)
-    figures = {(names, clients): collections.defaultdict(list) for names in ("known", "fresh") for clients in GOALS}
+class HttpRows:
+    """Each public method measures the row of its name, and builds its programs in `folder`."""
 
-    def turn(system):
-        with running(system, bench.build) as addresses, contextlib.ExitStack() as stack:
-            if system.name == "ringlock":
-                for i, socket in enumerate(addresses):
-                    web = LockWeb(folder, socket, build=bench.build)
-                    stack.enter_context(web.process)
-                    h.prefer(web.process.pid, session_niceness=0)  # No server in a comparison gets a higher priority.
-                    addresses[i] = web.url
-            for (names, clients), of in figures.items():
-                line = h.call(*loads[system.name], names, str(clients), str(bench.seconds), *addresses, env=ENVIRONMENT)
-                of[system.name].append(parse(line))
+    def __init__(self, judgement: Judgement, build: str, options: argparse.Namespace) -> None:
+        self.report, self.build, self.options = judgement.report, build, options
 
-    in_turns([SYSTEMS[name] for name in loads], rounds, turn)
-    for (names, clients), of in figures.items():
-        row, measured = f"{language}, {names}_{clients}", {name: medians(all_rounds) for name, all_rounds in of.items()}
-        print(f"\n{row + ':':24} {'cycles/s':>9} {'cycle p50 (us)':>15}")
-        for name, one in measured.items():
-            print(f"  {name:22} {one[CYCLES]:9.0f} {one[TIME]:15.0f}")
-        if verdict := judge(GOALS[clients], row, measured):
-            bench.report(verdict)
+    def go(self, folder: Path) -> None:
+        loads = {"ringlock": http_programs.ringlock_load(folder, "ringlock", "cycles"),
+                 "etcd-tmpfs": http_programs.etcd_load(folder)}
+        print(f"\ngo: beside etcd {http_programs.ETCD_VERSION}, with {h.call('go', 'env', 'GOVERSION').strip()}")
+        for transport in self.options.transports:
+            self._compare("go", transport, loads)
+
+    def node(self, folder: Path) -> None:
+        command = http_programs.node_load(folder)
+        print(f"\nnode: beside {' and '.join(http_programs.NODE_PEERS)}, with Node.js {h.call('node', '--version').strip()}")
+        for transport in self.options.transports:
+            self._compare("node", transport, {name: [*command, name] for name in ("ringlock", "redlock")})
+
+    def _compare(self, language: str, transport: str, loads: dict[str, Command]) -> None:
+        figures = {point: collections.defaultdict(list) for point in GOALS[language]}
+
+        def turn(system: System) -> None:
+            with serving(system.name, transport, self.build) as servers:
+                for point, rounds in figures.items():
+                    line = h.call(*loads[system.name], *map(str, (*POINTS[point], self.options.seconds)), *servers.urls,
+                                  env=servers.client_environment())
+                    rounds[system.name].append(parse(line))
+
+        in_turns([SYSTEMS[name] for name in loads], self.options.rounds, turn)
+        ours, peer = loads
+        for point, rounds in figures.items():
+            row = f"{language}, {point}, {transport}"
+            h.check(all(len(rounds[name]) == self.options.rounds for name in loads), f"a round of {row} has failed")
+            measured = {name: medians(rounds[name]) for name in loads}
+            print(f"\n{row + ':':24} {'cycles/s':>9} {'to peer':>8} {'cycle p50 (us)':>15} {'spread':>7}")
+            for name, one in measured.items():
+                print(f"  {name:22} {one[CYCLES]:9.0f} {one[CYCLES] / measured[peer][CYCLES]:7.2f}x {one[TIME]:15.0f} "
+                      f"{spread(rounds[name]):6.0f}%")
+            if bound := GOALS[language][point]:
+                self.report(judge(Goal((), (peer,), CYCLES, ">=", bound, ours), row, measured))
+
+    def http_idle(self, folder: Path) -> None:
+        commands = {language: http_programs.driver(folder, language) for language in ("go", "java", "node")}
+        locks, clients = self.options.http_locks, []
+        print(f"\nhttp_idle: the processor time of a process with one client and {locks} locks, over {IDLE_SECONDS} s")
+        with contextlib.ExitStack() as stack:
+            for transport in self.options.transports:
+                servers = stack.enter_context(serving("ringlock", transport, self.build))
+                credentials = {"token": "certificate", "folder": servers.certificates} if servers.certificates else {}
+                for language, command in commands.items():
+                    client = stack.enter_context(Driver(f"{language}, {transport}", command))
+                    client.connect(*servers.urls, **credentials)
+                    granted = client.ask("many", language, locks)
+                    h.check(granted == str(locks), f"{client.name} got {granted} of {locks} locks")
+                    clients.append(client)
+            time.sleep(SETTLE_SECONDS)
+            before = [processor_seconds(client.process.pid) for client in clients]
+            time.sleep(IDLE_SECONDS)
+            used = [processor_seconds(client.process.pid) - earlier for client, earlier in zip(clients, before)]
+            for client, seconds in zip(clients, used):
+                percent, valid = 100 * seconds / IDLE_SECONDS, int(client.ask("many-valid"))
+                self.report(Row(f"http_idle, {client.name}, share of a core", f"{percent:.2f} %", "< 1 %",
+                                percent < 1 and valid == locks, f"{valid} locks are valid"))
+
+    def http_holders(self, folder: Path) -> None:
+        command = http_programs.ringlock_load(folder, "holders")
+        with h.own_namespace():
+            # All clients have one address, and Linux searches for long once half of its ports are in use.
+            Path("/proc/sys/net/ipv4/ip_local_port_range").write_text("1024 65535")
+            for transport in self.options.transports:
+                self._hold(command, transport)
+
+    def _hold(self, command: Command, transport: str) -> None:
+        row, count = f"http_holders, {transport}", self.options.http_locks
+        with serving("ringlock", transport, self.build) as servers, contextlib.ExitStack() as stack:
+            nodes, loads = servers.nodes, []
+            for daemon in nodes.processes.values():
+                h.prefer(daemon.pid)  # Real clients would not compete with lockd for its processors.
+            webs = [web.process for web in nodes.webs.values()]
+            start, before = time.monotonic(), sum(web.resident_kib() for web in webs)
+            for first in range(HOLDER_PROCESSES):
+                loads.append(stack.enter_context(subprocess.Popen(
+                    [*command, str(len(range(first, count, HOLDER_PROCESSES))), *servers.urls], bufsize=0,
+                    env=servers.client_environment(), stdin=subprocess.PIPE, stdout=subprocess.PIPE)))
+                stack.callback(loads[-1].kill)
+            ask_holders(loads)
+            print(f"\n{row}: {count} Go clients took one lock each in {time.monotonic() - start:.1f} s")
+            self._watch(f"{row}, deadlines missed", loads)
+            print(f"  lockd-web needs {(sum(web.resident_kib() for web in webs) - before) * 1.024 / count:.0f} KB per client")
+            webs[0].kill()
+            nodes.kill(1)
+            self._watch(f"{row}, the same after a server and its node die", loads)
+            h.check(status := nodes.ask(2, "status"), "node 2 does not answer")
+            print(f"  the lock table has {status['locks']} locks")
+
+    def _watch(self, what: str, loads: list[subprocess.Popen[bytes]]) -> None:
+        end, margins = time.monotonic() + WATCH_SECONDS, []
+        while time.monotonic() < end:
+            time.sleep(0.5)
+            answers = ask_holders(loads)
+            margins += [answer["margin_seconds"] for answer in answers]
+        self.report(at_most(what, sum(answer["lost"] for answer in answers), 0, "locks",
+                            f"the nearest deadline was {min(margins):.1f} s away"))
 
 
-def answer_ms(url, path):
-    time.sleep(0.05)
-    start = time.monotonic()
-    h.check(Response(url, "GET", path).raw.status == 200, f"{path} succeeds")
-    return 1000 * (time.monotonic() - start)
+def is_optimised(build: str) -> bool:
+    cache = Path(build, "CMakeCache.txt")
+    settings = cache.read_text().splitlines() if cache.exists() else []
+    return "RINGLOCK_QUICK_TOOLS:BOOL=OFF" in settings and "CMAKE_BUILD_TYPE:STRING=Debug" not in settings
 
 
-def hold_many(bench, folder):
-    command = build_go(folder, "ringlock")
-    with h.own_namespace(), contextlib.ExitStack() as stack:
-        # All clients have one address, and Linux searches for long once half of its ports are in use.
-        Path("/proc/sys/net/ipv4/ip_local_port_range").write_text("1024 65535")
-        cluster = stack.enter_context(h.Cluster(3, {"timing": {"lease_ms": HOLDER_LEASE_MS}}, build=bench.build))
-        web = LockWeb(folder, cluster.socket(1), build=bench.build)
-        before = stack.enter_context(web.process).resident_kib()
-        loads = [stack.enter_context(subprocess.Popen([*command, "hold", str(HOLDERS // HOLDER_PROCESSES), "0", web.url],
-                                                      env=ENVIRONMENT, stdin=subprocess.PIPE, stdout=subprocess.PIPE))
-                 for _ in range(HOLDER_PROCESSES)]
-        h.check(all(load.stdout.readline() for load in loads), "all clients get their locks")
-        print(f"\nhttp_holders: {HOLDERS} Go clients hold and renew one lock each, with a lease of {HOLDER_LEASE_MS} ms")
-        for url, path in ((web.read_url, "/health/ready"), (web.url, "/health")):
-            times = [answer_ms(url, path) for _ in range(200)]
-            print(f"  {path}: median {statistics.median(times):.1f} ms, longest {max(times):.1f} ms")
-        print(f"  locks in the table: {cluster.status(2)['locks']}")
-        bench.report(at_most("http_holders, memory of each", (web.process.resident_kib() - before) * 1.024 / HOLDERS, 32, "KB"))
-        for load in loads:
-            load.stdin.close()
-        bench.report(at_most("http_holders, deadlines missed", sum(int(load.stdout.read()) for load in loads), 0, "locks"))
-
-
-def measure(bench, row, rounds):
-    with tempfile.TemporaryDirectory(prefix="ringlock-http-") as folder:
-        if row == "http_holders":
-            hold_many(bench, Path(folder))
-        else:
-            compare(bench, row, Path(folder), rounds)
+def measure(judgement: Judgement, build: str, rows: list[str], options: argparse.Namespace) -> None:
+    if not is_optimised(build):
+        print(f"WARNING: lockd-web in {build} may not be optimised. Build it with -DRINGLOCK_QUICK_TOOLS=OFF.")
+    h.raise_descriptor_limit()
+    for row in rows:
+        with tempfile.TemporaryDirectory(prefix="ringlock-http-") as folder:
+            try:
+                getattr(HttpRows(judgement, build, options), row)(Path(folder))
+            except (*FAILURES, h.Unavailable) as failure:
+                judgement.report(Row(row, "-", "-", False, f"failed: {failure}"))

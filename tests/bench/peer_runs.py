@@ -130,8 +130,8 @@ def programs(as_they_are, *targets):
     installed = subprocess.run([os.path.join(ROOT, "tools", "install-deps"), "--bench"], check=False)
     if installed.returncode != 0:
         print("Not all packages are there; goes on with those that are.", flush=True)
-    subprocess.run(["cmake", "--preset", "release", "-B", folder, "-DRINGLOCK_BENCH_PEERS=ON"], cwd=ROOT, check=True,
-                   stdout=subprocess.DEVNULL)
+    subprocess.run(["cmake", "--preset", "release", "-B", folder, "-DRINGLOCK_BENCH_PEERS=ON", "-DRINGLOCK_QUICK_TOOLS=OFF"],
+                   cwd=ROOT, check=True, stdout=subprocess.DEVNULL)
     subprocess.run(["cmake", "--build", folder, "--target", *targets], check=True, stdout=subprocess.DEVNULL)
     return folder
 

@@ -1,17 +1,24 @@
-// Measures lock cycles: cycles.mjs ringlock|redlock known|fresh CLIENTS SECONDS ADDRESS...
+// Measures lock cycles with new names: cycles.mjs ringlock|redlock TASKS CLIENTS SECONDS URL...
+import { readFileSync } from "node:fs";
 import { performance } from "node:perf_hooks";
 import Redis from "ioredis";
 import Redlock from "redlock";
 import { Client } from "ringlock";
 
-const [system, names, count, seconds, ...addresses] = process.argv.slice(2);
+const [system, tasks, count, seconds, ...urls] = process.argv.slice(2);
+
+const folder = process.env.LOAD_CERTIFICATES;
+const read = (name) => readFileSync(`${folder}/${name}`, "utf8");
+const tls = folder
+  ? { ca: read("authority.pem"), cert: read("client.pem"), key: read("client.key") }
+  : undefined;
 
 const clients = Array.from({ length: Number(count) }, (_, i) => {
   if (system === "ringlock") {
-    const client = new Client({ servers: [addresses[i % addresses.length]] });
+    const client = new Client({ servers: [urls[i % urls.length]], tls });
     return (name) => client.withLock(name, () => {});
   }
-  const redlock = new Redlock(addresses.map((address) => new Redis(address)));
+  const redlock = new Redlock(urls.map((url) => new Redis(url, { tls })));
   return async (name) => (await redlock.lock(name, 10_000)).unlock();
 });
 
@@ -21,9 +28,10 @@ async function cycles(lengthMs) {
   const times = [];
   const end = performance.now() + lengthMs;
   await Promise.all(
-    clients.map(async (cycle, i) => {
+    Array.from({ length: Number(tasks) }, async (_, i) => {
+      const cycle = clients[i % clients.length];
       for (let start; (start = performance.now()) < end; times.push(performance.now() - start)) {
-        await cycle(`${process.pid}-${names === "fresh" ? serial++ : i}`);
+        await cycle(`${process.pid}-${serial++}`);
       }
     }),
   );

@@ -3,15 +3,16 @@ package main
 import (
 	"context"
 
-	"go.etcd.io/etcd/clientv3"
-	"go.etcd.io/etcd/clientv3/concurrency"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/client/v3/concurrency"
 )
 
-func connect(address string) (locker, func() bool) {
-	session := must(concurrency.NewSession(must(clientv3.NewFromURL(address))))
-	return func(name string) func() error {
+func connect(url string) cycle {
+	client := must(clientv3.New(clientv3.Config{Endpoints: []string{url}, TLS: tlsConfig()}))
+	session := must(concurrency.NewSession(client))
+	return func(name string) {
 		mutex := concurrency.NewMutex(session, name)
 		must(0, mutex.Lock(context.Background()))
-		return func() error { return mutex.Unlock(context.Background()) }
-	}, nil
+		must(0, mutex.Unlock(context.Background()))
+	}
 }

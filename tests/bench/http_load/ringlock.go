@@ -6,11 +6,9 @@ import (
 	"ringlock"
 )
 
-func connect(url string) (locker, func() bool) {
-	client := must(ringlock.New(ringlock.Config{Servers: []string{url}}))
-	var lock *ringlock.Lock
-	return func(name string) func() error {
-		lock = must(client.Lock(context.Background(), name))
-		return lock.Unlock
-	}, func() bool { return lock.ValidFor() > 0 }
+func connect(url string) cycle {
+	client := must(ringlock.New(ringlock.Config{Servers: []string{url}, TLS: tlsConfig()}))
+	return func(name string) {
+		must(0, must(client.Lock(context.Background(), name)).Unlock())
+	}
 }
