@@ -1,10 +1,13 @@
 ringlock_program(http_c_driver SOURCES drivers/driver.c LINKS liblock)
-foreach(name access api limits)
+foreach(name access api limits server sessions)
   ringlock_pytest(http_${name} ${name}_test.py)
 endforeach()
-set_tests_properties(http_access PROPERTIES FIXTURES_REQUIRED released)
 
-# These files share one installation of the clients.
-ringlock_pytest(http_clients conformance_test.py ${CMAKE_CURRENT_SOURCE_DIR}/counter_test.py
-  ${CMAKE_CURRENT_SOURCE_DIR}/installed_test.py ${CMAKE_CURRENT_SOURCE_DIR}/interfaces_test.py TIMEOUT 1200)
-set_tests_properties(http_clients PROPERTIES FIXTURES_REQUIRED released)
+# These tests share one installation of the clients, which the first of them builds.
+foreach(name calls counter expiry failover installed interfaces proxies go java node)
+  ringlock_pytest(http_${name} ${name}_test.py -m "not long" TIMEOUT 900)
+endforeach()
+ringlock_pytest(http_clients conformance_test.py -k "not no_grant_comes" TIMEOUT 900)
+ringlock_pytest(http_deadlines conformance_test.py -k no_grant_comes TIMEOUT 900)
+
+set_tests_properties(http_access http_expiry http_interfaces http_sessions PROPERTIES FIXTURES_REQUIRED released)

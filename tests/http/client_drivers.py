@@ -13,8 +13,25 @@ A command is a line of percent-encoded words. Its answer is a line: the result, 
     leader NAME                           prints "TOKEN VALUE" or "none"
     watch NAME                            prints the same for each change, until the value is "last"
     increment FILE                        adds one to the number in the file if the lock is held, and prints the sum
+
+The drivers for Go, Java and Node.js read DRIVER_STREAMS, DRIVER_LEASE_MS and DRIVER_LABEL, and have more commands:
+
+    take notify NAME WAIT -               takes an exclusive lock with notification
+    wanted                                waits for that notification
+    take once NAME - MILLISECONDS         takes a job's lock, and prints its token or "skipped"
+    barrier NAME PARTIES VALUE WAIT       prints "INDEX VALUE,VALUE,..."
+    within MILLISECONDS NAME              takes a lock unless the call is cancelled after this time ("error cancelled")
+    many PREFIX COUNT                     requests PREFIX0, PREFIX1 and so on at once, and prints how many were granted
+    many-valid                            prints how many of those are still valid
+    many-release                          releases them, and prints how many were held throughout
+    compute MILLISECONDS                  blocks the calling thread or the event loop
+
+The client "go" has the default settings. "go-streams" keeps streams, "go-sessions" has an explicit lease and therefore cannot
+fall back to them, and "go-released" is the last release without sessions. The other languages are named likewise.
+To test only some languages, set RINGLOCK_LANGUAGES to a list such as "go,node".
 """
 
+import concurrent.futures
 import contextlib
 import os
 import select
@@ -24,7 +41,15 @@ import time
 import urllib.parse
 
 import harness as h
-from lock_api import TOKENS
+from lock_api import BOB, TOKENS
+
+LIBRARIES = os.environ.get("RINGLOCK_LANGUAGES", "go,java,node").split(",")
+STREAMS = [f"{language}-streams" for language in LIBRARIES]
+SESSIONS = [f"{language}-sessions" for language in LIBRARIES]
+RELEASED = [f"{language}-released" for language in LIBRARIES]
+VARIANTS = STREAMS + SESSIONS
+CLIENTS = [*VARIANTS, "curl"]
+MILLISECOND = 1_000_000  # In the unit of now_ns().
 
 
 def now_ns():
@@ -34,7 +59,8 @@ def now_ns():
 class Driver:
     def __init__(self, name, command, **variables):
         self.name = name
-        environment = {key: value for key, value in os.environ.items() if key != "RINGLOCK_TOKEN"} | variables
+        environment = {key: value for key, value in os.environ.items() if key != "RINGLOCK_TOKEN"}
+        environment |= {key: str(value) for key, value in variables.items()}
         self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0, env=environment,
                                         start_new_session=True)
         h.prefer(self.process.pid)
@@ -73,4 +99,59 @@ class Driver:
         """Until when the client trusts its lock, on the boot clock. It is 0 after a loss."""
         asked = now_ns()
         valid = int(self.ask("valid"))
-        return asked + valid * 1_000_000 if valid else 0
+        return asked + valid * MILLISECOND if valid else 0
+
+    def await_renewal(self):
+        """Waits until the deadline moves, and fails if the lock is lost."""
+        first = int(self.ask("valid")) * MILLISECOND + now_ns()  # Unlike deadline(), this errs on the late side.
+        h.wait_until(lambda: self._held_until() > first + 100 * MILLISECOND, f"{self.name} renews")
+
+    def outlive_deadline(self):
+        """Waits until the present deadline has passed, and fails if the lock is lost."""
+        first = self._held_until()
+        h.wait_until(lambda: now_ns() > first + 100 * MILLISECOND, f"{self.name} passes its deadline")
+        self._held_until()
+
+    def last_deadline(self):
+        """Waits until the lock is lost, and returns the latest deadline that the client had."""
+        deadlines = [0]
+        h.wait_until(lambda: deadlines.append(self.deadline()) or deadlines[-1] == 0, f"{self.name} loses its lock")
+        return max(deadlines)
+
+    def _held_until(self):
+        deadline = self.deadline()
+        h.check(deadline, f"{self.name} keeps its lock")
+        return deadline
+
+
+def in_parallel(function, items):
+    with concurrent.futures.ThreadPoolExecutor(len(items)) as pool:
+        return list(pool.map(function, items))
+
+
+def expect_all(clients, answer, *words):
+    """Sends the command, if there is one, to all clients, and checks that each gives this answer."""
+    __tracebackhide__ = True
+    if words:
+        for client in clients:
+            client.send(*words)
+    wrong = [(client.name, given) for client in clients if (given := client.read()) != str(answer)]
+    h.check(not wrong, f"{words} should give {answer!r}, but gave {wrong}")
+
+
+def take_all(clients):
+    """Each client takes the lock with its own name. Returns the tokens."""
+    def take(client):
+        answer = client.take(client.name)
+        h.check(answer.isdigit(), f"{client.name} gets its lock, and not {answer!r}")
+        return int(answer)
+    return in_parallel(take, clients)
+
+
+def take_over(web, name):
+    """Another caller waits for the lock. Returns the time of the grant and its token."""
+    while (response := web.take(name, headers=BOB)).raw.status == 503:
+        pass
+    grant = now_ns(), int(response.first["token"])
+    web.release(response, headers=BOB)
+    return grant

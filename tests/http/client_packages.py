@@ -1,5 +1,7 @@
 """Packages each client in the way of its ecosystem, and installs it into a project outside the checkout."""
 
+import fcntl
+import hashlib
 import os
 import re
 import shutil
@@ -8,12 +10,22 @@ from pathlib import Path
 
 import harness as h
 
-SOURCES = Path(h.ROOT) / "liblock"
+ROOT = Path(h.ROOT)
+SOURCES = ROOT / "liblock"
 DRIVERS = Path(__file__).parent / "drivers"
-VERSION = re.search(r"project\(\w+\s+VERSION (\S+)", (Path(h.ROOT) / "CMakeLists.txt").read_text())[1]
+DRIVER_FILES = {"go": "driver.go", "java": "Driver.java", "node": "driver.mjs"}
+GENERATED = ("node_modules", "dist", "target")
+RELEASE = "c52185b"  # The last release without sessions.
 BUILD_SECONDS = 600
 JAVA = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData"]
 MAVEN_REPOSITORY = Path("/usr/share/maven-repo")
+
+
+def version_of(root):
+    return re.search(r"project\(\w+\s+VERSION (\S+)", (root / "CMakeLists.txt").read_text())[1]
+
+
+VERSION = version_of(ROOT)
 
 
 def require_version(program, option, least):
@@ -28,9 +40,19 @@ def require_go():
     require_version("go", "version", (1, 19))
 
 
-def copy_sources(language, folder):
-    return shutil.copytree(SOURCES / language, folder / "package",
-                           ignore=shutil.ignore_patterns("node_modules", "dist", "target"))
+def copy_sources(language, folder, root=ROOT):
+    return shutil.copytree(root / "liblock" / language, folder / "package", ignore=shutil.ignore_patterns(*GENERATED))
+
+
+def driver_source(language, root):
+    return root / "tests/http/drivers" / DRIVER_FILES[language]
+
+
+def commands(language, folder):
+    """The commands that run the driver and the example of an installation."""
+    if language == "java":
+        return [[*JAVA, "-cp", f"{next(folder.glob('*.jar'))}:{folder}", name] for name in ("Driver", "Example")]
+    return [["node", folder / f"{name}.mjs"] if language == "node" else [folder / name] for name in ("driver", "example")]
 
 
 def go(folder, *words, **variables):
@@ -39,40 +61,40 @@ def go(folder, *words, **variables):
     return h.call("go", *words, cwd=folder, env=environment, timeout=BUILD_SECONDS)
 
 
-def install_go(folder):
-    """Returns the commands that run the driver and the example. So do the other two functions."""
+def install_go(folder, root=ROOT):
     require_go()
-    copy_sources("go", folder)
+    copy_sources("go", folder, root)
     go(folder, "mod", "init", "application")
     go(folder, "mod", "edit", "-require=ringlock@v0.0.0", "-replace=ringlock=./package")
-    go(folder, "build", "-o", "driver", shutil.copy(DRIVERS / "driver.go", folder))
+    go(folder, "build", "-o", "driver", shutil.copy(driver_source("go", root), folder))
     go(folder, "build", "-o", "example", "ringlock/example")
-    return [folder / "driver"], [folder / "example"]
+    return commands("go", folder)
 
 
-def install_node(folder):
+def install_node(folder, root=ROOT):
     require_version("node", "--version", (18,))
     h.require_programs("npm")
-    package = copy_sources("node", folder)
-    fetched = h.run("npm", "ci", "--no-audit", "--prefer-offline", cwd=package, timeout=BUILD_SECONDS)
+    package = copy_sources("node", folder, root)
+    fetched = h.run("npm", "ci", "--ignore-scripts", "--no-audit", "--prefer-offline", cwd=package, timeout=BUILD_SECONDS)
     if re.search(r"code (ENOTFOUND|EAI_AGAIN|ECONNREFUSED|ENETUNREACH|ETIMEDOUT|ENOTCACHED)", fetched.stderr):
         raise h.Unavailable("npm cannot download the TypeScript compiler; run the test with access to an npm registry")
     h.check(fetched.returncode == 0, f"npm ci failed:\n{fetched.stderr}")
     h.call("npm", "pack", cwd=package, timeout=BUILD_SECONDS)
     (folder / "package.json").write_text("{}")
-    h.call("npm", "install", "--no-audit", "--offline", package / f"ringlock-{VERSION}.tgz", cwd=folder)
+    h.call("npm", "install", "--no-audit", "--offline", package / f"ringlock-{version_of(root)}.tgz", cwd=folder)
     h.call(package / "node_modules/.bin/tsc", "--strict", "--skipLibCheck", "--module", "nodenext", "--typeRoots",
            package / "node_modules/@types", shutil.copy(package / "example.mts", folder), cwd=folder, timeout=BUILD_SECONDS)
     shutil.rmtree(package)
-    return ["node", shutil.copy(DRIVERS / "driver.mjs", folder)], ["node", folder / "example.mjs"]
+    shutil.copy(driver_source("node", root), folder)
+    return commands("node", folder)
 
 
-def install_java(folder):
+def install_java(folder, root=ROOT):
     h.require_programs("java", "javac", "mvn")
     for program in ("java", "javac"):
         require_version(program, "--version", (17,))
     h.require_files(f"{MAVEN_REPOSITORY}/org/junit/junit-bom")  # Maven's plugins refer to it.
-    package = copy_sources("java", folder)
+    package = copy_sources("java", folder, root)
     # Maven runs offline, with the plugins that the distribution has.
     versions = []
     for plugin in ("compiler", "jar"):
@@ -82,8 +104,48 @@ def install_java(folder):
         versions.append(f"-D{plugin}.plugin.version={jars[0].parent.name}")
     h.call("mvn", "--batch-mode", "--offline", f"-Dmaven.repo.local={MAVEN_REPOSITORY}", *versions, "compiler:compile", "jar:jar",
            cwd=package, timeout=BUILD_SECONDS)
-    jar = shutil.copy(package / "target" / f"ringlock-{VERSION}.jar", folder)
+    jar = shutil.copy(package / "target" / f"ringlock-{version_of(root)}.jar", folder)
     h.check("module-info.class" in zipfile.ZipFile(jar).namelist(), "the jar is a module")
-    h.call("javac", "-cp", jar, "-d", folder, DRIVERS / "Driver.java", package / "Example.java", timeout=BUILD_SECONDS)
+    h.call("javac", "-cp", jar, "-d", folder, driver_source("java", root), package / "Example.java", timeout=BUILD_SECONDS)
     shutil.rmtree(package)
-    return [[*JAVA, "-cp", f"{jar}:{folder}", name] for name in ("Driver", "Example")]
+    return commands("java", folder)
+
+
+def export_release(folder):
+    """Extracts the released clients and their drivers from the Git history, and returns the root of that tree."""
+    h.require_programs("git", "tar")
+    if h.run("git", "cat-file", "-e", RELEASE, cwd=ROOT).returncode != 0:
+        raise h.Unavailable(f"the Git history lacks the commit {RELEASE}; run git fetch --unshallow")
+    h.call("git", "archive", "--output", folder / "sources.tar", RELEASE, "CMakeLists.txt", "LICENSE", "tests/http/drivers",
+           *(f"liblock/{language}" for language in DRIVER_FILES), cwd=ROOT)
+    h.call("tar", "xf", "sources.tar", cwd=folder)
+    return folder
+
+
+def fingerprint(language, root):
+    """A digest of all that an installation depends on."""
+    h.require_programs(language)
+    toolchain = h.run(language, "version" if language == "go" else "--version").stdout
+    files = [Path(__file__), driver_source(language, root)]
+    for parent, folders, names in os.walk(root / "liblock" / language):
+        folders[:] = sorted(set(folders) - set(GENERATED))
+        files += [Path(parent, name) for name in sorted(names)]
+    inputs = toolchain, version_of(root), [(file.name, file.read_bytes()) for file in files]
+    return hashlib.sha256(repr(inputs).encode()).hexdigest()
+
+
+def install(language, folder, root=ROOT):
+    """Returns the commands. The build folder keeps the latest installation, so that all CTest tests share one build."""
+    kept = Path(h.BUILD, "http-clients", language if root == ROOT else f"{language}-{RELEASE}")
+    kept.parent.mkdir(exist_ok=True)
+    with open(f"{kept}.lock", "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        stamp = kept / fingerprint(language, root)
+        if stamp.exists():
+            shutil.copytree(kept, folder, symlinks=True, dirs_exist_ok=True)
+        else:
+            {"go": install_go, "java": install_java, "node": install_node}[language](folder, root)
+            shutil.rmtree(kept, ignore_errors=True)
+            shutil.copytree(folder, kept, symlinks=True)
+            stamp.touch()
+    return commands(language, folder)

@@ -1,4 +1,4 @@
-"""One suite for the Go, Java and Node.js clients and for curl."""
+"""One suite for the Go, Java and Node.js clients, with sessions and with streams, and for curl."""
 
 import concurrent.futures
 import contextlib
@@ -8,12 +8,10 @@ import socket
 import pytest
 
 import harness as h
-from client_drivers import now_ns
-from http_faults import FAULTS, LEASE_MS, MARGIN_MS, TIMING, WebSite
-from lock_api import BOB, await_queue, tls_options
-
-LIBRARIES = ("go", "java", "node")
-CLIENTS = (*LIBRARIES, "curl")
+from client_drivers import (CLIENTS, LIBRARIES, MILLISECOND, SESSIONS, STREAMS, VARIANTS, Driver, in_parallel, now_ns, take_all,
+                            take_over)
+from http_faults import FAULTS, LEASE_MS, MARGIN_MS, SESSION_MS, TIMING, WebSite, revoke
+from lock_api import await_queue, tls_options
 
 
 @pytest.fixture(params=CLIENTS)
@@ -26,12 +24,7 @@ def client(request, start_driver, web):
 @pytest.fixture
 def clients(start_driver):
     """Tests that wait for leases run all clients at once. Each uses the lock with its own name."""
-    return [start_driver(language) for language in CLIENTS]
-
-
-def in_parallel(function, items):
-    with concurrent.futures.ThreadPoolExecutor(len(items)) as pool:
-        return list(pool.map(function, items))
+    return [start_driver(name) for name in CLIENTS]
 
 
 def test_locks_and_waits(client, web, node):
@@ -98,48 +91,66 @@ def test_credentials_and_lists_of_servers(client, node, web, start_web, tmp_path
     assert client.ask("release") == "ok"
 
 
-@pytest.mark.parametrize("client", LIBRARIES, indirect=True)
+@pytest.mark.parametrize("client", VARIANTS, indirect=True)
 def test_a_lost_response_leaves_no_lock_and_skips_no_job(client, web, start_proxy):
     proxy = start_proxy(web)
     client.connect(proxy.url)
+    if client.name in SESSIONS:
+        proxy.lose_next = b"secret"
+        assert client.take("first").isdigit() and proxy.lose_next is None
+    released, kept = (b"released", "kept") if client.name in SESSIONS else (b"was_held", "{}")
     proxy.lose_next = b"granted"
     assert client.take("a").isdigit() and proxy.lose_next is None
-    proxy.lose_next = b"was_held"
+    proxy.lose_next = released
     assert client.ask("release") == "ok" and proxy.lose_next is None
     web.hold("a", wait_ms=0)
-    for lost in ("granted", "{}"):
+    for lost in ("granted", kept):
         proxy.lose_next = lost.encode()
         assert client.ask("once", f"job {lost}", 600_000) == "true" and proxy.lose_next is None
 
 
-def test_a_job_is_not_skipped_because_of_the_clients_own_lost_grant(start_driver, node, web, start_proxy):
-    for language in LIBRARIES:
-        client, proxy = start_driver(language), start_proxy(web)
-        client.connect(proxy.url, web.url)
-        proxy.delivers.clear()
-        client.send("once", language, 600_000)
-        h.wait_until(lambda: node.answer(1, "show", language)["holders"], "the lock is granted")
-        proxy.close()
-        assert client.read() == "error unavailable"
-        client.connect(proxy.url, web.url)
-        assert client.ask("once", language, 600_000) == "false", "a server that was never reached has granted nothing"
+def start_job_without_response(client, node, proxy):
+    assert client.take("first").isdigit()  # This opens the session, if there is to be one.
+    proxy.delivers.clear()
+    client.send("once", "job", 600_000)
+    h.wait_until(lambda: node.answer(1, "show", "job")["holders"], "the lock is granted")
 
 
-def test_node_refuses_a_generator_as_work(start_driver, web):
-    client = start_driver("node")
-    client.connect(web.url)
+@pytest.mark.parametrize("client", VARIANTS, indirect=True)
+def test_a_job_is_not_skipped_because_of_the_clients_own_lost_grant(client, node, web, start_web, start_proxy):
+    proxy = start_proxy(start_web(node))
+    client.connect(proxy.url, web.url)
+    start_job_without_response(client, node, proxy)
+    proxy.close()
+    assert client.read() == ("true" if client.name in SESSIONS else "error unavailable")
+    client.connect(proxy.url, web.url)
+    assert client.ask("once", "job", 600_000) == "false", "a server that was never reached has granted nothing"
+
+
+@pytest.mark.parametrize("client", SESSIONS, indirect=True)
+def test_a_job_is_not_skipped_because_of_a_grant_to_the_clients_lost_session(client, node, web, start_proxy):
+    proxy = start_proxy(web)
+    client.connect(proxy.url)
+    start_job_without_response(client, node, proxy)
+    revoke(node, "job", "--force")
+    proxy.break_connections()
+    proxy.delivers.set()
+    assert client.read() == "error unavailable"
+
+
+@pytest.mark.parametrize("client", ["node-streams", "node-sessions"], indirect=True)
+def test_node_refuses_a_generator_as_work(client, web):
     assert client.ask("generators", "a").split(",") == ["invalid"] * 8
     web.hold("a", wait_ms=0)
 
 
-def test_waiters_and_watchers_leave_a_frozen_server(start_driver, node, web, start_web):
+def test_waiters_and_watchers_leave_a_frozen_server(start_clients, node, web, start_web):
     second = start_web(node)
     held = second.hold("a")
-    waiters, watchers = ([start_driver(language) for language in LIBRARIES] for _ in range(2))
-    for waiter, watcher in zip(waiters, watchers):
-        waiter.connect(web.url, second.url)
+    waiters, watchers = (start_clients(names, web.url, second.url) for names in (VARIANTS, LIBRARIES))
+    for waiter in waiters:
         waiter.send("take", "shared", "a", "forever", "-")
-        watcher.connect(web.url, second.url)
+    for watcher in watchers:
         assert watcher.ask("watch", "e") == "none"
     await_queue(node, "a", len(waiters))
     web.process.send_signal(signal.SIGSTOP)
@@ -149,37 +160,21 @@ def test_waiters_and_watchers_leave_a_frozen_server(start_driver, node, web, sta
     assert all(watcher.read().endswith(" last") for watcher in watchers)
 
 
-def hold_all(clients, url):
+def hold_all(clients, url, session_url=None):
     """Returns the tokens, once each client has moved its first deadline."""
-    def hold(client):
-        client.connect(url)
-        token = int(client.take(client.name))
-        first = client.deadline()
-        h.wait_until(lambda: client.deadline() > first + 300_000_000, f"{client.name} renews")
-        return token
-    return in_parallel(hold, clients)
-
-
-def take_over(web, name):
-    """Waits for the lock, and returns the time of the grant and its token."""
-    while (response := web.take(name, headers=BOB)).raw.status == 503:
-        pass
-    grant = now_ns(), int(response.first["token"])
-    web.release(response, headers=BOB)
-    return grant
-
-
-def last_deadline(client):
-    deadlines = [0]
-    h.wait_until(lambda: deadlines.append(client.deadline()) or deadlines[-1] == 0, f"{client.name} loses its lock")
-    return max(deadlines)
+    for client in clients:
+        client.connect(session_url if session_url and client.name in SESSIONS else url)
+    tokens = take_all(clients)
+    in_parallel(Driver.await_renewal, clients)
+    return tokens
 
 
 @pytest.mark.parametrize("fault", [*FAULTS, "stop web", "break connection", "break silently", "kill client"])
 def test_no_grant_comes_before_a_deadline_and_the_margin(fault, clients, start_cluster, start_web, start_proxy, stack):
     site = start_cluster(kind=WebSite).serve(start_web, stack)
-    proxy = start_proxy(site.web)
-    tokens = hold_all(clients, proxy.url if fault.startswith("break") else site.web_hit_by(fault).url)
+    proxies = _, session_proxy = start_proxy(site.web), start_proxy(site.web)
+    servers = proxies if fault.startswith("break") else [site.web_hit_by(fault)]
+    tokens = hold_all(clients, *(server.url for server in servers))
     with concurrent.futures.ThreadPoolExecutor(len(clients)) as pool, contextlib.ExitStack() as lasting:
         takeovers = [pool.submit(take_over, site.safe_web, client.name) for client in clients]
         deadlines = [client.deadline() for client in clients]
@@ -187,15 +182,19 @@ def test_no_grant_comes_before_a_deadline_and_the_margin(fault, clients, start_c
             while clients:
                 clients.pop().signal(signal.SIGKILL)
         elif fault.startswith("break"):
-            proxy.break_connections(silently=fault == "break silently")
+            session_proxy.refuses = fault == "break connection"  # A session would go on with new connections.
+            for proxy in proxies:
+                proxy.break_connections(silently=fault == "break silently")
         else:
             lasting.enter_context(site.fault(fault))
         if clients:
-            deadlines = map(max, deadlines, in_parallel(last_deadline, clients))
+            deadlines = map(max, deadlines, in_parallel(Driver.last_deadline, clients))
         for token, deadline, takeover in zip(tokens, deadlines, takeovers):
             granted, next_token = takeover.result()
-            assert granted >= deadline + MARGIN_MS * 1_000_000 and next_token > token
-    proxy.delivers.set()
+            assert granted >= deadline + MARGIN_MS * MILLISECOND and next_token > token
+    for proxy in proxies:
+        proxy.refuses = False
+        proxy.delivers.set()
     for client in clients:
         assert [client.ask("loss"), client.deadline(), client.ask("release")] == ["ok", 0, "error lost"], client.name
         h.wait_until(lambda: client.take(client.name).isdigit(), f"{client.name} works again")
@@ -210,7 +209,8 @@ def test_a_loss_is_signalled_without_any_message(clients, start_cluster, start_w
     assert [client.read() for client in clients] == ["ok"] * len(clients)
 
 
-def test_a_pause_frees_no_lock(clients, start_cluster, start_web):
+def test_a_pause_frees_no_lock_of_a_stream(start_driver, start_cluster, start_web):
+    clients = [start_driver(name) for name in (*STREAMS, "curl")]
     web = start_web(start_cluster(1, TIMING), "--caller-timeout", "2")
     hold_all(clients, web.url)
     for client in clients:
@@ -232,16 +232,16 @@ def test_a_grant_after_a_long_wait_is_valid_and_stays_so(clients, start_cluster,
         client.connect(web.url)
         client.send("take", "shared", "a", "forever", "-")
     await_queue(cluster, "a", len(clients))
-    assert web.take("a", wait_ms=LEASE_MS).refusal == (409, "timeout")
+    assert web.take("a", wait_ms=SESSION_MS).refusal == (409, "timeout")
     last = web.take("a")  # A client that asked again would now be behind this request.
     web.release(held)
     assert all(client.read().isdigit() for client in clients)
     last.close()
-    assert web.take("a", wait_ms=LEASE_MS).refusal == (409, "timeout")
+    assert web.take("a", wait_ms=SESSION_MS).refusal == (409, "timeout")
     assert all(client.deadline() for client in clients)
 
 
-@pytest.mark.parametrize("client", LIBRARIES, indirect=True)
+@pytest.mark.parametrize("client", STREAMS, indirect=True)
 def test_a_deadline_counts_from_before_the_request(client, node, web, start_proxy):
     proxy = start_proxy(web)
     client.connect(proxy.url)
@@ -249,41 +249,52 @@ def test_a_deadline_counts_from_before_the_request(client, node, web, start_prox
     client.send("take", "exclusive", "a", "forever", "-")
     h.wait_until(lambda: node.answer(1, "show", "a")["holders"], "the grant is on its way")
     held = web.hold("b")
-    promised = web.renew(held).first["valid_ms"] * 1_000_000 + now_ns()
+    promised = web.renew(held).first["valid_ms"] * MILLISECOND + now_ns()
     node.pause(1)  # The server's own deadline now stands still.
     paused = now_ns()
-    h.wait_until(lambda: now_ns() > paused + 400_000_000, "the grant has aged")
+    h.wait_until(lambda: now_ns() > paused + 400 * MILLISECOND, "the grant has aged")
     proxy.delivers.set()
     assert client.read().isdigit()
-    assert client.deadline() <= promised + 1_000_000
+    assert client.deadline() <= promised + MILLISECOND
 
 
-@pytest.fixture
-def all_installed(installed):
-    """npm needs the machine's own network, so this comes before a namespace."""
-    return [installed(language) for language in CLIENTS]
+def test_a_sessions_deadline_counts_from_before_the_open_or_the_renewal(start_driver, start_cluster, start_web, start_proxy):
+    lease_ms = 2 * LEASE_MS
+    web = start_web(start_cluster(1, {"timing": {"lease_ms": lease_ms, "lease_margin_ms": MARGIN_MS}}))
+
+    def observe(client):
+        proxy = start_proxy(web)
+        proxy.delay_seconds = 0.3
+        client.connect(proxy.url)
+        assert client.take(client.name).isdigit()
+        for step in (lambda: None, client.await_renewal, lambda: client.take(f"{client.name} again")):
+            step()
+            deadline = client.deadline()
+            sent = max(at for at, data in proxy.requests if data.startswith((b"POST /v1/sessions ", b"PUT /v1/sessions/")))
+            assert 0 < deadline <= sent + (lease_ms - MARGIN_MS + 1) * MILLISECOND, client.name
+    in_parallel(observe, [start_driver(name) for name in SESSIONS])
 
 
 def test_a_vanished_machine_loses_its_locks(all_installed, networks, start_cluster, start_web, start_driver):
     h.call("ip", "address", "add", f"{networks.address(100)}/24", "dev", "net1")
     networks.add_host(1)
     web = start_web(start_cluster(1, TIMING), "--caller-timeout", "2", host=networks.address(100))
-    remote = [start_driver(language, networks.on_host(1)) for language in CLIENTS]
+    remote = [start_driver(name, networks.on_host(1)) for name in CLIENTS]
     hold_all(remote, web.url)
     networks.part(1, [1])
-    deadlines = in_parallel(last_deadline, remote)
+    deadlines = in_parallel(Driver.last_deadline, remote)
     for client, deadline in zip(remote, deadlines):
-        assert take_over(web, client.name)[0] >= deadline + MARGIN_MS * 1_000_000
+        assert take_over(web, client.name)[0] >= deadline + MARGIN_MS * MILLISECOND
 
 
-@pytest.mark.parametrize("language", ["java", "node"])
-def test_time_in_suspend_counts(language, start_driver, web, tmp_path):
+@pytest.mark.parametrize("name", [name for name in VARIANTS if not name.startswith("go")])
+def test_time_in_suspend_counts(name, start_driver, web, tmp_path):
     """These clients read /proc/uptime, which jumps after a suspend. installed_test.py covers Go."""
     h.require_root("to mount a file over /proc/uptime")
     h.require_namespaces("--mount")
     uptime = tmp_path / "uptime"
     uptime.write_text("1000.00 0.00\n")
-    client = start_driver(language, ["unshare", "--mount", "sh", "-c", 'mount --bind "$0" /proc/uptime && exec "$@"', uptime])
+    client = start_driver(name, ["unshare", "--mount", "sh", "-c", 'mount --bind "$0" /proc/uptime && exec "$@"', uptime])
     client.connect(web.url)
     assert client.take("a").isdigit() and client.deadline()
     client.send("loss")

@@ -6,7 +6,8 @@ import pytest
 import client_packages
 import harness as h
 from agent_site import LONG
-from client_drivers import Driver
+from client_drivers import CLIENTS, Driver
+from http_faults import SESSION_MS
 from http_proxy import Proxy
 from lock_api import LockWeb
 
@@ -47,14 +48,39 @@ def web(node, start_web):
 def installed(tmp_path_factory):
     """A function that returns the commands of a language's driver and example."""
     @functools.cache
-    def install(language):
+    def install(language, released):
         if language == "curl":
             h.require_programs("curl")
             return ["bash", client_packages.DRIVERS / "driver.sh"], None
-        return getattr(client_packages, f"install_{language}")(tmp_path_factory.mktemp(language))
-    return install
+        root = client_packages.export_release(tmp_path_factory.mktemp("release")) if released else client_packages.ROOT
+        return client_packages.install(language, tmp_path_factory.mktemp(language), root)
+    return lambda language, released=False: install(language, released)
+
+
+@pytest.fixture(scope="session")
+def all_installed(installed):
+    """npm needs the machine's own network, so a test with a namespace installs the clients before it."""
+    for name in CLIENTS:
+        installed(name.partition("-")[0])
 
 
 @pytest.fixture
 def start_driver(installed, stack):
-    return lambda language, prefix=(): stack.enter_context(Driver(language, [*prefix, *installed(language)[0]]))
+    """A function that starts a client by its name, which client_drivers.py explains, with these environment variables."""
+    def start(name, prefix=(), **variables):
+        language, _, variant = name.partition("-")
+        settings = {"streams": {"DRIVER_STREAMS": 1}, "sessions": {"DRIVER_LEASE_MS": SESSION_MS}}.get(variant, {})
+        command = installed(language, variant == "released")[0]
+        return stack.enter_context(Driver(name, [*prefix, *command], **settings | variables))
+    return start
+
+
+@pytest.fixture
+def start_clients(start_driver):
+    """A function that starts several clients at once, and connects them to these servers."""
+    def start(names, *urls, **options):
+        clients = [start_driver(name, **options) for name in names]
+        for client in clients:
+            client.connect(*urls)
+        return clients
+    return start

@@ -1,4 +1,6 @@
-"""Workers in six languages increment one file under one lock, while the holder's web server, agent or node fails."""
+"""Workers in six languages increment one file under one lock, while the holder's web server, agent or node fails.
+
+Go, Java and Node.js each take part with a session at one server, a session at all servers, streams, and the released client."""
 
 import concurrent.futures
 import itertools
@@ -9,9 +11,9 @@ import sys
 import threading
 
 import harness as h
-from client_drivers import Driver, now_ns
+from client_drivers import LIBRARIES, RELEASED, SESSIONS, STREAMS, Driver, now_ns
 from client_packages import DRIVERS, SOURCES
-from http_faults import FAULTS, MARGIN_MS, WebSite
+from http_faults import FAULTS, MARGIN_MS, SESSION_MS, WebSite
 
 
 class Worker:
@@ -58,11 +60,16 @@ class Worker:
 
 def test_six_languages_increment_one_file(start_driver, start_cluster, start_web, stack, tmp_path, seed):
     choices = random.Random(seed)
-    drivers = choices.sample([start_driver(language) for language in ("go", "java", "node", "curl")], 4)
+    kinds = [SESSIONS, [*STREAMS, "curl"], RELEASED]
+    drivers = [start_driver(name) for names in kinds for name in choices.sample(names, len(names))]
+    roaming = [start_driver(language, DRIVER_LEASE_MS=SESSION_MS) for language in LIBRARIES]
     site = start_cluster(kind=WebSite).serve(start_web, stack)
     workers = [Worker(driver, tmp_path, web) for driver, web in zip(drivers, itertools.cycle((site.web, site.outside_web)))]
     for worker in workers:
         worker.driver.connect(worker.web.url)
+    for driver in roaming:
+        driver.connect(*choices.sample([site.web.url, site.outside_web.url], 2), site.safe_web.url)
+        workers.append(Worker(driver, tmp_path, None))
     python = Driver("python", [sys.executable, DRIVERS / "driver.py"], LOCKD_SOCKET=site.socket(1), PYTHONPATH=SOURCES / "python",
                     RINGLOCK_LIBRARY=os.path.join(h.BUILD, "liblock", "liblock.so"))
     workers.append(Worker(stack.enter_context(python), tmp_path, None))
@@ -92,8 +99,9 @@ def test_six_languages_increment_one_file(start_driver, start_cluster, start_web
     with concurrent.futures.ThreadPoolExecutor(len(workers)) as pool:
         running = [pool.submit(work, worker) for worker in workers]
         try:
-            for fault in choices.sample(FAULTS, len(FAULTS)):
-                victims[choices.choice([worker for worker in workers if worker.web is site.web_hit_by(fault)])] = fault
+            for fault, kind in zip(choices.sample(FAULTS, len(FAULTS)), itertools.cycle(kinds)):
+                exposed = [worker for worker in workers if worker.web is site.web_hit_by(fault)]
+                victims[choices.choice([worker for worker in exposed if worker.driver.name in kind] or exposed)] = fault
                 h.wait_until(lambda: not victims or any(one.result() for one in running if one.done()), f"{fault} is over")
                 mark = max(map(last_token, workers))
                 h.wait_until(lambda: min(map(last_token, workers)) > mark, f"all work again after {fault}")

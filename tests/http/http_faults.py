@@ -8,13 +8,21 @@ from agent_site import AgentSite
 
 LEASE_MS = 3000
 MARGIN_MS = 800
-TIMING = {"timing": {"lease_ms": LEASE_MS, "lease_margin_ms": MARGIN_MS}}
+SESSION_MS = 4000  # It exceeds the node's lease, so that a test notices if the cluster waits for the wrong one.
+TIMING = {"timing": {"lease_ms": LEASE_MS, "lease_margin_ms": MARGIN_MS, "lease_max_ms": SESSION_MS}}
+NEW_CLUSTER = {"timing": {"lease_max_ms": 15_000}}  # This is what `lockctl setup` writes.
+STEADY = h.merged(NEW_CLUSTER, {"timing": {"lease_ms": 6000}})  # Even on a busy machine, it leaves time to repeat a renewal.
 FAULTS = [f"{what} {whom}" for whom in ("web", "outside web", "agent", "node") for what in ("kill", "freeze")]
 
 
+def revoke(cluster, name, *options):
+    token = cluster.answer(1, "show", name)["holders"][0]["token"]
+    cluster.answer(1, "revoke", name, "--token", str(token), "--wait", "0", *options)
+
+
 class WebSite(AgentSite):
-    def __init__(self):
-        h.Cluster.__init__(self, settings=TIMING)
+    def __init__(self, settings=TIMING):
+        h.Cluster.__init__(self, settings=settings)
 
     def serve(self, start_web, stack):
         self.answer(1, "rules", "add", "allow", "agent:db7", "administer", "caller:*")

@@ -10,7 +10,10 @@ import urllib.parse
 import pytest
 
 import harness as h
+from client_drivers import LIBRARIES
 from client_packages import copy_sources, go, require_go
+from http_faults import TIMING
+from lock_api import TOKENS
 
 
 @pytest.fixture
@@ -21,11 +24,18 @@ def dev(tmp_path):
         yield daemon
 
 
-@pytest.mark.parametrize("language", ["go", "java", "node"])
+@pytest.mark.parametrize("language", LIBRARIES)
 def test_the_example_runs_and_exits(language, installed, dev):
     assert re.fullmatch(r"wrote the report with token \d+\n", h.call(*installed(language)[1], env=os.environ | dev.variables))
     ended = h.run(*installed(language)[1], env=os.environ | {"RINGLOCK_URL": ""})
     assert ended.returncode != 0 and "set RINGLOCK_URL" in ended.stderr
+
+
+@pytest.mark.parametrize("language", LIBRARIES)
+def test_the_example_runs_and_exits_with_streams(language, installed, start_cluster, start_web):
+    web = start_web(start_cluster(1, TIMING))  # Its limit is too low for the default lease.
+    output = h.call(*installed(language)[1], env=os.environ | {"RINGLOCK_URL": web.url, "RINGLOCK_TOKEN": TOKENS["alice"]})
+    assert re.fullmatch(r"wrote the report with token \d+\n", output)
 
 
 @pytest.mark.parametrize("how", [signal.SIGTERM, signal.SIGKILL])

@@ -13,8 +13,8 @@ import pytest
 
 import harness as h
 from agent_site import AgentSite
+from client_drivers import VARIANTS
 
-LIBRARIES = ("go", "java", "node")
 LEASE_MS = 4000
 NOBODY = 65534
 
@@ -127,8 +127,8 @@ class Interfaces:
         first = self.web.send("GET", f"/v1/{path}?name=e").first
         return first.get("error") or first.get("value", "none")
 
-    def _driver_leader(self, language):
-        return self.drivers[language].ask("leader", "e").split(" ", 1)[-1]
+    def _driver_leader(self, name):
+        return self.drivers[name].ask("leader", "e").split(" ", 1)[-1]
 
     def _lockctl_job(self, words, name):
         ended = h.run(*self.lockctl, *words.format(name).split(), user=self.user, stdin=subprocess.DEVNULL,
@@ -143,8 +143,8 @@ class Interfaces:
     def _http_job(self, name):
         return self.web.take(name, "once").first.get("error", "ran")
 
-    def _driver_job(self, language):
-        answer = self.drivers[language].ask("once", language, 1000)
+    def _driver_job(self, name):
+        answer = self.drivers[name].ask("once", name, 1000)
         return {"true": "ran", "false": "busy"}.get(answer, answer)
 
 
@@ -162,7 +162,7 @@ def stage(ringlock, start_driver, start_cluster, stack, start_web):
             self.configure(node, {"socket_mode": "0666"})
 
     def start(place):
-        drivers = {language: start_driver(language) for language in LIBRARIES if place in ("node", "unreadable")}
+        drivers = {name: start_driver(name) for name in VARIANTS if place in ("node", "unreadable")}
         Site.release = None if place in ("node", "agent", "unreadable") else h.released(place)
         site = start_cluster(LEASE_MS, kind=Site)
         socket = site.outside if place == "agent" else site.socket(1)
