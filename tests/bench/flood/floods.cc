@@ -4,6 +4,10 @@
 
 namespace bench {
 
+liblock::protocol::HttpOpen flood_session() {
+  return {0, 15000, true, "flood", "flood"};
+}
+
 std::vector<Flood> all_floods() {
   using namespace liblock::protocol;
   const RequestId lock{1};
@@ -15,6 +19,12 @@ std::vector<Flood> all_floods() {
     parts.push_back({"default", std::to_string(i), Mode::pr});
   std::vector<GroupKey> groups(kEvsGroupsMax);
   for (std::size_t i = 0; i < groups.size(); ++i) groups[i].bytes[0] = static_cast<std::byte>(i);
+  // Each batch queues behind the other waiters and leaves again, so it never reaches a limit.
+  std::vector<HttpOperation> batch;
+  while (batch.size() < kHttpOperationsMax) {
+    batch.push_back({HttpOperation::Kind::lock, lock, "default", "crowded"});
+    batch.push_back({HttpOperation::Kind::release, lock});
+  }
 
   return {
       {"Hello", std::nullopt, Hello{}},
@@ -52,6 +62,12 @@ std::vector<Flood> all_floods() {
       {"StopNode", HelloKind::query, StopNode{1, NodeId{99}, "flood"}},
       {"AdminCall", HelloKind::query, AdminCall{}},
       {"CorosyncCall", HelloKind::query, CorosyncCall{}},
+      {"HttpOpen", HelloKind::query, flood_session(), true},
+      {"HttpRenew", HelloKind::query, HttpRenew{}, true},
+      {"HttpClose", HelloKind::query, HttpClose{}, true},
+      {"HttpOperate", HelloKind::query, HttpOperate{{}, {}, batch}, true},
+      {"HttpPoll", HelloKind::query, HttpPoll{}, true},
+      {"HttpCancel", HelloKind::query, HttpCancel{}, true},
       {"Acquire", HelloKind::open,
        Acquire{{}, {"default", "crowded", Mode::ex, 0, base::Owner{1}}}},
       {"AcquireAll", HelloKind::open, AcquireAll{{}, {0, base::Owner{1}, 0, parts}}},

@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <cstdio>
 #include <cstdlib>
+#include <optional>
 #include <string>
 #include <variant>
 #include <vector>
@@ -24,9 +25,10 @@ namespace protocol = liblock::protocol;
 class FloodConnection {
  public:
   FloodConnection(const Flood& flood, const std::string& path)
-      : request_(flood.request), welcomed_(!flood.hello) {
+      : request_(flood.request), welcomed_(!flood.hello), as_gateway_(flood.as_gateway) {
     if (auto connected = liblock::connected_to(path)) socket_ = std::move(*connected);
     if (!flood.hello) return;
+    if (as_gateway_) protocol::encode(protocol::ActFor{"flood"}, unsent_);
     protocol::Hello hello;
     hello.kind = *flood.hello;
     protocol::encode(hello, unsent_);
@@ -53,10 +55,11 @@ class FloodConnection {
   void read(base::Buffer& buffer) {
     const ssize_t size = ::read(socket_.get(), buffer.data(), buffer.size());
     if (size <= 0) return socket_.close();
-    if (welcomed_ && last_ == 0) return;
+    if (welcomed_ && last_ == 0 && !as_gateway_) return;
     frames_.append(base::Bytes(buffer).first(static_cast<std::size_t>(size)));
     for (auto frame = frames_.next(); frame && *frame; frame = frames_.next()) {
       const protocol::Response response = protocol::decode_response(**frame).value();
+      if (as_gateway_) follow_session(response);
       welcomed_ = welcomed_ || !std::holds_alternative<protocol::State>(response);
       if (const auto* reply = std::get_if<protocol::Reply>(&response))
         answered_ = std::max(answered_, base::value(reply->request));
@@ -65,8 +68,28 @@ class FloodConnection {
 
  private:
   static constexpr std::size_t kBurstBytes = 8192;
+  static constexpr std::uint64_t kPollsInFlight = 1024;
 
-  bool may_send() const { return welcomed_ && last_ - answered_ < window_; }
+  bool may_send() const {
+    return welcomed_ && (!as_gateway_ || session_) && last_ - answered_ < window_;
+  }
+
+  // A call on a session that has ended costs the daemon little, so the flood opens another one.
+  void follow_session(const protocol::Response& response) {
+    const auto* answer = std::get_if<protocol::HttpAnswer>(&response);
+    bool opens = !welcomed_ && !std::holds_alternative<protocol::State>(response);
+    if (answer != nullptr && answer->call == 0) {
+      opens = answer->error != protocol::HttpError::none;
+      if (!opens) session_ = answer->key;
+    } else if (answer != nullptr) {
+      ++answered_;
+      opens = session_ && answer->error == protocol::HttpError::gone;
+    }
+    if (!opens) return;
+    session_.reset();
+    http_locks_ = 0;
+    protocol::encode(flood_session(), unsent_);
+  }
 
   template <typename Request>
   void number([[maybe_unused]] Request& request) {
@@ -78,10 +101,28 @@ class FloodConnection {
       last_ += request.parts.size() - 1;
       window_ = protocol::kRequestWindow - request.parts.size();
     }
+    if constexpr (std::is_same_v<Request, protocol::HttpOpen>) request.call = ++last_;
+    if constexpr (std::is_base_of_v<protocol::HttpSessionCall, Request>) {
+      request.call = ++last_;
+      request.key = *session_;
+    }
+    // Polls are answered only beyond the daemon's limit, so the flood has to exceed it.
+    if constexpr (std::is_same_v<Request, protocol::HttpPoll>) window_ = kPollsInFlight;
+    if constexpr (std::is_same_v<Request, protocol::HttpOperate>) {
+      request.acknowledged = base::RequestId{http_locks_};
+      for (protocol::HttpOperation& operation : request.operations) {
+        if (operation.kind == protocol::HttpOperation::Kind::lock) ++http_locks_;
+        operation.lock = base::RequestId{http_locks_};
+      }
+      window_ = protocol::kHttpCommandsMax / request.operations.size();
+    }
   }
 
   protocol::Request request_;
   bool welcomed_;
+  bool as_gateway_;
+  std::optional<protocol::HttpSessionKey> session_;
+  std::uint64_t http_locks_ = 0;
   liblock::Descriptor socket_;
   protocol::FrameCutter frames_{protocol::kEvsFrameBytesMax};
   base::Buffer unsent_;
