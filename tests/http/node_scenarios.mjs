@@ -101,6 +101,21 @@ const scenarios = {
     await releaseAll(locks);
   },
 
+  async burstOfStreams() {
+    let handshakes = 0;
+    let beforeFirstEnded;
+    const { connect } = tls;
+    tls.connect = (...all) => {
+      handshakes++;
+      return connect(...all).once("secureConnect", () => (beforeFirstEnded ??= handshakes));
+    };
+    const secure = new Client({ ...options, tls: { ca: ca() } });
+    const locks = await times(100, (i) => secure.lock(`${i}`));
+    assert(locks.every((lock) => lock.validForMs() > 0));
+    assert(beforeFirstEnded < locks.length);
+    await releaseAll(locks);
+  },
+
   async sharedSignal() {
     const held = await client.lock("a", { notify: true });
     const controller = new globalThis.AbortController();

@@ -3,6 +3,7 @@
 import json
 import os
 import shutil
+import signal
 from pathlib import Path
 
 import pytest
@@ -60,6 +61,13 @@ def test_a_burst_with_tls_shares_one_connection(run, node, start_web, tmp_path):
     run("burst", start_web(node, *tls_options(tmp_path)), **SESSION)
 
 
+def test_a_burst_of_streams_spreads_its_handshakes_and_leaves_a_silent_server(run, node, start_web, tmp_path):
+    options = tls_options(tmp_path)
+    silent, web = (start_web(node, *options) for _ in range(2))
+    silent.process.send_signal(signal.SIGSTOP)
+    run("burstOfStreams", web, servers=[silent.url, web.url], **STREAMS)
+
+
 @BOTH
 def test_a_bad_certificate_is_reported_before_the_outage_time_out(run, node, start_web, tmp_path, options):
     run("badCertificate", start_web(node, *tls_options(tmp_path)), **options)
@@ -90,7 +98,36 @@ def test_a_process_that_may_not_start_threads_uses_streams(run, web, start_proxy
     flags = [flag for flag in ("--permission", "--experimental-permission", "--allow-net") if f"  {flag}" in known]
     proxy = start_proxy(web)
     run("lock", proxy, *flags, "--allow-fs-read=*", "--no-warnings")
-    assert any(b"POST /v1/locks" in data for _, data in proxy.requests)
+    assert has_sent(proxy, b"POST /v1/locks")
+
+
+def has_sent(proxy, text):
+    return any(text in data for _, data in proxy.requests)
+
+
+def test_an_idle_session_is_closed_and_replaced(start_driver, short_node, start_web, start_proxy):
+    client, proxy = start_driver("node", DRIVER_LEASE_MS=LEASE_MS), start_proxy(start_web(short_node))
+    client.connect(proxy.url)
+    assert client.take("a").isdigit() and client.ask("release") == "ok"
+    h.wait_until(lambda: has_sent(proxy, b"DELETE /v1/sessions/"), "the session is closed")
+    assert client.take("a").isdigit()
+
+
+def test_a_refused_batch_fails_its_calls_and_is_released_later(start_driver, web, start_proxy):
+    client, proxy, callers = start_driver("node"), start_proxy(web), Path(web.callers)
+    client.connect(proxy.url)
+    assert client.take("a").isdigit()
+
+    def set_token(token, status):
+        callers.write_text(f"alice {token}\n")
+        web.process.send_signal(signal.SIGHUP)
+        h.wait_until(lambda: web.send("GET", "/v1/leader?name=a").raw.status == status, "the callers are reloaded")
+
+    set_token(TOKENS["bob"], 401)
+    assert client.take("b") == "error unauthorized"
+    set_token(TOKENS["alice"], 200)
+    assert client.ask("many", "c", 1100) == "1100", "the refused number does not block the window"
+    assert has_sent(proxy, b'{"op":"release","lock":2}') and client.deadline()
 
 
 def test_the_root_package_describes_the_same_package():

@@ -5,13 +5,13 @@ import { hasCode, RinglockError } from "./error.js";
 import type { Reply } from "./exchange.js";
 import type { Lock } from "./lock.js";
 import type { BarrierOptions, ClientOptions, LockOptions, WaitOptions } from "./options.js";
-import { Pool } from "./pool.js";
 import { Servers } from "./servers.js";
 import { Sessions } from "./sessions/sessions.js";
 import { arrive } from "./streams/barrier.js";
 import { withFailover } from "./streams/failover.js";
 import { acquireStream } from "./streams/hold.js";
 import { askForLeader, queryOf, watchLeader } from "./streams/leaders.js";
+import { StreamPool } from "./streams/stream-pool.js";
 
 export interface Leader {
   value: string;
@@ -30,14 +30,14 @@ export type OnceResult<T> = { ran: true; value: T } | { ran: false };
 
 /** Takes distributed locks through lockd-web. An idle client does not keep the process alive. */
 export class Client {
-  readonly #pool: Pool;
+  readonly #pool: StreamPool;
   readonly #sessions: Sessions;
   readonly #lockspace: string;
   readonly #outageTimeoutMs: number;
 
   constructor(options: ClientOptions = {}) {
     const servers = Servers.from(options);
-    this.#pool = new Pool(servers);
+    this.#pool = new StreamPool(servers);
     this.#sessions = new Sessions(servers, options);
     this.#lockspace = options.lockspace ?? "default";
     this.#outageTimeoutMs = options.outageTimeoutMs ?? 10_000;

@@ -60,13 +60,14 @@ export interface ExchangeOptions {
 
 /** One request, and the JSON lines of its response. */
 export class Exchange {
-  readonly #request: ClientRequest;
+  readonly request: ClientRequest;
   readonly replies: AsyncGenerator<Reply, undefined>;
   /** Whether the request may have reached the server. */
   connected = false;
+  timedOut = false;
 
   constructor(request: ClientRequest, options: ExchangeOptions) {
-    this.#request = request;
+    this.request = request;
     this.#limit(options.timeoutMs);
     request.on("socket", (socket) => {
       if (options.background) socket.unref();
@@ -97,13 +98,16 @@ export class Exchange {
   }
 
   readonly close = (): void => {
-    if (!this.#request.destroyed) this.#request.destroy(new Error("the server does not answer"));
+    if (!this.request.destroyed) this.request.destroy(new Error("the server does not answer"));
   };
 
   #limit(ms?: number): (() => void) | undefined {
     if (ms === undefined) return undefined;
-    const cancel = countDown(ms, this.close);
-    this.#request.on("close", cancel);
+    const cancel = countDown(ms, () => {
+      this.timedOut = true;
+      this.close();
+    });
+    this.request.on("close", cancel);
     return cancel;
   }
 }

@@ -1,5 +1,6 @@
 import http from "node:http";
 import https from "node:https";
+import type { Socket } from "node:net";
 import { Exchange, type ExchangeOptions } from "./exchange.js";
 import type { Servers } from "./servers.js";
 
@@ -34,7 +35,14 @@ export class Pool {
 
   /** Makes the next request use a new connection, since idle ones often die together. */
   closeIdle(server: string): void {
-    for (const sockets of Object.values(this.#agents.get(server)?.freeSockets ?? {}))
-      sockets?.forEach((socket) => socket.destroy());
+    for (const socket of this.#idle(server)) socket.destroy();
+  }
+
+  hasIdle(server: string): boolean {
+    return this.#idle(server).some((socket) => !socket.destroyed);
+  }
+
+  #idle(server: string): Socket[] {
+    return Object.values(this.#agents.get(server)?.freeSockets ?? {})[0] ?? [];
   }
 }

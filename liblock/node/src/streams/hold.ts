@@ -8,7 +8,7 @@ import { CHECK_INTERVAL_MS, Deadline, remainingMs } from "../deadline.js";
 import { ForeignResponse, hasCode, isRefusal, messageOf, RinglockError } from "../error.js";
 import type { Exchange, Reply } from "../exchange.js";
 import { GrantedLock, type Lock } from "../lock.js";
-import type { HttpRequest, Pool } from "../pool.js";
+import type { HttpRequest } from "../pool.js";
 import { Renewer } from "../renewer.js";
 import {
   countDown,
@@ -17,6 +17,7 @@ import {
   RETRY_INTERVAL_MS,
 } from "../timing.js";
 import { HEARTBEATS, withFailover } from "./failover.js";
+import type { StreamPool } from "./stream-pool.js";
 
 const FIRST_PROBE_MS = 300;
 const PROBE_INTERVAL_MS = 1000;
@@ -26,13 +27,16 @@ const CONFIRMATION_TIMEOUT_MS = 4000;
 const FRESH_SHARE = 0.75;
 
 /** Takes a lock that is held by a response stream. */
-export async function acquireStream(pool: Pool, claim: Claim, call: Call): Promise<Lock> {
+export async function acquireStream(pool: StreamPool, claim: Claim, call: Call): Promise<Lock> {
   let abandoned = false;
   try {
-    return await withFailover(pool, call, (server, connectTimeoutMs) => {
-      const hold = new Hold(pool, server, claim, call, connectTimeoutMs);
-      return hold.granted().finally(() => (abandoned ||= hold.abandoned));
-    });
+    return await withFailover(pool, call, (server, connectTimeoutMs) =>
+      pool.inTurn(server, "new", async () => {
+        if (call.ended) throw new Error("the call has given up");
+        const hold = new Hold(pool, server, claim, call, connectTimeoutMs);
+        return hold.granted().finally(() => (abandoned ||= hold.abandoned));
+      }),
+    );
   } catch (error) {
     if (claim.kind !== "once" || !abandoned || !hasCode(error, "busy")) throw error;
     throw new RinglockError(
@@ -54,16 +58,23 @@ function routeOf(claim: Claim, wait_ms?: number): [path: string, fields: object]
 class Hold {
   /** Whether the request has failed, but may have left a granted lock behind. */
   abandoned = false;
-  readonly #pool: Pool;
+  readonly #pool: StreamPool;
   readonly #server: string;
   readonly #call: Call;
   readonly #atLeastMs: number;
   readonly #id = randomUUID();
   readonly #since = now();
   readonly #stream: Exchange;
+  #isDelayed = false;
   #check?: NodeJS.Timeout;
 
-  constructor(pool: Pool, server: string, claim: Claim, call: Call, connectTimeoutMs: number) {
+  constructor(
+    pool: StreamPool,
+    server: string,
+    claim: Claim,
+    call: Call,
+    connectTimeoutMs: number,
+  ) {
     this.#pool = pool;
     this.#server = server;
     this.#call = call;
@@ -189,6 +200,7 @@ class Hold {
   // The stream stays open after a loss, so a server that has the lock keeps it until the release.
   #hold(token: bigint, deadline: Deadline): Lock {
     const renewer = new Renewer(deadline, 1, async (failures) => {
+      if (this.#isDelayed) throw new Error("the previous renewal still waits for a connection");
       if (failures > 1) this.#pool.closeIdle(this.#server);
       return (await this.#send("/renew", { background: true })).valid_ms ?? 0;
     });
@@ -235,9 +247,14 @@ class Hold {
   async #send(suffix: string, options?: Partial<HttpRequest>): Promise<Reply> {
     const path = `/v1/holds/${this.#id}${suffix}`;
     const request = { method: "POST", path, timeoutMs: REQUEST_TIMEOUT_MS, ...options };
+    this.#isDelayed = true;
     try {
-      return await this.#pool.send(this.#server, request).finish();
+      return await this.#pool.inTurn(this.#server, "existing", async () => {
+        this.#isDelayed = false;
+        return this.#pool.send(this.#server, request).finish();
+      });
     } catch (error) {
+      this.#isDelayed = false;
       if (!(error instanceof RinglockError)) {
         this.#pool.closeIdle(this.#server);
         this.#pool.servers.leave(this.#server);
