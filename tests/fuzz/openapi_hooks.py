@@ -2,19 +2,21 @@
 
 import json
 import os
+import re
 import secrets
 
 import requests
 import schemathesis
+from schemathesis.core.failures import AcceptedNegativeData
 from schemathesis.openapi.checks import RejectedPositiveData
 
 STREAM = "application/x-ndjson"
 WAIT_MS_MAX = 2 ** 31 - 1
 
 
-def send(method, path, **options):
+def send(method, path, headers=None, **options):
     return requests.request(method, os.environ["RINGLOCK_URL"] + path, timeout=60,
-                            headers={"Authorization": os.environ["RINGLOCK_AUTHORIZATION"]}, **options)
+                            headers={"Authorization": os.environ["RINGLOCK_AUTHORIZATION"], **(headers or {})}, **options)
 
 
 def end_stream(response, **_):
@@ -34,6 +36,28 @@ def first_event(context, response):
     return json.loads(response.content)
 
 
+def is_positive_number(value):
+    if isinstance(value, list) and value:
+        value = value[0]  # The server reads the first of several query parameters.
+    return bool(re.fullmatch("[0-9]+", str(value))) and 0 < int(value) < 2 ** 64
+
+
+def use_real_session(case, after_response):
+    """A random id names no session, so a valid one is replaced. The session has an event, so no poll waits."""
+    secret = str((case.headers or {}).get("Ringlock-Secret"))
+    if not (is_positive_number((case.path_parameters or {}).get("id")) and re.fullmatch("[0-9a-fA-F]{32}", secret)):
+        return
+    if is_positive_number((case.query or {}).get("after")):
+        case.query["after"] = 0
+    opened = send("POST", "/v1/sessions").json()
+    path, headers = f"/v1/sessions/{opened['id']}", {"Ringlock-Secret": opened["secret"]}
+    locks = [{"op": "lock", "lock": lock, "name": opened["secret"]} for lock in (2, 1)]
+    send("POST", f"{path}/operations", headers, json={"operations": [*locks, {"op": "release", "lock": 2}]})
+    case.path_parameters["id"] = int(opened["id"])
+    case.headers.update(headers)
+    after_response.append(lambda *_, **__: send("DELETE", path, headers).close())
+
+
 @schemathesis.hook
 def before_call(context, case, kwargs):
     after_response = [end_stream]
@@ -45,6 +69,10 @@ def before_call(context, case, kwargs):
         if wait is None or (isinstance(wait, int | float) and 50 < wait <= WAIT_MS_MAX and wait % 1 == 0):
             case.body["wait_ms"] = 50
 
+    if case.path.startswith("/v1/sessions"):
+        use_real_session(case, after_response)
+        return
+
     # A random id names no hold, so the ids of even length get one.
     hold_id = str((case.path_parameters or {}).get("id", ""))
     if hold_id and len(hold_id) % 2 == 0:
@@ -54,13 +82,22 @@ def before_call(context, case, kwargs):
 
 @schemathesis.hook
 def filter_failure(context, failure, case, response):
-    """Accepts the two refusals of valid requests that a schema cannot predict."""
+    """Accepts the responses that a schema cannot predict."""
+    if isinstance(failure, AcceptedNegativeData):
+        # An invalid operation fails alone, and an empty query parameter counts as absent.
+        if case.path.endswith("/operations"):
+            return response.status_code != 413 and '"error":"invalid"' not in response.text
+        return (case.query or {}).get("after") != ""
     if not isinstance(failure, RejectedPositiveData):
         return True
     if response.status_code == 410:
         return "{id}" not in case.path
+    if response.status_code == 422:
+        return case.path != "/v1/sessions"
 
     # The server's limits count bytes, but maxLength counts characters.
-    limits = {"name": 255, "lockspace": 64, "value": 256 if case.path == "/v1/barriers" else 64}
+    limits = {"name": 255, "lockspace": 64, "label": 64, "value": 256 if case.path == "/v1/barriers" else 64}
     fields = case.body if isinstance(case.body, dict) else case.query or {}
+    if sum(map(bool, (fields.get("mode") == "shared", fields.get("slots"), fields.get("once")))) > 1:
+        return False  # These fields exclude each other.
     return not any(len(text := fields.get(key) or "") <= limit < len(text.encode()) for key, limit in limits.items())
