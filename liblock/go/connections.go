@@ -122,23 +122,35 @@ func (p *connectionPool) close() {
 }
 
 func (p *connectionPool) dial(ctx context.Context, server *server, deadline time.Time) (*connection, error) {
-	dialer := net.Dialer{Deadline: deadline, KeepAlive: -1}
-	socket, err := dialer.DialContext(ctx, "tcp", server.address)
+	ctx, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+	dialer := net.Dialer{KeepAlive: -1}
+	if server.parsed.Scheme == "http" {
+		socket, err := dialer.DialContext(ctx, "tcp", server.address)
+		if err != nil {
+			return nil, err
+		}
+		return newConnection(server, socket, socket), nil
+	}
+	leave, err := gateTo(server.address).enter(ctx)
 	if err != nil {
 		return nil, err
 	}
-	channel := socket
-	if server.parsed.Scheme == "https" {
-		config := p.tls.Clone()
-		config.NextProtos = nil
-		if config.ServerName == "" {
-			config.ServerName = server.parsed.Hostname()
-		}
-		channel = tls.Client(socket, config) // The first write performs the handshake.
+	defer leave()
+	config := p.tls.Clone()
+	config.NextProtos = nil
+	channel, err := (&tls.Dialer{NetDialer: &dialer, Config: config}).DialContext(ctx, "tcp", server.address)
+	if err != nil {
+		return nil, err
 	}
+	return newConnection(server, channel.(*tls.Conn).NetConn(), channel), nil
+}
+
+// newConnection keeps the plain socket too, because closing a TLS connection can block.
+func newConnection(server *server, socket net.Conn, channel io.ReadWriter) *connection {
 	c := &connection{server: server, socket: socket, writer: channel, limit: io.LimitedReader{R: channel}}
 	c.reader = bufio.NewReader(&c.limit)
-	return c, nil
+	return c
 }
 
 // closeWith closes the connection if the context ends before stop has returned.

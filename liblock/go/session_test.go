@@ -148,3 +148,17 @@ func TestTLSIsVerifiedAndResumed(t *testing.T) {
 		check(t, strings.Contains(fmt.Sprint(err), "no server has a valid certificate"), "an unknown authority is reported")
 	}
 }
+
+func TestAHandshakeWaitsForItsTurn(t *testing.T) {
+	p := newProxy(t)
+	p.StartTLS()
+	c := p.client(Config{TLS: p.Client().Transport.(*http.Transport).TLSClientConfig})
+	gate := gateTo(p.Listener.Addr().String())
+	for i := 0; i < maxHandshakes; i++ {
+		gate <- struct{}{}
+	}
+	expect(t, errorOf(c.TryLock(background, "a")), ErrUnavailable)
+	<-gate
+	must(gate.enter(background)) // This handshake never ends.
+	must(c.Lock(background, "a"))
+}
