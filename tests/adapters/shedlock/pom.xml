@@ -28,6 +28,7 @@
       <artifactId>shedlock-test-support</artifactId>
       <version>6.6.1</version>
     </dependency>
+    <!-- With slf4j-simple, commons-logging 1.3.5 would log exceptions at the debug level. -->
     <dependency>
       <groupId>org.slf4j</groupId>
       <artifactId>slf4j-jdk14</artifactId>
