@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 import harness as h
-from client_packages import ROOT, SOURCES, require_version
+from client_packages import ROOT, SOURCES
 from lock_api import TOKENS, tls_options
 
 LEASE_MS = 3000
@@ -92,12 +92,16 @@ def test_require_and_import_work_in_one_program(run, web):
     run("commonJs", web, **SESSION)
 
 
-def test_a_process_that_may_not_start_threads_uses_streams(run, web, start_proxy):
-    require_version("node", "--version", (20,))
+def test_a_process_that_may_not_start_threads_uses_streams(run, web, start_proxy, tmp_path):
     known = h.call("node", "--help")
     flags = [flag for flag in ("--permission", "--experimental-permission", "--allow-net") if f"  {flag}" in known]
+    if flags:
+        flags += ["--allow-fs-read=*", "--no-warnings"]
+    else:  # Node.js 18 has no permissions.
+        flags = ["--require", tmp_path / "forbid.cjs"]
+        flags[1].write_text('require("worker_threads").Worker = function () { throw new Error("forbidden"); };')
     proxy = start_proxy(web)
-    run("lock", proxy, *flags, "--allow-fs-read=*", "--no-warnings")
+    run("lock", proxy, *flags)
     assert has_sent(proxy, b"POST /v1/locks")
 
 
