@@ -43,6 +43,11 @@ nav:
       - Java: liblock/java/README.md
       - Node.js: liblock/node/README.md
       - HTTP: docs/http.md
+      - HTTP sessions: docs/http-sessions.md
+      - Load balancers: docs/proxies.md
+      - ShedLock: liblock/adapters/shedlock/README.md
+      - tusd: liblock/adapters/tusd/README.md
+      - tooz: liblock/adapters/tooz/README.md
       - Performance: docs/performance.md
       - Glossary: docs/glossary.md
       - Changelog: CHANGELOG.md
