@@ -134,6 +134,15 @@ def test_a_burst_over_tls_succeeds_on_four_connections(language, start_driver, s
     assert 0 < max(counts) <= 4
 
 
+def test_connections_to_a_server_that_was_left_are_closed(start_clients, node, web, start_web):
+    useless = [start_web(node, socket=node.path("none")).url for _ in range(4)]
+    clients = start_clients(SESSIONS, *useless, web.url)
+    take_all(clients)
+    for client in clients:
+        # The JDK cannot close an idle connection, as liblock/java/README.md explains.
+        assert connections(client) <= 4 + (len(useless) if client.name == "java-sessions" else 0), client.name
+
+
 def test_one_renewal_covers_all_locks(start_driver, start_cluster, start_web, start_proxy):
     web, count = start_web(start_cluster(1, STEADY)), 1500  # This exceeds the window of request numbers.
 

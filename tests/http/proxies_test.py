@@ -60,6 +60,7 @@ class Events:
             self._take_other_locks()
             web.start()
             self.site.await_ready(node)
+        assert "no live upstreams" not in self.site.balancers["nginx"].log()
 
     def restart_balancers(self):
         for name in BALANCERS:
@@ -158,6 +159,7 @@ def vanish(site, clients, tokens):
             assert deadline and granted >= deadline + DEFAULT_MARGIN_MS * MILLISECOND and next_token > token
 
 
+@pytest.mark.long
 def test_the_load_balancers_avoid_a_server_without_a_daemon(site):
     site.kill(1)
     site.balancers["haproxy"].await_log("ringlock/node1 is DOWN", "503")
