@@ -81,7 +81,7 @@ FOLDERS["tests"] = list(FOLDERS)
 # new one is a reason to think again. Tests go in everywhere.
 DOORS = {
     "liblock/protocol": ["codec", "messages", "lent_places", "lock_messages", "barrier_messages", "operations",
-                         "lease_messages", "trays"],
+                         "http_messages", "lease_messages", "trays"],
     "liblock/client": ["client_machine", "event", "busy_check", "holders", "succession"],
     "liblock/api": ["ask", "daemon_version", "link", "clocks", "copy_text", "defaults", "descriptor", "error", "guarded", "owner",
                     "polling", "quiet_thread", "arguments", "handle", "holder_queries"],
@@ -98,7 +98,7 @@ DOORS = {
     "lockd/record": ["record", "legacy", "record_keeper", "epoch", "set_codec", "set_record"],
     "lockd/state": ["state", "command", "barrier_uses", "image_loader", "image_writer", "limit_advice", "lockspace_table", "shares",
                     "table_watcher"],
-    "lockd/replica": ["replica", "config", "clock_watch", "member_advice", "ring_policy"],
+    "lockd/replica": ["replica", "config", "clock_watch", "member_advice", "ring_policy", "table_report"],
     "lockd/paths": ["sizes"],
     "lockd/clients": ["clients", "connections/client_scheduler", "connections/client_connection", "connections/daemon_event", "connections/fair_share",
                       "groups/instances", "admin/member_requests", "queries/queries", "queries/watchers"],

@@ -1,6 +1,8 @@
 # The rough duration of the long tests, in seconds. CTest starts them first, so that a run does not end by waiting for one.
 set_tests_properties(planted_bugs released_programs PROPERTIES COST 600)
-set_tests_properties(http_clients PROPERTIES COST 350)
+set_tests_properties(http_clients http_deadlines http_interfaces http_failover PROPERTIES COST 120)
+set_tests_properties(http_calls http_counter http_expiry http_go http_installed http_java http_node http_proxies
+  http_server http_sessions PROPERTIES COST 45)
 set_tests_properties(machines_lockd_unit commands sim_seeds machines_restart lost_majority PROPERTIES COST 150)
 set_tests_properties(evs_trace ctdb machines_manual PROPERTIES COST 100)
 set_tests_properties(join lock_judge_random lvmlockd machines_jobs machines_corosync_switch members_guards monitoring
