@@ -17,6 +17,7 @@ void State::await_return(const Departure& departure, Effects& effects) {
     for (const SessionId id : *ended) {
       ++work_.others;
       const Session& session = *sessions_.find(id);
+      if (http_.find(id) != nullptr) continue;  // It belongs to no node [safety rule 95].
       if (session.at.node == daemon.node && session.leaves_orphans()) closed.push_back(id);
     }
   }
