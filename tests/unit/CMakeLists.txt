@@ -94,7 +94,9 @@ ringlock_test(lockd_test MUTABLE
     lockd/state/state_test.cc
     lockd/daemon_test.cc
   LINKS test_cluster)
-ringlock_test(gateway_test SOURCES lockd/web/gateway_test.cc LINKS test_cluster web_gateway)
+ringlock_test(gateway_test
+  SOURCES lockd/web/gateway_test.cc lockd/web/session_relay_test.cc
+  LINKS test_cluster web_gateway)
 ringlock_test(lockd_steps_test MUTABLE
   SOURCES
     lockd/state/bounded_steps_test.cc
@@ -126,6 +128,9 @@ ringlock_test(lockd_leases_test MUTABLE
     lockd/clients/losses_test.cc
     lockd/clients/revocation_test.cc
     lockd/state/leases_test.cc
+  LINKS test_cluster)
+ringlock_test(lockd_http_test MUTABLE
+  SOURCES lockd/clients/http_calls_test.cc lockd/state/http_test.cc
   LINKS test_cluster)
 ringlock_test(lockd_replica_test MUTABLE
   SOURCES

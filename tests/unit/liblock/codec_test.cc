@@ -25,6 +25,8 @@ std::array<std::byte, size> counted(int from) {
 }
 
 // One of each, with every field different from its default and every text at its limit.
+constexpr HttpSessionKey kHttpKey{SessionId{6}, {std::byte{1}, std::byte{2}}};
+
 std::vector<Request> requests() {
   const std::string lockspace(kLockspaceBytesMax, 's');
   const std::string resource(kResourceBytesMax, '\0');
@@ -82,6 +84,22 @@ std::vector<Request> requests() {
       LocksLost{20, std::vector<RequestId>(kLostLocksNamedMax, RequestId{7})},
       LeasesQuery{9, std::vector<SessionId>(kShowLocksMax, SessionId{6})},
       AgesQuery{9, 77},
+      HttpOpen{9, 15'000, true, std::string(kHttpLabelBytesMax, 'l'),
+               std::string(kHttpAddressBytesMax, 'a')},
+      HttpRenew{{9, kHttpKey}},
+      HttpClose{{9, kHttpKey}},
+      HttpOperate{{9, kHttpKey},
+                  RequestId{5},
+                  std::vector<HttpOperation>(kHttpOperationsMax,
+                                             {HttpOperation::Kind::lock, RequestId{7}, lockspace,
+                                              std::string(kResourceBytesMax, 'r'), true, 3,
+                                              HttpOperation::Wait::once, true})},
+      HttpOperate{{9, kHttpKey},
+                  RequestId{5},
+                  {{.kind = HttpOperation::Kind::keep, .lock = RequestId{7}, .at_least_ms = 8},
+                   {HttpOperation::Kind::release, RequestId{7}}}},
+      HttpPoll{{9, kHttpKey}, 4, RequestId{7}},
+      HttpCancel{9},
       ProcessId{4711},
       SetPermissions{RequestId{8}, RequestId{5}, kStamp, 0640, lockspace},
       ConfirmHold{RequestId{9}},
@@ -312,7 +330,16 @@ std::vector<Response> responses(bool full) {
       LeaseGranted{Duration{7}, Duration{5}, note},
       liblock::protocol::Revoked{std::string(kAdviceBytesMax, 'a')},
       Leases{9, true, Duration{1}, Duration{2}, Duration{3}, Duration{4}, Duration{5},
-             std::vector<SessionLease>(count(kShowLocksMax), {Duration{6}, true, 7})},
+             std::vector<SessionLease>(
+                 count(kShowLocksMax),
+                 {Duration{6}, true, 7, HttpClient{std::string(kHttpAddressBytesMax, 'a'), 8}})},
+      Leases{9, true, {}, {}, {}, {}, {}, {{Duration{6}, true, 7}}},
+      HttpAnswer{9, HttpError::unsupported, std::string(kAdviceBytesMax, 'a'), kHttpKey,
+                 Duration{7}, Duration{5}, 4,
+                 std::vector<HttpResult>(
+                     count(kHttpEventsMax),
+                     {RequestId{7}, HttpResult::State::kept, Token{99}, true, true, 3,
+                      HttpError::limit, std::string(HttpResult::kShortAdviceBytesMax, 'a')})},
       Ages{9, true, 77, 3, 4},
       Outsiders{9, {{NodeId{2}, Duration{5}, OutsiderState::quorum, true}}, "advice"},
       outcome,

@@ -603,6 +603,9 @@ class History {
   void on(std::uint32_t, const LeaseRaised&) {}
   void on(std::uint32_t, const SessionRevoked&) {}
   void on(std::uint32_t, const GrantRevoked&) {}
+  void on(std::uint32_t, const HttpApplied&) {}
+  void on(std::uint32_t, const HttpRenewed&) {}
+  void on(std::uint32_t, const HttpChanged&) {}
   void on(std::uint32_t, const Unsearched&) {}
 
   // ---- Judgement

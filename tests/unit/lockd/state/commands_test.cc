@@ -37,6 +37,10 @@ Request request(std::uint64_t id) {
 }
 
 std::vector<Command> one_of_each() {
+  const HttpCredentials http{{SessionId{0x21}, {std::byte{7}}}, "c"};
+  const auto operate = [&](const HttpOperation& operation) {
+    return OperateHttp{HttpTicket{9}, http, RequestId{5}, operation, true};
+  };
   const Mark mark{SessionId{0x21}, Generation{2}, kOther};
   return {
       {kRing, Open{OpenNumber{3}, counting_from<Secret>(0x30), counting_from<Instance>(0x50), 1000,
@@ -78,6 +82,14 @@ std::vector<Command> one_of_each() {
       {kRing, SetPermissions{request(16), 0640, "l"}},
       {kRing, RaiseLease{SessionId{0x21}, Generation{2}, base::Duration{0x1234}, true}},
       {kRing, Revoke{request(16), SessionId{0x22}, RequestId{6}, Token{0x77}, true}},
+      {kRing, OpenHttp{HttpTicket{9}, http.key.secret, "c", 1000, 500, true, "l", "a"}},
+      {kRing, RenewHttp{{{HttpTicket{9}, http}}}},
+      {kRing, CloseHttp{HttpTicket{9}, http}},
+      {kRing, operate({HttpOperation::Kind::lock, RequestId{6}, "l", "a", true, 300,
+                       HttpOperation::Wait::once, true})},
+      {kRing,
+       operate({.kind = HttpOperation::Kind::keep, .lock = RequestId{6}, .at_least_ms = 500})},
+      {kRing, operate({HttpOperation::Kind::release, RequestId{6}})},
   };
 }
 
@@ -126,6 +138,10 @@ TEST_CASE("a command's bytes are those of docs/wire.md") {
       "01"
       "01"
       "34120000";
+  const std::string ticket = "0900000000000000";
+  const std::string http_secret = "07" + std::string(30, '0');
+  const std::string http = ticket + "2100000000000000" + http_secret + "0163";
+  const std::string operate = second + "29" + http + "0500000000000000";
   const std::vector<std::string> golden = {
       second + "01" + "0300000000000000" + secret + instance + "e8030000" + "e9030000" +
           "67120000" + "02" + "7669",
@@ -167,6 +183,13 @@ TEST_CASE("a command's bytes are those of docs/wire.md") {
       second + "24" + session + "3412000000000000" + "01",
       second + "25" + session + "1000000000000000" + "0e00000000000000" + "2200000000000000" +
           "0600000000000000" + "7700000000000000" + "01",
+      second + "26" + ticket + http_secret + "0163" + "e8030000" + "f4010000" + "01" + "016c" +
+          "0161",
+      second + "27" + "01" + http,
+      second + "28" + http,
+      operate + "00" + "0600000000000000" + "016c" + "0161" + "01" + "2c01" + "02" + "01" + "01",
+      operate + "01" + "0600000000000000" + "f4010000" + "01",
+      operate + "02" + "0600000000000000" + "01",
   };
   const std::vector<Command> commands = one_of_each();
   REQUIRE(commands.size() == golden.size());

@@ -29,7 +29,7 @@ void check_nothing_is_forgotten(const State& state) {
 
 void run_until_reloaded_each_time(
     std::uint64_t seed, Format first, Format last,
-    void (*check_when_idle)(const State&) = check_nothing_is_forgotten) {
+    void (*check_when_idle)(const State&) = check_nothing_is_forgotten, bool with_http = false) {
   CAPTURE(seed);
   CAPTURE(first);
   CAPTURE(last);
@@ -54,7 +54,9 @@ void run_until_reloaded_each_time(
       steady.depart({departure});
       reloaded.depart({departure});
     } else {
-      const RandomCommands::Sent sent = commands.next(steady.state);
+      const RandomCommands::Sent sent = with_http && random.chance(1, 2)
+                                            ? commands.next_http(steady.state)
+                                            : commands.next(steady.state);
       steady.apply(sent.origin, sent.body);
       reloaded.apply(sent.origin, sent.body);
     }
@@ -104,6 +106,12 @@ TEST_CASE("a table that a PUBLISH of format 5 has taken beyond its limits loads"
   REQUIRE(bench.state.locks().count_of(client.session) == 4);
   CHECK(bench.reload(limits));
   CHECK(bench.acquire(client, "c").status == Status::too_many_locks);
+}
+
+TEST_CASE("every table with HTTP sessions loads") {
+  for (std::uint64_t seed = 1; seed <= 200; ++seed)
+    run_until_reloaded_each_time(seed, kNewestFormat, kNewestFormat, check_nothing_is_forgotten,
+                                 true);
 }
 
 }  // namespace

@@ -63,6 +63,31 @@ class RandomCommands {
     return {session.at, of_locks(state, session)};
   }
 
+  // Numbers are repeated, reused and acknowledged in any order, and some sessions have ended.
+  Sent next_http(const State& state) {
+    const auto& sessions = state.http_sessions().all();
+    if (sessions.empty() || random_.chance(1, 20))
+      return {any_daemon(), OpenHttp{{}, secret(1).bits, "c", 3, 5000, false, "label", "::1"}};
+    const Session& session = *state.find(one_of(sessions).first);
+    const HttpCredentials credentials{{session.id, secret(1).bits}, "c"};
+    if (random_.chance(1, 20)) return {any_daemon(), RenewHttp{{{{}, credentials}}}};
+    if (random_.chance(1, 40)) return {any_daemon(), CloseHttp{{}, credentials}};
+    if (random_.chance(1, 40) && session.mark()) return {any_daemon(), Expire{*session.mark()}};
+    const std::uint64_t acknowledged = base::value(session.acknowledged) + random_.below(4) / 3;
+    const HttpOperation operation{below<HttpOperation::Kind>(random_.chance(1, 2) ? 1 : 3),
+                                  below<RequestId>(acknowledged + 10),
+                                  lockspace(),
+                                  name(),
+                                  random_.chance(1, 2),
+                                  below<std::uint16_t>(random_.chance(1, 4) ? 4 : 1),
+                                  below<HttpOperation::Wait>(random_.chance(1, 2) ? 1 : 3),
+                                  random_.chance(1, 2),
+                                  below<std::uint32_t>(400'000)};
+    return {
+        any_daemon(),
+        OperateHttp{{}, credentials, RequestId{acknowledged}, operation, random_.chance(1, 20)}};
+  }
+
  private:
   template <typename List>
   typename List::value_type one_of(const List& list) {

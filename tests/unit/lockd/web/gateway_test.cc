@@ -23,9 +23,15 @@ struct GatewayRig {
     pass(100ms);
   }
 
-  void start(const gateway::Call& call) {
-    core.start(cluster.now, gateway::CallId{++calls}, "caller", call);
+  void start(const gateway::Call& call, const std::string& caller = "caller") {
+    core.start(cluster.now, gateway::CallId{++calls}, caller, call);
     carry();
+  }
+
+  // Returns whether the lock was held until then.
+  bool release(const std::string& hold, const std::string& caller = "caller") {
+    start(gateway::Release{hold}, caller);
+    return std::exchange(was_held, std::nullopt).value();
   }
 
   void carry() {
@@ -44,6 +50,10 @@ struct GatewayRig {
         deadline = cluster.now.boot + held->valid_for;
       if (const auto* renewed = std::get_if<gateway::Renewed>(&reply->outcome))
         deadline = cluster.now.boot + renewed->valid_for.value();
+      if (const auto* freed = std::get_if<gateway::Freed>(&reply->outcome))
+        was_held = freed->was_held;
+      if (std::holds_alternative<gateway::Wanted>(reply->outcome))
+        wanted.push_back(base::value(reply->call));
     }
   }
 
@@ -81,6 +91,8 @@ struct GatewayRig {
   bool hears = true;
   base::Duration deadline{};
   std::optional<base::Duration> taken_over;
+  std::optional<bool> was_held;
+  std::vector<std::uint64_t> wanted;  // The numbers of the calls that were notified.
 };
 
 void check_takeover_after(void (*fault)(GatewayRig&)) {
@@ -121,6 +133,48 @@ TEST_CASE("a gateway closes a session that it no longer uses") {
   CHECK(rig.core.sessions() == 1);
   rig.pass(62s);
   CHECK(rig.core.sessions() == 0);
+}
+
+TEST_CASE("only a stream that asks for it is notified of a waiter") {
+  GatewayRig rig(false);
+  gateway::Take take{"other", {"default", "b"}};
+  take.lock.flags = base::lock_flag::notify;
+  rig.start(take);
+  const std::uint64_t call = rig.calls;
+  rig.pass(10ms);
+  CHECK(rig.wanted.empty());
+  rig.rival->acquire("b");
+  rig.pass(10ms);
+  CHECK(rig.wanted == std::vector{call});
+  CHECK(rig.release("other"));
+}
+
+TEST_CASE("a repeated release gets the same answer for a minute") {
+  for (const bool leads : {false, true}) {
+    GatewayRig rig(leads);
+    CHECK(rig.release("secret"));
+    CHECK_FALSE(rig.release("secret", "another"));
+    rig.pass(59s);
+    CHECK(rig.release("secret"));
+    rig.pass(1s);
+    CHECK_FALSE(rig.release("secret"));
+  }
+}
+
+TEST_CASE("a reused id does not inherit the answer to an earlier release") {
+  GatewayRig rig(false);
+  REQUIRE(rig.release("secret"));
+  rig.start(gateway::Take{"secret", {"default", "a"}});  // It waits behind the rival.
+  CHECK_FALSE(rig.release("secret"));
+  CHECK_FALSE(rig.release("secret"));
+}
+
+TEST_CASE("beyond the limit, the oldest release is forgotten") {
+  gateway::RecentReleases releases;
+  for (std::size_t i = 0; i <= gateway::RecentReleases::kReleasesMax; ++i)
+    releases.add({}, {"caller", std::to_string(i)});
+  CHECK_FALSE(releases.contains({}, {"caller", "0"}));
+  CHECK(releases.contains({}, {"caller", "1"}));
 }
 
 TEST_CASE("a caller is named once, validly, and before Hello") {
