@@ -25,13 +25,16 @@ SIMULATOR_SAMPLE = {
     "file_has_a_say", "right_is_no_obstacle", "core_is_blamed", "stalls_are_free", "news_of_a_restart_is_an_accusation",
     "missed_grant_loses_notes", "orphans_lost_in_restart", "forwarder_end_frees_locks", "hold_ends_early",
     "cached_locks_outrun_clock", "recovery_sees_only_ring", "orphan_waits_for_node_lease", "limit_not_recorded",
-    "revoke_frees_at_once", "revoked_session_renewed",
+    "revoke_frees_at_once", "revoked_session_renewed", "http_wait_from_install", "http_event_forgotten",
 }
 
 # The same holds for these, and the simulator must report them as a violation of this property.
 CHECKERS = {
     "process_hears_before_its_view": "P1", "lost_processes_untold": "P2", "messages_before_views": "P3",
     "one_process_of_a_node_hears": "P4", "processes_end_in_silence": "P5",
+    "http_acknowledged_executed": "http AMO", "http_early_release_forgotten": "http LEAK",
+    "http_new_session_reported_gone": "http GONE", "http_once_skips_for_old_lease": "http ONCE",
+    "http_secret_ignored": "http OWNER", "http_try_reported_as_waiting": "http RES",
 }
 
 # The seeds of `staged` take the plans in tests/sim/staged_plans.cc in turn. These mutants need one plan, and seldom

@@ -45,6 +45,11 @@ add_library(sim_lease_checker STATIC lease_checker.cc)
 target_link_libraries(sim_lease_checker PUBLIC base PRIVATE ringlock_warnings)
 ringlock_test(lease_checker_test SOURCES lease_checker_test.cc LINKS sim_lease_checker)
 
+# HTTP clients and servers around the product's gateway, and their checker.
+add_library(sim_http STATIC http_checker.cc http_client.cc http_client_script.cc http_network.cc http_server.cc)
+target_link_libraries(sim_http PUBLIC web_gateway_mutable sim_lease_checker sim_lock_checker PRIVATE ringlock_warnings)
+ringlock_compile_quickly(sim_http)
+
 # The fault plans of the workloads sick, onset, staged, slow, links and outages.
 add_library(sim_plans STATIC dead_link_plans.cc fault_plan.cc outage_plans.cc sick_plans.cc slow_plans.cc staged_plans.cc)
 target_link_libraries(sim_plans PUBLIC base PRIVATE ringlock_warnings)
@@ -62,10 +67,10 @@ add_library(sim_world STATIC
   agents.cc aim.cc aimed_faults.cc barrier_script.cc client.cc client_hoard.cc client_probe.cc client_script.cc
   client_timeouts.cc clients.cc disk.cc faults.cc files.cc lasting_partition.cc liars.cc lossy_ring.cc machine.cc
   members.cc network.cc observe.cc process_checker.cc process_play.cc read_barriers.cc run_options.cc
-  sick_nodes.cc traits.cc users.cc wire_tap.cc world.cc bans.cc disasters.cc leases.cc revocations.cc)
+  sick_nodes.cc traits.cc users.cc wire_tap.cc world.cc bans.cc disasters.cc leases.cc revocations.cc http.cc)
 target_link_libraries(sim_world
   PUBLIC lockd_core_mutable liblock_core_mutable sim_mutants sim_barrier_checker sim_evs_checker sim_lock_checker sim_seal_checker
-    sim_lease_checker sim_majority_checker sim_plans lockd_recovery_mutable
+    sim_lease_checker sim_majority_checker sim_plans sim_http lockd_recovery_mutable
   PRIVATE ringlock_warnings)
 
 ringlock_program(ringlock-sim SOURCES runner.cc sim_main.cc LINKS sim_world)
@@ -87,6 +92,7 @@ set(sim_test ${CMAKE_CURRENT_SOURCE_DIR}/sim_test.py $<TARGET_FILE:ringlock-sim>
 add_test(NAME sim_seeds COMMAND ${sim_test} seeds ${seeds})
 add_test(NAME sim_members COMMAND ${sim_test} members ${workload_seeds})
 add_test(NAME sim_barriers COMMAND ${sim_test} barriers ${workload_seeds})
+add_test(NAME sim_http COMMAND ${sim_test} http ${onset_seeds})
 add_test(NAME sim_sick COMMAND ${sim_test} sick ${planned_seeds})
 add_test(NAME sim_onset COMMAND ${sim_test} onset ${onset_seeds})
 add_test(NAME sim_outages COMMAND ${sim_test} outages ${onset_seeds})
@@ -103,5 +109,5 @@ if(NOT RINGLOCK_SANITIZE)
     COMMAND ${Python3_EXECUTABLE} -B -m mutants.rules_test ${PROJECT_BINARY_DIR} $<TARGET_FILE:table_vs_model_test>
     WORKING_DIRECTORY ${PROJECT_SOURCE_DIR}/tests)
 endif()
-set_tests_properties(sim_seeds sim_members sim_barriers sim_sick sim_onset sim_outages sim_slow sim_staged
+set_tests_properties(sim_seeds sim_members sim_barriers sim_http sim_sick sim_onset sim_outages sim_slow sim_staged
   PROPERTIES TIMEOUT 1200 PROCESSORS 2)

@@ -33,12 +33,9 @@ void World::schedule_agent_fault() {
 void World::link_agent(std::size_t index) {
   Agent& agent = agents_[index];
   if (agent.link) return;
-  const auto takes = [this](std::size_t node) {
-    return machines_[node]->running() && !machines_[node]->paused && !machines_[node]->leaving();
-  };
-  for (std::size_t i = 0; i < serving() && !takes(agent.node); ++i)
+  for (std::size_t i = 0; i < serving() && !accepts_connections(agent.node); ++i)
     agent.node = (agent.node + 1) % serving();
-  if (!takes(agent.node)) {
+  if (!accepts_connections(agent.node)) {
     queue_.push(now_ + milliseconds(50), Happening::agent_links, index);
     return;
   }
@@ -155,9 +152,7 @@ void World::to_agent_end(const Occurrence& occurrence) {
     end.receive(occurrence.bytes);
   }
   const auto tell = [&](lockd::ChannelId channel, Happening what, base::Bytes bytes) {
-    const std::uint64_t connection = link.connections.at(base::value(channel) - 1);
-    queue_.push(now_, what, *connections_[connection], connection,
-                base::Buffer(bytes.begin(), bytes.end()));
+    pass_on(link.connections.at(base::value(channel) - 1), what, bytes);
   };
   while (const auto event = end.poll_event()) {
     if (std::holds_alternative<lockd::LinkHello>(*event)) {
@@ -178,8 +173,15 @@ void World::to_agent_end(const Occurrence& occurrence) {
   if (!link.node_end) links_.erase(found);
 }
 
-World::AgentLink* World::link_of(const Client& client) {
-  const Agent& agent = agents_[*client.agent];
+// The agent writes to the socket of a client or a gateway, or closes it.
+void World::pass_on(std::uint64_t connection, Happening what, base::Bytes bytes) {
+  const std::optional<std::size_t> client = connections_[connection];
+  if (!client) return send_to_server(connection, bytes, what == Happening::daemon_gone);
+  queue_.push(now_, what, *client, connection, base::Buffer(bytes.begin(), bytes.end()));
+}
+
+World::AgentLink* World::link_of(std::size_t index) {
+  const Agent& agent = agents_[index];
   AgentLink* link = agent.link ? &links_.at(*agent.link) : nullptr;
   return link != nullptr && link->open && !link->agent_end->over() ? link : nullptr;
 }
@@ -187,35 +189,40 @@ World::AgentLink* World::link_of(const Client& client) {
 void World::connect_to_agent(std::size_t index) {
   Client& client = *clients_[index];
   const Instant now = machines_[client.machine()]->clock().at(now_);
-  AgentLink* link = link_of(client);
+  AgentLink* link = link_of(*client.agent);
   if (link == nullptr) return client.wire().handle_disconnected(now);
   coverage_.add("client.behind_agent");
   const std::uint64_t connection = connections_.size();
   connections_.push_back(index);
   client.connection = connection;
   client.server = link->node;
-  const lockd::ChannelId channel = link->agent_end->open({0, 0, 1});
-  link->connections.push_back(connection);
-  link->peers.push_back(peer_of(client));
-  link->channels[connection] = channel;
-  link_of_[connection] = *agents_[*client.agent].link;
+  open_channel(*client.agent, connection, peer_of(client));
   client.wire().handle_connected(now, client.pid());
 }
 
-// Its connection can be one of an earlier link, whose end it has not heard of.
-void World::say_to_agent(const Client& client, base::Bytes bytes) {
-  AgentLink* link = link_of(client);
-  if (link == nullptr || !link->channels.contains(*client.connection)) return;
-  const std::size_t taken = link->agent_end->write(link->channels.at(*client.connection), bytes);
-  if (taken < bytes.size()) link->agent_end->end("the node does not read");
-  carry(*agents_[*client.agent].link);
+void World::open_channel(std::size_t agent, std::uint64_t connection, const lockd::Peer& peer) {
+  AgentLink* link = link_of(agent);
+  const lockd::ChannelId channel = link->agent_end->open({0, 0, 1});
+  link->connections.push_back(connection);
+  link->peers.push_back(peer);
+  link->channels[connection] = channel;
+  link_of_[connection] = *agents_[agent].link;
 }
 
-void World::leave_agent(const Client& client, HangUp how) {
-  AgentLink* link = link_of(client);
-  if (link == nullptr || !link->channels.contains(*client.connection)) return;
-  link->agent_end->hang_up(link->channels.at(*client.connection), how);
-  carry(*agents_[*client.agent].link);
+// Its connection can be one of an earlier link, whose end it has not heard of.
+void World::say_to_agent(std::size_t agent, std::uint64_t connection, base::Bytes bytes) {
+  AgentLink* link = link_of(agent);
+  if (link == nullptr || !link->channels.contains(connection)) return;
+  const std::size_t taken = link->agent_end->write(link->channels.at(connection), bytes);
+  if (taken < bytes.size()) link->agent_end->end("the node does not read");
+  carry(*agents_[agent].link);
+}
+
+void World::leave_agent(std::size_t agent, std::uint64_t connection, HangUp how) {
+  AgentLink* link = link_of(agent);
+  if (link == nullptr || !link->channels.contains(connection)) return;
+  link->agent_end->hang_up(link->channels.at(connection), how);
+  carry(*agents_[agent].link);
 }
 
 // ---- Faults ----
@@ -285,7 +292,7 @@ void World::fail_agent() {
   coverage_.add("fault.agent_death");
   say(link.node, "agent " + std::to_string(index) + " dies");
   for (const auto& [connection, channel] : link.channels) {
-    queue_.push(now_, Happening::daemon_gone, *connections_[connection], connection);
+    pass_on(connection, Happening::daemon_gone, {});
   }
   link.agent_end.reset();
   if (!link.node_end) links_.erase(number);

@@ -55,6 +55,10 @@ std::size_t World::serving() const {
   return options_.nodes - (options_.witness ? 1 : 0);
 }
 
+bool World::accepts_connections(std::size_t node) const {
+  return machines_[node]->running() && !machines_[node]->paused && !machines_[node]->leaving();
+}
+
 void World::to_client(const Occurrence& occurrence) {
   Client& client = *clients_[occurrence.node];
   const Instant now = machines_[client.machine()]->clock().at(now_);
@@ -116,7 +120,7 @@ void World::after_client(std::size_t index) {
   }
   while (auto bytes = client.wire().poll_transmit()) {
     if (client.connection && client.agent) {
-      say_to_agent(client, *bytes);
+      say_to_agent(*client.agent, *client.connection, *bytes);
     } else if (client.connection) {
       queue_.push(pipe_time(index), Happening::client_bytes, client.server, *client.connection,
                   std::move(*bytes));
@@ -140,7 +144,7 @@ void World::connect(std::size_t index) {
   }
   Machine& machine = *machines_[client.server];
   const Instant now = machines_[client.machine()]->clock().at(now_);
-  if (!machine.running() || machine.paused || machine.leaving()) {
+  if (!accepts_connections(client.server)) {
     // A paused daemon's kernel would take the connection; to the client that is a slow daemon.
     client.wire().handle_disconnected(now);
     return;
@@ -158,7 +162,7 @@ void World::connect(std::size_t index) {
 void World::disconnect(std::size_t index) {
   Client& client = *clients_[index];
   if (client.agent) {
-    leave_agent(client, lockd::HangUp::closed_by_client);
+    leave_agent(*client.agent, *client.connection, lockd::HangUp::closed_by_client);
   } else {
     queue_.push(pipe_time(index), Happening::client_gone, client.server, *client.connection);
   }
@@ -172,6 +176,7 @@ void World::wind_down() {
   traffic_ = false;
   whole_for_ = 0;
   for (auto& client : clients_) client->wind_down();
+  for (HttpClient& client : http_clients_) client.wind_down();
   if (!with_daemons() || !options_.traffic.orphans) return;
   const auto node = static_cast<std::size_t>(std::ranges::find(core_, true) - core_.begin());
   if (node >= serving()) return;
@@ -188,12 +193,15 @@ void World::wind_down() {
 // back; now and then root drops what dead processes have left behind.
 void World::tidy_up() {
   if (whole_for_ == 0) return;
-  bool waits = false;
+  bool waits = std::ranges::any_of(http_clients_, &HttpClient::waits);
   for (const auto& client : clients_) {
     waits = waits || (core_[client->server] && client->waits());
   }
   for (auto& client : clients_) {
     if (!waits) client->let_go();
+  }
+  for (HttpClient& client : http_clients_) {
+    if (!waits) client.let_go();
   }
   if (whole_for_ % 6 != 0) return;
   // A program gives up if its user's other programs keep all sessions that the limit allows.

@@ -66,6 +66,7 @@ enum class Happening : std::uint8_t {
   limit_change,    // An administrator changes the limit of leases.
   revocation,      // A client tries to revoke a grant.
   holder_fails,    // Fault `number` hits a revoked holder or its machine `node`.
+  http_action,     // An HTTP client, proxy or server takes action `number`.
 };
 
 struct Occurrence {

@@ -101,6 +101,9 @@ void World::went_down(std::size_t node) {
       queue_.push(pipe_time(i), Happening::daemon_gone, i, *clients_[i]->connection);
     }
   }
+  for (const auto& [connection, server] : server_of_) {
+    if (server == node) send_to_server(connection, {}, true);
+  }
   cut_links_of(node);
   if (processes_) processes_->cut(node);
   const Duration down = random_.chance(1, 3) || options_.quick_restarts
@@ -194,7 +197,7 @@ void World::break_connection(std::size_t index) {
   const Client& client = *clients_[index];
   coverage_.add("fault.client_connection");
   if (client.agent) {
-    leave_agent(client, lockd::HangUp::broken);
+    leave_agent(*client.agent, *client.connection, lockd::HangUp::broken);
   } else {
     queue_.push(pipe_time(index), Happening::client_broken, client.server, *client.connection);
   }

@@ -144,9 +144,14 @@ LeaseChecker::Waits World::waits_in(const lockd::State& table) const {
   LeaseChecker::Waits waits;
   if (table.cold()) waits["the cold start"] = options_.lease_max();
   for (const auto& [id, session] : table.sessions()) {
-    if (!session.orphaned() && !session.lease_state.revoked) continue;
+    if (!session.mark() && !session.lease_state.revoked) continue;
     const std::string name = "session " + std::to_string(base::value(id)) + " in generation " +
                              std::to_string(base::value(session.generation));
+    // Each renewal begins a new generation.
+    if (session.unattached()) {
+      waits["the silent HTTP " + name] = table.lease_of(session);
+      continue;
+    }
     // A refused resume after a failure starts the wait again, and so does a forced leave.
     const int leases = options_.faultless && !session.ended() ? 1 : 2;
     if (session.lease_state.revoked) waits["the revoked " + name] = longest_lease_of(id) * leases;

@@ -211,8 +211,8 @@ void LockChecker::applied(const Applied& applied) {
   impl_->applied(applied);
 }
 
-void LockChecker::set_listener(OrderListener* listener) {
-  impl_->listener = listener;
+void LockChecker::add_listener(OrderListener* listener) {
+  impl_->listeners.push_back(listener);
 }
 bool LockChecker::is_active(const base::Processor& replica) const {
   return impl_->is_active(replica);

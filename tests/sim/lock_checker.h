@@ -138,6 +138,7 @@ struct OrderedEnd {
 };
 
 struct OrderedBarriers;  // tests/sim/barrier_checker.h
+struct OrderedHttp;      // tests/sim/http_checker.h
 
 // A replica that holds a table applied a command.
 struct Applied {
@@ -185,6 +186,9 @@ struct Applied {
   std::vector<base::SessionId> unsettled{};
 
   std::optional<OrderedRevoke> revoke{};
+
+  // It is null in a run without HTTP sessions.
+  std::shared_ptr<const OrderedHttp> http{};
 };
 
 // The content of the command that makes an epoch active.
@@ -311,8 +315,8 @@ class LockChecker {
 
   void applied(const Applied& applied);
 
-  // Who is told of the order as it is found. To be set before anything else is told.
-  void set_listener(OrderListener* listener);
+  // A listener receives the order as it is found. Add it before the first report.
+  void add_listener(OrderListener* listener);
 
   // Whether this replica is in a regular configuration of an active epoch.
   bool is_active(const base::Processor& replica) const;

@@ -146,7 +146,7 @@ class LockChecker::Impl {
   bool is_active(const Processor& replica) const;
   void check_succession();
 
-  OrderListener* listener = nullptr;
+  std::vector<OrderListener*> listeners;
 
   std::vector<Violation> violations;
 

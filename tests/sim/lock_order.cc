@@ -84,7 +84,7 @@ void LockChecker::Impl::apply_in_order(const Applied& applied) {
     return;
   }
   frontier_ = applied.place;
-  if (listener != nullptr) listener->ordered(applied);
+  for (OrderListener* listener : listeners) listener->ordered(applied);
   for (const auto& [session, daemon] : applied.attached) {
     sessions_[session].at = daemon;
     sessions_[session].attached_by = applied.place;
@@ -196,7 +196,7 @@ std::size_t LockChecker::Impl::right(const Applied& applied, const OrderedEffect
 // grants.
 void LockChecker::Impl::apply_after_cold(const Applied& applied) {
   order_.emplace(applied.place, outcome_of(applied));
-  if (listener != nullptr) listener->ordered(applied);
+  for (OrderListener* listener : listeners) listener->ordered(applied);
   note_results(applied);
   if (applied.hold) asked_holds_[applied.hold->request].ordered = true;
   lockspaces_seen_.insert(applied.lockspaces.begin(), applied.lockspaces.end());

@@ -157,6 +157,10 @@ void World::on_output(std::size_t node, lockd::ConnectionId connection, base::By
                       bool close) {
   if (processes_ && processes_->hear(connection, bytes, close)) return;
   const auto number = static_cast<std::uint64_t>(connection);
+  if (!connections_[number]) {
+    if (!answer_over_link(number, bytes, close)) send_to_server(number, bytes, close);
+    return;
+  }
   const std::size_t client = *connections_[number];
   wire_tap_.written(now_, machines_[node]->processor(), number,
                     machines_[clients_[client]->machine()]->clock(), bytes);
@@ -243,6 +247,7 @@ void World::applied(const lockd::Epoch& epoch, const evs::Delivery& delivery,
   told.postponed = state.locks().has_postponed();
   if (told.postponed) coverage_.add("locks.steps_postponed");
   const auto command = command_in(delivery.payload);
+  if (http_network_) read_http(command ? &*command : nullptr, state, effects, told);
   if (command) {
     told.sender_boot = boots_.at(told.sender);
     read_orphans_and_holds(*command, state, told);
@@ -298,7 +303,7 @@ void World::applied(const lockd::Epoch& epoch, const evs::Delivery& delivery,
     }
   }
   for (const lockd::Effect& effect : effects) {
-    // The simulated clients never close: whatever ends a session must have waited for its last
+    // Unless its client has closed it, whatever ends a session must have waited for its last
     // promise, or ended it by force.
     if (const auto* ended = std::get_if<lockd::SessionEnded>(&effect)) {
       const bool forced = leaves_by_force(command);

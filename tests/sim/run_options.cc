@@ -374,6 +374,37 @@ void set_workload(RunOptions& o, Workload other) {
   }
 }
 
+void draw_http_faults(RunOptions& o, base::Random& random) {
+  HttpOptions& http = o.http;
+  if (random.chance(2, 3)) http.loss = static_cast<std::uint32_t>(random.below(150));
+  if (random.chance(2, 3)) http.lateness = static_cast<std::uint32_t>(random.below(150));
+  if (random.chance(1, 2))
+    http.server_fault_every = random.between(milliseconds(200), milliseconds(1500));
+  if (random.chance(2, 3))
+    http.client_fault_every = random.between(milliseconds(500), milliseconds(4000));
+}
+
+// Adds HTTP sessions to a run of another workload that has or reaches today's format.
+RunOptions draw_http(std::uint64_t seed) {
+  base::Random random(seed ^ 0x68747470u);
+  const Workload basis = random.chance(3, 4)   ? Workload::focused
+                         : random.chance(2, 3) ? Workload::cluster
+                                               : Workload::disaster;
+  RunOptions o;
+  while (!o.sets) o = RunOptions::from_seed(random.u64(), basis);
+  o.seed = seed;
+  o.workload = Workload::http;
+  // Such a run can begin in an older format, which rises only when all nodes meet.
+  if (o.change_every > Duration(0)) o.core = false;
+  o.faulty_time += milliseconds(o.updates ? 3000 : 1000);
+  o.http.clients = 1 + random.below(4);
+  if (random.chance(5, 6)) o.http.repetition = static_cast<std::uint32_t>(random.below(400));
+  o.traffic.holds |= !o.poor_clock && random.chance(1, 4);
+  if (!o.faultless) draw_http_faults(o, random);
+  if (o.clients > 1 && random.chance(1, 6)) o.revoke_every = milliseconds(300);
+  return o;
+}
+
 }  // namespace
 
 const std::map<std::string, Workload>& workloads() {
@@ -383,7 +414,8 @@ const std::map<std::string, Workload>& workloads() {
       {"focused", Workload::focused},   {"sick", Workload::sick},
       {"onset", Workload::onset},       {"slow", Workload::slow},
       {"links", Workload::links},       {"staged", Workload::staged},
-      {"disaster", Workload::disaster}, {"outages", Workload::outages}};
+      {"disaster", Workload::disaster}, {"outages", Workload::outages},
+      {"http", Workload::http}};
   return by_name;
 }
 
@@ -393,6 +425,7 @@ std::string to_string(Workload workload) {
 }
 
 RunOptions RunOptions::from_seed(std::uint64_t seed, std::optional<Workload> workload) {
+  if (workload == Workload::http) return draw_http(seed);
   base::Random random(seed ^ 0x72696e676c6f636bu);
   if (!workload) workload = planned_workload(seed);
   if (workload >= Workload::sick) return draw_planned(seed, *workload, random);
@@ -468,6 +501,14 @@ std::string RunOptions::to_string() const {
     if (poor_clock) text += " poor_clock=" + std::to_string(*poor_clock + 1);
     text += text_of(traffic);
     if (barrier_clients > 0) text += " barrier-clients=" + std::to_string(barrier_clients);
+  }
+  if (http.clients > 0) {
+    text += " http_clients=" + std::to_string(http.clients);
+    text += " http_loss=" + std::to_string(http.loss);
+    text += " http_repetition=" + std::to_string(http.repetition);
+    text += " http_lateness=" + std::to_string(http.lateness);
+    text += " http_server_fault_ms=" + ms(http.server_fault_every);
+    text += " http_client_fault_ms=" + ms(http.client_fault_every);
   }
   text += farewells ? " farewells" : "";
   text += faultless ? " faultless" : "";

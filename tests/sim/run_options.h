@@ -23,6 +23,7 @@ enum class Workload : std::uint8_t {
   members,   // As `cluster`, but each run changes members and has locks that earn rights.
   focused,   // A small cluster of today's format with a few features and faults (traits.h).
   disaster,  // As `focused`, but the majority is lost, or all disks are restored from snapshots.
+  http,      // As `focused`, `cluster` or `disaster`, with HTTP sessions beside the other clients.
 
   // These have a fault plan, and the product's default time-outs and lease.
   sick,     // A minority of the votes is half alive.
@@ -77,6 +78,19 @@ struct TinyLimits {
   std::size_t locks_per_session = 0;
   std::size_t sessions_per_user = 0;
   std::size_t locks = 0;  // In the whole table; 0 keeps the usual limit.
+};
+
+struct HttpOptions {
+  std::size_t clients = 0;
+
+  // So many of a thousand requests are affected. Responses are lost and late too.
+  std::uint32_t loss = 0;
+  std::uint32_t repetition = 0;
+  std::uint32_t lateness = 0;
+
+  // The mean time between deaths or pauses, of any server and of each client. Zero means never.
+  Duration server_fault_every{};
+  Duration client_fault_every{};
 };
 
 struct RunOptions {
@@ -181,6 +195,7 @@ struct RunOptions {
   bool processes = false;
   Duration agent_fault_every{};
 
+  HttpOptions http;
   Traffic traffic;
   std::size_t barrier_clients = 0;  // Beside them.
   bool large_messages = false;

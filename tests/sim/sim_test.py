@@ -3,8 +3,8 @@
 the same seed, exit codes as documented, and planted bugs found by a judge.
 
 usage: sim_test.py PATH-OF-RINGLOCK-SIM seeds SEEDS | members SEEDS | barriers SEEDS | sick SEEDS | onset SEEDS
-                                        | staged SEEDS | slow SEEDS | outages SEEDS | links ROUNDS | replay | usage
-                                        | canaries | loss
+                                        | staged SEEDS | slow SEEDS | outages SEEDS | http SEEDS | links ROUNDS
+                                        | replay | usage | canaries | loss
 
 SEEDS is a count, or FIRST-LAST. In each of ROUNDS, every graph of dead links is run once.
 """
@@ -80,6 +80,15 @@ SICK_COUNTERS = [
 STAGED_COUNTERS = ["sick.relapsed", "sick.member_removed", "sick.members_changed", "ring.sick_nodes_removed"]
 SLOW_COUNTERS = ["plan.far", "plan.distant_failure", "plan.busy", "plan.lossy", "sick.single_pause"]
 OUTAGE_COUNTERS = ["plan.long_absence", "plan.lost_quorum", "plan.changing_limit", "leases.long"]
+HTTP_COUNTERS = [
+    "http.request_lost", "http.response_lost", "http.repeated", "http.late", "http.very_late", "http.server_killed",
+    "http.server_frozen", "http.beside_agent", "http.client_pause", "http.client_death", "http.session_lost",
+    "http.open.unsupported", "http.after_update", "http.renew", "http.close", "http.expired", "http.expired_revoked",
+    "http.gone", "http.foreign", "http.grants", "http.try_meets_cached_lock", "http.poll.granted", "http.poll.wanted",
+    "http.operate.waiting", "http.operate.busy", "http.operate.retry", "http.operate.kept", "http.operate.released",
+    "http.operate.conflict", "http.operate.denied", "http.operate.gone", "http.operate.invalid", "http.operate.limit",
+    "replica.snapshots_loaded", "fault.blackout", "leases.limit_lowered", "disaster.restored", "disaster.recovered",
+]
 
 # The sizes of the workload `links`, and whether a link can be dead in one direction only.
 GRAPHS = [(3, True), (4, True), (5, False)]
@@ -185,7 +194,7 @@ def links(program, rounds):
 
 def replay(program):
     for seed, *options in (["3"], ["11"], ["42"], ["3", "--workload", "barriers"],
-                           ["3", "--workload", "onset"]):
+                           ["3", "--workload", "onset"], ["3", "--workload", "http"]):
         first = run([program, "--seed", seed, "--trace", *options])
         second = run([program, "--seed", seed, "--trace", *options])
         if first.returncode != 0:
@@ -265,6 +274,8 @@ if __name__ == "__main__":
         seeds(program, sys.argv[3], SLOW_COUNTERS, "--workload", "slow")
     elif what == "outages":
         seeds(program, sys.argv[3], OUTAGE_COUNTERS, "--workload", "outages")
+    elif what == "http":
+        seeds(program, sys.argv[3], HTTP_COUNTERS, "--workload", "http")
     elif what == "staged":
         seeds(program, sys.argv[3], STAGED_COUNTERS, "--workload", "staged")
     elif what == "links":

@@ -73,7 +73,8 @@ World::World(const RunOptions& options, bool trace)
     machines_.push_back(
         std::make_unique<Machine>(i, options_, random_.fork(), seal_checker_, *this));
   }
-  lock_checker_.set_listener(&barrier_checker_);
+  lock_checker_.add_listener(&barrier_checker_);
+  lock_checker_.add_listener(&http_checker_);
   if (options_.plan) majority_checker_.emplace(options_.plan->promise);
   begin_members();
   if (options_.barrier_clients > 0) {
@@ -102,6 +103,7 @@ RunResult World::run() {
   for (std::size_t i = 0; i < machines_.size(); ++i) restart(i);
   if (options_.plan) begin_plan();
   if (options_.agents > 0) begin_agents();
+  if (options_.http.clients > 0) begin_http();
   if (options_.processes) {
     processes_.emplace(options_.seed);
     queue_.push(processes_->next_act(now_), Happening::process_acts, 0);
@@ -137,9 +139,12 @@ RunResult World::run() {
         look_at += kRestStep;
         continue;
       }
-      if (traffic_ && (!options_.plan || whole_for_ > 0)) wind_down();
+      // A run with HTTP clients goes on until one of them has had a lock.
+      const bool awaits_http = http_network_ && !coverage_.counts().contains("http.grants") &&
+                               whole_for_ < kSettledLooks / 2;
+      if (traffic_ && !awaits_http && (!options_.plan || whole_for_ > 0)) wind_down();
       tidy_up();
-      restful = at_rest() ? restful + 1 : 0;
+      restful = !(traffic_ && awaits_http) && at_rest() ? restful + 1 : 0;
       if (restful == 3) {
         rested = true;
         check_final_limit();
@@ -183,6 +188,7 @@ RunResult World::run() {
     }
     coverage_.add("processes.views", processes_->checker().views());
   }
+  if (http_checker_.violation()) found.push_back(*http_checker_.violation());
   if (lease_checker_.violation()) found.push_back(*lease_checker_.violation());
   if (seal_checker_.violation()) found.push_back({"seal", *seal_checker_.violation()});
   if (majority_checker_ && majority_checker_->violation()) {
@@ -197,7 +203,7 @@ RunResult World::run() {
 
 bool World::violated() {
   return !violations_.empty() || lock_checker_.violated() || barrier_checker_.violated() ||
-         lease_checker_.violation() || seal_checker_.violation() ||
+         lease_checker_.violation() || http_checker_.violation() || seal_checker_.violation() ||
          (processes_ && !processes_->checker().violations().empty()) ||
          (majority_checker_ && majority_checker_->violation());
 }
@@ -208,6 +214,7 @@ void World::collect_coverage() {
   if (with_daemons() && options_.witness) coverage_.add("runs.with_witness");
   if (options_.sets) coverage_.add("runs.with_rights");
   if (options_.change_every > Duration(0)) coverage_.add("runs.with_member_changes");
+  if (coverage_.counts().contains("http.open")) coverage_.add("runs.with_http_sessions");
   if (options_.nodes > 8) coverage_.add("size.over_8");
   if (options_.nodes > 24) coverage_.add("size.over_24");
   if (options_.clocks == Clocks::at_bound) coverage_.add("clocks.at_bound");
@@ -497,6 +504,9 @@ void World::to_world(const Occurrence& occurrence) {
       if (!healed_ && hit(occurrence.node, Shot(shots_[occurrence.number])))
         coverage_.add("revoke.holder_failed");
       break;
+    case Happening::http_action:
+      run_http_action(occurrence.number);
+      break;
     case Happening::lie:
       lie();
       break;
@@ -634,6 +644,8 @@ void World::look() {
   undisturbed_ = true;
   coverage_.add(healed_ ? "undisturbed.healed" : "undisturbed.from_the_start");
   lock_checker_.undisturbed(now_);
+  // The response to a renewal waits while a slow disk reserves tokens.
+  if (!options_.slow_disks) http_checker_.undisturbed(now_);
 }
 
 void World::act_in_groups() {
@@ -660,6 +672,7 @@ bool World::at_rest() const {
     if (status.cold || status.orphans > 0) return false;
     const lockd::State& table = *machine->daemon().replica().table();
     if (table.counts().locks > 0 || table.counts().outcomes > 0) return false;
+    if (!table.http_sessions().all().empty()) return false;
     if (!table.barriers().open_steps().empty()) return false;
     const auto is_revoked = [](const auto& one) {
       return one.second.lease_state.revoked.has_value();
@@ -669,7 +682,8 @@ bool World::at_rest() const {
   for (const auto& client : clients_) {
     if (core_[client->server] && !client->at_rest()) return false;
   }
-  return true;
+  if (http_network_ && http_network_->has_late_requests()) return false;
+  return std::ranges::all_of(http_clients_, &HttpClient::at_rest);
 }
 
 void World::schedule(Happening what, Duration mean) {

@@ -4,6 +4,8 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -22,6 +24,7 @@
 #include "tests/sim/coverage.h"
 #include "tests/sim/event_queue.h"
 #include "tests/sim/evs_checker.h"
+#include "tests/sim/http_client.h"
 #include "tests/sim/lease_checker.h"
 #include "tests/sim/lock_checker.h"
 #include "tests/sim/machine.h"
@@ -49,7 +52,7 @@ struct RunResult {
   Coverage coverage;
 };
 
-class World : public MachineObserver, private base::MomentListener {
+class World : public MachineObserver, private base::MomentListener, private HttpHost {
  public:
   // With `trace`, prints what happens, a line each.
   World(const RunOptions& options, bool trace);
@@ -207,6 +210,7 @@ class World : public MachineObserver, private base::MomentListener {
   void wind_down();
   void tidy_up();
   std::size_t serving() const;
+  bool accepts_connections(std::size_t node) const;
   Duration pipe_time(std::size_t client);
 
   // Agents: agents.cc.
@@ -234,14 +238,29 @@ class World : public MachineObserver, private base::MomentListener {
   void to_node_end(const Occurrence& occurrence);
   void to_agent_end(const Occurrence& occurrence);
   bool answer_over_link(std::uint64_t connection, base::Bytes bytes, bool close);
-  AgentLink* link_of(const Client& client);
+  AgentLink* link_of(std::size_t agent);
   void connect_to_agent(std::size_t client);
-  void say_to_agent(const Client& client, base::Bytes bytes);
-  void leave_agent(const Client& client, lockd::HangUp how);
+  void open_channel(std::size_t agent, std::uint64_t connection, const lockd::Peer& peer);
+  void pass_on(std::uint64_t connection, Happening what, base::Bytes bytes);
+  void say_to_agent(std::size_t agent, std::uint64_t connection, base::Bytes bytes);
+  void leave_agent(std::size_t agent, std::uint64_t connection, lockd::HangUp how);
   void cut_links_of(std::size_t node);
   bool reset_links_of(std::size_t node);
   void close_links_of(std::size_t node);
   void fail_agent();
+
+  // HTTP sessions: http.cc.
+  void begin_http();
+  Duration now() const override { return now_; }
+  void run_at(Duration at, std::function<void()> action) override;
+  void run_http_action(std::uint64_t number);
+  void trace_http(std::size_t server, const std::string& what) override;
+  std::optional<std::uint64_t> connect_server(std::size_t server) override;
+  void send_from_server(std::uint64_t connection, base::Buffer bytes) override;
+  void disconnect_server(std::uint64_t connection) override;
+  void send_to_server(std::uint64_t connection, base::Bytes bytes, bool ends);
+  void read_http(const lockd::Command::Body* command, const lockd::State& state,
+                 const lockd::Effects& effects, Applied& applied);
 
   void after_machine(std::size_t node);
   void act_in_groups();
@@ -290,6 +309,7 @@ class World : public MachineObserver, private base::MomentListener {
   LockChecker lock_checker_;
   BarrierChecker barrier_checker_;
   LeaseChecker lease_checker_;
+  HttpChecker http_checker_;
   std::optional<MajorityChecker> majority_checker_;  // In runs with a fault plan.
   std::vector<Sickness> sickness_;
   BarrierPlan barrier_plan_;
@@ -301,7 +321,11 @@ class World : public MachineObserver, private base::MomentListener {
   std::vector<std::unique_ptr<Client>> clients_;
   std::vector<std::vector<Occurrence>> deferred_clients_;
   std::vector<Duration> pipe_times_;                     // A client's bytes keep their order.
-  std::vector<std::optional<std::size_t>> connections_;  // By number: whose.
+  std::vector<std::optional<std::size_t>> connections_;  // The client, or none for a gateway.
+  std::map<std::uint64_t, std::size_t> server_of_;       // For each open connection of a gateway.
+  std::optional<HttpNetwork> http_network_;
+  std::deque<HttpClient> http_clients_;
+  std::vector<std::function<void()>> http_actions_;
   WireTap wire_tap_;
   base::Random agents_random_;
   base::Random leases_random_;
