@@ -263,7 +263,11 @@ void Watchers::replaced(const State& state) {
 // What became of locks. An effect names no resource: it is that of the command, or of the lock,
 // which is in the table or has just gone.
 void Watchers::on_changes(std::uint32_t second, const Command& command, const State& state) {
-  if (state.changes().empty()) return;
+  // Each lockd-web is a watcher, but has no use for these events.
+  const auto events = {WatchedEvent::granted, WatchedEvent::converted, WatchedEvent::waits,
+                       WatchedEvent::cancelled, WatchedEvent::released};
+  const auto is_wanted = [this](WatchedEvent event) { return wanted(event); };
+  if (state.changes().empty() || std::ranges::none_of(events, is_wanted)) return;
   Names names;
   for (const dlm::Gone& gone : state.locks_gone())
     names[gone.lock] = {gone.lockspace, gone.resource};
