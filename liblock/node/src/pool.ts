@@ -23,6 +23,8 @@ export class Pool {
     let agent = this.#agents.get(server);
     if (!agent) {
       agent = new protocol.Agent({ keepAlive: true, ...(secure && this.servers.tls) });
+      // The default name contains the certificates, and is built several times for each request.
+      agent.getName = () => server;
       this.#agents.set(server, agent);
     }
     const headers = { ...this.servers.settings.headers, ...request.headers };
