@@ -38,7 +38,8 @@ async function cycles(lengthMs) {
   return times;
 }
 
-await cycles(1500);
+// With batches, the HTTP code runs so rarely that the compiler needs seconds to optimise it.
+await cycles(tasks > 1 ? 10_000 : 3000);
 const start = performance.now();
 const times = await cycles(seconds * 1000);
 const rate = (times.length * 1000) / (performance.now() - start);
