@@ -216,7 +216,9 @@ void World::replace_client(std::size_t index) {
   count(client);
   client.die(now_);
   if (client.connection) {
-    if (!client.outlives_socket()) wire_tap_.process_ended(now_, *client.connection);
+    // A client that has not read its session's first Welcome has neither a lock nor a deadline.
+    if (!client.outlives_socket() || !client.wire().session())
+      wire_tap_.process_ended(now_, *client.connection);
     disconnect(index);
   }
   const std::uint64_t timer_number = client.timer_number;
