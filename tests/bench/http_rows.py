@@ -25,7 +25,7 @@ POINTS = {"fresh_1": (1, 1), "shared_64": (64, 1), "fresh_64": (64, 64)}  # The 
 GOALS = {"go": {"fresh_1": None, "shared_64": 5, "fresh_64": 3}, "node": {"fresh_1": None, "shared_64": 1}}
 HOLDER_PROCESSES = 4  # Each has its own limit on open files.
 WATCH_SECONDS = 17  # This is longer than a lease, so a client that cannot renew loses its lock.
-SETTLE_SECONDS, IDLE_SECONDS = 10, 20
+SETTLE_SECONDS, IDLE_SECONDS = 10, 60
 
 
 def processor_seconds(pid: int) -> float:
