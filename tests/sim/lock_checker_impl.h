@@ -409,6 +409,7 @@ class LockChecker::Impl {
   void note_holders(const Applied& applied);
   void find_failed(const Applied& applied);
   void check_failed(const Applied& applied);
+  bool has_stayed_since_return(base::NodeId node, const Failure& failure) const;
   std::optional<LockName> unresumed_lock(const FailedMember& member,
                                          const OrderedPlace& since) const;
   std::optional<LockName> left_of(const FailedMember& member, const OrderedPlace& since,
