@@ -1,5 +1,5 @@
 // ORPHAN across restarts: an orphan lock stays unless it is dropped, or expires while its node is
-// away or has rebooted. A node counts as present once any command of it is ordered in this epoch.
+// away or has rebooted. A node counts as present from its first ordered command until it departs.
 #include "tests/sim/lock_checker_impl.h"
 
 namespace sim {
@@ -10,6 +10,14 @@ void LockChecker::Impl::note_presence(const Applied& applied) {
   if (applied.format < kFormatOfAbsences || !applied.sender_boot) return;
   presence_[applied.sender.node] = {applied.place.epoch, *applied.sender_boot};
   boots_[applied.sender] = *applied.sender_boot;
+}
+
+void LockChecker::Impl::carry_presence_over(const Activation& activation) {
+  if (activation.cold) return;
+  for (auto& [node, presence] : presence_) {
+    if (presence.epoch >= activation.donor_epoch && !contains(activation.departed, node))
+      presence.epoch = activation.epoch;
+  }
 }
 
 bool LockChecker::Impl::is_present(base::NodeId node, std::optional<std::uint64_t> boot) const {

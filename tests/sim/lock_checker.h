@@ -208,6 +208,8 @@ struct Activation {
   std::uint32_t votes = 0;
   std::uint32_t votes_in_all = 0;
 
+  std::vector<base::NodeId> departed{};  // Their daemons have been away since the donor's epoch.
+
   friend bool operator==(const Activation&, const Activation&) = default;
 };
 

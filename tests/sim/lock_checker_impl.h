@@ -396,6 +396,7 @@ class LockChecker::Impl {
 
   // Short absences of daemons: lock_absences.cc.
   void note_presence(const Applied& applied);
+  void carry_presence_over(const Activation& activation);
   bool is_present(base::NodeId node, std::optional<std::uint64_t> boot) const;
   void decide_on_orphans(const Applied& applied, const OrderedEnd& end);
   std::optional<std::uint64_t> boot_of(const Processor& daemon) const;
@@ -409,7 +410,6 @@ class LockChecker::Impl {
   void note_holders(const Applied& applied);
   void find_failed(const Applied& applied);
   void check_failed(const Applied& applied);
-  bool has_stayed_since_return(base::NodeId node, const Failure& failure) const;
   std::optional<LockName> unresumed_lock(const FailedMember& member,
                                          const OrderedPlace& since) const;
   std::optional<LockName> left_of(const FailedMember& member, const OrderedPlace& since,

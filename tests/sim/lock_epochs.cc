@@ -95,6 +95,7 @@ void LockChecker::Impl::begin_epoch(TrueTime at, Epoch& epoch) {
     return;
   }
   frontier_ = {activation.epoch, activation.ring, 0, 0};
+  carry_presence_over(activation);
   if (!activation.cold) return;
   last_cold_ = activation.epoch;
   begin_empty();

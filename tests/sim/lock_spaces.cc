@@ -117,8 +117,7 @@ void LockChecker::Impl::check_failed(const Applied& applied) {
     const bool present = is_present(member.node, failure.boot);
     failure.joined_anew |= has_node(now.members, member.node);
     if (contains(now.members, std::pair(member.node, member.slot))) {
-      if (came.empty() && !present && !has_stayed_since_return(member.node, failure))
-        wrong("is a member again, though nobody came back to it,");
+      if (came.empty() && !present) wrong("is a member again, though nobody came back to it,");
       if (const auto held = applied.attached.empty() ? unresumed_lock(member, since) : std::nullopt)
         wrong("has nothing to recover, though the holder of " + text(*held) + " is missing,");
     } else if (contains(now.failed, std::pair(member.node, member.slot))) {
@@ -138,22 +137,6 @@ void LockChecker::Impl::check_failed(const Applied& applied) {
     }
     one = failed_members_.erase(one);
   }
-}
-
-// Whether the node came back in an earlier epoch, and that daemon has been in every epoch since.
-// Its first command of the current one may still be on its way.
-bool LockChecker::Impl::has_stayed_since_return(base::NodeId node, const Failure& failure) const {
-  const auto last = presence_.find(node);
-  if (last == presence_.end() || last->second.epoch < failure.since.epoch ||
-      last->second.boot != failure.boot) {
-    return false;
-  }
-  const auto returned = epochs_.find(last->second.epoch);
-  const Processor daemon =
-      *std::ranges::find(returned->second.activation.members, node, &Processor::node);
-  return std::all_of(returned, epochs_.upper_bound(frontier_.epoch), [&](const auto& epoch) {
-    return contains(epoch.second.activation.members, daemon);
-  });
 }
 
 // A lock of a program that has neither resumed nor ended since its node failed.

@@ -199,6 +199,8 @@ void World::activated(const lockd::Epoch& epoch, const std::vector<base::Process
       told.votes += voted && !member.joining ? member.votes : 0;
     }
   }
+  for (const lockd::Departure& departure : activate.departures)
+    told.departed.push_back(departure.processor.node);
   told.cold = !activate.donor;
   told.donor = holders.front();
   told.donor_epoch = activate.donor ? activate.donor->epoch.number + offset : 0;
