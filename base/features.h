@@ -131,6 +131,15 @@ inline constexpr Feature revocation{12, 11, "revocations"};
 // The table has sessions that belong to no daemon [safety rules 95 to 99].
 inline constexpr Feature http_sessions{12, 11, "HTTP sessions"};
 
+// A lockspace can keep the locks of a failed holder until recovery [safety rules 100 to 106].
+inline constexpr Feature retention{12, 11, "retained locks"};
+
+// A lock can cover a part of its resource.
+inline constexpr Feature ranges{12, 11, "byte ranges"};
+
+// Only its user's share of the table limits the locks of a session.
+inline constexpr Feature large_sessions{12, 11, "more than 65,536 locks per session"};
+
 // Clients report the locks that they have lost, and the daemon reports the age of the oldest lock.
 inline constexpr Feature lock_monitoring{1, 11, "reports on lost and old locks"};
 

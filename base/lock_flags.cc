@@ -23,7 +23,7 @@ constexpr std::array<std::array<bool, kLockModes>, kLockModes> kQueueConvertible
     {{false, false, false, false, false, false}},  // EX
 }};
 
-constexpr std::array<std::pair<LockFlags, std::string_view>, 18> kFlagNames = {{
+constexpr std::array<std::pair<LockFlags, std::string_view>, 20> kFlagNames = {{
     {no_queue, "NOQUEUE"},
     {value_block, "VALBLK"},
     {queue_convert, "QUECVT"},
@@ -42,6 +42,8 @@ constexpr std::array<std::pair<LockFlags, std::string_view>, 18> kFlagNames = {{
     {force, "FORCEUNLOCK"},
     {notify, "NOTIFY"},
     {slot, "SLOT"},
+    {retained, "RETAINED"},
+    {recovery, "RECOVERY"},
 }};
 
 constexpr bool within(LockFlags flags, LockFlags legal) {

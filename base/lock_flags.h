@@ -68,6 +68,18 @@ inline constexpr LockFlags any_user = 0x40000000;
 // Only shown: the lock is one of the slots of a semaphore.
 inline constexpr LockFlags slot = 0x20000000;
 
+// It is only shown, and says that the lock has or wants a range.
+inline constexpr LockFlags ranged = 0x100000;
+
+// In a release, it says that the holder may have lost the lock [safety rule 102].
+inline constexpr LockFlags lost = 0x400000;
+
+// The table sets these, and no request can carry them [safety rules 101, 105, 106].
+inline constexpr LockFlags retained = 0x200000;  // The lock is an orphan of a failure.
+inline constexpr LockFlags recovery = 0x800000;  // A recovery request has asked for the lock.
+inline constexpr LockFlags gate = 0x80000;       // The request is never granted.
+inline constexpr LockFlags of_retention = retained | recovery | gate;
+
 // What a new request may carry, what a conversion may, and what a release may. As in libdlm,
 // FORCEUNLOCK means nothing in the first two, nor does ORPHAN in a conversion.
 inline constexpr LockFlags for_request = no_queue | value_block | persistent | no_deadlock_wait |

@@ -32,6 +32,7 @@ bool has_many_groups(const Store& store, Slot resource) {
 
 // Beside what all others hold on the resource, converting ones too.
 bool Table::fits(const LockRecord& lock, Mode mode) const {
+  if (lock.has(gate)) return false;
   const ResourceRecord& resource = store_.resources()[lock.resource];
   if (store_.has_free_slot(lock.resource, lock.slots)) return true;
   ModeCounts held = store_.held_on(resource);
@@ -45,6 +46,7 @@ bool Table::fits(const LockRecord& lock, Mode mode) const {
 // them: if it fits and had to wait there, nobody might ever look at it again.
 std::optional<Mode> Table::grantable_to_newcomer(Slot slot, Mode mode, LockFlags flags,
                                                  std::uint16_t slots) const {
+  if (flags & gate) return std::nullopt;
   if (slot == kNoSlot || (flags & expedite)) return mode;
   if (MUTANT("right_is_no_obstacle") && is_yielded(slot, mode)) return mode;
   const ResourceRecord& resource = store_.resources()[slot];

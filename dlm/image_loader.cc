@@ -200,12 +200,12 @@ std::optional<Slot> Table::Loader::read_lock(base::ByteReader& in, bool granted)
   if (in.failed()) return std::nullopt;
   constexpr LockFlags kKnown = base::lock_flag::for_request | base::lock_flag::for_conversion |
                                base::lock_flag::right | base::lock_flag::busy |
-                               base::lock_flag::stranded;
+                               base::lock_flag::stranded | base::lock_flag::of_retention;
   const bool semaphore = said != flags;
   const bool sound =
-      !semaphore ||
-      (slots != 0 && orphan == 0 &&
-       base::legal_request(granted ? mode.value_or(Mode::nl) : Mode::ex, flags, slots));
+      !semaphore || (slots != 0 && (orphan == 0 || flags == base::lock_flag::retained) &&
+                     base::legal_request(granted ? mode.value_or(Mode::nl) : Mode::ex,
+                                         flags & ~base::lock_flag::of_retention, slots));
   if (!mode || !notified || orphan > 1 || (flags & ~kKnown) || !sound) {
     fail(LoadError::malformed);
     return std::nullopt;

@@ -12,6 +12,7 @@
 #include "base/bytes.h"
 #include "base/ids.h"
 #include "base/lock_flags.h"
+#include "base/range.h"
 #include "dlm/mode.h"
 
 namespace dlm {
@@ -19,6 +20,7 @@ namespace dlm {
 using base::Bytes;
 using base::GrantNotes;
 using base::LockFlags;
+using base::Range;
 using base::RequestId;
 using base::SessionId;
 using base::Token;
@@ -64,6 +66,9 @@ struct Acquire {
   // At most so many hold the resource while this lock does; 0: a usual lock. Who holds a slot
   // excludes usual locks as an exclusive one does, and is neither converted nor left behind.
   std::uint16_t slots = 0;
+
+  Range range{};
+  LockFlags retention = 0;  // It is lock_flag::recovery, lock_flag::gate or 0.
 };
 
 // One of the resources of a request for several. The flags are those of Acquire that say nothing of
@@ -71,6 +76,7 @@ struct Acquire {
 struct Part {
   ResourceName on;
   Mode mode = Mode::ex;
+  Range range{};
 };
 
 // All of them or none, at one moment. The locks are named `lock`, and by the requests that follow.
@@ -99,6 +105,7 @@ struct Convert {
   LockFlags flags = 0;
   std::optional<ValueBlock> value;
   Patience patience = 0;
+  std::optional<Range> range{};  // Without it, the lock keeps its range.
 };
 
 // `token` is that of the grant; with `force` it does not matter. `keeper` gets the right to the
@@ -200,6 +207,7 @@ struct Effect {
   RequestId request{};  // What this is the outcome of, where it waited: the acquire or conversion.
   Token token{};
   std::optional<ValueBlock> value{};
+  Range range{};  // The granted range or, with `blocks`, the wanted one.
 
   friend bool operator==(const Effect&, const Effect&) = default;
 };
@@ -283,6 +291,9 @@ struct LockView {
   bool orphan = false;       // Its process has ended: it waits to be adopted or purged.
   std::uint32_t since = 0;   // Table::set_second() at the grant, or when it began to wait.
   std::size_t position = 0;  // Of a waiting one, from 1; only Table::visit_locks counts it.
+  Range range{};             // These three go with `mode`, `wants` and `notified`.
+  Range wanted_range{};
+  Range notified_range{};
 };
 
 }  // namespace dlm

@@ -287,6 +287,11 @@ class Store {
   // The last orphan in a session's list that is in this lockspace, or kNoSlot.
   Slot last_orphan_in(Slot session, Slot lockspace) const;
 
+  // The first such orphan with a higher token, or kNoSlot.
+  Slot orphan_after(Slot session, Slot lockspace, std::uint64_t token) const {
+    return index_.first_from({session, Role::orphan_in_lockspace, lockspace}, token + 1);
+  }
+
   bool holds_in(Slot session, Slot lockspace) const {
     return find_holding(session, lockspace) != kNoSlot;
   }

@@ -74,8 +74,9 @@ void Table::acquire(const Acquire& request, Effects& effects) {
   Status status = base::legal_request(request.mode, request.flags, request.slots)
                       ? admit(request.lock, request.on)
                       : Status::bad_flags;
+  const LockFlags flags = request.flags | request.retention;
   const std::optional<Mode> mode =
-      grantable_to_newcomer(resource, request.mode, request.flags, request.slots);
+      grantable_to_newcomer(resource, request.mode, flags, request.slots);
   if (status == Status::ok && !mode && (request.flags & no_queue) &&
       !is_yielded(resource, request.mode)) {
     status = Status::would_block;
@@ -93,8 +94,7 @@ void Table::acquire(const Acquire& request, Effects& effects) {
     return;
   }
   if (resource == kNoSlot) resource = store_.add_resource(request.on);
-  const Slot lock =
-      store_.add_lock({request.lock, resource, request.flags, request.owner, request.slots});
+  const Slot lock = store_.add_lock({request.lock, resource, flags, request.owner, request.slots});
   if (!mode) return wait_or_refuse(request, lock, effects);
   const GrantNotes notes = *mode == request.mode ? 0 : base::grant_note::other_mode;
   grant(lock, *mode, request.lock.acquired_by, notes, std::nullopt, effects);
@@ -223,7 +223,7 @@ void Table::convert(const Convert& request, Slot slot, Effects& effects) {
   const LockRecord& lock = store_.locks()[slot];
   const Slot resource = lock.resource;
   const bool was_no_obstacle = lock.has(no_deadlock_block);
-  store_.set_flags(slot, request.flags);
+  store_.set_flags(slot, request.flags | (lock.flags & recovery));
   if (was_no_obstacle && lock.owner != kNoSlot) to_check_.push_back(lock.owner);
   Mode mode = request.mode;
   Verdict verdict = judge(slot, mode, When::asked);
@@ -278,7 +278,8 @@ void Table::adopt(const Adopt& request, Effects& effects) {
   const Slot slot = store_.find_lock(request.orphan);
   const bool found = slot != kNoSlot && store_.locks()[slot].orphan;
   Status status = Status::ok;
-  if (!base::legal_request(found ? store_.locks()[slot].mode : Mode::nl, request.flags)) {
+  const LockRecord orphan = found ? store_.locks()[slot] : LockRecord{};
+  if (!base::legal_request(orphan.mode, request.flags, orphan.slots)) {
     status = Status::bad_flags;
   } else if (!found) {
     status = Status::unknown_lock;
@@ -291,18 +292,18 @@ void Table::adopt(const Adopt& request, Effects& effects) {
     effects.push_back(refused(request.lock, status));
     return;
   }
-  const Slot resource = store_.locks()[slot].resource;
-  const Mode mode = store_.locks()[slot].mode;
+  const Slot resource = orphan.resource;
+  const LockFlags flags = request.flags | (orphan.has(retained) ? recovery : 0);
   store_.remove_lock(slot);
-  const Slot lock = store_.add_lock({request.lock, resource, request.flags, Owner{}});
-  grant(lock, mode, request.lock.acquired_by, 0, std::nullopt, effects);
+  const Slot lock = store_.add_lock({request.lock, resource, flags, Owner{}, orphan.slots});
+  grant(lock, orphan.mode, request.lock.acquired_by, 0, std::nullopt, effects);
   if (!MUTANT("dlm_adopter_hears_nothing")) {
     to_scan_.push_back(resource);  // It is to hear of those who wait.
   }
   settle(effects);
 }
 
-void Table::release(const Release& request, Effects& effects) {
+void Table::release(const Release& request, Effects& effects, const Retainer& retainer) {
   const Slot slot = store_.find_lock(request.lock);
   const LockRecord* lock = slot == kNoSlot ? nullptr : &store_.locks()[slot];
   Status status = Status::ok;
@@ -320,6 +321,7 @@ void Table::release(const Release& request, Effects& effects) {
     effects.push_back(refused(request.lock, status));
     return;
   }
+  if (retain(slot, retainer, effects)) return settle(effects);
   const bool writes =
       writes_at_end(*lock) || (lock->mode == Mode::pr && MUTANT("dlm_value_written_from_pr"));
   if (lock->granted() && writes) {
@@ -381,7 +383,8 @@ void Table::stop_waiting(Slot slot, Status why, Effects& effects) {
   }
 }
 
-bool Table::release_some(SessionId id, Ending how, std::size_t budget, Effects& effects) {
+bool Table::release_some(SessionId id, Ending how, std::size_t budget, Effects& effects,
+                         const Retainer& retainer) {
   for (std::size_t orphans = 0, before = effects.size(), done = 0;; ++done) {
     const Slot slot = store_.find_session(id);
     if (slot == kNoSlot) return true;
@@ -389,7 +392,7 @@ bool Table::release_some(SessionId id, Ending how, std::size_t budget, Effects& 
     const Slot next = !session.waiting.empty() ? session.waiting.first : session.granted.first;
     if (how == Ending::closed && store_.locks()[next].orphan) return true;
     if (done > 0 && effects.size() - before + orphans >= budget) return false;
-    orphans += end_dead(next, how, effects) ? 0 : 1;
+    if (!retain(next, retainer, effects)) orphans += end_dead(next, how, effects) ? 0 : 1;
     settle(effects);
   }
 }
@@ -424,6 +427,23 @@ bool Table::end_dead(Slot slot, Ending how, Effects& effects) {
   if (dirty && !alone(lock) && !MUTANT("dlm_dead_writer_unmarked"))
     store_.invalidate_value(lock.resource);
   end(slot, effects);
+  return true;
+}
+
+// Returns false, and changes nothing, if the lock is not retained [safety rule 101].
+bool Table::retain(Slot slot, const Retainer& retainer, Effects& effects) {
+  if (!retainer || !store_.locks()[slot].granted()) return false;
+  const LockRecord lock = store_.locks()[slot];
+  const std::optional<SessionId> failure = retainer(view(lock));
+  if (!failure) return false;
+  if (writes_at_end(lock)) store_.invalidate_value(lock.resource);
+  tell_released(slot, effects);
+  take_out(slot);
+  const LockName name{*failure, RequestId{next_token_}};
+  const Slot kept = store_.add_lock({name, lock.resource, retained, Owner{}, lock.slots});
+  grant(kept, lock.mode, name.acquired_by, 0, std::nullopt, effects);
+  store_.make_orphan(kept);
+  if (lock.wait != kNoSlot) to_scan_.push_back(lock.resource);
   return true;
 }
 

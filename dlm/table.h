@@ -42,6 +42,11 @@ enum class Ending : std::uint8_t {
   purged,     // By order: as if closed, but no orphan stays.
 };
 
+// It is called for each granted lock that is about to end, and returns the session that retains the
+// lock, if any. The lock then becomes an orphan of that session, with a new token that is also its
+// name. The effects are `released` for the old name and `granted` for the new one.
+using Retainer = std::function<std::optional<SessionId>(const LockView&)>;
+
 // A wait, by its lock and the acquire or conversion that waits.
 struct Wait {
   LockName lock;
@@ -76,7 +81,7 @@ class Table {
 
   // Ends a granted lock, if `token` is the one it was granted under; with `force` also one that
   // waits or converts, whatever the token.
-  void release(const Release& request, Effects& effects);
+  void release(const Release& request, Effects& effects, const Retainer& retainer = {});
 
   // Ends a right, and puts those in its place who hold the lock under it; what they can not have
   // been granted is left out. Nothing happens if there is no such right any more. With
@@ -97,7 +102,8 @@ class Table {
   // `budget` effects were appended: one release may grant as much as bound_step() allows. Every
   // call ends at least one lock if there is any to end. True when that is done, and the session has
   // none left but orphans.
-  bool release_some(SessionId session, Ending how, std::size_t budget, Effects& effects);
+  bool release_some(SessionId session, Ending how, std::size_t budget, Effects& effects,
+                    const Retainer& retainer = {});
 
   // The deadlocks that the calls since the last one have found, each told as an effect to its
   // victim.
@@ -186,6 +192,11 @@ class Table {
   // `most`.
   std::vector<LockView> locks_of(SessionId session, std::size_t most) const;
 
+  // Returns at most `most` orphans of a session in a lockspace, in the order of their tokens,
+  // beginning above `after`.
+  std::vector<LockView> orphans_in(SessionId session, Bytes lockspace, Token after,
+                                   std::size_t most) const;
+
   // A lock, without its position in a queue.
   std::optional<LockView> find(LockName lock) const;
 
@@ -262,6 +273,7 @@ class Table {
   void convert(const Convert& request, Slot lock, Effects& effects);
   void stop_waiting(Slot lock, Status why, Effects& effects);
   bool end_dead(Slot lock, Ending how, Effects& effects);
+  bool retain(Slot lock, const Retainer& retainer, Effects& effects);
   void end(Slot lock, Effects& effects);
   void tell_released(Slot lock, Effects& effects) const;
   void remove(Slot lock);

@@ -46,6 +46,21 @@ std::vector<LockView> Table::locks_of(SessionId id, std::size_t most) const {
   return views;
 }
 
+std::vector<LockView> Table::orphans_in(SessionId id, Bytes lockspace, Token after,
+                                        std::size_t most) const {
+  std::vector<LockView> views;
+  const Slot session = store_.find_session(id);
+  const Slot within = store_.find_lockspace(lockspace);
+  while (session != kNoSlot && within != kNoSlot && views.size() < most &&
+         base::value(after) < next_token_) {
+    const Slot next = store_.orphan_after(session, within, base::value(after));
+    if (next == kNoSlot) break;
+    views.push_back(view(store_.locks()[next]));
+    after = views.back().token;
+  }
+  return views;
+}
+
 std::optional<LockView> Table::find(LockName name) const {
   const Slot slot = store_.find_lock(name);
   if (slot == kNoSlot) return std::nullopt;

@@ -16,6 +16,7 @@ ringlock_library(lockd_state MUTABLE
     state/barrier_uses.cc
     state/barriers.cc
     state/command.cc
+    state/failures.cc
     state/hold_commands.cc
     state/http_commands.cc
     state/http_sessions.cc
@@ -30,6 +31,8 @@ ringlock_library(lockd_state MUTABLE
     state/minimum_holds.cc
     state/node_boots.cc
     state/node_returns.cc
+    state/recovery.cc
+    state/retention.cc
     state/revocation.cc
     state/rights.cc
     state/session_table.cc
@@ -93,6 +96,7 @@ ringlock_library(lockd_core MUTABLE
     clients/queries/lease_queries.cc
     clients/queries/outsiders.cc
     clients/queries/queries.cc
+    clients/queries/retention_queries.cc
     clients/queries/ring_queries.cc
     clients/queries/watchers.cc
     clients/sessions/answers.cc

@@ -13,7 +13,8 @@ namespace {
 using base::ByteReader;
 using base::Bytes;
 
-// The first byte of a frame's content. Responses have 64 to 127, and requests the rest.
+// The first byte of a frame's content. Responses have 64 to 127 and 192 to 255, and requests
+// have the rest.
 // clang-format off
 template <typename Message> constexpr std::uint8_t kType = 0;
 template <> constexpr std::uint8_t kType<Hello> = 1;
@@ -152,6 +153,15 @@ template <> constexpr std::uint8_t kType<HttpClose> = 141;
 template <> constexpr std::uint8_t kType<HttpOperate> = 142;
 template <> constexpr std::uint8_t kType<HttpPoll> = 143;
 template <> constexpr std::uint8_t kType<HttpCancel> = 144;
+template <> constexpr std::uint8_t kType<SetRetention> = 145;
+template <> constexpr std::uint8_t kType<RetentionQuery> = 146;
+template <> constexpr std::uint8_t kType<RetainedLocksQuery> = 147;
+template <> constexpr std::uint8_t kType<Recover> = 148;
+template <> constexpr std::uint8_t kType<ConfirmFencing> = 149;
+template <> constexpr std::uint8_t kType<RangesQuery> = 150;
+template <> constexpr std::uint8_t kType<Retention> = 192;
+template <> constexpr std::uint8_t kType<RetainedLocks> = 193;
+template <> constexpr std::uint8_t kType<Ranges> = 194;
 
 // A message that has grown has a second type for its new form: a program that does not know the new
 // one takes the old one as it always was.
@@ -164,6 +174,10 @@ template <> constexpr std::uint8_t kGrownType<Show> = 44;
 template <> constexpr std::uint8_t kGrownType<ChangeMember> = 45;
 template <> constexpr std::uint8_t kGrownType<ShowPage> = 104;
 template <> constexpr std::uint8_t kGrownType<Capabilities> = 134;
+template <> constexpr std::uint8_t kGrownType<AcquireAll> = 151;
+template <> constexpr std::uint8_t kGrownType<Convert> = 152;
+template <> constexpr std::uint8_t kGrownType<Close> = 153;
+template <> constexpr std::uint8_t kGrownType<Blocks> = 195;
 // clang-format on
 
 template <typename Message>
@@ -185,7 +199,7 @@ constexpr std::size_t content_max_of(std::size_t others) {
 
 // Every text and list is within what a frame can hold, whatever it is filled with.
 static_assert(64 + 2 * kCommandBytesMax < kRequestBytesMax);
-static_assert(64 + kPartsMax * (8 + kLockspaceBytesMax + kResourceBytesMax) < kRequestBytesMax);
+static_assert(64 + kPartsMax * (24 + kLockspaceBytesMax + kResourceBytesMax) < kRequestBytesMax);
 static_assert(base::AccessRule::kLockspaceBytesMax == kLockspaceBytesMax);
 static_assert(base::AccessRule::kNameBytesMax == kResourceBytesMax);
 static_assert(64 + 2 * kTextBytesMax + base::kAccessRulesMax + base::kAccessRulesBytesMax <
@@ -195,6 +209,11 @@ static_assert(64 + kHttpOperationsMax * (24 + kLockspaceBytesMax + kResourceByte
               kRequestBytesMax);
 static_assert(64 + kAdviceBytesMax + kHttpEventsMax * (32 + HttpResult::kShortAdviceBytesMax) <
               kResponseBytesMax);
+static_assert(64 + base::kRetainingLockspacesMax * (8 + kLockspaceBytesMax) +
+                  kFailuresPerPage *
+                      (64 + kLockspaceBytesMax + base::kAgentNameBytesMax + kTextBytesMax) <
+              kResponseBytesMax);
+static_assert(64 + kRetainedLocksPerPage * (32 + kResourceBytesMax) < kResponseBytesMax);
 static_assert(64 + kAdminBytesMax < kRequestBytesMax);
 static_assert(kListItemsMax * (64 + kLockspaceBytesMax + kResourceBytesMax + kCommandBytesMax) <
               kResponseBytesMax);
@@ -264,7 +283,9 @@ base::Result<Messages, DecodeError> decode_content(Bytes content, std::size_t co
     if constexpr (requires { message.detailed; }) message.detailed = grown;
     in("", message);
     if (!in.finish()) return base::error(DecodeError::malformed);
-    if constexpr (std::is_same_v<Message, Capabilities>) {
+    // From client protocol 11 on, a grown message must have what it has grown by.
+    if constexpr (kGrownType<Message> >= kGrownType<Capabilities> ||
+                  std::is_same_v<Message, Acquire>) {
       if (message.grown() != grown) return base::error(DecodeError::malformed);
     }
     return Messages{std::move(message)};

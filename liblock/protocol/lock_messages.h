@@ -48,6 +48,8 @@ using JoinLockspace = Asked<operations::JoinLockspace>;
 using LeaveLockspace = Asked<operations::LeaveLockspace>;
 using SetPermissions = Asked<operations::SetPermissions>;
 using Revoke = Asked<operations::Revoke>;
+using Recover = Asked<operations::Recover>;
+using ConfirmFencing = Asked<operations::ConfirmFencing>;
 
 // Asks whether a cached lock from an earlier connection has reached the table. The daemon answers
 // with HoldSettled, and changes nothing.
@@ -126,11 +128,15 @@ struct Blocks {
   RequestId acquire{};
   Token token{};
   Mode mode = Mode::nl;
+  base::Range range{};  // The wanted range. Only clients of protocol 11 receive it.
+
+  bool grown() const { return !range.whole(); }
 
   static void fields(auto& io, auto& v) {
     io("acquire", v.acquire);
     io("token", v.token);
     io.word("mode", v.mode, Mode::nl, Mode::ex);
+    if (io.grown()) io("range", v.range);
   }
 
   friend bool operator==(const Blocks&, const Blocks&) = default;

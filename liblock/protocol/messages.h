@@ -38,6 +38,8 @@
 #include "liblock/protocol/member_messages.h"
 #include "liblock/protocol/node_messages.h"
 #include "liblock/protocol/query_messages.h"
+#include "liblock/protocol/range_messages.h"
+#include "liblock/protocol/retention_messages.h"
 #include "liblock/protocol/ring_queries.h"
 #include "liblock/protocol/terms.h"
 #include "liblock/protocol/watch_messages.h"
@@ -121,7 +123,13 @@ struct Keepalive {
 // order. End of file without Close means the same, since on this socket it means that the process
 // is gone.
 struct Close {
-  static void fields(auto&, auto&) {}
+  bool lost = false;  // The client has lost locks that it has not released [safety rule 102].
+
+  bool grown() const { return lost; }
+
+  static void fields(auto& io, auto& v) {
+    if (io.grown()) io("lost", v.lost);
+  }
 
   friend bool operator==(const Close&, const Close&) = default;
 };
@@ -185,7 +193,8 @@ using RequestVariant = std::variant<
     EvsProcessesQuery, StopNode, ChangeKey, KeysQuery, NamesQuery, NameMember, EvsPosted,
     Capabilities, ConfirmHold, HealthQuery, ChangeBan, BansQuery, AdminCall, CorosyncCall, KeepLock,
     ActFor, ProcessId, SetPermissions, RaiseTokens, OutsidersQuery, Revoke, LocksLost, LeasesQuery,
-    AgesQuery, HttpOpen, HttpRenew, HttpClose, HttpOperate, HttpPoll, HttpCancel>;
+    AgesQuery, HttpOpen, HttpRenew, HttpClose, HttpOperate, HttpPoll, HttpCancel, SetRetention,
+    RetentionQuery, RetainedLocksQuery, Recover, ConfirmFencing, RangesQuery>;
 
 // ---- Daemon to client ----
 
@@ -285,16 +294,15 @@ struct Margin {
   friend bool operator==(const Margin&, const Margin&) = default;
 };
 
-using ResponseVariant =
-    std::variant<Welcome, Refused, Reply, State, Lost, ListPage, ShowPage, Status, Members,
-                 EvsWelcome, EvsDone, EvsCredit, EvsDelivery, EvsConfiguration, EvsGroups,
-                 RingStatus, RingLogPage, Why, Blocks, Deadlock, LockspaceState, DeadlockAnswer,
-                 LockspacesPage, WatchGap, LockWatched, DeadlockWatched, SessionWatched,
-                 LockspaceWatched, ConfigurationWatched, QuorumWatched, BarrierOutcome,
-                 BarriersPage, LastCall, ClusterView, ChangeAnswer, Meters, HoldSettled, Lent,
-                 Rules, EvsDenied, EvsView, EvsSettled, EvsQuorum, EvsProcesses, NodeAnswer, Keys,
-                 Names, Margin, Health, Bans, AdminAnswer, VoteState, CorosyncInfo, KeyChanged,
-                 Outsiders, LeaseGranted, Revoked, Leases, Ages, HttpAnswer>;
+using ResponseVariant = std::variant<
+    Welcome, Refused, Reply, State, Lost, ListPage, ShowPage, Status, Members, EvsWelcome, EvsDone,
+    EvsCredit, EvsDelivery, EvsConfiguration, EvsGroups, RingStatus, RingLogPage, Why, Blocks,
+    Deadlock, LockspaceState, DeadlockAnswer, LockspacesPage, WatchGap, LockWatched,
+    DeadlockWatched, SessionWatched, LockspaceWatched, ConfigurationWatched, QuorumWatched,
+    BarrierOutcome, BarriersPage, LastCall, ClusterView, ChangeAnswer, Meters, HoldSettled, Lent,
+    Rules, EvsDenied, EvsView, EvsSettled, EvsQuorum, EvsProcesses, NodeAnswer, Keys, Names, Margin,
+    Health, Bans, AdminAnswer, VoteState, CorosyncInfo, KeyChanged, Outsiders, LeaseGranted,
+    Revoked, Leases, Ages, HttpAnswer, Retention, RetainedLocks, Ranges>;
 
 // ---- Any request, and any response ----
 

@@ -3,15 +3,18 @@
 // docs/locks.md and docs/barriers.md describe their meaning.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
 #include <vector>
 
+#include "base/agents.h"
 #include "base/barrier_terms.h"
 #include "base/ids.h"
 #include "base/lock_flags.h"
+#include "base/range.h"
 #include "liblock/protocol/terms.h"
 
 namespace liblock::operations {
@@ -29,6 +32,19 @@ constexpr std::size_t kBarrierNameBytesMax = 255;  // 1 to 255 arbitrary bytes.
 
 // ---- Locks ----
 
+// Identifies a retained lock, as RetainedLocks lists it.
+struct RetainedLockId {
+  base::SessionId failure{};
+  RequestId lock{};
+
+  static void fields(auto& io, auto& v) {
+    io("failure", v.failure);
+    io("lock", v.lock);
+  }
+
+  friend bool operator==(const RetainedLockId&, const RetainedLockId&) = default;
+};
+
 // Requests a lock, which the request's number identifies from then on. With adopt_orphan it adopts
 // a lock that a process of this node left behind. Answers: queued (not final), granted, busy
 // (no_queue only), not_quorate (no_queue only, and only if the command was not submitted),
@@ -45,10 +61,23 @@ struct Acquire {
   // The number of permits of a semaphore, or 0 for an ordinary lock.
   std::uint16_t slots = 0;
 
-  bool grown() const { return slots != 0; }
+  // A request for a permit cannot have the remaining fields.
+  base::Range range{};
+  bool recovery = false;  // It is a recovery request [safety rules 105, 106].
+
+  // The request adopts this lock, whose name, mode and range it must state. That makes it a
+  // recovery request. Answers: granted, busy (the failure is not ready for repair), not_found.
+  std::optional<RetainedLockId> adopts{};
+
+  bool recovers() const { return recovery || adopts.has_value(); }
+  bool grown() const { return slots != 0 || !range.whole() || recovers(); }
 
   // The feature that the daemon and the cluster need for this request. Null if they need none.
-  const base::Feature* feature() const { return slots != 0 ? &base::feature::semaphores : nullptr; }
+  const base::Feature* feature() const {
+    if (recovers()) return &base::feature::retention;
+    if (!range.whole()) return &base::feature::ranges;
+    return slots != 0 ? &base::feature::semaphores : nullptr;
+  }
 
   // Whether the request may be granted from a cache, without the other nodes [safety rule 64].
   bool plain() const {
@@ -62,7 +91,12 @@ struct Acquire {
     io("patience", v.patience);
     io.name("lockspace", v.lockspace, kLockspaceBytesMax);
     io.name("resource", v.resource, kResourceBytesMax);
-    if (io.grown()) io("slots", v.slots);
+    if (!io.grown()) return;
+    io("slots", v.slots);
+    if (v.slots != 0) return;
+    io("range", v.range);
+    io("recovery", v.recovery);
+    io("adopts", v.adopts);
   }
 
   friend bool operator==(const Acquire&, const Acquire&) = default;
@@ -72,11 +106,13 @@ struct AcquirePart {
   std::string lockspace;
   std::string resource;
   Mode mode = Mode::ex;
+  base::Range range{};
 
   static void fields(auto& io, auto& v) {
     io.word("mode", v.mode, Mode::nl, Mode::ex);
     io.name("lockspace", v.lockspace, kLockspaceBytesMax);
     io.name("resource", v.resource, kResourceBytesMax);
+    if (io.grown()) io("range", v.range);
   }
 
   friend bool operator==(const AcquirePart&, const AcquirePart&) = default;
@@ -88,7 +124,12 @@ struct AcquireAll {
   LockFlags flags = 0;
   Owner owner{};
   std::uint32_t patience = 0;
-  std::vector<AcquirePart> parts;  // 1 to kPartsMax, on as many resources.
+  std::vector<AcquirePart> parts;  // There are 1 to kPartsMax, and no two overlap.
+
+  bool grown() const {
+    return std::ranges::any_of(parts, [](const AcquirePart& part) { return !part.range.whole(); });
+  }
+  const base::Feature* feature() const { return grown() ? &base::feature::ranges : nullptr; }
 
   static void fields(auto& io, auto& v) {
     io("flags", v.flags);
@@ -111,6 +152,10 @@ struct Convert {
   LockFlags flags = 0;
   std::uint32_t patience = 0;
   std::optional<ValueBlock> value{};
+  std::optional<base::Range> range{};  // Without it, the lock keeps its range.
+
+  bool grown() const { return range.has_value(); }
+  const base::Feature* feature() const { return grown() ? &base::feature::ranges : nullptr; }
 
   static void fields(auto& io, auto& v) {
     io("lock", v.lock);
@@ -118,6 +163,7 @@ struct Convert {
     io("flags", v.flags);
     io("patience", v.patience);
     io("value", v.value);
+    if (io.grown()) io("range", v.range);
   }
 
   friend bool operator==(const Convert&, const Convert&) = default;
@@ -263,6 +309,48 @@ struct Revoke {
   }
 
   friend bool operator==(const Revoke&, const Revoke&) = default;
+};
+
+// Takes a step in the recovery of one failure [safety rules 104 to 106]. Answers: done, not_found
+// (the lockspace has no such failure), busy (`finish` before the repair stage), not_permitted.
+struct Recover {
+  enum class Step : std::uint8_t {
+    holder_stopped = 0,  // The holder is harmless, because it was fenced or has ended.
+    tokens_checked = 1,  // The holder is harmless, because the resource checks fencing tokens.
+    finish = 2,          // The data is consistent, so the remaining locks are freed.
+  };
+
+  std::string lockspace;
+  base::SessionId failure{};
+  Step step{};
+
+  static const base::Feature* feature() { return &base::feature::retention; }
+
+  static void fields(auto& io, auto& v) {
+    io.name("lockspace", v.lockspace, kLockspaceBytesMax);
+    io("failure", v.failure);
+    io.word("step", v.step, Step::holder_stopped, Step::finish);
+  }
+
+  friend bool operator==(const Recover&, const Recover&) = default;
+};
+
+// Confirms that a machine was fenced after `ticket` was read from Retention [safety rule 104].
+// Answers: done, not_found (it covers nothing), invalid (no such ticket exists yet), not_permitted.
+struct ConfirmFencing {
+  base::NodeId node{};  // It is ignored if an agent is named.
+  std::string agent{};
+  std::uint64_t ticket = 0;
+
+  static const base::Feature* feature() { return &base::feature::retention; }
+
+  static void fields(auto& io, auto& v) {
+    io("node", v.node);
+    io.text("agent", v.agent, base::kAgentNameBytesMax);
+    io("ticket", v.ticket);
+  }
+
+  friend bool operator==(const ConfirmFencing&, const ConfirmFencing&) = default;
 };
 
 // ---- Barriers ----

@@ -316,6 +316,31 @@ ChangePlan raise_tokens(const MemberWish& wish, const MemberSet& set, std::span<
   return plan;
 }
 
+ChangePlan set_retention(const MemberWish& wish, const MemberSet& set, std::span<const Disk> here) {
+  if (set.format < feature::retention.format) {
+    return refused(
+        "a node runs an older version, which cannot retain locks: update all nodes first, and see "
+        "lockctl members");
+  }
+  const bool retains = wish.kind == MemberWish::Kind::retain;
+  MemberSet next = successor_of(set);
+  auto& marks = next.settings.retaining;
+  std::erase_if(marks, [&](const auto& mark) { return mark.name == wish.lockspace.name; });
+  if (retains) marks.push_back(wish.lockspace);
+  std::ranges::sort(marks, {}, &base::RetainingLockspace::name);
+  const std::string state =
+      retains ? "the lockspace retains locks" : "the lockspace does not retain locks";
+  if (marks == set.settings.retaining) return {Outcome::fulfilled, state, {}};
+  if (marks.size() > base::kRetainingLockspacesMax) {
+    return refused("at most " + std::to_string(base::kRetainingLockspacesMax) +
+                   " lockspaces can retain locks; remove the mark from one that is no longer used");
+  }
+  next.change = "the retaining lockspaces were changed by " + wish.by;
+  ChangePlan plan = if_possible(set, std::move(next), here, "after this change");
+  if (plan.outcome == Outcome::possible) plan.text = "after this change, " + state;
+  return plan;
+}
+
 ChangePlan set_addresses(const MemberWish& wish, const MemberSet& set, std::span<const Disk> here) {
   const Member* member = set.find(wish.node);
   if (member == nullptr) {
@@ -380,6 +405,10 @@ ChangePlan plan_change(const MemberWish& wish, const Membership& membership,
       break;
     case MemberWish::Kind::set_name:
       plan = set_name(wish, set, here);
+      break;
+    case MemberWish::Kind::retain:
+    case MemberWish::Kind::stop_retaining:
+      plan = set_retention(wish, set, here);
       break;
     case MemberWish::Kind::raise_tokens:
       plan = raise_tokens(wish, set, here);

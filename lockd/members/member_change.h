@@ -25,7 +25,9 @@ struct MemberWish {
     set_name,
     ban,
     unban,
-    raise_tokens
+    raise_tokens,
+    retain,
+    stop_retaining
   };
 
   Kind kind{};
@@ -38,6 +40,7 @@ struct MemberWish {
   std::uint32_t sessions = 0;           // For set_sessions: per user and node; 0 is the default.
   std::vector<base::AccessRule> rules;  // For set_rules: the complete new list.
   std::uint64_t token_floor = 0;        // For raise_tokens.
+  base::RetainingLockspace lockspace;   // For retain and stop_retaining.
   std::optional<std::uint32_t> from;    // If set, the version that must be current.
   std::string by;                       // The requester, such as "root on node 1".
 };

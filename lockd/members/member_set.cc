@@ -64,8 +64,10 @@ void write_settings(base::ByteWriter& out, const ClusterSettings& settings, Form
   base::Buffer bytes;
   base::FieldWriter fields(bytes, base::Counts::one_byte);
   fields("sessions_per_user", settings.sessions_per_user);
-  const bool has_floor = format >= feature::clock_tokens.format &&
-                         (settings.token_floor != 0 || !settings.more.empty());
+  const bool has_marks = format >= feature::retention.format &&
+                         (!settings.retaining.empty() || !settings.more.empty());
+  const bool has_floor =
+      format >= feature::clock_tokens.format && (settings.token_floor != 0 || has_marks);
   const bool has_lists = format >= feature::agent_bans.format &&
                          (!settings.bans.empty() || !settings.former_members.empty() || has_floor ||
                           !settings.more.empty());
@@ -78,6 +80,7 @@ void write_settings(base::ByteWriter& out, const ClusterSettings& settings, Form
     fields.list("former_members", settings.former_members, kFormerMembersMax);
   }
   if (has_floor) fields("token_floor", settings.token_floor);
+  if (has_marks) fields.list("retaining", settings.retaining, base::kRetainingLockspacesMax);
   fields.bytes().bytes(settings.more);
   out.bytes16(bytes);
 }
@@ -97,6 +100,8 @@ ClusterSettings read_settings(base::ByteReader& in, Format format) {
     fields("token_floor", settings.token_floor);
     if (settings.token_floor > base::kTokenFloorMax) in.fail();
   }
+  if (format >= feature::retention.format && fields.bytes().left() > 0)
+    fields.list("retaining", settings.retaining, base::kRetainingLockspacesMax);
   const base::Bytes more = fields.bytes().rest();
   settings.more.assign(more.begin(), more.end());
   if (!fields.finish()) in.fail();

@@ -15,6 +15,7 @@
 #include "base/agents.h"
 #include "base/bytes.h"
 #include "base/ids.h"
+#include "base/retention.h"
 #include "lockd/members/formats.h"
 
 namespace lockd {
@@ -60,6 +61,9 @@ struct ClusterSettings {
 
   // All new fencing tokens are above this [safety rule 80]. It is 0 before feature::clock_tokens.
   std::uint64_t token_floor = 0;
+
+  // It is empty before feature::retention [safety rule 100].
+  std::vector<base::RetainingLockspace> retaining{};
 
   friend bool operator==(const ClusterSettings&, const ClusterSettings&) = default;
 };

@@ -116,6 +116,7 @@ class Electing {
     if (newest == nullptr || set.format < feature::inherited_settings.format) return set;
     set.settings = newest->settings;
     if (set.format < feature::clock_tokens.format) set.settings.token_floor = 0;
+    if (set.format < feature::retention.format) set.settings.retaining.clear();
     for (Member& member : set.members) {
       const Member* before = newest->find(member.id);
       if (before == nullptr) continue;

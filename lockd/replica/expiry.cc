@@ -20,7 +20,15 @@ void Expiry::on_effect(Instant now, const Effect& effect) {
     ++statistics_.orphans_marked;
     freeze(now, orphan->mark);
   } else if (const auto* renewed = std::get_if<HttpRenewed>(&effect)) {
-    restart_http_wait(now, renewed->mark);
+    restart_wait(now, renewed->mark);
+  } else if (const auto* failure = std::get_if<FailureChanged>(&effect)) {
+    using Kind = FailureChanged::Kind;
+    const Session* session = epoch_.table->state.find(failure->failure);
+    if (session == nullptr || !session->mark()) {
+      waits_.remove(failure->failure);
+    } else if (failure->kind == Kind::created || failure->kind == Kind::extended) {
+      restart_wait(now, *session->mark());
+    }
   } else if (const auto* ended = std::get_if<SessionEnded>(&effect)) {
     if (ended->reason == SessionEnded::Reason::expired && ended->at.incarnation != kNoDaemon)
       ++statistics_.orphans_expired;
@@ -45,7 +53,7 @@ void Expiry::on_effect(Instant now, const Effect& effect) {
 
 void Expiry::update_waits() {
   for (const Mark& mark : epoch_.table->state.orphans()) waits_.set_length(mark, orphan_wait(mark));
-  for (const Mark& mark : http_marks()) waits_.set_length(mark, orphan_wait(mark));
+  for (const Mark& mark : marks_without_ring()) waits_.set_length(mark, orphan_wait(mark));
 }
 
 void Expiry::restart(Instant now) {
@@ -54,7 +62,7 @@ void Expiry::restart(Instant now) {
     freeze(now, mark);
   }
   if (!MUTANT("http_wait_not_loaded")) {
-    for (const Mark& mark : http_marks()) restart_http_wait(now, mark);
+    for (const Mark& mark : marks_without_ring()) restart_wait(now, mark);
   }
   barrier_clocks_.restart(now, epoch_.table->state.barriers().open_steps());
   hold_timers_.clear();
@@ -100,19 +108,22 @@ void Expiry::freeze(Instant now, const Mark& mark) {
   waits_.add(mark, from, orphan_wait(mark));
 }
 
-// A renewal can be later than the ring's last token, so the wait counts from now [safety rule 96].
-void Expiry::restart_http_wait(Instant now, const Mark& mark) {
+// A renewal or a loss can be later than the ring's last token, so the wait counts from now
+// [safety rules 96, 103].
+void Expiry::restart_wait(Instant now, const Mark& mark) {
   waits_.remove(mark.session);
   if (MUTANT("http_wait_from_install")) return freeze(now, mark);
   waits_.add(mark, now, orphan_wait(mark));
 }
 
-std::vector<Mark> Expiry::http_marks() const {
+std::vector<Mark> Expiry::marks_without_ring() const {
   const State& table = epoch_.table->state;
   std::vector<Mark> marks;
-  for (const auto& [id, session] : table.http_sessions().all()) {
+  const auto add = [&](SessionId id) {
     if (const auto mark = table.find(id)->mark()) marks.push_back(*mark);
-  }
+  };
+  for (const auto& [id, session] : table.http_sessions().all()) add(id);
+  for (const auto& [id, failure] : table.failures().all()) add(id);
   return marks;
 }
 

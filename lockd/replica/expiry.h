@@ -50,8 +50,8 @@ class Expiry : private ReplicaContext {
 
   void restart(Instant now);
   void freeze(Instant now, const Mark& mark);
-  void restart_http_wait(Instant now, const Mark& mark);
-  std::vector<Mark> http_marks() const;
+  void restart_wait(Instant now, const Mark& mark);
+  std::vector<Mark> marks_without_ring() const;
   void start_barrier_clock(Instant now, barrier::OutcomeKey key);
   void reset_hold_timer(Instant now, SessionId id);
   void expire_orphans(Instant now);

@@ -52,12 +52,18 @@ template <> constexpr std::uint8_t kKind<OpenHttp> = 38;
 template <> constexpr std::uint8_t kKind<RenewHttp> = 39;
 template <> constexpr std::uint8_t kKind<CloseHttp> = 40;
 template <> constexpr std::uint8_t kKind<OperateHttp> = 41;
+template <> constexpr std::uint8_t kKind<Recover> = 42;
+template <> constexpr std::uint8_t kKind<ConfirmFencing> = 43;
+template <> constexpr std::uint8_t kKind<NodeStopping> = 44;
 
 // A command that has grown has a second kind for its new form.
 template <typename Body> constexpr std::uint8_t kGrownKind = 0;
 template <> constexpr std::uint8_t kGrownKind<Open> = 27;
 template <> constexpr std::uint8_t kGrownKind<DropOrphans> = 29;
 template <> constexpr std::uint8_t kGrownKind<Acquire> = 31;
+template <> constexpr std::uint8_t kGrownKind<Close> = 45;
+template <> constexpr std::uint8_t kGrownKind<AcquireAll> = 46;
+template <> constexpr std::uint8_t kGrownKind<Convert> = 47;
 // clang-format on
 
 template <typename Body>
@@ -131,6 +137,31 @@ OlderForm refused_without(const Feature& feature, const Request& request, const 
   return {feature.format, refused};
 }
 
+std::optional<OlderForm> form_without_retention(const Command::Body& body) {
+  if (const auto* recover = std::get_if<Recover>(&body))
+    return refused_without(feature::retention, recover->request, "recovery");
+  if (const auto* confirm = std::get_if<ConfirmFencing>(&body))
+    return refused_without(feature::retention, confirm->request, "recovery");
+  if (const auto* close = std::get_if<Close>(&body); close != nullptr && close->grown())
+    return OlderForm{feature::retention.format, Close{close->session, close->generation}};
+  const auto* release = std::get_if<Release>(&body);
+  if (release == nullptr || (release->flags & base::lock_flag::lost) == 0) return std::nullopt;
+  Release plain = *release;
+  plain.flags &= base::lock_flag::for_release;
+  return OlderForm{feature::retention.format, plain};
+}
+
+std::optional<OlderForm> form_without_ranges(const Command::Body& body) {
+  if (const auto* convert = std::get_if<Convert>(&body); convert != nullptr && convert->grown())
+    return refused_without(feature::ranges, convert->request, "range");
+  const auto* all = std::get_if<AcquireAll>(&body);
+  if (all == nullptr || !all->grown()) return std::nullopt;
+  AcquireAll refused = *all;
+  refused.flags = base::lock_flag::right;
+  for (AcquirePart& part : refused.parts) part.range = {};
+  return OlderForm{feature::ranges.format, refused};
+}
+
 }  // namespace
 
 Secret secret_of(base::ByteReader& in) {
@@ -166,6 +197,9 @@ std::optional<OlderForm> older_form(const Command::Body& body) {
   if (acquire != nullptr && acquire->feature() != nullptr) {
     Acquire refused = *acquire;
     refused.slots = 0;
+    refused.range = {};
+    refused.recovery = false;
+    refused.adopts.reset();
     refused.flags = base::lock_flag::right;  // Which no request can have: invalid, say all.
     return OlderForm{acquire->feature()->format, refused};
   }
@@ -181,6 +215,8 @@ std::optional<OlderForm> older_form(const Command::Body& body) {
                            "lockspace permissions");
   if (const auto* revoke = std::get_if<Revoke>(&body))
     return refused_without(feature::revocation, revoke->request, "revocation");
+  if (auto form = form_without_retention(body)) return form;
+  if (auto form = form_without_ranges(body)) return form;
   const auto* release = std::get_if<Release>(&body);
   if (release != nullptr && (release->flags & base::lock_flag::keep) != 0) {
     if (MUTANT("right_asked_of_old_nodes")) return std::nullopt;

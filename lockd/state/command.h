@@ -144,12 +144,23 @@ struct Detached {
 
 // The client itself has closed the session, or is seen to have ended: nobody relies on its locks.
 struct Close {
+  // It matters only in retaining lockspaces [safety rule 102].
+  enum class Cause : std::uint8_t {
+    orderly = 0,  // The program has closed its client while no loss was possible.
+    exited = 1,   // The program has exited while no loss was possible.
+    lost = 2,
+  };
+
   SessionId session{};
   Generation generation{};
+  Cause cause = Cause::orderly;
+
+  bool grown() const { return cause != Cause::orderly; }
 
   static void fields(auto& io, auto& v) {
     io("session", v.session);
     io("generation", v.generation);
+    if (io.grown()) io.word("cause", v.cause, Cause::exited, Cause::lost);
   }
 
   friend bool operator==(const Close&, const Close&) = default;
@@ -167,6 +178,8 @@ using JoinLockspace = SessionCommand<liblock::operations::JoinLockspace>;
 using LeaveLockspace = SessionCommand<liblock::operations::LeaveLockspace>;
 using SetPermissions = SessionCommand<liblock::operations::SetPermissions>;
 using Revoke = SessionCommand<liblock::operations::Revoke>;
+using Recover = SessionCommand<liblock::operations::Recover>;
+using ConfirmFencing = SessionCommand<liblock::operations::ConfirmFencing>;
 using liblock::operations::AcquirePart;
 
 // The patience of what `waiting` asked for is at an end, by the clock of the sender, who serves the
@@ -307,6 +320,14 @@ struct NodePresent {
   friend bool operator==(const NodePresent&, const NodePresent&) = default;
 };
 
+// The sender is about to stop in an orderly way, so its absence is no reason to fence it. Its next
+// NODE_PRESENT takes that back.
+struct NodeStopping {
+  static void fields(auto&, auto&) {}
+
+  friend bool operator==(const NodeStopping&, const NodeStopping&) = default;
+};
+
 // Raises the lease of one of the sender's sessions, as far as the limit allows [safety rule 87].
 struct RaiseLease {
   SessionId session{};
@@ -331,7 +352,8 @@ struct Command {
                    BarrierCreate, BarrierChange, BarrierArrive, BarrierLeave, BarrierWithdraw,
                    BarrierCancel, BarrierDelete, BarrierAcknowledge, BarrierTimeOut, ChangeMembers,
                    EndDeadlock, Publish, KeepLock, HoldTick, NodePresent, SetPermissions,
-                   RaiseLease, Revoke, OpenHttp, RenewHttp, CloseHttp, OperateHttp>;
+                   RaiseLease, Revoke, OpenHttp, RenewHttp, CloseHttp, OperateHttp, Recover,
+                   ConfirmFencing, NodeStopping>;
 
   // The regular configuration in which it was multicast, as its RingMessage says. Numbered in
   // another, it is dropped by all.

@@ -82,6 +82,7 @@ struct Blocked {
   RequestId lock{};
   Token token{};
   dlm::Mode mode{};
+  dlm::Range range{};
 
   friend bool operator==(const Blocked&, const Blocked&) = default;
 };
@@ -243,10 +244,30 @@ struct HttpChanged {
   friend bool operator==(const HttpChanged&, const HttpChanged&) = default;
 };
 
-using Effect = std::variant<Opened, Resumed, Replied, Settled, Superseded, BecameOrphan,
-                            SessionEnded, Blocked, Deadlocked, LockspaceChanged, BarrierEnded,
-                            BarrierOpened, Unsearched, HoldChanged, OrphansReturned, LeaseRaised,
-                            SessionRevoked, GrantRevoked, HttpApplied, HttpRenewed, HttpChanged>;
+// Every replica adjusts its wait for this failure and logs the change. No client is notified.
+struct FailureChanged {
+  enum class Kind : std::uint8_t {
+    created,
+    extended,  // It has a new mark.
+    waited,
+    fenced,  // These three make its holder harmless.
+    holder_stopped,
+    tokens_checked,
+    ended,
+  };
+  Processor at;
+  SessionId failure{};
+  Kind kind{};
+  SessionId by{};  // The session that has caused the change, or 0.
+
+  friend bool operator==(const FailureChanged&, const FailureChanged&) = default;
+};
+
+using Effect =
+    std::variant<Opened, Resumed, Replied, Settled, Superseded, BecameOrphan, SessionEnded, Blocked,
+                 Deadlocked, LockspaceChanged, BarrierEnded, BarrierOpened, Unsearched, HoldChanged,
+                 OrphansReturned, LeaseRaised, SessionRevoked, GrantRevoked, HttpApplied,
+                 HttpRenewed, HttpChanged, FailureChanged>;
 using Effects = std::vector<Effect>;
 
 }  // namespace lockd

@@ -94,6 +94,7 @@ void State::on(const Step& step, const CloseHttp& close) {
   step.effects.emplace_back(HttpApplied{step.origin, close.ticket,
                                         session != nullptr ? Status::done : Status::session_lost});
   if (session == nullptr) return;
+  note_close(*session, close.lost ? Close::Cause::lost : Close::Cause::orderly);
   end_session(*session, SessionEnded::Reason::closed, dlm::Ending::closed, step.effects);
   free_some(session->id, limits_.purge_step, step.effects);
 }
@@ -115,7 +116,7 @@ Status State::operate_http(const Session& session, const OperateHttp& command, E
   if (operation.lock > session.acknowledged && ahead > limits_.sessions.unacknowledged_max)
     return Status::too_many_requests;
   if (operation.kind == HttpOperation::Kind::release)
-    return release_http(session, operation.lock, effects);
+    return release_http(session, operation.lock, command.lost, effects);
   if (session.lease_state.revoked) return Status::session_lost;
   if (operation.kind == HttpOperation::Kind::keep) return keep_http(session, operation, effects);
   return lock_http(session, command, effects);
@@ -162,11 +163,12 @@ Status State::keep_http(const Session& session, const HttpOperation& operation, 
   return status;
 }
 
-Status State::release_http(const Session& session, RequestId lock, Effects& effects) {
+Status State::release_http(const Session& session, RequestId lock, bool lost, Effects& effects) {
   const HttpRequest* known = http_.find(session.id)->find(lock);
   if (known == nullptr && MUTANT("http_early_release_forgotten")) return Status::released;
   end_http_request(session, lock, Status::released, effects);
-  locks_.release({{session.id, lock}, {}, base::lock_flag::force, {}}, changes_);
+  const dlm::Release release{{session.id, lock}, {}, base::lock_flag::force, {}};
+  locks_.release(release, changes_, retainer_at_release(session, release, lost, effects));
   settle(1, effects);
   return Status::released;
 }

@@ -81,10 +81,12 @@ struct RenewHttp {
 struct CloseHttp {
   HttpTicket ticket{};
   HttpCredentials credentials;
+  bool lost = false;  // The client may have lost its locks [safety rule 102].
 
   static void fields(auto& io, auto& v) {
     io("ticket", v.ticket);
     io("credentials", v.credentials);
+    io("lost", v.lost);
   }
 
   friend bool operator==(const CloseHttp&, const CloseHttp&) = default;
@@ -101,12 +103,15 @@ struct OperateHttp {
   // request cannot take the lock through a daemon with other rules.
   bool denied = false;
 
+  bool lost = false;  // The client may have lost the lock that it releases [safety rule 102].
+
   static void fields(auto& io, auto& v) {
     io("ticket", v.ticket);
     io("credentials", v.credentials);
     io("acknowledged", v.acknowledged);
     io("operation", v.operation);
     io("denied", v.denied);
+    io("lost", v.lost);
   }
 
   friend bool operator==(const OperateHttp&, const OperateHttp&) = default;

@@ -11,9 +11,10 @@ namespace {
 
 constexpr std::size_t kPieceBytes = 64 * 1024;
 
-// In each format there may be as many lockspaces.
+// The format is not known yet, so these are the highest limits of any format.
 dlm::Limits limits_of_locks(dlm::Limits limits) {
   limits.lockspaces = limits.resources;
+  limits.locks_per_session = std::max(limits.locks, limits.locks_per_session);
   return limits;
 }
 
@@ -55,6 +56,7 @@ void State::Loader::read_head() {
     state_.sessions_.deserialize_lease_states(head);
   }
   if (state_.has(feature::http_sessions)) state_.http_ = HttpSessions::deserialize(head);
+  if (state_.has(feature::retention)) state_.failures_ = Failures::deserialize(head);
   if (state_.has(feature::shares) != shares) head.fail();
   failed_ = !barriers || !head.finish();
   if (barriers) state_.barriers_ = std::move(*barriers);
@@ -111,7 +113,7 @@ bool State::consistent() const {
     if (!session || session->ended()) return false;
   }
   if (barriers_.next_generation() > locks_.next_token()) return false;
-  return owners == locks_.sessions() && has_consistent_http_sessions();
+  return owners == locks_.sessions() && has_consistent_http_sessions() && has_consistent_failures();
 }
 
 }  // namespace lockd

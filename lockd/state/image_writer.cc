@@ -72,6 +72,7 @@ void State::write_head(base::Buffer& out) const {
     sessions_.serialize_lease_states(writer);
   }
   if (has(feature::http_sessions)) http_.serialize(writer);
+  if (has(feature::retention)) failures_.serialize(writer);
   set_length(out, begin);
 }
 

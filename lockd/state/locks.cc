@@ -102,6 +102,9 @@ void State::on(const Step& step, const Acquire& acquire) {
   if (acquire.feature() != nullptr && !has(*acquire.feature())) {
     return answer(step, acquire.request, Status::invalid);
   }
+  if (acquire.grown() && acquire.slots == 0 && (acquire.flags & adopt_orphan) != 0)
+    return answer(step, acquire.request, Status::invalid);
+  if (acquire.adopts) return adopt_retained(step, acquire);
   if (acquire.flags & adopt_orphan) {
     const auto orphan = find_orphan(step.origin.node, session.uid, name, acquire.mode);
     if (!orphan) return answer(step, acquire.request, orphan.error());
@@ -117,17 +120,38 @@ void State::on(const Step& step, const Acquire& acquire) {
     locks_.adopt({lock, *orphan, flags}, changes_);
     return answer_with_changes(step, acquire.request);
   }
-  const Status status = acquire_new(session, {lock, name, acquire.mode, acquire.flags,
-                                              acquire.owner, acquire.patience, acquire.slots});
+  const Status status = acquire_new(
+      session, {lock, name, acquire.mode, acquire.flags, acquire.owner, acquire.patience,
+                acquire.slots, acquire.range, acquire.recovery ? base::lock_flag::recovery : 0});
   if (changes_.empty()) return answer(step, acquire.request, status);
   answer_with_changes(step, acquire.request);
 }
 
-Status State::acquire_new(const Session& session, const dlm::Acquire& acquire) {
+std::optional<Status> State::hold_back(const Session& session, const dlm::ResourceName& name,
+                                       dlm::LockFlags flags, bool recovers) {
+  if (cold_ && !locks_.find(name)) {
+    if (flags & no_queue) return Status::busy;
+    if (!reserve(name)) return Status::too_many_locks;
+  }
+  if (recovers || failures_.all().empty()) return std::nullopt;
+  if (find_retaining(name.lockspace) != nullptr && !lets_fail(session))
+    return Status::too_many_locks;
+  const std::optional<SessionId> closed_by = cold_failure_of(name.lockspace);
+  if (!closed_by) return std::nullopt;
+  if (flags & no_queue) return Status::busy;
+  return put_gate(*closed_by, name) ? std::nullopt : std::optional(Status::too_many_locks);
+}
+
+Status State::acquire_new(const Session& session, dlm::Acquire acquire) {
+  using namespace base::lock_flag;
   if (!lets_lock(session, 1)) return Status::too_many_locks;
-  if (cold_ && !locks_.find(acquire.on)) {
-    if (acquire.flags & no_queue) return Status::busy;
-    if (!reserve(acquire.on)) return Status::too_many_locks;
+  const bool recovers = acquire.retention == recovery;
+  if (const auto refused = hold_back(session, acquire.on, acquire.flags, recovers)) return *refused;
+  if (cold_failure_of(acquire.on.lockspace)) {
+    // Recovery requests pass the gate in the queue, and no others do [safety rule 106].
+    if (!MUTANT("retention_gate_overtaken"))
+      acquire.flags &= ~(no_order | head_of_queue | expedite);
+    if (recovers) acquire.flags |= no_order;
   }
   locks_.acquire(acquire, changes_);
   return status_of(changes_.front());
@@ -146,10 +170,11 @@ void State::on(const Step& step, const AcquireAll& all) {
   const auto refuse = [&](Status status) {
     for (std::size_t i = 0; i < all.parts.size(); ++i) answer(step, part_of(i), status);
   };
+  if (all.grown() && !has(feature::ranges)) return refuse(Status::invalid);
   dlm::AcquireAll request{
       lock_of(all.request, all.request.id), {}, all.flags, all.owner, all.patience};
   for (const AcquirePart& part : all.parts) {
-    request.parts.push_back({resource_of(part.lockspace, part.resource), part.mode});
+    request.parts.push_back({resource_of(part.lockspace, part.resource), part.mode, part.range});
     const auto refused = refusal(*sessions_.find(all.request.session), part.lockspace);
     if (refused) return refuse(*refused);
   }
@@ -157,9 +182,8 @@ void State::on(const Step& step, const AcquireAll& all) {
     return refuse(Status::too_many_locks);
   }
   for (const dlm::Part& part : request.parts) {
-    if (!cold_ || locks_.find(part.on)) continue;
-    if (all.flags & no_queue) return refuse(Status::busy);
-    if (!reserve(part.on)) return refuse(Status::too_many_locks);
+    const auto refused = hold_back(*sessions_.find(all.request.session), part.on, all.flags, false);
+    if (refused) return refuse(*refused);
   }
   locks_.acquire(request, changes_);
   answer_with_changes(step, all.request, all.parts.size());
@@ -167,8 +191,10 @@ void State::on(const Step& step, const AcquireAll& all) {
 
 void State::on(const Step& step, const Convert& convert) {
   if (!admit(step, convert.request) && !MUTANT("state_conversion_executed_again")) return;
+  if (convert.grown() && !has(feature::ranges))
+    return answer(step, convert.request, Status::invalid);
   locks_.convert({lock_of(convert.request, convert.lock), convert.request.id, convert.mode,
-                  convert.flags, convert.value, convert.patience},
+                  convert.flags, convert.value, convert.patience, convert.range},
                  changes_);
   answer_with_changes(step, convert.request);
 }
@@ -179,13 +205,16 @@ void State::on(const Step& step, const Release& release) {
                        release.value};
   if ((release.flags & base::lock_flag::keep) != 0 && has(feature::rights)) {
     request.flags &= ~(base::lock_flag::keep | base::lock_flag::busy);
-    request.keeper = house_of(step.origin);
+    if (!is_in_retaining_lockspace(request.lock) || MUTANT("retention_lock_cached"))
+      request.keeper = house_of(step.origin);
     request.busy = (release.flags & base::lock_flag::busy) != 0;
   }
-  locks_.release(request, changes_);
+  const Session& session = *sessions_.find(release.request.session);
+  const bool lost = (release.flags & base::lock_flag::lost) != 0;
+  if (has(feature::retention)) request.flags &= ~base::lock_flag::lost;
+  locks_.release(request, changes_, retainer_at_release(session, request, lost, step.effects));
   // What it still waited for ends with it.
   const dlm::Effect outcome = changes_.front();
-  const Session& session = *sessions_.find(release.request.session);
   answer_with_changes(step, release.request);
   if (outcome.request != RequestId{} && outcome.status == dlm::Status::ok) {
     settle_one(session, outcome, step.effects);
@@ -261,17 +290,20 @@ void State::settle(std::size_t first, Effects& effects) {
   for (std::size_t i = first; i < changes_.size(); ++i) {
     const dlm::Effect change = changes_[i];
     const Session* session = sessions_.find(change.lock.session);
-    if (!session) continue;
+    if (!session || session->is_failure()) continue;
+    const bool converted =
+        change.kind == dlm::Effect::Kind::granted && change.request != change.lock.acquired_by;
+    if (converted) note_conversion(*session);
     if (session->unattached()) {
       settle_http(*session, change, effects);
     } else if (!session->ended()) {
       settle_one(*session, change, effects);
     } else if (change.kind == dlm::Effect::Kind::granted && !MUTANT("state_purge_forgets_waiter")) {
       // The program of an evicted session may still rely on a lock that it was converting.
-      const bool converted = change.request != change.lock.acquired_by;
       if (converted && session->orphaned() && !MUTANT("evicted_conversion_frees_lock")) continue;
       // A persistent lock must last until PURGE makes it an orphan.
       if (converted && session->leaves_orphans() && has(feature::node_returns)) continue;
+      if (converted && is_in_retaining_lockspace(change.lock)) continue;
       locks_.release({change.lock, change.token, 0, std::nullopt}, changes_);
     }
   }
@@ -291,7 +323,7 @@ void State::settle_one(const Session& session, const dlm::Effect& change, Effect
     }
     case dlm::Effect::Kind::blocks:
       effects.push_back(Blocked{session.at, session.id, session.generation, change.lock.acquired_by,
-                                change.token, change.mode});
+                                change.token, change.mode, change.range});
       return;
     case dlm::Effect::Kind::queued:
     case dlm::Effect::Kind::refused:

@@ -34,6 +34,14 @@ void State::on(const Step& step, const DropOrphans& drop) {
                                                : session.at.node == drop.node;
     if (!named) continue;
     if (drop.pid != 0 && session.pid != drop.pid) continue;
+    // These locks are about to be retained, unless their node returns [safety rule 101].
+    const auto is_retained = [&](const base::RetainingLockspace& mark) {
+      return (!in_one || mark.name == drop.lockspace) &&
+             locks_.holds_in(id, base::bytes_of(mark.name));
+    };
+    if (session.awaits_node() && std::ranges::any_of(retaining(), is_retained) &&
+        !MUTANT("retention_purge_takes_absent_orphans"))
+      continue;
     if (may_speak_for(by, session.uid)) {
       dropped.push_back(id);
     } else {
@@ -90,6 +98,9 @@ void State::on(const Step& step, const JoinLockspace& wanted) {
 }
 
 Status State::join(const Step& step, const Session& session, const JoinLockspace& wanted) {
+  // Members are nodes, so a machine behind an agent would share its slot and its journal.
+  if (!session.agent().empty() && find_retaining(base::bytes_of(wanted.lockspace)) != nullptr)
+    return Status::not_permitted;
   const Lockspace* lockspace = lockspaces_.find(wanted.lockspace);
   const LockspaceMember* member = lockspace ? lockspace->member(step.origin.node) : nullptr;
   const bool joined = member || (lockspace && is_returning(*lockspace, step.origin));
@@ -142,6 +153,7 @@ Status State::leave(const Step& step, const Session& session, const LeaveLockspa
     for (const SessionId id : here) {
       const Session& user = *sessions_.find(id);
       if (user.bequeathed()) {
+        note_loss(user, {base::FailureCause::evicted});
         end_session(user, SessionEnded::Reason::closed, dlm::Ending::purged, step.effects);
       } else if (wanted.force && !MUTANT("lockspace_force_ends_nobody")) {
         evict(step, user);
@@ -177,6 +189,7 @@ void State::evict(const Step& step, const Session& session) {
   end_at_barriers(session, step.effects);
   results_.remove(session.id);
   sessions_.evict(session.id, step.ring);
+  complete_failures_of(session.id, step.effects);
   if (!waited) step.effects.push_back(BecameOrphan{session.at, *session.mark()});
 }
 
@@ -227,7 +240,7 @@ void State::keep_earlier_lives(const Processor& gone) {
     for (const SessionId id : *left) {
       ++work_.others;
       const Processor& at = sessions_.find(id)->at;
-      if (at.node != gone.node || at == gone || http_.find(id) != nullptr) continue;
+      if (at.node != gone.node || at == gone || at.incarnation == kNoDaemon) continue;
       std::set<std::string> locked;
       for (const std::string& name : names) {
         if (locks_.holds_in(id, base::bytes_of(name))) locked.insert(name);

@@ -24,6 +24,10 @@ class NodeBoots {
   // Returns false if the daemon was already known to be present.
   bool arrive(const base::Processor& daemon, std::uint64_t boot);
   void depart(base::NodeId node);
+  bool is_present(base::NodeId node) const {
+    const auto found = nodes_.find(node);
+    return found != nodes_.end() && found->second.present;
+  }
 
   // Returns the daemon that is now in the ring for this one, on the same boot of its machine. That
   // can be the same daemon.

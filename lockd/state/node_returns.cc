@@ -17,7 +17,7 @@ void State::await_return(const Departure& departure, Effects& effects) {
     for (const SessionId id : *ended) {
       ++work_.others;
       const Session& session = *sessions_.find(id);
-      if (http_.find(id) != nullptr) continue;  // It belongs to no node [safety rule 95].
+      if (!session.has_daemon()) continue;  // It belongs to no node [safety rule 95].
       if (session.at.node == daemon.node && session.leaves_orphans()) closed.push_back(id);
     }
   }
@@ -34,6 +34,7 @@ void State::await_return(const Departure& departure, Effects& effects) {
 }
 
 void State::on(const Step& step, const NodePresent& present) {
+  failures_.set_stopped(step.origin.node, false);
   if (!has(feature::node_returns) || !boots_.arrive(step.origin, present.boot)) return;
   if (!MUTANT("orphans_lost_in_restart")) return_orphans(step);
   if (!MUTANT("lockspaces_lost_in_restart")) return_lockspaces(step);
@@ -51,6 +52,10 @@ void State::return_orphans(const Step& step) {
     const bool finished = orphans > 0 && orphans == locks_.count_of(id);
     sessions_.move_closed(id, step.origin,
                           finished ? Standing(Bequeathed{}) : Dead{dlm::Ending::closed});
+    if (finished) {
+      failures_.remove_suspect(id);
+      complete_failures_of(id, step.effects);
+    }
     step.effects.emplace_back(OrphansReturned{{}, id});
   }
 }
@@ -63,7 +68,7 @@ void State::return_lockspaces(const Step& step) {
     for (const SessionId id : *left) {
       ++work_.others;
       const Session& session = *sessions_.find(id);
-      if (session.house() || http_.find(id) != nullptr) continue;
+      if (session.house() || !session.has_daemon()) continue;
       if (session.at.node == step.origin.node) unresumed.push_back(id);
     }
   }

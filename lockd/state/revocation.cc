@@ -27,6 +27,7 @@ Status State::revoke_grant(const Step& step, const Revoke& revoke) {
   const Session* holder = sessions_.find(revoke.holder);
   if (holder != nullptr) {
     if (holder->house() && !MUTANT("revoke_hits_daemon")) return Status::not_permitted;
+    if (holder->is_failure()) return Status::not_permitted;
     if (holder->lease_state.revoked) return Status::done;
     if (!revoke.force && locks_.count_of(holder->id) > 1) return Status::in_use;
   }
@@ -55,6 +56,8 @@ Status State::revoke_grant(const Step& step, const Revoke& revoke) {
 void State::revoke_session(const Session& session, const Revocation& author, Effects& effects) {
   sessions_.set_lease_state(session.id,
                             {session.lease_state.length, session.lease_state.chosen, author});
+  if (session.leaves_orphans()) note_loss(session, {base::FailureCause::revoked});
+  if (session.attached()) note_unreported_grants(session);
   if (session.dead()) {
     sessions_.kill_again(session.id, dlm::Ending::purged);
   } else if (session.leaves_orphans()) {

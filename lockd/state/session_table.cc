@@ -52,6 +52,7 @@ std::uint64_t digest_of_life(const Session& session) {
   if (const auto* dead = std::get_if<Dead>(&session.standing)) {
     digest.word(static_cast<std::uint64_t>(dead->how));
   }
+  if (session.failed()) digest.word(session.mark() ? 1 : 0);
   digest.processor(session.opened_by).word(base::value(session.number));
   digest.word(session.uid)
       .word(session.gid)
@@ -87,6 +88,7 @@ void put_session(base::ByteWriter& out, const Session& session, bool with_groups
   if (const auto* dead = std::get_if<Dead>(&session.standing)) {
     out.u8(static_cast<std::uint8_t>(dead->how));
   }
+  if (session.failed()) out.u8(session.mark() ? 1 : 0);
   out.processor(session.opened_by);
   out.u64(base::value(session.number));
   out.u32(session.uid);
@@ -118,6 +120,8 @@ Standing standing_of(base::ByteReader& in) {
       return AwaitsNode{in.ring()};
     case 6:
       return Unattached{};
+    case 7:
+      return Failed{in.count8(1) == 1};
     default:
       in.fail();
       return Dead{};
@@ -155,6 +159,14 @@ Session read_session(base::ByteReader& in, const SessionLimits& limits, bool wit
   }
   if (session.ended() && replies > 0) in.fail();
   return session;
+}
+
+template <typename Key>
+const std::set<SessionId>& sessions_at(const std::map<Key, std::set<SessionId>>& index,
+                                       const Key& key) {
+  static const std::set<SessionId> kNone;
+  const auto found = index.find(key);
+  return found == index.end() ? kNone : found->second;
 }
 
 }  // namespace
@@ -207,10 +219,16 @@ const RingId* Session::ring_of_orphan() const {
 }
 
 std::optional<Mark> Session::mark() const {
-  if (unattached()) return Mark{id, generation, {}};
+  if (unattached() || standing == Standing(Failed{true})) return Mark{id, generation, {}};
   const RingId* ring = ring_of_orphan();
   if (!ring) return std::nullopt;
   return Mark{id, generation, *ring};
+}
+
+std::string_view Session::agent() const {
+  if (uid < kFirstUidOfAgents) return {};
+  return std::string_view(program).substr(
+      0, std::min(program.find(base::kAgentSeparator), base::kAgentNameBytesMax));
 }
 
 bool Session::is_in(std::uint32_t group) const {
@@ -265,15 +283,16 @@ std::optional<SessionId> SessionTable::house_of(const Processor& daemon) const {
 }
 
 const std::set<SessionId>& SessionTable::of_user(base::NodeId node, std::uint32_t uid) const {
-  static const std::set<SessionId> kNone;
-  const auto at = per_user_.find({node, uid});
-  return at == per_user_.end() ? kNone : at->second;
+  return sessions_at(per_user_, {node, uid});
+}
+
+const std::set<SessionId>& SessionTable::failures_of_user(base::NodeId node,
+                                                          std::uint32_t uid) const {
+  return sessions_at(failures_per_user_, {node, uid});
 }
 
 const std::set<SessionId>& SessionTable::left_with_chosen_lease(const Processor& at) const {
-  static const std::set<SessionId> kNone;
-  const auto found = left_with_chosen_lease_.find(at);
-  return found == left_with_chosen_lease_.end() ? kNone : found->second;
+  return sessions_at(left_with_chosen_lease_, at);
 }
 
 base::Duration SessionTable::longest_lease() const {
@@ -313,6 +332,13 @@ void SessionTable::attach(SessionId id, const Processor& at, Generation generati
 void SessionTable::raise_generation(SessionId id) {
   edit(id, [](Session& session) {
     session.generation = Generation{base::value(session.generation) + 1};
+  });
+}
+
+void SessionTable::end_wait_of_failure(SessionId id) {
+  edit(id, [](Session& session) {
+    session.standing = Failed{};
+    session.lease_state = {};
   });
 }
 
@@ -433,7 +459,7 @@ SessionTable SessionTable::deserialize(base::ByteReader& in, const SessionLimits
     table.count_open(daemon, OpenNumber{in.u64()});
   }
   const std::size_t most = with_groups ? limits.sessions_max_with_slots : limits.sessions_max;
-  std::uint32_t sessions = in.count32(static_cast<std::uint32_t>(most + kHousesMax));
+  std::uint32_t sessions = in.u32();  // Only the size of the table limits the failures.
   for (std::uint32_t i = 0; i < sessions && !in.failed(); ++i) {
     Session session = read_session(in, limits, with_groups);
     SessionId last = table.sessions_.empty() ? SessionId{0} : table.sessions_.rbegin()->first;
@@ -443,7 +469,7 @@ SessionTable SessionTable::deserialize(base::ByteReader& in, const SessionLimits
       table.add(std::move(session));
     }
   }
-  if (table.of_clients() > most) in.fail();
+  if (table.of_clients() > most || table.houses_.size() > kHousesMax) in.fail();
   return table;
 }
 
@@ -483,8 +509,9 @@ void SessionTable::enter(Session& session) {
   if (session.house()) {
     houses_.insert(session.id);
   } else {
-    per_user_[{session.at.node, session.uid}].insert(session.id);
+    by_user(session)[{session.at.node, session.uid}].insert(session.id);
   }
+  if (session.is_failure()) ++failures_;
   if (session.orphaned()) orphans_.insert(session.id);
   if (session.dead()) dead_.insert(session.id);
   if (session.bequeathed()) bequeathed_.insert(session.id);
@@ -500,10 +527,11 @@ void SessionTable::enter(Session& session) {
 void SessionTable::withdraw(const Session& session) {
   digest_ -= digest_of(session);
   if (houses_.erase(session.id) == 0) {
-    auto user = per_user_.find({session.at.node, session.uid});
+    auto user = by_user(session).find({session.at.node, session.uid});
     user->second.erase(session.id);
-    if (user->second.empty()) per_user_.erase(user);
+    if (user->second.empty()) by_user(session).erase(user);
   }
+  if (session.is_failure()) --failures_;
   bequeathed_.erase(session.id);
   const auto lease = counts_by_lease_.find(session.lease_state.length);
   if (--lease->second == 0) counts_by_lease_.erase(lease);

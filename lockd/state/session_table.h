@@ -9,6 +9,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <string_view>
 #include <tuple>
 #include <utility>
 #include <variant>
@@ -130,8 +131,18 @@ struct Unattached {
 // Session::at, the departures and returns of that node's daemons do not affect it.
 constexpr base::Incarnation kNoDaemon{~std::uint64_t{0}};
 
-using Standing =
-    std::variant<Attached, Orphaned, Dead, Bequeathed, BequeathedOrphan, AwaitsNode, Unattached>;
+// A failure, which owns retained locks and also has no daemon [safety rule 101].
+struct Failed {
+  bool waits = false;  // It waits for the EXPIRE of its mark [safety rule 103].
+
+  friend bool operator==(const Failed&, const Failed&) = default;
+};
+
+// This number identifies a failure even while its last locks are being freed.
+constexpr OpenNumber kNumberOfFailures{~std::uint64_t{0}};
+
+using Standing = std::variant<Attached, Orphaned, Dead, Bequeathed, BequeathedOrphan, AwaitsNode,
+                              Unattached, Failed>;
 
 // The administrator who has revoked a session.
 struct Revocation {
@@ -183,6 +194,12 @@ struct Session {
   bool dead() const { return std::holds_alternative<Dead>(standing); }
   bool bequeathed() const { return std::holds_alternative<Bequeathed>(standing); }
   bool awaits_node() const { return std::holds_alternative<AwaitsNode>(standing); }
+  bool failed() const { return std::holds_alternative<Failed>(standing); }
+  bool is_failure() const { return number == kNumberOfFailures; }
+  bool has_daemon() const { return at.incarnation != kNoDaemon; }
+
+  // The name of its agent or HTTP caller. It is empty for a program that runs on a node.
+  std::string_view agent() const;
 
   // Whether it has ended in a way that turns its persistent locks into orphans.
   bool leaves_orphans() const {
@@ -191,14 +208,14 @@ struct Session {
 
   // Nobody speaks for it any more, or ever will.
   bool ended() const {
-    return dead() || bequeathed() || awaits_node() ||
+    return dead() || bequeathed() || awaits_node() || failed() ||
            std::holds_alternative<BequeathedOrphan>(standing);
   }
 
   // The ring that its node was missed in. Null if nobody waits for it.
   const RingId* ring_of_orphan() const;
 
-  // The name of its wait, if it is orphaned or unattached.
+  // The name of its wait, if it has one.
   std::optional<Mark> mark() const;
 
   // A daemon's own, which no OPEN made: its locks are the rights that its node keeps.
@@ -248,11 +265,12 @@ class SessionTable {
   // Of all lives of all daemons.
   const std::set<SessionId>& houses() const { return houses_; }
 
-  // Without the houses.
-  std::size_t of_clients() const { return sessions_.size() - houses_.size(); }
+  // Without the houses and the failures.
+  std::size_t of_clients() const { return sessions_.size() - houses_.size() - failures_; }
 
   // Those of a user at a node; uids of machines are unrelated.
   const std::set<SessionId>& of_user(base::NodeId node, std::uint32_t uid) const;
+  const std::set<SessionId>& failures_of_user(base::NodeId node, std::uint32_t uid) const;
 
   // Whether an orphan or a dead one is left that this daemon served last. Sessions that have chosen
   // their lease do not count there, and are listed instead.
@@ -269,6 +287,7 @@ class SessionTable {
   void add(Session session);
   void attach(SessionId id, const Processor& at, Generation generation);
   void raise_generation(SessionId id);
+  void end_wait_of_failure(SessionId id);
   void orphan(SessionId id, const RingId& ring);
   void evict(SessionId id, const RingId& ring);  // An orphan keeps the mark that it has.
   void kill(SessionId id, dlm::Ending how);
@@ -305,6 +324,8 @@ class SessionTable {
   void deserialize_lease_states(base::ByteReader& in);
 
  private:
+  using ByUser = std::map<std::pair<base::NodeId, std::uint32_t>, std::set<SessionId>>;
+
   struct Daemon {
     base::Incarnation incarnation{};
     OpenNumber highest{};
@@ -314,6 +335,9 @@ class SessionTable {
   template <typename Change>
   void edit(SessionId id, Change change);
 
+  ByUser& by_user(const Session& session) {
+    return session.is_failure() ? failures_per_user_ : per_user_;
+  }
   void forget_replies(Session& session);
   void enter(Session& session);
   void withdraw(const Session& session);
@@ -329,7 +353,9 @@ class SessionTable {
   std::set<SessionId> bequeathed_;
   std::set<SessionId> houses_;
   std::set<std::tuple<Processor, OpenNumber, SessionId>> opened_;
-  std::map<std::pair<base::NodeId, std::uint32_t>, std::set<SessionId>> per_user_;
+  ByUser per_user_;
+  ByUser failures_per_user_;
+  std::size_t failures_ = 0;
   std::map<Processor, std::size_t> left_;  // How many orphans and dead ones.
   std::map<Processor, std::set<SessionId>> left_with_chosen_lease_;
   std::map<base::Duration, std::size_t> counts_by_lease_;

@@ -48,7 +48,8 @@ State::State(const StateLimits& limits)
 
 void State::apply(Processor origin, const Command& command, Effects& effects) {
   begin_step();
-  locks_.set_second(command.second);
+  second_ = command.second;
+  locks_.set_second(second_);
   if (has(feature::shares)) locks_.allow_looks(looks_of_command());
   if (const auto* publish = std::get_if<Publish>(&command.body)) {
     for (const Publish::Right& right : publish->rights) work_.rights += 2 + right.holds.size();
@@ -116,6 +117,7 @@ void State::apply_departures(const RingId& ring, std::span<const Departure> depa
       sessions_.orphan(id, departure.ring);
       const Session& session = *sessions_.find(id);
       effects.push_back(BecameOrphan{departure.processor, *session.mark()});
+      note_unreported_grants(session);
       if (session.house()) {
         work_.rights += locks_.count_of(id);
         strand_rights(id, effects);
@@ -206,6 +208,7 @@ Resumed::Outcome State::resume_session(const Step& step, const Resume& resume) {
       MUTANT("state_resume_keeps_generation") ? session->generation : resume.generation;
   const Processor before = session->at;
   sessions_.attach(session->id, step.origin, generation);
+  if (!MUTANT("retention_resume_keeps_suspicion")) failures_.remove_suspect(session->id);
   raise_to_node_lease(*session);
   results_.on_resume(*session);
   return_to_lockspaces(session->id, before, step.effects);
@@ -218,6 +221,7 @@ void State::on(const Step& step, const Detached& detached) {
   if (!session || !session->attached() || session->at != step.origin) return;
   sessions_.orphan(session->id, step.ring);
   step.effects.push_back(BecameOrphan{session->at, *session->mark()});
+  note_unreported_grants(*session);
   if (MUTANT("state_detached_frees_at_once")) on(step, Expire{*session->mark()});
 }
 
@@ -230,6 +234,7 @@ void State::on(const Step& step, const Close& close) {
   }
   const Session* session = living(close.session, close.generation);
   if (!session || session->at != step.origin) return;
+  note_close(*session, close.cause);
   end_session(*session, SessionEnded::Reason::closed, dlm::Ending::closed, step.effects);
   free_some(close.session, limits_.purge_step, step.effects);
 }
@@ -237,6 +242,8 @@ void State::on(const Step& step, const Close& close) {
 void State::on(const Step& step, const Expire& expire) {
   const Session* session = sessions_.find(expire.mark.session);
   if (!session || !hits(expire.mark, *session)) return;
+  if (session->failed()) return end_wait_of_failure(session->id, step.effects);
+  note_expiry(*session);
   end_session(*session, SessionEnded::Reason::expired, ending_at_expiry(*session), step.effects);
 }
 
@@ -246,6 +253,7 @@ void State::end_session(const Session& session, SessionEnded::Reason reason, dlm
   if (session.unattached()) effects.emplace_back(HttpChanged{{}, session.id});
   end_at_barriers(session, effects);
   results_.remove(session.id);
+  complete_failures_of(session.id, effects);
   const bool leaves_nothing =
       session.lease_state.revoked && !MUTANT("revoked_session_leaves_orphans");
   sessions_.kill(session.id, leaves_nothing ? dlm::Ending::purged : how);
@@ -270,8 +278,11 @@ void State::on(const Step& step, const Purge&) {
 void State::begin_membership(const MemberSet& set,
                              std::span<const std::pair<base::NodeId, Format>> reads) {
   Membership membership = membership_.value_or(Membership{});
+  const bool is_new_table = !membership_;
   membership.begin(set, reads);
   set_membership(std::move(membership));
+  if (is_new_table) close_retaining_lockspaces();
+  forget_stops_of_former_members();
 }
 
 void State::on(const Step&, const ChangeMembers& change) {
@@ -291,6 +302,7 @@ void State::set_membership(Membership membership) {
 void State::follow_format() {
   dlm::Limits limits = limits_.locks;
   if (has(feature::shares)) limits.lockspaces = limits.resources;
+  limits.locks_per_session = locks_per_session();
   locks_.set_limits(limits);
   barriers_.set_shares(has(feature::shares));
   lockspaces_.set_digest_of_each_user(has(feature::bounded_steps));
@@ -310,7 +322,10 @@ const Session* State::living(SessionId id, Generation generation) const {
 
 bool State::admit(const Step& step, const Request& request) {
   std::optional<Reply> instead = reply_instead(step, request);
-  if (!instead) return true;
+  if (!instead) {
+    failures_.remove_suspect(request.session);
+    return true;
+  }
   step.effects.push_back(Replied{step.origin, request.session, request.generation, *instead});
   return false;
 }
@@ -341,7 +356,8 @@ std::size_t State::free_some(SessionId id, std::size_t budget, Effects& effects)
   const dlm::Ending how =
       id == kNobody ? dlm::Ending::purged : std::get<Dead>(session->standing).how;
   const std::size_t orphans_before = locks_.orphans_of(id);
-  const bool all = locks_.release_some(id, how, budget, changes_);
+  const bool all =
+      locks_.release_some(id, how, budget, changes_, retainer_at_end(session, effects));
   const std::size_t used = changes_.size() - before;
   std::size_t without_effect =
       how == dlm::Ending::closed ? locks_.orphans_of(id) - orphans_before : 0;
@@ -352,6 +368,8 @@ std::size_t State::free_some(SessionId id, std::size_t budget, Effects& effects)
   }
   settle(before, effects);
   if (all && id != kNobody) {
+    failures_.remove_suspect(id);
+    complete_failures_of(id, effects);
     if (locks_.count_of(id) > 0) {
       sessions_.bequeath(id);
     } else {
@@ -419,6 +437,12 @@ StateCounts State::counts() const {
   counts.locks -= counts.rights;
   counts.resources -= locks_.resources_of_rights();
   counts.waiting = locks_.waiters();
+  for (const base::RetainingLockspace& mark : retaining()) {
+    const auto cold = cold_failure_of(base::bytes_of(mark.name));
+    const std::size_t gates = cold ? locks_.count_of(*cold) : 0;
+    counts.locks -= gates;
+    counts.waiting -= gates;
+  }
   counts.barriers = barriers_.barriers();
   counts.outcomes = barriers_.outcomes();
   return counts;
@@ -427,7 +451,7 @@ StateCounts State::counts() const {
 std::uint64_t State::digest() const {
   std::uint64_t digest =
       dlm::mix(locks_.digest(), sessions_.digest() + results_.digest() + http_.digest());
-  digest = dlm::mix(digest, lockspaces_.digest() + boots_.digest());
+  digest = dlm::mix(digest, lockspaces_.digest() + boots_.digest() + failures_.digest());
   digest = dlm::mix(digest, barriers_.digest());
   digest = dlm::mix(digest, static_cast<std::uint64_t>(longest_lease_.count()));
   if (!holds_.all().empty()) digest = dlm::mix(digest, holds_.digest());

@@ -26,6 +26,7 @@
 #include "lockd/members/membership.h"
 #include "lockd/state/command.h"
 #include "lockd/state/effects.h"
+#include "lockd/state/failures.h"
 #include "lockd/state/http_sessions.h"
 #include "lockd/state/lease_terms.h"
 #include "lockd/state/lockspace_table.h"
@@ -221,6 +222,28 @@ class State {
 
   const StoredResults& stored_results() const { return results_; }
 
+  // The marks of the retaining lockspaces. A mark is in effect once its lockspace has no cached
+  // locks [safety rule 100].
+  std::span<const base::RetainingLockspace> retaining() const;
+  const base::RetainingLockspace* find_retaining(base::Bytes lockspace) const;
+  bool is_in_retaining_lockspace(dlm::LockName name) const;
+  bool has_cached_locks_in(const std::string& lockspace) const;
+
+  // The failure must exist.
+  base::FailureStage stage_of(SessionId id) const;
+  const Failures& failures() const { return failures_; }
+
+  // The failure that keeps this lockspace closed after a cold start, if there is one.
+  std::optional<SessionId> cold_failure_of(base::Bytes lockspace) const;
+
+  // Whether the user of this session has room for another failure.
+  bool lets_fail(const Session& session) const;
+
+  bool is_present(base::NodeId node) const { return boots_.is_present(node); }
+
+  // The limit in the current cluster format.
+  std::size_t locks_per_session() const;
+
   // The last that were found here, newest last: for people. Not part of the state: who has loaded a
   // snapshot knows those that came after.
   const std::deque<SeenDeadlock>& deadlocks() const { return deadlocks_; }
@@ -338,10 +361,39 @@ class State {
   Status operate_http(const Session& session, const OperateHttp& command, Effects& effects);
   Status lock_http(const Session& session, const OperateHttp& command, Effects& effects);
   Status keep_http(const Session& session, const HttpOperation& operation, Effects& effects);
-  Status release_http(const Session& session, RequestId lock, Effects& effects);
+  Status release_http(const Session& session, RequestId lock, bool lost, Effects& effects);
   void end_http_request(const Session& session, RequestId lock, Status why, Effects& effects);
   void settle_http(const Session& session, const dlm::Effect& change, Effects& effects);
   bool has_consistent_http_sessions() const;
+
+  // Which locks are retained: retention.cc.
+  void on(const Step& step, const NodeStopping& stopping);
+  void forget_stops_of_former_members();
+  void note_unreported_grants(const Session& session);
+  void note_conversion(const Session& session);
+  void note_loss(const Session& session, Loss loss);
+  void note_close(const Session& session, Close::Cause cause);
+  void note_expiry(const Session& session);
+  dlm::Retainer retainer_at_end(const Session* holder, Effects& effects);
+  dlm::Retainer retainer_at_release(const Session& holder, const dlm::Release& release, bool lost,
+                                    Effects& effects);
+  dlm::Retainer retainer_of(const Session& holder, const Suspect& suspect, Effects& effects);
+  SessionId add_failure(const Session& holder, const Failure& failure, bool waits);
+  bool has_consistent_failures() const;
+
+  // How failures end: recovery.cc.
+  void on(const Step& step, const Recover& recover);
+  void on(const Step& step, const ConfirmFencing& confirm);
+  bool may_have_been_fenced(const Session& session) const;
+  void end_wait_of_failure(SessionId id, Effects& effects);
+  void declare_harmless(const Step& step, SessionId by, SessionId id, FailureChanged::Kind proof);
+  void advance_failure(SessionId id, bool harmless, Effects& effects);
+  void complete_failures_of(SessionId holder, Effects& effects);
+  void end_failure_if_done(SessionId id, Effects& effects);
+  void end_failure(SessionId id, SessionId by, Effects& effects);
+  void adopt_retained(const Step& step, const Acquire& acquire);
+  void close_retaining_lockspaces();
+  bool put_gate(SessionId failure, const dlm::ResourceName& name);  // It is false at a limit.
 
   // Rights of nodes: rights.cc.
   void on(const Step& step, const Publish& publish);
@@ -350,7 +402,12 @@ class State {
 
   // Asks the lock table for a new lock. If a limit or a cold start prevents that, changes_ stays
   // empty.
-  Status acquire_new(const Session& session, const dlm::Acquire& acquire);
+  Status acquire_new(const Session& session, dlm::Acquire acquire);
+
+  // After a cold start, makes sure that a request for this resource will wait. Returns the refusal
+  // if the request cannot wait, or if its user has too many failures.
+  std::optional<Status> hold_back(const Session& session, const dlm::ResourceName& name,
+                                  dlm::LockFlags flags, bool recovers);
 
   // Remembers and tells the reply.
   void answer(const Step& step, const Request& request, const Reply& reply);
@@ -457,6 +514,7 @@ class State {
   StoredResults results_;
   HttpSessions http_;
   NodeBoots boots_;
+  Failures failures_;
   std::optional<RingId> cold_;
 
   // What ended sessions have left in these lockspaces is being freed.
@@ -470,6 +528,7 @@ class State {
 
   // What the current command has changed in the lock table.
   dlm::Effects changes_;
+  std::uint32_t second_ = 0;  // The wall clock of its sender.
 
   // Queries between two commands count into work_ too, so the result is kept apart.
   mutable CommandWork work_;

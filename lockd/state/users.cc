@@ -27,8 +27,21 @@ bool State::lets_lock(const Session& session, std::size_t more) const {
       ++work_.others;
       own += locks_.count_of(id);
     }
+    for (const SessionId id : sessions_.failures_of_user(session.at.node, session.uid)) {
+      ++work_.others;
+      own += MUTANT("retention_is_free_of_charge") ? 0 : locks_.count_of(id);
+    }
     return own;
   });
+}
+
+bool State::lets_fail(const Session& session) const {
+  return lets_take(Failures::kFailuresMax, failures_.all().size(), 1, session.uid == kRoot,
+                   [&] { return sessions_.failures_of_user(session.at.node, session.uid).size(); });
+}
+
+std::size_t State::locks_per_session() const {
+  return has(feature::large_sessions) ? limits_.locks.locks : limits_.locks.locks_per_session;
 }
 
 bool State::lets_open(base::NodeId node, std::uint32_t uid) const {

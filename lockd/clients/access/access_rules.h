@@ -16,6 +16,9 @@
 
 namespace lockd {
 
+// lockd-restart takes its lock here, so whoever could block this lockspace could block updates.
+constexpr std::string_view kReservedLockspace = "lockd";
+
 class AccessRules {
  public:
   explicit AccessRules(std::uint32_t uid) : uid_(uid) {}

@@ -11,9 +11,6 @@ namespace protocol = liblock::protocol;
 
 namespace {
 
-// lockd-restart takes its lock here, so whoever could block this lockspace could block updates.
-constexpr std::string_view kReservedLockspace = "lockd";
-
 std::optional<std::string> reservation(const AccessRules& access, const Peer& peer,
                                        std::string_view lockspace) {
   if (lockspace != kReservedLockspace || access.is_owner(peer) || MUTANT("user_blocks_restarts"))

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "base/fixed_phrases.h"
+#include "lockd/clients/access/access_rules.h"
 #include "lockd/replica/member_advice.h"
 
 namespace lockd {
@@ -100,6 +101,41 @@ protocol::ChangeAnswer MemberRequests::answer(Instant now, const Peer& peer,
   wish.token_floor = request.above;
   if (request.from != 0) wish.from = request.from;
   return carry_out(now, peer, std::move(wish), request.query, request.only_try);
+}
+
+protocol::ChangeAnswer MemberRequests::answer(Instant now, const Peer& peer,
+                                              const protocol::SetRetention& request) {
+  const std::string& name = request.lockspace.name;
+  const State* table = replica_.table();
+  const auto refuse = [&](const char* why) {
+    return protocol::ChangeAnswer{request.query, ChangeOutcome::refused, 0, why};
+  };
+  if (!is_administrator(peer))
+    return refuse(
+        "only root and the user that runs lockd may change which lockspaces retain locks");
+  if (name == kReservedLockspace)
+    return refuse(
+        "the lockspace \"lockd\" coordinates restarts and cannot retain locks; name another one");
+  const auto is_in_lockspace = [&](const auto& failure) {
+    return failure.second.lockspace == name;
+  };
+  if (!request.retains && table != nullptr &&
+      table->find_retaining(base::bytes_of(name)) != nullptr &&
+      std::ranges::any_of(table->failures().all(), is_in_lockspace))
+    return refuse("the lockspace has failures that are not recovered; see lockctl failures");
+
+  MemberWish wish;
+  wish.kind = request.retains ? MemberWish::Kind::retain : MemberWish::Kind::stop_retaining;
+  wish.lockspace = request.lockspace;
+  if (request.from != 0) wish.from = request.from;
+  protocol::ChangeAnswer answer =
+      carry_out(now, peer, std::move(wish), request.query, request.only_try);
+  if (answer.outcome == ChangeOutcome::done && request.retains &&
+      table->has_cached_locks_in(name)) {
+    answer.outcome = ChangeOutcome::under_way;
+    answer.text = "the nodes are giving up their cached locks";
+  }
+  return answer;
 }
 
 protocol::AdminAnswer MemberRequests::answer(Instant now, const Peer& peer,

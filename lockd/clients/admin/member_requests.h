@@ -59,6 +59,8 @@ class MemberRequests {
                                          const liblock::protocol::ChangeBan& change);
   liblock::protocol::ChangeAnswer answer(Instant now, const Peer& peer,
                                          const liblock::protocol::RaiseTokens& request);
+  liblock::protocol::ChangeAnswer answer(Instant now, const Peer& peer,
+                                         const liblock::protocol::SetRetention& request);
   liblock::protocol::AdminAnswer answer(Instant now, const Peer& peer,
                                         const liblock::protocol::AdminCall& call) const;
 

@@ -144,6 +144,10 @@ void Requests::on(Instant now, ConnectionId id, const protocol::Acquire& acquire
   if ((acquire.flags & base::lock_flag::any_user) != 0) {
     return answers_.answer(now, *slot, acquire.request, protocol::Answer::invalid);
   }
+  if (acquire.recovers()) {
+    if (const auto why = permissions_.why_no_administrator(id, acquire.lockspace))
+      return deny(now, *slot, acquire.request, *why);
+  }
   base::LockFlags permission = 0;
   if ((acquire.flags & base::lock_flag::adopt_orphan) != 0) {
     const auto why = permissions_.why_no_administrator(id, acquire.lockspace, acquire.resource);
@@ -170,7 +174,7 @@ void Requests::on(Instant now, ConnectionId id, const protocol::Acquire& acquire
 void Requests::on(Instant now, ConnectionId id, const protocol::Release& release) {
   SessionSlot* slot = hear(now, id, release);
   if (slot == nullptr) return;
-  if (!base::legal_release(release.flags)) {
+  if (!base::legal_release(release.flags & ~base::lock_flag::lost)) {
     return answers_.answer(now, *slot, release.request, protocol::Answer::invalid);
   }
   const base::LockFlags writes = base::lock_flag::value_block | base::lock_flag::invalidate_value;
@@ -296,6 +300,22 @@ void Requests::on(Instant now, ConnectionId id, const protocol::Revoke& revoke) 
   if (slot == nullptr) return;
   if (const auto why = permissions_.why_no_owner(id)) return deny(now, *slot, revoke.request, *why);
   take(now, *slot, revoke);
+}
+
+void Requests::on(Instant now, ConnectionId id, const protocol::Recover& recover) {
+  SessionSlot* slot = hear(now, id, recover);
+  if (slot == nullptr) return;
+  if (const auto why = permissions_.why_no_administrator(id, recover.lockspace))
+    return deny(now, *slot, recover.request, *why);
+  take(now, *slot, recover);
+}
+
+void Requests::on(Instant now, ConnectionId id, const protocol::ConfirmFencing& confirm) {
+  SessionSlot* slot = hear(now, id, confirm);
+  if (slot == nullptr) return;
+  if (const auto why = permissions_.why_no_owner(id))
+    return deny(now, *slot, confirm.request, *why);
+  take(now, *slot, confirm);
 }
 
 // The session was resumed before the client could ask. PUBLISH adds no lock to it after that, so

@@ -68,6 +68,8 @@ class Requests {
   void on(Instant now, ConnectionId id, const liblock::protocol::LeaveLockspace& leave);
   void on(Instant now, ConnectionId id, const liblock::protocol::SetPermissions& change);
   void on(Instant now, ConnectionId id, const liblock::protocol::Revoke& revoke);
+  void on(Instant now, ConnectionId id, const liblock::protocol::Recover& recover);
+  void on(Instant now, ConnectionId id, const liblock::protocol::ConfirmFencing& confirm);
   void on(Instant now, ConnectionId id, const liblock::protocol::ConfirmHold& confirm);
 
   // What the caller must do after an outcome: nothing, close the session, or report the state of an

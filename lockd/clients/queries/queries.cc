@@ -236,6 +236,18 @@ protocol::Deadlock Queries::describe(const dlm::Deadlock& deadlock) const {
   return {deadlock.request, steps_of(deadlock)};
 }
 
+protocol::Ranges Queries::answer(const Reader& reader, const protocol::RangesQuery& query) const {
+  protocol::Ranges ranges{query.query};
+  const State* table = replica_.last_table();
+  for (const protocol::LockId& id : query.locks) {
+    protocol::LockRanges& shown = ranges.locks.emplace_back();
+    const auto lock = table != nullptr ? table->find_lock(id.session, id.lock) : std::nullopt;
+    if (lock && reader.may_see(base::text_of(lock->on.lockspace), base::text_of(lock->on.resource)))
+      shown = {true, lock->range, lock->wanted_range};
+  }
+  return ranges;
+}
+
 protocol::DeadlockAnswer Queries::answer(const Reader& reader,
                                          const protocol::DeadlockQuery& query) const {
   protocol::DeadlockAnswer answer;

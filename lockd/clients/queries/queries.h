@@ -13,6 +13,7 @@
 #include "liblock/protocol/messages.h"
 #include "lockd/clients/access/access_rules.h"
 #include "lockd/clients/queries/lease_queries.h"
+#include "lockd/clients/queries/retention_queries.h"
 #include "lockd/clients/queries/ring_queries.h"
 #include "lockd/replica/replica.h"
 
@@ -67,6 +68,16 @@ class Queries {
                                            const liblock::protocol::LockspacesQuery& query) const;
   liblock::protocol::BarriersPage answer(const Reader& reader,
                                          const liblock::protocol::BarriersQuery& query) const;
+  liblock::protocol::Ranges answer(const Reader& reader,
+                                   const liblock::protocol::RangesQuery& query) const;
+  liblock::protocol::Retention answer(const Reader& reader,
+                                      const liblock::protocol::RetentionQuery& query) const {
+    return lockd::answer(replica_, reader, config_.clock_set(), query);
+  }
+  liblock::protocol::RetainedLocks answer(
+      const Reader& reader, const liblock::protocol::RetainedLocksQuery& query) const {
+    return lockd::answer(replica_, reader, query);
+  }
 
   liblock::protocol::Status answer(Instant now, const liblock::protocol::StatusQuery& query) const;
   liblock::protocol::Meters answer(Instant now, const liblock::protocol::MetersQuery& query) const;

@@ -1,0 +1,98 @@
+#include "lockd/clients/queries/retention_queries.h"
+
+#include <cstddef>
+#include <string>
+#include <vector>
+
+namespace lockd {
+
+namespace protocol = liblock::protocol;
+
+namespace {
+
+// One answer skips at most this many failures of other lockspaces.
+constexpr std::size_t kFailuresVisitedMax = 4096;
+
+protocol::Presence presence_of(const State& table, const Failure& failure, const Session& session) {
+  if (failure.holder == kNobody || !session.agent().empty()) return protocol::Presence::unknown;
+  if (table.is_present(session.at.node)) return protocol::Presence::present;
+  return table.failures().stopped().contains(session.at.node) ? protocol::Presence::stopped
+                                                              : protocol::Presence::absent;
+}
+
+protocol::FailureInfo describe_failure(const State& table, SessionId id, std::int32_t clock_set) {
+  const Failure& failure = *table.failures().find(id);
+  const Session& session = *table.find(id);
+  return {.id = id,
+          .lockspace = failure.lockspace,
+          .cause = failure.cause,
+          .stage = table.stage_of(id),
+          .harmless = failure.harmless,
+          .since = failure.since == 0 ? 0 : failure.since + static_cast<std::uint32_t>(clock_set),
+          .locks = static_cast<std::uint32_t>(table.locks().orphans_of(id)),
+          .holder = failure.holder,
+          .node = session.at.node,
+          .agent = std::string(session.agent()),
+          .presence = presence_of(table, failure, session),
+          .uid = session.uid,
+          .pid = session.pid,
+          .label = base::label_of_session(session.uid, session.program)};
+}
+
+// A ticket or an id above the recorded ceiling could be drawn again after a cold start.
+const State* reportable_table(const Replica& replica) {
+  return replica.table() != nullptr && replica.tokens_reserved() ? replica.table() : nullptr;
+}
+
+}  // namespace
+
+protocol::Retention answer(const Replica& replica, const Reader& reader, std::int32_t clock_set,
+                           const protocol::RetentionQuery& query) {
+  const auto is_shown = [&](const std::string& lockspace) {
+    return (query.lockspace.empty() || query.lockspace == lockspace) &&
+           reader.may_see(lockspace, {});
+  };
+  const State* table = reportable_table(replica);
+  protocol::Retention page{query.query, table != nullptr};
+  if (const MemberSetPtr set = replica.member_set()) {
+    for (const base::RetainingLockspace& mark : set->settings.retaining) {
+      if (is_shown(mark.name))
+        page.marks.push_back({mark, table != nullptr && !table->has_cached_locks_in(mark.name)});
+    }
+  }
+  if (table == nullptr) return page;
+  page.ticket = table->next_token();
+  const auto& failures = table->failures().all();
+  std::size_t visited = 0;
+  for (auto at = failures.upper_bound(query.after); at != failures.end(); ++at) {
+    if (page.failures.size() == protocol::kFailuresPerPage || ++visited > kFailuresVisitedMax) {
+      page.next = std::prev(at)->first;
+      break;
+    }
+    if (is_shown(at->second.lockspace))
+      page.failures.push_back(describe_failure(*table, at->first, clock_set));
+  }
+  return page;
+}
+
+protocol::RetainedLocks answer(const Replica& replica, const Reader& reader,
+                               const protocol::RetainedLocksQuery& query) {
+  const State* table = reportable_table(replica);
+  const Failure* failure = table != nullptr ? table->failures().find(query.failure) : nullptr;
+  protocol::RetainedLocks page{query.query, table != nullptr, failure != nullptr};
+  if (failure == nullptr) return page;
+
+  // The id of a retained lock is its token.
+  const std::vector<dlm::LockView> locks =
+      table->locks().orphans_in(query.failure, base::bytes_of(failure->lockspace),
+                                Token{base::value(query.after)}, protocol::kRetainedLocksPerPage);
+  for (const dlm::LockView& lock : locks) {
+    const std::string resource = base::text_of(lock.on.resource);
+    if (reader.may_see(failure->lockspace, resource))
+      page.locks.push_back({lock.lock.acquired_by, resource, lock.mode, lock.range});
+  }
+  if (locks.size() == protocol::kRetainedLocksPerPage) page.next = locks.back().lock.acquired_by;
+  return page;
+}
+
+}  // namespace lockd

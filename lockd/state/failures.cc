@@ -1,0 +1,131 @@
+#include "lockd/state/failures.h"
+
+#include "base/check.h"
+#include "base/fields.h"
+#include "base/hash.h"
+#include "dlm/slots.h"
+#include "evs/config.h"
+
+namespace lockd {
+namespace {
+
+using base::SessionId;
+
+template <typename Record>
+base::Buffer bytes_of_record(SessionId id, const Record& record) {
+  base::Buffer bytes;
+  base::FieldWriter out(bytes, base::Counts::one_byte);
+  out("id", id);
+  out("record", record);
+  return bytes;
+}
+
+template <typename Record>
+std::uint64_t digest_of_record(SessionId id, const Record& record) {
+  return base::hash_bytes(0, bytes_of_record(id, record));
+}
+
+template <typename Record>
+void write_records(base::ByteWriter& out, const std::map<SessionId, Record>& records) {
+  out.u32(static_cast<std::uint32_t>(records.size()));
+  for (const auto& [id, record] : records) out.bytes16(bytes_of_record(id, record));
+}
+
+template <typename Record>
+std::map<SessionId, Record> read_records(base::ByteReader& in) {
+  std::map<SessionId, Record> records;
+  for (std::uint32_t left = in.u32(); left > 0 && !in.failed(); --left) {
+    base::FieldReader fields(in.bytes16(), base::Counts::one_byte);
+    SessionId id{};
+    Record record;
+    fields("id", id);
+    fields("record", record);
+    if (!fields.finish() || (!records.empty() && id <= records.rbegin()->first)) in.fail();
+    if (!in.failed()) records.emplace(id, record);
+  }
+  return records;
+}
+
+}  // namespace
+
+const Failure* Failures::find(SessionId id) const {
+  const auto found = failures_.find(id);
+  return found == failures_.end() ? nullptr : &found->second;
+}
+
+std::optional<SessionId> Failures::find_open(SessionId holder, const std::string& lockspace) const {
+  const auto found = open_.find({holder, lockspace});
+  return found == open_.end() ? std::nullopt : std::optional(found->second);
+}
+
+void Failures::put(SessionId id, const Failure& failure) {
+  remove(id);
+  digest_ += digest_of_record(id, failure);
+  if (failure.open) open_[{failure.holder, failure.lockspace}] = id;
+  failures_.emplace(id, failure);
+}
+
+void Failures::remove(SessionId id) {
+  const auto removed = failures_.extract(id);
+  if (!removed) return;
+  const Failure& failure = removed.mapped();
+  digest_ -= digest_of_record(id, failure);
+  if (failure.open) open_.erase({failure.holder, failure.lockspace});
+}
+
+std::vector<SessionId> Failures::close_all_of(SessionId holder) {
+  std::vector<SessionId> closed;
+  for (auto at = open_.lower_bound({holder, {}}); at != open_.end() && at->first.first == holder;) {
+    const SessionId id = (at++)->second;
+    Failure failure = failures_.at(id);
+    failure.open = false;
+    put(id, failure);
+    closed.push_back(id);
+  }
+  return closed;
+}
+
+Suspect Failures::suspect(SessionId id) const {
+  const auto found = suspects_.find(id);
+  return found == suspects_.end() ? Suspect{} : found->second;
+}
+
+void Failures::put(SessionId id, const Suspect& suspect) {
+  remove_suspect(id);
+  digest_ += digest_of_record(id, suspect);
+  suspects_.emplace(id, suspect);
+}
+
+void Failures::remove_suspect(SessionId id) {
+  if (const auto removed = suspects_.extract(id)) digest_ -= digest_of_record(id, removed.mapped());
+}
+
+void Failures::set_stopped(base::NodeId node, bool stopped) {
+  const std::uint64_t term = dlm::mix(1, base::value(node));
+  if (stopped && stopped_.insert(node).second) digest_ += term;
+  if (!stopped && stopped_.erase(node) > 0) digest_ -= term;
+}
+
+void Failures::serialize(base::ByteWriter& out) const {
+  write_records(out, failures_);
+  write_records(out, suspects_);
+  out.u8(static_cast<std::uint8_t>(stopped_.size()));
+  for (const base::NodeId node : stopped_) out.node(node);
+}
+
+Failures Failures::deserialize(base::ByteReader& in) {
+  Failures table;
+  for (const auto& [id, failure] : read_records<Failure>(in)) {
+    if (failure.open && table.find_open(failure.holder, failure.lockspace)) in.fail();
+    table.put(id, failure);
+  }
+  for (const auto& [id, suspect] : read_records<Suspect>(in)) table.put(id, suspect);
+  for (std::uint32_t left = in.count8(evs::kMembersMax); left > 0; --left) {
+    const base::NodeId node = in.node();
+    if (!table.stopped_.empty() && node <= *table.stopped_.rbegin()) in.fail();
+    table.set_stopped(node, true);
+  }
+  return table;
+}
+
+}  // namespace lockd

@@ -1,0 +1,176 @@
+// The part of lockd/state/state.h that ends failures [safety rules 103 to 106].
+#include <algorithm>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/mutant.h"
+#include "dlm/slots.h"
+#include "lockd/state/state.h"
+
+namespace lockd {
+namespace {
+
+using base::FailureStage;
+
+// The requests that close a lockspace may fill this fraction of the table.
+constexpr std::size_t kTablePartOfGates = 4;
+
+bool ran_on(const Session& session, const ConfirmFencing& machine) {
+  if (MUTANT("retention_agent_counts_as_node") && session.at.node == machine.node) return true;
+  if (session.agent() != machine.agent) return false;
+  return machine.agent.empty() ? session.at.node == machine.node
+                               : base::is_agent_name(machine.agent);
+}
+
+}  // namespace
+
+FailureStage State::stage_of(SessionId id) const {
+  // A repair must see all locks, so it waits until PURGE has moved the last one.
+  const Failure& failure = *failures_.find(id);
+  const bool incomplete = failure.holder == kNobody ? cold_.has_value() : failure.open;
+  if (sessions_.find(id)->mark() || incomplete) return FailureStage::lease;
+  return failure.harmless || MUTANT("retention_needs_no_fencing") ? FailureStage::repair
+                                                                  : FailureStage::fencing;
+}
+
+void State::end_wait_of_failure(SessionId id, Effects& effects) {
+  sessions_.end_wait_of_failure(id);
+  effects.emplace_back(FailureChanged{{}, id, FailureChanged::Kind::waited});
+  advance_failure(id, false, effects);
+}
+
+void State::declare_harmless(const Step& step, SessionId by, SessionId id,
+                             FailureChanged::Kind proof) {
+  if (failures_.find(id)->harmless) return;
+  step.effects.emplace_back(FailureChanged{{}, id, proof, by});
+  advance_failure(id, true, step.effects);
+}
+
+// The locks of an ended holder were all lost at once, so the rest of them can still join.
+void State::advance_failure(SessionId id, bool harmless, Effects& effects) {
+  Failure failure = *failures_.find(id);
+  failure.harmless = failure.harmless || harmless;
+  const Session* holder = sessions_.find(failure.holder);
+  const bool stays_open = harmless && MUTANT("retention_failure_stays_open");
+  if ((holder == nullptr || !holder->ended()) && !stays_open) failure.open = false;
+  failures_.put(id, failure);
+  end_failure_if_done(id, effects);
+}
+
+void State::complete_failures_of(SessionId holder, Effects& effects) {
+  for (const SessionId id : failures_.close_all_of(holder)) end_failure_if_done(id, effects);
+}
+
+void State::end_failure_if_done(SessionId id, Effects& effects) {
+  const auto* mark = find_retaining(base::bytes_of(failures_.find(id)->lockspace));
+  const bool needs_repair = mark != nullptr && mark->repair && !MUTANT("retention_skips_repair");
+  if (stage_of(id) == FailureStage::repair && !needs_repair) end_failure(id, kNobody, effects);
+}
+
+// PURGE frees what is left.
+void State::end_failure(SessionId id, SessionId by, Effects& effects) {
+  effects.emplace_back(FailureChanged{{}, id, FailureChanged::Kind::ended, by});
+  failures_.remove(id);
+  sessions_.kill(id, dlm::Ending::purged);
+}
+
+void State::on(const Step& step, const Recover& recover) {
+  if (!has(feature::retention) || !admit(step, recover.request)) return;
+  const SessionId by = recover.request.session;
+  const Failure* failure = failures_.find(recover.failure);
+  if (failure == nullptr || failure->lockspace != recover.lockspace)
+    return answer(step, recover.request, Status::not_found);
+  if (recover.step != Recover::Step::finish) {
+    declare_harmless(step, by, recover.failure,
+                     recover.step == Recover::Step::tokens_checked
+                         ? FailureChanged::Kind::tokens_checked
+                         : FailureChanged::Kind::holder_stopped);
+  } else if (stage_of(recover.failure) == FailureStage::repair) {
+    end_failure(recover.failure, by, step.effects);
+  } else {
+    return answer(step, recover.request, Status::busy);
+  }
+  answer(step, recover.request, Status::done);
+  on(step, Purge{});
+}
+
+void State::on(const Step& step, const ConfirmFencing& confirm) {
+  if (!has(feature::retention) || !admit(step, confirm.request)) return;
+  if (confirm.ticket > locks_.next_token()) return answer(step, confirm.request, Status::invalid);
+  bool covers_any = false;
+  for (const auto& [id, session] : sessions_.sessions()) {
+    ++work_.others;
+    const Failure* failure = failures_.find(id);
+    const SessionId holder = failure != nullptr ? failure->holder : id;
+    const bool is_older =
+        base::value(holder) < confirm.ticket || MUTANT("retention_ignores_ticket");
+    if (holder == kNobody || !is_older || !ran_on(session, confirm)) continue;
+    if (failure != nullptr) {
+      declare_harmless(step, confirm.request.session, id, FailureChanged::Kind::fenced);
+      covers_any = true;
+    } else if (may_have_been_fenced(session)) {
+      Suspect suspect = failures_.suspect(id);
+      suspect.fenced = covers_any = true;
+      failures_.put(id, suspect);
+    }
+  }
+  answer(step, confirm.request, covers_any ? Status::done : Status::not_found);
+  on(step, Purge{});
+}
+
+// A daemon that orders commands has not been fenced, and neither have its local programs. But the
+// sessions of a fenced agent stay attached until their leases run out.
+bool State::may_have_been_fenced(const Session& session) const {
+  if (session.house() || session.is_failure() || locks_.count_of(session.id) == 0) return false;
+  return session.orphaned() || session.dead() || !session.agent().empty();
+}
+
+void State::adopt_retained(const Step& step, const Acquire& acquire) {
+  const SessionId id = acquire.adopts->failure;
+  const auto lock = find_lock(id, acquire.adopts->lock);
+  const Failure* failure = failures_.find(id);
+  const bool matches = failure != nullptr && failure->lockspace == acquire.lockspace && lock &&
+                       lock->granted && base::text_of(lock->on.resource) == acquire.resource &&
+                       lock->mode == acquire.mode && lock->range == acquire.range;
+  if (!matches) return answer(step, acquire.request, Status::not_found);
+  if (stage_of(id) != FailureStage::repair && !MUTANT("retention_adopted_early"))
+    return answer(step, acquire.request, Status::busy);
+  locks_.adopt({{acquire.request.session, acquire.request.id}, lock->lock, acquire.flags},
+               changes_);
+  answer_with_changes(step, acquire.request);
+  if (locks_.count_of(id) == 0) end_failure(id, acquire.request.session, step.effects);
+}
+
+// ---- After a cold start [safety rule 106] ----
+
+void State::close_retaining_lockspaces() {
+  if (MUTANT("retention_open_after_cold_start")) return;
+  Session nobody;
+  nobody.program = "cold start";
+  for (const base::RetainingLockspace& mark : retaining())
+    add_failure(nobody, {kNobody, mark.name, base::FailureCause::cold_start, 0, true}, false);
+}
+
+std::optional<SessionId> State::cold_failure_of(base::Bytes lockspace) const {
+  if (failures_.all().empty()) return std::nullopt;
+  return failures_.find_open(kNobody, base::text_of(lockspace));
+}
+
+// The request is named after a hash of the resource, so that it can be found without a search of
+// the queue. None is removed before the failure ends, which makes linear probing correct.
+bool State::put_gate(SessionId failure, const dlm::ResourceName& name) {
+  dlm::Acquire gate{{failure, RequestId{dlm::hash_bytes(base::value(failure), name.resource)}},
+                    name};
+  while (const auto other = locks_.find(gate.lock)) {
+    if (std::ranges::equal(other->on.resource, name.resource)) return true;
+    gate.lock.acquired_by = base::part_of(gate.lock.acquired_by, 1);
+  }
+  if (locks_.count_of(failure) >= limits_.locks.locks / kTablePartOfGates) return false;
+  gate.retention = base::lock_flag::gate;
+  dlm::Effects effects;
+  locks_.acquire(gate, effects);
+  return effects.front().kind == dlm::Effect::Kind::queued;
+}
+
+}  // namespace lockd

@@ -1,0 +1,188 @@
+// The part of lockd/state/state.h that decides which locks are retained [safety rules 100 to 103].
+#include <algorithm>
+#include <set>
+#include <string>
+#include <utility>
+
+#include "base/mutant.h"
+#include "lockd/state/state.h"
+
+namespace lockd {
+namespace {
+
+using base::FailureCause;
+
+// Without a loss, the holder has closed its session in an orderly way.
+bool must_retain(const dlm::LockView& lock, const base::RetainingLockspace& mark,
+                 const Suspect& holder) {
+  if (lock.mode == dlm::Mode::nl) return false;
+  if ((lock.flags & base::lock_flag::recovery) != 0 && !MUTANT("retention_forgets_repairer"))
+    return true;
+  if (!holder.loss) return false;
+  const bool unreported = holder.unreported_from && lock.token >= *holder.unreported_from;
+  if (unreported && !MUTANT("retention_keeps_unreported_grant")) return false;
+  if (holder.loss->cause != FailureCause::died) return true;
+
+  // A persistent lock becomes an ordinary orphan, which the next process on that node adopts.
+  const bool writes = !dlm::compatible(lock.mode, dlm::Mode::pr);
+  return mark.dead_writers && writes && (lock.flags & base::lock_flag::persistent) == 0 &&
+         !MUTANT("retention_frees_dead_writer");
+}
+
+}  // namespace
+
+std::span<const base::RetainingLockspace> State::retaining() const {
+  if (!membership_) return {};
+  return membership_->in_force->settings.retaining;
+}
+
+const base::RetainingLockspace* State::find_retaining(base::Bytes lockspace) const {
+  for (const base::RetainingLockspace& mark : retaining()) {
+    if (std::ranges::equal(base::bytes_of(mark.name), lockspace)) return &mark;
+  }
+  return nullptr;
+}
+
+bool State::is_in_retaining_lockspace(dlm::LockName name) const {
+  if (retaining().empty()) return false;
+  const auto lock = locks_.find(name);
+  return lock && find_retaining(lock->on.lockspace) != nullptr;
+}
+
+bool State::has_cached_locks_in(const std::string& lockspace) const {
+  return !MUTANT("retention_in_effect_at_once") &&
+         std::ranges::any_of(sessions_.houses(), [&](SessionId house) {
+           return locks_.holds_in(house, base::bytes_of(lockspace));
+         });
+}
+
+// ---- What is known about holders ----
+
+void State::note_unreported_grants(const Session& session) {
+  if (retaining().empty() || session.house() || locks_.count_of(session.id) == 0) return;
+  Suspect suspect = failures_.suspect(session.id);
+  suspect.unreported_from = Token{locks_.next_token()};
+  failures_.put(session.id, suspect);
+}
+
+// A lock keeps no trace of its earlier grants. So after a conversion, its new token must not make
+// it look as if its program had never held it.
+void State::note_conversion(const Session& session) {
+  if (failures_.suspect(session.id).unreported_from && !MUTANT("retention_frees_converted_lock"))
+    note_unreported_grants(session);
+}
+
+void State::note_loss(const Session& session, Loss loss) {
+  if (!has(feature::retention) || session.house() || locks_.count_of(session.id) == 0) return;
+  if (session.lease_state.revoked) loss.cause = FailureCause::revoked;
+  Suspect suspect = failures_.suspect(session.id);
+  suspect.loss = loss;
+  failures_.put(session.id, suspect);
+}
+
+void State::note_close(const Session& session, Close::Cause cause) {
+  if (cause == Close::Cause::lost || session.lease_state.revoked) {
+    if (!MUTANT("retention_frees_at_close")) note_loss(session, {FailureCause::lost});
+  } else if (cause == Close::Cause::exited) {
+    note_loss(session, {FailureCause::died});
+  }
+}
+
+void State::note_expiry(const Session& session) {
+  if (MUTANT("retention_frees_at_expiry")) return;
+  FailureCause cause = FailureCause::lost;
+  if (session.agent().empty() && failures_.stopped().contains(session.at.node))
+    cause = FailureCause::stopped;
+  if (std::holds_alternative<BequeathedOrphan>(session.standing)) cause = FailureCause::evicted;
+  note_loss(session, {cause, true});
+}
+
+void State::on(const Step& step, const NodeStopping& /*stopping*/) {
+  if (has(feature::retention) && membership_->in_force->find(step.origin.node) != nullptr)
+    failures_.set_stopped(step.origin.node, true);
+}
+
+void State::forget_stops_of_former_members() {
+  for (const base::NodeId node : std::set(failures_.stopped())) {
+    if (membership_->in_force->find(node) == nullptr) failures_.set_stopped(node, false);
+  }
+}
+
+// ---- From holders to failures ----
+
+dlm::Retainer State::retainer_at_end(const Session* holder, Effects& effects) {
+  if (holder == nullptr || holder->house() || holder->is_failure()) return {};
+  return retainer_of(*holder, failures_.suspect(holder->id), effects);
+}
+
+dlm::Retainer State::retainer_at_release(const Session& holder, const dlm::Release& release,
+                                         bool lost, Effects& effects) {
+  if (!is_in_retaining_lockspace(release.lock)) return {};
+  Suspect suspect = failures_.suspect(holder.id);
+
+  // A program that withdraws its adoption does not know the token, and has repaired nothing.
+  const dlm::LockView lock = *locks_.find(release.lock);
+  const bool withdrawn =
+      (lock.flags & base::lock_flag::recovery) != 0 && lock.token != release.token;
+  if ((lost || withdrawn) && !MUTANT("retention_frees_at_release"))
+    suspect.loss = {FailureCause::lost};
+  if (holder.lease_state.revoked && !MUTANT("retention_frees_revoked_lock"))
+    suspect.loss = {FailureCause::revoked};
+  return suspect.loss ? retainer_of(holder, suspect, effects) : dlm::Retainer();
+}
+
+dlm::Retainer State::retainer_of(const Session& holder, const Suspect& suspect, Effects& effects) {
+  if (retaining().empty()) return {};
+  return [this, &holder, suspect, &effects](const dlm::LockView& lock) -> std::optional<SessionId> {
+    const base::RetainingLockspace* mark = find_retaining(lock.on.lockspace);
+    if (mark == nullptr || !must_retain(lock, *mark, suspect)) return std::nullopt;
+    const Loss loss = suspect.loss.value_or(Loss{FailureCause::died});
+    if (suspect.fenced && loss.expired && !mark->repair) return std::nullopt;
+
+    if (const auto open = failures_.find_open(holder.id, mark->name)) {
+      if (!holder.ended()) {
+        sessions_.raise_generation(*open);
+        effects.emplace_back(FailureChanged{{}, *open, FailureChanged::Kind::extended});
+      }
+      return open;
+    }
+    const bool harmless = suspect.fenced || loss.cause == FailureCause::died;
+    const SessionId id =
+        add_failure(holder, {holder.id, mark->name, loss.cause, second_, harmless},
+                    !loss.expired && !(holder.ended() && MUTANT("retention_skips_wait")));
+    effects.emplace_back(FailureChanged{{}, id, FailureChanged::Kind::created});
+    return id;
+  };
+}
+
+SessionId State::add_failure(const Session& holder, const Failure& failure, bool waits) {
+  Session session;
+  const SessionId id = session.id = SessionId{base::value(locks_.draw_token())};
+  session.at = session.opened_by = Processor{holder.at.node, kNoDaemon};
+  session.number = kNumberOfFailures;
+  session.standing = Failed{waits};
+  session.uid = holder.uid;
+  session.gid = holder.gid;
+  session.pid = holder.pid;
+  session.program = holder.program;
+  if (waits) session.lease_state.length = holder.lease_state.length;
+  sessions_.add(std::move(session));
+  failures_.put(id, failure);
+  return id;
+}
+
+// Each failure is a session, and only its own kind of session can stand as failed.
+bool State::has_consistent_failures() const {
+  std::size_t failed = 0;
+  for (const auto& [id, session] : sessions_.sessions()) {
+    if (session.failed() != (failures_.find(id) != nullptr)) return false;
+    if (session.failed() != (session.is_failure() && !session.dead())) return false;
+    if (session.is_failure() && (session.has_daemon() || session.leaves_orphans())) return false;
+    failed += session.failed() ? 1 : 0;
+  }
+  return failed == failures_.all().size() &&
+         std::ranges::all_of(failures_.suspects(),
+                             [&](const auto& one) { return sessions_.find(one.first) != nullptr; });
+}
+
+}  // namespace lockd
