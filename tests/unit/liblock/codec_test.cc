@@ -100,6 +100,21 @@ std::vector<Request> requests() {
                    {HttpOperation::Kind::release, RequestId{7}}}},
       HttpPoll{{9, kHttpKey}, 4, RequestId{7}},
       HttpCancel{9},
+      SetRetention{9, {lockspace, true, true}, true, 4, true},
+      RetentionQuery{9, lockspace, SessionId{6}},
+      RetainedLocksQuery{9, SessionId{6}, RequestId{7}},
+      RangesQuery{9, std::vector<LockId>(kShowLocksMax, {SessionId{6}, RequestId{7}})},
+      liblock::protocol::Recover{
+          {}, {lockspace, SessionId{6}, liblock::protocol::Recover::Step::finish}},
+      liblock::protocol::ConfirmFencing{
+          {}, {NodeId{2}, std::string(base::kAgentNameBytesMax, 'a'), 77}},
+      liblock::protocol::Acquire{
+          {},
+          {lockspace, "r", Mode::ex, 0, {}, 0, 0, {3, 9}, true, {{SessionId{6}, RequestId{7}}}}},
+      liblock::protocol::AcquireAll{
+          {}, {0, {}, 0, std::vector<AcquirePart>(2, {lockspace, "r", Mode::pr, {3, 9}})}},
+      liblock::protocol::Convert{{}, {RequestId{7}, Mode::pr, 0, 0, {}, base::Range{3, 9}}},
+      liblock::protocol::Close{true},
       ProcessId{4711},
       SetPermissions{RequestId{8}, RequestId{5}, kStamp, 0640, lockspace},
       ConfirmHold{RequestId{9}},
@@ -341,6 +356,24 @@ std::vector<Response> responses(bool full) {
                      {RequestId{7}, HttpResult::State::kept, Token{99}, true, true, 3,
                       HttpError::limit, std::string(HttpResult::kShortAdviceBytesMax, 'a')})},
       Ages{9, true, 77, 3, 4},
+      liblock::protocol::Blocks{RequestId{7}, Token{99}, Mode::pr, {3, 9}},
+      Ranges{9, std::vector<LockRanges>(count(kShowLocksMax), {true, {3, 9}, {1, 2}})},
+      Retention{
+          9, true, 77,
+          std::vector<RetentionMark>(count(base::kRetainingLockspacesMax),
+                                     {{std::string(kLockspaceBytesMax, 'l'), true, true}, true}),
+          std::vector<FailureInfo>(
+              count(kFailuresPerPage),
+              {SessionId{6}, std::string(kLockspaceBytesMax, 'l'), base::FailureCause::died,
+               base::FailureStage::repair, true, 1, 2, SessionId{3}, NodeId{4},
+               std::string(base::kAgentNameBytesMax, 'a'), Presence::stopped, 5, 6,
+               std::string(kTextBytesMax, 't')}),
+          SessionId{6}},
+      RetainedLocks{9, true, true,
+                    std::vector<RetainedLock>(
+                        count(kRetainedLocksPerPage),
+                        {RequestId{7}, std::string(kResourceBytesMax, 'r'), Mode::pw, {3, 9}}),
+                    RequestId{7}},
       Outsiders{9, {{NodeId{2}, Duration{5}, OutsiderState::quorum, true}}, "advice"},
       outcome,
       barriers,

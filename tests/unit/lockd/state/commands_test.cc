@@ -90,6 +90,10 @@ std::vector<Command> one_of_each() {
       {kRing,
        operate({.kind = HttpOperation::Kind::keep, .lock = RequestId{6}, .at_least_ms = 500})},
       {kRing, operate({HttpOperation::Kind::release, RequestId{6}})},
+      {kRing, Recover{request(15), "l", SessionId{0x22}, Recover::Step::finish}},
+      {kRing, ConfirmFencing{request(15), base::NodeId{3}, "a", 0x77}},
+      {kRing, NodeStopping{}},
+      {kRing, Close{SessionId{0x21}, Generation{2}, Close::Cause::lost}},
   };
 }
 
@@ -186,10 +190,14 @@ TEST_CASE("a command's bytes are those of docs/wire.md") {
       second + "26" + ticket + http_secret + "0163" + "e8030000" + "f4010000" + "01" + "016c" +
           "0161",
       second + "27" + "01" + http,
-      second + "28" + http,
-      operate + "00" + "0600000000000000" + "016c" + "0161" + "01" + "2c01" + "02" + "01" + "01",
-      operate + "01" + "0600000000000000" + "f4010000" + "01",
-      operate + "02" + "0600000000000000" + "01",
+      second + "28" + http + "00",
+      operate + "00" + "0600000000000000" + "016c" + "0161" + "01" + "2c01" + "02" + "01" + "0100",
+      operate + "01" + "0600000000000000" + "f4010000" + "0100",
+      operate + "02" + "0600000000000000" + "0100",
+      second + "2a" + at_fifteen + "016c" + "2200000000000000" + "02",
+      second + "2b" + at_fifteen + "03000000" + "010061" + "7700000000000000",
+      second + "2c",
+      second + "2d" + session + "02",
   };
   const std::vector<Command> commands = one_of_each();
   REQUIRE(commands.size() == golden.size());
@@ -329,15 +337,37 @@ TEST_CASE_TEMPLATE("a request is the same to the daemon and in the order", What,
                    operations::JoinLockspace, operations::LeaveLockspace, operations::BarrierCreate,
                    operations::BarrierChange, operations::BarrierArrive, operations::BarrierLeave,
                    operations::BarrierWithdraw, operations::BarrierCancel,
-                   operations::BarrierDelete, operations::KeepLock) {
+                   operations::BarrierDelete, operations::KeepLock, operations::Recover,
+                   operations::ConfirmFencing) {
   for (std::uint64_t seed = 0; seed < 100; ++seed) check_both_ways<What>(seed);
+}
+
+TEST_CASE("older nodes get a command that they can read in place of a range or a recovery") {
+  const base::Range range{3, 9};
+  const std::vector<Command::Body> bodies{
+      Acquire{request(6), "l", "r", dlm::Mode::ex, 0, {}, 0, 0, range},
+      Acquire{request(6), "l", "r", dlm::Mode::ex, 0, {}, 0, 0, {}, true},
+      AcquireAll{request(6), 0, {}, 0, {{"l", "r", dlm::Mode::ex, range}}},
+      Convert{request(7), RequestId{6}, dlm::Mode::ex, 0, 0, {}, range},
+      Release{request(7), RequestId{6}, Token{1}, base::lock_flag::lost},
+      Close{SessionId{0x21}, Generation{2}, Close::Cause::exited},
+      Recover{request(6), "l"},
+      ConfirmFencing{request(6)}};
+  for (const Command::Body& body : bodies) {
+    CAPTURE(body.index());
+    CHECK(decode_command(kRing, encoded({kRing, body})) == Command{kRing, body});
+    const OlderForm form = older_form(body).value();
+    CHECK(form.below == 12);
+    CHECK(!older_form(form.body));
+    CHECK(encoded({kRing, form.body}).at(4) <= std::byte{25});  // Format 1 has these kinds.
+  }
 }
 
 TEST_CASE("a request is printed with the names of its fields") {
   const operations::Acquire acquire{"space", "jobs", base::LockMode::pr, 1, base::Owner{7}, 500};
   CHECK(printed(acquire) ==
         "mode=3 flags=1 owner=7 patience=500 lockspace=space resource=jobs "
-        "slots=0");
+        "slots=0 start=0 end=18446744073709551615 recovery=0 adopts=-");
 }
 
 }  // namespace lockd
