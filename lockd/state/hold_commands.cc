@@ -23,7 +23,8 @@ Status State::begin_hold(const Session& session, const liblock::operations::Keep
                          Effects& effects) {
   const auto lock = find_lock(session.id, keep.lock);
   if (!lock || !lock->granted || session.lease_state.revoked) return Status::no_such_lock;
-  if (lock->mode != dlm::Mode::ex || lock->slots != 0 || !keep.has_valid_time())
+  if (lock->mode != dlm::Mode::ex || lock->slots != 0 || !lock->range.whole() ||
+      !keep.has_valid_time())
     return Status::invalid;
   const auto own = [&] { return holds_.count_of(session.at.node, session.uid); };
   if (!lets_lock(session, 1) ||

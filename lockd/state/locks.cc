@@ -118,6 +118,7 @@ void State::on(const Step& step, const Acquire& acquire) {
       flags &= ~base::lock_flag::any_user;
     }
     locks_.adopt({lock, *orphan, flags}, changes_);
+    note_conversion(session);
     return answer_with_changes(step, acquire.request);
   }
   const Status status = acquire_new(
@@ -196,6 +197,7 @@ void State::on(const Step& step, const Convert& convert) {
   locks_.convert({lock_of(convert.request, convert.lock), convert.request.id, convert.mode,
                   convert.flags, convert.value, convert.patience, convert.range},
                  changes_);
+  if (const Session* session = sessions_.find(convert.request.session)) note_conversion(*session);
   answer_with_changes(step, convert.request);
 }
 
@@ -305,6 +307,9 @@ void State::settle(std::size_t first, Effects& effects) {
       if (converted && session->leaves_orphans() && has(feature::node_returns)) continue;
       if (converted && is_in_retaining_lockspace(change.lock)) continue;
       locks_.release({change.lock, change.token, 0, std::nullopt}, changes_);
+      // A snapshot has neither of these, so they must not be left for the next command.
+      tell_deadlocks(effects);
+      tell_unsearched(effects);
     }
   }
 }

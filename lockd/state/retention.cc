@@ -50,6 +50,8 @@ bool State::is_in_retaining_lockspace(dlm::LockName name) const {
 }
 
 bool State::has_cached_locks_in(const std::string& lockspace) const {
+  // The holders from before a cold start are just as unknown.
+  if (cold_ && !cold_failure_of(base::bytes_of(lockspace))) return true;
   return !MUTANT("retention_in_effect_at_once") &&
          std::ranges::any_of(sessions_.houses(), [&](SessionId house) {
            return locks_.holds_in(house, base::bytes_of(lockspace));
@@ -65,11 +67,17 @@ void State::note_unreported_grants(const Session& session) {
   failures_.put(session.id, suspect);
 }
 
-// A lock keeps no trace of its earlier grants. So after a conversion, its new token must not make
-// it look as if its program had never held it.
+// A lock keeps no trace of its earlier grants. So after a conversion or an adoption, its new token
+// must not make it look as if it had never protected anything.
 void State::note_conversion(const Session& session) {
   if (failures_.suspect(session.id).unreported_from && !MUTANT("retention_frees_converted_lock"))
     note_unreported_grants(session);
+}
+
+// A program that sends a request has not been fenced.
+void State::note_request(SessionId id) {
+  Suspect suspect = failures_.suspect(id);
+  if (std::exchange(suspect.fenced, false)) failures_.put(id, suspect);
 }
 
 void State::note_loss(const Session& session, Loss loss) {

@@ -56,7 +56,10 @@ Status State::revoke_grant(const Step& step, const Revoke& revoke) {
 void State::revoke_session(const Session& session, const Revocation& author, Effects& effects) {
   sessions_.set_lease_state(session.id,
                             {session.lease_state.length, session.lease_state.chosen, author});
-  if (session.leaves_orphans()) note_loss(session, {base::FailureCause::revoked});
+  if (session.leaves_orphans()) {
+    complete_failures_of(session.id, effects);
+    note_loss(session, {base::FailureCause::revoked});
+  }
   if (session.attached()) note_unreported_grants(session);
   if (session.dead()) {
     sessions_.kill_again(session.id, dlm::Ending::purged);

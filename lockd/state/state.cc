@@ -323,7 +323,7 @@ const Session* State::living(SessionId id, Generation generation) const {
 bool State::admit(const Step& step, const Request& request) {
   std::optional<Reply> instead = reply_instead(step, request);
   if (!instead) {
-    failures_.remove_suspect(request.session);
+    note_request(request.session);
     return true;
   }
   step.effects.push_back(Replied{step.origin, request.session, request.generation, *instead});

@@ -371,6 +371,7 @@ class State {
   void forget_stops_of_former_members();
   void note_unreported_grants(const Session& session);
   void note_conversion(const Session& session);
+  void note_request(SessionId id);
   void note_loss(const Session& session, Loss loss);
   void note_close(const Session& session, Close::Cause cause);
   void note_expiry(const Session& session);

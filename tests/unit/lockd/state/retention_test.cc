@@ -218,6 +218,24 @@ TEST_CASE("retained locks count against the share of their user, but failures ar
   CHECK(rig.lock(other, "more").status == Status::granted);
 }
 
+// Otherwise a node that loads a snapshot in between would never store the report.
+TEST_CASE_FIXTURE(RetentionRig, "a deadlock behind a dead waiter is reported by the same command") {
+  const auto request = [&](Client& by, const char* name, base::LockFlags flags = 0) {
+    return ask(by, operations::Acquire{"other", name, Mode::ex, flags, dlm::Owner{1}});
+  };
+  Client first = program(kTwo);
+  Client second = program(kTwo);
+  const Reply held = request(root, "a");
+  request(holder, "a");
+  request(first, "a");
+  request(second, "b");
+  REQUIRE(request(second, "a", flag::no_order).status == Status::queued);
+  REQUIRE(request(first, "b").status == Status::queued);
+  cut_off();
+  apply(kTwo, Expire{mark_of(holder)});
+  CHECK(only<Deadlocked>(release_effects(root, held)).size() == 1);
+}
+
 TEST_CASE_FIXTURE(RetentionRig, "a machine behind an agent cannot share the slot of its node") {
   Client remote = program(kOne, kFirstUidOfAgents, "web1: writer");
   const auto join = [&](const char* name) {
