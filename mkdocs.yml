@@ -22,6 +22,9 @@ nav:
   - Guides:
       - Operating a cluster: docs/operating.md
       - Leases: docs/leases.md
+      - Retained locks: docs/retained-locks.md
+      - Fencing: docs/fencing.md
+      - Byte ranges: docs/ranges.md
       - Commands under a lock: docs/commands.md
       - Python: docs/python.md
       - Python recipes: docs/python-recipes.md

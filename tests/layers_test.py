@@ -35,7 +35,8 @@ FOLDERS = {
     "liblock/evs": ["base", "base/os", "liblock", "liblock/protocol", "liblock/api"],
     "liblock/fence": ["base", "base/os", "liblock", "liblock/protocol", "liblock/api"],
     "liblock/ticket": ["liblock", "liblock/api", "liblock/client"],
-    "liblock/reports": ["base", "base/os", "liblock", "liblock/protocol", "liblock/client", "liblock/api"],
+    "liblock/reports": ["range", "retention",
+                        "base", "base/os", "liblock", "liblock/protocol", "liblock/client", "liblock/api"],
     "liblock/compat": ["base", "base/os", "liblock", "liblock/api"],
     "liblock/corosync": ["base", "liblock/protocol", "liblock/api", "liblock/evs", "liblock/compat"],
     "lockd/members": ["base", "evs"],
@@ -81,7 +82,7 @@ FOLDERS["tests"] = list(FOLDERS)
 # new one is a reason to think again. Tests go in everywhere.
 DOORS = {
     "liblock/protocol": ["codec", "messages", "lent_places", "lock_messages", "barrier_messages", "operations",
-                         "http_messages", "lease_messages", "trays"],
+                         "http_messages", "lease_messages", "range_messages", "retention_messages", "trays"],
     "liblock/client": ["client_machine", "event", "busy_check", "holders", "succession"],
     "liblock/api": ["ask", "daemon_version", "link", "clocks", "copy_text", "defaults", "descriptor", "error", "guarded", "owner",
                     "polling", "quiet_thread", "arguments", "handle", "holder_queries"],
