@@ -24,7 +24,7 @@ def current():
     root, build = Path(h.ROOT), Path(h.BUILD)
     package = root / "tools/package"
     inputs = [package, *root.glob("debian/**/*"), *root.glob("liblock/python/ringlock/*"), *build.glob("liblock/**/lib*.so.*"),
-              Path(h.LOCKD), Path(h.AGENT), Path(h.LOCKCTL), build / "tools/lockd-web"]
+              *root.glob("lockd/fencer/**/*"), Path(h.LOCKD), Path(h.AGENT), Path(h.LOCKCTL), build / "tools/lockd-web"]
     return cached("packages", fingerprint(inputs),
                   lambda folder: h.call(package, "--from-build", build, folder, timeout=BUILD_SECONDS))
 

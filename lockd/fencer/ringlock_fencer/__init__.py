@@ -1,0 +1,1 @@
+"""The fencing service. The rules that its modules cite are those of docs/fencing.md."""

@@ -1,0 +1,119 @@
+"""Talks to the cluster by running lockctl."""
+
+import asyncio
+import contextlib
+import dataclasses
+import json
+import math
+import os
+import sys
+from asyncio.subprocess import PIPE, Process
+from typing import AsyncIterator, Mapping
+
+from . import fence_agent
+from .policy import Failure
+
+ANSWER_SECONDS = 30
+
+
+class LockctlError(Exception):
+    pass
+
+
+class LockBusy(Exception):
+    """Another service is fencing the node."""
+
+
+async def _spawn(*arguments: str) -> Process:
+    try:
+        return await asyncio.create_subprocess_exec("lockctl", *arguments, stdin=PIPE, stdout=PIPE, stderr=PIPE,
+                                                    start_new_session=True)
+    except OSError as error:
+        raise LockctlError(f"lockctl cannot be run: {error.strerror}") from None
+
+
+def _error(process: Process, output: bytes) -> LockctlError:
+    return LockctlError(" ".join(output.decode(errors="replace").split()) or f"lockctl exited with {process.returncode}")
+
+
+async def _call(*arguments: str) -> bytes:
+    process = await _spawn(*arguments)
+    try:
+        async with asyncio.timeout(ANSWER_SECONDS):
+            output, errors = await process.communicate()
+    except TimeoutError:
+        raise LockctlError(f"lockctl did not answer within {ANSWER_SECONDS} s") from None
+    finally:
+        with contextlib.suppress(ProcessLookupError):
+            process.kill()
+        await process.communicate()
+    if process.returncode != 0:
+        raise _error(process, errors or output)
+    return output
+
+
+async def list_failures() -> tuple[int, list[Failure]]:
+    """Returns a ticket and all failures. It raises LockctlError without a quorum."""
+    output = await _call("failures", "--json")
+    names = [field.name for field in dataclasses.fields(Failure)]
+    try:
+        answer = json.loads(output)
+        if not answer["quorate"]:
+            raise LockctlError("there is no quorum")
+        return int(answer["ticket"]), [Failure(**{name: entry[name] for name in names}) for entry in answer["failures"]]
+    except (ValueError, KeyError, TypeError):
+        raise LockctlError("the answer of lockctl is not understood; install the same version of both programs") from None
+
+
+async def confirm_fencing(node: int, ticket: int) -> None:
+    await _call("failures", "fenced", "--node", str(node), "--ticket", str(ticket))
+
+
+class FencingLock:
+    """The lock of one attempt. The agent runs below "lockctl run", which kills it if the lock is lost [rule 3]."""
+
+    def __init__(self, process: Process, timeout: float) -> None:
+        assert process.stdin is not None and process.stdout is not None
+        self._process = process
+        self._input = process.stdin
+        self._output = process.stdout
+        self._timeout = timeout
+
+    async def await_grant(self) -> None:
+        await self._read_line()
+
+    async def run_agent(self, program: str, options: Mapping[str, str]) -> None:
+        """Returns only if the agent has succeeded. The options travel through a pipe, where other users cannot see them."""
+        self._input.write(json.dumps({"program": program, "options": options, "timeout": self._timeout}).encode() + b"\n")
+        if (result := await self._read_line()) != fence_agent.SUCCEEDED:
+            raise fence_agent.AgentError(result)
+
+    async def release(self) -> None:
+        self._input.close()
+        await self._process.communicate()
+
+    async def _read_line(self) -> str:
+        if line := await self._output.readline():
+            return line.decode(errors="replace").strip()
+        self._input.close()
+        _, errors = await self._process.communicate()
+        raise LockBusy() if self._process.returncode == os.EX_TEMPFAIL else _error(self._process, errors)
+
+
+@contextlib.asynccontextmanager
+async def fencing_lock(node: int, timeout: float) -> AsyncIterator[FencingLock]:
+    """Holds the node's lock, or raises LockBusy or LockctlError. `timeout` is the agent's limit in seconds."""
+    # If this service hangs, lockctl frees the lock after the time for the agent, two queries and the confirmation.
+    limit = math.ceil(timeout) + 3 * ANSWER_SECONDS
+    process = await _spawn("run", f"fence.{node}", "--lockspace", "lockd", "--try", "--on-lost", "kill", "--label",
+                           "lockd-fencer", "--max-time", f"{limit}s", "--", sys.executable, "-I", "-S", fence_agent.__file__)
+    lock = FencingLock(process, timeout)
+    try:
+        await lock.await_grant()
+        yield lock
+    except asyncio.CancelledError:
+        with contextlib.suppress(ProcessLookupError):
+            process.terminate()
+        raise
+    finally:
+        await lock.release()

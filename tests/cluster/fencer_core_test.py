@@ -1,0 +1,165 @@
+"""The policy and the configuration of lockd-fencer, without a cluster. docs/fencing.md has the rules."""
+
+import dataclasses
+import itertools
+import random
+from pathlib import Path
+
+import pytest
+
+import harness as h
+from ringlock_fencer.config import ConfigError, load_config
+from ringlock_fencer.fence_agent import AgentError, run_agent
+from ringlock_fencer.policy import Failure, Policy
+from ringlock_fencer.service import log
+
+CAUSES = ("lost", "stopped", "revoked", "evicted", "died", "cold_start", "of a later version")
+PRESENCES = ("absent", "present", "stopped", "unknown", None)
+LOST = Failure(id=7, cause="lost", harmless=False, presence="absent", node=3, node_name=None, agent=None, caller=None)
+DELAY = 5
+NODE = '[[node]]\nid = 1\nfence_agent = "/bin/true"\n'
+
+
+def lost(**changes):
+    return dataclasses.replace(LOST, **changes)
+
+
+def first_due(policy, times, *failures):
+    for now in times:
+        policy.handle_failures(now, failures)
+        if policy.due():
+            return now
+    return None
+
+
+@pytest.fixture
+def policy():
+    return Policy({1, 2, 3}, DELAY)
+
+
+def test_only_the_unconfirmed_loss_of_an_absent_configured_node_causes_fencing():
+    kinds = itertools.product([7], CAUSES, (False, True), PRESENCES, (3, 4), [None], (None, "db7"), (None, "web"))
+    failures = itertools.starmap(Failure, kinds)
+    assert [failure for failure in failures if first_due(Policy({3}, DELAY), range(20), failure)] == [LOST]
+
+
+@pytest.mark.parametrize("interrupt", [
+    Policy.handle_outage, lambda policy: policy.handle_failures(6, [lost(presence="present")])], ids=["outage", "return"])
+def test_the_delay_starts_again(policy, interrupt):
+    assert first_due(policy, range(99), LOST) == DELAY
+    interrupt(policy)
+    assert not policy.due()
+    assert first_due(policy, range(7, 99), LOST) == 7 + DELAY
+
+
+def test_a_later_failure_of_the_same_node_gets_the_whole_delay(policy):
+    assert first_due(policy, range(99), LOST) == DELAY
+    assert first_due(policy, range(6, 99), lost(id=8)) == 6 + DELAY
+
+
+def test_slow_answers_lengthen_the_delay_and_a_gap_restarts_it(policy):
+    assert first_due(policy, range(0, 99, 10), LOST) == 30
+    assert first_due(policy, range(60, 99), LOST) == 60 + DELAY
+
+
+def test_a_retry_waits_without_holding_up_other_nodes(policy):
+    policy.postpone(3, 20)
+    assert first_due(policy, range(99), LOST, lost(id=8, node=2)) == DELAY
+    assert list(policy.due()) == [2]
+    assert first_due(policy, range(6, 99), LOST) == 20
+
+
+@pytest.mark.parametrize("failure, reason, command", [
+    (lost(agent="db 7"), "cannot tell whether it is absent", "fenced --agent 'db 7' --ticket"),
+    (lost(caller="web"), "belongs to no machine", "confirm ID"),
+    (lost(presence="stopped"), "orderly", "confirm ID"),
+    (lost(node=4), "no entry", "fenced --node 4 --ticket")])
+def test_a_refusal_is_explained_once_for_each_machine(policy, failure, reason, command):
+    notice, = policy.handle_failures(0, [failure, dataclasses.replace(failure, id=8)])
+    assert reason in notice and command in notice
+    assert policy.handle_failures(1, [failure]) == []
+
+
+def test_in_random_histories_a_node_is_due_exactly_if_all_answers_during_the_delay_accuse_it(policy, seed):
+    chance = random.Random(seed)
+    excuses = [{"harmless": True}, {"agent": "db7"}, {"caller": "web"}, {"node": 4},
+               *({"cause": cause} for cause in CAUSES[1:]), *({"presence": presence} for presence in PRESENCES[1:])]
+    failures, accusations, history, outcomes, now = {}, set(), [], set(), 0
+    for _ in range(10_000):
+        now += chance.randint(1, 8) / 4
+        number, event = chance.randrange(6), chance.choice(["loss", "excuse", "end"])
+        loss = lost(id=number, node=number % 3 + 1)
+        failures.pop(number, None)
+        accusations.discard(loss)
+        if event == "loss":
+            failures[number] = loss
+            accusations.add(loss)
+        elif event == "excuse":
+            failures[number] = dataclasses.replace(loss, **chance.choice(excuses))
+        if chance.random() < 0.05:
+            policy.handle_outage()
+            history.append((now, set()))
+        else:
+            policy.handle_failures(now, failures.values())
+            history.append((now, set(accusations)))
+
+        expected = set(accusations) if now - history[0][0] >= DELAY else set()
+        for then, accused in reversed(history):
+            expected &= accused
+            if now - then >= DELAY:
+                break
+        assert set(policy.due()) == {failure.node for failure in expected}
+        outcomes.add(len(policy.due()))
+    assert outcomes >= {0, 1, 2}
+
+
+# ---- The configuration ----
+
+@pytest.fixture
+def load(tmp_path):
+    def write_and_load(text, mode=0o600):
+        path = tmp_path / "fencer.toml"
+        path.write_text(text, errors="surrogateescape")
+        path.chmod(mode)
+        return load_config(path)
+    return write_and_load
+
+
+def test_the_sample_is_valid_and_shows_the_defaults(load):
+    sample = load(Path(h.ROOT, "lockd/fencer/fencer.sample.toml").read_text().replace("/usr/sbin/fence_ipmilan", "/bin/true"))
+    assert sample.devices[1].options["lanplus"] == "1" and "change me" not in repr(sample)
+    sample.devices[1].options.clear()
+    assert sample == load(NODE)
+
+
+@pytest.mark.parametrize("text, complaint", [
+    ("", "no [[node]]"), ("node = [1]", "no [[node]]"), (NODE * 2, "entry 2: node 1 already"),
+    (f"delay = 5\n{NODE}", "'delay' is unknown"), (f'{NODE}password = "hunter2"', "'password' is unknown"),
+    *((f"delay_ms = {value}\n{NODE}", "delay_ms must be") for value in (0, -1, 10**9, "nan", '"5s"')),
+    *((NODE.replace("1", value), "id must be") for value in ("0", "true", '"node1"')),
+    (NODE.replace("/bin/", ""), "absolute"),
+    *((NODE.replace("true", value), "not an executable") for value in ("", "true -p hunter2", r"\u0000")),
+    (f'{NODE}action = "status"', "action must be"), (f'{NODE}options = "password=hunter2"', "must be a table"),
+    *((f'{NODE}options.{name} = "1"', "keep the agent from fencing") for name in ("action", "Option", "help", "version")),
+    *((f'{NODE}options."{name}" = 1', "name of an option") for name in ("", "password=hunter2", r"ip\n", "#ip")),
+    *((f'{NODE}options.password = "hunter2{end}action=on"', "line break") for end in (r"\n", r"\r", r"\u0000", r"\u2028")),
+    (f'{NODE}options.password = ["hunter2"]', "must be a string"),
+    (f"{NODE}options.password = hunter2", "TOML (at line 4"), ("[hunter2]\n[hunter2]", "TOML"), ("\udcff", "TOML"),
+    pytest.param("#" * (1 << 21), "larger than", id="huge")])
+def test_an_invalid_configuration_is_refused_without_quoting_a_secret(load, text, complaint):
+    with pytest.raises(ConfigError) as error:
+        load(text)
+    assert complaint in str(error.value) and "hunter2" not in str(error.value)
+
+
+@pytest.mark.parametrize("mode", [0o640, 0o604, 0o620])
+def test_a_file_to_which_others_have_access_is_refused(load, mode):
+    with pytest.raises(ConfigError, match="chmod 600"):
+        load(NODE, mode)
+
+
+def test_a_name_from_the_cluster_cannot_add_a_line_to_the_options_or_the_log(capsys):
+    with pytest.raises(AgentError, match="line break"):
+        run_agent("/bin/true", {"nodename": "a\naction=status"}, h.DEADLINE)
+    log("a\nb")
+    assert capsys.readouterr().err == "a\\nb\n"
