@@ -213,6 +213,14 @@ class LockChecker::Impl {
     std::vector<std::pair<OrderedPlace, Processor>> served;  // By whom, from when on.
     std::optional<std::uint32_t> agent;
     bool keeps_orphans = false;  // It has ended, and its persistent locks have to stay.
+
+    Processor served_before(const OrderedPlace& place) const {
+      Processor last;
+      for (const auto& [from, daemon] : served) {
+        if (from < place) last = daemon;
+      }
+      return last;
+    }
   };
 
   // How the order ended an acquire or a conversion.
@@ -278,6 +286,7 @@ class LockChecker::Impl {
     std::optional<std::uint64_t> boot;  // If the node returns on this boot, it is a member again.
     bool joined_anew = false;
     Processor daemon{};
+    OrderedPlace earlier{};  // Another slot of the node had failed here, and was not recovered yet.
   };
 
   struct Epoch;
@@ -410,9 +419,8 @@ class LockChecker::Impl {
   void note_holders(const Applied& applied);
   void find_failed(const Applied& applied);
   void check_failed(const Applied& applied);
-  std::optional<LockName> unresumed_lock(const FailedMember& member,
-                                         const OrderedPlace& since) const;
-  std::optional<LockName> left_of(const FailedMember& member, const OrderedPlace& since,
+  std::optional<LockName> unresumed_lock(const FailedMember& member, const Failure& failure) const;
+  std::optional<LockName> left_of(const FailedMember& member, const Failure& failure,
                                   std::optional<SessionId> by = std::nullopt) const;
   bool cold_for_nothing(const Activation& activation) const;
   void grant(const Applied& applied, const OrderedEffect& ordered);

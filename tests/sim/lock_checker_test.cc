@@ -1427,6 +1427,42 @@ TEST_CASE("SPACE: from format 3 on a member is not recovered while a session of 
   CHECK(after_failure(recovered, kQ2, 2) == kNothing);
 }
 
+TEST_CASE("SPACE: each failed slot of a node waits for the locks of its own sessions") {
+  // Node 2 fails in slot 2 while A holds a lock. It joins again, and fails in slot 3.
+  using Slots = std::vector<std::pair<NodeId, std::uint32_t>>;
+  const Slots::value_type other{NodeId{1}, 1}, first{NodeId{2}, 2}, second{NodeId{2}, 3};
+  const auto history = [&](bool resumes_between, const Slots& members, const Slots& failed) {
+    Kinds k;
+    const auto apply = [&](Applied applied, const LockspaceSeen& seen, const Processor& at = {}) {
+      applied.format = 3;
+      applied.lockspaces = {seen};
+      if (at != Processor{}) applied.attached = {{kA, at}};
+      applies(12, kP1, applied)(k.checker());
+    };
+    const Processor last{NodeId{2}, base::Incarnation{32}};
+    const std::vector<NodeId> voters{NodeId{1}, NodeId{3}};
+    k.asks(lock(kA, 1), "k", Mode::ex);
+    Applied grant = command(kP1, 1, 1, {granted(lock(kA, 1), "k", Mode::ex, 1)});
+    grant.granted_in = {{lock(kA, 1), "team"}};
+    apply(grant, {"team", 2, true, {other, first}, {}}, kP2);
+    activates(kP1, {2, kR2, {kP1, kP3, kQ2}, voters, false, kP1, 1})(k.checker());
+    apply(command(kP1, 2, 1, {}), {"team", 3, false, {other}, {first}});
+    apply(command(kP1, 2, 2, {}), {"team", 4, false, {other, second}, {first}},
+          resumes_between ? kQ2 : Processor{});
+    activates(kP1, {3, kR3, {kP1, kP3, last}, voters, false, kP1, 2})(k.checker());
+    apply(command(kP1, 3, 1, {}), {"team", 5, false, {other}, {first, second}});
+    apply(command(kP1, 3, 2, {}), {"team", 6, failed.empty(), members, failed},
+          members.size() > 1 ? last : Processor{});
+    return k.violations();
+  };
+  const std::set<std::string> seen{"SPACE"};
+  CHECK(history(false, {other}, {first}) == kNothing);
+  CHECK(history(false, {other, first}, {}) == kNothing);
+  CHECK(history(false, {other}, {second}) == seen);
+  CHECK(history(true, {other}, {first}) == seen);
+  CHECK(history(true, {other, first}, {}) == seen);
+}
+
 TEST_CASE("REVOKE: a revocation must hit the grant that it names, and no other") {
   using Outcome = OrderedRevoke::Outcome;
   // At this point A holds s with token 5, and has released k. C holds s and waits for k.

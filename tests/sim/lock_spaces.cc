@@ -94,6 +94,10 @@ void LockChecker::Impl::find_failed(const Applied& applied) {
       for (const Processor& daemon : epochs_.at(lockspaces_in_).activation.members) {
         if (daemon.node == node) failure.daemon = daemon;
       }
+      for (const auto& [other, earlier] : failed_members_) {
+        if (other.lockspace == last.name && other.node == node)
+          failure.earlier = std::max(failure.earlier, earlier.since);
+      }
       failed_members_.try_emplace(FailedMember{last.name, node, slot}, failure);
     }
   }
@@ -102,7 +106,6 @@ void LockChecker::Impl::find_failed(const Applied& applied) {
 void LockChecker::Impl::check_failed(const Applied& applied) {
   for (auto one = failed_members_.begin(); one != failed_members_.end();) {
     auto& [member, failure] = *one;
-    const OrderedPlace since = failure.since;
     const auto wrong = [&, &member = member](const std::string& what) {
       report("SPACE", text(applied.at) + base::to_string(member.node) + " of lockspace " +
                           member.lockspace + " " + what + " by " + text(applied.place));
@@ -118,20 +121,23 @@ void LockChecker::Impl::check_failed(const Applied& applied) {
     failure.joined_anew |= has_node(now.members, member.node);
     if (contains(now.members, std::pair(member.node, member.slot))) {
       if (came.empty() && !present) wrong("is a member again, though nobody came back to it,");
-      if (const auto held = applied.attached.empty() ? unresumed_lock(member, since) : std::nullopt)
+      if (const auto held =
+              applied.attached.empty() ? unresumed_lock(member, failure) : std::nullopt)
         wrong("has nothing to recover, though the holder of " + text(*held) + " is missing,");
     } else if (contains(now.failed, std::pair(member.node, member.slot))) {
       for (const SessionId session : came) {
-        const auto held = left_of(member, since, session);
+        const auto held = left_of(member, failure, session);
         if (!held || has_node(now.members, member.node)) continue;
         wrong("is no member, though " + text(*held) + " came back to it");
       }
       ++one;
       continue;
-    } else if (!has_node(now.failed, member.node)) {
-      if (present && !failure.joined_anew) wrong("is dropped, though it has returned in time,");
-      if (failure.boot && since == applied.place) wrong("is dropped without time to return");
-      if (const auto held = left_of(member, since)) {
+    } else {
+      if (present && !failure.joined_anew && !has_node(now.failed, member.node))
+        wrong("is dropped, though it has returned in time,");
+      if (failure.boot && failure.since == applied.place)
+        wrong("is dropped without time to return");
+      if (const auto held = left_of(member, failure)) {
         wrong("is recovered, though " + text(*held) + " is held since before it failed,");
       }
     }
@@ -141,18 +147,21 @@ void LockChecker::Impl::check_failed(const Applied& applied) {
 
 // A lock of a program that has neither resumed nor ended since its node failed.
 std::optional<LockName> LockChecker::Impl::unresumed_lock(const FailedMember& member,
-                                                          const OrderedPlace& since) const {
+                                                          const Failure& failure) const {
   for (const auto& [id, session] : sessions_) {
-    if (session.ended || session.at.node != member.node || session.attached_by >= since) continue;
-    if (const auto held = left_of(member, since, id)) return held;
+    if (session.ended || session.at.node != member.node || session.attached_by >= failure.since)
+      continue;
+    if (const auto held = left_of(member, failure, id)) return held;
   }
   return std::nullopt;
 }
 
-// A lock that the node held when it failed, in that life or an earlier one, and that still is.
+// A lock that the node held when it failed, in that life or an earlier one, and that still is. If
+// the node has several failed slots, each one waits only for its own sessions.
 std::optional<LockName> LockChecker::Impl::left_of(const FailedMember& member,
-                                                   const OrderedPlace& since,
+                                                   const Failure& failure,
                                                    std::optional<SessionId> by) const {
+  const OrderedPlace& since = failure.since;
   for (const auto& [name, lock] : locks_) {
     if (!lock.held || lock.lockspace != member.lockspace || lock.held_from >= since) continue;
     if (by && *by != name.session) continue;
@@ -161,11 +170,10 @@ std::optional<LockName> LockChecker::Impl::left_of(const FailedMember& member,
     if (session.ended_by >= since) continue;
     // So has a session whose orphans have returned with the node.
     if (session.keeps_orphans && presence_.at(session.at.node).epoch >= since.epoch) continue;
-    const Processor* at = nullptr;
-    for (const auto& [from, daemon] : session.served) {
-      if (from < since) at = &daemon;
-    }
-    if (at != nullptr && at->node == member.node) return name;
+    const Processor at = session.served_before(since);
+    const bool is_of_earlier_slot =
+        at != failure.daemon && session.served_before(failure.earlier).node == member.node;
+    if (at.node == member.node && !is_of_earlier_slot) return name;
   }
   return std::nullopt;
 }
