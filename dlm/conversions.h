@@ -23,7 +23,7 @@ class Conversions {
       const LockRecord& lock = store.locks()[first];
       const WaitRecord& wait = store.wait_of(lock);
       groups_.push_back({first, lock.mode, wait.mode, wait.place,
-                         store.next_in_group(first, Role::conversion) != kNoSlot});
+                         store.next_in_group(first, Role::conversion) != kNoSlot, lock.ranged()});
     }
   }
 
@@ -34,6 +34,7 @@ class Conversions {
     Mode wanted;
     std::int64_t place;  // Of the first.
     bool several;
+    bool ranged;  // Its locks hold or want a range.
   };
   const std::vector<Group>& groups() const { return groups_; }
 
@@ -48,7 +49,8 @@ class Conversions {
   }
 
   // Whether the lock's mode blocks a conversion before it, or one behind it that also keeps the
-  // lock from `mode`. A lock that does not wait yet counts as the last of the queue.
+  // lock from `mode`. A lock that does not wait yet counts as the last of the queue. The lock
+  // must neither hold nor want a range.
   bool in_deadlock(const LockRecord& lock, Mode mode) const {
     if (MUTANT("dlm_conversion_deadlock_unseen")) return false;
     const std::int64_t place = lock.wait == kNoSlot ? std::numeric_limits<std::int64_t>::max()

@@ -6,6 +6,7 @@
 // never ends exactly if by such needs it comes back to itself, or to its owner. A request for
 // several locks is one wait with the needs of all its parts, since none is granted without the
 // others. Of a semaphore all slots have to be kept: dlm/lasting_waits.h.
+// A wait for a range needs only the waiters and holders that overlap it.
 //
 // Left out is what may go by itself: waits of owner 0, those that asked not to be counted, and
 // those content with another mode; and what owner 0 holds, or somebody as nobody's obstacle.
@@ -29,6 +30,22 @@ namespace dlm {
 namespace {
 
 using namespace base::lock_flag;
+
+// A new conversion with a range is compared with at most this many others (docs/ranges.md).
+constexpr std::size_t kRivalsMax = 64;
+
+// Whether `mode` conflicts with every mode that `other` conflicts with.
+bool excludes_as_much(Mode mode, Mode other) {
+  return mode >= other && !(mode == Mode::pr && other == Mode::cw);
+}
+
+// A conversion can have moved either lock since a search found that one waits for the other.
+bool still_overlaps(const Store& store, const LockRecord& waiter, const LockRecord& blocker) {
+  const Range wanted = store.ranges_of(waiter).wanted;
+  const LockRanges other = store.ranges_of(blocker);
+  return (blocker.granted() && other.held.overlaps(wanted)) ||
+         (blocker.wait != kNoSlot && other.wanted.overlaps(wanted));
+}
 
 // What a search has come by, under the numbers of the slots: found and added at once, however many
 // there are.
@@ -191,6 +208,17 @@ class Table::DeadlockSearch {
     }
   }
 
+  // The wait is behind `at`.
+  void follow(Slot wait, Mode mode, Slot at) {
+    need_turn(wait, at);
+    const WaitRecord& before = store_.waits()[at];
+    const LockRecord& lock = store_.locks()[before.lock];
+    if (!goes_by_itself(lock) && !compatible(mode, before.mode) &&
+        !MUTANT("dlm_queue_is_no_obstacle")) {
+      need_gone(wait, before.lock);
+    }
+  }
+
   // Those of a queue up to `last`.
   void pass(Slot wait, Slot last) {
     if (last == kNoSlot) return;
@@ -203,13 +231,7 @@ class Table::DeadlockSearch {
     passed = std::max(passed, store_.waits()[last].place);
     for (Slot at = last; at != kNoSlot && store_.waits()[at].place > until && goes_on();
          at = store_.waits()[at].in_queue.previous) {
-      need_turn(wait, at);
-      const WaitRecord& before = store_.waits()[at];
-      const LockRecord& lock = store_.locks()[before.lock];
-      if (!goes_by_itself(lock) && !compatible(mode, before.mode) &&
-          !MUTANT("dlm_queue_is_no_obstacle")) {
-        need_gone(wait, before.lock);
-      }
+      follow(wait, mode, at);
     }
   }
 
@@ -239,10 +261,31 @@ class Table::DeadlockSearch {
   // One more look, unless all is said or there were too many.
   bool goes_on() { return looks_.take() && !found_; }
 
+  // An earlier wait that wants no more than this request has no further needs. Skipping it keeps
+  // the search of a long queue for one range linear.
+  void explore_range(Slot slot) {
+    if (covered_.has(slot)) return;
+    const WaitRecord& wait = store_.waits()[slot];
+    const LockRecord& lock = store_.locks()[wait.lock];
+    const Range range = store_.ranges_of(lock).wanted;
+    const auto follow_and_cover = [&](Slot at) {
+      follow(slot, wait.mode, at);
+      const WaitRecord& before = store_.waits()[at];
+      if (!lock.granted() && excludes_as_much(wait.mode, before.mode) &&
+          range.contains(store_.ranges_of(store_.locks()[before.lock]).wanted)) {
+        covered_.add(at, true);
+      }
+    };
+    visit_needs_of_range(
+        store_, wait, [&] { return goes_on(); }, follow_and_cover,
+        [&](Slot holder) { need_gone(slot, holder); });
+  }
+
   void explore(Slot slot) {
     const WaitRecord& wait = store_.waits()[slot];
     const LockRecord& lock = store_.locks()[wait.lock];
     semaphores_ = semaphores_ || lock.slots != 0;
+    if (lock.wants_range && !MUTANT("range_false_deadlock")) return explore_range(slot);
     if (!lock.has(no_order)) {
       pass(slot, wait.in_queue.previous);
       const QueuesRecord* queues = store_.queues_of(store_.resources()[lock.resource]);
@@ -265,6 +308,7 @@ class Table::DeadlockSearch {
   Marks<From> reached_;
   std::vector<Slot> open_;
   Marks<bool> owners_;
+  Marks<bool> covered_;         // Waits for ranges whose needs are among those of an explored wait.
   Marks<std::int64_t> passed_;  // By queue and mode: up to that place.
   Marks<Slot> holders_;         // By resource and mode: but for this one.
   std::optional<From> found_;
@@ -365,7 +409,8 @@ void Table::end_deadlock(const Wait& wait, std::span<const RingLink> ring, Effec
     const Slot blocker = store_.find_lock(link.blocker);
     const bool there = lock != kNoSlot && store_.locks()[lock].wait != kNoSlot &&
                        blocker != kNoSlot &&
-                       store_.locks()[lock].resource == store_.locks()[blocker].resource;
+                       store_.locks()[lock].resource == store_.locks()[blocker].resource &&
+                       still_overlaps(store_, store_.locks()[lock], store_.locks()[blocker]);
     if (!there && !MUTANT("dlm_ended_ring_ends_again")) return;
     if (there) deadlock.steps.push_back(step_of(store_.locks()[lock].wait, blocker));
   }
@@ -383,21 +428,45 @@ void Table::end_deadlock(const Wait& wait, std::span<const RingLink> ring, Effec
   settle(effects);
 }
 
+// Returns a waiting conversion that the lock blocks, and that its own conversion would wait for.
+Slot Table::find_rival_conversion(Slot slot, Mode mode, const Range& range) const {
+  const LockRecord& lock = store_.locks()[slot];
+  const Conversions conversions(store_, lock.resource);
+  if (!lock.holds_range && range.whole()) return conversions.first_blocked_by(lock.mode)->first;
+  const auto is_rival = [&](Slot other) {
+    return (!lock.has(no_order) && wanted_range(other).overlaps(range)) ||
+           conflicts(store_, store_.locks()[other], mode, range);
+  };
+  for (const Conversions::Group& group : conversions.groups()) {
+    if (group.ranged || compatible(lock.mode, group.wanted)) continue;
+    if (is_rival(group.first)) return group.first;
+  }
+  Slot rival = kNoSlot;
+  std::size_t compared = 0;
+  const RangeIndex index(store_, lock.resource);
+  index.visit_conversions_against(lock.mode, store_.ranges_of(lock).held, [&](Slot other) {
+    store_.count_searched();
+    if (is_rival(other)) rival = other;
+    return rival == kNoSlot && ++compared < kRivalsMax;
+  });
+  return rival;
+}
+
 // A conversion that was refused because its lock and another that converts keep each other.
-void Table::report_conversion_deadlock(Slot slot, RequestId request, Mode mode) {
+void Table::report_conversion_deadlock(Slot slot, RequestId request, Mode mode,
+                                       const Range& range) {
   const LockRecord& lock = store_.locks()[slot];
   const ResourceRecord& resource = store_.resources()[lock.resource];
   const ResourceName on = store_.name_of(resource);
-  const Conversions conversions(store_, lock.resource);
-  const Conversions::Group& other = *conversions.first_blocked_by(lock.mode);
+  const LockRecord& other = store_.locks()[find_rival_conversion(slot, mode, range)];
   const LockName own = store_.name_of(lock);
-  const LockName others = store_.name_of(store_.locks()[other.first]);
+  const LockName others = store_.name_of(other);
   const std::string lockspace = base::text_of(on.lockspace);
   const std::string name = base::text_of(on.resource);
   deadlocks_.push_back({own,
                         request,
-                        {{own, mode, others, other.held, lockspace, name},
-                         {others, other.wanted, own, lock.mode, lockspace, name}}});
+                        {{own, mode, others, other.mode, lockspace, name},
+                         {others, store_.wait_of(other).mode, own, lock.mode, lockspace, name}}});
 }
 
 // Whoever was granted something while he waits for something else may have closed a ring by that:

@@ -5,6 +5,8 @@
 #include "base/check.h"
 #include "base/mutant.h"
 #include "dlm/conversions.h"
+#include "dlm/range_index.h"
+#include "dlm/range_scan.h"
 #include "dlm/table.h"
 
 namespace dlm {
@@ -32,7 +34,10 @@ bool has_many_groups(const Store& store, Slot resource) {
 
 // Beside what all others hold on the resource, converting ones too.
 bool Table::fits(const LockRecord& lock, Mode mode) const {
-  if (lock.has(gate)) return false;
+  if (lock.has(gate) && !MUTANT("dlm_gate_granted")) return false;
+  if (lock.wants_range) {
+    return RangeIndex(store_, lock.resource).fits(mode, store_.ranges_of(lock).wanted, &lock);
+  }
   const ResourceRecord& resource = store_.resources()[lock.resource];
   if (store_.has_free_slot(lock.resource, lock.slots)) return true;
   ModeCounts held = store_.held_on(resource);
@@ -45,10 +50,16 @@ bool Table::fits(const LockRecord& lock, Mode mode) const {
 // overtakes those who wait, so nobody starves. With head_of_queue it would stand before all of
 // them: if it fits and had to wait there, nobody might ever look at it again.
 std::optional<Mode> Table::grantable_to_newcomer(Slot slot, Mode mode, LockFlags flags,
-                                                 std::uint16_t slots) const {
+                                                 std::uint16_t slots, const Range& range) const {
   if (flags & gate) return std::nullopt;
   if (slot == kNoSlot || (flags & expedite)) return mode;
   if (MUTANT("right_is_no_obstacle") && is_yielded(slot, mode)) return mode;
+  if (!range.whole()) {
+    const RangeIndex index(store_, slot);
+    const bool overtakes = (flags & no_order) || MUTANT("range_overtakes_waiter");
+    const bool now = index.fits(mode, range) && (overtakes || index.first_waiter(range) == kNoSlot);
+    return now ? std::optional(mode) : std::nullopt;
+  }
   const ResourceRecord& resource = store_.resources()[slot];
   const QueuesRecord* queues = store_.queues_of(resource);
   const bool at_head = (flags & head_of_queue) && queues && queues->converting.empty() &&
@@ -70,6 +81,10 @@ bool Table::turn_has_come(const LockRecord& lock, When when) const {
     return !behind || !queues || queues->converting.empty() || MUTANT("dlm_queue_convert_ignored");
   }
   if (lock.has(no_order) && !MUTANT("dlm_no_order_ignored")) return true;
+  if (lock.wants_range) {
+    return RangeIndex(store_, lock.resource).first_waiter(store_.ranges_of(lock).wanted) ==
+           store_.wait_of(lock).lock;
+  }
   if (lock.granted()) {
     return queues->converting.first == lock.wait || MUTANT("dlm_conversion_overtakes");
   }
@@ -83,7 +98,7 @@ Table::Verdict Table::judge(Slot slot, Mode& mode, When when, const Conversions*
   const LockRecord& lock = store_.locks()[slot];
   const bool turn = turn_has_come(lock, when);
   if (turn && fits(lock, mode)) return Verdict::grant;
-  if (lock.granted() && !lock.has(no_queue) &&
+  if (lock.granted() && !lock.has(no_queue) && !lock.ranged() &&
       (known ? known->in_deadlock(lock, mode)
              : Conversions(store_, lock.resource).in_deadlock(lock, mode))) {
     return lock.has(demote_on_deadlock) ? Verdict::demote : Verdict::deadlock;
@@ -94,7 +109,21 @@ Table::Verdict Table::judge(Slot slot, Mode& mode, When when, const Conversions*
   return Verdict::grant;
 }
 
-void Table::grant(Slot slot, Mode mode, RequestId request, GrantNotes notes,
+// It judges a new conversion of a lock that holds or wants a range.
+Table::Verdict Table::judge_range_conversion(Slot slot, Mode mode, const Range& range) const {
+  const LockRecord& lock = store_.locks()[slot];
+  if (RangeIndex(store_, lock.resource).fits(mode, range, &lock)) return Verdict::grant;
+  const bool stuck = !lock.has(no_queue) && find_rival_conversion(slot, mode, range) != kNoSlot;
+  return stuck ? Verdict::deadlock : Verdict::wait;
+}
+
+void Table::demote(Slot slot) {
+  const Slot resource = store_.locks()[slot].resource;
+  if (store_.is_ranged(resource)) RangeScan(*this, resource).before_hold_ends(slot);
+  store_.demote(slot);
+}
+
+void Table::grant(Slot slot, Mode mode, const Range& range, RequestId request, GrantNotes notes,
                   const std::optional<ValueBlock>& value, Effects& effects) {
   const LockRecord& lock = store_.locks()[slot];
   const Slot resource = lock.resource;
@@ -104,10 +133,14 @@ void Table::grant(Slot slot, Mode mode, RequestId request, GrantNotes notes,
   const Token token = keeps_token                   ? Token{lock.token}
                       : MUTANT("dlm_token_repeats") ? Token{next_token_ - 1}
                                                     : draw_token();
-  store_.grant(slot, mode, base::value(token), second_);
+  if (store_.is_ranged(resource) || !range.whole()) {
+    RangeScan(*this, resource).before_grant(slot, mode, range);
+  }
+  store_.grant(slot, mode, base::value(token), second_, range);
 
-  Effect granted{Effect::Kind::granted, Status::ok, mode,  notes,
-                 store_.name_of(lock),  request,    token, std::nullopt};
+  Effect granted{
+      Effect::Kind::granted, Status::ok, mode, notes, store_.name_of(lock), request, token,
+      std::nullopt,          range};
   if (transfer == Transfer::write && !MUTANT("dlm_value_lost_on_conversion")) {
     write_or_invalidate(resource, lock.flags, value);
   }
@@ -117,7 +150,7 @@ void Table::grant(Slot slot, Mode mode, RequestId request, GrantNotes notes,
   }
   const bool tells = transfer == Transfer::none || lock.has(value_block);
   const bool just_marked = transfer == Transfer::write && lock.has(invalidate_value);
-  if (stored && stored->invalid && tells && !just_marked) {
+  if (stored && stored->invalid && tells && !just_marked && range.whole()) {
     granted.notes |= base::grant_note::value_invalid;
   }
   effects.push_back(granted);
@@ -134,11 +167,11 @@ bool Table::writes_late(const LockRecord& lock, Mode mode) const {
   return lock.has(value_block) && other && transfer(lock.mode, *other) == Transfer::write;
 }
 
-void Table::enqueue(WaitRecord wait, const std::optional<ValueBlock>& value) {
+void Table::enqueue(WaitRecord wait, const Range& range, const std::optional<ValueBlock>& value) {
   wait.place = static_cast<std::int64_t>(base::value(draw_token()));
   const bool at_head = store_.locks()[wait.lock].has(head_of_queue) && !MUTANT("dlm_head_at_tail");
   if (at_head) wait.place = -wait.place;
-  store_.enqueue(wait, value, second_);
+  store_.enqueue(wait, value, second_, range);
 }
 
 // After something has gone: grants what can go now, and lets the holders know of what can not.
@@ -151,7 +184,8 @@ void Table::scan(Slot resource, Effects& effects) {
                         (MUTANT("dlm_scan_tells_nobody") || notify_of_waiting(resource, effects));
   if (costly) spend(kCostOfManyGroups);
   if (!finished) return postpone(resource);
-  if (store_.resources()[resource].queues != kNoSlot) store_.set_postponed(resource, 0);
+  if (store_.resources()[resource].queues == kNoSlot || store_.sweep_of(resource).pending()) return;
+  store_.set_postponed(resource, 0);
 }
 
 // A resource that is postponed already keeps its turn.
@@ -176,6 +210,7 @@ void Table::continue_postponed(Effects& effects) {
     store_.set_postponed(resource, 0);
     to_scan_.push_back(resource);
     settle(effects);
+    if (store_.sweep_of(resource).pending()) RangeScan(*this, resource).continue_sweep(effects);
     if (changes_left_ == before) spend(1);
   }
 }
@@ -214,12 +249,12 @@ bool Table::grant_converting(Slot resource, Effects& effects) {
     const WaitRecord wait = store_.wait_of(store_.locks()[lock]);
     Mode mode = wait.mode;
     if (judge(lock, mode, When::queued) == Verdict::demote) {
-      store_.demote(lock);
+      demote(lock);
       continue;
     }
     GrantNotes notes = wait.demoted ? base::grant_note::demoted : GrantNotes{0};
     if (mode != wait.mode) notes |= base::grant_note::other_mode;
-    grant(lock, mode, wait.request, notes,
+    grant(lock, mode, wanted_range(lock), wait.request, notes,
           MUTANT("dlm_late_value_lost") ? std::nullopt : store_.value_of(wait), effects);
   }
   return true;
@@ -274,7 +309,7 @@ void Table::grant_request(Slot lock, Effects& effects) {
   if (wait.parts > 1 && !MUTANT("dlm_part_granted_alone")) {
     for (const Slot part : parts_of(wait)) {
       const WaitRecord own = store_.wait_of(store_.locks()[part]);
-      grant(part, own.mode, own.request, 0, std::nullopt, effects);
+      grant(part, own.mode, wanted_range(part), own.request, 0, std::nullopt, effects);
       if (part != lock) to_scan_.push_back(store_.locks()[part].resource);
     }
     return;
@@ -284,9 +319,9 @@ void Table::grant_request(Slot lock, Effects& effects) {
     if (of_this_process++ % 2 != 0) draw_token();
   }
   Mode mode = wait.mode;
-  judge(lock, mode, When::queued);
+  if (store_.locks()[lock].has(or_pr | or_cw)) judge(lock, mode, When::queued);
   const GrantNotes notes = mode == wait.mode ? 0 : base::grant_note::other_mode;
-  grant(lock, mode, wait.request, notes, std::nullopt, effects);
+  grant(lock, mode, wanted_range(lock), wait.request, notes, std::nullopt, effects);
 }
 
 }  // namespace dlm

@@ -15,13 +15,19 @@ inline constexpr std::uint8_t kVersion = 3;
 inline constexpr std::uint8_t kHasValue = 1;
 inline constexpr std::uint8_t kInvalid = 2;
 inline constexpr std::uint8_t kPostponed = 4;
+inline constexpr std::uint8_t kSweepAgain = 8;
 
 // Beside the flags of a lock: the slots of its semaphore follow its owner.
 inline constexpr LockFlags kHasSlots = 0x80000000;
 
+// Beside the flags of a granted lock: its held and its notified range end the record.
+inline constexpr LockFlags kHasRanges = base::lock_flag::ranged;
+
 // Of one that waits.
 inline constexpr std::uint8_t kDemoted = 1;
 inline constexpr std::uint8_t kWrites = 2;
+inline constexpr std::uint8_t kWantsRange = 4;  // The range ends the record.
+inline constexpr std::uint8_t kSweepNext = 8;   // The sweep of its resource continues here.
 
 // The most locks that the records can count (Holders::Ref).
 inline constexpr std::uint32_t kLocksMax = (1U << 29) - 1;

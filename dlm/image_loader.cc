@@ -6,7 +6,9 @@
 
 #include "base/check.h"
 #include "base/mutant.h"
+#include "base/range_rules.h"
 #include "dlm/image.h"
+#include "dlm/range_index.h"
 
 namespace dlm {
 namespace {
@@ -24,6 +26,12 @@ ValueBlock get_block(base::ByteReader& in) {
   const Bytes bytes = in.bytes(block.size());
   if (!in.failed()) std::copy(bytes.begin(), bytes.end(), block.begin());
   return block;
+}
+
+Range get_range(base::ByteReader& in) {
+  const Range range{in.u64(), in.u64()};
+  if (!range.valid()) in.fail();
+  return range;
 }
 
 }  // namespace
@@ -115,12 +123,13 @@ void Table::Loader::read_resource(base::ByteReader& in) {
   const ValueBlock value = said & image::kHasValue ? get_block(in) : ValueBlock();
   const bool postponed = (said & image::kPostponed) != 0;
   postponed_ = postponed ? in.u64() : 0;
+  sweep_ = {kNoSlot, (said & image::kSweepAgain) != 0};
   granted_left_ = in.u32();
   converting_left_ = in.u32();
   waiting_left_ = in.u32();
   if (in.failed()) return;
   if (lockspace >= lockspace_names_.size() ||
-      said > (image::kHasValue | image::kInvalid | image::kPostponed)) {
+      said > (image::kHasValue | image::kInvalid | image::kPostponed | image::kSweepAgain)) {
     return fail(LoadError::malformed);
   }
   const ResourceName full{base::bytes_of(lockspace_names_[lockspace]), name};
@@ -151,6 +160,10 @@ void Table::Loader::read_resource(base::ByteReader& in) {
 
 // To what is left of the resource, or behind it.
 void Table::Loader::go_on_in_resource() {
+  if (sweep_.pending() && granted_left_ == 0 && converting_left_ == 0 && waiting_left_ == 0) {
+    if (postponed_ == 0 || !store_.is_ranged(resource_)) return fail(LoadError::contradictory);
+    store_.set_sweep(resource_, sweep_);
+  }
   if (granted_left_ > 0) {
     next_ = At::granted;
   } else if (converting_left_ > 0) {
@@ -193,15 +206,24 @@ std::optional<Slot> Table::Loader::read_lock(base::ByteReader& in, bool granted)
   const auto notified = granted ? mode_of(in.u8()) : Mode::nl;
   const std::uint8_t orphan = granted ? in.u8() : 0;
   const LockFlags said = in.u32();
-  const LockFlags flags = said & ~image::kHasSlots;
+  const LockFlags flags = said & ~(image::kHasSlots | image::kHasRanges);
   const std::uint32_t since = in.u32();
   const Owner owner{in.u64()};
-  const std::uint16_t slots = said == flags ? std::uint16_t{0} : in.u16();
+  const bool semaphore = (said & image::kHasSlots) != 0;
+  const std::uint16_t slots = semaphore ? in.u16() : std::uint16_t{0};
+  LockRanges ranges;
+  if (said & image::kHasRanges) {
+    ranges.held = get_range(in);
+    ranges.notified = get_range(in);
+    if (!granted || (ranges.held.whole() && ranges.notified.whole()) ||
+        base::range_refusal(ranges.held, flags, slots)) {
+      in.fail();
+    }
+  }
   if (in.failed()) return std::nullopt;
   constexpr LockFlags kKnown = base::lock_flag::for_request | base::lock_flag::for_conversion |
                                base::lock_flag::right | base::lock_flag::busy |
                                base::lock_flag::stranded | base::lock_flag::of_retention;
-  const bool semaphore = said != flags;
   const bool sound =
       !semaphore || (slots != 0 && (orphan == 0 || flags == base::lock_flag::retained) &&
                      base::legal_request(granted ? mode.value_or(Mode::nl) : Mode::ex,
@@ -215,8 +237,9 @@ std::optional<Slot> Table::Loader::read_lock(base::ByteReader& in, bool granted)
   // Tokens can be equal, because clients report the tokens of their cached locks themselves.
   const bool in_order =
       token != 0 && (MUTANT("dlm_equal_tokens_not_loaded") ? token > before : token >= before);
-  const bool fits =
-      fits_beside(store_.held_on(on), *mode) || store_.has_free_slot(resource_, slots);
+  const bool fits = fits_beside(store_.held_on(on), *mode) ||
+                    store_.has_free_slot(resource_, slots) ||
+                    RangeIndex(store_, resource_).fits(*mode, ranges.held);
   if (store_.locks().size() == locks_ || store_.find_lock(name) != kNoSlot ||
       (granted && (!in_order || !fits))) {
     fail(LoadError::contradictory);
@@ -224,7 +247,7 @@ std::optional<Slot> Table::Loader::read_lock(base::ByteReader& in, bool granted)
   }
   last_drawn_ = std::max(last_drawn_, token);
   return store_.load_lock({name, resource_, flags, owner, slots}, *mode, token, since, *notified,
-                          orphan != 0);
+                          orphan != 0, ranges);
 }
 
 void Table::Loader::read_wait(base::ByteReader& in, Slot slot) {
@@ -234,15 +257,19 @@ void Table::Loader::read_wait(base::ByteReader& in, Slot slot) {
   wait.lock = slot;
   wait.patience = in.u32();
   const auto mode = mode_of(in.u8());
-  const std::uint8_t notes = in.u8();
+  const std::uint8_t said = in.u8();
+  const int notes = said & ~(image::kWantsRange | image::kSweepNext);
   wait.part = in.u8();
   wait.parts = in.u8();
   std::optional<ValueBlock> value;
   if (notes & image::kWrites) value = get_block(in);
+  const bool wants_range = (said & image::kWantsRange) != 0;
+  const Range range = wants_range ? get_range(in) : Range{};
   if (in.failed()) return;
   const LockRecord& lock = store_.locks()[slot];
   if (!mode || notes > (image::kDemoted | image::kWrites) || wait.parts == 0 ||
-      wait.parts > kMaxParts || wait.part >= wait.parts) {
+      wait.parts > kMaxParts || wait.part >= wait.parts || (wants_range && range.whole()) ||
+      base::range_refusal(range, lock.flags, lock.slots)) {
     return fail(LoadError::malformed);
   }
   wait.mode = *mode;
@@ -255,12 +282,15 @@ void Table::Loader::read_wait(base::ByteReader& in, Slot slot) {
   if (lock.wait != kNoSlot || lock.orphan || wait.place == 0 || !in_order ||
       wait.place == std::numeric_limits<std::int64_t>::min() ||
       (lock.granted() && (wait.parts > 1 || lock.slots != 0)) || (!lock.granted() && notes != 0) ||
-      (lock.slots != 0 && (wait.parts > 1 || wait.mode != Mode::ex))) {
+      (lock.slots != 0 && (wait.parts > 1 || wait.mode != Mode::ex)) ||
+      ((wants_range || lock.holds_range) && (wait.place < 0 || notes != 0)) ||
+      ((said & image::kSweepNext) && sweep_.next != kNoSlot)) {
     return fail(LoadError::contradictory);
   }
   last_drawn_ = std::max(last_drawn_, image::drawn(wait));
   if (lock.owner != kNoSlot) ++owned_waits_left_;
-  store_.load_wait(wait, value);
+  store_.load_wait(wait, value, range);
+  if (said & image::kSweepNext) sweep_.next = lock.wait;
   store_.set_postponed(resource_, postponed_);
 }
 

@@ -92,6 +92,7 @@ class Table::Loader {
   // Of the resource that is read.
   Slot resource_ = kNoSlot;
   std::uint64_t postponed_ = 0;
+  Sweep sweep_;
   std::uint32_t holders_ = 0;
   std::uint32_t first_holder_ = 0;
   std::uint32_t granted_left_ = 0;

@@ -17,6 +17,11 @@ void put_name(base::ByteWriter& out, Bytes name) {
   out.bytes(name);
 }
 
+void put_range(base::ByteWriter& out, const Range& range) {
+  out.u64(range.start);
+  out.u64(range.end);
+}
+
 }  // namespace
 
 Table::Writer::Writer(const Table& table)
@@ -106,9 +111,10 @@ void Table::Writer::write_resource(base::ByteWriter& out) {
   put_name(out, store_.name_of(resource).resource);
   const ValueRecord* value = store_.value_of(resource);
   const bool postponed = queues && queues->postponed != 0 && !MUTANT("dlm_postponed_not_in_image");
-  out.u8(static_cast<std::uint8_t>((value ? image::kHasValue : 0) |
-                                   (value && value->invalid ? image::kInvalid : 0) |
-                                   (postponed ? image::kPostponed : 0)));
+  out.u8(static_cast<std::uint8_t>(
+      (value ? image::kHasValue : 0) | (value && value->invalid ? image::kInvalid : 0) |
+      (postponed ? image::kPostponed : 0) |
+      (postponed && store_.sweep_of(slot_).again ? image::kSweepAgain : 0)));
   if (value) out.bytes(value->bytes);
   if (postponed) out.u64(queues->postponed);
   out.u32(store_.count_held(resource));
@@ -130,10 +136,16 @@ void Table::Writer::write_lock(base::ByteWriter& out, Slot slot) {
     out.u8(static_cast<std::uint8_t>(lock.notified));
     out.u8(lock.orphan ? 1 : 0);
   }
-  out.u32(lock.flags | (lock.slots != 0 ? image::kHasSlots : 0));
+  const bool has_ranges = lock.holds_range || lock.notified_of_range;
+  out.u32(lock.flags | (has_ranges ? image::kHasRanges : 0) |
+          (lock.slots != 0 ? image::kHasSlots : 0));
   out.u32(lock.since);
   out.u64(base::value(store_.owner_of(lock)));
   if (lock.slots != 0) out.u16(lock.slots);
+  if (!has_ranges) return;
+  const LockRanges ranges = store_.ranges_of(lock);
+  put_range(out, ranges.held);
+  put_range(out, ranges.notified);
 }
 
 void Table::Writer::write_wait(base::ByteWriter& out, const WaitRecord& wait) {
@@ -142,11 +154,16 @@ void Table::Writer::write_wait(base::ByteWriter& out, const WaitRecord& wait) {
   out.u32(wait.patience);
   out.u8(static_cast<std::uint8_t>(wait.mode));
   const std::optional<ValueBlock> writes = store_.value_of(wait);
-  out.u8(static_cast<std::uint8_t>((wait.demoted ? image::kDemoted : 0) |
-                                   (writes ? image::kWrites : 0)));
+  const LockRecord& lock = store_.locks()[wait.lock];
+  const bool swept_next =
+      store_.sweep_of(slot_).next == lock.wait && !MUTANT("range_sweep_not_in_image");
+  out.u8(static_cast<std::uint8_t>(
+      (wait.demoted ? image::kDemoted : 0) | (writes ? image::kWrites : 0) |
+      (lock.wants_range ? image::kWantsRange : 0) | (swept_next ? image::kSweepNext : 0)));
   out.u8(wait.part);
   out.u8(wait.parts);
   if (writes) out.bytes(*writes);
+  if (lock.wants_range) put_range(out, store_.ranges_of(lock).wanted);
 }
 
 void Table::Writer::write_granted(base::ByteWriter& out) {

@@ -21,7 +21,7 @@ namespace dlm {
 // to a resource and has a small, fixed number of groups.
 enum class Role : std::uint8_t {
   // Holders, ordered by token.
-  listener,     // It asked for notifications.
+  listener,     // It asked for notifications, and holds the whole resource.
   right,        // It is a cached lock that is not stranded.
   slot_holder,  // It holds a semaphore permit. Ordered by the number of permits.
   orphan,       // There is a group for each session and mode.
@@ -33,6 +33,12 @@ enum class Role : std::uint8_t {
   yielding_conversion,   // It has no_deadlock_wait, and can still be asked to give way.
   unordered_request,     // It has no_order.
   waiting_try,           // It has no_queue, and waits for a recall to finish.
+
+  // Waits on a resource with ranges, in the same order and in one group. Of the wait roles above, a
+  // lock that holds or wants a range has only `conversion`.
+  ranged_try,
+  conversion_behind_range,  // These two have WaitRecord::behind_range.
+  request_behind_range,
 
   // Roles that belong to a session, ordered by token.
   orphan_in_lockspace,  // There is a group for each lockspace.

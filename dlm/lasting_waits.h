@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "dlm/looks.h"
+#include "dlm/range_index.h"
 #include "dlm/store.h"
 
 namespace dlm {
@@ -19,6 +20,35 @@ namespace dlm {
 inline bool goes_by_itself(const LockRecord& lock) {
   using namespace base::lock_flag;
   return lock.owner == kNoSlot || lock.has(no_deadlock_wait | or_pr | or_cw);
+}
+
+// Whether what `holder` holds conflicts with this mode and range.
+inline bool conflicts(const Store& store, const LockRecord& holder, Mode mode, const Range& range) {
+  return !compatible(holder.mode, mode) && store.ranges_of(holder).held.overlaps(range);
+}
+
+// For a wait that wants a range, it calls `before` with each wait whose turn comes first, and
+// `blocks` with each conflicting holder. It asks `goes_on` before each record.
+template <typename GoesOn, typename Before, typename Blocks>
+void visit_needs_of_range(const Store& store, const WaitRecord& wait, GoesOn goes_on, Before before,
+                          Blocks blocks) {
+  const LockRecord& lock = store.locks()[wait.lock];
+  const Range range = store.ranges_of(lock).wanted;
+  const RangeIndex index(store, lock.resource);
+  if (!lock.has(base::lock_flag::no_order)) {
+    index.visit_waiters_before(lock, [&](Slot other) {
+      if (!goes_on()) return false;
+      before(store.locks()[other].wait);
+      return true;
+    });
+  }
+  index.visit_holders(wait.mode, range, [&](Slot other) {
+    if (!goes_on()) return false;
+    if (other != wait.lock && conflicts(store, store.locks()[other], wait.mode, range)) {
+      blocks(other);
+    }
+    return true;
+  });
 }
 
 // Starts by assuming that all reachable waits are permanent, then removes those that can finish.
@@ -80,13 +110,20 @@ class LastingWaits {
     const WaitRecord& wait = store_.waits()[slot];
     const LockRecord& lock = store_.locks()[wait.lock];
     const ResourceRecord& resource = store_.resources()[lock.resource];
+    const auto follow = [&](Slot at) {
+      const WaitRecord& before = store_.waits()[at];
+      const LockRecord& other = store_.locks()[before.lock];
+      if (goes_by_itself(other)) return;
+      if (!other.has(base::lock_flag::no_deadlock_block)) turn(at);
+      if (!compatible(wait.mode, before.mode)) gone(before.lock);
+    };
+    if (lock.wants_range) {
+      return visit_needs_of_range(
+          store_, wait, [&] { return goes_on(); }, follow, gone);
+    }
     const auto pass = [&](Slot last) {
       for (Slot at = last; at != kNoSlot && goes_on(); at = store_.waits()[at].in_queue.previous) {
-        const WaitRecord& before = store_.waits()[at];
-        const LockRecord& other = store_.locks()[before.lock];
-        if (goes_by_itself(other)) continue;
-        if (!other.has(base::lock_flag::no_deadlock_block)) turn(at);
-        if (!compatible(wait.mode, before.mode)) gone(before.lock);
+        follow(at);
       }
     };
     if (!lock.has(base::lock_flag::no_order)) {

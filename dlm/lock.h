@@ -168,7 +168,7 @@ struct Adopt {
 enum class Status : std::uint8_t {
   ok,
   bad_name,        // A name is empty or too long.
-  bad_flags,       // Flags that do not go together, or not with the mode; parts that are none.
+  bad_flags,       // The flags, mode, range or parts are invalid, or do not go together.
   would_block,     // no_queue, and it could not be granted at once.
   deadlock,        // To wait for it is to wait for oneself: Table::deadlocks() says how.
   duplicate,       // A lock of this name is in the table already.
@@ -207,7 +207,7 @@ struct Effect {
   RequestId request{};  // What this is the outcome of, where it waited: the acquire or conversion.
   Token token{};
   std::optional<ValueBlock> value{};
-  Range range{};  // The granted range or, with `blocks`, the wanted one.
+  Range range{};  // The held range with `granted` and `reverted`, the wanted one with `blocks`.
 
   friend bool operator==(const Effect&, const Effect&) = default;
 };
@@ -219,6 +219,7 @@ struct Gone {
   LockName lock;
   std::string lockspace;
   std::string resource;
+  Range range{};  // What it held or, if it was not granted, wanted.
 };
 
 std::string_view to_string(Effect::Kind kind);

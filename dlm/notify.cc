@@ -5,6 +5,7 @@
 
 #include "base/mutant.h"
 #include "dlm/conversions.h"
+#include "dlm/range_scan.h"
 #include "dlm/table.h"
 
 namespace dlm {
@@ -29,10 +30,11 @@ std::optional<Mode> Table::news_for(const LockRecord& holder, const Wanted& want
 }
 
 // The modes that holders are to hear of: the highest, and CW, which PR does not cover. Conversions
-// that are in a deadlock do not count.
+// that are in a deadlock do not count, and waits with a range are left to dlm/range_scan.cc.
 Table::Wanted Table::wanted(const QueuesRecord& queues, const Conversions& conversions) const {
   ModeCounts counts = queues.requested;
   for (const Conversions::Group& group : conversions.groups()) {
+    if (group.ranged) continue;
     const bool hopeless =
         queues.special > 0 && conversions.in_deadlock(store_.locks()[group.first], group.wanted);
     if (!hopeless) ++counts[index_of(group.wanted)];
@@ -95,7 +97,7 @@ bool Table::notify_of_waiting(Slot resource, Effects& effects) {
 void Table::notify_newcomer(Slot slot, Effects& effects) {
   const LockRecord& lock = store_.locks()[slot];
   const QueuesRecord* queues = store_.queues_of(store_.resources()[lock.resource]);
-  if (queues == nullptr || !lock.has(base::lock_flag::notify)) return;
+  if (queues == nullptr || !lock.has(base::lock_flag::notify) || lock.holds_range) return;
   if (MUTANT("dlm_newcomer_hears_nothing")) return;
   const Wanted wanted = this->wanted(*queues, Conversions(store_, lock.resource));
   if (const auto mode = news_for(lock, wanted)) notify(slot, *mode, wanted.highest, effects);
@@ -104,25 +106,41 @@ void Table::notify_newcomer(Slot slot, Effects& effects) {
 // Holders hear that `blocked` cannot have `mode`. A refused try may have no lock, and holders that
 // convert hear only of refused tries. It leaves nothing in the queue that a later step could tell
 // the remaining holders of.
-void Table::notify_holders(Slot resource, Slot blocked, Mode mode, bool refused, Effects& effects) {
+void Table::notify_holders(Slot resource, Slot blocked, Mode mode, const Range& range, bool refused,
+                           Effects& effects) {
+  RangeScan ranges(*this, resource);
+  const bool whole = notify_whole_holders(resource, blocked, mode, range, refused, effects);
+  const bool others =
+      !store_.is_ranged(resource) || ranges.notify_holders(blocked, mode, range, effects);
+  if (refused || (whole && others)) return;
+  postpone(resource);
+  if (!others || store_.locks()[blocked].ranged()) ranges.request_sweep();
+}
+
+// It notifies the holders of the whole resource, and returns false if the step ends before the
+// last.
+bool Table::notify_whole_holders(Slot resource, Slot blocked, Mode mode, const Range& range,
+                                 bool refused, Effects& effects) {
   std::vector<Slot> listeners = store_.first_of_groups(resource, Role::listener);
   std::erase_if(listeners, [&](Slot slot) {
     const LockRecord& holder = store_.locks()[slot];
     return (holder.wait != kNoSlot && !refused) || !is_to_hear_of(holder, mode);
   });
-  const bool all = notify_groups(std::move(listeners), Role::listener, [&](Slot lock) {
-    if (lock != blocked) notify(lock, mode, mode, effects);
+  return notify_groups(std::move(listeners), Role::listener, [&](Slot lock) {
+    if (lock != blocked) notify(lock, mode, mode, effects, range);
   });
-  if (!all && !refused) postpone(resource);
 }
 
-void Table::notify(Slot slot, Mode mode, Mode remembered, Effects& effects) {
+void Table::notify(Slot slot, Mode mode, Mode remembered, Effects& effects, const Range& range) {
   const LockRecord& lock = store_.locks()[slot];
   spend(1);
-  if (!MUTANT("dlm_notified_twice")) store_.set_notified(slot, remembered);
+  if (!MUTANT("dlm_notified_twice") || lock.holds_range) {
+    store_.set_notified(slot, remembered, range);
+  }
   Effect blocks;
   blocks.kind = Effect::Kind::blocks;
   blocks.mode = mode;
+  if (!MUTANT("range_not_in_notification")) blocks.range = range;
   blocks.lock = store_.name_of(lock);
   blocks.token = Token{lock.token};
   effects.push_back(blocks);

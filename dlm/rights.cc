@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/mutant.h"
+#include "dlm/range_scan.h"
 #include "dlm/table.h"
 
 namespace dlm {
@@ -35,6 +36,7 @@ std::optional<Effect> Table::leave_right(Slot slot, SessionId keeper, bool busy)
   if (!lock.granted() || lock.mode == Mode::nl || lock.slots != 0 || !fits(lock, mode)) {
     return std::nullopt;
   }
+  if (lock.ranged() && !MUTANT("range_leaves_right")) return std::nullopt;
   if (waited_for && !MUTANT("right_given_past_waiter")) return std::nullopt;
   if (count_of(keeper) >= limits_.locks_per_session) return std::nullopt;
 
@@ -79,6 +81,7 @@ void Table::publish(LockName name, std::span<const Hold> holds, Effects& effects
   if (slot == kNoSlot) return;
   const LockRecord right = store_.locks()[slot];
   tell_released(slot, effects);
+  if (store_.is_ranged(right.resource)) RangeScan(*this, right.resource).before_hold_ends(slot);
   take_out(slot);
   // The holders are compatible with each other, so the strongest mode covers all that are left out.
   Mode left_out = Mode::nl;
@@ -117,6 +120,7 @@ void Table::strand_rights(SessionId id, Effects& effects) {
     store_.count_searched();
     const LockFlags others = lock.flags & ~(base::lock_flag::right | base::lock_flag::busy);
     store_.set_flags(at, others | base::lock_flag::stranded);
+    if (store_.is_ranged(lock.resource)) RangeScan(*this, lock.resource).note_obstacle(at);
     if (lock.notified != Mode::nl) to_scan_.push_back(lock.resource);
   }
   settle(effects);

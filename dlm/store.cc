@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/mutant.h"
+#include "dlm/range_records.h"
 
 namespace dlm {
 namespace {
@@ -193,7 +194,7 @@ Slot Store::add_lock(const NewLock& lock) {
 }
 
 Slot Store::load_lock(const NewLock& lock, Mode mode, std::uint64_t token, std::uint32_t since,
-                      Mode notified, bool orphan) {
+                      Mode notified, bool orphan, const LockRanges& ranges) {
   const Slot slot = add_loose_lock(lock);
   LockRecord& record = locks_[slot];
   record.mode = mode;
@@ -201,6 +202,7 @@ Slot Store::load_lock(const NewLock& lock, Mode mode, std::uint64_t token, std::
   record.since = since;
   record.notified = notified;
   record.orphan = orphan;
+  set_ranges(record, ranges);
   if (record.granted()) {
     append<LockRecord, &LockRecord::in_granted>(locks_, resources_[record.resource].granted, slot);
     count(slot, kMore);
@@ -214,12 +216,14 @@ void Store::add_to_session(Slot slot) {
   SessionRecord& session = sessions_[locks_[slot].session];
   append<LockRecord, &LockRecord::in_session>(
       locks_, locks_[slot].granted() ? session.granted : session.waiting, slot);
+  if (!locks_[slot].granted()) ++session.requests;
   if (locks_[slot].orphan && session.orphans++ == 0) session.first_orphan = slot;
 }
 
 // What a lock stands for in the index and in the counters: what it holds, and what it waits for.
 void Store::count(Slot slot, std::uint32_t one) {
   const LockRecord& lock = locks()[slot];
+  if (!lock.granted() && lock.wait == kNoSlot) return;
   ResourceRecord& resource = resources_[lock.resource];
   if (has_only_rights(resource)) --resources_of_rights_;
   if (lock.granted()) {
@@ -231,19 +235,24 @@ void Store::count(Slot slot, std::uint32_t one) {
     if (lock.has(base::lock_flag::right)) {
       resource.rights += one;
     } else if (lock.has(base::lock_flag::stranded)) {
-      resource.stranded += one;
+      resource.stranded = (resource.stranded + one) & 0x7fffffffU;
     }
-    if (lock.notified != Mode::nl) sessions_[lock.session].notified += one;
+    if (lock.notified != Mode::nl) count_notified(slot, one);
   }
   if (lock.wait != kNoSlot) {
     const WaitRecord& wait = waits_[lock.wait];
     QueuesRecord& queues = queues_[resource.queues];
     queues.waiters += one;
-    (lock.granted() ? queues.converters : queues.requested[index_of(wait.mode)]) += one;
+    if (lock.granted()) {
+      queues.converters += one;
+    } else if (!lock.wants_range) {
+      queues.requested[index_of(wait.mode)] += one;
+    }
     if (special(lock, wait)) queues.special += one;
     if (lock.has(base::lock_flag::no_queue)) queues.tries += one;
   }
   if (has_only_rights(resource)) ++resources_of_rights_;
+  if (lock.ranged()) count_ranges(slot, one);
   if (one == kMore) {
     add_to_index(slot);
   } else {
@@ -280,7 +289,15 @@ void Store::edit(Slot slot, Change change) {
   digest_ += digest_of(lock);
 }
 
-void Store::grant(Slot slot, Mode mode, std::uint64_t token, std::uint32_t since) {
+void Store::set_range(LockRecord& lock, Range LockRanges::*which, const Range& range) {
+  if (!lock.has_ranges() && range.whole()) return;
+  LockRanges ranges = ranges_of(lock);
+  ranges.*which = range;
+  set_ranges(lock, ranges);
+}
+
+void Store::grant(Slot slot, Mode mode, std::uint64_t token, std::uint32_t since,
+                  const Range& range) {
   ++work_.changed;
   if (locks_[slot].wait != kNoSlot) dequeue(slot);
   ResourceRecord& resource = resources_[locks_[slot].resource];
@@ -296,7 +313,9 @@ void Store::grant(Slot slot, Mode mode, std::uint64_t token, std::uint32_t since
     lock.token = token;
     lock.since = since;
     if (!MUTANT("dlm_notified_for_ever")) lock.notified = Mode::nl;
+    if (lock.has_ranges() || !range.whole()) set_ranges(lock, {.held = range});
   });
+  if (resource.ranged) drop_unused_ranges(locks_[slot].resource);
   append<LockRecord, &LockRecord::in_granted>(locks_, resource.granted, slot);
   add_before<&LockRecord::in_session>(session.granted, slot, session.first_orphan);
 }
@@ -340,11 +359,13 @@ void Store::add_before(List& granted, Slot slot, Slot next) {
   (next == kNoSlot ? granted.last : (locks_[next].*links).previous) = slot;
 }
 
-Slot Store::put_into_queue(WaitRecord wait, const std::optional<ValueBlock>& value, bool at_head) {
+Slot Store::put_into_queue(WaitRecord wait, const std::optional<ValueBlock>& value, bool at_head,
+                           const Range& range) {
   if (value) wait.value = values_.add({*value});
   ResourceRecord& resource = resources_[locks_[wait.lock].resource];
   if (resource.queues == kNoSlot) resource.queues = queues_.add({});
   QueuesRecord& queues = queues_[resource.queues];
+  wait.behind_range = resource.ranged && range.whole() && !locks_[wait.lock].holds_range;
   const Slot slot = waits_.add(wait);
   List& queue = locks_[wait.lock].granted() ? queues.converting : queues.waiting;
   if (at_head) {
@@ -352,22 +373,25 @@ Slot Store::put_into_queue(WaitRecord wait, const std::optional<ValueBlock>& val
   } else {
     append<WaitRecord, &WaitRecord::in_queue>(waits_, queue, slot);
   }
-  edit(wait.lock, [&](LockRecord& lock) { lock.wait = slot; });
+  edit(wait.lock, [&](LockRecord& lock) {
+    lock.wait = slot;
+    set_range(lock, &LockRanges::wanted, range);
+  });
   return slot;
 }
 
 void Store::enqueue(const WaitRecord& wait, const std::optional<ValueBlock>& value,
-                    std::uint32_t since) {
+                    std::uint32_t since, const Range& range) {
   ++work_.changed;
-  const Slot slot = put_into_queue(wait, value, wait.place < 0);
-  add_to_owner(slot);
-  if (locks_[wait.lock].granted()) return;
-  edit(wait.lock, [&](LockRecord& lock) { lock.since = since; });
-  add_to_session(wait.lock);
+  const bool converts = locks_[wait.lock].granted();
+  if (!converts) edit(wait.lock, [&](LockRecord& lock) { lock.since = since; });
+  add_to_owner(put_into_queue(wait, value, wait.place < 0, range));
+  if (!converts) add_to_session(wait.lock);
 }
 
-void Store::load_wait(const WaitRecord& wait, const std::optional<ValueBlock>& value) {
-  put_into_queue(wait, value, false);
+void Store::load_wait(const WaitRecord& wait, const std::optional<ValueBlock>& value,
+                      const Range& range) {
+  put_into_queue(wait, value, false, range);
 }
 
 void Store::add_to_owner(Slot wait) {
@@ -382,13 +406,22 @@ void Store::dequeue(Slot slot) {
   ResourceRecord& resource = resources_[locks_[slot].resource];
   QueuesRecord& queues = queues_[resource.queues];
   if (!granted) {
+    --sessions_[locks_[slot].session].requests;
     unlink<LockRecord, &LockRecord::in_session>(locks_, sessions_[locks_[slot].session].waiting,
                                                 slot);
   }
   if (locks_[slot].owner != kNoSlot) {
     unlink<WaitRecord, &WaitRecord::in_owner>(waits_, owners_[locks_[slot].owner].waits, wait);
   }
-  edit(slot, [](LockRecord& lock) { lock.wait = kNoSlot; });
+  edit(slot, [&](LockRecord& lock) {
+    lock.wait = kNoSlot;
+    set_range(lock, &LockRanges::wanted, {});
+  });
+  if (resource.ranged) {
+    move_sweep_past(wait);
+    if (queues.waiters == 0) set_sweep(locks_[slot].resource, {});
+    drop_unused_ranges(locks_[slot].resource);
+  }
   // edit() has counted the wait away, since the lock had it before.
   unlink<WaitRecord, &WaitRecord::in_queue>(waits_, granted ? queues.converting : queues.waiting,
                                             wait);
@@ -427,6 +460,8 @@ void Store::remove_lock(Slot slot) {
   const LockRecord& lock = locks_[slot];
   digest_ -= digest_of(lock);
   count(slot, kLess);
+  if (lock.holds_range) drop_unused_ranges(lock.resource);
+  if (lock.has_ranges()) set_ranges(locks_[slot], {});
   if (lock.orphan) {
     SessionRecord& session = sessions_[lock.session];
     --session.orphans;
@@ -449,9 +484,12 @@ void Store::set_flags(Slot slot, LockFlags flags) {
   edit(slot, [&](LockRecord& lock) { lock.flags = flags; });
 }
 
-void Store::set_notified(Slot slot, Mode mode) {
+void Store::set_notified(Slot slot, Mode mode, const Range& range) {
   ++work_.changed;
-  edit(slot, [&](LockRecord& lock) { lock.notified = mode; });
+  edit(slot, [&](LockRecord& lock) {
+    lock.notified = mode;
+    set_range(lock, &LockRanges::notified, range);
+  });
 }
 
 void Store::demote(Slot slot) {
@@ -532,7 +570,9 @@ Owner Store::owner_of(const LockRecord& lock) const {
 std::size_t Store::memory() const {
   return lockspaces_.memory() + resources_.memory() + sessions_.memory() + owners_.memory() +
          locks_.memory() + queues_.memory() + waits_.memory() + values_.memory() +
-         holders_.memory() + names_.memory() + index_.memory() + holdings_.memory();
+         holders_.memory() + names_.memory() + index_.memory() + holdings_.memory() +
+         notified_bits_.capacity() * sizeof(std::uint64_t) + ranges_->locks.memory() +
+         ranges_->resources.memory() + ranges_->trees.memory();
 }
 
 Store Store::freeze() {
@@ -548,6 +588,8 @@ Store Store::freeze() {
   frozen.values_ = values_.freeze();
   frozen.holders_ = holders_.freeze();
   frozen.names_ = names_.freeze();
+  frozen.ranges_->locks = ranges_->locks.freeze();
+  frozen.ranges_->resources = ranges_->resources.freeze();
   frozen.digest_ = digest_;
   frozen.resources_of_rights_ = resources_of_rights_;
   return frozen;
@@ -564,6 +606,12 @@ std::uint64_t Store::digest_of(const LockRecord& lock) const {
                        index_of(lock.notified) << 8 | (lock.orphan ? 1 : 0));
   if (lock.owner != kNoSlot) hash = mix(hash, base::value(owners_[lock.owner].number));
   if (lock.slots != 0) hash = mix(hash, lock.slots);
+  if (lock.has_ranges()) {
+    const LockRanges& ranges = stored_ranges(lock);
+    for (const Range& range : {ranges.held, ranges.wanted, ranges.notified}) {
+      hash = mix(mix(hash, range.start), range.end);
+    }
+  }
   if (lock.wait == kNoSlot) return hash;
   const WaitRecord& wait = waits_[lock.wait];
   hash = mix(hash, base::value(wait.request));

@@ -7,6 +7,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <optional>
 #include <vector>
 
@@ -87,7 +88,9 @@ struct ResourceRecord {
 
   // How many of the holders are rights, and how many are stranded rights.
   std::uint32_t rights = 0;
-  std::uint32_t stranded = 0;
+  std::uint32_t stranded : 31 = 0;
+
+  bool ranged : 1 = false;  // One of its locks holds or wants a range.
 
   std::uint64_t hash() const { return name_hash; }
 };
@@ -96,7 +99,7 @@ static_assert(sizeof(ResourceRecord) <= 48);
 // Of a resource for which somebody waits.
 struct QueuesRecord {
   std::uint64_t postponed = 0;   // Its turn among the postponed scans, or 0.
-  ModeCounts requested = {};     // How many new requests wait for each mode.
+  ModeCounts requested = {};     // How many new requests without a range wait for each mode.
   std::uint32_t special = 0;     // Waits whose turn does not go by their place alone.
   std::uint32_t tries = 0;       // And those that wait for a right to be given back, no longer.
   std::uint32_t waiters = 0;     // Of both queues,
@@ -118,6 +121,7 @@ struct SessionRecord {
   std::uint32_t locks = 0;
   std::uint32_t notified = 0;  // Of them: those that were told of somebody who waits.
   std::uint32_t orphans = 0;
+  std::uint32_t requests = 0;  // The length of `waiting`.
   Slot first_orphan = kNoSlot;
   List granted;  // Of locks, by token; orphans come last.
   List waiting;  // Of those that hold nothing, by the order in which they came.
@@ -168,8 +172,15 @@ struct LockRecord {
   std::uint16_t slots = 0;  // Of a semaphore: it holds one of so many.
   Mode mode : 4 {};         // Held; NL where it holds nothing.
   Mode notified : 4 {};     // The highest mode that it was told to stand against, since its grant.
-  bool orphan = false;
+  bool orphan : 1 = false;
 
+  // These say which of its LockRanges are less than the whole.
+  bool holds_range : 1 = false;
+  bool wants_range : 1 = false;
+  bool notified_of_range : 1 = false;
+
+  bool ranged() const { return holds_range || wants_range; }
+  bool has_ranges() const { return holds_range || wants_range || notified_of_range; }
   bool granted() const { return token != 0; }
   bool has(LockFlags flag) const { return (flags & flag) != 0; }
 
@@ -192,11 +203,37 @@ struct WaitRecord {
   std::uint8_t part =
       0;  // Of `parts`, all of one request, named by numbers that follow each other.
   std::uint8_t parts = 1;
+
+  // It has no range, but a wait before it may have one. This can differ between replicas.
+  bool behind_range = false;
+
   Slot chain = kNoSlot;
 };
 
+// A range that does not apply to the lock at present is the whole.
+struct LockRanges {
+  Range held{};
+  Range wanted{};
+  Range notified{};
+};
+
+// A pass over all waits of a resource with ranges, in several steps (dlm/range_scan.h).
+struct Sweep {
+  Slot next = kNoSlot;  // The wait at which the current pass continues.
+  bool again = false;   // A pass from the front has to follow.
+
+  bool pending() const { return next != kNoSlot || again; }
+};
+
+struct RangeRecords;
+
 class Store {
  public:
+  Store();
+  Store(Store&&) noexcept;
+  Store& operator=(Store&&) noexcept;
+  ~Store();
+
   // Each answers kNoSlot if there is none.
   Slot find_lockspace(Bytes name) const;
   Slot find_resource(const ResourceName& name) const;
@@ -219,7 +256,8 @@ class Store {
 
   // Lets the lock hold this, under a token that is higher than those of all locks in the table. It
   // is nobody's obstacle and has been told nothing.
-  void grant(Slot lock, Mode mode, std::uint64_t token, std::uint32_t since);
+  void grant(Slot lock, Mode mode, std::uint64_t token, std::uint32_t since,
+             const Range& range = {});
 
   // The same under a token that was drawn earlier. The search for its place among the holders goes
   // backwards from `later`, a holder with a higher token, or from the end.
@@ -228,7 +266,8 @@ class Store {
 
   // Puts a wait into its queue: of conversions if the lock is granted. Its place must be the
   // highest or the lowest there.
-  void enqueue(const WaitRecord& wait, const std::optional<ValueBlock>& value, std::uint32_t since);
+  void enqueue(const WaitRecord& wait, const std::optional<ValueBlock>& value, std::uint32_t since,
+               const Range& range);
 
   // Ends the wait. A lock that held nothing must be granted or removed next.
   void dequeue(Slot lock);
@@ -242,7 +281,7 @@ class Store {
 
   // Changes of one lock.
   void set_flags(Slot lock, LockFlags flags);
-  void set_notified(Slot lock, Mode mode);
+  void set_notified(Slot lock, Mode mode, const Range& range);
   void demote(Slot lock);       // To NL, as it waits or is about to.
   void make_orphan(Slot lock);  // Nobody is to hear of it any more.
 
@@ -250,6 +289,18 @@ class Store {
   // token counter. A resource leaves them with its last waiter at the latest.
   const std::map<std::uint64_t, Slot>& postponed() const { return postponed_; }
   void set_postponed(Slot resource, std::uint64_t turn);  // 0: it is not postponed.
+
+  // Ranges. dlm/range_index.h searches the records.
+  bool is_ranged(Slot resource) const { return resources_[resource].ranged; }
+  LockRanges ranges_of(const LockRecord& lock) const {
+    return lock.has_ranges() ? stored_ranges(lock) : LockRanges{};
+  }
+  const RangeRecords& ranges() const { return *ranges_; }
+
+  // A sweep ends with the last range or the last waiter of its resource at the latest.
+  Sweep sweep_of(Slot resource) const;
+  void set_sweep(Slot resource, const Sweep& sweep);
+  void move_sweep_past(Slot wait);  // It does nothing unless the sweep is at this wait.
 
   // The value block of a resource: null is all zero and valid.
   const ValueRecord* value_of(const ResourceRecord& resource) const;
@@ -260,8 +311,9 @@ class Store {
   // For a snapshot: a lock as it stood, in the list of its resource alone; its wait, at the end of
   // the queue alone; then both in the lists of session and owner, in the order of these.
   Slot load_lock(const NewLock& lock, Mode mode, std::uint64_t token, std::uint32_t since,
-                 Mode notified, bool orphan);
-  void load_wait(const WaitRecord& wait, const std::optional<ValueBlock>& value);
+                 Mode notified, bool orphan, const LockRanges& ranges);
+  void load_wait(const WaitRecord& wait, const std::optional<ValueBlock>& value,
+                 const Range& range);
   void add_to_session(Slot lock);
   void add_to_owner(Slot wait);
 
@@ -284,6 +336,9 @@ class Store {
   Slot next_in_group(Slot lock, Role role) const;
   Slot first_in_group_behind(Slot lock, Role role, std::int64_t place) const;
 
+  // Returns the first lock that waits behind a place, for a role that has one group.
+  Slot first_behind(Slot resource, Role role, std::int64_t place) const;
+
   // The last orphan in a session's list that is in this lockspace, or kNoSlot.
   Slot last_orphan_in(Slot session, Slot lockspace) const;
 
@@ -291,6 +346,9 @@ class Store {
   Slot orphan_after(Slot session, Slot lockspace, std::uint64_t token) const {
     return index_.first_from({session, Role::orphan_in_lockspace, lockspace}, token + 1);
   }
+
+  // Returns the notified locks of a session, in an order that differs between replicas.
+  std::vector<Slot> notified_locks(Slot session) const;
 
   bool holds_in(Slot session, Slot lockspace) const {
     return find_holding(session, lockspace) != kNoSlot;
@@ -357,10 +415,19 @@ class Store {
   Index::Entry entry_of(Slot lock, Role role) const;
   std::optional<Mode> other_mode(const LockRecord& lock) const;
   void add_to_index(Slot lock);
+  void count_notified(Slot lock, std::uint32_t one);
   void remove_from_index(Slot lock);
 
+  // store_ranges.cc
+  const LockRanges& stored_ranges(const LockRecord& lock) const;
+  void set_ranges(LockRecord& lock, const LockRanges& ranges);
+  void count_ranges(Slot lock, std::uint32_t one);
+  void drop_unused_ranges(Slot resource);
+
+  void set_range(LockRecord& lock, Range LockRanges::*which, const Range& range);
   Slot add_loose_lock(const NewLock& lock);
-  Slot put_into_queue(WaitRecord wait, const std::optional<ValueBlock>& value, bool at_head);
+  Slot put_into_queue(WaitRecord wait, const std::optional<ValueBlock>& value, bool at_head,
+                      const Range& range);
   Slot session_of(SessionId id);
   Slot owner_of(Slot session, Owner number);
   void leave_owner(Slot lock);
@@ -388,6 +455,7 @@ class Store {
   Slab<ValueRecord> values_;
   Holders holders_;
   Names names_;
+  std::unique_ptr<RangeRecords> ranges_;
   std::uint64_t digest_ = 0;
 
   // These follow from the records.
@@ -395,6 +463,8 @@ class Store {
   HashedSlots<HoldingRecord> holdings_;
   std::map<std::uint64_t, Slot> postponed_;
   std::size_t resources_of_rights_ = 0;
+  std::vector<std::uint64_t> notified_bits_;  // There is a bit for each slot of a lock.
+  std::uint32_t notified_ = 0;
 
   mutable Work work_;
 };

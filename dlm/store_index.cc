@@ -1,5 +1,6 @@
 // The part of dlm/store.h that decides which locks are in the index, and finds them there.
 #include <array>
+#include <bit>
 #include <initializer_list>
 
 #include "dlm/store.h"
@@ -8,12 +9,31 @@ namespace dlm {
 namespace {
 
 constexpr std::uint64_t kLocksPerSample = 32;
+constexpr Slot kBitsPerWord = 64;
 
 constexpr std::array kRolesOfHolders = {Role::listener, Role::right, Role::slot_holder,
                                         Role::orphan};
 constexpr std::array kRolesOfWaits = {Role::conversion,           Role::unordered_conversion,
                                       Role::demotable_conversion, Role::yielding_conversion,
                                       Role::unordered_request,    Role::waiting_try};
+constexpr std::array kRolesOfRangedWaits = {Role::conversion, Role::ranged_try};
+
+// Most holders have none of kRolesOfHolders.
+bool may_have_role_of_holder(const LockRecord& lock) {
+  return lock.has(base::lock_flag::notify | base::lock_flag::right) || lock.slots != 0 ||
+         lock.orphan;
+}
+
+template <typename Visit>
+void visit_roles_of_wait(const LockRecord& lock, const WaitRecord& wait, const Visit& visit) {
+  if (lock.ranged()) {
+    for (const Role role : kRolesOfRangedWaits) visit(role);
+    return;
+  }
+  for (const Role role : kRolesOfWaits) visit(role);
+  if (!wait.behind_range) return;
+  visit(lock.granted() ? Role::conversion_behind_range : Role::request_behind_range);
+}
 
 // The number of a group, from the values that its locks have in common.
 std::uint64_t group_number(std::initializer_list<std::uint64_t> values) {
@@ -40,7 +60,7 @@ bool Store::has_role(Slot slot, Role role) const {
   const bool converts = lock.granted() && lock.wait != kNoSlot;
   switch (role) {
     case Role::listener:
-      return lock.granted() && lock.has(flag::notify);
+      return lock.granted() && lock.has(flag::notify) && !lock.holds_range;
     case Role::right:
       return lock.granted() && lock.has(flag::right);
     case Role::slot_holder:
@@ -59,7 +79,11 @@ bool Store::has_role(Slot slot, Role role) const {
              lock.notified < wait_of(lock).mode;
     case Role::unordered_request:
       return !lock.granted() && lock.wait != kNoSlot && lock.has(flag::no_order);
+    case Role::conversion_behind_range:
+    case Role::request_behind_range:
+      return lock.wait != kNoSlot && wait_of(lock).behind_range;
     case Role::waiting_try:
+    case Role::ranged_try:
       return lock.wait != kNoSlot && lock.has(flag::no_queue);
     case Role::sample:
       return lock.granted() && !lock.orphan && is_sample(slot);
@@ -91,7 +115,7 @@ Index::Entry Store::entry_of(Slot slot, Role role) const {
     case Role::conversion:
     case Role::demotable_conversion:
     case Role::yielding_conversion:
-      return entry(lock.resource, group_number({held, wanted}), place);
+      return entry(lock.resource, group_number({held, wanted, bit(lock.ranged())}), place);
     case Role::unordered_conversion:
     case Role::unordered_request:
       return entry(lock.resource,
@@ -100,6 +124,10 @@ Index::Entry Store::entry_of(Slot slot, Role role) const {
                    place);
     case Role::waiting_try:
       return entry(lock.resource, group_number({bit(lock.granted()), wanted}), place);
+    case Role::ranged_try:
+    case Role::conversion_behind_range:
+    case Role::request_behind_range:
+      return entry(lock.resource, 0, place);
     case Role::orphan_in_lockspace:
       return entry(lock.session, resources_[lock.resource].lockspace, lock.token);
     case Role::sample:
@@ -120,7 +148,7 @@ void Store::add_to_index(Slot slot) {
   };
   const LockRecord& lock = locks()[slot];
   if (lock.wait != kNoSlot) {
-    for (const Role role : kRolesOfWaits) add(slot, role);
+    visit_roles_of_wait(lock, wait_of(lock), [&](Role role) { add(slot, role); });
   }
   if (!lock.granted()) return;
   add(slot, lock.orphan ? Role::orphan_in_lockspace : Role::sample);
@@ -138,11 +166,10 @@ void Store::remove_from_index(Slot slot) {
     if (has_role(slot, role)) index_.remove(entry_of(slot, role));
   };
   const LockRecord& lock = locks()[slot];
-  if (lock.wait != kNoSlot) {
-    for (const Role role : kRolesOfWaits) remove(role);
-  }
+  if (lock.wait != kNoSlot) visit_roles_of_wait(lock, wait_of(lock), remove);
   if (!lock.granted()) return;
   remove(lock.orphan ? Role::orphan_in_lockspace : Role::sample);
+  if (!may_have_role_of_holder(lock)) return;
   for (const Role role : kRolesOfHolders) remove(role);
 }
 
@@ -163,6 +190,37 @@ Slot Store::next_in_group(Slot lock, Role role) const {
 
 Slot Store::first_in_group_behind(Slot lock, Role role, std::int64_t place) const {
   return index_.first_from(entry_of(lock, role).group, order_of_place(place) + 1);
+}
+
+Slot Store::first_behind(Slot resource, Role role, std::int64_t place) const {
+  return index_.first_from({resource, role, 0}, order_of_place(place) + 1);
+}
+
+void Store::count_notified(Slot lock, std::uint32_t one) {
+  sessions_[locks()[lock].session].notified += one;
+  notified_ += one;
+  const std::size_t word = lock / kBitsPerWord;
+  if (word >= notified_bits_.size()) notified_bits_.resize(word + 1);
+  notified_bits_[word] ^= std::uint64_t{1} << lock % kBitsPerWord;
+}
+
+std::vector<Slot> Store::notified_locks(Slot slot) const {
+  const SessionRecord& session = sessions_[slot];
+  std::vector<Slot> found;
+  if (session.locks <= notified_ + notified_bits_.size()) {
+    for (Slot at = session.granted.first; found.size() < session.notified;
+         at = next_of_session(at)) {
+      if (locks_[at].notified != Mode::nl) found.push_back(at);
+    }
+    return found;
+  }
+  for (Slot word = 0; word < notified_bits_.size() && found.size() < session.notified; ++word) {
+    for (std::uint64_t bits = notified_bits_[word]; bits != 0; bits &= bits - 1) {
+      const Slot at = walked(word * kBitsPerWord + static_cast<Slot>(std::countr_zero(bits)));
+      if (locks_[at].session == slot) found.push_back(at);
+    }
+  }
+  return found;
 }
 
 Slot Store::last_orphan_in(Slot session, Slot lockspace) const {

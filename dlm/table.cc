@@ -6,6 +6,8 @@
 
 #include "base/check.h"
 #include "base/mutant.h"
+#include "base/range_rules.h"
+#include "dlm/range_scan.h"
 
 namespace dlm {
 namespace {
@@ -47,9 +49,9 @@ Effect effect_on(Effect::Kind kind, LockName lock, RequestId request, Mode mode)
   return effect;
 }
 
-// Who holds one of several slots does not write: others would write beside him.
+// The holder of a permit or a range does not write, because others could write at the same time.
 bool writes_at_end(const LockRecord& lock) {
-  return lock.slots == 0 && writes_on_release(lock.mode);
+  return lock.slots == 0 && !lock.holds_range && writes_on_release(lock.mode);
 }
 
 }  // namespace
@@ -71,12 +73,13 @@ Status Table::room_for(SessionId session, std::size_t more, std::size_t more_res
 
 void Table::acquire(const Acquire& request, Effects& effects) {
   Slot resource = store_.find_resource(request.on);
-  Status status = base::legal_request(request.mode, request.flags, request.slots)
-                      ? admit(request.lock, request.on)
-                      : Status::bad_flags;
+  const bool legal = base::legal_request(request.mode, request.flags, request.slots) &&
+                     !base::range_refusal(request.range, request.flags, request.slots);
+  Status status = legal ? admit(request.lock, request.on) : Status::bad_flags;
   const LockFlags flags = request.flags | request.retention;
   const std::optional<Mode> mode =
-      grantable_to_newcomer(resource, request.mode, flags, request.slots);
+      legal ? grantable_to_newcomer(resource, request.mode, flags, request.slots, request.range)
+            : std::nullopt;
   if (status == Status::ok && !mode && (request.flags & no_queue) &&
       !is_yielded(resource, request.mode)) {
     status = Status::would_block;
@@ -89,7 +92,7 @@ void Table::acquire(const Acquire& request, Effects& effects) {
   if (status != Status::ok) {
     effects.push_back(refused(request.lock, status));
     if (status == Status::would_block && (request.flags & no_queue_notify)) {
-      notify_holders(resource, kNoSlot, request.mode, true, effects);
+      notify_holders(resource, kNoSlot, request.mode, request.range, true, effects);
     }
     return;
   }
@@ -97,7 +100,7 @@ void Table::acquire(const Acquire& request, Effects& effects) {
   const Slot lock = store_.add_lock({request.lock, resource, flags, request.owner, request.slots});
   if (!mode) return wait_or_refuse(request, lock, effects);
   const GrantNotes notes = *mode == request.mode ? 0 : base::grant_note::other_mode;
-  grant(lock, *mode, request.lock.acquired_by, notes, std::nullopt, effects);
+  grant(lock, *mode, request.range, request.lock.acquired_by, notes, std::nullopt, effects);
   notify_newcomer(lock, effects);
   settle(effects);
 }
@@ -106,7 +109,8 @@ void Table::wait_or_refuse(const Acquire& request, Slot lock, Effects& effects) 
   enqueue({.request = request.lock.acquired_by,
            .lock = lock,
            .patience = request.patience,
-           .mode = request.mode});
+           .mode = request.mode},
+          request.range);
   const Slot resource = store_.locks()[lock].resource;
   if (!(request.flags & no_queue) && closes_deadlock(lock)) {
     store_.remove_lock(lock);
@@ -115,7 +119,11 @@ void Table::wait_or_refuse(const Acquire& request, Slot lock, Effects& effects) 
   }
   effects.push_back(
       effect_on(Effect::Kind::queued, request.lock, request.lock.acquired_by, request.mode));
-  notify_holders(resource, lock, request.mode, false, effects);
+  notify_holders(resource, lock, request.mode, request.range, false, effects);
+  if ((request.flags & head_of_queue) && store_.is_ranged(resource)) {
+    RangeScan(*this, resource).note_obstacle(lock);
+    settle(effects);
+  }
 }
 
 Status Table::admit(const AcquireAll& request, std::vector<Slot>& resources) const {
@@ -126,13 +134,18 @@ Status Table::admit(const AcquireAll& request, std::vector<Slot>& resources) con
   std::vector<Bytes> new_lockspaces;
   for (std::size_t i = 0; i < request.parts.size(); ++i) {
     const ResourceName& on = request.parts[i].on;
+    const Range& range = request.parts[i].range;
+    if (base::range_refusal(range, request.flags)) return Status::bad_flags;
+    bool repeated = false;
     for (std::size_t j = 0; j < i; ++j) {
-      if (same(request.parts[j].on, on)) return Status::bad_flags;
+      if (!same(request.parts[j].on, on)) continue;
+      if (request.parts[j].range.overlaps(range)) return Status::bad_flags;
+      repeated = true;
     }
     const Status status = admit(part_of(request.lock, i), on);
     if (status != Status::ok) return status;
     resources.push_back(store_.find_resource(on));
-    if (resources.back() != kNoSlot) continue;
+    if (resources.back() != kNoSlot || repeated) continue;
     ++new_resources;
     const bool known = std::any_of(new_lockspaces.begin(), new_lockspaces.end(),
                                    [&](Bytes name) { return equal(name, on.lockspace); });
@@ -151,7 +164,7 @@ void Table::acquire(const AcquireAll& request, Effects& effects) {
   bool yielded = true;
   for (std::size_t i = 0; i < parts && status == Status::ok && yielded; ++i) {
     const Mode mode = request.parts[i].mode;
-    if (grantable_to_newcomer(resources[i], mode, 0)) continue;
+    if (grantable_to_newcomer(resources[i], mode, 0, 0, request.parts[i].range)) continue;
     grantable = false;
     yielded = (request.flags & no_queue) == 0 || is_yielded(resources[i], mode);
   }
@@ -166,11 +179,15 @@ void Table::acquire(const AcquireAll& request, Effects& effects) {
   std::vector<Slot> locks;
   for (std::size_t i = 0; i < parts; ++i) {
     const Part& part = request.parts[i];
+    // An earlier part may have added the resource.
+    if (resources[i] == kNoSlot && !part.range.whole()) {
+      resources[i] = store_.find_resource(part.on);
+    }
     if (resources[i] == kNoSlot) resources[i] = store_.add_resource(part.on);
     const LockName name = part_of(request.lock, i);
     locks.push_back(store_.add_lock({name, resources[i], request.flags, request.owner}));
     if (grantable) {
-      grant(locks[i], part.mode, name.acquired_by, 0, std::nullopt, effects);
+      grant(locks[i], part.mode, part.range, name.acquired_by, 0, std::nullopt, effects);
       continue;
     }
     enqueue({.request = name.acquired_by,
@@ -178,7 +195,8 @@ void Table::acquire(const AcquireAll& request, Effects& effects) {
              .patience = request.patience,
              .mode = part.mode,
              .part = static_cast<std::uint8_t>(i),
-             .parts = static_cast<std::uint8_t>(parts)});
+             .parts = static_cast<std::uint8_t>(parts)},
+            part.range);
   }
   if (grantable) return settle(effects);
   if (!(request.flags & no_queue) && closes_deadlock(locks[0])) {
@@ -194,20 +212,23 @@ void Table::acquire(const AcquireAll& request, Effects& effects) {
         effect_on(Effect::Kind::queued, name, name.acquired_by, request.parts[i].mode));
   }
   for (std::size_t i = 0; i < parts; ++i) {
-    notify_holders(resources[i], locks[i], request.parts[i].mode, false, effects);
+    notify_holders(resources[i], locks[i], request.parts[i].mode, request.parts[i].range, false,
+                   effects);
   }
 }
 
 void Table::convert(const Convert& request, Effects& effects) {
   const Slot slot = store_.find_lock(request.lock);
   Status status = Status::ok;
-  if (!base::legal_conversion(request.flags)) {
+  if (!base::legal_conversion(request.flags) ||
+      (request.range && base::range_refusal(*request.range, request.flags))) {
     status = Status::bad_flags;
   } else if (slot == kNoSlot || store_.locks()[slot].orphan) {
     status = Status::unknown_lock;
   } else if (store_.locks()[slot].wait != kNoSlot) {
     status = Status::in_progress;
   } else if (store_.locks()[slot].slots != 0 ||
+             base::range_refusal(store_.ranges_of(store_.locks()[slot]).held, request.flags) ||
              !base::legal_conversion(store_.locks()[slot].mode, request.mode, request.flags)) {
     status = Status::bad_flags;
   }
@@ -226,11 +247,13 @@ void Table::convert(const Convert& request, Slot slot, Effects& effects) {
   store_.set_flags(slot, request.flags | (lock.flags & recovery));
   if (was_no_obstacle && lock.owner != kNoSlot) to_check_.push_back(lock.owner);
   Mode mode = request.mode;
-  Verdict verdict = judge(slot, mode, When::asked);
+  const Range range = request.range ? *request.range : store_.ranges_of(lock).held;
+  Verdict verdict = lock.holds_range || !range.whole() ? judge_range_conversion(slot, mode, range)
+                                                       : judge(slot, mode, When::asked);
   GrantNotes notes = 0;
   Effects freed;
   if (verdict == Verdict::demote) {
-    store_.demote(slot);
+    demote(slot);
     // The conversions that it stood against may go, before it is its own turn.
     notes |= base::grant_note::demoted;
     grant_converting(resource, freed);
@@ -240,27 +263,28 @@ void Table::convert(const Convert& request, Slot slot, Effects& effects) {
     if (!MUTANT("dlm_demotion_not_scanned")) to_scan_.push_back(resource);
   }
   const auto conclude = [&](const Effect& outcome) {
+    if (store_.is_ranged(resource)) RangeScan(*this, resource).note_obstacle(slot);
     effects.push_back(outcome);
     effects.insert(effects.end(), freed.begin(), freed.end());
   };
   if (verdict == Verdict::grant) {
     if (mode != request.mode) notes |= base::grant_note::other_mode;
-    grant(slot, mode, request.request, notes, request.value, effects);
+    grant(slot, mode, range, request.request, notes, request.value, effects);
     effects.insert(effects.end(), freed.begin(), freed.end());
     if (!(notes & base::grant_note::demoted)) to_scan_.push_back(resource);
   } else if (verdict == Verdict::deadlock && !(request.flags & no_deadlock_wait)) {
-    report_conversion_deadlock(slot, request.request, request.mode);
+    report_conversion_deadlock(slot, request.request, request.mode, range);
     conclude(refused(request.lock, request.request, Status::deadlock));
   } else if ((request.flags & no_queue) && !is_yielded(resource, mode)) {
     conclude(refused(request.lock, request.request, Status::would_block));
-    if (request.flags & no_queue_notify) notify_holders(resource, slot, mode, true, effects);
+    if (request.flags & no_queue_notify) notify_holders(resource, slot, mode, range, true, effects);
   } else {
     enqueue({.request = request.request,
              .lock = slot,
              .patience = request.patience,
              .mode = request.mode,
              .demoted = notes != 0},
-            writes_late(store_.locks()[slot], request.mode) ? request.value : std::nullopt);
+            range, writes_late(store_.locks()[slot], request.mode) ? request.value : std::nullopt);
     // Rings that are closed by what it holds, no obstacle before, are not for it to answer for.
     const bool tries = (request.flags & no_queue) != 0;
     if (!tries && (was_no_obstacle ? waits_for_itself(slot) : closes_deadlock(slot))) {
@@ -270,7 +294,7 @@ void Table::convert(const Convert& request, Slot slot, Effects& effects) {
       return conclude(outcome);
     }
     conclude(effect_on(Effect::Kind::queued, request.lock, request.request, request.mode));
-    notify_holders(resource, slot, request.mode, false, effects);
+    notify_holders(resource, slot, request.mode, range, false, effects);
   }
 }
 
@@ -279,7 +303,9 @@ void Table::adopt(const Adopt& request, Effects& effects) {
   const bool found = slot != kNoSlot && store_.locks()[slot].orphan;
   Status status = Status::ok;
   const LockRecord orphan = found ? store_.locks()[slot] : LockRecord{};
-  if (!base::legal_request(orphan.mode, request.flags, orphan.slots)) {
+  const Range range = MUTANT("range_lost_at_adoption") ? Range{} : store_.ranges_of(orphan).held;
+  if (!base::legal_request(orphan.mode, request.flags, orphan.slots) ||
+      base::range_refusal(range, request.flags)) {
     status = Status::bad_flags;
   } else if (!found) {
     status = Status::unknown_lock;
@@ -296,7 +322,7 @@ void Table::adopt(const Adopt& request, Effects& effects) {
   const LockFlags flags = request.flags | (orphan.has(retained) ? recovery : 0);
   store_.remove_lock(slot);
   const Slot lock = store_.add_lock({request.lock, resource, flags, Owner{}, orphan.slots});
-  grant(lock, orphan.mode, request.lock.acquired_by, 0, std::nullopt, effects);
+  grant(lock, orphan.mode, range, request.lock.acquired_by, 0, std::nullopt, effects);
   if (!MUTANT("dlm_adopter_hears_nothing")) {
     to_scan_.push_back(resource);  // It is to hear of those who wait.
   }
@@ -351,7 +377,7 @@ void Table::cancel(LockName name, Status why, Effects& effects, std::optional<Re
   settle(effects);
 }
 
-// With all parts of the request, each on a resource of its own.
+// With all parts of the request.
 void Table::stop_waiting(Slot slot, Status why, Effects& effects) {
   const LockRecord& lock = store_.locks()[slot];
   const LockName name = store_.name_of(lock);
@@ -363,7 +389,14 @@ void Table::stop_waiting(Slot slot, Status why, Effects& effects) {
                           wait.demoted ? base::grant_note::demoted : GrantNotes{0},
                           name,
                           wait.request,
-                          Token{lock.token}};
+                          Token{lock.token},
+                          std::nullopt,
+                          store_.ranges_of(lock).held};
+    if (store_.is_ranged(lock.resource)) {
+      RangeScan ranges(*this, lock.resource);
+      ranges.note_obstacle(slot);
+      ranges.before_wait_ends(slot);
+    }
     if (!MUTANT("dlm_cancel_wakes_nobody")) to_scan_.push_back(lock.resource);
     store_.dequeue(slot);
     effects.push_back(reverted);
@@ -436,14 +469,18 @@ bool Table::retain(Slot slot, const Retainer& retainer, Effects& effects) {
   const LockRecord lock = store_.locks()[slot];
   const std::optional<SessionId> failure = retainer(view(lock));
   if (!failure) return false;
+  const Range range = MUTANT("range_lost_at_retention") ? Range{} : store_.ranges_of(lock).held;
+  if (store_.is_ranged(lock.resource)) RangeScan(*this, lock.resource).before_wait_ends(slot);
   if (writes_at_end(lock)) store_.invalidate_value(lock.resource);
   tell_released(slot, effects);
   take_out(slot);
   const LockName name{*failure, RequestId{next_token_}};
   const Slot kept = store_.add_lock({name, lock.resource, retained, Owner{}, lock.slots});
-  grant(kept, lock.mode, name.acquired_by, 0, std::nullopt, effects);
+  grant(kept, lock.mode, range, name.acquired_by, 0, std::nullopt, effects);
   store_.make_orphan(kept);
-  if (lock.wait != kNoSlot) to_scan_.push_back(lock.resource);
+  if (lock.wait != kNoSlot && !MUTANT("dlm_retention_wakes_nobody")) {
+    to_scan_.push_back(lock.resource);
+  }
   return true;
 }
 
@@ -469,6 +506,11 @@ void Table::remove(Slot slot) {
   const Slot resource = store_.locks()[slot].resource;
   const bool last = alone(store_.locks()[slot]);
   const bool waited = !store_.locks()[slot].granted();
+  if (store_.is_ranged(resource)) {
+    RangeScan ranges(*this, resource);
+    ranges.before_hold_ends(slot);
+    ranges.before_wait_ends(slot);
+  }
   take_out(slot);
   if (last) return store_.drop_if_unused(resource);
   forget_value_of_rights(resource);
@@ -479,7 +521,8 @@ void Table::remove(Slot slot) {
 void Table::take_out(Slot slot) {
   if (notes_gone_) {
     const LockView gone = view(store_.locks()[slot]);
-    gone_.push_back({gone.lock, base::text_of(gone.on.lockspace), base::text_of(gone.on.resource)});
+    gone_.push_back(
+        {gone.lock, base::text_of(gone.on.lockspace), base::text_of(gone.on.resource), gone.range});
   }
   store_.remove_lock(slot);
 }
@@ -504,11 +547,20 @@ void Table::write_or_invalidate(Slot resource, LockFlags flags,
 }
 
 void Table::settle(Effects& effects) {
-  while (!to_scan_.empty() || !to_check_.empty()) {
-    if (!to_scan_.empty()) {
+  const auto run_last = [&](std::vector<RangeTask>& tasks) {
+    const RangeTask task = tasks.back();
+    tasks.pop_back();
+    RangeScan(*this, task.resource).run(task, effects);
+  };
+  while (!freed_.empty() || !to_scan_.empty() || !range_tasks_.empty() || !to_check_.empty()) {
+    if (!freed_.empty()) {
+      run_last(freed_);
+    } else if (!to_scan_.empty()) {
       const Slot resource = to_scan_.back();
       to_scan_.pop_back();
       scan(resource, effects);
+    } else if (!range_tasks_.empty()) {
+      run_last(range_tasks_);
     } else {
       const Slot owner = to_check_.back();
       to_check_.pop_back();

@@ -183,6 +183,13 @@ class Table {
   // Of these, how many have been told that they stand against somebody, since their grant.
   std::size_t notified_of(SessionId session) const;
 
+  // Returns those locks in the order of their tokens. It visits the locks of the session or the
+  // notified locks of all sessions, whichever are fewer.
+  std::vector<LockView> notified_locks_of(SessionId session) const;
+
+  // Returns how many requests of the session wait, not counting conversions.
+  std::size_t waiting_of(SessionId session) const;
+
   std::size_t orphans_of(SessionId session) const;
 
   // Whether the session has a granted lock in this lockspace.
@@ -264,6 +271,22 @@ class Table {
     bool cw = false;
   };
 
+  // range_scan.cc: what a change on a resource with ranges leaves to do.
+  class RangeScan;
+  struct RangeTask {
+    enum class Kind : std::uint8_t {
+      in_order,   // Grants the waiters in `range` whose turn has come.
+      unordered,  // Grants those with no_order.
+      tries,      // Refuses the tries that have no recall to wait for.
+      notify,     // Notifies `holder` of the waiters.
+    };
+
+    Kind kind{};
+    Slot resource = kNoSlot;
+    Range range{};
+    LockName holder{};
+  };
+
   // table.cc: the requests.
   Status admit(LockName lock, const ResourceName& on) const;
   Status room_for(SessionId session, std::size_t more, std::size_t more_resources,
@@ -285,13 +308,17 @@ class Table {
   // grant.cc: the rules of granting.
   bool fits(const LockRecord& lock, Mode mode) const;
   std::optional<Mode> grantable_to_newcomer(Slot resource, Mode mode, LockFlags flags,
-                                            std::uint16_t slots = 0) const;
+                                            std::uint16_t slots, const Range& range) const;
   bool turn_has_come(const LockRecord& lock, When when) const;
   Verdict judge(Slot lock, Mode& mode, When when, const Conversions* known = nullptr) const;
-  void grant(Slot lock, Mode mode, RequestId request, GrantNotes notes,
+  void grant(Slot lock, Mode mode, const Range& range, RequestId request, GrantNotes notes,
              const std::optional<ValueBlock>& value, Effects& effects);
+  Verdict judge_range_conversion(Slot lock, Mode mode, const Range& range) const;
+  Range wanted_range(Slot lock) const { return store_.ranges_of(store_.locks()[lock]).wanted; }
+  void demote(Slot lock);
   bool writes_late(const LockRecord& lock, Mode mode) const;
-  void enqueue(WaitRecord wait, const std::optional<ValueBlock>& value = std::nullopt);
+  void enqueue(WaitRecord wait, const Range& range,
+               const std::optional<ValueBlock>& value = std::nullopt);
   void scan(Slot resource, Effects& effects);
   void postpone(Slot resource);
   void spend(std::size_t changes);
@@ -313,8 +340,11 @@ class Table {
   template <typename Tell>
   bool notify_groups(std::vector<Slot> next, Role role, Tell tell);
   void notify_newcomer(Slot lock, Effects& effects);
-  void notify_holders(Slot resource, Slot blocked, Mode mode, bool refused, Effects& effects);
-  void notify(Slot lock, Mode mode, Mode remembered, Effects& effects);
+  void notify_holders(Slot resource, Slot blocked, Mode mode, const Range& range, bool refused,
+                      Effects& effects);
+  bool notify_whole_holders(Slot resource, Slot blocked, Mode mode, const Range& range,
+                            bool refused, Effects& effects);
+  void notify(Slot lock, Mode mode, Mode remembered, Effects& effects, const Range& range = {});
 
   // rights.cc: what a session may grant by itself.
   std::optional<Effect> leave_right(Slot lock, SessionId keeper, bool busy);
@@ -333,7 +363,8 @@ class Table {
   DeadlockStep step_of(Slot wait, Slot blocker) const;
   bool closes_deadlock(Slot lock);
   void leave_unsearched(Slot wait);
-  void report_conversion_deadlock(Slot lock, RequestId request, Mode mode);
+  Slot find_rival_conversion(Slot lock, Mode mode, const Range& range) const;
+  void report_conversion_deadlock(Slot lock, RequestId request, Mode mode, const Range& range);
   void break_deadlocks_of(Slot owner, Effects& effects);
 
   // views.cc
@@ -360,6 +391,10 @@ class Table {
   // and were granted something.
   std::vector<Slot> to_scan_;
   std::vector<Slot> to_check_;
+
+  // The tasks that grant in order run before the scans, and the other tasks after them.
+  std::vector<RangeTask> freed_;
+  std::vector<RangeTask> range_tasks_;
 };
 
 }  // namespace dlm

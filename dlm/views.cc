@@ -23,6 +23,24 @@ std::size_t Table::notified_of(SessionId id) const {
   return session == kNoSlot ? 0 : store_.sessions()[session].notified;
 }
 
+std::vector<LockView> Table::notified_locks_of(SessionId id) const {
+  std::vector<LockView> views;
+  const Slot session = store_.find_session(id);
+  if (session == kNoSlot) return views;
+  std::vector<Slot> slots = store_.notified_locks(session);
+  std::ranges::sort(slots, {}, [&](Slot slot) {
+    return std::pair(store_.locks()[slot].token, store_.locks()[slot].acquired_by);
+  });
+  views.reserve(slots.size());
+  for (const Slot slot : slots) views.push_back(view(store_.locks()[slot]));
+  return views;
+}
+
+std::size_t Table::waiting_of(SessionId id) const {
+  const Slot session = store_.find_session(id);
+  return session == kNoSlot ? 0 : store_.sessions()[session].requests;
+}
+
 std::size_t Table::orphans_of(SessionId id) const {
   const Slot session = store_.find_session(id);
   return session == kNoSlot ? 0 : store_.sessions()[session].orphans;
@@ -163,7 +181,13 @@ LockView Table::view(const LockRecord& lock) const {
   view.waiting = lock.wait != kNoSlot;
   view.mode = lock.mode;
   view.token = Token{lock.token};
-  view.flags = lock.flags;
+  view.flags = lock.flags | (lock.ranged() ? base::lock_flag::ranged : 0);
+  if (lock.has_ranges()) {
+    const LockRanges ranges = store_.ranges_of(lock);
+    view.range = view.granted ? ranges.held : ranges.wanted;
+    view.wanted_range = ranges.wanted;
+    view.notified_range = ranges.notified;
+  }
   view.slots = lock.slots;
   view.owner = store_.owner_of(lock);
   view.notified = lock.notified;
