@@ -6,10 +6,11 @@ ringlock_test(lock_model_test
   LINKS lock_model)
 
 # The comparison: as a library, since it is to run fast, for a test and for long random runs.
-add_library(table_pair STATIC EXCLUDE_FROM_ALL deadlock_judge.cc table_command.cc table_history.cc table_pair.cc)
+add_library(table_pair STATIC EXCLUDE_FROM_ALL
+  deadlock_judge.cc range_history.cc range_model.cc table_command.cc table_history.cc table_pair.cc)
 target_link_libraries(table_pair PUBLIC lock_model dlm_mutable PRIVATE ringlock_warnings)
 ringlock_test(table_vs_model_test MUTABLE
-  SOURCES several_locks_test.cc table_vs_model_test.cc
+  SOURCES ranges_vs_model_test.cc several_locks_test.cc table_vs_model_test.cc
   LINKS table_pair)
 ringlock_program(table_vs_model SOURCES table_vs_model.cc LINKS table_pair mutant_of_environment)
 

@@ -28,9 +28,11 @@ std::vector<dlm::LockView> locks_of(const dlm::Table& table) {
 
 }  // namespace
 
-DeadlockJudge::DeadlockJudge(const dlm::Table& table) {
+DeadlockJudge::DeadlockJudge(const dlm::Table& table) : DeadlockJudge(locks_of(table)) {}
+
+DeadlockJudge::DeadlockJudge(const std::vector<dlm::LockView>& locks) {
   std::map<std::string, std::map<std::size_t, dlm::LockName>> positions;
-  for (const dlm::LockView& view : locks_of(table)) {
+  for (const dlm::LockView& view : locks) {
     Seen seen;
     seen.name = view.lock;
     seen.owner = {view.lock.session, view.owner};
@@ -39,6 +41,8 @@ DeadlockJudge::DeadlockJudge(const dlm::Table& table) {
     if (view.waiting) seen.wants = view.wants;
     seen.flags = view.flags;
     seen.slots = view.slots;
+    seen.held_range = view.range;
+    seen.wanted_range = view.wanted_range;
     locks_[view.lock] = seen;
     if (view.waiting && view.granted) positions[seen.resource][view.position] = view.lock;
     if (view.waiting && !view.granted) waiting_[seen.resource].push_back(view.lock);
@@ -87,7 +91,7 @@ std::vector<const DeadlockJudge::Seen*> DeadlockJudge::before(const Seen& it) co
     if (queue == queues.end()) return;
     for (const dlm::LockName& name : queue->second) {
       if (name == it.name) return;
-      all.push_back(&locks_.at(name));
+      if (locks_.at(name).wanted_range.overlaps(it.wanted_range)) all.push_back(&locks_.at(name));
     }
   };
   add(converting_);
@@ -120,6 +124,7 @@ bool DeadlockJudge::ready(const Seen& it, const std::set<dlm::LockName>& ends) c
     if (name == it.name || other.resource != it.resource || !other.holds || no_obstacle(other)) {
       continue;
     }
+    if (!other.held_range.overlaps(it.wanted_range)) continue;
     if (!dlm::compatible(*other.holds, *it.wants) && keeps(other)) return false;
   }
   return it.slots == 0 || taken < fewest;

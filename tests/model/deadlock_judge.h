@@ -7,7 +7,7 @@
 // has, or somebody with NODLCKBLK, is in nobody's way. The parts of a request for several end
 // together. Holders of a semaphore are in the way of one more only if those of them who never go
 // are as many as there are slots. Whatever does not end by this, however often it is applied, is
-// stuck.
+// stuck. Waits and holders count only where their ranges overlap.
 #pragma once
 
 #include <map>
@@ -31,9 +31,12 @@ class DeadlockJudge {
     std::optional<dlm::Mode> wants;
     dlm::LockFlags flags = 0;
     int slots = 0;
+    dlm::Range held_range{};
+    dlm::Range wanted_range{};
   };
 
   explicit DeadlockJudge(const dlm::Table& table);
+  explicit DeadlockJudge(const std::vector<dlm::LockView>& locks);
 
   // These are one request.
   void join(const std::vector<dlm::LockName>& parts);

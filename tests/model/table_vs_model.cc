@@ -2,13 +2,14 @@
 //
 // usage: table_vs_model [--seeds A-B] [--steps N]
 //
-// A seed that shows a difference is printed with a history that was shortened, and ends the run
-// with exit code 1.
+// Each seed runs one history without ranges, and one with ranges and retention. A seed that shows a
+// difference is printed with its history, and ends the run with exit code 1.
 #include <csignal>
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
 
+#include "tests/model/range_history.h"
 #include "tests/model/table_history.h"
 
 namespace {
@@ -44,15 +45,17 @@ int main(int argc, char** argv) {
   std::uint64_t operations = 0;
   for (std::uint64_t seed = first; seed <= last; ++seed) {
     seed_of_now = static_cast<std::sig_atomic_t>(seed);
-    if (const auto found = model::run_history(seed, steps, seen)) {
-      std::printf("%s", text(*found).c_str());
+    const auto found = model::run_history(seed, steps, seen);
+    const std::string history = found ? text(*found) : model::run_range_history(seed, steps, seen);
+    if (!history.empty()) {
+      std::printf("%s", history.c_str());
       std::printf("repeat with: table_vs_model --seeds %llu --steps %llu\n",
                   static_cast<unsigned long long>(seed), static_cast<unsigned long long>(steps));
       std::printf("RESULT operations=%llu divergences=1\n",
                   static_cast<unsigned long long>(operations));
       return 1;
     }
-    operations += steps;
+    operations += 2 * steps;
   }
   for (const auto& [what, times] : seen) {
     std::printf("%s: %llu\n", what.c_str(), static_cast<unsigned long long>(times));
