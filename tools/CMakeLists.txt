@@ -22,6 +22,7 @@ ringlock_library(lockctl_parts
     lockctl/complete_cursor.cc
     lockctl/corosync/reload_plan.cc
     lockctl/evs_verbs.cc
+    lockctl/failures_verb.cc
     lockctl/hold/ancestry.cc
     lockctl/hold/hold_verbs.cc
     lockctl/hold/keeper_place.cc
@@ -75,6 +76,7 @@ ringlock_program(lockctl
     lockctl/corosync/linked_files.cc
     lockctl/corosync/reload.cc
     lockctl/evs.cc
+    lockctl/failures.cc
     lockctl/hold/caller.cc
     lockctl/hold/hold.cc
     lockctl/hold/keeper.cc
@@ -86,6 +88,7 @@ ringlock_program(lockctl
     lockctl/run/acquire.cc
     lockctl/run/enclosing_runs.cc
     lockctl/run/executable.cc
+    lockctl/run/obstacles.cc
     lockctl/run/patience.cc
     lockctl/run/run.cc
     lockctl/run/wrapped.cc

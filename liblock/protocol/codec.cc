@@ -177,7 +177,11 @@ template <> constexpr std::uint8_t kGrownType<Capabilities> = 134;
 template <> constexpr std::uint8_t kGrownType<AcquireAll> = 151;
 template <> constexpr std::uint8_t kGrownType<Convert> = 152;
 template <> constexpr std::uint8_t kGrownType<Close> = 153;
+template <> constexpr std::uint8_t kGrownType<List> = 154;
+template <> constexpr std::uint8_t kGrownType<Watch> = 155;
 template <> constexpr std::uint8_t kGrownType<Blocks> = 195;
+template <> constexpr std::uint8_t kGrownType<ListPage> = 196;
+template <> constexpr std::uint8_t kGrownType<LockWatched> = 197;
 // clang-format on
 
 template <typename Message>

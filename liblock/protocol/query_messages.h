@@ -1,9 +1,11 @@
 // Questions about locks, lockspaces and members, and their answers (liblock/protocol/messages.h).
 #pragma once
 
+#include <algorithm>
 #include <string>
 #include <vector>
 
+#include "base/range.h"
 #include "liblock/protocol/lock_messages.h"
 #include "liblock/protocol/terms.h"
 
@@ -20,6 +22,9 @@ struct List {
   std::string lockspace;
   std::string prefix;
   std::uint64_t cursor = 0;
+  bool detailed = false;  // It asks for ranges and retention, and needs feature::ranges.
+
+  bool grown() const { return detailed; }
 
   static void fields(auto& io, auto& v) {
     io("query", v.query);
@@ -132,6 +137,12 @@ struct ListItem {
   bool orphaned = false;
   std::string command;
 
+  // Only a detailed List gets these, which describe the first granted lock.
+  base::Range range{};
+  bool retained = false;
+
+  bool grown() const { return retained || !range.whole(); }
+
   static void fields(auto& io, auto& v) {
     io.name("lockspace", v.lockspace, kLockspaceBytesMax);
     io.name("resource", v.resource, kResourceBytesMax);
@@ -142,6 +153,9 @@ struct ListItem {
     io("node", v.node);
     io("orphaned", v.orphaned);
     io.text("command", v.command, kCommandBytesMax);
+    if (!io.grown()) return;
+    io("range", v.range);
+    io("retained", v.retained);
   }
 
   friend bool operator==(const ListItem&, const ListItem&) = default;
@@ -154,6 +168,8 @@ struct ListPage {
   bool more = false;   // Ask again with `cursor`.
   std::uint64_t cursor = 0;
   std::vector<ListItem> items;
+
+  bool grown() const { return std::ranges::any_of(items, &ListItem::grown); }
 
   static void fields(auto& io, auto& v) {
     io("query", v.query);

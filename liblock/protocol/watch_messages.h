@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "base/range.h"
 #include "liblock/protocol/lock_messages.h"
 #include "liblock/protocol/terms.h"
 
@@ -43,6 +44,9 @@ struct Watch {
   std::string lockspace;  // Empty: all.
   std::string resource;   // Empty: all.
   bool prefix = false;    // All that begin so.
+  bool detailed = false;  // It asks for ranges and retention, and needs feature::ranges.
+
+  bool grown() const { return detailed; }
 
   static void fields(auto& io, auto& v) {
     io("query", v.query);
@@ -90,6 +94,12 @@ struct LockWatched {
   std::uint32_t uid = 0;
   std::string command;
 
+  // Only a detailed Watch gets these. Of a request that waits or is denied, it is the wanted range.
+  base::Range range{};
+  bool retained = false;
+
+  bool grown() const { return retained || !range.whole(); }
+
   static void fields(auto& io, auto& v) {
     io("query", v.query);
     io.word("event", v.event, WatchedEvent::granted, WatchedEvent::released);
@@ -106,6 +116,9 @@ struct LockWatched {
     io("pid", v.pid);
     io("uid", v.uid);
     io.text("command", v.command, kCommandBytesMax);
+    if (!io.grown()) return;
+    io("range", v.range);
+    io("retained", v.retained);
   }
 
   friend bool operator==(const LockWatched&, const LockWatched&) = default;

@@ -13,6 +13,9 @@ ringlock_library(liblock_reports
     name.cc
     narrow_paths.cc
     query.cc
+    range.cc
+    retention.cc
+    retention_queries.cc
     rules.cc
     showing.cc
     status.cc

@@ -7,6 +7,7 @@
 
 #include "base/lock_flags.h"
 #include "liblock/reports/name.h"
+#include "liblock/reports/range.h"
 
 namespace liblock::reports {
 namespace {
@@ -25,12 +26,17 @@ std::string word(LockMode mode) {
   return std::string(to_string(mode));
 }
 
+std::string word(LockMode mode, const base::Range& range) {
+  return word(mode) + (range.whole() ? "" : " on " + format_range(range));
+}
+
 bool is_slot(const ShownLock& lock) {
   return (lock.flags & base::lock_flag::slot) != 0;
 }
 
 std::string who(const ShownLock& lock) {
   if (value(lock.session) == 0) return "an unknown holder (earlier leases must expire first)";
+  if (lock.is_retained()) return "failure " + std::to_string(value(lock.session));
   std::string text = lock.http ? "the HTTP client at " + printable(lock.http->address)
                                : "node " + std::to_string(value(lock.node));
   if (lock.pid != 0) text += " pid " + std::to_string(lock.pid);
@@ -40,6 +46,7 @@ std::string who(const ShownLock& lock) {
 
 // What becomes of a holder that can not give the lock back itself.
 std::string fate(const ShownLock& lock) {
+  if (lock.is_retained()) return "; the lock is retained until that failure ends";
   if (lock.orphan)
     return "; its process has exited, and the lock remains until it is adopted or dropped";
   if (lock.revoked) return "; it has been revoked, and its lease must expire first";
@@ -49,17 +56,24 @@ std::string fate(const ShownLock& lock) {
 
 class Explainer {
  public:
-  explicit Explainer(const Showing& showing) : locks_(showing.locks) {}
+  explicit Explainer(const Showing& showing) : showing_(showing), locks_(showing.locks) {}
 
   std::vector<Blocking> explain() const {
     std::vector<Blocking> all;
     for (std::size_t i = 0; i < locks_.size(); ++i) {
-      if (locks_[i].waiting) all.push_back(explain(i));
+      if (locks_[i].waiting && locks_[i].touches(showing_.range)) all.push_back(explain(i));
     }
     std::stable_sort(all.begin(), all.end(), [&](const Blocking& a, const Blocking& b) {
       return key(locks_[a.waiter]) < key(locks_[b.waiter]);
     });
     return all;
+  }
+
+  Blocking explain_root(std::size_t waiter) const {
+    Blocking blocking = explain(waiter);
+    while (blocking.rule != BlockRule::held_mode && !blocking.blockers.empty())
+      blocking = explain(blocking.blockers.front());
+    return blocking;
   }
 
  private:
@@ -71,11 +85,12 @@ class Explainer {
     const ShownLock& lock = locks_[waiter];
     Blocking blocking;
     blocking.waiter = waiter;
-    const bool fits = fits_in_some_mode(waiter);
-    if (!fits) blocking.blockers = holders_against(waiter, lock.wants);
     const bool in_turn = (lock.flags & base::lock_flag::no_order) != 0;
-    if (!fits) {
+    if (showing_.closed_by && !lock.granted && (lock.flags & base::lock_flag::recovery) == 0) {
+      blocking.rule = BlockRule::cold_start;
+    } else if (!fits_in_some_mode(waiter)) {
       blocking.rule = BlockRule::held_mode;
+      blocking.blockers = holders_against(waiter, lock.wants);
     } else if (const auto before = in_turn ? std::nullopt : before_it(waiter)) {
       blocking.rule = !lock.granted && locks_[*before].granted ? BlockRule::conversions_first
                       : lock.granted                           ? BlockRule::conversion_before
@@ -98,7 +113,8 @@ class Explainer {
   std::vector<std::size_t> holders_against(std::size_t waiter, LockMode mode) const {
     std::vector<std::size_t> holders;
     for (std::size_t i = 0; i < locks_.size(); ++i) {
-      if (i != waiter && locks_[i].granted && !go_together(locks_[i].mode, mode)) {
+      if (i != waiter && locks_[i].granted && !go_together(locks_[i].mode, mode) &&
+          locks_[i].range.overlaps(locks_[waiter].wanted_range)) {
         holders.push_back(i);
       }
     }
@@ -112,7 +128,8 @@ class Explainer {
     std::optional<std::size_t> before;
     for (std::size_t i = 0; i < locks_.size(); ++i) {
       const ShownLock& other = locks_[i];
-      if (i == waiter || !other.waiting) continue;
+      if (i == waiter || !other.waiting || !other.wanted_range.overlaps(lock.wanted_range))
+        continue;
       const bool earlier =
           other.granted == lock.granted ? other.position < lock.position : other.granted;
       if (earlier && (!before || key(locks_[*before]) < key(other))) before = i;
@@ -122,12 +139,16 @@ class Explainer {
 
   static std::string begin(const ShownLock& lock) {
     return who(lock) +
-           (lock.granted ? " holds " + word(lock.mode) + ", waits to convert it to "
+           (lock.granted ? " holds " + word(lock.mode, lock.range) + ", waits to convert it to "
                          : std::string(" waits for ")) +
-           (is_slot(lock) ? "a permit" : word(lock.wants)) + ", ";
+           (is_slot(lock) ? "a permit" : word(lock.wants, lock.wanted_range)) + ", ";
   }
 
   std::string reason(const Blocking& blocking) const {
+    if (blocking.rule == BlockRule::cold_start) {
+      return "and the lockspace is closed after a cold start until failure " +
+             std::to_string(value(*showing_.closed_by)) + " ends";
+    }
     if (blocking.blockers.empty()) {
       return "and nothing blocks it here: it is acquiring other locks in the same request, or is "
              "about to be granted";
@@ -140,24 +161,28 @@ class Explainer {
           return "and all " + std::to_string(others + 1) + " are taken, by " + who(first) +
                  (others > 0 ? " and " + std::to_string(others) + " more" : "") + fate(first);
         }
-        std::string text = "which conflicts with the " + word(first.mode) + " of " + who(first);
+        std::string text =
+            "which conflicts with the " + word(first.mode, first.range) + " of " + who(first);
         if (others > 0) text += " and of " + std::to_string(others) + " more";
         return text + fate(first);
       }
       case BlockRule::conversion_before:
-        return "and the conversion of " + who(first) + " to " + word(first.wants) +
-               " was requested earlier";
+        return "and the conversion of " + who(first) + " to " +
+               word(first.wants, first.wanted_range) + " was requested earlier";
       case BlockRule::conversions_first:
-        return "and conversions come first: that of " + who(first) + " from " + word(first.mode) +
-               " to " + word(first.wants);
+        return "and conversions come first: that of " + who(first) + " from " +
+               word(first.mode, first.range) + " to " + word(first.wants, first.wanted_range);
       case BlockRule::request_before:
+      case BlockRule::cold_start:
       case BlockRule::elsewhere:
         break;
     }
-    return "and is behind " + who(first) + ", which waits for " + word(first.wants) +
-           " at position " + std::to_string(first.position) + " in the queue";
+    return "and is behind " + who(first) + ", which waits for " +
+           word(first.wants, first.wanted_range) + " at position " +
+           std::to_string(first.position) + " in the queue";
   }
 
+  const Showing& showing_;
   const std::vector<ShownLock>& locks_;
 };
 
@@ -173,6 +198,8 @@ const char* to_string(BlockRule rule) {
       return "conversions_first";
     case BlockRule::request_before:
       return "request_before";
+    case BlockRule::cold_start:
+      return "cold_start";
     case BlockRule::elsewhere:
       break;
   }
@@ -181,6 +208,21 @@ const char* to_string(BlockRule rule) {
 
 std::vector<Blocking> blockings_of(const Showing& showing) {
   return Explainer(showing).explain();
+}
+
+Blocking root_blocking_of(const Showing& showing, std::size_t waiter) {
+  return Explainer(showing).explain_root(waiter);
+}
+
+std::vector<ShownFailure> failures_behind(const Showing& showing, const Blocking& blocking) {
+  std::vector<ShownFailure> failures;
+  for (const ShownFailure& one : showing.failures) {
+    const auto is_its_lock = [&](std::size_t at) { return showing.locks[at].session == one.id; };
+    if (one.is_cold_start() ? blocking.rule == BlockRule::cold_start
+                            : std::ranges::any_of(blocking.blockers, is_its_lock))
+      failures.push_back(one);
+  }
+  return failures;
 }
 
 std::string text_of(const Blockings& blockings) {
@@ -193,11 +235,10 @@ std::string text_of(const Blockings& blockings) {
   if (!blockings.narrow_paths.empty() && (showing.stale || gone)) {
     text += "Broken: " + in_words(blockings.narrow_paths) + ".\n";
   }
-  if (showing.locks.empty()) return text + printable(showing.name) + " is free.\n";
-  if (blockings.blockings.empty())
-    return text + "No request is waiting for " + printable(showing.name) + ".\n";
+  if (showing.locks.empty() && !showing.closed_by) return text + showing.title() + " is free.\n";
+  if (blockings.blockings.empty()) text += "No request is waiting for " + showing.title() + ".\n";
   for (const Blocking& blocking : blockings.blockings) text += blocking.sentence + "\n";
-  return text;
+  return text + failure_notes(showing.failures);
 }
 
 std::string json_of(const Blockings& blockings) {
@@ -213,12 +254,14 @@ std::string json_of(const Blockings& blockings) {
                      {"blockers", blockers},
                      {"sentence", text(blocking.sentence)}});
   }
-  return line({{"lockspace", text(showing.lockspace)},
+  Json json = {{"lockspace", text(showing.lockspace)},
                {"name", text(showing.name)},
                {"waits", waits},
                {"broken_links", links_json(blockings.broken_links)},
                {"narrow_paths", paths_json(blockings.narrow_paths)},
-               {"stale", showing.stale}});
+               {"stale", showing.stale}};
+  if (!showing.failures.empty()) json["failures"] = failures_json(showing.failures);
+  return line(json);
 }
 
 }  // namespace liblock::reports

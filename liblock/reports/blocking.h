@@ -17,6 +17,7 @@ enum class BlockRule {
   conversion_before,  // A conversion, and another one is before it in their queue.
   conversions_first,  // A request, and conversions are served first.
   request_before,     // A request, and another one is before it in the queue.
+  cold_start,         // The lockspace grants only recovery requests.
   elsewhere,  // Nothing here: it takes several locks at one moment, or is about to be granted.
 };
 
@@ -38,7 +39,14 @@ struct Blockings {
   std::vector<NarrowPath> narrow_paths{};
 };
 
+// It leaves out the requests that do not touch Showing::range.
 std::vector<Blocking> blockings_of(const Showing& showing);
+
+// Follows the queue from this waiter to a request that waits for more than its turn.
+Blocking root_blocking_of(const Showing& showing, std::size_t waiter);
+
+// Returns the failures that directly block this request.
+std::vector<ShownFailure> failures_behind(const Showing& showing, const Blocking& blocking);
 
 std::string text_of(const Blockings& blockings);
 std::string json_of(const Blockings& blockings);

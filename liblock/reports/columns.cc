@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "liblock/reports/name.h"
+#include "liblock/reports/range.h"
 
 namespace liblock::reports {
 namespace cell {
@@ -39,6 +40,12 @@ Cell member(base::NodeId node, bool self) {
 
 Cell known(bool known, std::uint64_t value) {
   return {known ? std::to_string(value) : "-", or_null(known, value)};
+}
+
+Cell range(const base::Range& range) {
+  if (range.whole()) return {"-"};
+  return {format_range(range), Json{{"start", range.start},
+                                    {"end", or_null(range.end != base::Range::kEnd, range.end)}}};
 }
 
 Cell json(Json value) {

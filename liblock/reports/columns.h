@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "base/ids.h"
+#include "base/range.h"
 #include "base/time.h"
 
 namespace liblock::reports {
@@ -46,6 +47,7 @@ Cell name(std::string_view bytes);  // Any bytes.
 Cell node(base::NodeId node, bool gone);
 Cell member(base::NodeId node, bool self);
 Cell known(bool known, std::uint64_t value);  // "-" and null unless `known`.
+Cell range(const base::Range& range);         // JSON omits a whole range, and an open end is null.
 
 // Cells for JSON only. only_if() omits the key unless `there` is true.
 Cell json(Json value);

@@ -99,6 +99,9 @@ class Graph {
     const std::uint64_t session = value(lock.session);
     std::string label =
         session == 0 ? "earlier leases" : "node " + std::to_string(value(lock.node));
+    if constexpr (requires { lock.is_retained(); }) {
+      if (lock.is_retained()) label = "failure " + std::to_string(session);
+    }
     if (lock.pid != 0) label += " pid " + std::to_string(lock.pid);
     if (!lock.command.empty()) label += ": " + lock.command;
     boxes_.emplace(session, dot_string(label));

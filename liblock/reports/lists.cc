@@ -28,6 +28,9 @@ const Column<protocol::ListItem> kLocks[] = {
     {"MODE", "mode", [](auto& v) { return cell::word(v.granted > 0 ? to_string(v.mode) : ""); }},
     {"HELD", "granted", [](auto& v) { return cell::count(v.granted); }},
     {"WAITING", "waiting", [](auto& v) { return cell::count(v.waiting); }},
+    {"FIRST RANGE", "range", [](auto& v) { return cell::range(v.range); },
+     [](auto& v) { return !v.range.whole(); }},
+    {nullptr, "retained", [](auto& v) { return cell::only_if(v.retained, true); }},
     {"TOKEN", "token", [](auto& v) { return cell::number(value(v.token)); }},
     {"NODE", "node", [](auto& v) { return cell::node(v.node, v.orphaned); }},
     {nullptr, "orphaned", [](auto& v) { return cell::flag(v.orphaned); }},
@@ -184,7 +187,10 @@ std::string text_of(const LockList& list) {
 }
 
 std::string text_of(const LockspaceList& list) {
-  return list_text(kLockspaces, list.lockspaces, list.stale, "No lockspace has been joined.\n");
+  return list_text(kLockspaces, list.lockspaces, list.stale, "No lockspace has been joined.\n") +
+         (list.retention.marks.empty() ? "" : "\n" + marks_table(list.retention)) +
+         (list.retention.failures.empty() ? ""
+                                          : "\"lockctl failures\" says how to end the failures.\n");
 }
 
 std::string text_of(const BarrierList& list) {
@@ -204,7 +210,12 @@ std::string json_of(const LockList& list) {
 }
 
 std::string json_of(const LockspaceList& list) {
-  return line({{"lockspaces", json_of(kLockspaces, list.lockspaces)}, {"stale", list.stale}});
+  Json json = {{"lockspaces", json_of(kLockspaces, list.lockspaces)}, {"stale", list.stale}};
+  if (!list.retention.marks.empty()) {
+    json["retaining"] = marks_json(list.retention);
+    json["failures"] = or_null(list.retention.quorate, list.retention.failures.size());
+  }
+  return line(json);
 }
 
 std::string json_of(const BarrierList& list) {

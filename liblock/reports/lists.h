@@ -8,6 +8,7 @@
 
 #include "liblock/protocol/messages.h"
 #include "liblock/reports/columns.h"
+#include "liblock/reports/retention.h"
 
 namespace liblock::reports {
 
@@ -21,6 +22,7 @@ struct LockList {
 struct LockspaceList {
   std::vector<protocol::LockspaceItem> lockspaces;  // Sorted by name.
   bool stale = false;
+  FailureList retention{};  // A lockspace can retain locks although no node has joined it.
 };
 
 struct ListedBarrier : protocol::BarrierItem {

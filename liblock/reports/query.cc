@@ -28,6 +28,17 @@ bool tells_barrier_details(const protocol::Status& status) {
   });
 }
 
+// The gate of a cold start is not a user's request, so it must not take a place in the queue.
+void remove_gate(Showing& showing) {
+  const auto gate = std::ranges::find_if(showing.locks, [](const ShownLock& lock) {
+    return (lock.flags & base::lock_flag::gate) != 0;
+  });
+  if (gate == showing.locks.end()) return;
+  showing.closed_by = gate->session;
+  for (auto behind = showing.locks.erase(gate); behind != showing.locks.end(); ++behind)
+    --behind->position;
+}
+
 }  // namespace
 
 base::Result<Query, Failure> Query::connect(const std::string& socket, int patience_ms) {
@@ -73,7 +84,8 @@ base::Result<LockList, Failure> Query::list(const std::string& lockspace,
     std::ranges::move(page.items, std::back_inserter(list.locks));
     return true;
   };
-  const auto told = ask_all<protocol::ListPage>(protocol::List{0, lockspace, prefix}, take);
+  const auto told =
+      ask_all<protocol::ListPage>(protocol::List{0, lockspace, prefix, 0, true}, take);
   if (!told) return base::error(told.error());
   std::ranges::sort(list.locks, {}, [](const protocol::ListItem& lock) {
     return std::tie(lock.lockspace, lock.resource);
@@ -141,6 +153,7 @@ base::Result<Showing, Failure> Query::show(const std::string& lockspace, const s
   auto showing = locks_on(lockspace, name);
   if (!showing) return showing;
   add_leases({&*showing, 1});
+  add_failures({&*showing, 1});
   add_last_calls(*showing);
   return showing;
 }
@@ -151,16 +164,44 @@ base::Result<LockPage, Failure> Query::page(const LockList& list, const LockChoi
   LockPage page{chosen.size(), {}};
   const std::size_t end = std::min(chosen.size(), first + count);
   for (std::size_t i = first; i < end; ++i) {
-    auto showing = locks_on(chosen[i]->lockspace, chosen[i]->resource);
+    // One name can have far more ranges than a live view could fetch every second.
+    const protocol::ListItem& item = *chosen[i];
+    auto showing = locks_on(item.lockspace, item.resource, item.range.whole() ? 0 : item.granted);
     if (!showing) return base::error(showing.error());
     page.locks.push_back(std::move(*showing));
   }
   add_leases(page.locks);
+  add_failures(page.locks);
   return page;
 }
 
+base::Result<void, Failure> Query::add_ranges(Showing& showing) const {
+  for (auto next = showing.locks.begin(); next != showing.locks.end();) {
+    protocol::RangesQuery question;
+    std::vector<ShownLock*> ranged;
+    for (; next != showing.locks.end() && ranged.size() < protocol::kShowLocksMax; ++next) {
+      if ((next->flags & base::lock_flag::ranged) == 0) continue;
+      question.locks.push_back({next->session, next->request});
+      ranged.push_back(&*next);
+    }
+    if (ranged.empty()) break;
+    const auto answer = ask<protocol::Ranges>(question);
+    if (!answer) return base::error(answer.error());
+    if (answer->locks.size() != ranged.size()) return base::error(failure(LOCK_ERROR_PROTOCOL));
+    for (std::size_t i = 0; i < ranged.size(); ++i) {
+      ranged[i]->range = answer->locks[i].range;
+      ranged[i]->wanted_range = ranged[i]->granted ? answer->locks[i].wanted : ranged[i]->range;
+      if (!answer->locks[i].found) ranged[i]->granted = ranged[i]->waiting = false;
+    }
+  }
+  // A lock that has ended between the two queries would otherwise seem to cover everything.
+  std::erase_if(showing.locks,
+                [](const ShownLock& lock) { return !lock.granted && !lock.waiting; });
+  return {};
+}
+
 base::Result<Showing, Failure> Query::locks_on(const std::string& lockspace,
-                                               const std::string& name) {
+                                               const std::string& name, std::uint32_t holders) {
   Showing showing;
   showing.lockspace = lockspace.empty() ? "default" : lockspace;
   showing.name = name;
@@ -168,6 +209,10 @@ base::Result<Showing, Failure> Query::locks_on(const std::string& lockspace,
     showing.stale = page.stale;
     if (page.locks.empty()) return !page.more;
     question.skip += static_cast<std::uint32_t>(page.locks.size());
+    if (page.more && question.skip < holders) {
+      showing.holders_omitted = holders - question.skip;
+      question.skip = holders;
+    }
     for (protocol::ShowLock& lock : page.locks) showing.locks.push_back({std::move(lock)});
     if (page.has_value) showing.value = page.value;
     showing.value_invalid = page.value_invalid;
@@ -176,6 +221,8 @@ base::Result<Showing, Failure> Query::locks_on(const std::string& lockspace,
   const protocol::Show question{0, showing.lockspace, name};
   const auto told = ask_all<protocol::ShowPage>(question, take);
   if (!told) return base::error(told.error());
+  remove_gate(showing);
+  if (const auto added = add_ranges(showing); !added) return base::error(added.error());
   const auto now = static_cast<std::uint32_t>(std::time(nullptr));
   for (ShownLock& lock : showing.locks) lock.now = now;
   return showing;
@@ -205,6 +252,7 @@ base::Result<LockspaceList, Failure> Query::lockspaces() {
   };
   const auto told = ask_all<protocol::LockspacesPage>(protocol::LockspacesQuery{}, take);
   if (!told) return base::error(told.error());
+  list.retention = failures("").value_or(FailureList{});
   return list;
 }
 
@@ -254,6 +302,7 @@ base::Result<Waits, Failure> Query::waits() {
     waits.resources.push_back(std::move(*showing));
   }
   add_leases(waits.resources);
+  add_failures(waits.resources);
   return waits;
 }
 

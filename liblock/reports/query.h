@@ -2,6 +2,7 @@
 // connection of liblock. Blocks as liblock/query.h says.
 #pragma once
 
+#include <cstdint>
 #include <functional>
 #include <optional>
 #include <span>
@@ -17,6 +18,7 @@
 #include "liblock/reports/happenings.h"
 #include "liblock/reports/lists.h"
 #include "liblock/reports/members.h"
+#include "liblock/reports/retention.h"
 #include "liblock/reports/rules.h"
 #include "liblock/reports/showing.h"
 #include "liblock/reports/status.h"
@@ -40,8 +42,25 @@ class Query {
   base::Result<LockList, Failure> list(const std::string& lockspace, const std::string& prefix);
   base::Result<Showing, Failure> show(const std::string& lockspace, const std::string& name);
 
-  // The same without leases, and without the programs' last calls, which cost a query each.
-  base::Result<Showing, Failure> locks_on(const std::string& lockspace, const std::string& name);
+  // The same without leases, failures and the programs' last calls, which cost further queries. If
+  // `holders` gives the number of holders, only their first page is fetched.
+  base::Result<Showing, Failure> locks_on(const std::string& lockspace, const std::string& name,
+                                          std::uint32_t holders = 0);
+
+  // Lists the marks, and the failures with ids above `after`. It fetches no further page once it
+  // has `enough`. An empty lockspace selects all. An older daemon causes LOCK_ERROR_VERSION.
+  base::Result<FailureList, Failure> failures(const std::string& lockspace,
+                                              protocol::SessionId after = {},
+                                              std::size_t enough = SIZE_MAX) const;
+
+  // These two fail without a quorum.
+  base::Result<std::optional<ShownFailure>, Failure> find_failure(protocol::SessionId id) const;
+  base::Result<std::vector<protocol::RetainedLock>, Failure> retained_locks(
+      protocol::SessionId id) const;
+
+  // Adds the failures that affect these locks, and describes the failed holders. It adds nothing if
+  // the daemon is older or has no quorum.
+  void add_failures(std::span<Showing> locks) const;
 
   // Adds the leases of the first 1,024 holders of each lock, with one query for 64 sessions. It
   // adds nothing if the daemon is older or does not answer.
@@ -131,6 +150,7 @@ class Query {
   protocol::Health health() const;
 
   void add_last_calls(Showing& showing) const;
+  base::Result<void, Failure> add_ranges(Showing& showing) const;
 
   Client client_;
   std::string socket_;

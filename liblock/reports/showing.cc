@@ -7,6 +7,7 @@
 #include "base/callers.h"
 #include "liblock/reports/duration.h"
 #include "liblock/reports/name.h"
+#include "liblock/reports/range.h"
 #include "liblock/reports/value.h"
 
 namespace liblock::reports {
@@ -16,6 +17,7 @@ namespace {
 const char* const kNobody = "unknown; earlier leases must expire first";
 
 std::string standing(const ShownLock& lock) {
+  if (lock.is_retained()) return "retained";
   const std::string revoked = lock.revoked ? ", revoked" : "";
   if (!lock.waiting) return (lock.orphan ? "holds, orphan" : "holds") + revoked;
   return (lock.granted ? "converts " : "waits ") + std::to_string(lock.position) + revoked;
@@ -25,6 +27,17 @@ Cell mode(const ShownLock& lock) {
   const std::string mode(to_string(lock.mode));
   const bool converts = lock.granted && lock.waiting;
   return {mode + (converts ? " to " + std::string(to_string(lock.wants)) : ""), mode};
+}
+
+bool changes_range(const ShownLock& lock) {
+  return lock.granted && lock.waiting && lock.wanted_range != lock.range;
+}
+
+Cell held_range(const ShownLock& lock) {
+  Cell shown = cell::range(lock.range);
+  if (changes_range(lock))
+    shown.text = format_range(lock.range) + " to " + format_range(lock.wanted_range);
+  return shown;
 }
 
 // The clocks of two nodes may differ: nothing began in the future.
@@ -76,6 +89,15 @@ Cell flags(base::LockFlags flags) {
 const Column<ShownLock> kShown[] = {
     {"", nullptr, [](auto& v) { return Cell{standing(v)}; }},
     {"MODE", "mode", [](auto& v) { return mode(v); }},
+    {"RANGE", "range", [](auto& v) { return held_range(v); },
+     [](auto& v) { return !v.range.whole() || changes_range(v); }},
+    {nullptr, "converts_to_range",
+     [](auto& v) {
+       return cell::only_if(changes_range(v), cell::range(v.wanted_range).json.value_or(Json()));
+     }},
+    {"FAILURE", "failure",
+     [](auto& v) { return v.is_retained() ? cell::count(value(v.session)) : Cell{"-"}; },
+     [](auto& v) { return v.is_retained(); }},
     {"TOKEN", nullptr, [](auto& v) { return cell::number(value(v.token)); }},
     {"NODE", "node", [](auto& v) { return cell::node(v.node, v.orphaned); }},
     {nullptr, "session", [](auto& v) { return cell::count(value(v.session)); }},
@@ -96,7 +118,9 @@ const Column<ShownLock> kShown[] = {
      [](auto& v) { return v.lease.has_value(); }},
     {nullptr, "revoked", [](auto& v) { return cell::only_if(v.granted, v.revoked); }},
     {"FLAGS", nullptr, [](auto& v) { return flags(v.flags); },
-     [](auto& v) { return v.flags != 0; }},
+     [](auto& v) {
+       return (v.flags & ~(base::lock_flag::ranged | base::lock_flag::retained)) != 0;
+     }},
     {"LAST CALL", "last_call_seconds", [](auto& v) { return last_call(v); },
      [](auto& v) { return v.last_call.has_value(); }},
     {nullptr, "caller", [](auto& v) { return http_caller(v); }},
@@ -130,10 +154,38 @@ std::string value_text(const Showing& showing) {
 
 }  // namespace
 
+const ShownFailure* Showing::find_failure(protocol::SessionId id) const {
+  const auto found = std::ranges::find(failures, id, &ShownFailure::id);
+  return found == failures.end() ? nullptr : &*found;
+}
+
+Showing narrowed(Showing showing, const base::Range& range) {
+  showing.range = range;
+  std::erase_if(showing.locks, [&](const ShownLock& lock) { return !lock.touches(range); });
+  std::erase_if(showing.failures, [&](const ShownFailure& one) {
+    return !one.is_cold_start() &&
+           std::ranges::count(showing.locks, one.id, &ShownLock::session) == 0;
+  });
+  return showing;
+}
+
+std::string Showing::title() const {
+  return printable(name) + (range.whole() ? "" : " (range " + format_range(range) + ")");
+}
+
+std::string failure_notes(const std::vector<ShownFailure>& failures) {
+  std::string notes;
+  for (const ShownFailure& one : failures) notes += summary_of(one) + "\n" + advice_on(one) + "\n";
+  return notes;
+}
+
 std::string text_of(const Showing& showing) {
   const std::string notice = showing.stale ? kStaleNotice : "";
-  if (showing.locks.empty()) return notice + printable(showing.name) + " is free.\n";
-  return notice + table(kShown, showing.locks) + value_text(showing);
+  const std::string notes = failure_notes(showing.failures);
+  if (showing.locks.empty())
+    return notice + showing.title() +
+           (showing.closed_by ? " has no known holder.\n" : " is free.\n") + notes;
+  return notice + table(kShown, showing.locks) + value_text(showing) + notes;
 }
 
 std::string json_of(const Showing& showing) {
@@ -142,13 +194,16 @@ std::string json_of(const Showing& showing) {
   for (const ShownLock& lock : showing.locks) {
     (lock.granted ? holders : waiters).push_back(lock_json(lock));
   }
-  return line({{"lockspace", text(showing.lockspace)},
+  Json json = {{"lockspace", text(showing.lockspace)},
                {"name", text(showing.name)},
                {"holders", holders},
                {"waiters", waiters},
                {"value", value_json(showing.value)},
                {"value_invalid", showing.value_invalid},
-               {"stale", showing.stale}});
+               {"stale", showing.stale}};
+  if (!showing.failures.empty()) json["failures"] = failures_json(showing.failures);
+  if (showing.holders_omitted > 0) json["holders_omitted"] = showing.holders_omitted;
+  return line(json);
 }
 
 Json value_json(const std::optional<base::ValueBlock>& value) {

@@ -9,6 +9,7 @@
 #include "base/time.h"
 #include "liblock/protocol/messages.h"
 #include "liblock/reports/columns.h"
+#include "liblock/reports/retention.h"
 
 namespace liblock::reports {
 
@@ -24,6 +25,16 @@ struct ShownLock : protocol::ShowLock {
   std::optional<base::Duration> lease{};
   bool revoked = false;  // The holder keeps the lock until its lease expires.
   std::optional<protocol::HttpClient> http{};
+
+  base::Range range{};  // The lock holds this range or, if it is not granted, waits for it.
+  base::Range wanted_range{};
+
+  // The session of a retained lock is its failure.
+  bool is_retained() const { return (flags & base::lock_flag::retained) != 0; }
+
+  bool touches(const base::Range& part) const {
+    return range.overlaps(part) || (waiting && wanted_range.overlaps(part));
+  }
 };
 
 struct Showing {
@@ -33,7 +44,22 @@ struct Showing {
   bool stale = false;
   std::optional<base::ValueBlock> value{};
   bool value_invalid = false;  // The last holder with write access did not finish.
+
+  // While this failure of a cold start lasts, the lockspace grants only recovery requests.
+  std::optional<protocol::SessionId> closed_by{};
+  std::vector<ShownFailure> failures{};  // They are unknown without a quorum.
+  std::size_t holders_omitted = 0;
+  base::Range range{};  // The user has asked about this part of the resource.
+
+  const ShownFailure* find_failure(protocol::SessionId id) const;
+  std::string title() const;  // It has the printable name, and the range if there is one.
 };
+
+// Removes the locks that neither hold nor want any part of the range, and their failures.
+Showing narrowed(Showing showing, const base::Range& range);
+
+// Returns two lines for each failure, which say what has happened and what to do.
+std::string failure_notes(const std::vector<ShownFailure>& failures);
 
 std::string text_of(const Showing& showing);
 std::string json_of(const Showing& showing);

@@ -68,6 +68,8 @@ const Column<protocol::LockWatched> kLockNews[] = {
     {nullptr, "token", [](auto& v) { return held(v, value(v.token)); }},
     {nullptr, "wants",
      [](auto& v) { return cell::only_if(has_wish(v.event), to_string(v.wants)); }},
+    {nullptr, "range", [](auto& v) { return cell::range(v.range); }},
+    {nullptr, "retained", [](auto& v) { return cell::only_if(v.retained, true); }},
     {nullptr, "reason", [](auto& v) { return reason(v.reason); }},
     {nullptr, "session", [](auto& v) { return cell::count(value(v.session)); }},
     {nullptr, "request", [](auto& v) { return cell::count(value(v.request)); }},

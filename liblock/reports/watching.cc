@@ -35,6 +35,7 @@ base::Result<void, Failure> Query::watch(const WatchOptions& options, const std:
   wish.lockspace = lockspace;
   wish.resource = options.name;
   wish.prefix = options.prefix;
+  wish.detailed = true;
   std::uint64_t told = 0;
   const auto on_news = [&](const protocol::Response* news) {
     if (!tell(json_of(*news))) return kEnough;

@@ -80,6 +80,25 @@ JsonAnswer DaemonView::ring_log() {
   return ask(ring_log_, [](liblock::reports::Query& query) { return query.ring_log(); });
 }
 
+std::shared_ptr<const DaemonView::FailureList> DaemonView::failure_list() {
+  return failures_.get_costly([this]() -> FailureList {
+    const auto query = connect();
+    return query ? query->failures("") : base::error(query.error());
+  });
+}
+
+JsonAnswer DaemonView::failures() {
+  const auto all = failure_list();
+  if (!*all && all->error().error != LOCK_ERROR_VERSION) return base::error(all->error());
+  liblock::reports::FailureList list = all->value_or(liblock::reports::FailureList{});
+  const std::size_t total = list.failures.size();
+  list.failures.resize(std::min(total, kFailuresListedMax));
+  Json json = parsed(json_of(list));
+  json.erase("ticket");
+  json["total"] = total;
+  return text_of(json);
+}
+
 JsonAnswer DaemonView::locks(const LocksWanted& wanted) {
   const auto list = locks_.get_costly([this]() -> LockList {
     auto query = connect();
@@ -107,6 +126,7 @@ JsonAnswer DaemonView::lock(const std::string& lockspace, const std::string& nam
   auto showing = query->locks_on(lockspace, name);
   if (!showing) return base::error(showing.error());
   query->add_leases({&*showing, 1});
+  query->add_failures({&*showing, 1});
   const liblock::reports::Blockings blockings{*showing, liblock::reports::blockings_of(*showing)};
   Json json = parsed(json_of(*showing));
   json["why"] = parsed(json_of(blockings));
@@ -166,6 +186,7 @@ std::string DaemonView::metrics() {
     reading.meters = query->meters();
     if (reading.status)
       reading.oldest = ages_.step([&](std::uint64_t cursor) { return query->ages(cursor); });
+    if (reading.status) reading.retention = failure_list()->value_or(reading.retention);
     reading.now = static_cast<std::uint32_t>(std::time(nullptr));
     return metrics_of(reading);
   });

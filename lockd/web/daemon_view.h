@@ -4,6 +4,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <string>
 
 #include "base/result.h"
@@ -23,6 +24,7 @@ struct LocksWanted {
 };
 
 constexpr std::size_t kLocksPerPageMax = 200;
+constexpr std::size_t kFailuresListedMax = 200;
 
 using JsonAnswer = base::Result<std::string, liblock::reports::Failure>;
 
@@ -39,6 +41,7 @@ class DaemonView {
   JsonAnswer deadlocks();
   JsonAnswer barriers();
   JsonAnswer lockspaces();
+  JsonAnswer failures();
   JsonAnswer ring_log();
   JsonAnswer locks(const LocksWanted& wanted);
   JsonAnswer lock(const std::string& lockspace, const std::string& name);
@@ -59,12 +62,14 @@ class DaemonView {
 
  private:
   using LockList = base::Result<liblock::reports::LockList, liblock::reports::Failure>;
+  using FailureList = base::Result<liblock::reports::FailureList, liblock::reports::Failure>;
   template <typename Answer>
   using Cached = liblock::reports::Cached<Answer>;
 
   template <typename Ask>
   JsonAnswer ask(Cached<JsonAnswer>& cached, Ask question);
   base::Result<liblock::reports::Query, liblock::reports::Failure> connect() const;
+  std::shared_ptr<const FailureList> failure_list();
 
   std::string socket_;
   liblock::reports::Happenings happenings_;
@@ -76,6 +81,7 @@ class DaemonView {
   Cached<JsonAnswer> lockspaces_;
   Cached<JsonAnswer> ring_log_;
   Cached<LockList> locks_;
+  Cached<FailureList> failures_;
   Cached<std::string> not_ready_;
   Cached<std::string> metrics_;
   AgeScan<> ages_;  // The mutex of `metrics_` guards it.

@@ -177,6 +177,45 @@ void add_ages(Exposition& out, const OldestLocks& oldest, std::uint32_t now) {
             age(oldest.waiting_since));
 }
 
+constexpr std::array kFailureStages = {base::FailureStage::lease, base::FailureStage::fencing,
+                                       base::FailureStage::repair};
+
+// The metrics are open to all local users, so they name no agent or caller.
+std::string machine_label(const liblock::reports::ShownFailure& failure) {
+  if (failure.is_cold_start()) return "all machines";
+  if (failure.is_http()) return "an HTTP caller";
+  return failure.agent.empty() ? "node " + base::to_string(failure.node) : "an agent";
+}
+
+void add_oldest_failures(Exposition& out, const liblock::reports::FailureList& list) {
+  constexpr std::size_t kPerStageMax = 10;
+  out.metric("failure_info", MetricType::gauge, "The ten oldest failures in each stage.");
+  std::array<std::size_t, kFailureStages.size()> counts{};
+  for (const liblock::reports::ShownFailure& one : list.failures) {
+    if (++counts.at(static_cast<std::size_t>(one.stage)) > kPerStageMax) continue;
+    out.sample(1.0, {{"failure", std::to_string(value(one.id))},
+                     {"cause", std::string(to_string(one.cause))},
+                     {"stage", std::string(to_string(one.stage))},
+                     {"machine", machine_label(one)}});
+  }
+}
+
+void add_retention(Exposition& out, const liblock::reports::FailureList& list) {
+  if (!list.quorate) return;
+  out.gauge("retaining_lockspaces", "Lockspaces that retain the locks of failed holders.",
+            static_cast<double>(list.marks.size()));
+  double locks = 0;
+  for (const protocol::FailureInfo& one : list.failures) locks += one.locks;
+  out.gauge("locks_retained", "Locks that failed holders have left behind in the cluster.", locks);
+  out.metric("failures", MetricType::gauge,
+             "Failures in the cluster, by what they are waiting for.");
+  for (const base::FailureStage stage : kFailureStages) {
+    const auto count = std::ranges::count(list.failures, stage, &protocol::FailureInfo::stage);
+    out.sample(static_cast<double>(count), {{"stage", std::string(to_string(stage))}});
+  }
+  add_oldest_failures(out, list);
+}
+
 void add_ring(Exposition& out, const liblock::reports::FullStatus& full) {
   const protocol::RingStatus& ring = full.ring;
   const auto members = std::ranges::count_if(
@@ -297,6 +336,7 @@ std::string metrics_of(const Reading& reading) {
   add_locks(out, status);
   if (reading.oldest) add_ages(out, *reading.oldest, reading.now);
   add_leases(out, *reading.status);
+  add_retention(out, reading.retention);
   add_ring(out, *reading.status);
   add_links(out, reading.status->health.links);
   add_probation(out, reading.status->health);

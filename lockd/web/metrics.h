@@ -1,5 +1,5 @@
 // The metrics of a daemon and its cluster. To keep cardinality bounded, labels contain only nodes,
-// states, versions and reasons, and never the names of locks, programs or users.
+// states, versions, reasons and a few failure ids, and never the names of locks, programs or users.
 #pragma once
 
 #include <cstdint>
@@ -11,6 +11,7 @@
 
 #include "liblock/protocol/messages.h"
 #include "liblock/reports/members.h"
+#include "liblock/reports/retention.h"
 #include "liblock/reports/status.h"
 #include "lockd/web/age_scan.h"
 
@@ -22,6 +23,7 @@ struct Reading {
   std::optional<liblock::protocol::Meters> meters;  // Empty if the daemon is too old.
   std::optional<OldestLocks> oldest;  // Also empty during the first pass over a large table.
   std::uint32_t now = 0;              // The Unix time of the reading.
+  liblock::reports::FailureList retention{};
 };
 
 std::string metrics_of(const Reading& reading);

@@ -81,6 +81,7 @@ const std::map<std::string_view, Page>& pages() {
       {"/api/v1/deadlocks", [](DaemonView& view, auto&) { return json(view.deadlocks()); }},
       {"/api/v1/barriers", [](DaemonView& view, auto&) { return json(view.barriers()); }},
       {"/api/v1/lockspaces", [](DaemonView& view, auto&) { return json(view.lockspaces()); }},
+      {"/api/v1/failures", [](DaemonView& view, auto&) { return json(view.failures()); }},
       {"/api/v1/ring-log", [](DaemonView& view, auto&) { return json(view.ring_log()); }},
       {"/api/v1/locks", locks},
       {"/api/v1/lock", lock},

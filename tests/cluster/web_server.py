@@ -48,4 +48,4 @@ class Web:
     def metric(self, name):
         lines = [line for line in self.get("metrics")[1].splitlines() if line.startswith(f"ringlock_{name} ")]
         check(len(lines) == 1, f"one {name}: {lines}")
-        return float(lines[0].split()[1])
+        return float(lines[0].split()[-1])

@@ -49,6 +49,17 @@ base::Result<Settings, Failure> read_export(const RestoreOptions& options,
   return std::move(*wanted);
 }
 
+// An old export must not take away a protection that has been added since.
+RetainOptions restored_mark(base::RetainingLockspace mark, const Settings& current) {
+  const auto found =
+      std::ranges::find(current.retaining, mark.name, &base::RetainingLockspace::name);
+  if (found != current.retaining.end()) {
+    mark.dead_writers |= found->dead_writers;
+    mark.repair |= found->repair;
+  }
+  return {std::move(mark)};
+}
+
 }  // namespace
 
 base::Result<Settings, Failure> read_settings(Query& query) {
@@ -67,6 +78,12 @@ base::Result<Settings, Failure> read_settings(Query& query) {
     auto bans = query.bans();
     if (!bans) return base::error(bans.error());
     settings.bans = std::move(*bans);
+  }
+  const auto retention = query.failures("", {}, 0);
+  if (retention) {
+    for (const auto& mark : retention->marks) settings.retaining.push_back(mark.lockspace);
+  } else if (retention.error().error != LOCK_ERROR_VERSION) {
+    return base::error(retention.error());
   }
   if (!members->names) return settings;
   for (const protocol::NodeName& one : members->names->names)
@@ -102,23 +119,20 @@ base::Result<MembersChanged, Failure> restore(Query& query, const RestoreOptions
   }
 
   auto result = set_rules(query, wanted->rules, {}, progress);
-  if (!result) return result;
-  for (const ChangeMembersOptions& step : steps) {
-    auto done = apply_change(query, step, progress);
-    if (!done) return done;
-    result->version = done->version;
-    result->changed |= done->changed;
-  }
+  const auto apply = [&](const auto& change) {
+    if (!result) return;
+    const bool changed_before = result->changed;
+    result = apply_change(query, change, progress);
+    if (result) result->changed |= changed_before;
+  };
+  for (const auto& mark : wanted->retaining) apply(restored_mark(mark, *current));
+  for (const ChangeMembersOptions& step : steps) apply(step);
   // An old export must not admit an agent that has been banned since, so no ban is lifted.
-  for (const base::AgentBan& ban : wanted->bans) {
-    auto done = apply_change(query, BanOptions{ban.name}, progress);
-    if (!done) return done;
-    result->version = done->version;
-    result->changed |= done->changed;
-  }
-  result->text = (result->changed ? "the rules, node names and session limit were restored"
-                                  : "the cluster already has these settings") +
-                 skipped;
+  for (const base::AgentBan& ban : wanted->bans) apply(BanOptions{ban.name});
+  if (!result) return result;
+  result->text =
+      (result->changed ? "the settings were restored" : "the cluster already has these settings") +
+      skipped;
   return result;
 }
 

@@ -12,6 +12,7 @@
 #include "tools/lockctl/common/shared_options.h"
 #include "tools/lockctl/common/words.h"
 #include "tools/lockctl/evs_verbs.h"
+#include "tools/lockctl/failures_verb.h"
 #include "tools/lockctl/hold/hold_verbs.h"
 #include "tools/lockctl/lockspace_verb.h"
 #include "tools/lockctl/members_verb.h"
@@ -62,6 +63,9 @@ The types are granted, converted, waits, cancelled, denied, released, deadlock, 
 configuration and quorum. --name, --prefix and --lockspace filter lock events, and --lockspace also
 filters lockspace events. These three options do not affect the other types.
 
+A lock event has a "range" if its lock has one. When a lock is retained, its holder's "released" is
+followed by a "granted" with "retained":true, whose session is the id of the failure.
+
 The stream is complete from {"event":"resync"} onwards. That is the first line, and it is repeated
 whenever events may have been missed: after a reconnection, or when the daemon has reloaded its lock
 table. {"event":"lost","count":N} means that N events were dropped because they were not read in time.
@@ -71,8 +75,9 @@ Exit codes:
   64 usage, 77 permission, 78 configuration, 70 internal)";
 
 constexpr const char* kDoctorFooter =
-    R"(The command checks the votes, links, packet sizes and versions of all members. It checks the disk,
-the clock and the agent certificates of this node only, so run it on every node.
+    R"(The command checks the votes, links, packet sizes and versions of all members, and looks for retained
+locks. It checks the disk, the clock and the agent certificates of this node only, so run it on
+every node.
 
 Exit codes, as for a Nagios plugin:
   0 no problem was found; there may be hints
@@ -84,8 +89,8 @@ constexpr const char* kRestoreFooter = R"(Example:
   lockctl restore settings.json
 
 The command replaces the rules and the session limit, and renames the members that the file lists. It
-adds the file's bans but lifts none, and it does not add or remove members. It is safe to run again,
-even after a failure.
+adds the file's bans and the marks of its retaining lockspaces, but removes or weakens none. It does
+not add or remove members. It is safe to run again, even after a failure.
 
 Exit codes: 75 refused or timed out; 78 the file is damaged, or from another cluster.
 69 no daemon; 64 usage, 77 permission, 70 internal.)";
@@ -151,13 +156,14 @@ class Parser {
     list_
         ->add_flag("--lockspaces", list_options_.lockspaces,
                    "List joined lockspaces instead of locks, with their members (as node:slot) and "
-                   "permissions")
+                   "permissions, and the retaining lockspaces")
         ->excludes(prefix)
         ->excludes(barriers)
         ->excludes(add_lockspace(list_));
     show_ = app_.add_subcommand("show", "Show the holders and waiters of a lock");
     show_->add_option("NAME", show_options_.name, "The lock")->required()->check(checked_name);
     add_lockspace(show_);
+    add_range(*show_, show_options_.range, "Show only the locks that overlap this range");
     status_ =
         app_.add_subcommand("status", "Show the state of this machine's daemon and its cluster");
     status_->footer(
@@ -191,6 +197,8 @@ class Parser {
                    "Also explain the earlier ring changes that the daemon remembers")
         ->excludes(name);
     add_lockspace(why_)->needs(name);
+    add_range(*why_, why_options_.range, "Explain only the requests that overlap this range")
+        ->needs(name);
     deadlocks_ = app_.add_subcommand("deadlocks", "Show recent deadlocks, step by step");
     deadlocks_->add_flag(
         "--dot", deadlocks_options_.dot,
@@ -202,13 +210,15 @@ class Parser {
 
   void add_administration() {
     add_lockspace(revoke_verb_.add_to(app_));
+    add_lockspace(failures_verb_.add_to(app_))->description("Consider only this lockspace");
     doctor_ = app_.add_subcommand("doctor", "Check the cluster and suggest a fix for each problem");
     doctor_->footer(kDoctorFooter);
-    export_ = app_.add_subcommand("export", "Print the rules, node names and limits as JSON");
+    export_ =
+        app_.add_subcommand("export", "Print the rules, marks, node names and limits as JSON");
     export_->footer(
         "This command also works without a majority. \"lockctl restore\" reads the output.");
-    restore_ =
-        app_.add_subcommand("restore", "Restore the rules, node names and limits from an export");
+    restore_ = app_.add_subcommand(
+        "restore", "Restore the rules, marks, node names and limits from an export");
     restore_->footer(kRestoreFooter);
     restore_->add_option("FILE", restore_options_.file, "The output of \"lockctl export\"")
         ->required();
@@ -286,6 +296,8 @@ class Parser {
       options_.verb = std::move(*lockspace);
     } else if (auto revoke = revoke_verb_.options()) {
       options_.verb = std::move(*revoke);
+    } else if (auto failures = failures_verb_.options()) {
+      options_.verb = std::move(*failures);
     } else if (auto evs = evs_verbs_.options()) {
       options_.verb = std::move(*evs);
     } else if (auto agent = setup_verb_.agent_options()) {
@@ -385,6 +397,7 @@ class Parser {
   EvsVerbs evs_verbs_;
   MembersVerb members_verb_;
   RevokeVerb revoke_verb_;
+  FailuresVerb failures_verb_;
   RulesVerb rules_verb_;
   LockspaceVerb lockspace_verb_;
   SetupVerb setup_verb_;

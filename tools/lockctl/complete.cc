@@ -138,6 +138,26 @@ void add_groups(const std::string& socket, Names& names) {
   for (const std::string& group : *groups) names.add(group, {});
 }
 
+void add_names_of_retention(const std::string& socket, const Cursor& cursor, Names& names) {
+  const auto query = Query::connect(socket, kPatienceMs);
+  if (!query) return;
+  const bool wants_marks = cursor.kind == Kind::lockspaces;
+  const auto list = query->failures(cursor.lockspace, {}, wants_marks ? 0 : kSeenMax + 1);
+  if (!list) return;
+  if (wants_marks) {
+    for (const protocol::RetentionMark& mark : list->marks) names.add(mark.lockspace.name, {});
+    return;
+  }
+  for (const ShownFailure& one : list->failures) {
+    if (cursor.kind == Kind::failures) {
+      names.add(std::to_string(value(one.id)),
+                std::string(to_string(one.stage)) + ": " + printable(one.label));
+    } else if (!one.is_http()) {
+      names.add(one.agent, {});
+    }
+  }
+}
+
 // Whatever the daemon does not say in time is left out.
 std::vector<Candidate> names_of(const Cursor& cursor) {
   Names names(cursor);
@@ -150,6 +170,10 @@ std::vector<Candidate> names_of(const Cursor& cursor) {
   const std::string socket = socket_in_use(cursor.socket);
   if (cursor.kind == Kind::groups) {
     add_groups(socket, names);
+    return names.all();
+  }
+  if (cursor.kind == Kind::failures || cursor.kind == Kind::failed_agents) {
+    add_names_of_retention(socket, cursor, names);
     return names.all();
   }
   lock_options options{};
@@ -168,6 +192,7 @@ std::vector<Candidate> names_of(const Cursor& cursor) {
   } else if (cursor.kind == Kind::barriers) {
     error = lock_barriers(client.get(), lockspace, add_barrier, &names);
   } else if (cursor.kind == Kind::lockspaces) {
+    add_names_of_retention(socket, cursor, names);
     error = lock_lockspaces(client.get(), add_lockspace, &names);
     if (error == 0) error = lock_list(client.get(), nullptr, nullptr, 0, add_lockspace_of, &names);
   } else if (cursor.kind == Kind::members) {

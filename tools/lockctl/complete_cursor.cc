@@ -54,7 +54,10 @@ Kind kind_of_value(CLI::App* verb, const CLI::Option& option) {
   const std::string& of = verb->get_name();
   const bool barriers = of == "barrier" || !value_of(verb, "--barriers").empty();
   if (name == "FILE" || name == "PATH" || name == "DIR") return Kind::files;
-  if (option.check_lname("lockspace")) return Kind::lockspaces;
+  if (option.check_lname("lockspace") || name == "LOCKSPACE") return Kind::lockspaces;
+  if (name == "FAILURE") return Kind::failures;
+  if (of == "fenced" && name == "NODE") return Kind::members;
+  if (of == "fenced" && name == "AGENT") return Kind::failed_agents;
   // No daemon knows a new name.
   if (of == "agent" || (of == "set-name" && name == "NAME")) return Kind::words;
   if (name == "PREFIX" || (name == "NAME" && (option.get_positional() || of == "watch"))) {

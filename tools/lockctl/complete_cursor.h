@@ -26,6 +26,8 @@ struct Cursor {
     locks,    // This and the following kinds are names that must be looked up.
     barriers,
     lockspaces,
+    failures,
+    failed_agents,
     members,
     groups,     // Process groups.
     strangers,  // Nodes that are not members.

@@ -7,6 +7,16 @@
 namespace tools::lockctl {
 namespace {
 
+constexpr const char* kRetainFooter =
+    R"(In a retaining lockspace, time alone never frees a lock. The locks of a failed holder keep blocking
+until it is confirmed to be harmless, and after a cold start the lockspace grants only recovery
+requests. "lockctl failures" shows what to do then.
+
+The command replaces the earlier options of the lockspace, and returns once the mark is in effect.
+Only root and lockd's user can use it.
+
+Exit codes: 75 refused or timed out; 78 the daemon is too old.)";
+
 std::optional<unsigned> octal_permissions(const std::string& text) {
   unsigned permissions = 0;
   const char* const end = text.data() + text.size();
@@ -22,9 +32,10 @@ std::string checked_permissions(const std::string& text) {
 }  // namespace
 
 void LockspaceVerb::add_to(CLI::App& app) {
-  CLI::App* verb = app.add_subcommand("lockspace", "Leave a lockspace, or change its permissions");
+  CLI::App* verb =
+      app.add_subcommand("lockspace", "Leave a lockspace, or change its permissions or retention");
   verb->require_subcommand(1);
-  verb->footer("\"lockctl ls --lockspaces\" lists the joined lockspaces.");
+  verb->footer("\"lockctl ls --lockspaces\" lists the joined and the retaining lockspaces.");
 
   leave_ = verb->add_subcommand("leave", "Remove this node from a lockspace");
   leave_->footer(
@@ -40,14 +51,34 @@ void LockspaceVerb::add_to(CLI::App& app) {
       ->required()
       ->check(checked_permissions);
 
-  for (CLI::App* one : {leave_, chmod_})
+  add_retain(*verb);
+  for (CLI::App* one : {leave_, chmod_, retain_})
     one->add_option("LOCKSPACE", name_, "The lockspace")->required()->check(checked_lockspace);
+}
+
+void LockspaceVerb::add_retain(CLI::App& verb) {
+  retain_ = verb.add_subcommand("retain", "Keep the locks of failed holders until recovery");
+  retain_->footer(kRetainFooter);
+  base::RetainingLockspace& mark = retain_options_.lockspace;
+  auto* dead_writers = retain_->add_flag(
+      "--dead-writers", mark.dead_writers,
+      "Also retain the CW, PW and EX locks of a process that exits without releasing them");
+  auto* repair = retain_->add_flag("--repair", mark.repair,
+                                   "Keep retained locks until the data has been repaired");
+  retain_->add_flag("--off", retain_options_.off, "Stop retaining locks in this lockspace")
+      ->excludes(dead_writers)
+      ->excludes(repair);
+  add_change_terms(*retain_, retain_options_.dry_run, retain_options_.from, wait_);
 }
 
 std::optional<Verb> LockspaceVerb::options() const {
   if (leave_->parsed()) return LeaveLockspaceOptions{name_, force_};
   if (chmod_->parsed()) return ChmodLockspaceOptions{name_, *octal_permissions(permissions_)};
-  return std::nullopt;
+  if (!retain_->parsed()) return std::nullopt;
+  RetainOptions options = retain_options_;
+  options.lockspace.name = name_;
+  options.wait = duration_of(wait_).value_or(options.wait);
+  return options;
 }
 
 }  // namespace tools::lockctl

@@ -17,8 +17,13 @@ class LockspaceVerb {
   std::optional<Verb> options() const;
 
  private:
+  void add_retain(CLI::App& verb);
+
   CLI::App* leave_ = nullptr;
   CLI::App* chmod_ = nullptr;
+  CLI::App* retain_ = nullptr;
+  RetainOptions retain_options_;
+  std::string wait_;
   std::string name_;
   std::string permissions_;
   bool force_ = false;

@@ -33,6 +33,7 @@
 #include "tools/lockctl/corosync/configure.h"
 #include "tools/lockctl/corosync/reload.h"
 #include "tools/lockctl/evs.h"
+#include "tools/lockctl/failures.h"
 #include "tools/lockctl/hold/hold.h"
 #include "tools/lockctl/lockspaces.h"
 #include "tools/lockctl/revoke.h"
@@ -67,7 +68,8 @@ base::Result<Examination, Failure> examine(const std::string& socket) {
                      std::time(nullptr),
                      synchronised,
                      std::move(lockspaces->lockspaces),
-                     ask_leases(*query).value_or(protocol::Leases{})};
+                     ask_leases(*query).value_or(protocol::Leases{}),
+                     std::move(lockspaces->retention)};
 }
 
 // Does one verb; answers the exit code.
@@ -81,6 +83,7 @@ class Main {
     if (!report) return fail(report.error());
     // Standard output is the command's.
     if (options_.json) print(stderr, json_of(*report));
+    if (report->abandons_lock) _exit(report->exit_code);
     return report->exit_code;
   }
 
@@ -89,7 +92,7 @@ class Main {
       print_held(verb.name, answer);
       return std::fflush(stdout) == 0;
     };
-    const auto holding = hold(verb, place(), tell);
+    const auto holding = hold(verb, place(verb.range), tell);
     return holding ? kOk : fail(holding.error());
   }
   int operator()(const ConvertOptions& verb) const {
@@ -99,16 +102,16 @@ class Main {
     request.wait = verb.wait;
     request.read_value = verb.read_value;
     request.value = verb.value;
-    return ask_holder(verb.name, std::move(request), verb.detached);
+    return ask_holder(verb, std::move(request));
   }
   int operator()(const UnlockOptions& verb) const {
     KeeperRequest request;
     request.verb = KeeperVerb::unlock;
     request.value = verb.value;
-    const auto answer = ask_keeper(verb.name, place(), std::move(request), verb.detached);
+    const auto answer = ask_keeper(verb.name, place(verb.range), std::move(request), verb.detached);
     return answer ? kOk : fail(answer.error());
   }
-  int operator()(const HeldOptions& verb) const { return ask_holder(verb.name, {}, verb.detached); }
+  int operator()(const HeldOptions& verb) const { return ask_holder(verb, {}); }
 
   int operator()(const BarrierOptions& verb) const {
     if (verb.action != BarrierOptions::Action::wait) {
@@ -168,7 +171,11 @@ class Main {
     return ask([&](Query& query) { return query.list(options_.lockspace, verb.prefix); });
   }
   int operator()(const ShowOptions& verb) const {
-    return ask([&](Query& query) { return query.show(options_.lockspace, verb.name); });
+    return ask([&](Query& query) {
+      return query.show(options_.lockspace, verb.name).map([&](const Showing& showing) {
+        return narrowed(showing, verb.range);
+      });
+    });
   }
   int operator()(const StatusOptions& verb) const {
     return ask([&](Query& query) {
@@ -192,7 +199,8 @@ class Main {
   int operator()(const WhyOptions& verb) const {
     if (verb.name.empty()) return ask([&](Query& query) { return query.why(verb.all); });
     return ask([&](Query& query) {
-      return query.show(options_.lockspace, verb.name).map([&](const Showing& showing) {
+      return query.show(options_.lockspace, verb.name).map([&](Showing showing) {
+        showing.range = verb.range;
         Blockings blockings{showing, blockings_of(showing)};
         if (const auto status = query.status()) {
           blockings.broken_links = broken_links_of(status->counters);
@@ -229,6 +237,20 @@ class Main {
   }
   int operator()(const ChmodLockspaceOptions& verb) const {
     return tell(chmod_lockspace(verb, socket_));
+  }
+
+  int operator()(const RetainOptions& verb) const { return change(verb); }
+  int operator()(const FailuresOptions& verb) const {
+    using Action = FailuresOptions::Action;
+    auto query = Query::connect(socket_);
+    if (!query) return fail(query.error());
+    const FailureCommands commands(*query, verb, options_.lockspace, socket_);
+    if (verb.action == Action::show) return tell(commands.show());
+    if (verb.action == Action::ticket) return tell(commands.ticket());
+    if (verb.action == Action::confirm) return tell(commands.confirm());
+    if (verb.action == Action::fenced) return tell(commands.fenced());
+    if (verb.action == Action::recovered) return tell(commands.recovered());
+    return tell(commands.list());
   }
 
   int operator()(const RevokeOptions& verb) const {
@@ -369,12 +391,12 @@ class Main {
     return kOk;
   }
 
-  HoldPlace place() const { return {socket_, options_.lockspace}; }
+  HoldPlace place(const base::Range& range) const { return {socket_, options_.lockspace, range}; }
 
-  int ask_holder(const std::string& name, KeeperRequest request, bool detached) const {
-    const auto answer = ask_keeper(name, place(), std::move(request), detached);
+  int ask_holder(const auto& verb, KeeperRequest request) const {
+    const auto answer = ask_keeper(verb.name, place(verb.range), std::move(request), verb.detached);
     if (!answer) return fail(answer.error());
-    print_held(name, *answer);
+    print_held(verb.name, *answer);
     return kOk;
   }
 

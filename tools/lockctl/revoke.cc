@@ -56,6 +56,9 @@ class Revocation {
                       {"token", grant->token()},
                       {"holder", holder_json(*grant)},
                       {"ended", false}};
+    const bool retains = !list_failures().marks.empty();
+    if (retains)
+      say("The lockspace retains locks, so a revocation alone does not free this one.\n");
     if (options_.dry_run) return report;
 
     // A second revocation changes nothing, so it needs no confirmation.
@@ -74,11 +77,33 @@ class Revocation {
     report.details["ended"] = true;
     report.lines.push_back("The grant with token " + std::to_string(grant->token()) +
                            " has ended.");
+    if (retains) add_retention(report, *grant);
     return report;
   }
 
  private:
   using Step = base::Result<void, Failure>;
+
+  FailureList list_failures() const {
+    const auto query = Query::connect(socket_);
+    if (!query) return {};
+    return query->failures(lockspace_.empty() ? "default" : lockspace_).value_or(FailureList{});
+  }
+
+  // The command that ends the grant also retains the lock [safety rule 101].
+  void add_retention(AdminReport& report, const Revocable& grant) const {
+    FailureList list = list_failures();
+    std::erase_if(list.failures,
+                  [&](const ShownFailure& one) { return one.holder != grant.lock.session; });
+    report.details["retained"] = or_null(list.quorate, !list.failures.empty());
+    report.details["failures"] = failures_json(list.failures);
+    if (!list.quorate)
+      report.lines.emplace_back("Run \"lockctl failures\" to see whether the lock is retained.");
+    if (!list.failures.empty())
+      report.lines.emplace_back("The lock is now retained, and still blocks other requests.");
+    for (const ShownFailure& one : list.failures)
+      report.lines.insert(report.lines.end(), {summary_of(one), advice_on(one)});
+  }
 
   // Each step has a session of its own, because a session would expire while the user decides.
   base::Result<Client, Failure> open_session() const {
@@ -104,10 +129,11 @@ class Revocation {
   base::Result<Revocable, Failure> find_grant() const {
     auto query = Query::connect(socket_);
     if (!query) return base::error(query.error());
-    const auto showing = query->locks_on(lockspace_, options_.name);
+    auto showing = query->locks_on(lockspace_, options_.name);
     if (!showing) return base::error(showing.error());
     if (showing->stale) return base::error(query->failure(LOCK_ERROR_NOT_QUORATE));
-    auto grant = choose(*showing);
+    query->add_failures({&*showing, 1});
+    auto grant = choose(narrowed(*showing, options_.range));
     if (!grant) return grant;
     const auto leases = ask_leases(*query, {grant->lock.session});
     if (!leases) return base::error(leases.error());
@@ -117,6 +143,10 @@ class Revocation {
 
   base::Result<Revocable, Failure> choose(const Showing& showing) const {
     const std::vector<Revocable> grants = revocable_grants(showing);
+    if (grants.empty() && !showing.failures.empty()) {
+      return base::error(Failure{kLost, "nothing was revoked, because no program holds " + name_ +
+                                            ". " + explanation_of(showing.failures.front())});
+    }
     if (grants.empty()) {
       const bool is_blocked = std::ranges::any_of(showing.locks, &ShownLock::granted);
       return base::error(Failure{

@@ -1,7 +1,5 @@
 #include "tools/lockctl/revoke_verb.h"
 
-#include <charconv>
-
 #include "tools/lockctl/common/shared_options.h"
 
 namespace tools::lockctl {
@@ -13,6 +11,7 @@ constexpr const char* kRevokeFooter = R"(Examples:
 
 The cluster stops renewing the holder's lease. The lock is released when the holder exits, or at the
 latest when its lease has expired. The command waits for that. It also ends a minimum hold.
+In a retaining lockspace the lock is retained instead, and the command says how to free it.
 
 All locks of a program share one lease, so the holder loses its other locks too. A program that hangs
 may wake up and continue without the lock, so the protected resource must check fencing tokens.
@@ -25,16 +24,8 @@ Exit codes:
   79 the grant has already ended, so nothing was revoked
   69 no daemon or no quorum; 77 permission, 78 the cluster is too old, 70 internal)";
 
-std::optional<std::uint64_t> read_fencing_token(const std::string& text) {
-  std::uint64_t token = 0;
-  const char* const end = text.data() + text.size();
-  const auto parsed = std::from_chars(text.data(), end, token);
-  if (parsed.ec != std::errc() || parsed.ptr != end) return std::nullopt;
-  return token;
-}
-
 std::string checked_fencing_token(const std::string& text) {
-  return read_fencing_token(text) ? "" : "expected a fencing token, as \"lockctl show\" prints it";
+  return number_of(text) ? "" : "expected a fencing token, as \"lockctl show\" prints it";
 }
 
 }  // namespace
@@ -46,6 +37,7 @@ CLI::App* RevokeVerb::add_to(CLI::App& app) {
   verb_->add_option("--token", token_, "Revoke the grant with this fencing token, without asking")
       ->type_name("TOKEN")
       ->check(checked_fencing_token);
+  add_range(*verb_, options_.range, "Consider only the holders that overlap this range");
   verb_->add_flag("--force", options_.force, "Revoke the grant even if its holder has other locks");
   verb_->add_flag("-n,--dry-run", options_.dry_run, "Show the holder without revoking anything");
   verb_
@@ -60,7 +52,7 @@ CLI::App* RevokeVerb::add_to(CLI::App& app) {
 std::optional<Verb> RevokeVerb::options() const {
   if (!verb_->parsed()) return std::nullopt;
   RevokeOptions options = options_;
-  options.token = read_fencing_token(token_);
+  options.token = number_of(token_);
   options.wait = duration_of(wait_);
   return options;
 }

@@ -55,7 +55,8 @@ protocol::Ages answer(const Replica& replica, std::int32_t clock_set,
   std::size_t visits = 0;
   const auto look_at_lock = [&](const dlm::LockView& lock) {
     ++visits;
-    if (lock.since == 0 || table->find(lock.lock.session) == nullptr) return;
+    const Session* session = table->find(lock.lock.session);
+    if (lock.since == 0 || session == nullptr || session->is_failure()) return;
     const std::uint32_t since = lock.since + static_cast<std::uint32_t>(clock_set);
     if (lock.waiting) {
       keep_earlier(ages.waiting_since, since);

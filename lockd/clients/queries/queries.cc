@@ -56,6 +56,19 @@ void add(std::vector<protocol::Counter>& counters, const ReplicaStatistics& of) 
 
 constexpr const char* kMinimumHold = "minimum hold";
 
+bool is_gate(const dlm::LockView& lock) {
+  return (lock.flags & base::lock_flag::gate) != 0;
+}
+
+// The gate of a cold start is not a user's request. Only recovery requests can be ahead of it.
+std::size_t count_waiters(const State& table, const dlm::ResourceView& resource) {
+  std::size_t waiters = resource.waiters;
+  if (waiters == 0 || table.failures().all().empty()) return waiters;
+  table.locks().visit_locks(resource.name, resource.holders, kHoldersLookedAt,
+                            [&](const dlm::LockView& lock) { waiters -= is_gate(lock) ? 1 : 0; });
+  return waiters;
+}
+
 protocol::ShowLock shown(const State& table, const dlm::LockView& lock) {
   protocol::ShowLock shown;
   shown.granted = lock.granted;
@@ -64,6 +77,8 @@ protocol::ShowLock shown(const State& table, const dlm::LockView& lock) {
   shown.wants = lock.wants;
   shown.token = lock.token;
   shown.flags = lock.flags | (lock.slots != 0 ? base::lock_flag::slot : 0);
+  if (!lock.range.whole() || (lock.waiting && !lock.wanted_range.whole()))
+    shown.flags |= base::lock_flag::ranged;
   shown.position = static_cast<std::uint32_t>(lock.position);
   shown.since = lock.since;
   shown.owner = base::value(lock.owner);
@@ -71,11 +86,9 @@ protocol::ShowLock shown(const State& table, const dlm::LockView& lock) {
   shown.session = lock.lock.session;
   shown.request = lock.lock.acquired_by;
   if (const Session* session = table.find(lock.lock.session)) {
-    shown.node = session->at.node;
+    name_program(*session, shown);
     shown.orphaned = session->orphaned();
-    shown.pid = session->pid;
-    shown.uid = session->uid;
-    shown.command = session->program;
+    if (is_gate(lock)) shown.command = "closed after a cold start; see lockctl failures";
   } else if (const MinimumHold* hold = table.minimum_holds().find(lock.lock.session)) {
     shown.node = hold->node;
     shown.pid = hold->pid;
@@ -117,22 +130,27 @@ protocol::Meter meter_of(std::string name, const base::Histogram& times) {
 Queries::Queries(QueriesConfig config, base::Processor self, const Replica& replica)
     : config_(std::move(config)), self_(self), replica_(replica) {}
 
-protocol::ListItem Queries::item_of(const State& table, const dlm::ResourceView& resource) const {
+protocol::ListItem Queries::item_of(const State& table, const dlm::ResourceView& resource,
+                                    bool detailed) const {
   protocol::ListItem item;
   item.lockspace = as_text(resource.name.lockspace);
   item.resource = as_text(resource.name.resource);
   item.granted = static_cast<std::uint32_t>(resource.holders);
-  item.waiting = static_cast<std::uint32_t>(resource.waiters);
+  item.waiting = static_cast<std::uint32_t>(count_waiters(table, resource));
   bool first = true;
   const std::size_t holders = std::min(resource.holders, kHoldersLookedAt);
   table.locks().visit_locks(resource.name, 0, holders, [&](const dlm::LockView& lock) {
     item.mode = std::max(item.mode, lock.mode);
     if (!std::exchange(first, false)) return;
     item.token = lock.token;
+    if (detailed) item.range = lock.range;
     if (const Session* session = table.find(lock.lock.session)) {
       item.node = session->at.node;
       item.orphaned = session->orphaned();
-      item.command = session->program;
+      item.command = session->is_failure()
+                         ? "retained by failure " + std::to_string(base::value(session->id))
+                         : session->program;
+      item.retained = detailed && session->is_failure();
     } else if (const MinimumHold* hold = table.minimum_holds().find(lock.lock.session)) {
       item.node = hold->node;
       item.command = kMinimumHold;
@@ -161,8 +179,9 @@ protocol::ListPage Queries::answer(const Reader& reader, const protocol::List& q
           if (!query.lockspace.empty() && lockspace != query.lockspace) return;
           if (name.compare(0, query.prefix.size(), query.prefix) != 0) return;
           if (!reader.may_see(lockspace, name)) return;
-          if (page.items.size() < protocol::kListItemsMax)
-            page.items.push_back(item_of(*table, resource));
+          protocol::ListItem item = item_of(*table, resource, query.detailed);
+          if (item.granted + item.waiting > 0 && page.items.size() < protocol::kListItemsMax)
+            page.items.push_back(std::move(item));
         });
   }
   page.more = !cursor.end;

@@ -113,7 +113,8 @@ class Queries {
   liblock::protocol::LockRef ref_to(const dlm::LockName& lock) const;
   std::vector<liblock::protocol::DeadlockStep> steps_of(const dlm::Deadlock& deadlock) const;
   std::vector<QueriesConfig::Node> nodes() const;
-  liblock::protocol::ListItem item_of(const State& table, const dlm::ResourceView& resource) const;
+  liblock::protocol::ListItem item_of(const State& table, const dlm::ResourceView& resource,
+                                      bool detailed) const;
 
   QueriesConfig config_;
   base::Processor self_;

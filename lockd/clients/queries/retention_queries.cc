@@ -16,6 +16,9 @@ constexpr std::size_t kFailuresVisitedMax = 4096;
 protocol::Presence presence_of(const State& table, const Failure& failure, const Session& session) {
   if (failure.holder == kNobody || !session.agent().empty()) return protocol::Presence::unknown;
   if (table.is_present(session.at.node)) return protocol::Presence::present;
+  // The table forgets the orderly stop of a removed node, which must not be fenced for that.
+  if (table.membership()->in_force->find(session.at.node) == nullptr)
+    return protocol::Presence::unknown;
   return table.failures().stopped().contains(session.at.node) ? protocol::Presence::stopped
                                                               : protocol::Presence::absent;
 }
@@ -56,7 +59,8 @@ protocol::Retention answer(const Replica& replica, const Reader& reader, std::in
   protocol::Retention page{query.query, table != nullptr};
   if (const MemberSetPtr set = replica.member_set()) {
     for (const base::RetainingLockspace& mark : set->settings.retaining) {
-      if (is_shown(mark.name))
+      // A holder needs the mark of its lockspace even if it may not read the locks.
+      if (is_shown(mark.name) || query.lockspace == mark.name)
         page.marks.push_back({mark, table != nullptr && !table->has_cached_locks_in(mark.name)});
     }
   }

@@ -9,6 +9,16 @@
 
 namespace lockd {
 
+// Names the program of a ShowLock or a LockWatched. A failure appears as the daemon, because
+// clients would otherwise take the failed holder for a leader or a running job
+// (liblock/client/holders.h).
+void name_program(const Session& session, auto& lock) {
+  lock.node = session.at.node;
+  lock.pid = session.is_failure() ? 0 : session.pid;
+  lock.uid = session.uid;
+  lock.command = session.is_failure() ? "lockd" : session.program;
+}
+
 // `clock_set` is the number of seconds by which the wall clock was set since the start.
 liblock::protocol::Retention answer(const Replica& replica, const Reader& reader,
                                     std::int32_t clock_set,

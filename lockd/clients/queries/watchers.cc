@@ -95,15 +95,15 @@ bool is_house(const State& state, SessionId id) {
   return session != nullptr && session->house();
 }
 
+bool is_of_failure(const State& state, SessionId id) {
+  const Session* session = find_session(state, id);
+  return session != nullptr && session->is_failure();
+}
+
 template <typename Event>
 void describe(const State& state, SessionId id, Event& event) {
   event.session = id;
-  if (const Session* session = find_session(state, id)) {
-    event.node = session->at.node;
-    event.pid = session->pid;
-    event.uid = session->uid;
-    event.command = session->program;
-  }
+  if (const Session* session = find_session(state, id)) name_program(*session, event);
 }
 
 std::vector<base::NodeId> nodes_of(const std::vector<base::Processor>& processors) {
@@ -218,6 +218,11 @@ std::vector<protocol::Response> Watchers::take(ConnectionId connection, std::siz
   }
   messages.push_back(event);
   set_query(messages.back(), watcher.wish.query);
+  auto* lock = std::get_if<protocol::LockWatched>(&messages.back());
+  if (lock != nullptr && !watcher.wish.detailed) {
+    lock->range = {};
+    lock->retained = false;
+  }
   ++statistics_.told;
   return messages;
 }
@@ -270,14 +275,14 @@ void Watchers::on_changes(std::uint32_t second, const Command& command, const St
   if (state.changes().empty() || std::ranges::none_of(events, is_wanted)) return;
   Names names;
   for (const dlm::Gone& gone : state.locks_gone())
-    names[gone.lock] = {gone.lockspace, gone.resource};
+    names[gone.lock] = {gone.lockspace, gone.resource, gone.range};
   if (const auto* acquire = std::get_if<Acquire>(&command.body)) {
-    names[{acquire->request.session, acquire->request.id}] = {acquire->lockspace,
-                                                              acquire->resource};
+    names[{acquire->request.session, acquire->request.id}] = {acquire->lockspace, acquire->resource,
+                                                              acquire->range};
   } else if (const auto* all = std::get_if<AcquireAll>(&command.body)) {
     for (std::size_t i = 0; i < all->parts.size(); ++i) {
-      names[{all->request.session, base::part_of(all->request.id, i)}] = {all->parts[i].lockspace,
-                                                                          all->parts[i].resource};
+      names[{all->request.session, base::part_of(all->request.id, i)}] = {
+          all->parts[i].lockspace, all->parts[i].resource, all->parts[i].range};
     }
   }
   for (const dlm::Effect& change : state.changes()) {
@@ -309,17 +314,21 @@ void Watchers::on_changes(std::uint32_t second, const Command& command, const St
     }
     if (change.lock.session == kNobody || !wanted(event.event)) continue;
     if (is_house(state, change.lock.session)) continue;
+    event.retained = is_of_failure(state, change.lock.session);
+    if (event.retained && change.token == Token{}) continue;  // It is the gate of a cold start.
     event.mode = event.wants = change.mode;
     event.token = change.token;
     const auto named = names.find(change.lock);
     if (named != names.end()) {
-      std::tie(event.lockspace, event.resource) = named->second;
+      std::tie(event.lockspace, event.resource, event.range) = named->second;
     } else if (const auto lock = state.find_lock(change.lock.session, change.lock.acquired_by)) {
       event.lockspace = base::text_of(lock->on.lockspace);
       event.resource = base::text_of(lock->on.resource);
+      event.range = lock->range;
       if (lock->granted && change.kind == dlm::Effect::Kind::queued) {
         event.mode = lock->mode;
         event.token = lock->token;
+        event.range = lock->wanted_range;
       }
     } else {
       continue;  // Of a command that was applied before anybody watched.
@@ -350,12 +359,14 @@ void Watchers::on_denied(std::uint32_t second, const Command& command, const Sta
       event.lockspace = acquire->lockspace;
       event.resource = acquire->resource;
       event.mode = event.wants = acquire->mode;
+      event.range = acquire->range;
     } else if (all) {
       const std::uint64_t part = base::value(event.request) - base::value(all->request.id);
       if (part >= all->parts.size()) continue;
       event.lockspace = all->parts[part].lockspace;
       event.resource = all->parts[part].resource;
       event.mode = event.wants = all->parts[part].mode;
+      event.range = all->parts[part].range;
     } else {
       const auto lock = state.find_lock(replied->session, convert->lock);
       if (!lock) continue;
@@ -364,6 +375,7 @@ void Watchers::on_denied(std::uint32_t second, const Command& command, const Sta
       event.mode = lock->mode;
       event.token = lock->token;
       event.wants = convert->mode;
+      event.range = convert->range.value_or(lock->range);
       event.request = convert->lock;
     }
     event.second = second;
@@ -391,7 +403,7 @@ void Watchers::on_denied(std::uint32_t second, const OperateHttp& command, const
 
 void Watchers::on_sessions(std::uint32_t second, const State& state, const Effects& effects) {
   const auto tell = [&](protocol::SessionChange change, SessionId id) {
-    if (is_house(state, id)) return;
+    if (is_house(state, id) || is_of_failure(state, id)) return;
     protocol::SessionWatched event;
     event.second = second;
     event.change = change;

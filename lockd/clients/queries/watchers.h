@@ -12,6 +12,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -102,7 +103,7 @@ class Watchers final : public TableWatcher {
     friend bool operator==(const Known&, const Known&) = default;
   };
 
-  using Names = std::map<dlm::LockName, std::pair<std::string, std::string>>;
+  using Names = std::map<dlm::LockName, std::tuple<std::string, std::string, base::Range>>;
 
   bool wanted(liblock::protocol::WatchedEvent event) const;
   void offer(liblock::protocol::WatchedEvent kind, liblock::protocol::Response event);

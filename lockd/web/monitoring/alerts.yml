@@ -97,6 +97,31 @@ groups:
           summary: "Locks were lost, so the work that they protected may have been interrupted"
           description: "Search the lockd logs for \"lock lost\", which names each lock and the cause. A job with a longer lease (lockctl run --lease) survives longer outages."
 
+      # Time alone ends none of these three. The delays leave room for automatic fencing and repair.
+      - alert: RinglockFencingAwaited
+        expr: max by (job, cluster, failure, cause, stage, machine) (ringlock_failure_info{stage="fencing"})
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "Failure {{ $labels.failure }} ({{ $labels.cause }}) of a holder on {{ $labels.machine }} retains locks until the holder is confirmed to be harmless"
+          description: "\"lockctl failures show {{ $labels.failure }}\" names the holder. Fence its machine, or make sure that it has stopped. Then run: lockctl failures confirm {{ $labels.failure }}"
+
+      - alert: RinglockRepairAwaited
+        expr: max by (job, cluster, failure, cause, stage, machine) (ringlock_failure_info{stage="repair", cause!="cold_start"})
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Failure {{ $labels.failure }} ({{ $labels.cause }}) of a holder on {{ $labels.machine }} retains locks until the data is repaired"
+          description: "\"lockctl failures show {{ $labels.failure }}\" lists the locks. Start the recovery program, or repair the data yourself and run: lockctl failures recovered {{ $labels.failure }}"
+
+      - alert: RinglockLockspaceClosed
+        expr: max by (job, cluster, failure, cause, stage, machine) (ringlock_failure_info{stage="repair", cause="cold_start"})
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "A retaining lockspace grants only recovery requests after a cold start (failure {{ $labels.failure }})"
+          description: "\"lockctl failures show {{ $labels.failure }}\" names the lockspace. Make sure that all earlier holders have stopped, check the data, and run: lockctl failures recovered {{ $labels.failure }}"
+
       # The leader of an election is an old holder by design, and its candidates are old waiters. So these two alerts only
       # inform. If your locks are always short, lower their thresholds and raise their severity.
       - alert: RinglockOldHolder

@@ -36,6 +36,38 @@ tests:
     promql_expr_test:
       - {expr: 'count(max_over_time(ALERTS{alertstate="firing"}[70m]))', eval_time: 70m, exp_samples: []}
 
+  - name: each lasting failure has one alert, which names its command
+    interval: 1m
+    input_series:
+      - {series: 'ringlock_failure_info{instance="a",failure="7",cause="lost",stage="fencing",machine="node 3"}', values: "1x10"}
+      - {series: 'ringlock_failure_info{instance="a",failure="8",cause="died",stage="repair",machine="an agent"}', values: "1x10"}
+      - {series: 'ringlock_failure_info{instance="a",failure="9",cause="cold_start",stage="repair",machine="all machines"}', values: "1x10"}
+      - {series: 'ringlock_failure_info{instance="b",failure="7",cause="lost",stage="fencing",machine="node 3"}', values: "1x10"}
+      - {series: 'ringlock_failure_info{instance="a",failure="10",cause="lost",stage="lease",machine="node 2"}', values: "1x10"}
+      - {series: 'ringlock_failure_info{instance="a",failure="11",cause="lost",stage="fencing",machine="node 2"}', values: "_x9 1 1"}
+    alert_rule_test:
+      - alertname: RinglockFencingAwaited
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: critical, failure: "7", cause: lost, stage: fencing, machine: node 3}
+            exp_annotations:
+              summary: "Failure 7 (lost) of a holder on node 3 retains locks until the holder is confirmed to be harmless"
+              description: "\"lockctl failures show 7\" names the holder. Fence its machine, or make sure that it has stopped. Then run: lockctl failures confirm 7"
+      - alertname: RinglockRepairAwaited
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: critical, failure: "8", cause: died, stage: repair, machine: an agent}
+            exp_annotations:
+              summary: "Failure 8 (died) of a holder on an agent retains locks until the data is repaired"
+              description: "\"lockctl failures show 8\" lists the locks. Start the recovery program, or repair the data yourself and run: lockctl failures recovered 8"
+      - alertname: RinglockLockspaceClosed
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: critical, failure: "9", cause: cold_start, stage: repair, machine: all machines}
+            exp_annotations:
+              summary: "A retaining lockspace grants only recovery requests after a cold start (failure 9)"
+              description: "\"lockctl failures show 9\" names the lockspace. Make sure that all earlier holders have stopped, check the data, and run: lockctl failures recovered 9"
+
   - name: clusters are judged separately, and the version of an absent member does not count
     interval: 1m
     input_series:

@@ -11,6 +11,7 @@ import { ago, ask, count, nodesInWords } from "./live_words.js";
 const PERIOD = 1000;
 const HAPPENINGS_SHOWN = 30;
 const CHANGES_SHOWN = 5;
+const FAILURES_SHOWN = 10;
 
 // An element that is redrawn only when its data changes, so that selected text and expanded rows are preserved.
 class Part {
@@ -101,13 +102,32 @@ function shownChanges(changes) {
     ({ when: new Date(Date.now() - change.seconds_ago * 1000).toLocaleTimeString(), nodes: change.nodes, trigger: change.trigger, members: change.members }));
 }
 
+// ---- Failures ----
+
+const failureCard = new Part("section", { class: "card failures", hidden: true }, ({ explanations, total }) => [
+  element("h2", { class: "bad" }, total === 1 ? "A failure is waiting for recovery" : `${count(total)} failures are waiting for recovery`),
+  explanations.map((text) => element("p", {}, withCommand(text))),
+  total > explanations.length && element("p", { class: "note" }, "These are the oldest. \"lockctl failures\" lists all of them."),
+]);
+
+// The command is at the very end, so a label that imitates one is not highlighted.
+function withCommand(text) {
+  const found = /"(lockctl failures \w+ \d+)"\.$/.exec(text);
+  return found ? [text.slice(0, found.index), element("code", {}, found[1]), "."] : text;
+}
+
+function showFailures({ failures, total }) {
+  failureCard.element.hidden = total === 0;
+  failureCard.show({ explanations: failures.slice(0, FAILURES_SHOWN).map(({ explanation }) => explanation), total });
+}
+
 // ---- The page ----
 
 const silence = element("p", { class: "alarm", role: "alert", hidden: true });
 const locks = new LockTable();
 const section = (title, ...parts) => element("section", { class: "card" }, element("h2", {}, title), parts);
 document.body.append(element("main", {},
-  silence, state.element, numbers.element,
+  silence, state.element, numbers.element, failureCard.element,
   element("div", { class: "cards" },
     section("Members", picture.element, memberList.element, probation.element, linkTable.element, advice.element),
     section("Events", happeningList.element, element("h3", {}, "Recent ring changes"), changeList.element)),
@@ -132,6 +152,7 @@ async function refresh() {
   happenings.unshift(...news.events.reverse());
   happenings.length = Math.min(happenings.length, HAPPENINGS_SHOWN);
   happeningList.show(happenings);
+  showFailures(await ask("failures"));
   await locks.refresh();
 }
 

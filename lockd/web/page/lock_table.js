@@ -8,6 +8,7 @@ import { lockParts } from "./locks.js";
 import { ago, ask, count, leaseInWords } from "./live_words.js";
 
 const ON_A_PAGE = 50;
+const HOLDERS_EXPLAINED = 1000;
 const TYPING = 200; // Milliseconds without a key until it asks.
 
 export class LockTable {
@@ -106,8 +107,9 @@ class LockRow {
   async explain() {
     if (!this.details.open) return;
     try {
-      const { why, holders } = await ask("lock", this.asked);
-      const lines = [...holders.map(holderInWords), ...why.waits.map(({ sentence }) => sentence)];
+      const { why, holders, failures = [] } = await ask("lock", this.asked);
+      const lines = [...holders.slice(0, HOLDERS_EXPLAINED).map(holderInWords), ...why.waits.map(({ sentence }) => sentence),
+        ...failures.map(({ explanation }) => explanation)];
       this.reasons.replaceChildren(...lines.map((line) => element("li", {}, line)));
     } catch {
       // The page says that nobody answers.
@@ -119,20 +121,28 @@ function personOf({ command, node, pid }) {
   return `${command || "A program"} (node ${node}, process ${pid})`;
 }
 
+function rangeOf({ range }) {
+  return range && `${range.start}:${range.end ?? ""}`;
+}
+
 function holderInWords(holder) {
+  const what = holder.range ? `the range ${rangeOf(holder)}` : "it";
+  if (holder.failure) return `Failure ${holder.failure} has retained ${what} for ${ago(holder.age_seconds)}.`;
   const lease = holder.lease_seconds ? ` and a lease of ${leaseInWords(holder.lease_seconds)}` : "";
   const revoked = holder.revoked ? " It has been revoked, and loses the lock when its lease expires." : "";
-  return `${personOf(holder)} has held it for ${ago(holder.age_seconds)}, with token ${holder.token}${lease}.${revoked}`;
+  return `${personOf(holder)} has held ${what} for ${ago(holder.age_seconds)}, with token ${holder.token}${lease}.${revoked}`;
 }
 
 // As locks.js has it.
-function shownLock({ lockspace, name, holders, waiters }) {
+function shownLock({ lockspace, name, holders, waiters, failures = [], holders_omitted: omitted }) {
+  const closed = failures.some(({ cause }) => cause === "cold_start");
   const modes = (lock) => (lock.mode === "EX" ? "" : ` ${lock.mode}`);
   return {
     name: lockspace === "default" ? name : `${lockspace} / ${name}`,
     holders: holders.map((holder) => ({ node: holder.node, program: `${holder.command}${modes(holder)}`, token: holder.token,
       held: `for ${ago(holder.age_seconds)}`, lease: holder.lease_seconds && leaseInWords(holder.lease_seconds),
-      revoked: holder.revoked })),
-    waiters: waiters.map((waiter) => ({ node: waiter.node, program: waiter.command })),
+      revoked: holder.revoked, retained: "failure" in holder, range: rangeOf(holder) })),
+    waiters: waiters.map((waiter) => ({ node: waiter.node, program: waiter.command, range: rangeOf(waiter) })),
+    note: omitted ? `and ${count(omitted)} more` : closed && "closed after a cold start",
   };
 }

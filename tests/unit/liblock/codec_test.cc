@@ -101,6 +101,8 @@ std::vector<Request> requests() {
       HttpPoll{{9, kHttpKey}, 4, RequestId{7}},
       HttpCancel{9},
       SetRetention{9, {lockspace, true, true}, true, 4, true},
+      List{9, lockspace, "r", 5, true},
+      Watch{9, kAllWatchEvents, lockspace, "r", false, true},
       RetentionQuery{9, lockspace, SessionId{6}},
       RetainedLocksQuery{9, SessionId{6}, RequestId{7}},
       RangesQuery{9, std::vector<LockId>(kShowLocksMax, {SessionId{6}, RequestId{7}})},
@@ -357,6 +359,8 @@ std::vector<Response> responses(bool full) {
                       HttpError::limit, std::string(HttpResult::kShortAdviceBytesMax, 'a')})},
       Ages{9, true, 77, 3, 4},
       liblock::protocol::Blocks{RequestId{7}, Token{99}, Mode::pr, {3, 9}},
+      ListPage{9, false, false, 0, {{"s", "r", 1, 0, Mode::ex, {}, {}, false, "c", {3, 9}, true}}},
+      LockWatched{8, {}, 9, "s", "r", {}, {}, {}, Answer::granted, {}, {}, {}, 0, 0, "c", {}, true},
       Ranges{9, std::vector<LockRanges>(count(kShowLocksMax), {true, {3, 9}, {1, 2}})},
       Retention{
           9, true, 77,

@@ -201,6 +201,13 @@ base::Result<MembersChanged, Failure> apply_change(Query& query, const RaiseToke
                    options.wait, progress);
 }
 
+base::Result<MembersChanged, Failure> apply_change(Query& query, const RetainOptions& options,
+                                                   const Progress& progress) {
+  return carry_out(query,
+                   protocol::SetRetention{0, options.lockspace, !options.off, 0, options.dry_run},
+                   options.from, options.wait, progress);
+}
+
 // The wish has all rules as they are to be: asked again, it means the same.
 base::Result<MembersChanged, Failure> apply_change(Query& query, const ChangeRulesOptions& options,
                                                    const Progress& progress) {

@@ -1,4 +1,4 @@
-// Changes the members, access rules, bans and fencing tokens of a running cluster.
+// Changes the members, access rules, bans, marks and fencing tokens of a running cluster.
 #pragma once
 
 #include <functional>
@@ -22,6 +22,8 @@ base::Result<MembersChanged, Failure> apply_change(Query& query, const ChangeRul
 base::Result<MembersChanged, Failure> apply_change(Query& query, const BanOptions& options,
                                                    const Progress& progress);
 base::Result<MembersChanged, Failure> apply_change(Query& query, const RaiseTokensOptions& options,
+                                                   const Progress& progress);
+base::Result<MembersChanged, Failure> apply_change(Query& query, const RetainOptions& options,
                                                    const Progress& progress);
 
 // Replaces all rules. It uses only the version, the dry run and the time-out of `terms`.

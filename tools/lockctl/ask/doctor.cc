@@ -34,6 +34,8 @@ class Doctor {
     check_certificates();
     check_default_lockspace();
     check_tokens();
+    check_marks();
+    check_failures();
     if (counter("reload_failed")) {
       warn("configuration", "the last reload failed, so lockd may be unable to restart",
            "correct the file named in lockd's log, and reload lockd");
@@ -50,6 +52,8 @@ class Doctor {
   static constexpr int kLossPercentMax = 10;
   static constexpr std::int64_t kCertificateDaysMin = 14;
   static constexpr std::int64_t kSecondsPerDay = 86400;
+
+  static constexpr std::size_t kFailuresNamedMax = 10;
 
   void check_other_cluster() {
     if (counter("other_cluster_heard").value_or(0) == 0) return;
@@ -68,6 +72,30 @@ class Doctor {
          "check the clock. After you restore the nodes from snapshots, run \"lockctl raise-tokens "
          "--above TOKEN\" with the highest token that a resource has seen. \"lockctl recover\" "
          "needs the same option");
+  }
+
+  void check_marks() {
+    if (!examination_.retention.quorate) return;
+    for (const protocol::RetentionMark& mark : examination_.retention.marks) {
+      if (mark.in_effect) continue;
+      warn("retention",
+           "the lockspace " + mark.lockspace.name +
+               " is marked as retaining, but some of its locks are still cached and would not be "
+               "retained",
+           "wait until \"lockctl failures\" shows that the mark is in effect");
+    }
+  }
+
+  void check_failures() {
+    std::size_t count = 0;
+    for (const ShownFailure& one : examination_.retention.failures) {
+      if (!remedy_of(one).empty() && ++count <= kFailuresNamedMax)
+        warn("failures", summary_of(one), advice_on(one));
+    }
+    if (count > kFailuresNamedMax) {
+      warn("failures", std::to_string(count) + " failures in total are waiting for recovery",
+           "run \"lockctl failures\" to list them all");
+    }
   }
 
   std::string remedy_for_absence(const protocol::Member& member) const {

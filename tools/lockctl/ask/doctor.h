@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "liblock/reports/members.h"
+#include "liblock/reports/retention.h"
 #include "liblock/reports/status.h"
 #include "tools/lockctl/common/using_reports.h"
 
@@ -35,6 +36,7 @@ struct Examination {
   bool clock_is_synchronised = true;
   std::vector<protocol::LockspaceItem> lockspaces{};
   protocol::Leases leases{};  // An older daemon leaves it empty.
+  FailureList retention{};
 };
 
 Diagnosis diagnose(const Examination& examination);

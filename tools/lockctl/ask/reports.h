@@ -23,8 +23,9 @@ struct RunReport {
   std::vector<pid_t> still_running;  // Processes that outlived a lost lock.
   base::Duration waited{0};
   base::Duration held{0};
-  bool timed_out = false;    // The command exceeded --max-time.
-  std::string revocation{};  // Says who has revoked the lost lock, if anybody has.
+  bool timed_out = false;      // The command exceeded --max-time.
+  std::string revocation{};    // Says who has revoked the lost lock, if anybody has.
+  bool abandons_lock = false;  // The client is still open, and the process must exit at once.
 };
 
 struct MembersChanged {

@@ -3,6 +3,7 @@
 #include "liblock/client/holders.h"
 #include "liblock/reports/duration.h"
 #include "liblock/reports/name.h"
+#include "liblock/reports/range.h"
 
 namespace tools::lockctl {
 
@@ -13,7 +14,8 @@ bool Revocable::is_minimum_hold() const {
 std::vector<Revocable> revocable_grants(const Showing& showing) {
   std::vector<Revocable> grants;
   for (const ShownLock& lock : showing.locks) {
-    if (lock.granted && liblock::holder_kind(lock) != liblock::HolderKind::daemon)
+    if (lock.granted && !lock.is_retained() &&
+        liblock::holder_kind(lock) != liblock::HolderKind::daemon)
       grants.push_back({lock});
   }
   return grants;
@@ -22,8 +24,9 @@ std::vector<Revocable> revocable_grants(const Showing& showing) {
 std::string text_of(const std::string& name, const Revocable& grant) {
   const ShownLock& lock = grant.lock;
   const std::string held = printable(name) + " is held in mode " +
-                           std::string(to_string(lock.mode)) + " with token " +
-                           std::to_string(grant.token());
+                           std::string(to_string(lock.mode)) +
+                           (lock.range.whole() ? "" : " on " + format_range(lock.range)) +
+                           " with token " + std::to_string(grant.token());
   if (grant.is_minimum_hold()) return held + " by a minimum hold.\n";
   std::string out = held + ".\n  holder:      " + printable(lock.command) + "\n";
   if (grant.session.http) {

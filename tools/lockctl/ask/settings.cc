@@ -15,6 +15,10 @@ namespace tools::lockctl {
 namespace {
 
 constexpr std::uint32_t kExportVersion = 1;
+
+// An older lockctl must refuse a file with marks, because it would silently leave them out.
+constexpr std::uint32_t kExportVersionWithMarks = 2;
+
 constexpr std::uint32_t kExportedIdMax = std::numeric_limits<std::uint32_t>::max();
 constexpr std::uint32_t kExportedSessionsMax = 16384;
 
@@ -73,9 +77,23 @@ base::AccessRule import_rule(const Json& object) {
   return rule;
 }
 
+std::vector<base::RetainingLockspace> import_marks(const Json& file) {
+  std::vector<base::RetainingLockspace> marks;
+  for (const Json& mark : import_list(file, "retaining_lockspaces")) {
+    marks.push_back({import_bytes(mark, "name", base::AccessRule::kLockspaceBytesMax),
+                     mark.at("dead_writers").get<bool>(), mark.at("repair").get<bool>()});
+    if (marks.back().name.empty()) throw std::invalid_argument("the name of a lockspace is empty");
+  }
+  if (marks.size() > base::kRetainingLockspacesMax)
+    throw std::invalid_argument("it has more than " +
+                                std::to_string(base::kRetainingLockspacesMax) +
+                                " retaining lockspaces");
+  return marks;
+}
+
 Settings import_settings(const Json& file) {
-  if (import_number(file.at("ringlock_export"), "ringlock_export", kExportedIdMax) !=
-      kExportVersion)
+  const auto version = import_number(file.at("ringlock_export"), "ringlock_export", kExportedIdMax);
+  if (version != kExportVersion && version != kExportVersionWithMarks)
     throw std::invalid_argument("it was written by a newer version");
   Settings settings;
   settings.cluster = file.at("cluster").get<std::string>();
@@ -91,6 +109,8 @@ Settings import_settings(const Json& file) {
   }
   settings.sessions_per_user =
       import_number(file.at("sessions_per_user"), "sessions_per_user", kExportedSessionsMax);
+  if (version == kExportVersionWithMarks || file.contains("retaining_lockspaces"))
+    settings.retaining = import_marks(file);
   if (!file.contains("banned_agents")) return settings;
   for (const Json& name : import_list(file, "banned_agents")) {
     settings.bans.push_back({name.get<std::string>()});
@@ -117,12 +137,18 @@ std::string file_of(const Settings& settings) {
   for (const auto& [node, name] : settings.names) names.push_back({{"node", node}, {"name", name}});
   Json bans = Json::array();
   for (const base::AgentBan& ban : settings.bans) bans.push_back(ban.name);
-  const Json file = {{"ringlock_export", kExportVersion},
-                     {"cluster", settings.cluster},
-                     {"rules", rules},
-                     {"names", names},
-                     {"banned_agents", bans},
-                     {"sessions_per_user", settings.sessions_per_user}};
+  Json file = {
+      {"ringlock_export", settings.retaining.empty() ? kExportVersion : kExportVersionWithMarks},
+      {"cluster", settings.cluster},
+      {"rules", rules},
+      {"names", names},
+      {"banned_agents", bans},
+      {"sessions_per_user", settings.sessions_per_user}};
+  for (const base::RetainingLockspace& mark : settings.retaining) {
+    file["retaining_lockspaces"].push_back({{"name", export_bytes(mark.name)},
+                                            {"dead_writers", mark.dead_writers},
+                                            {"repair", mark.repair}});
+  }
   return file.dump(2, ' ', false, Json::error_handler_t::replace) + "\n";
 }
 

@@ -9,6 +9,7 @@
 #include "base/access_rule.h"
 #include "base/agents.h"
 #include "base/result.h"
+#include "base/retention.h"
 
 namespace tools::lockctl {
 
@@ -18,6 +19,7 @@ struct Settings {
   std::map<std::uint32_t, std::string> names;  // By node.
   std::uint32_t sessions_per_user = 0;         // 0 stands for the default.
   std::vector<base::AgentBan> bans{};
+  std::vector<base::RetainingLockspace> retaining{};
 
   friend bool operator==(const Settings&, const Settings&) = default;
 };

@@ -55,7 +55,7 @@ std::string HelpFormatter::make_option(const CLI::Option* option, bool is_positi
   // Behind ':' stands what is checked; the text says it better.
   const std::string type = option->get_type_name();
   if (!is_positional && option->get_items_expected_max() > 0 && !type.empty()) {
-    names += " " + type.substr(0, type.find(':'));
+    names += " " + (type == kRangeTypeName ? type : type.substr(0, type.find(':')));
   }
   return names + wrapped(option->get_description(), names.size());
 }

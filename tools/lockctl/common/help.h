@@ -7,6 +7,8 @@
 
 namespace tools::lockctl {
 
+inline constexpr const char* kRangeTypeName = "START:END";
+
 class HelpFormatter : public CLI::Formatter {
  public:
   HelpFormatter() { label("Positionals", "Arguments"); }

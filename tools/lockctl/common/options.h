@@ -12,7 +12,9 @@
 
 #include "base/access_rule.h"
 #include "base/lock_flags.h"
+#include "base/range.h"
 #include "base/result.h"
+#include "base/retention.h"
 #include "base/time.h"
 #include "liblock/reports/failure.h"
 #include "liblock/reports/watch_options.h"
@@ -52,6 +54,8 @@ struct RunOptions {
   std::optional<base::Duration> hold_at_least;  // Longer than `wait`, which is set then.
   bool return_at_once = false;  // The cluster keeps the lock for the rest of `hold_at_least`.
   std::optional<base::Duration> max_time;  // The command is terminated after this time.
+  base::Range range{};
+  bool recovery = false;
 };
 
 struct BarrierOptions {
@@ -86,6 +90,7 @@ struct ListOptions {
 
 struct ShowOptions {
   std::string name;
+  base::Range range{};
 };
 
 struct LockOptions {
@@ -96,6 +101,8 @@ struct LockOptions {
   int follow = 0;  // The process whose end frees the lock; 0: the shell.
   bool detach = false;
   LeaseOption lease{};
+  base::Range range{};
+  bool recovery = false;
 };
 
 struct ConvertOptions {
@@ -105,17 +112,20 @@ struct ConvertOptions {
   bool read_value = false;
   std::optional<base::ValueBlock> value;
   bool detached = false;  // A lock of `lock --detach` is meant, whoever took it.
+  base::Range range{};
 };
 
 struct UnlockOptions {
   std::string name;
   std::optional<base::ValueBlock> value;
   bool detached = false;
+  base::Range range{};
 };
 
 struct HeldOptions {
   std::string name;
   bool detached = false;
+  base::Range range{};
 };
 
 struct RevokeOptions {
@@ -124,6 +134,7 @@ struct RevokeOptions {
   bool force = false;                  // The holder may lose other locks too.
   bool dry_run = false;
   std::optional<base::Duration> wait;  // The default depends on the holder's lease.
+  base::Range range{};
 };
 
 struct StatusOptions {
@@ -139,6 +150,7 @@ struct RingLogOptions {};
 struct WhyOptions {
   std::string name;  // Empty: of the ring.
   bool all = false;
+  base::Range range{};
 };
 
 struct DeadlocksOptions {
@@ -311,6 +323,24 @@ struct ChmodLockspaceOptions {
   unsigned permissions = 0;
 };
 
+struct RetainOptions {
+  base::RetainingLockspace lockspace;
+  bool off = false;
+  std::uint32_t from = 0;
+  bool dry_run = false;
+  base::Duration wait = std::chrono::seconds(60);
+};
+
+struct FailuresOptions {
+  enum class Action { list, show, ticket, confirm, fenced, recovered };
+  Action action = Action::list;
+  std::uint64_t failure = 0;
+  bool tokens_checked = false;
+  std::string node;  // It is an id or a name, and is empty if an agent is named.
+  std::string agent;
+  std::uint64_t ticket = 0;
+};
+
 struct ListBansOptions {};
 
 struct BanOptions {
@@ -328,17 +358,16 @@ struct RaiseTokensOptions {
   base::Duration wait = std::chrono::seconds(60);
 };
 
-using Verb =
-    std::variant<RunOptions, LockOptions, ConvertOptions, UnlockOptions, HeldOptions,
-                 BarrierOptions, LeaderOptions, ListOptions, ShowOptions, StatusOptions,
-                 ReadyOptions, RingLogOptions, WhyOptions, DeadlocksOptions, MembersOptions,
-                 ChangeMembersOptions, RulesOptions, ChangeRulesOptions, WatchOptions,
-                 EvsJoinOptions, EvsSendOptions, EvsMembersOptions, EvsGroupsOptions, KeygenOptions,
-                 KeysOptions, SetupOptions, AgentSetupOptions, ImportOptions, TopOptions,
-                 DoctorOptions, ExportOptions, RestoreOptions, RotateKeyOptions, InviteOptions,
-                 JoinOptions, EnableAgentsOptions, RecoverOptions, ListBansOptions, BanOptions,
-                 SetNodesOptions, CorosyncConfigureOptions, CorosyncReloadOptions,
-                 LeaveLockspaceOptions, ChmodLockspaceOptions, RaiseTokensOptions, RevokeOptions>;
+using Verb = std::variant<
+    RunOptions, LockOptions, ConvertOptions, UnlockOptions, HeldOptions, BarrierOptions,
+    LeaderOptions, ListOptions, ShowOptions, StatusOptions, ReadyOptions, RingLogOptions,
+    WhyOptions, DeadlocksOptions, MembersOptions, ChangeMembersOptions, RulesOptions,
+    ChangeRulesOptions, WatchOptions, EvsJoinOptions, EvsSendOptions, EvsMembersOptions,
+    EvsGroupsOptions, KeygenOptions, KeysOptions, SetupOptions, AgentSetupOptions, ImportOptions,
+    TopOptions, DoctorOptions, ExportOptions, RestoreOptions, RotateKeyOptions, InviteOptions,
+    JoinOptions, EnableAgentsOptions, RecoverOptions, ListBansOptions, BanOptions, SetNodesOptions,
+    CorosyncConfigureOptions, CorosyncReloadOptions, LeaveLockspaceOptions, ChmodLockspaceOptions,
+    RaiseTokensOptions, RevokeOptions, RetainOptions, FailuresOptions>;
 
 struct Options {
   std::string socket;

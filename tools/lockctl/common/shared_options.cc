@@ -1,8 +1,12 @@
 #include "tools/lockctl/common/shared_options.h"
 
+#include <charconv>
+
 #include "base/ids.h"
 #include "liblock/reports/duration.h"
 #include "liblock/reports/name.h"
+#include "liblock/reports/range.h"
+#include "tools/lockctl/common/help.h"
 #include "tools/lockctl/common/using_reports.h"
 
 namespace tools::lockctl {
@@ -40,6 +44,24 @@ std::string checked_duration(const std::string& text) {
 std::optional<base::Duration> duration_of(const std::string& text) {
   if (text.empty()) return std::nullopt;
   return *parse_duration(text);
+}
+
+std::optional<std::uint64_t> number_of(const std::string& text) {
+  std::uint64_t number = 0;
+  const char* const end = text.data() + text.size();
+  const auto parsed = std::from_chars(text.data(), end, number);
+  if (parsed.ec != std::errc() || parsed.ptr != end) return std::nullopt;
+  return number;
+}
+
+CLI::Option* add_range(CLI::App& verb, base::Range& range, const std::string& help) {
+  const CLI::callback_t read = [&range](const CLI::results_t& words) {
+    const auto parsed = parse_range(words.back());
+    if (!parsed) throw CLI::ValidationError("--range", parsed.error());
+    range = *parsed;
+    return true;
+  };
+  return verb.add_option("--range", read, help)->type_name(kRangeTypeName);
 }
 
 void add_change_terms(CLI::App& verb, bool& dry_run, std::uint32_t& from, std::string& wait) {

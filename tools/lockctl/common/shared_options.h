@@ -27,6 +27,15 @@ std::string checked_duration(const std::string& text);
 // `text` must have been checked. Returns nothing if it is empty, meaning the option was not given.
 std::optional<base::Duration> duration_of(const std::string& text);
 
+// Returns nothing unless the text is a decimal number of at most 64 bits.
+std::optional<std::uint64_t> number_of(const std::string& text);
+
+// Adds --range. The default help text suits a command that takes a lock.
+CLI::Option* add_range(
+    CLI::App& verb, base::Range& range,
+    const std::string& help =
+        "Lock only this range of the resource. END is excluded; omit it to lock the rest");
+
 // Adds --lease. `usual` describes the default in the help text.
 void add_lease(CLI::App& verb, std::string& lease, const std::string& usual);
 

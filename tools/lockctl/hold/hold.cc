@@ -9,12 +9,14 @@
 #include <cerrno>
 #include <cstdio>
 #include <filesystem>
+#include <iterator>
 #include <system_error>
 #include <utility>
 #include <vector>
 
 #include "liblock/reports/failure.h"
 #include "liblock/reports/name.h"
+#include "liblock/reports/range.h"
 #include "tools/lockctl/hold/caller.h"
 #include "tools/lockctl/hold/keeper.h"
 #include "tools/lockctl/hold/keeper_place.h"
@@ -39,7 +41,7 @@ void fill_closed_streams() {
 
 KeeperId id_of(const std::string& name, const HoldPlace& place, const Caller& caller) {
   return {caller.session(), place.socket, place.lockspace.empty() ? "default" : place.lockspace,
-          name};
+          name, place.range};
 }
 
 // In a container with a read-only root, the folder of the daemon's socket may be the only one that
@@ -92,9 +94,38 @@ std::string how_it_ends(const LockOptions& options, const std::optional<Followed
   return {};
 }
 
+// Finds a lock of the caller on the same name whose range overlaps that of `id`, but differs.
+std::optional<base::Range> find_overlap(const std::vector<std::string>& folders, KeeperId id,
+                                        const Caller& caller) {
+  const base::Range wanted = id.range;
+  std::vector<base::Range> ranges = {base::Range{}};
+  for (const std::string& session : caller.possible_sessions()) {
+    id.session = session;
+    for (const std::string& folder : folders)
+      std::ranges::copy(KeeperPlace::ranges(folder, id), std::back_inserter(ranges));
+  }
+  for (const base::Range& range : ranges) {
+    if (range == wanted || !range.overlaps(wanted)) continue;
+    id.range = range;
+    if (const auto taken = caller.find_taken(folders, id)) {
+      ::close(taken->connection);
+      return range;
+    }
+  }
+  return std::nullopt;
+}
+
+std::string holds_other_range(const KeeperId& id, const base::Range& range) {
+  return "this shell holds " + printable(id.name) +
+         (range.whole() ? " without --range" : " with --range " + format_range(range));
+}
+
 // The caller has the lock, or his shell had it when he began.
 std::optional<Failure> refuse_second(const std::vector<std::string>& folders, const KeeperId& id,
                                      const Caller& caller) {
+  if (const auto other = find_overlap(folders, id, caller))
+    return Failure{
+        kUsage, holds_other_range(id, *other) + ", which overlaps this request; unlock that first"};
   const auto taken = caller.find_taken(folders, id);
   if (!taken) return std::nullopt;
   ::close(taken->connection);
@@ -171,6 +202,8 @@ base::Result<void, Failure> hold(const LockOptions& options, const HoldPlace& pl
   plan.wanted.mode = static_cast<lock_mode>(options.mode);
   plan.wanted.wait = options.wait;
   plan.wanted.lease = options.lease;
+  plan.wanted.range = options.range;
+  plan.wanted.recovery = options.recovery;
   if (options.read_value) plan.wanted.flags |= LOCK_FLAG_VALUE;
   auto keeper = StartedKeeper::start(plan);
   if (!keeper) return base::error(keeper.error());
@@ -197,6 +230,9 @@ base::Result<KeeperAnswer, Failure> ask_keeper(const std::string& name, const Ho
   auto keeper = detached ? std::nullopt : caller.find_keeper(*folders, id);
   if (!keeper && (detached || caller.is_typed())) keeper = find_detached(*folders, id);
   const auto revocation = [&] { return find_revocation(*folders, id, caller, detached); };
+  if (const auto other = keeper || detached ? std::nullopt : find_overlap(*folders, id, caller))
+    return base::error(
+        Failure{kLost, holds_other_range(id, *other) + "; name the lock in the same way"});
   if (!keeper) return base::error(not_held(*folders, id, revocation()));
   request.whose = keeper->whose;
   const base::Buffer bytes = encode(request);

@@ -16,6 +16,7 @@ namespace tools::lockctl {
 struct HoldPlace {
   std::string socket;
   std::string lockspace;  // Empty: "default".
+  base::Range range{};
 };
 
 // `tell` prints the answer; the lock is the shell's once that has succeeded. Blocks as long as

@@ -59,6 +59,11 @@ std::vector<CLI::App*> HoldVerbs::add_to(CLI::App& app) {
   lock_request_.add_to(*lock_);
   add_lease(*lock_, lease_, kJobLeaseText);
   lock_->add_flag("--read-value", lock_options_.read_value, "Also print the lock's value");
+  lock_
+      ->add_flag("--recovery", lock_options_.recovery,
+                 "Take the lock for a repair, like \"lockctl run --recovery\". It is retained "
+                 "unless you release it with \"lockctl unlock\"")
+      ->excludes("--read-value");
   auto* follow =
       lock_->add_option("--follow", lock_options_.follow,
                         "Release the lock when this process exits (default: the calling shell)");
@@ -86,6 +91,12 @@ std::vector<CLI::App*> HoldVerbs::add_to(CLI::App& app) {
       app, "held",
       "Check that a lock taken with \"lockctl lock\" is still held, and print its token", name_);
   add_detached(*held_);
+
+  add_range(*lock_, range_)->excludes("--read-value");
+  const std::string names_lock = "Refer to the lock that was taken with this range";
+  add_range(*convert_, range_, names_lock)->excludes("--value")->excludes("--read-value");
+  add_range(*unlock_, range_, names_lock)->excludes("--value");
+  add_range(*held_, range_, names_lock);
   return {lock_, convert_, unlock_, held_};
 }
 
@@ -95,12 +106,13 @@ std::optional<Verb> HoldVerbs::options() const {
     options.name = name_;
     options.mode = lock_request_.mode().value_or(base::LockMode::ex);
     options.wait = lock_request_.wait();
+    options.range = range_;
     options.lease = job_lease_of(lease_);
     return options;
   }
   if (convert_->parsed()) return convert_options();
-  if (unlock_->parsed()) return UnlockOptions{name_, value_of(*unlock_), detached_};
-  if (held_->parsed()) return HeldOptions{name_, detached_};
+  if (unlock_->parsed()) return UnlockOptions{name_, value_of(*unlock_), detached_, range_};
+  if (held_->parsed()) return HeldOptions{name_, detached_, range_};
   return std::nullopt;
 }
 
@@ -112,6 +124,7 @@ ConvertOptions HoldVerbs::convert_options() const {
   options.mode = *mode;
   options.wait = convert_request_.wait();
   options.value = value_of(*convert_);
+  options.range = range_;
   options.detached = detached_;
   return options;
 }

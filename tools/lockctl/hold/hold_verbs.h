@@ -35,6 +35,7 @@ class HoldVerbs {
   std::string name_;
   std::string value_;
   std::string lease_;
+  base::Range range_;
   bool detached_ = false;
 };
 

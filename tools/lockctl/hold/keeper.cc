@@ -90,6 +90,11 @@ class Keeper {
         RevocationNotes(plan_.folder).write(plan_.id, !plan_.followed, revocation);
     }
     place_.leave();
+    const bool owner_has_died =
+        starter_ < 0 && !unlocked_ && plan_.followed && plan_.followed->has_ended();
+    if (owner_has_died && lock_is_held(client(), &held_.grant) == 1 &&
+        held_.may_retain_dead_writer(plan_.wanted))
+      ::_exit(kOk);
   }
 
  private:

@@ -10,7 +10,6 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <cstdio>
 #include <cstdlib>
 #include <cstring>
 #include <filesystem>
@@ -21,8 +20,10 @@
 #include <system_error>
 #include <utility>
 
+#include "liblock/reports/columns.h"
 #include "liblock/reports/failure.h"
 #include "liblock/reports/name.h"
+#include "liblock/reports/range.h"
 
 namespace tools::lockctl {
 namespace {
@@ -36,6 +37,7 @@ constexpr char kWhose = 'w';
 constexpr char kDetached = 'd';
 constexpr char kTaker = 't';
 constexpr char kRefused = 'r';
+constexpr char kRangeField = 'g';
 
 base::Result<sockaddr_un, Failure> address_of(const std::string& path) {
   sockaddr_un address{};
@@ -89,7 +91,8 @@ std::string KeeperId::text() const {
 }
 
 std::string KeeperId::lock_text() const {
-  return part(socket) + part(lockspace) + part(name);
+  return part(socket) + part(lockspace) + part(name) +
+         (range.whole() ? "" : part(format_range(range)));
 }
 
 bool PlaceRecord::refuses(const std::set<std::string>& subshells) const {
@@ -98,10 +101,25 @@ bool PlaceRecord::refuses(const std::set<std::string>& subshells) const {
   });
 }
 
+// The paths of all ranges of one lock begin with the path of the whole lock.
 std::string KeeperPlace::socket_path(const std::string& folder, const KeeperId& id) {
-  char name[17];
-  std::snprintf(name, sizeof name, "%016llx", static_cast<unsigned long long>(hash(id.text())));
-  return folder + "/" + name;
+  const KeeperId whole{id.session, id.socket, id.lockspace, id.name};
+  return folder + "/" + hexadecimal(hash(whole.text())) +
+         (id.range.whole() ? "" : "-" + hexadecimal(hash(id.text())));
+}
+
+std::vector<base::Range> KeeperPlace::ranges(const std::string& folder, KeeperId id) {
+  id.range = {};
+  const std::string prefix = socket_path(folder, id) + "-";
+  std::vector<base::Range> found;
+  std::error_code error;
+  for (std::filesystem::directory_iterator entry(folder, error), end; !error && entry != end;
+       entry.increment(error)) {
+    const std::string path = entry->path();
+    if (path.starts_with(prefix) && !entry->path().has_extension())
+      found.push_back(record(path).range);
+  }
+  return found;
 }
 
 base::Result<KeeperPlace, Failure> KeeperPlace::take(const std::string& folder, const KeeperId& id,
@@ -109,6 +127,7 @@ base::Result<KeeperPlace, Failure> KeeperPlace::take(const std::string& folder, 
   const std::string path = socket_path(folder, id);
   std::string text;
   add(text, kWhose, id.text());
+  if (!id.range.whole()) add(text, kRangeField, format_range(id.range));
   if (record.detached) add(text, kDetached, "");
   for (const std::string& taker : record.takers) add(text, kTaker, taker);
   for (;;) {
@@ -151,6 +170,7 @@ PlaceRecord KeeperPlace::record(const std::string& socket_path) {
     const std::string value = field.substr(1);
     if (field.front() == kWhose) record.whose = value;
     if (field.front() == kDetached) record.detached = true;
+    if (field.front() == kRangeField) record.range = parse_range(value).value_or(base::Range{});
     if (field.front() == kTaker) record.takers.insert(value);
     if (field.front() == kRefused) record.refused.insert(value);
   }

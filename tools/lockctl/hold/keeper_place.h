@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "base/range.h"
 #include "base/result.h"
 #include "liblock/reports/failure.h"
 #include "tools/lockctl/common/using_reports.h"
@@ -37,6 +38,7 @@ struct KeeperId {
   std::string socket;   // Of the daemon.
   std::string lockspace;
   std::string name;
+  base::Range range{};
 
   std::string text() const;
 
@@ -51,6 +53,7 @@ struct PlaceRecord {
   std::set<std::string> takers;   // The subshells in which the lock was taken.
   std::set<std::string> refused;  // Those that have asked for it since, and did not get it.
   bool is_full = false;           // No further one is noted: they all count as refused.
+  base::Range range{};
 
   // Whether the lock is none that a command in these subshells can speak for.
   bool refuses(const std::set<std::string>& subshells) const;
@@ -74,6 +77,9 @@ class KeeperPlace {
 
   // Notes that these were refused the lock that is kept there.
   static void refuse(const std::string& socket_path, const std::set<std::string>& subshells);
+
+  // Returns the ranges that the owner of `id` may hold of that name, apart from the whole one.
+  static std::vector<base::Range> ranges(const std::string& folder, KeeperId id);
 
   // Where the detached locks of this folder are found that fit KeeperId::lock_text().
   static std::vector<std::string> detached(const std::string& folder, const std::string& lock_text);

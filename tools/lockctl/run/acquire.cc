@@ -1,6 +1,7 @@
 #include "tools/lockctl/run/acquire.h"
 
 #include <liblock/query.h>
+#include <liblock/recovery.h>
 #include <poll.h>
 
 #include <algorithm>
@@ -9,12 +10,14 @@
 #include <string_view>
 #include <thread>
 #include <utility>
+#include <variant>
 
 #include "liblock/api/handle.h"
 #include "liblock/api/holder_queries.h"
 #include "liblock/reports/name.h"
 #include "tools/lockctl/run/descendants.h"
 #include "tools/lockctl/run/enclosing_runs.h"
+#include "tools/lockctl/run/obstacles.h"
 #include "tools/lockctl/run/patience.h"
 
 namespace tools::lockctl {
@@ -28,6 +31,9 @@ constexpr base::Duration kOldLeasesMax = std::chrono::minutes(15);
 
 // A job may start its successor in the background just before it exits.
 constexpr base::Duration kAncestorCheckDelay = std::chrono::milliseconds(500);
+
+// A waiter looks for failures at growing intervals, because there can be many waiters.
+constexpr base::Duration kFailureCheckIntervalMax = std::chrono::minutes(1);
 
 base::Duration outage_limit(const Wanted& wanted) {
   if (wanted.wait != base::Duration(0)) return kPatience;
@@ -44,11 +50,19 @@ void note_outcome(lock_client*, const lock_outcome* outcome, void* arg) {
   *static_cast<Outcome*>(arg) = {true, *outcome};
 }
 
-int tell_holder(const lock_show_item* item, void*) {
-  std::fprintf(stderr, "lockctl: held by node %u%s: %s\n", item->node,
-               item->orphaned != 0 ? " (gone; its lease is expiring)" : "",
-               printable({item->command.data, item->command.len}).c_str());
-  return 1;
+void tell_holder(const Obstacles& obstacles) {
+  if (obstacles.holders.empty() || obstacles.holders.front().is_retained()) return;
+  const ShownLock& holder = obstacles.holders.front();
+  std::fprintf(stderr, "lockctl: held by node %u%s: %s\n", value(holder.node),
+               holder.orphaned ? " (gone; its lease is expiring)" : "",
+               printable(holder.command).c_str());
+}
+
+// A failure that needs somebody to act is more important than one that ends by itself.
+std::optional<ShownFailure> worst_failure(const Obstacles& obstacles) {
+  if (obstacles.failures.empty()) return std::nullopt;
+  return *std::ranges::min_element(obstacles.failures, {},
+                                   [](const ShownFailure& one) { return remedy_of(one).empty(); });
 }
 
 Failure no_holder() {
@@ -83,10 +97,14 @@ class Acquisition {
     // A grant whose lease was over when we heard of it is none: ask again.
     for (;;) {
       Outcome outcome;
-      const auto waited = wanted_.wait == base::Duration(0) ? try_once(outcome) : wait_for(outcome);
-      if (!waited) return base::error(waited.error());
+      if (!adopt(outcome)) {
+        const auto waited =
+            wanted_.wait == base::Duration(0) ? try_once(outcome) : wait_for(outcome);
+        if (!waited) return base::error(waited.error());
+      }
       const int error = outcome.is.error;
       if (error == 0) return Held{std::move(client_), outcome.is.grant, outcome.is, wanted_.socket};
+      if (error == LOCK_ERROR_CANCELLED && wanted_.recovery) continue;  // See check_failures().
       if (error != LOCK_ERROR_LOST) return base::error(failure(error));
       patience_.note(false);
       if (patience_.is_over()) return base::error(failure(LOCK_ERROR_NOT_QUORATE));
@@ -94,6 +112,56 @@ class Acquisition {
   }
 
  private:
+  // Returns false if there is nothing to adopt, or if another program was faster.
+  bool adopt(Outcome& outcome) {
+    const auto found = wanted_.recovery ? failure_obstacles().adoptable : std::nullopt;
+    if (!found) return false;
+    const lock_retained lock{sizeof lock,
+                             value(found->session),
+                             value(found->request),
+                             lockspace(),
+                             wanted_.name.c_str(),
+                             wanted_.name.size(),
+                             wanted_.mode,
+                             range_,
+                             {}};
+    outcome.is.mode = wanted_.mode;
+    outcome.is.error = lock_adopt(client_.get(), &lock, &outcome.is.grant);
+    return outcome.is.error != LOCK_ERROR_NOT_FOUND && outcome.is.error != LOCK_ERROR_BUSY;
+  }
+
+  // The result is empty unless the lockspace has failures.
+  Obstacles failure_obstacles() const {
+    return lockspace_has_failures(client_.get(), wanted_) ? find_obstacles(client_.get(), wanted_)
+                                                          : Obstacles{};
+  }
+
+  // Nobody runs the job meanwhile, so the lock does not count as busy.
+  Failure blocked_by(const ShownFailure& failure) const {
+    const bool differs = wanted_.recovery && failure.stage == base::FailureStage::repair;
+    return {kUnavailable, printable(wanted_.name) + " is waiting for recovery. " +
+                              (differs ? "To adopt a retained lock, request the mode and the range "
+                                         "that \"lockctl show\" prints. "
+                                       : "") +
+                              explanation_of(failure)};
+  }
+
+  void check_failures() {
+    const base::Duration waited = patience_.waited();
+    if (waited < check_failures_at_) return;
+    check_failures_at_ = waited + std::clamp(waited / 4, kTellAfter, kFailureCheckIntervalMax);
+    if (lock_state(client_.get()) != LOCK_STATE_READY || !client_->client.is_queued(request_id_))
+      return;
+    const Obstacles obstacles = failure_obstacles();
+    if (obstacles.adoptable) {
+      lock_cancel(client_.get(), request_id_);
+    } else if (const auto failure = worst_failure(obstacles); failure && wanted_.tell_failures) {
+      const std::string message = blocked_by(*failure).message;
+      if (std::exchange(told_failure_, message) != message)
+        std::fprintf(stderr, "lockctl: %s\n", message.c_str());
+    }
+  }
+
   base::Result<void, Failure> try_once(Outcome& outcome) {
     outcome.is.size = sizeof outcome.is;
     const lock_request wanted = request();
@@ -101,6 +169,10 @@ class Acquisition {
       outcome.is.error = lock_acquire_with(client_.get(), &wanted, 0, &outcome.is);
       int error = outcome.is.error;
       if (error == LOCK_ERROR_BUSY) {
+        if (const auto failure = worst_failure(failure_obstacles())) {
+          if (!remedy_of(*failure).empty()) return base::error(blocked_by(*failure));
+          allow_for_lease();
+        }
         const auto busy = is_busy(check);
         if (busy && *busy) return {};
         if (!busy) error = busy.error();
@@ -129,12 +201,15 @@ class Acquisition {
       if (std::string_view(status.state.data, status.state.len) == "cold") {
         retry_until_ = waited + kPatience;
       } else if (status.orphaned > 0) {
-        retry_until_ =
-            std::max(retry_until_,
-                     std::min(waited + kPatience, wanted_.hold_at_least.value_or(kOldLeasesMax)));
+        allow_for_lease();
       }
     }
     return waited < std::min(retry_until_, kOldLeasesMax);
+  }
+
+  void allow_for_lease() {
+    retry_until_ = std::max(retry_until_, std::min(patience_.waited() + kPatience,
+                                                   wanted_.hold_at_least.value_or(kOldLeasesMax)));
   }
 
   base::Result<void, Failure> wait_for(Outcome& outcome) {
@@ -158,6 +233,7 @@ class Acquisition {
       }
       tell(ready ? "waiting for the lock " + printable(wanted_.name) : "waiting for a quorum",
            ready);
+      check_failures();
       sleep_until_news();
     }
   }
@@ -168,7 +244,7 @@ class Acquisition {
     check_ancestors_at_ = 2 * patience_.waited();
     if (lock_state(client_.get()) != LOCK_STATE_READY || !client_->client.is_queued(request_id_))
       return std::nullopt;
-    return find_blocking_ancestor(client_.get(), wanted_);
+    return find_blocking_ancestor(wanted_);
   }
 
   // Finds out why the wait has timed out. It succeeds if the outcome arrives in the meantime.
@@ -179,8 +255,10 @@ class Acquisition {
       std::this_thread::sleep_for(liblock::BusyCheck::kRetryInterval);
       busy = is_busy(check);
     }
+    const auto blocker = busy ? worst_failure(failure_obstacles()) : std::nullopt;
     lock_dispatch(client_.get());
     if (outcome.done) return {};
+    if (blocker) return base::error(blocked_by(*blocker));
     if (!busy) return base::error(failure(busy.error()));
     if (*busy) return base::error(failure(LOCK_ERROR_TIMEOUT));
     // A request that was never queued shows an outage that the daemon has not noticed yet.
@@ -189,14 +267,27 @@ class Acquisition {
   }
 
   base::Result<bool, int> is_busy(liblock::BusyCheck& check) const {
-    const liblock::QualifiedName job{wanted_.lockspace.empty() ? "default" : wanted_.lockspace,
-                                     wanted_.name};
-    return liblock::confirm_busy(client_.get(), job, check);
+    const auto busy =
+        liblock::confirm_busy(client_.get(), {wanted_.lockspace_name(), wanted_.name}, check);
+    if (!busy || wanted_.range.whole() || !has_failed_holders()) return busy;
+
+    // The running holders may have other ranges, while only a failed one blocks this request.
+    const Obstacles obstacles = find_obstacles(client_.get(), wanted_);
+    protocol::ShowPage page;
+    page.locks.assign(obstacles.holders.begin(), obstacles.holders.end());
+    return obstacles.failures.empty() && check.is_busy(page);
+  }
+
+  bool has_failed_holders() const {
+    lock_status_info status{};
+    status.size = sizeof status;
+    return (lock_status(client_.get(), &status) == 0 && status.orphaned > 0) ||
+           lockspace_has_failures(client_.get(), wanted_);
   }
 
   void sleep_until_news() {
     const bool to_tell = told_.empty() && wanted_.tell;
-    base::Duration wake_at = to_tell ? kTellAfter : base::Duration::max();
+    base::Duration wake_at = to_tell ? kTellAfter : check_failures_at_;
     if (!wanted_.wait) wake_at = std::min(wake_at, check_ancestors_at_);
     int timeout = patience_.poll_timeout_ms(wake_at - patience_.waited());
     const int due = lock_timeout_ms(client_.get());
@@ -210,10 +301,7 @@ class Acquisition {
     if (!wanted_.tell || told_ == what || patience_.waited() < kTellAfter) return;
     told_ = what;
     std::fprintf(stderr, "lockctl: %s\n", what.c_str());
-    if (with_holder) {
-      lock_show(client_.get(), lockspace(), wanted_.name.data(), wanted_.name.size(), &tell_holder,
-                nullptr);
-    }
+    if (with_holder) tell_holder(find_obstacles(client_.get(), wanted_));
   }
 
   lock_request request() const {
@@ -225,21 +313,34 @@ class Acquisition {
     request.mode = wanted_.mode;
     request.flags = wanted_.flags;
     request.slots = wanted_.slots;
+    request.range = &range_;
+    if (wanted_.recovery) request.flags |= LOCK_FLAG_RECOVERY;
     return request;
   }
-  Failure failure(int error) const { return failure_of(error, client_.get(), wanted_.socket); }
+  Failure failure(int error) const {
+    // The options have been checked, so only an older cluster finds such a request invalid.
+    if (error == LOCK_ERROR_INVALID && (wanted_.recovery || !wanted_.range.whole()))
+      return {kConfig,
+              "this cluster supports neither --range nor --recovery yet; update lockd on all nodes",
+              error};
+    return failure_of(error, client_.get(), wanted_.socket);
+  }
   const char* lockspace() const {
     return wanted_.lockspace.empty() ? nullptr : wanted_.lockspace.c_str();
   }
 
   const Wanted& wanted_;
+  const lock_range range_{wanted_.range.start, wanted_.range.end};
   Patience patience_;
   Client client_;
   std::uint64_t request_id_ = 0;
   std::string told_;
-  // Both count from the start of the acquisition.
+  std::string told_failure_;
+  // These count from the start of the acquisition.
   base::Duration retry_until_ = kPatience;
   base::Duration check_ancestors_at_ = kAncestorCheckDelay;
+  base::Duration check_failures_at_ =
+      wanted_.tell_failures || wanted_.recovery ? kTellAfter : base::Duration::max();
 };
 
 }  // namespace
@@ -248,6 +349,13 @@ std::string Held::revocation() const {
   std::array<char, 256> text{};
   lock_revocation(client.get(), &grant, text.data(), text.size());
   return printable(text.data());
+}
+
+bool Held::may_retain_dead_writer(const Wanted& wanted) const {
+  const auto answer = client->client.query(protocol::RetentionQuery{0, wanted.lockspace_name()});
+  if (!answer) return true;
+  const auto* page = std::get_if<protocol::Retention>(&*answer);
+  return page != nullptr && !page->marks.empty() && page->marks.front().lockspace.dead_writers;
 }
 
 std::string loss_text(const std::string& revocation) {

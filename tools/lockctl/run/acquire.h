@@ -37,6 +37,11 @@ struct Wanted {
   unsigned flags = 0;  // Of enum lock_request_flag.
   unsigned slots = 0;  // Of a semaphore.
   LeaseOption lease{};
+  base::Range range{};
+  bool recovery = false;
+  bool tell_failures = false;  // Such a wait may never end, so it is worth a line in a log too.
+
+  std::string lockspace_name() const { return lockspace.empty() ? "default" : lockspace; }
 };
 
 struct Held {
@@ -47,6 +52,10 @@ struct Held {
 
   // Says who has revoked the lock. The result is empty if it was not revoked.
   std::string revocation() const;
+
+  // Whether the lockspace retains the locks of dead writers, or the daemon does not answer. A close
+  // would free such a lock, so lockctl must exit without one if the work has died.
+  bool may_retain_dead_writer(const Wanted& wanted) const;
 };
 
 // Returns the result of Held::revocation(), or "the lock was lost" if that is empty.

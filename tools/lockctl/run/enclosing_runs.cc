@@ -1,6 +1,5 @@
 #include "tools/lockctl/run/enclosing_runs.h"
 
-#include <liblock/query.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -11,6 +10,7 @@
 
 #include "dlm/mode.h"
 #include "tools/lockctl/run/guard_process.h"
+#include "tools/lockctl/run/obstacles.h"
 
 namespace tools::lockctl {
 namespace {
@@ -51,35 +51,25 @@ std::vector<EnclosingRun> enclosing_runs() {
   return runs;
 }
 
-// The strings of the items are not valid any more.
-std::vector<lock_show_item> locks_on(lock_client* client, const Wanted& wanted) {
-  std::vector<lock_show_item> locks;
-  const auto add = [](const lock_show_item* item, void* list) {
-    if (item->stale == 0) static_cast<std::vector<lock_show_item>*>(list)->push_back(*item);
-    return 0;
-  };
-  lock_show(client, wanted.lockspace.empty() ? nullptr : wanted.lockspace.c_str(),
-            wanted.name.data(), wanted.name.size(), add, &locks);
-  return locks;
-}
-
 }  // namespace
 
-std::optional<pid_t> find_blocking_ancestor(lock_client* client, const Wanted& wanted) {
+std::optional<pid_t> find_blocking_ancestor(const Wanted& wanted) {
   const std::vector<EnclosingRun> runs = enclosing_runs();
   if (runs.empty()) return std::nullopt;
+  const auto showing = show_wanted(wanted);
+  if (!showing) return std::nullopt;
   std::vector<pid_t> blocking;
   std::size_t others = 0;  // Unrelated holders in a conflicting mode.
   std::size_t waiters = 0;
-  for (const lock_show_item& lock : locks_on(client, wanted)) {
-    if (lock.waiting != 0) ++waiters;
-    if (lock.granted == 0 ||
-        dlm::compatible(static_cast<dlm::Mode>(lock.mode), static_cast<dlm::Mode>(wanted.mode))) {
+  for (const ShownLock& lock : showing->locks) {
+    if (lock.waiting) ++waiters;
+    if (!lock.granted || !lock.range.overlaps(wanted.range) ||
+        dlm::compatible(lock.mode, static_cast<dlm::Mode>(wanted.mode))) {
       continue;
     }
     // Another cluster can issue the same token, and a daemon in another container sees other pids.
     const auto run = std::ranges::find_if(runs, [&](const EnclosingRun& one) {
-      return one.token == std::to_string(lock.token) &&
+      return one.token == std::to_string(value(lock.token)) &&
              (one.socket == wanted.socket || one.pid == static_cast<pid_t>(lock.pid));
     });
     if (run == runs.end()) {

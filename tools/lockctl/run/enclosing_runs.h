@@ -15,6 +15,6 @@ inline constexpr const char* kParentSocketVariable = "LOCKCTL_PARENT_SOCKET";
 
 // Returns the pid of an ancestor that must release its lock before the request can be granted.
 // Returns nothing if there is none, or if /proc or an access rule hides it.
-std::optional<pid_t> find_blocking_ancestor(lock_client* client, const Wanted& wanted);
+std::optional<pid_t> find_blocking_ancestor(const Wanted& wanted);
 
 }  // namespace tools::lockctl

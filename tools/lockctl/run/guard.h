@@ -52,6 +52,7 @@ struct GuardNews {
   int stopped_by = 0;  // The signal of the last stop.
 
   bool all_ended = false;  // What it has started, too.
+  bool lost = false;       // The guard has begun to do what OnLost says.
   bool frozen = false;     // OnLost::freeze has been done.
 
   // After the kill.

@@ -300,6 +300,8 @@ void GuardProcess::set_timer(base::Duration wait) const {
 
 void GuardProcess::lose() {
   ending_ = true;
+  news_.lost = true;
+  tell();
   if (!looked_ && on_lost_ == OnLost::term) look();
   switch (on_lost_) {
     case OnLost::term:

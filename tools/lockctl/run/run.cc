@@ -5,6 +5,7 @@
 
 #include <csignal>
 #include <cstdio>
+#include <tuple>
 #include <utility>
 
 #include "base/os/clocks.h"
@@ -76,7 +77,8 @@ base::Result<void, Failure> set_minimum_hold(const RunOptions& options, Held& he
 }
 
 // Runs the command, and gives the lock back when it is due.
-base::Result<RunReport, Failure> run_under(const RunOptions& options, Held held, bool to_tell) {
+base::Result<RunReport, Failure> run_under(const RunOptions& options, const Wanted& wanted,
+                                           Held held, bool to_tell) {
   const base::Duration granted = base::read_clock(CLOCK_BOOTTIME);
   // The daemon's word is awaited, so that who comes next finds the lock free. The work is done
   // either way.
@@ -84,7 +86,7 @@ base::Result<RunReport, Failure> run_under(const RunOptions& options, Held held,
   Wrapped wrapped(options, held, to_tell);
   const auto ran = wrapped.run();
   if (!ran) {
-    release();
+    if (!options.recovery) release();
     Failure failure = ran.error();
     if (options.return_at_once)
       failure.message += ". The minimum hold was already set; \"lockctl revoke\" ends it";
@@ -109,8 +111,20 @@ base::Result<RunReport, Failure> run_under(const RunOptions& options, Held held,
   report.name = options.name;
   report.token = held.grant.token;
   report.held = base::read_clock(CLOCK_BOOTTIME) - granted;
-  if (!report.lost) release();
-  if (report.lost && to_tell) tell(options.name, loss_text(ran->revocation) + fate(*ran));
+  if (report.lost) {
+    if (to_tell) tell(options.name, loss_text(ran->revocation) + fate(*ran));
+  } else if (options.recovery && report.exit_code != kOk) {
+    // The close of the session retains the lock [safety rule 105].
+    if (to_tell)
+      tell(options.name,
+           "the recovery has failed, so a retaining lockspace keeps the lock; see \"lockctl "
+           "failures\"");
+  } else if (ran->died && held.may_retain_dead_writer(wanted)) {
+    std::ignore = held.client.release();
+    report.abandons_lock = true;
+  } else {
+    release();
+  }
   if (signal != 0) {
     die_of(signal, getpid());
     report.exit_code = kSignal + signal;  // The first process of a container does not die of it.
@@ -136,7 +150,10 @@ base::Result<RunReport, Failure> run(const RunOptions& options, const std::strin
   wanted.wait = options.wait;
   wanted.lease = options.lease;
   wanted.hold_at_least = options.hold_at_least;
-  wanted.tell = !json && !options.quiet && isatty(STDERR_FILENO) == 1;
+  wanted.range = options.range;
+  wanted.recovery = options.recovery;
+  wanted.tell_failures = !json && !options.quiet;
+  wanted.tell = wanted.tell_failures && isatty(STDERR_FILENO) == 1;
   const base::Duration asked = base::read_clock(CLOCK_BOOTTIME);
   auto held = acquire(wanted);
   if (!held) {
@@ -154,7 +171,7 @@ base::Result<RunReport, Failure> run(const RunOptions& options, const std::strin
       return base::error(set.error());
   }
   const base::Duration waited = base::read_clock(CLOCK_BOOTTIME) - asked;
-  auto report = run_under(options, std::move(*held), !json);
+  auto report = run_under(options, wanted, std::move(*held), !json);
   if (report) report->waited = waited;
   return report;
 }

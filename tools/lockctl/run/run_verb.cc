@@ -21,6 +21,9 @@ With the same crontab entry on several machines, only one of them runs the job:
 
 The command gets LOCK_NAME, LOCK_TOKEN and LOCK_MODE in its environment.
 
+If a retained lock or a cold start of a retaining lockspace is in the way, lockctl says which command
+ends the wait. The lock does not count as busy then, so -n and --wait fail with 69.
+
 Exit codes:
    75 the lock is busy, and the command did not run (--busy-code changes this code)
    79 the lock was lost or revoked, and the command was terminated in time
@@ -133,6 +136,13 @@ CLI::App* RunVerb::add_to(CLI::App& app) {
           "124. SIGKILL follows SIGTERM after 10s, or after --grace if that is longer")
       ->type_name("D")
       ->check(checked_duration);
+  add_range(*verb, range_)->excludes("--slots")->excludes("--return-at-once");
+  verb->add_flag("--recovery", recovery_,
+                 "Repair the data in a retaining lockspace. This adopts a retained lock with the "
+                 "same mode and range, and also works after a cold start. The lock is retained "
+                 "unless the command exits with 0")
+      ->excludes("--slots")
+      ->excludes("--hold-at-least");
   add_lease(*verb, lease_, kJobLeaseText);
   command_.add_to(*verb);
   return verb;
@@ -142,6 +152,8 @@ RunOptions RunVerb::options() const {
   RunOptions options = command_.options();
   options.label = label_;
   options.slots = slots_;
+  options.range = range_;
+  options.recovery = recovery_;
   options.lease = job_lease_of(lease_);
   options.mode = request_.mode().value_or(base::LockMode::ex);
   if (options.slots > 1 && options.mode != base::LockMode::ex) {

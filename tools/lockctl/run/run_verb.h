@@ -40,6 +40,8 @@ class RunVerb {
  private:
   CommandOptions command_;
   RequestOptions request_;
+  base::Range range_;
+  bool recovery_ = false;
   unsigned slots_ = 0;
   std::string label_;
   std::string hold_at_least_;

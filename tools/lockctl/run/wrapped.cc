@@ -72,6 +72,7 @@ base::Result<Ran, Failure> Wrapped::run() {
   ran.frozen = guard_.latest().frozen;
   ran.exit_code = news_.exit_code;
   ran.timed_out = timed_out_;
+  ran.died = was_interrupted() && news_.exit_code != 0;
   ran.asked_to_end = asked_to_end_ || (!timed_out_ && asks_to_end(news_.exit_code - kSignal));
   ran.had_terminal = had_terminal_;
   ran.has_terminal = terminal.is_ours();
@@ -158,10 +159,8 @@ void Wrapped::attend(Terminal& terminal) {
 
 void Wrapped::heed(const GuardNews& news, Terminal& terminal) {
   const GuardNews before = std::exchange(news_, news);
-  if (news.frozen && !before.frozen) {
-    report_loss();
-    tell_frozen(news);
-  }
+  if (news.lost) report_loss();
+  if (news.frozen && !before.frozen) tell_frozen(news);
   if (news.ended && !before.ended) {
     // What it has left behind gets signals from us.
     had_terminal_ = terminal.is_lent();
@@ -232,7 +231,8 @@ void Wrapped::renew() {
   if (running_) guard_.extend(until_);
 }
 
-// The guard stops the command before the deadline, so the daemon would only see a normal exit.
+// The guard stops the command before the deadline, so the daemon would only see a normal exit, and
+// would not retain the lock [safety rule 102].
 void Wrapped::report_loss() {
   if (!std::exchange(loss_is_reported_, true)) held_.client->client.report_loss();
 }

@@ -32,6 +32,7 @@ struct Ran {
   int exit_code = 0;          // Its own, or 128 + N, if the lock was not lost.
   bool asked_to_end = false;  // A signal requested termination.
   bool timed_out = false;     // It was terminated because of --max-time.
+  bool died = false;          // It was interrupted, and did not exit with 0.
   bool had_terminal = false;  // ^C went only to the command.
   bool has_terminal = false;  // Such keys reach lockctl again.
 };

@@ -7,6 +7,7 @@
 #include "liblock/reports/columns.h"
 #include "liblock/reports/duration.h"
 #include "liblock/reports/name.h"
+#include "liblock/reports/range.h"
 
 namespace tools::lockctl {
 namespace {
@@ -40,6 +41,7 @@ const char* order_in_words(LockOrder order) {
 }
 
 std::string person(const ShownLock& lock) {
+  if (lock.is_retained()) return "retained by failure " + std::to_string(value(lock.session));
   return (lock.command.empty() ? "?" : printable(lock.command)) + " on node " +
          std::to_string(value(lock.node));
 }
@@ -62,17 +64,21 @@ bool has_lease(const Showing& lock) {
 
 Row row_of(const Showing& lock) {
   const auto holds = [](const ShownLock& one) { return one.granted; };
-  const auto holders = std::ranges::count_if(lock.locks, holds);
+  const auto holders =
+      static_cast<std::size_t>(std::ranges::count_if(lock.locks, holds)) + lock.holders_omitted;
   const auto first = std::ranges::find_if(lock.locks, holds);
   const auto waits = std::ranges::count_if(lock.locks, &ShownLock::waiting);
   const std::string name =
       (lock.lockspace == "default" ? "" : printable(lock.lockspace) + " / ") + printable(lock.name);
-  if (first == lock.locks.end()) return {name, "-", "-", std::to_string(waits), "-"};
+  if (first == lock.locks.end())
+    return {name, "-", "-", std::to_string(waits),
+            lock.closed_by ? "closed after a cold start; see lockctl failures" : "-"};
   const base::Duration held =
       std::chrono::seconds(first->now > first->since ? first->now - first->since : 0);
   const std::string more = holders > 1 ? " and " + std::to_string(holders - 1) + " more" : "";
-  return {name, std::string(to_string(first->mode)), format_duration(held), std::to_string(waits),
-          person(*first) + more};
+  const std::string range = first->range.whole() ? "" : " " + format_range(first->range);
+  return {name, std::string(to_string(first->mode)) + range, format_duration(held),
+          std::to_string(waits), person(*first) + more};
 }
 
 std::string clock_time(std::uint32_t second) {
