@@ -8,6 +8,7 @@ ringlock_library(liblock_core MUTABLE
     client/client_machine.cc
     client/conversions.cc
     client/daemon_connection.cc
+    client/grants.cc
     client/lent_locks.cc
     client/locks.cc
     client/lockspaces.cc
@@ -33,6 +34,7 @@ add_library(liblock_objects OBJECT
   api/deadlock_log.cc
   api/defaults.cc
   api/due.cc
+  api/failure_queries.cc
   api/holder_queries.cc
   api/link.cc
   api/lock.cc
@@ -41,15 +43,18 @@ add_library(liblock_objects OBJECT
   api/members.cc
   api/owner.cc
   api/query.cc
+  api/recovery.cc
   api/refusals.cc
   api/renewal.cc
+  api/repair.cc
   api/request.cc
   api/watch.cc
   evs/evs.cc
   evs/evs_instance.cc
   fence/fence.cc
   fence/fence_file.cc
-  fence/fence_record.cc)
+  fence/fence_record.cc
+  fence/fence_table.cc)
 # These stay apart, so that a program that links the archive gets them only if it uses them.
 add_library(liblock_tickets OBJECT
   ticket/acquisition.cc

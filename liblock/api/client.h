@@ -52,6 +52,9 @@ struct ClientOptions {
 struct Notify {
   lock_notify_fn* callback = nullptr;
   void* arg = nullptr;
+  lock_range_notify_fn* range_callback = nullptr;  // If set, it is called instead.
+
+  bool wanted() const { return callback != nullptr || range_callback != nullptr; }
 };
 
 // How a blocking call waits.
@@ -117,6 +120,20 @@ class Client {
   // Returns 0, NOT_FOUND (the grant has ended), BUSY (the session has other locks), PERMISSION,
   // VERSION or INVALID (the daemon or the cluster is too old), or an error of the connection.
   int revoke(const operations::Revoke& grant);
+
+  int recover(const operations::Recover& step);
+  int confirm_fencing(const operations::ConfirmFencing& machine);
+
+  // These send all their requests before they wait, and return the first error. `grants` receives
+  // the adoptions before that error, and later ones are retained again.
+  int adopt_each(const std::vector<LockRequest>& adoptions, std::vector<lock_grant>& grants);
+  int release_each(const std::vector<lock_grant>& grants);
+
+  // Keeps the session alive for this long. Returns false if it is stopped or interrupted.
+  bool pause(Duration time, const int* stop);
+
+  // The result is empty if the lock is not held.
+  std::optional<base::Range> range_of(const lock_grant& grant);
 
   // See ClientMachine::report_loss().
   void report_loss();
@@ -292,6 +309,7 @@ class Client {
   // client_locks.cc
   template <typename Asked>
   int refused(CallError error, const Asked& request);
+  int refused(CallError error, RequestId acquire, const LockConversion& conversion);
   int untold();
   template <typename Outcome>
   int complete_at_once(RequestId operation, const Callback& callback, const Outcome& outcome);

@@ -100,7 +100,7 @@ void Client::tell_lockspaces(const Due& due, const Listeners& listeners) {
 // Each is looked at anew: the callback before it may have given the lock back. It is in nobody's
 // way any more if it has been converted, which shows by its token, or lost its mode.
 void Client::tell_blocked(std::uint64_t lock, const Due::Notices& notices) {
-  for (const protocol::Mode mode : notices.modes) {
+  for (const auto& [mode, range] : notices.wanted) {
     Notify notify;
     {
       Call guard(*this);
@@ -113,7 +113,12 @@ void Client::tell_blocked(std::uint64_t lock, const Due::Notices& notices) {
       notify = wish->second;
     }
     const lock_grant told{lock, base::value(notices.token)};
-    notify.callback(handle_, &told, static_cast<lock_mode>(mode), notify.arg);
+    if (notify.range_callback != nullptr) {
+      const lock_range wanted{range.start, range.end};
+      notify.range_callback(handle_, &told, mode_of(mode), &wanted, notify.arg);
+    } else {
+      notify.callback(handle_, &told, mode_of(mode), notify.arg);
+    }
   }
 }
 

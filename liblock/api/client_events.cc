@@ -38,7 +38,8 @@ lock_outcome failed_outcome(int error, RequestId lock) {
 void Client::on(const GrantLost& lost) {
   const lock_grant grant{base::value(lost.request), base::value(lost.token)};
   notify_.erase(lost.request);
-  if (due_.lost_untold(grant.id) || waiter_of(grant.id) != nullptr) return;
+  if (due_.lost_untold(grant.id) || waiter_of(grant.id) != nullptr)
+    return machine_.note_unreported(lost.request);
   alarm_.lost(grant);
   if (listeners_.lost != nullptr) due_.lost(grant);
 }

@@ -1,5 +1,5 @@
 // The part of liblock/api/client.h that takes locks and gives them back, joins and leaves
-// lockspaces, and drops orphans.
+// lockspaces, drops orphans and recovers failures.
 #include <algorithm>
 #include <string>
 #include <utility>
@@ -28,7 +28,7 @@ bool answered_at_once(LockFlags flags) {
 template <typename Asked>
 int Client::refused(CallError error, const Asked& request) {
   if (error == CallError::invalid) advice_ = why_invalid(request);
-  if (error == CallError::limit) advice_ = why_full();
+  if (error == CallError::limit) advice_ = why_full(machine_.locks_max());
   return error_of(error);
 }
 
@@ -46,7 +46,7 @@ int Client::acquire(const LockRequest& request, const Waiting& how, Notify notif
   }
   const auto asked = machine_.acquire(read_clocks(), request);
   if (!asked) return outcome.error = refused(asked.error(), request);
-  if (notify.callback != nullptr) notify_[*asked] = notify;
+  if (notify.wanted()) notify_[*asked] = notify;
   std::vector<lock_outcome> outcomes;
   await(*asked, 1);
   wait_for_acquire(lock, *asked, how, at_once, outcomes);
@@ -62,7 +62,7 @@ int Client::acquire_all(const AllRequest& request, const Waiting& how,
   const auto asked = machine_.acquire_all(read_clocks(), request);
   if (!asked) return refused(asked.error(), request);
   for (std::size_t i = 0; i < notify.size(); ++i) {
-    if (notify[i].callback != nullptr) notify_[base::part_of(*asked, i)] = notify[i];
+    if (notify[i].wanted()) notify_[base::part_of(*asked, i)] = notify[i];
   }
   await(*asked, request.parts.size());
   return wait_for_acquire(lock, *asked, how, at_once, outcomes);
@@ -79,7 +79,7 @@ int Client::acquire_async(const LockRequest& request, Notify notify, Callback ca
   }
   const auto asked = machine_.acquire(read_clocks(), request);
   if (!asked) return refused(asked.error(), request);
-  if (notify.callback != nullptr) notify_[*asked] = notify;
+  if (notify.wanted()) notify_[*asked] = notify;
   await(*asked, 1);
   if (id != nullptr) *id = base::value(*asked);
   return finish(lock, asked, callback);
@@ -93,7 +93,7 @@ int Client::acquire_all_async(const AllRequest& request, const std::vector<Notif
   const auto asked = machine_.acquire_all(read_clocks(), request);
   if (!asked) return refused(asked.error(), request);
   for (std::size_t i = 0; i < notify.size(); ++i) {
-    if (notify[i].callback != nullptr) notify_[base::part_of(*asked, i)] = notify[i];
+    if (notify[i].wanted()) notify_[base::part_of(*asked, i)] = notify[i];
   }
   await(*asked, request.parts.size());
   if (first != nullptr) *first = base::value(*asked);
@@ -222,10 +222,24 @@ int Client::keep(const lock_grant& grant, std::uint32_t milliseconds,
   const operations::KeepLock request{RequestId{grant.id}, milliseconds};
   if (!request.has_valid_time())
     advice_ = "A minimum hold must last from 1 millisecond to 24 hours.";
+  if (const Grant* held = machine_.grant(request.lock); held != nullptr && !held->range().whole())
+    advice_ = "A lock with a range cannot have a minimum hold.";
   return finish(lock, machine_.keep(read_clocks(), request), callback);
 }
 
 // ---- Conversions ----
+
+int Client::refused(CallError error, RequestId acquire, const LockConversion& conversion) {
+  if (error == CallError::invalid) advice_ = why_invalid(*machine_.grant(acquire), conversion);
+  if (error == CallError::limit) advice_ = why_full(machine_.locks_max());
+  return error_of(error);
+}
+
+std::optional<base::Range> Client::range_of(const lock_grant& grant) {
+  Call lock(*this);
+  const Grant* held = machine_.grant(RequestId{grant.id});
+  return held == nullptr ? std::nullopt : std::optional(held->range());
+}
 
 int Client::convert(const lock_grant& grant, const LockConversion& conversion, const Waiting& how,
                     Notify notify, lock_outcome& outcome) {
@@ -238,11 +252,11 @@ int Client::convert(const lock_grant& grant, const LockConversion& conversion, c
   }
   const auto asked = machine_.convert(read_clocks(), acquire, conversion);
   if (!asked) {
-    outcome = as_held(acquire, error_of(asked.error()));
+    outcome = as_held(acquire, refused(asked.error(), acquire, conversion));
     return outcome.error;
   }
   notify_.erase(acquire);
-  if (notify.callback != nullptr) notify_[acquire] = notify;
+  if (notify.wanted()) notify_[acquire] = notify;
   const Timeout timeout = at_once && !how.timeout ? options_.answer_timeout : how.timeout;
   await(*asked, 1);
   const Waiter& waiter = waiters_.at(*asked);
@@ -270,9 +284,9 @@ int Client::convert_async(const lock_grant& grant, const LockConversion& convers
   Call lock(*this);
   const RequestId acquire{grant.id};
   const auto asked = machine_.convert(read_clocks(), acquire, conversion);
-  if (!asked) return error_of(asked.error());
+  if (!asked) return refused(asked.error(), acquire, conversion);
   notify_.erase(acquire);
-  if (notify.callback != nullptr) notify_[acquire] = notify;
+  if (notify.wanted()) notify_[acquire] = notify;
   await(*asked, 1);
   waiters_.at(*asked).conversion = true;
   return finish(lock, asked, callback);
@@ -363,6 +377,67 @@ int Client::revoke(const operations::Revoke& grant) {
 int Client::leave(std::string_view lockspace, bool force, std::optional<Callback> callback) {
   Call lock(*this);
   return finish(lock, machine_.leave(read_clocks(), lockspace, force), callback);
+}
+
+// ---- Recovery ----
+
+int Client::recover(const operations::Recover& step) {
+  Call lock(*this);
+  return finish(lock, machine_.recover(read_clocks(), step), std::nullopt);
+}
+
+int Client::confirm_fencing(const operations::ConfirmFencing& machine) {
+  Call lock(*this);
+  return finish(lock, machine_.confirm_fencing(read_clocks(), machine), std::nullopt);
+}
+
+int Client::adopt_each(const std::vector<LockRequest>& adoptions, std::vector<lock_grant>& grants) {
+  Call lock(*this);
+  int error = keep_renewed();
+  std::vector<RequestId> requests;
+  for (std::size_t i = 0; i < adoptions.size() && error == 0; ++i) {
+    if (const auto asked = machine_.acquire(read_clocks(), adoptions[i])) {
+      await(requests.emplace_back(*asked), 1);
+    } else {
+      error = refused(asked.error(), adoptions[i]);
+    }
+  }
+  for (const RequestId request : requests) {
+    if (error != 0) {
+      machine_.forget(read_clocks(), request);
+      waiters_.erase(request);
+      continue;
+    }
+    std::vector<lock_outcome> outcomes;
+    error = wait_for_acquire(lock, request, {}, true, outcomes);
+    if (error == 0) grants.push_back(outcomes.front().grant);
+  }
+  finish_turn();
+  return error;
+}
+
+int Client::release_each(const std::vector<lock_grant>& grants) {
+  Call lock(*this);
+  int error = 0;
+  std::vector<RequestId> releases;
+  for (const lock_grant& grant : grants) {
+    if (const auto asked = machine_.release(read_clocks(), RequestId{grant.id})) {
+      await(releases.emplace_back(*asked), 1);
+    } else if (error == 0) {
+      error = error_of(asked.error());
+    }
+  }
+  for (const RequestId release : releases) {
+    if (error == 0) error = wait_for_answer(lock, release);
+    waiters_.erase(release);
+  }
+  finish_turn();
+  return error;
+}
+
+bool Client::pause(Duration time, const int* stop) {
+  Call lock(*this);
+  return !wait(lock, after(time), [&] { return stopped(stop); });
 }
 
 }  // namespace liblock

@@ -72,7 +72,7 @@ void Due::bound_lockspaces() {
 void Due::blocked(const Blocked& blocked) {
   Notices& known = notices[base::value(blocked.request)];
   if (known.token != blocked.token) known = Notices{blocked.token, {}};
-  known.modes.push_back(blocked.mode);
+  known.wanted.emplace_back(blocked.mode, blocked.range);
 }
 
 std::size_t Due::barrier_ends() const {

@@ -14,16 +14,18 @@
 #include <set>
 #include <string>
 #include <unordered_map>
+#include <utility>
 #include <variant>
 #include <vector>
 
+#include "liblock/client/client_config.h"
 #include "liblock/client/event.h"
 
 namespace liblock {
 
 // Of a program that does not dispatch. Over that, the oldest losses and some lockspaces are not
 // told, and nothing more can be asked for with a callback.
-constexpr std::size_t kLossesDueMax = 65536;
+constexpr std::size_t kLossesDueMax = kLocksMax + 1;  // All locks, and their session.
 constexpr std::size_t kCompletionsDueMax = 65536;
 constexpr std::size_t kLockspacesDueMax = 128;
 
@@ -94,7 +96,7 @@ class Due {
   // Of one grant.
   struct Notices {
     Token token{};
-    std::vector<protocol::Mode> modes;
+    std::vector<std::pair<protocol::Mode, base::Range>> wanted;
   };
 
   std::list<std::optional<lock_grant>> losses;

@@ -11,13 +11,14 @@
 
 #include "base/time.h"
 #include "liblock/api/descriptor.h"
+#include "liblock/client/client_config.h"
 
 namespace liblock {
 
 class LossAlarm {
  public:
   // Beyond this number, the oldest losses are dropped.
-  static constexpr std::size_t kLossesMax = 65536;
+  static constexpr std::size_t kLossesMax = kLocksMax;
 
   // Creates the descriptor on first use. Returns -1 if that fails.
   int fd();

@@ -51,40 +51,71 @@ int list(lock_client* client, List question, lock_list_fn* callback, void* arg) 
   }
 }
 
-int show(lock_client* client, Show question, lock_show_fn* callback, void* arg) {
+static_assert(LOCK_SHOWN_GATE == base::lock_flag::gate);
+static_assert(LOCK_SHOWN_RANGED == base::lock_flag::ranged);
+static_assert(LOCK_SHOWN_RETAINED == base::lock_flag::retained);
+
+lock_show_item shown_item(const ShowPage& page, const ShowLock& from) {
+  lock_show_item item{};
+  item.granted = from.granted;
+  item.mode = mode_of(from.mode);
+  item.token = base::value(from.token);
+  item.session = base::value(from.session);
+  item.request = base::value(from.request);
+  item.node = base::value(from.node);
+  item.orphaned = from.orphaned;
+  item.pid = from.pid;
+  item.uid = from.uid;
+  item.command = bytes_of(from.command);
+  item.stale = page.stale;
+  item.waiting = from.waiting;
+  item.wants = mode_of(from.wants);
+  item.flags = from.flags;
+  item.position = from.position;
+  item.since = from.since;
+  item.owner = from.owner;
+  item.orphan = from.orphan;
+  item.has_value = page.has_value;
+  item.value_invalid = page.value_invalid;
+  static_assert(sizeof item.value == sizeof page.value);
+  std::memcpy(item.value, page.value.data(), sizeof item.value);
+  return item;
+}
+
+// The ranges need a second query. A lock that has ended since the first one is left out.
+int show_with_ranges(lock_client* client, const ShowPage& page, lock_show_range_fn* callback,
+                     void* arg) {
+  const auto is_ranged = [](const ShowLock& lock) { return (lock.flags & LOCK_SHOWN_RANGED) != 0; };
+  RangesQuery question;
+  for (const ShowLock& lock : page.locks) {
+    if (is_ranged(lock)) question.locks.push_back({lock.session, lock.request});
+  }
+  const auto report = [&](const Ranges& answer) {
+    if (answer.locks.size() != question.locks.size()) return int{LOCK_ERROR_PROTOCOL};
+    auto next = answer.locks.begin();
+    for (const ShowLock& lock : page.locks) {
+      const LockRanges ranges = is_ranged(lock) ? *next++ : LockRanges{true};
+      if (!ranges.found) continue;
+      const lock_show_item item = shown_item(page, lock);
+      const lock_range range{ranges.range.start, ranges.range.end};
+      const lock_range wanted{ranges.wanted.start, ranges.wanted.end};
+      if (const int stop = callback(&item, &range, &wanted, arg)) return stop;
+    }
+    return 0;
+  };
+  return question.locks.empty() ? report({}) : ask<Ranges>(client, question, report);
+}
+
+int show(lock_client* client, const char* lockspace, std::string name,
+         const std::function<int(const ShowPage&)>& visit) {
+  Show question{0, std::string(liblock::lockspace_of(lockspace)), std::move(name)};
   for (;;) {
     bool more = false;
     const int error = ask<ShowPage>(client, question, [&](const ShowPage& page) {
       more = page.more;
       if (more && page.locks.empty()) return int{LOCK_ERROR_PROTOCOL};
       question.skip += static_cast<std::uint32_t>(page.locks.size());
-      for (const ShowLock& from : page.locks) {
-        lock_show_item item{};
-        item.granted = from.granted;
-        item.mode = mode_of(from.mode);
-        item.token = base::value(from.token);
-        item.session = base::value(from.session);
-        item.request = base::value(from.request);
-        item.node = base::value(from.node);
-        item.orphaned = from.orphaned;
-        item.pid = from.pid;
-        item.uid = from.uid;
-        item.command = bytes_of(from.command);
-        item.stale = page.stale;
-        item.waiting = from.waiting;
-        item.wants = mode_of(from.wants);
-        item.flags = from.flags;
-        item.position = from.position;
-        item.since = from.since;
-        item.owner = from.owner;
-        item.orphan = from.orphan;
-        item.has_value = page.has_value;
-        item.value_invalid = page.value_invalid;
-        static_assert(sizeof item.value == sizeof page.value);
-        std::memcpy(item.value, page.value.data(), sizeof item.value);
-        if (const int stop = callback(&item, arg)) return stop;
-      }
-      return 0;
+      return visit(page);
     });
     if (error != 0 || !more) return error;
   }
@@ -232,11 +263,24 @@ int lock_list(lock_client* client, const char* lockspace, const void* prefix, si
 int lock_show(lock_client* client, const char* lockspace, const void* name, size_t name_len,
               lock_show_fn* callback, void* arg) {
   return liblock::guarded(client, [&] {
-    Show question;
-    question.lockspace = lockspace == nullptr ? "default" : lockspace;
-    question.resource = string_of(name, name_len);
-    return callback == nullptr ? int{LOCK_ERROR_INVALID}
-                               : show(client, std::move(question), callback, arg);
+    if (callback == nullptr) return int{LOCK_ERROR_INVALID};
+    return show(client, lockspace, string_of(name, name_len), [&](const ShowPage& page) {
+      for (const ShowLock& lock : page.locks) {
+        const lock_show_item item = shown_item(page, lock);
+        if (const int stop = callback(&item, arg)) return stop;
+      }
+      return 0;
+    });
+  });
+}
+
+int lock_show_ranges(lock_client* client, const char* lockspace, const void* name, size_t name_len,
+                     lock_show_range_fn* callback, void* arg) {
+  return liblock::guarded(client, [&] {
+    if (callback == nullptr) return int{LOCK_ERROR_INVALID};
+    return show(client, lockspace, string_of(name, name_len), [&](const ShowPage& page) {
+      return show_with_ranges(client, page, callback, arg);
+    });
   });
 }
 

@@ -1,11 +1,13 @@
 #include "liblock/api/refusals.h"
 
-#include <set>
 #include <string_view>
-#include <utility>
+
+#include "base/range_rules.h"
 
 namespace liblock {
 namespace {
+
+constexpr std::string_view kWrongFlags = "This combination of mode and flags is not allowed.";
 
 // A name may be any bytes; a sentence is text.
 std::string in_quotes(std::string_view name) {
@@ -32,23 +34,33 @@ std::string why_wrong_names(std::string_view lockspace, std::string_view resourc
 }  // namespace
 
 std::string why_invalid(const LockRequest& request) {
-  const std::string why = why_wrong_names(request.lockspace, request.resource);
-  return why.empty() ? "This combination of mode and flags is not allowed." : why;
+  std::string why = why_wrong_names(request.lockspace, request.resource);
+  if (!why.empty()) return why;
+  if (request.recovers() && request.slots != 0)
+    return "A semaphore permit cannot be a recovery request.";
+  return std::string(
+      base::range_refusal(request.range, request.flags, request.slots).value_or(kWrongFlags));
+}
+
+std::string why_invalid(const Grant& grant, const LockConversion& conversion) {
+  return std::string(range_refusal(grant, conversion).value_or(kWrongFlags));
 }
 
 std::string why_invalid(const AllRequest& request) {
   if (request.parts.empty() || request.parts.size() > protocol::kPartsMax) {
     return why_invalid_count(request.parts.size());
   }
-  std::set<std::pair<std::string_view, std::string_view>> named;
   for (const protocol::AcquirePart& part : request.parts) {
     std::string why = why_wrong_names(part.lockspace, part.resource);
     if (!why.empty()) return why;
-    if (!named.emplace(part.lockspace, part.resource).second) {
-      return in_quotes(part.resource) + " is listed twice: list each lock only once.";
-    }
+    if (const auto refusal = base::range_refusal(part.range, request.flags))
+      return std::string(*refusal);
   }
-  return "This combination of mode and flags is not allowed.";
+  const protocol::AcquirePart* twice = find_overlap(request);
+  if (twice == nullptr) return std::string(kWrongFlags);
+  return in_quotes(twice->resource) + (twice->range.whole()
+                                           ? " is listed twice: list each lock only once."
+                                           : " is listed with overlapping ranges: merge them.");
 }
 
 std::string why_invalid_count(std::size_t locks) {
@@ -57,9 +69,10 @@ std::string why_invalid_count(std::size_t locks) {
          std::to_string(protocol::kPartsMax) + " can be acquired together.";
 }
 
-std::string why_full() {
+std::string why_full(std::size_t locks_max) {
   return "This client has reached its limit of " + std::to_string(kWaitingMax) +
-         " waiting requests or " + std::to_string(kLocksMax) + " locks.";
+         " waiting requests or " + std::to_string(locks_max) + " locks." +
+         (locks_max < kLocksMax ? " To hold more locks, update lockd on all nodes." : "");
 }
 
 }  // namespace liblock

@@ -24,6 +24,9 @@ using liblock::Notify;
 static_assert(LOCK_FLAG_TRY == base::lock_flag::no_queue);
 static_assert(LOCK_FLAG_NOTIFY == base::lock_flag::notify);
 static_assert(LOCK_FLAG_FORCE == base::lock_flag::force);
+static_assert(LOCK_FLAG_RETAIN == base::lock_flag::lost);
+static_assert(LOCK_FLAG_RECOVERY == base::lock_flag::recovery);
+static_assert(LOCK_RANGE_END == base::Range::kEnd);
 static_assert(LOCK_NOTE_OTHER_MODE == base::grant_note::other_mode);
 static_assert(LOCK_VALUE_SIZE == sizeof(base::ValueBlock));
 static_assert(LOCK_SLOTS_MAX == std::numeric_limits<std::uint16_t>::max());
@@ -44,8 +47,8 @@ std::optional<std::uint64_t> owner_of(std::uint64_t owner, Form form) {
 }
 
 // Asked for by naming whom to notify, and in no other way.
-std::optional<unsigned> flags_of(unsigned flags, lock_notify_fn* notify) {
-  if (notify != nullptr) return flags | LOCK_FLAG_NOTIFY;
+std::optional<unsigned> flags_of(unsigned flags, const Notify& notify) {
+  if (notify.wanted()) return flags | LOCK_FLAG_NOTIFY;
   return (flags & LOCK_FLAG_NOTIFY) != 0 ? std::nullopt : std::optional(flags);
 }
 
@@ -64,6 +67,11 @@ std::uint16_t slots_of(unsigned slots) {
   return slots == 1 ? std::uint16_t{0} : static_cast<std::uint16_t>(slots);
 }
 
+std::optional<base::Range> range_of(const lock_range* range) {
+  if (range == nullptr) return std::nullopt;
+  return base::Range{range->start, range->end};
+}
+
 struct Request {
   liblock::LockRequest wire;
   Notify notify;
@@ -74,17 +82,20 @@ std::optional<Request> request_of(const void* request, Form form, int timeout_ms
   const auto given = liblock::read_sized<lock_request>(request);
   if (!given) return std::nullopt;
   const auto owner = owner_of(given->owner, form);
-  const auto flags = flags_of(given->flags, given->notify);
+  const Notify notify{given->notify, given->notify_arg, given->notify_range};
+  const auto flags = flags_of(given->flags, notify);
   if (!owner || !flags || given->slots > LOCK_SLOTS_MAX) return std::nullopt;
   Request read;
   read.wire = {std::string(liblock::lockspace_of(given->lockspace)),
                std::string(liblock::name_of(given->name, given->name_len)),
                liblock::mode_of(given->mode),
-               with_timeout(*flags, timeout_ms),
+               with_timeout(*flags & ~unsigned{LOCK_FLAG_RECOVERY}, timeout_ms),
                base::Owner{*owner},
                given->patience_ms,
-               slots_of(given->slots)};
-  read.notify = {given->notify, given->notify_arg};
+               slots_of(given->slots),
+               range_of(given->range).value_or(base::Range{}),
+               (*flags & LOCK_FLAG_RECOVERY) != 0};
+  read.notify = notify;
   read.stop = given->stop;
   return read;
 }
@@ -103,7 +114,7 @@ std::optional<All> all_of(const lock_request* requests, std::size_t count, Form 
   for (std::size_t i = 0; i < count; ++i) {
     const auto* at = reinterpret_cast<const char*>(requests) + i * requests->size;
     const auto part = request_of(at, form, timeout_ms);
-    if (!part || part->wire.slots != 0) return std::nullopt;
+    if (!part || part->wire.slots != 0 || part->wire.recovery) return std::nullopt;
     const unsigned flags = part->wire.flags & ~unsigned{LOCK_FLAG_NOTIFY};
     if (i == 0) {
       all.wire.flags = flags;
@@ -115,7 +126,8 @@ std::optional<All> all_of(const lock_request* requests, std::size_t count, Form 
       return std::nullopt;
     }
     all.wire.flags |= part->wire.flags;
-    all.wire.parts.push_back({part->wire.lockspace, part->wire.resource, part->wire.mode});
+    all.wire.parts.push_back(
+        {part->wire.lockspace, part->wire.resource, part->wire.mode, part->wire.range});
     all.notify.push_back(part->notify);
   }
   return all;
@@ -137,11 +149,12 @@ struct Conversion {
 std::optional<Conversion> conversion_of(const lock_conversion* conversion, int timeout_ms) {
   const auto given = liblock::read_sized<lock_conversion>(conversion);
   if (!given) return std::nullopt;
-  const auto flags = flags_of(given->flags, given->notify);
+  const Notify notify{given->notify, given->notify_arg, given->notify_range};
+  const auto flags = flags_of(given->flags, notify);
   if (!flags) return std::nullopt;
   return Conversion{{liblock::mode_of(given->mode), with_timeout(*flags, timeout_ms),
-                     given->patience_ms, value_of(given->value)},
-                    {given->notify, given->notify_arg},
+                     given->patience_ms, value_of(given->value), range_of(given->range)},
+                    notify,
                     given->stop};
 }
 
@@ -245,6 +258,15 @@ int lock_convert_async(lock_client* client, const lock_grant* grant,
     const auto wanted = conversion_of(conversion, -1);
     if (!wanted || callback == nullptr) return int{LOCK_ERROR_INVALID};
     return client->client.convert_async(*grant, wanted->wire, wanted->notify, {callback, arg});
+  });
+}
+
+int lock_held_range(lock_client* client, const lock_grant* grant, lock_range* range) {
+  if (grant == nullptr || range == nullptr) return LOCK_ERROR_INVALID;
+  return guarded(client, [&] {
+    const auto held = client->client.range_of(*grant);
+    if (held) *range = {held->start, held->end};
+    return held ? 0 : int{LOCK_ERROR_NOT_HELD};
   });
 }
 

@@ -16,8 +16,9 @@ namespace liblock {
 using base::Duration;
 
 // Limits of one client; the daemon has the same or lower ones of its own.
-constexpr std::size_t kWaitingMax = 65536;  // Requests, and conversions.
-constexpr std::size_t kLocksMax = 65536;    // Granted and waiting.
+constexpr std::size_t kWaitingMax = 65536;    // Requests, and conversions.
+constexpr std::size_t kLocksMax = 4'000'000;  // Granted and waiting. It is the size of the table.
+constexpr std::size_t kLocksAtOldDaemonMax = 65536;  // Without feature::large_sessions.
 constexpr std::size_t kQueriesMax = 16;
 constexpr std::size_t kJoinsMax = 64;
 constexpr std::size_t kOperationsMax = 64;         // Unanswered, on lockspaces and orphans.

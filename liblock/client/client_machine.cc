@@ -24,6 +24,19 @@ protocol::Request message_of(const protocol::AskedHeader& header, const BarrierC
       command.what);
 }
 
+// For a command that ends in Done and is not repeated in a new session, this says whether the
+// program waits for that event. For other commands it is empty.
+std::optional<bool> awaits_done(const Command& command) {
+  if (const auto* drop = std::get_if<DropOrphansCommand>(&command)) return drop->reported;
+  if (const auto* keep = std::get_if<KeepCommand>(&command)) return keep->reported;
+  if (const auto* leave = std::get_if<LeaveCommand>(&command)) return leave->reported;
+  if (const auto* change = std::get_if<PermissionsCommand>(&command)) return change->reported;
+  if (const auto* revoke = std::get_if<RevokeCommand>(&command)) return revoke->reported;
+  if (const auto* step = std::get_if<RecoverCommand>(&command)) return step->reported;
+  if (const auto* fenced = std::get_if<ConfirmFencingCommand>(&command)) return fenced->reported;
+  return std::nullopt;
+}
+
 // What a watch tells, again and again.
 template <typename Message>
 constexpr bool kIsNews =
@@ -131,29 +144,36 @@ void ClientMachine::flush() {
   if (!open() || common_.closing) return;
   questions_.send_all();
   if (!session_.id()) return;
-  session_.send_loss_report();
+  session_.send_loss_report(!has_unreleased_loss());
   const bool may_send = ready() && !session_.in_margin();
   while (const auto outgoing = may_send ? common_.requests.send_next() : std::nullopt) {
     const base::Feature* needed = base::feature_of(*outgoing->command);
     if (needed != nullptr && !connection_.knows(*needed)) {
-      const std::string advice = "The local lockd does not support " + std::string(needed->name) +
-                                 ": install a newer version.";
-      if (const auto* keep = std::get_if<KeepCommand>(outgoing->command)) {
-        common_.done(outgoing->id, keep->reported, Failure::too_old, advice);
-      } else if (const auto* change = std::get_if<PermissionsCommand>(outgoing->command)) {
-        common_.done(outgoing->id, change->reported, Failure::too_old, advice);
-      } else if (const auto* revoke = std::get_if<RevokeCommand>(outgoing->command)) {
-        common_.done(outgoing->id, revoke->reported, Failure::too_old, advice);
-      } else {
-        locks_.fail(outgoing->id, Failure::too_old, advice);
-      }
+      refuse_as_too_new(outgoing->id, *outgoing->command, *needed);
       continue;
     }
     const protocol::AskedHeader header{outgoing->id, outgoing->acknowledged, common_.now};
-    connection_.send(std::visit([&](const auto& command) { return message_of(header, command); },
-                                *outgoing->command));
+    protocol::Request message = std::visit(
+        [&](const auto& command) { return message_of(header, command); }, *outgoing->command);
+    auto* release = std::get_if<protocol::Release>(&message);
+    if (release != nullptr && !connection_.knows(base::feature::retention))
+      release->flags &= ~base::lock_flag::lost;
+    connection_.send(message);
   }
   session_.keep_alive();
+}
+
+void ClientMachine::refuse_as_too_new(RequestId id, const Command& command,
+                                      const base::Feature& needed) {
+  const std::string advice =
+      "The local lockd does not support " + std::string(needed.name) + ": install a newer version.";
+  if (const auto reported = awaits_done(command)) {
+    common_.done(id, *reported, Failure::too_old, advice);
+  } else if (std::holds_alternative<ConvertCommand>(command)) {
+    conversions_.fail(id, Failure::too_old, 0, advice);
+  } else {
+    locks_.fail(id, Failure::too_old, advice);
+  }
 }
 
 // ---- What the daemon says ----
@@ -207,6 +227,7 @@ void ClientMachine::on(const protocol::Revoked& revoked) {
     const auto* release = common_.requests.find<ReleaseCommand>(id);
     if (release != nullptr && grants_.is_lost(release->lock)) grants.push_back(release->lock);
   }
+  common_.requests.lost_releases().append_locks_to(grants);
   std::ranges::sort(grants);
   if (!grants.empty()) common_.tell(Revoked{revoked.cause, std::move(grants)});
 }
@@ -262,9 +283,7 @@ void ClientMachine::on(const protocol::Lost& lost) {
 std::optional<Event> ClientMachine::poll_event() {
   if (common_.events.empty()) tell_jeopardy();
   if (common_.events.empty()) return std::nullopt;
-  Event event = std::move(common_.events.front());
-  common_.events.pop_front();
-  return event;
+  return common_.events.pop();
 }
 
 void ClientMachine::tell_jeopardy() {
@@ -282,9 +301,15 @@ void ClientMachine::begin_call(Instant now) {
   session_.calls().begin(now);
 }
 
-const Grant* ClientMachine::grant(RequestId acquire) const {
-  const auto found = grants_.all().find(acquire);
-  return found == grants_.all().end() ? nullptr : &found->second;
+void ClientMachine::report_loss(Instant now) {
+  call(now, [&] {
+    session_.report_loss(grants_.ids());
+    grants_.give_up_all();
+  });
+}
+
+bool ClientMachine::has_unreleased_loss() const {
+  return grants_.any_given_up() || common_.requests.releases_lost_lock();
 }
 
 Duration ClientMachine::valid_for(Instant now, RequestId acquire) const {
@@ -356,21 +381,14 @@ void ClientMachine::end_commands_of_session(Failure failure) {
       }
     } else if (const auto* release = std::get_if<ReleaseCommand>(command)) {
       if (release->reported) common_.tell(Released{release->lock, release->waited, id});
-    } else if (const auto* drop = std::get_if<DropOrphansCommand>(command)) {
-      if (drop->reported) common_.tell(Done{id, failure, ""});
-    } else if (const auto* keep = std::get_if<KeepCommand>(command)) {
-      if (keep->reported) common_.tell(Done{id, failure, ""});
-    } else if (const auto* leave = std::get_if<LeaveCommand>(command)) {
-      if (leave->reported) common_.tell(Done{id, failure, ""});
-    } else if (const auto* change = std::get_if<PermissionsCommand>(command)) {
-      if (change->reported) common_.tell(Done{id, failure, ""});
-    } else if (const auto* revoke = std::get_if<RevokeCommand>(command)) {
-      if (revoke->reported) common_.tell(Done{id, failure, ""});
+    } else if (const auto reported = awaits_done(*command)) {
+      if (*reported) common_.tell(Done{id, failure, ""});
     } else if (!std::holds_alternative<CancelCommand>(*command)) {
       continue;
     }
     requests.resolve(id);
   }
+  requests.drop_lost();
   barriers_.end(failure);
 }
 
@@ -393,7 +411,8 @@ void ClientMachine::close(Instant now) {
   begin(now);
   if (common_.closing) return;
   const bool tell = open() && session_.id();
-  if (tell) connection_.send(protocol::Close{});
+  const bool lost = has_unreleased_loss() && !MUTANT("client_close_hides_loss");
+  if (tell) connection_.send(protocol::Close{lost && connection_.knows(base::feature::retention)});
   common_.closing = true;
   grants_.clear();
   if (!connection_.exists()) {

@@ -117,13 +117,15 @@ class ClientMachine {
   // The places for what is lent came with the last bytes of this connection.
   void attach(std::shared_ptr<protocol::LentPlaces> places) { lent_.attach(std::move(places)); }
 
-  // Another mode for a grant; the id is of the conversion. Until its event it is held as it was.
+  // Another mode or range for a grant; the id is of the conversion. Until its event it is held as
+  // it was.
   Asked convert(Instant now, RequestId acquire, const LockConversion& conversion) {
     return call(now, [&] { return conversions_.convert(acquire, conversion); });
   }
 
   // Gives a grant back: from now on it is not held; Released follows, with the id returned. With
   // `force` also a request that waits, or a lock that converts: they fail first, as cancelled.
+  // With lock_flag::lost, a retaining lockspace keeps the lock.
   Asked release(Instant now, RequestId acquire, LockFlags flags = 0,
                 const std::optional<ValueBlock>& value = {}) {
     return call(now, [&] { return locks_.release(acquire, flags, value); });
@@ -149,9 +151,10 @@ class ClientMachine {
   Duration valid_for(Instant now, RequestId acquire) const;
 
   // The grant as it is known; null if it is none (any more). Valid until the next input.
-  const Grant* grant(RequestId acquire) const;
+  const Grant* grant(RequestId acquire) const { return grants_.find(acquire); }
 
-  std::size_t held() const { return grants_.all().size(); }
+  std::size_t held() const { return grants_.size(); }
+  std::size_t locks_max() const { return session_.locks_max(); }
 
   // For how long all that is held is certainly held; none if nothing is.
   std::optional<Duration> held_for(Instant now) const;
@@ -161,10 +164,12 @@ class ClientMachine {
   bool in_jeopardy(Instant now) const;
 
   // The program has stopped its work because the deadline was near. The daemon counts and logs its
-  // locks as lost, but they are still held.
-  void report_loss(Instant now) {
-    call(now, [&] { session_.report_loss(grants_.ids()); });
-  }
+  // locks as lost, and their releases will say so, but they are still held.
+  void report_loss(Instant now);
+
+  // A driver calls this after GrantLost if it has not passed the grant on to the program. The lock
+  // then needs no recovery, unless it was adopted. The call has no effect after the margin.
+  void note_unreported(RequestId acquire) { common_.requests.note_unreported(acquire); }
 
   // ---- Lockspaces and administration: Done follows ----
 
@@ -196,6 +201,13 @@ class ClientMachine {
 
   Asked revoke(Instant now, const operations::Revoke& grant) {
     return call(now, [&] { return lockspaces_.revoke(grant); });
+  }
+
+  Asked recover(Instant now, const operations::Recover& step) {
+    return call(now, [&] { return lockspaces_.recover(step); });
+  }
+  Asked confirm_fencing(Instant now, const operations::ConfirmFencing& machine) {
+    return call(now, [&] { return lockspaces_.confirm_fencing(machine); });
   }
 
   // ---- Barriers ----
@@ -280,8 +292,11 @@ class ClientMachine {
   // Whether anybody counts on the session: something is held, joined, waited for or on its way.
   bool relied_on() const;
 
-  // Whether the daemon has nothing to answer for the session's life.
-  bool settled() const { return open() && !connection_.state().keepalive; }
+  // Whether the daemon has nothing to answer for the session's life, and no request is left to
+  // send.
+  bool settled() const {
+    return open() && !connection_.state().keepalive && common_.requests.all_sent();
+  }
 
   // Whether poll_event() has something that is not about jeopardy.
   bool has_news() const { return !common_.events.empty(); }
@@ -291,6 +306,8 @@ class ClientMachine {
   // lost while we slept.
   void begin(Instant now);
   void flush();
+  void refuse_as_too_new(RequestId id, const Command& command, const base::Feature& needed);
+  bool has_unreleased_loss() const;
 
   template <typename What>
   std::invoke_result_t<const What&> call(Instant now, const What& what) {

@@ -88,6 +88,16 @@ struct RevokeCommand : operations::Revoke {
   bool reported = true;
 };
 
+struct RecoverCommand : operations::Recover {
+  using What = operations::Recover;
+  bool reported = true;
+};
+
+struct ConfirmFencingCommand : operations::ConfirmFencing {
+  using What = operations::ConfirmFencing;
+  bool reported = true;
+};
+
 struct BarrierArriveCommand : operations::BarrierArrive {
   using What = operations::BarrierArrive;
   Caller caller = Caller::waits;
@@ -111,9 +121,10 @@ struct BarrierCommand {
   bool reported = true;
 };
 
-using Command = std::variant<AcquireCommand, AcquireAllCommand, ConvertCommand, ReleaseCommand,
-                             CancelCommand, DropOrphansCommand, JoinCommand, LeaveCommand,
-                             BarrierArriveCommand, BarrierLeaveCommand, BarrierWithdrawCommand,
-                             BarrierCommand, KeepCommand, PermissionsCommand, RevokeCommand>;
+using Command =
+    std::variant<AcquireCommand, AcquireAllCommand, ConvertCommand, ReleaseCommand, CancelCommand,
+                 DropOrphansCommand, JoinCommand, LeaveCommand, BarrierArriveCommand,
+                 BarrierLeaveCommand, BarrierWithdrawCommand, BarrierCommand, KeepCommand,
+                 PermissionsCommand, RevokeCommand, RecoverCommand, ConfirmFencingCommand>;
 
 }  // namespace liblock

@@ -2,14 +2,13 @@
 // to the daemon, and the events for the program. Each has a single queue, because order matters.
 #pragma once
 
-#include <deque>
 #include <optional>
 #include <string>
 #include <utility>
 
 #include "base/time.h"
 #include "liblock/client/client_config.h"
-#include "liblock/client/event.h"
+#include "liblock/client/event_queue.h"
 #include "liblock/client/requests.h"
 
 namespace liblock {
@@ -24,14 +23,14 @@ struct Common {
   bool disabled = false;  // This is permanent. See Disabled.
   bool closing = false;
   Requests requests;
-  std::deque<Event> events;
+  EventQueue events;
 
   // Whether the machine should try to send at the end of the current input.
   bool to_send = false;
 
   bool over() const { return disabled || closing; }
 
-  void tell(Event event) { events.push_back(std::move(event)); }
+  void tell(Event event) { events.push(std::move(event)); }
 
   // Completes an operation that has been answered.
   void done(RequestId operation, bool reported, std::optional<Failure> failure,

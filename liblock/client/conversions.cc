@@ -3,11 +3,19 @@
 #include <utility>
 
 #include "base/mutant.h"
+#include "base/range_rules.h"
 #include "liblock/client/failure.h"
 
 namespace liblock {
 
 using protocol::Answer;
+
+std::optional<std::string_view> range_refusal(const Grant& grant,
+                                              const LockConversion& conversion) {
+  const auto refusal =
+      base::range_refusal(conversion.range.value_or(grant.range()), conversion.flags);
+  return refusal ? refusal : base::range_refusal(grant.range(), conversion.flags);
+}
 
 base::Result<RequestId, CallError> Conversions::convert(RequestId acquire,
                                                         const LockConversion& conversion) {
@@ -18,14 +26,17 @@ base::Result<RequestId, CallError> Conversions::convert(RequestId acquire,
   Grant& grant = *found;
   if (conversion.mode > protocol::Mode::ex) return base::error(CallError::invalid);
   if (grant.conversion) return base::error(CallError::in_progress);
-  if (!base::legal_conversion(grant.mode(), conversion.mode, conversion.flags)) {
+  if (!base::legal_conversion(grant.mode(), conversion.mode, conversion.flags) ||
+      range_refusal(grant, conversion)) {
     return base::error(CallError::invalid);
   }
   if (common_.requests.acquires() + common_.requests.conversions() >= kWaitingMax) {
     return base::error(CallError::limit);
   }
+  // A range that does not change is left out, so that older daemons accept the conversion.
+  const auto range = conversion.range == grant.range() ? std::nullopt : conversion.range;
   const RequestId id = common_.requests.add(ConvertCommand{
-      {acquire, conversion.mode, conversion.flags, conversion.patience, conversion.value}});
+      {acquire, conversion.mode, conversion.flags, conversion.patience, conversion.value, range}});
   grant.conversion = id;
   common_.to_send = true;
   return id;
@@ -59,13 +70,15 @@ void Conversions::on_outcome(const protocol::Reply& reply, ConvertCommand& comma
 void Conversions::take(const protocol::Reply& granted, const ConvertCommand& command) {
   const RequestId acquire = command.lock;
   const bool reported = command.reported;
+  const std::optional<base::Range> range = command.range;
   common_.requests.resolve(granted.request);
   Grant* found = grants_.find(acquire);
   if (found == nullptr) return;  // Lost or released meanwhile: that ends it, by force.
-  found->convert(granted.token, granted.mode);
+  found->convert(granted.token, granted.mode, range.value_or(found->range()));
   if (reported && !MUTANT("client_conversion_not_told")) {
-    common_.tell(Converted{granted.request,
-                           {acquire, granted.token, granted.mode, granted.notes, granted.value}});
+    common_.tell(Converted{
+        granted.request,
+        {acquire, granted.token, granted.mode, granted.notes, granted.value, found->range()}});
   }
   grants_.tell_early_blocks(acquire);
 }
@@ -105,7 +118,7 @@ void Conversions::fail(RequestId operation, Failure failure, protocol::GrantNote
     found->conversion.reset();
     const bool demoted = (notes & base::grant_note::demoted) != 0;
     if (demoted && !MUTANT("client_demotion_unseen")) found->demote();
-    lock = {command.lock, found->token(), found->mode(), notes, std::nullopt};
+    lock = {command.lock, found->token(), found->mode(), notes, std::nullopt, found->range()};
   }
   if (command.reported) {
     common_.tell(ConversionFailed{operation, failure, lock, advice, std::move(deadlock)});

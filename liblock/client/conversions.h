@@ -1,7 +1,9 @@
 // Converts grants between modes. A grant is unchanged while its conversion waits.
 #pragma once
 
+#include <optional>
 #include <string>
+#include <string_view>
 
 #include "base/result.h"
 #include "liblock/client/common.h"
@@ -14,7 +16,11 @@ struct LockConversion {
   LockFlags flags = 0;
   std::uint32_t patience = 0;
   std::optional<ValueBlock> value;
+  std::optional<base::Range> range{};  // Without it, the lock keeps its range.
 };
+
+// Returns why the held or the wanted range rules out this conversion.
+std::optional<std::string_view> range_refusal(const Grant& grant, const LockConversion& conversion);
 
 class Conversions {
  public:

@@ -53,6 +53,7 @@ struct Granted {
   protocol::Mode mode{};
   protocol::GrantNotes notes = 0;
   std::optional<protocol::ValueBlock> value{};
+  base::Range range{};
 };
 
 // All parts of one request, in their order.
@@ -117,6 +118,7 @@ struct Blocked {
   RequestId request{};
   Token token{};
   protocol::Mode mode{};
+  base::Range range{};  // The wanted range.
 };
 
 // How a step of a barrier ended for this client: all parts of the outcome.

@@ -19,13 +19,19 @@ namespace liblock {
 // liblock/client/deadline.h tracks its deadline.
 class Grant {
  public:
-  Grant(base::Token token, base::LockMode mode) : token_(token), mode_(mode) {}
+  Grant(base::Token token, base::LockMode mode, base::Range range)
+      : mode_(mode), token_(token), range_(range) {}
 
   base::Token token() const { return token_; }
   base::LockMode mode() const { return mode_; }
+  const base::Range& range() const { return range_; }
 
-  void convert(base::Token token, base::LockMode mode) { *this = Grant(token, mode); }
-  void demote() { convert(token_, base::LockMode::nl); }
+  void convert(base::Token token, base::LockMode mode, base::Range range) {
+    Grant converted(token, mode, range);
+    converted.given_up = given_up;
+    *this = converted;
+  }
+  void demote() { convert(token_, base::LockMode::nl, range_); }
 
   // Whether to notify the holder of a waiter for this mode. It is false if, since the grant, the
   // holder was notified of a mode that excludes at least as much. Neither PR nor CW covers the
@@ -44,31 +50,46 @@ class Grant {
   // The pending conversion.
   std::optional<base::RequestId> conversion;
 
-  // It is a cached lock, and no daemon has said that the table has it [safety rule 67].
-  bool under_right = false;
-
   // Its place, if it came from the client's cache (liblock/client/lent_locks.h).
   std::optional<std::size_t> lent_at;
 
+  // It is a cached lock, and no daemon has said that the table has it [safety rule 67].
+  bool under_right = false;
+
+  // It was a retained lock, so it must be retained again even if the program never hears of it.
+  bool adopted = false;
+
+  // The program has stopped its work for fear of a loss. Grants::give_up_all() sets this.
+  bool given_up = false;
+
  private:
-  base::Token token_{};
   base::LockMode mode_{};
   unsigned heard_ = 0;  // A bit for each mode.
+  base::Token token_{};
+  base::Range range_;
 };
 
 class Grants {
  public:
   explicit Grants(Common& common) : common_(common) {}
 
-  Granted add(const protocol::Reply& granted);
-  Grant* find(RequestId acquire);
-  void erase(RequestId acquire) { held_.erase(acquire); }
-  void clear() { held_.clear(); }
+  Granted add(const protocol::Reply& granted, base::Range range = {});
+  const Grant* find(RequestId acquire) const;
+  Grant* find(RequestId acquire) { return const_cast<Grant*>(std::as_const(*this).find(acquire)); }
+  void erase(RequestId acquire);
+  void clear();
+  std::size_t size() const { return held_.size() + cached_.size(); }
 
-  const std::map<RequestId, Grant>& all() const { return held_; }
-  std::map<RequestId, Grant>& all() { return held_; }
+  // The locks that were granted from a cache. They are few, because a daemon caches nothing for a
+  // session with many locks.
+  const std::map<RequestId, Grant>& cached() const { return cached_; }
 
+  // The result is sorted.
   std::vector<RequestId> ids() const;
+
+  // The current locks stay held, but their releases will say that they are lost [safety rule 102].
+  void give_up_all();
+  bool any_given_up() const { return given_up_ > 0; }
 
   // Records a loss that has been reported. Only the last kLocksMax are kept.
   void note_lost(RequestId acquire);
@@ -89,68 +110,14 @@ class Grants {
 
  private:
   Common& common_;
-  std::map<RequestId, Grant> held_;
+  std::map<RequestId, Grant> cached_;
+  std::map<RequestId, Grant> held_;  // All other locks.
+  std::size_t given_up_ = 0;
   std::set<RequestId> lost_;
   std::optional<protocol::Deadlock> deadlock_;  // The latest report, until its reply arrives.
 
   // The latest notification for each lock whose grant has not arrived yet after a resume.
   std::map<RequestId, protocol::Blocks> early_blocks_;
 };
-
-inline Granted Grants::add(const protocol::Reply& granted) {
-  Grant& grant = held_.emplace(granted.request, Grant(granted.token, granted.mode)).first->second;
-  grant.under_right = (granted.notes & base::grant_note::under_right) != 0;
-  const protocol::GrantNotes notes = granted.notes & base::grant_note::all;
-  return {granted.request, granted.token, granted.mode, notes, granted.value};
-}
-
-inline Grant* Grants::find(RequestId acquire) {
-  const auto found = held_.find(acquire);
-  return found == held_.end() ? nullptr : &found->second;
-}
-
-inline std::vector<RequestId> Grants::ids() const {
-  std::vector<RequestId> ids;
-  for (const auto& [request, grant] : held_) ids.push_back(request);
-  return ids;
-}
-
-inline void Grants::note_lost(RequestId acquire) {
-  lost_.insert(acquire);
-  while (lost_.size() > kLocksMax) lost_.erase(lost_.begin());
-}
-
-inline void Grants::on(const protocol::Blocks& blocks) {
-  Grant* held = find(blocks.acquire);
-  if (held != nullptr && held->token() == blocks.token) {
-    if (held->hears_of(blocks.mode)) {
-      common_.tell(Blocked{blocks.acquire, blocks.token, blocks.mode});
-    }
-    return;
-  }
-  const bool awaited = held != nullptr ? held->conversion.has_value()
-                                       : common_.requests.caller_of(blocks.acquire) != nullptr;
-  if (awaited && early_blocks_.size() < kWaitingMax) {
-    early_blocks_.insert_or_assign(blocks.acquire, blocks);
-  }
-}
-
-inline void Grants::tell_early_blocks(RequestId acquire) {
-  const auto found = early_blocks_.find(acquire);
-  if (found == early_blocks_.end()) return;
-  const protocol::Blocks blocks = found->second;
-  early_blocks_.erase(found);
-  on(blocks);
-}
-
-inline DeadlockSteps Grants::take_deadlock(RequestId lock, RequestId operation) {
-  if (!deadlock_ || (deadlock_->request != lock && deadlock_->request != operation)) return {};
-  return std::exchange(deadlock_, std::nullopt)->steps;
-}
-
-inline void Grants::on_session_lost() {
-  deadlock_.reset();
-  early_blocks_.clear();
-}
 
 }  // namespace liblock

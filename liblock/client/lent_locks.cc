@@ -64,7 +64,7 @@ std::optional<Granted> LentLocks::take(const operations::Acquire& asked,
 
 bool LentLocks::give_back(RequestId acquire) {
   const Grant* grant = grants_.find(acquire);
-  if (grant == nullptr || !grant->lent_at || grant->conversion) return false;
+  if (grant == nullptr || !grant->lent_at || grant->conversion || grant->given_up) return false;
   const std::size_t at = *grant->lent_at;
   std::optional<Loan>& loan = loans_[at];
   if (!loan || loan->holder != acquire) return false;

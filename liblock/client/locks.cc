@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "base/mutant.h"
+#include "base/range_rules.h"
 #include "liblock/client/failure.h"
 
 namespace liblock {
@@ -25,15 +26,30 @@ constexpr LockFlags kForAll = base::lock_flag::no_queue | base::lock_flag::value
 
 }  // namespace
 
+const operations::AcquirePart* find_overlap(const AllRequest& request) {
+  for (auto part = request.parts.begin(); part != request.parts.end(); ++part) {
+    const auto overlaps = [&part](const operations::AcquirePart& other) {
+      return part->resource == other.resource && part->lockspace == other.lockspace &&
+             part->range.overlaps(other.range);
+    };
+    if (std::any_of(request.parts.begin(), part, overlaps)) return &*part;
+  }
+  return nullptr;
+}
+
 // ---- Calls ----
 
 base::Result<RequestId, CallError> Locks::acquire(LockRequest request) {
   if (common_.over()) return base::error(CallError::disabled);
   if (common_.config.query_only || request.mode > protocol::Mode::ex ||
       !names_lock(request.lockspace, request.resource) ||
-      !base::legal_request(request.mode, request.flags, request.slots)) {
+      !base::legal_request(request.mode, request.flags, request.slots) ||
+      base::range_refusal(request.range, request.flags, request.slots)) {
     return base::error(CallError::invalid);
   }
+  const bool adopts_orphan = (request.flags & base::lock_flag::adopt_orphan) != 0;
+  if (request.recovers() && (request.slots != 0 || adopts_orphan))
+    return base::error(CallError::invalid);
   if (full(1)) return base::error(CallError::limit);
   const RequestId id = common_.requests.add(AcquireCommand{std::move(request)});
   common_.to_send = true;
@@ -43,15 +59,13 @@ base::Result<RequestId, CallError> Locks::acquire(LockRequest request) {
 base::Result<RequestId, CallError> Locks::acquire(AllRequest request) {
   if (common_.over()) return base::error(CallError::disabled);
   const bool parts = !request.parts.empty() && request.parts.size() <= protocol::kPartsMax;
-  if (common_.config.query_only || !parts || (request.flags & ~kForAll) != 0) {
+  if (common_.config.query_only || !parts || (request.flags & ~kForAll) != 0 ||
+      find_overlap(request) != nullptr) {
     return base::error(CallError::invalid);
   }
   for (const protocol::AcquirePart& part : request.parts) {
-    const auto same = [&part](const protocol::AcquirePart& other) {
-      return part.resource == other.resource && part.lockspace == other.lockspace;
-    };
     if (part.mode > protocol::Mode::ex || !names_lock(part.lockspace, part.resource) ||
-        std::count_if(request.parts.begin(), request.parts.end(), same) > 1) {
+        base::range_refusal(part.range, request.flags)) {
       return base::error(CallError::invalid);
     }
   }
@@ -66,12 +80,12 @@ base::Result<RequestId, CallError> Locks::acquire(AllRequest request) {
 bool Locks::full(std::size_t more) const {
   const std::size_t waiting = common_.requests.acquires() + common_.requests.conversions();
   return waiting + more > kWaitingMax ||
-         grants_.all().size() + common_.requests.acquires() + more > kLocksMax;
+         grants_.size() + common_.requests.acquires() + more > session_.locks_max();
 }
 
 base::Result<RequestId, CallError> Locks::release(RequestId acquire, LockFlags flags,
                                                   const std::optional<ValueBlock>& value) {
-  if (!base::legal_release(flags)) return base::error(CallError::invalid);
+  if (!base::legal_release(flags & ~base::lock_flag::lost)) return base::error(CallError::invalid);
   if (grants_.take_lost(acquire)) return base::error(CallError::lost);
   const bool force = (flags & base::lock_flag::force) != 0;
   ReleaseCommand release{{acquire, Token{}, flags, value}, false, true};
@@ -80,6 +94,7 @@ base::Result<RequestId, CallError> Locks::release(RequestId acquire, LockFlags f
     if (grant->conversion) conversions_.end(*grant, Failure::cancelled);
     release.token = grant->token();
     release.under_right = grant->under_right;
+    if (grant->given_up) release.flags |= base::lock_flag::lost;
     grants_.erase(acquire);
   } else {
     Caller* caller = common_.requests.caller_of(acquire);
@@ -87,6 +102,7 @@ base::Result<RequestId, CallError> Locks::release(RequestId acquire, LockFlags f
       return base::error(CallError::not_held);
     }
     common_.tell(Failed{common_.requests.first_id(acquire), Failure::cancelled, "", {}});
+    release.flags = (flags & ~base::lock_flag::lost) | flags_to_withdraw(acquire);
     take_back(acquire, acquire);
     release.waited = true;
   }
@@ -119,8 +135,10 @@ base::Result<void, CallError> Locks::cancel(RequestId acquire) {
 base::Result<RequestId, CallError> Locks::keep(const operations::KeepLock& request) {
   if (common_.over()) return base::error(CallError::disabled);
   if (!request.has_valid_time()) return base::error(CallError::invalid);
-  if (grants_.find(request.lock) == nullptr) return base::error(CallError::lost);
-  if (common_.requests.keeps() >= kLocksMax) return base::error(CallError::limit);
+  const Grant* grant = grants_.find(request.lock);
+  if (grant == nullptr) return base::error(CallError::lost);
+  if (!grant->range().whole()) return base::error(CallError::invalid);
+  if (common_.requests.keeps() >= kWaitingMax) return base::error(CallError::limit);
   common_.to_send = true;
   return common_.requests.add(KeepCommand{request});
 }
@@ -132,8 +150,13 @@ void Locks::forget(RequestId acquire) {
     return;
   }
   if (const Grant* held = grants_.find(acquire)) {
-    (void)release(acquire, held->conversion ? base::lock_flag::force : 0, {});
+    const LockFlags flags = (held->conversion ? base::lock_flag::force : 0) |
+                            (held->adopted ? base::lock_flag::lost : 0);
+    if (const auto id = release(acquire, flags, {}))
+      common_.requests.find<ReleaseCommand>(*id)->reported = false;
+    return;
   }
+  if (grants_.is_lost(acquire)) return;  // Its release is not reported anyway.
   for (RequestId id : common_.requests.ids()) {
     auto* release = common_.requests.find<ReleaseCommand>(id);
     if (release != nullptr && release->lock == acquire) release->reported = false;
@@ -153,16 +176,20 @@ void Locks::on_outcome(const protocol::Reply& reply, AcquireCommand& command) {
   if (reply.answer == Answer::queued) return common_.requests.on_answered(id);
   if (reply.answer == Answer::granted) {
     const Caller caller = command.caller;
+    const base::Range range = command.range;
+    const bool adopted = command.adopts.has_value();
     common_.requests.resolve(id);
     // Nobody is told of a grant unless its lease is live as we speak: the word may have waited for
     // us longer than the lease was [safety rule 12].
     const bool live = session_.live() || MUTANT("client_grant_without_recheck");
     if (live && caller == Caller::waits) {
-      common_.tell(grants_.add(reply));
+      common_.tell(grants_.add(reply, range));
+      if (adopted) grants_.find(id)->adopted = true;
       return grants_.tell_early_blocks(id);
     }
     if (caller == Caller::released) return;  // What ends it is under way.
-    give_back(reply);
+    give_back(reply,
+              adopted && !MUTANT("client_frees_unseen_adoption") ? base::lock_flag::lost : 0);
     common_.tell(Failed{id, Failure::lost, "", {}});
     return;
   }
@@ -200,7 +227,8 @@ void Locks::finish_all(RequestId first) {
   const bool all = std::all_of(command.outcomes.begin(), command.outcomes.end(), granted);
   if (all && session_.live() && command.caller == Caller::waits) {
     GrantedAll told;
-    for (const auto& outcome : command.outcomes) told.parts.push_back(grants_.add(*outcome));
+    for (std::size_t i = 0; i < command.parts.size(); ++i)
+      told.parts.push_back(grants_.add(*command.outcomes[i], command.parts[i].range));
     common_.tell(std::move(told));
     for (const auto& outcome : command.outcomes) grants_.tell_early_blocks(outcome->request);
     return;
@@ -247,9 +275,16 @@ void Locks::on_outcome(const protocol::Reply& reply, CancelCommand& command) {
 
 // ---- Grants ----
 
-void Locks::give_back(const protocol::Reply& granted) {
-  common_.requests.add(ReleaseCommand{{granted.request, granted.token, 0, {}}, false, false});
+void Locks::give_back(const protocol::Reply& granted, LockFlags flags) {
+  common_.requests.add(ReleaseCommand{{granted.request, granted.token, flags, {}}, false, false});
   common_.to_send = true;
+}
+
+// The program has not repaired anything under an adoption that it has not seen [safety rule 105].
+LockFlags Locks::flags_to_withdraw(RequestId waiting) {
+  const auto* acquire = common_.requests.find<AcquireCommand>(waiting);
+  return base::lock_flag::force |
+         (acquire != nullptr && acquire->adopts ? base::lock_flag::lost : 0);
 }
 
 // Nobody wants it any more. It is released by force, whether it waits or is granted by then, and
@@ -264,7 +299,7 @@ void Locks::take_back(RequestId waiting, std::optional<RequestId> but) {
   for (std::size_t i = 0; i < parts; ++i) {
     const RequestId part = base::part_of(first, i);
     if (part == but) continue;
-    common_.requests.add(ReleaseCommand{{part, {}, base::lock_flag::force, {}}, true, false});
+    common_.requests.add(ReleaseCommand{{part, {}, flags_to_withdraw(first), {}}, true, false});
   }
 }
 
@@ -296,15 +331,19 @@ void Locks::lose(const std::vector<RequestId>& acquires) {
     common_.tell(GrantLost{request, grants_.find(request)->token()});
     grants_.note_lost(request);
   }
+  std::vector<LostLock> lost;
+  lost.reserve(acquires.size());
   for (const RequestId request : acquires) {
     Grant& grant = *grants_.find(request);
     const bool writes = grant.mode() == base::LockMode::ex || grant.mode() == base::LockMode::pw;
     const LockFlags flags = (grant.conversion ? base::lock_flag::force : 0) |
-                            (writes ? base::lock_flag::invalidate_value : 0);
+                            (writes ? base::lock_flag::invalidate_value : 0) |
+                            (MUTANT("client_release_hides_loss") ? 0 : base::lock_flag::lost);
     if (grant.conversion) conversions_.end(grant, Failure::lost);
-    common_.requests.add(ReleaseCommand{{request, grant.token(), flags, {}}, false, false});
+    lost.push_back({request, grant.token(), flags, grant.adopted});
     grants_.erase(request);
   }
+  common_.requests.add_lost(std::move(lost));
 }
 
 void Locks::on_session_lost() {

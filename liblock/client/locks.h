@@ -18,6 +18,9 @@ namespace liblock {
 using LockRequest = operations::Acquire;  // The flags are base::lock_flag::for_request.
 using AllRequest = operations::AcquireAll;
 
+// Returns a part that overlaps another one on the same resource, or null.
+const operations::AcquirePart* find_overlap(const AllRequest& request);
+
 class Locks {
  public:
   Locks(Common& common, Session& session, Grants& grants, Conversions& conversions)
@@ -42,7 +45,7 @@ class Locks {
   bool full(std::size_t more) const;
 
   // Releases a lock whose grant was never reported to the program.
-  void give_back(const protocol::Reply& granted);
+  void give_back(const protocol::Reply& granted, LockFlags flags = 0);
 
   // Fails a waiting request.
   void fail(RequestId waiting, Failure failure, const std::string& advice);
@@ -50,7 +53,7 @@ class Locks {
   // Marks all locks as lost, because the lease has expired.
   void lose_grants();
 
-  // These locks have reached their deadline.
+  // These locks have reached their deadline. The list is sorted.
   void lose(const std::vector<RequestId>& acquires);
 
   // Waiting requests are repeated in the next session, unless they were abandoned.
@@ -59,6 +62,7 @@ class Locks {
  private:
   void finish_all(RequestId first);
   void end_wait(RequestId acquire);
+  LockFlags flags_to_withdraw(RequestId waiting);
   void take_back(RequestId waiting, std::optional<RequestId> but = std::nullopt);
 
   Common& common_;

@@ -49,6 +49,16 @@ base::Result<RequestId, CallError> Lockspaces::set_permissions(std::string_view 
                  PermissionsCommand{{permissions, std::string(lockspace)}});
 }
 
+base::Result<RequestId, CallError> Lockspaces::recover(const operations::Recover& step) {
+  const bool valid = is_lockspace(step.lockspace) && step.step <= operations::Recover::Step::finish;
+  return operate(valid, RecoverCommand{step});
+}
+
+base::Result<RequestId, CallError> Lockspaces::confirm_fencing(
+    const operations::ConfirmFencing& machine) {
+  return operate(machine.agent.size() <= base::kAgentNameBytesMax, ConfirmFencingCommand{machine});
+}
+
 void Lockspaces::finish(const protocol::Reply& reply, bool reported) {
   common_.done(
       reply.request, reported,

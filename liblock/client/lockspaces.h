@@ -1,5 +1,5 @@
-// Joins and leaves lockspaces, reports their members, and drops orphans. A new session repeats the
-// joins.
+// Joins and leaves lockspaces, reports their members, drops orphans and recovers failures. A new
+// session repeats the joins.
 #pragma once
 
 #include <cstdint>
@@ -26,7 +26,15 @@ class Lockspaces {
   base::Result<RequestId, CallError> revoke(const operations::Revoke& grant) {
     return operate(true, RevokeCommand{grant});
   }
+  base::Result<RequestId, CallError> recover(const operations::Recover& step);
+  base::Result<RequestId, CallError> confirm_fencing(const operations::ConfirmFencing& machine);
 
+  void on_outcome(const protocol::Reply& reply, RecoverCommand& command) {
+    finish(reply, command.reported);
+  }
+  void on_outcome(const protocol::Reply& reply, ConfirmFencingCommand& command) {
+    finish(reply, command.reported);
+  }
   void on_outcome(const protocol::Reply& reply, RevokeCommand& command) {
     finish(reply, command.reported);
   }

@@ -52,6 +52,15 @@ bool can_be_asked(const protocol::AdminCall& call) {
 bool can_be_asked(const protocol::LeasesQuery& leases) {
   return leases.sessions.size() <= protocol::kShowLocksMax;
 }
+bool can_be_asked(const protocol::SetRetention& change) {
+  return protocol::within(change.lockspace.name, protocol::kLockspaceBytesMax);
+}
+bool can_be_asked(const protocol::RetentionQuery& query) {
+  return fits(query.lockspace, protocol::kLockspaceBytesMax);
+}
+bool can_be_asked(const protocol::RangesQuery& query) {
+  return query.locks.size() <= protocol::kShowLocksMax;
+}
 bool can_be_asked(const protocol::Watch& watch) {
   return fits(watch.lockspace, protocol::kLockspaceBytesMax) &&
          fits(watch.resource, protocol::kResourceBytesMax);
@@ -82,6 +91,12 @@ const base::Feature* feature_of(const protocol::Request& question) {
     return &base::feature::session_leases;
   if (std::holds_alternative<protocol::AgesQuery>(question)) return &base::feature::lock_monitoring;
   if (std::holds_alternative<protocol::CorosyncCall>(question)) return &base::feature::vote_quorum;
+  if (std::holds_alternative<protocol::SetRetention>(question) ||
+      std::holds_alternative<protocol::RetentionQuery>(question) ||
+      std::holds_alternative<protocol::RetainedLocksQuery>(question)) {
+    return &base::feature::retention;
+  }
+  if (std::holds_alternative<protocol::RangesQuery>(question)) return &base::feature::ranges;
   return nullptr;
 }
 
@@ -133,6 +148,10 @@ void Questions::send_all() {
     if (std::exchange(question.sent, true)) continue;
     if (auto* show = std::get_if<protocol::Show>(&question.what)) {
       show->detailed = connection_.knows(base::feature::access_rules);
+    }
+    if (!connection_.knows(base::feature::ranges)) {
+      if (auto* list = std::get_if<protocol::List>(&question.what)) list->detailed = false;
+      if (auto* watch = std::get_if<protocol::Watch>(&question.what)) watch->detailed = false;
     }
     const base::Feature* needed = feature_of(question.what);
     if (needed == nullptr || connection_.knows(*needed)) {

@@ -1,5 +1,6 @@
 #include "liblock/client/requests.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/check.h"
@@ -26,6 +27,11 @@ bool is_any(const Command& command) {
   return (std::holds_alternative<Kinds>(command) || ...);
 }
 
+bool is_flagged_lost(const Command& command) {
+  const auto* release = std::get_if<ReleaseCommand>(&command);
+  return release != nullptr && (release->flags & base::lock_flag::lost) != 0;
+}
+
 RequestId after(RequestId id, std::uint64_t count) {
   return RequestId{base::value(id) + count};
 }
@@ -36,8 +42,29 @@ RequestId Requests::add(Command command) {
   const RequestId id = after(last_, 1);
   last_ = after(last_, ids_of(command));
   if (const auto target = target_of(command)) cancelling_.insert(*target);
+  if (is_flagged_lost(command)) ++flagged_lost_;
   insert(id, Entry{std::move(command)});
   return id;
+}
+
+void Requests::add_lost(std::vector<LostLock> locks) {
+  const RequestId first = after(last_, 1);
+  last_ = after(last_, locks.size());
+  for (const LostLock& lock : locks)
+    flagged_lost_ += (lock.flags & base::lock_flag::lost) != 0 ? 1 : 0;
+  lost_releases_.add(first, std::move(locks));
+}
+
+void Requests::note_unreported(RequestId lock) {
+  LostLock* found = lost_releases_.find(lock);
+  if (found == nullptr || found->adopted || (found->flags & base::lock_flag::lost) == 0) return;
+  found->flags &= ~base::lock_flag::lost;
+  --flagged_lost_;
+}
+
+void Requests::drop_lost() {
+  lost_releases_.clear();
+  flagged_lost_ = 0;
 }
 
 void Requests::add_again(RequestId id, Command command) {
@@ -61,8 +88,8 @@ std::size_t* Requests::counter_of(const Command& command) {
   if (is_any<ConvertCommand>(command)) return &conversions_;
   if (is_any<BarrierArriveCommand>(command)) return &arrivals_;
   if (is_any<BarrierCommand>(command)) return &barrier_operations_;
-  if (is_any<DropOrphansCommand, JoinCommand, LeaveCommand, PermissionsCommand, RevokeCommand>(
-          command))
+  if (is_any<DropOrphansCommand, JoinCommand, LeaveCommand, PermissionsCommand, RevokeCommand,
+             RecoverCommand, ConfirmFencingCommand>(command))
     return &others_;
   if (is_any<KeepCommand>(command)) return &keeps_;
   return nullptr;
@@ -133,6 +160,7 @@ void Requests::resolve(RequestId id) {
   if (entry.sent && !entry.answered()) in_flight_ -= entry.ids;
   count(entry, false);
   if (const auto target = target_of(entry.command)) cancelling_.erase(*target);
+  if (is_flagged_lost(entry.command)) --flagged_lost_;
   unsent_.erase(found->first);
   unsent_again_.erase(found->first);
   unanswered_.erase(found->first);
@@ -161,6 +189,10 @@ bool Requests::in_window(RequestId id, std::uint64_t ids) const {
 }
 
 std::optional<Requests::Outgoing> Requests::send_next() {
+  if (!lost_releases_.empty()) {
+    const RequestId next = lost_releases_.next_id();
+    if (unsent_.empty() || next < *unsent_.begin()) insert(next, Entry{lost_releases_.take_next()});
+  }
   if (unsent_.empty()) return std::nullopt;
   RequestId id = *unsent_.begin();
   if (!unsent_again_.empty() && in_window(*unsent_again_.begin(), 1)) id = *unsent_again_.begin();
@@ -176,7 +208,9 @@ std::optional<Requests::Outgoing> Requests::send_next() {
 }
 
 RequestId Requests::acknowledged() const {
-  return unanswered_.empty() ? last_ : RequestId{base::value(*unanswered_.begin()) - 1};
+  RequestId open = unanswered_.empty() ? after(last_, 1) : *unanswered_.begin();
+  if (!lost_releases_.empty()) open = std::min(open, lost_releases_.next_id());
+  return RequestId{base::value(open) - 1};
 }
 
 std::vector<RequestId> Requests::ids() const {

@@ -12,6 +12,7 @@
 
 #include "base/ids.h"
 #include "liblock/client/commands.h"
+#include "liblock/client/lost_releases.h"
 #include "liblock/protocol/messages.h"
 
 namespace liblock {
@@ -23,6 +24,17 @@ class Requests {
 
   // Under the next id, or the next ids: what is returned is the first.
   RequestId add(Command command);
+
+  // Gives the next ids to the releases of these sorted locks, so that later requests follow them.
+  // find() and ids() know such a release only once it is about to be sent.
+  void add_lost(std::vector<LostLock> locks);
+  const LostReleases& lost_releases() const { return lost_releases_; }
+
+  // See ClientMachine::note_unreported().
+  void note_unreported(RequestId lock);
+
+  // Whether a release with lock_flag::lost has no answer yet.
+  bool releases_lost_lock() const { return flagged_lost_ > 0; }
 
   // A command of the session before, to be sent in this one under the id that it had there, and
   // before others wherever the limits of the protocol allow it.
@@ -61,6 +73,9 @@ class Requests {
   // Nothing is on its way any more: all is to be sent again, under the same ids.
   void on_disconnected();
 
+  // Drops the releases of add_lost(). The caller has resolved all other releases.
+  void drop_lost();
+
   // The daemon knows nothing of us: only acquires and joins are left, and what it has not seen of
   // barriers, to be sent under the same ids. The caller has resolved the others.
   void on_new_session();
@@ -77,7 +92,8 @@ class Requests {
   // All up to this id are answered and will not be sent again, but for queued ones.
   RequestId acknowledged() const;
 
-  bool empty() const { return entries_.empty(); }
+  bool empty() const { return entries_.empty() && lost_releases_.empty(); }
+  bool all_sent() const { return unsent_.empty() && lost_releases_.empty(); }
 
   // The last id that was given.
   RequestId last() const { return last_; }
@@ -119,6 +135,8 @@ class Requests {
 
   RequestId last_{};
   Entries entries_;
+  LostReleases lost_releases_;
+  std::size_t flagged_lost_ = 0;  // Releases with lock_flag::lost, in both of the above.
   std::set<RequestId> unsent_;
   std::set<RequestId> unsent_again_;  // Of those, what goes first.
   std::set<RequestId> unanswered_;    // In this session.

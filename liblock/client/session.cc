@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <utility>
 
 #include "base/mutant.h"
 
@@ -13,6 +14,10 @@ constexpr Duration kKeepaliveMin = std::chrono::milliseconds(10);
 
 // A node that has just rejoined its ring has new time to give at any moment.
 constexpr Duration kKeepaliveNearDeadline = std::chrono::milliseconds(50);
+
+// After a narrow escape, these prove to the daemon that the client has read its new deadline in
+// time [safety rule 102].
+constexpr int kKeepalivesAfterEscape = 2;
 
 }  // namespace
 
@@ -51,6 +56,11 @@ void Session::on(const protocol::Welcome& welcome) {
     id_ = welcome.session;
     secret_ = welcome.secret;
     generation_ = welcome.generation;
+    locks_max_ =
+        connection_.knows(base::feature::large_sessions) ? kLocksMax : kLocksAtOldDaemonMax;
+    // Capabilities without an earlier report means that nothing is lost.
+    if (!unreported_loss_) unreported_loss_ = unreleased_loss_;
+    send_loss_report(false);
     if (state.pid != 0 && connection_.knows(base::feature::process_ids))
       connection_.send(protocol::ProcessId{state.pid});
     if (connection_.knows(base::feature::client_margin)) {
@@ -90,10 +100,16 @@ void Session::report_loss(const std::vector<RequestId>& locks) {
   common_.to_send = true;
 }
 
-void Session::send_loss_report() {
-  if (unreported_loss_ && connection_.knows(base::feature::lock_monitoring))
-    connection_.send(*unreported_loss_);
-  unreported_loss_.reset();
+void Session::send_loss_report(bool all_released) {
+  const bool is_understood = connection_.knows(base::feature::lock_monitoring);
+  if (unreported_loss_) {
+    if (is_understood) connection_.send(*unreported_loss_);
+    unreleased_loss_ = std::exchange(unreported_loss_, std::nullopt);
+  }
+  if (unreleased_loss_ && all_released) {
+    if (is_understood) connection_.send(protocol::LocksLost{});
+    unreleased_loss_.reset();
+  }
 }
 
 void Session::on(const protocol::State& state) {
@@ -116,6 +132,8 @@ bool Session::take_note(const protocol::LeaseNote& note) {
   Duration interval = lease_ / 4;
   const Duration left = deadline_.left(now);
   if (left > Duration::zero() && left <= lease_ / 2 && !MUTANT("client_renews_late"))
+    quick_keepalives_ = kKeepalivesAfterEscape + 1;
+  if (quick_keepalives_ > 0 && left > Duration::zero())
     interval = std::min(interval, kKeepaliveNearDeadline);
   keepalive_at_ = note.echo.boot + std::max(interval, kKeepaliveMin);
   return true;
@@ -155,6 +173,8 @@ void Session::end() {
   deadline_ = {};
   margin_wait_.reset();
   unreported_loss_.reset();
+  unreleased_loss_.reset();
+  quick_keepalives_ = 0;
   extension_ = Duration::zero();
 }
 
@@ -167,6 +187,7 @@ void Session::keep_alive() {
   connection_.send(
       protocol::Keepalive{silent ? RequestId{} : common_.requests.acknowledged(), common_.now});
   state.acknowledged = true;
+  if (quick_keepalives_ > 0) --quick_keepalives_;
   state.keepalive = common_.now;
 }
 

@@ -35,9 +35,14 @@ class Session {
   // The lease that the daemon has granted, or zero if the program has not asked for one.
   Duration granted_lease() const { return granted_lease_; }
 
-  // Tells the daemon that these locks are lost, now or after the next reconnect.
+  // The number of locks that the last daemon allows a session at most.
+  std::size_t locks_max() const { return locks_max_; }
+
+  // Tells the daemon that these locks are lost, now and after each reconnect. The daemon then does
+  // not take the end of the connection for a harmless exit, until an empty report says that all of
+  // them are released [safety rule 102].
   void report_loss(const std::vector<RequestId>& locks);
-  void send_loss_report();
+  void send_loss_report(bool all_released);
 
   // Applies a lease that starts at the stamp. If the note is invalid, it abandons the connection
   // and returns false.
@@ -84,6 +89,9 @@ class Session {
   Duration granted_lease_{0};
   Duration extension_{0};  // By how much the granted lease exceeds the node's.
   std::optional<protocol::LocksLost> unreported_loss_;
+  std::optional<protocol::LocksLost> unreleased_loss_;  // The last report, until it is withdrawn.
+  std::size_t locks_max_ = kLocksMax;
+  int quick_keepalives_ = 0;  // So many more are sent at the short interval.
   Duration keepalive_at_{0};  // On the boot clock.
   Deadline deadline_;
   Duration margin_{0};  // The longest that any daemon has stated.

@@ -8,7 +8,7 @@ namespace liblock {
 
 void UnconfirmedLocks::on_disconnected() {
   if (MUTANT("client_takes_rights_along")) return;
-  for (const auto& [acquire, grant] : grants_.all()) {
+  for (const auto& [acquire, grant] : grants_.cached()) {
     if (!grant.under_right) continue;
     const bool ends_now = MUTANT("cached_lock_released_at_disconnect");
     deadlines_.try_emplace(acquire, ends_now ? Deadline() : session_.deadline());
@@ -43,7 +43,7 @@ Duration UnconfirmedLocks::left(Instant now, RequestId acquire) const {
 Duration UnconfirmedLocks::least_left(Instant now) const {
   Duration least = Duration::max();
   for (const auto& [acquire, deadline] : deadlines_) {
-    if (grants_.all().contains(acquire)) least = std::min(least, deadline.left(now));
+    if (grants_.cached().contains(acquire)) least = std::min(least, deadline.left(now));
   }
   return least;
 }
@@ -51,7 +51,7 @@ Duration UnconfirmedLocks::least_left(Instant now) const {
 std::vector<RequestId> UnconfirmedLocks::take_expired(Instant now) {
   std::vector<RequestId> expired;
   for (auto at = deadlines_.begin(); at != deadlines_.end();) {
-    const bool held = grants_.all().contains(at->first);
+    const bool held = grants_.cached().contains(at->first);
     const bool live = at->second.live(now);
     if (held && !live) expired.push_back(at->first);
     at = held && live ? std::next(at) : deadlines_.erase(at);

@@ -322,24 +322,39 @@ void Handle::receive() {
 
 // ---- The end ----
 
-void Handle::give_back() {
-  Guard guard(mutex_);
+void Handle::release_by_force(const Lock& lock) {
   const auto gone = [](lock_client*, int, const lock_grant*, void* arg) {
     auto& self = *static_cast<Handle*>(arg);
     const Guard counted(self.mutex_);
-    --self.giving_back_;
-    self.changed_.notify_all();
+    if (--self.giving_back_ % (kBatch / 2) == 0) self.changed_.notify_all();
   };
-  for (auto& [lkid, lock] : locks_) {
-    if ((lock.flags & LKF_PERSISTENT) != 0 && lock.state != State::waiting) continue;
-    lock.unlocking = true;
-    if (lock_release_with_async(client_, &lock.grant, LKF_FORCEUNLOCK | LKF_IVVALBLK, nullptr, gone,
-                                this) == 0) {
-      ++giving_back_;
-    }
+  if (lock_release_with_async(client_, &lock.grant, LKF_FORCEUNLOCK | LKF_IVVALBLK, nullptr, gone,
+                              this) == 0) {
+    ++giving_back_;
   }
+}
+
+// This frees the mutex, which the serving thread needs to renew the lease. `left` is 0 or half a
+// batch. Returns false if the daemon does not answer.
+bool Handle::await_releases(Guard& guard, int left) {
   asked();
-  changed_.wait_for(guard, kPatience, [this] { return giving_back_ == 0; });
+  return changed_.wait_for(guard, kPatience, [&] { return giving_back_ <= left || closed_; });
+}
+
+void Handle::give_back() {
+  Guard guard(mutex_);
+  bool answers = true;
+  for (auto at = locks_.begin(); at != locks_.end() && !closed_;) {
+    const std::uint32_t lkid = at->first;
+    Lock& lock = at->second;
+    if ((lock.flags & LKF_PERSISTENT) == 0 || lock.state == State::waiting) {
+      lock.unlocking = true;
+      release_by_force(lock);
+    }
+    if (answers && giving_back_ >= kBatch) answers = await_releases(guard, kBatch / 2);
+    at = locks_.upper_bound(lkid);
+  }
+  if (answers && !closed_) await_releases(guard, 0);
 }
 
 int Handle::purge(int node, int pid) {
@@ -356,16 +371,18 @@ int Handle::purge(int node, int pid) {
     return error == 0 ? 0 : errno_of(error);
   }
   if (pid != getpid()) return purge_orphans(client_, name_.c_str(), status.node, of_process);
-  const Guard guard(mutex_);
-  for (const auto& [lkid, lock] : locks_) {
-    lock_release_with_async(client_, &lock.grant, LKF_FORCEUNLOCK | LKF_IVVALBLK, nullptr, nullptr,
-                            nullptr);
+  Guard guard(mutex_);
+  const std::map<std::uint32_t, Lock> purged = std::exchange(locks_, {});
+  lkids_.clear();
+  bool answers = true;
+  for (const auto& [lkid, lock] : purged) {
+    if (closed_) return ENOTCONN;
+    release_by_force(lock);
     for (Waiter* waiter : lock.waiters) *waiter = {true, EUNLOCK};
+    if (answers && giving_back_ >= kBatch) answers = await_releases(guard, kBatch / 2);
   }
   changed_.notify_all();
-  locks_.clear();
-  lkids_.clear();
-  asked();
+  if (!closed_) asked();
   return 0;
 }
 

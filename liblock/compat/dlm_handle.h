@@ -92,6 +92,9 @@ class Handle : public std::enable_shared_from_this<Handle> {
  private:
   using Guard = std::unique_lock<std::mutex>;
 
+  // Work on all locks of a handle keeps at most this many requests outstanding.
+  static constexpr int kBatch = 1024;
+
   enum class State {
     waiting,
     granted,
@@ -146,6 +149,7 @@ class Handle : public std::enable_shared_from_this<Handle> {
   void serve();
   void serve_here();
   static void on_requested(lock_client*, const lock_outcome* outcome, void* arg);
+  static void on_restored(lock_client*, const lock_outcome* outcome, void* arg);
   static void on_converted(lock_client*, const lock_outcome* outcome, void* arg);
   static void on_released(lock_client*, int error, const lock_grant*, void* arg);
   static void on_notified(lock_client*, const lock_grant* grant, lock_mode mode, void* arg);
@@ -164,6 +168,10 @@ class Handle : public std::enable_shared_from_this<Handle> {
   int ask_conversion(std::uint32_t lkid, Lock& lock);
   int cancel(Lock& lock, Waiter* waiter);
   void restore(std::uint32_t lkid, Lock& lock);
+  void restore_some();
+  void request_null_lock(std::uint32_t lkid, Lock& lock);
+  void release_by_force(const Lock& lock);
+  bool await_releases(Guard& guard, int left);
   void complete(std::uint32_t lkid, Lock& lock, int status, const lock_outcome* outcome);
   void end(std::uint32_t lkid);
   void asked();
@@ -187,6 +195,8 @@ class Handle : public std::enable_shared_from_this<Handle> {
   std::uint32_t last_lkid_ = 0;
   std::map<std::uint32_t, Lock> locks_;
   std::map<std::uint64_t, std::uint32_t> lkids_;  // By the id of the grant.
+  std::deque<std::uint32_t> to_restore_;  // Lost locks that have not been requested again yet.
+  int restoring_ = 0;                     // Such requests that were not answered yet.
   std::deque<Due> due_;
   std::optional<std::thread> receiver_;
 };

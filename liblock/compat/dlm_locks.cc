@@ -37,6 +37,12 @@ void Handle::serve_here() {
 void Handle::on_requested(lock_client*, const lock_outcome* outcome, void* arg) {
   served->requested(as_lkid(arg), *outcome);
 }
+void Handle::on_restored(lock_client*, const lock_outcome* outcome, void* arg) {
+  served->requested(as_lkid(arg), *outcome);
+  const Guard guard(served->mutex_);
+  --served->restoring_;
+  served->restore_some();
+}
 void Handle::on_converted(lock_client*, const lock_outcome* outcome, void* arg) {
   served->converted(as_lkid(arg), *outcome);
 }
@@ -242,6 +248,8 @@ int Handle::unlock(std::uint32_t lkid, std::uint32_t flags, dlm_lksb* lksb, void
   if (error == LOCK_ERROR_LOST || error == LOCK_ERROR_NOT_HELD) {
     // It is gone, which is what was wanted.
     lock->lksb = told;
+    if (astarg != nullptr) lock->astarg = astarg;
+    if (waiter != nullptr) lock->ast = nullptr;
     lock->unlocking = true;
     if (waiter != nullptr) lock->waiters.push_back(waiter);
     complete(lkid, *lock, EUNLOCK, nullptr);
@@ -383,6 +391,21 @@ void Handle::restore(std::uint32_t lkid, Lock& lock) {
   lock.mode = LKM_NLMODE;
   lock.state = State::restoring;
   lock.grant = {};
+  to_restore_.push_back(lkid);
+  restore_some();
+}
+
+// A handle can lose many more locks than a client may wait for.
+void Handle::restore_some() {
+  while (!closed_ && restoring_ < kBatch && !to_restore_.empty()) {
+    const std::uint32_t lkid = to_restore_.front();
+    to_restore_.pop_front();
+    Lock* lock = find(lkid);
+    if (lock != nullptr && lock->grant.id == 0 && !lock->unlocking) request_null_lock(lkid, *lock);
+  }
+}
+
+void Handle::request_null_lock(std::uint32_t lkid, Lock& lock) {
   lock_request wanted{};
   wanted.size = sizeof wanted;
   wanted.lockspace = name_.c_str();
@@ -391,10 +414,11 @@ void Handle::restore(std::uint32_t lkid, Lock& lock) {
   wanted.mode = LOCK_MODE_NL;
   wanted.flags = LOCK_FLAG_EXPEDITE | (lock.flags & (LKF_VALBLK | LKF_PERSISTENT));
   wanted.owner = LOCK_OWNER_NONE;
-  const int error = lock_acquire_with_async(client_, &wanted, &Handle::on_requested,
+  const int error = lock_acquire_with_async(client_, &wanted, &Handle::on_restored,
                                             as_argument(lkid), &lock.grant.id);
   if (error == 0) {
     lkids_[lock.grant.id] = lkid;
+    ++restoring_;
     return;
   }
   if (lock.conversion) complete(lkid, lock, errno_of(error), nullptr);

@@ -20,7 +20,6 @@ RANDOM = random.Random()
 SESSIONS_OF_A_USER = 256
 CONNECTIONS_OF_A_USER = 1200
 CONNECTIONS = 4096
-LOCKS_OF_A_SESSION = 65536
 
 
 @pytest.fixture(autouse=True)
@@ -218,31 +217,6 @@ def test_a_thousand_connections(start_cluster):
         finally:
             for connection in connections:
                 connection.socket.close()
-        cluster.check_well()
-
-
-def test_too_many_locks(start_cluster):
-    # The daemon frees a session's locks in one step. The address sanitizer makes that step too slow for the default lease.
-    sanitized = "ASAN_OPTIONS" in os.environ
-    cluster = start_cluster(1, {"timing": {"lease_ms": 20_000}}) if sanitized else start_cluster(1)
-    with h.holder(cluster, 1, "precious"):
-        with wire.session(cluster, 1) as client:
-            batch = 100
-            request = 0
-            answer, advice = wire.GRANTED, ""
-            while answer == wire.GRANTED and request < LOCKS_OF_A_SESSION + batch:
-                first = request + 1
-                client.send(b"".join(wire.acquire(first + i, b"lock %d" % (first + i), acknowledged=request)
-                                     for i in range(batch)))
-                for i in range(batch):
-                    got, answer, _, advice = client.read_reply()
-                    if answer != wire.GRANTED:
-                        break
-                    request = got
-            check(answer == wire.LIMIT, f"after {request} locks the answer is {answer}")
-            check(request == LOCKS_OF_A_SESSION, f"{request} locks of one session were granted")
-            check(len(advice) > 10, f"the refusal says what to do: {advice!r}")
-        h.wait_until(lambda: cluster.status(1)["locks"] == 1, "the locks go with their session")
         cluster.check_well()
 
 

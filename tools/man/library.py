@@ -145,11 +145,21 @@ PAGES = {
     "request": {
         "lock_acquire_with lock_acquire_with_async": "acquire a lock with options",
         "lock_acquire_all lock_acquire_all_async": "acquire several locks atomically",
-        "lock_convert lock_convert_async": "change the mode of a lock",
+        "lock_convert lock_convert_async": "change the mode or range of a lock",
         "lock_release_with lock_release_with_async": "release a lock and write its value block",
         "lock_keep lock_keep_async": "keep a lock for a minimum time",
         "lock_drop_orphans lock_drop_orphans_async lock_drop_orphans_in": "release orphaned locks",
         "lock_deadlock lock_deadlock_text": "report the cycle of a deadlock",
+    },
+    "range": {
+        "lock_held_range": "lock a part of a resource",
+    },
+    "recovery": {
+        "lock_repair_begin lock_repair_failure lock_repair_lock lock_repair_valid_for_ns lock_repair_commit lock_repair_close":
+            "repair the data of a failed holder",
+        "lock_failures lock_await_failure lock_retained_locks lock_retention": "list failures and their locks",
+        "lock_confirm_failure lock_fencing_ticket lock_confirm_fencing": "confirm that a failed holder is harmless",
+        "lock_adopt lock_declare_recovered": "adopt or free retained locks",
     },
     "lockspace": {
         "lock_join_lockspace lock_join_lockspace_async lock_leave_lockspace lock_leave_lockspace_async lock_on_lockspace":
@@ -172,11 +182,11 @@ PAGES = {
         "lock_evs_multicast lock_evs_multicast_joined lock_evs_flush": "send messages to groups of processes",
     },
     "fence": {
-        "lock_fence_enter lock_fence_leave lock_fence_create lock_fence_open lock_fence_close lock_fence_seen lock_fence_advice":
-            "reject stale fencing tokens",
+        "lock_fence_enter lock_fence_leave lock_fence_create lock_fence_open lock_fence_close lock_fence_seen lock_fence_advice "
+        "lock_fence_enter_range lock_fence_seen_range": "reject stale fencing tokens",
     },
     "query": {
-        "lock_list lock_show lock_last_call": "list holders and waiters",
+        "lock_list lock_show lock_show_ranges lock_last_call": "list holders and waiters",
         "lock_status lock_members": "get the status of the daemon and the cluster",
         "lock_ring_status lock_ring_log lock_why": "get the status and history of the ring",
         "lock_past_deadlock": "get recent deadlocks",
@@ -204,13 +214,16 @@ PAGES = {
 TITLES = {
     "lock": "cluster locks from C",
     "request": "advanced lock requests",
+    "recovery": "recovery of retained locks",
     "lockspace": "lockspaces and their members",
     "barrier": "barriers for programs on several machines",
     "evs": "totally ordered group messaging",
     "query": "queries about locks and the cluster",
     "ticket": "cluster locks for language bindings",
 }
-CXX = {"lock": "lock", "request": "lock", "barrier": "barrier", "evs": "evs", "fence": "fence"}  # Headers for C++.
+# Headers for C++.
+CXX = {"lock": "lock", "request": "lock", "range": "lock", "recovery": "recovery", "barrier": "barrier", "evs": "evs",
+       "fence": "fence"}
 NAME = re.compile(r"\b(?:lock|LOCK)_\w+")
 
 

@@ -33,16 +33,20 @@ struct options {
   std::chrono::milliseconds lease{0};           // See lock_options.lease_ms.
 };
 
-// The name of a lock, and its lockspace.
+// The name of a lock, its lockspace and an optional range.
 struct resource {
   resource(std::string_view resource_name) : name(resource_name) {}
   resource(const char* resource_name) : name(resource_name) {}
   resource(const std::string& resource_name) : name(resource_name) {}
   resource(std::string_view in_lockspace, std::string_view resource_name)
       : lockspace(in_lockspace), name(resource_name) {}
+  resource(std::string_view resource_name, byte_range part) : name(resource_name), range(part) {}
+  resource(std::string_view in_lockspace, std::string_view resource_name, byte_range part)
+      : lockspace(in_lockspace), name(resource_name), range(part) {}
 
   std::string lockspace = "default";
   std::string name;
+  std::optional<byte_range> range;
 };
 
 namespace detail {
@@ -123,7 +127,7 @@ class client {
     for (;;) {
       lock_outcome outcome{};
       const int error = take(what, how, on, -1, word.get(), outcome);
-      if (error == 0) return held(client_, listeners_, outcome, on.notify);
+      if (error == 0) return held(on, client_, listeners_, outcome);
       if (error == LOCK_ERROR_CANCELLED && word.stopped()) return std::nullopt;
       // LOST means that the lease expired before this thread saw the grant, so ask again.
       if (error != LOCK_ERROR_LOST) check_taken(error, outcome, what);
@@ -142,7 +146,7 @@ class client {
     const int error = take(what, how, on, detail::milliseconds(timeout), nullptr, outcome);
     if (not_taken(error)) return std::nullopt;
     check_taken(error, outcome, what);
-    return held(client_, listeners_, outcome, on.notify);
+    return held(on, client_, listeners_, outcome);
   }
 
   // Acquires all locks atomically, so such calls cannot deadlock with each other. It waits
@@ -190,6 +194,8 @@ class client {
   lock_client* native_handle() const { return client_; }
 
  private:
+  friend class recovery;
+
   static bool not_taken(int error) {
     return error == LOCK_ERROR_BUSY || error == LOCK_ERROR_TIMEOUT || error == LOCK_ERROR_LOST;
   }
@@ -205,10 +211,9 @@ class client {
     request.owner = on.owner;
     request.patience_ms = static_cast<unsigned>(detail::milliseconds(on.patience));
     request.slots = on.slots;
-    if (on.notify) {
-      request.notify = detail::listeners::on_blocked;
-      request.notify_arg = listeners_.get();
-    }
+    if (on.range) request.range = &*on.range;
+    if (what.range) request.range = &*what.range;
+    if (on.notify || on.notify_range) listeners_->listen_to(request);
     return request;
   }
 
@@ -234,7 +239,7 @@ class client {
         lock_acquire_all(client_, requests.data(), requests.size(), timeout_ms, outcomes.data());
     for (const lock_outcome& outcome : outcomes) {
       if (error == 0) {
-        taken.emplace_back(client_, listeners_, outcome, on.notify);
+        taken.emplace_back(on, client_, listeners_, outcome);
       } else {
         listeners_->remove(outcome.grant.id);
       }

@@ -41,6 +41,12 @@ using value_block = std::array<unsigned char, LOCK_VALUE_SIZE>;
 // Reports that the lock is blocking a request for the given mode. It runs in dispatch().
 using notify_function = std::function<void(mode)>;
 
+// It includes `start` and excludes `end`. See liblock/range.h.
+using byte_range = lock_range;
+
+// Works like notify_function, and also receives the wanted range.
+using range_notify_function = std::function<void(mode, byte_range)>;
+
 // The options of a request or conversion. See lock_request and lock_conversion.
 struct terms {
   unsigned flags = 0;
@@ -49,6 +55,10 @@ struct terms {
   notify_function notify;
   std::optional<value_block> value;  // The value that a conversion writes.
   unsigned slots = 0;                // For requests: the number of permits of a semaphore.
+
+  // The new range in a conversion. In a request, it applies to each resource that has no range.
+  std::optional<byte_range> range{};
+  range_notify_function notify_range{};  // If set, it is called instead of `notify`.
 };
 
 namespace detail {
@@ -57,13 +67,22 @@ inline int milliseconds(std::chrono::milliseconds time) {
   return static_cast<int>(std::clamp<std::chrono::milliseconds::rep>(time.count(), 0, INT_MAX));
 }
 
+inline range_notify_function ignoring_range(notify_function notify) {
+  if (!notify) return {};
+  return [notify = std::move(notify)](mode wanted, byte_range) { notify(wanted); };
+}
+
+inline range_notify_function listener_of(const terms& on) {
+  return on.notify_range ? on.notify_range : ignoring_range(on.notify);
+}
+
 // The listeners of one client's locks. They are looked up by lock id, so that a late callback
 // cannot reach a destroyed object.
 class listeners {
  public:
-  void add(std::uint64_t id, notify_function notify) {
-    std::vector<mode> before;
-    notify_function told;
+  void add(std::uint64_t id, range_notify_function notify) {
+    notifications before;
+    range_notify_function told;
     {
       const std::lock_guard guard(mutex_);
       entry& own = entries_[id];
@@ -73,7 +92,7 @@ class listeners {
       told = own.notify;
     }
     if (!told) return;
-    for (const mode wanted : before) told(wanted);
+    for (const auto& [wanted, range] : before) told(wanted, range);
   }
 
   void remove(std::uint64_t id) {
@@ -89,25 +108,43 @@ class listeners {
   // Must be called before the client is closed.
   void close(lock_client* client) { losses_.close(client); }
 
-  // Another thread may dispatch a notification before the acquiring thread has registered the id.
-  static void on_blocked(lock_client*, const lock_grant* grant, enum lock_mode wanted, void* arg) {
-    auto& all = *static_cast<listeners*>(arg);
-    notify_function notify;
-    {
-      const std::lock_guard guard(all.mutex_);
-      entry& own = all.entries_[grant->id];
-      if (!own.known) own.before.push_back(static_cast<mode>(wanted));
-      notify = own.notify;
-    }
-    if (notify) notify(static_cast<mode>(wanted));
+  // Directs the notifications of a lock_request or lock_conversion to this object.
+  template <typename Request>
+  void listen_to(Request& request) {
+    request.notify = on_blocked;
+    request.notify_range = on_range_blocked;
+    request.notify_arg = this;
   }
 
  private:
+  using notifications = std::vector<std::pair<mode, byte_range> >;
+
   struct entry {
-    notify_function notify;
+    range_notify_function notify;
     bool known = false;
-    std::vector<mode> before;  // Notifications that arrived before add().
+    notifications before;  // These arrived before add().
   };
+
+  // Only a library that does not know ranges calls this.
+  static void on_blocked(lock_client* client, const lock_grant* grant, enum lock_mode wanted,
+                         void* arg) {
+    const byte_range whole{0, LOCK_RANGE_END};
+    on_range_blocked(client, grant, wanted, &whole, arg);
+  }
+
+  // Another thread may dispatch a notification before the acquiring thread has registered the id.
+  static void on_range_blocked(lock_client*, const lock_grant* grant, enum lock_mode wanted,
+                               const lock_range* range, void* arg) {
+    auto& all = *static_cast<listeners*>(arg);
+    range_notify_function notify;
+    {
+      const std::lock_guard guard(all.mutex_);
+      entry& own = all.entries_[grant->id];
+      if (!own.known) own.before.emplace_back(static_cast<mode>(wanted), *range);
+      notify = own.notify;
+    }
+    if (notify) notify(static_cast<mode>(wanted), *range);
+  }
 
   losses losses_;
   std::mutex mutex_;
@@ -116,7 +153,8 @@ class listeners {
 
 }  // namespace detail
 
-// A lock that is released when this object is destroyed.
+// A lock that is released when this object is destroyed. The exception is a lock that was adopted
+// or requested with LOCK_FLAG_RECOVERY, which stays retained unless you call release().
 class held {
  public:
   held() = default;
@@ -125,7 +163,16 @@ class held {
        const lock_outcome& outcome, notify_function notify = {})
       : client_(client), grant_(outcome.grant), listeners_(std::move(listeners)) {
     note(outcome);
-    listeners_->add(grant_.id, std::move(notify));
+    listeners_->add(grant_.id, detail::ignoring_range(std::move(notify)));
+  }
+  held(const terms& on, lock_client* client, std::shared_ptr<detail::listeners> listeners,
+       const lock_outcome& outcome)
+      : client_(client),
+        grant_(outcome.grant),
+        listeners_(std::move(listeners)),
+        recovers_((on.flags & LOCK_FLAG_RECOVERY) != 0) {
+    note(outcome);
+    listeners_->add(grant_.id, detail::listener_of(on));
   }
   held(held&& other) noexcept { swap(other); }
   held& operator=(held&& other) noexcept {
@@ -141,6 +188,13 @@ class held {
   std::uint64_t token() const { return grant_.token; }
 
   mode how() const { return mode_; }
+
+  // Returns the range, which is empty if the lock was lost, released or moved from.
+  byte_range range() const {
+    byte_range current{0, 0};
+    if (client_ != nullptr) lock_held_range(client_, &grant_, &current);
+    return current;
+  }
 
   // The LOCK_NOTE_* bits of the last grant or conversion, and the value block if it was read.
   unsigned notes() const { return notes_; }
@@ -196,6 +250,12 @@ class held {
     return release(LOCK_FLAG_VALUE, value.data());
   }
 
+  // Gives up the lock, and leaves it to recovery if its lockspace retains locks. See
+  // LOCK_FLAG_RETAIN.
+  std::error_code abandon() noexcept {
+    return release(LOCK_FLAG_RETAIN | LOCK_FLAG_FORCE, nullptr);
+  }
+
  private:
   std::error_code release(unsigned flags, const void* value) noexcept {
     if (client_ == nullptr) return errc::not_held;
@@ -219,8 +279,9 @@ class held {
   void drop() noexcept {
     if (client_ == nullptr) return;
     forget();
-    lock_release_with_async(std::exchange(client_, nullptr), &grant_, LOCK_FLAG_FORCE, nullptr,
-                            nullptr, nullptr);
+    const unsigned flags = LOCK_FLAG_FORCE | (recovers_ ? unsigned{LOCK_FLAG_RETAIN} : 0U);
+    lock_release_with_async(std::exchange(client_, nullptr), &grant_, flags, nullptr, nullptr,
+                            nullptr);
   }
 
   void forget() noexcept {
@@ -236,6 +297,7 @@ class held {
     std::swap(notes_, other.notes_);
     std::swap(value_, other.value_);
     std::swap(revocation_, other.revocation_);
+    std::swap(recovers_, other.recovers_);
   }
 
   void note(const lock_outcome& outcome) {
@@ -258,10 +320,10 @@ class held {
     conversion.flags = how.flags;
     conversion.patience_ms = static_cast<unsigned>(detail::milliseconds(how.patience));
     if (how.value) conversion.value = how.value->data();
-    if (how.notify && listeners_) {
-      listeners_->add(grant_.id, how.notify);
-      conversion.notify = detail::listeners::on_blocked;
-      conversion.notify_arg = listeners_.get();
+    if (how.range) conversion.range = &*how.range;
+    if ((how.notify || how.notify_range) && listeners_) {
+      listeners_->add(grant_.id, detail::listener_of(how));
+      listeners_->listen_to(conversion);
     }
     lock_outcome outcome{};
     outcome.size = sizeof outcome;
@@ -282,6 +344,7 @@ class held {
   unsigned notes_ = 0;
   std::optional<value_block> value_;
   std::string revocation_;  // Set by a release that failed.
+  bool recovers_ = false;
 };
 
 }  // namespace ringlock

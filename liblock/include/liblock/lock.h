@@ -60,7 +60,8 @@ int main(void) {
  * enum lock_error on failure. Lists of errors omit the common prefix of the names.
  *
  * See liblock/request.h for conversions, value blocks, notifications, multi-lock requests and
- * deadlocks, liblock/lockspace.h for lockspace membership, liblock/barrier.h for barriers, and
+ * deadlocks, liblock/range.h for byte ranges, liblock/recovery.h for retained locks,
+ * liblock/lockspace.h for lockspace membership, liblock/barrier.h for barriers, and
  * liblock/query.h for queries.
  *
  * This header requires C99 or C++11. The ABI stays backward compatible, because structs that can
@@ -124,7 +125,7 @@ enum lock_error {
   LOCK_ERROR_FILE = -22,        /* The fence file is missing or unusable (liblock/fence.h). */
   LOCK_ERROR_DEADLOCK = -23,    /* Waiting would deadlock. lock_deadlock() returns the cycle. */
   LOCK_ERROR_IN_PROGRESS = -24, /* The lock is still waiting or being converted. */
-  LOCK_ERROR_NOT_FOUND = -25,   /* The lockspace, barrier, orphan or deadlock does not exist. */
+  LOCK_ERROR_NOT_FOUND = -25,   /* The lockspace, barrier, failure or other object is unknown. */
   LOCK_ERROR_EXISTS = -26,      /* This node has already joined the lockspace. */
   LOCK_ERROR_BROKEN = -27,      /* The barrier was broken. Its outcome gives the reason. */
   LOCK_ERROR_DIFFERENT = -28    /* The barrier already exists with different settings. */
@@ -325,7 +326,7 @@ LOCK_API int lock_health(lock_client* client, const lock_grant* grant);
 LOCK_API int lock_lost_fd(lock_client* client);
 
 /* Removes the next entry from the list of lost locks, stores it in *grant and returns 1. Returns 0
- * if the list is empty. The list keeps the last 65,536 losses. The call never blocks.
+ * if the list is empty. The list keeps the last 4,000,000 losses. The call never blocks.
  *
  * Errors:
  *  - FORKED: the handle belongs to the parent process.

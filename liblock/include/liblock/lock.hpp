@@ -10,6 +10,9 @@
 //   // Acquiring several locks atomically cannot deadlock, and is faster than one at a time.
 //   ringlock::scoped_lock accounts(client, {"account/7", "account/9"});
 //
+//   // Locks on disjoint ranges of one resource do not conflict.
+//   ringlock::held page = client.acquire({"disk", ringlock::byte_range{4096, 8192}});
+//
 //   // The standard lock guards work too.
 //   ringlock::mutex mutex(client, "jobs");
 //   std::lock_guard guard(mutex);

@@ -55,6 +55,13 @@ typedef int lock_list_fn(const lock_list_item* item, void* arg);
 LOCK_API int lock_list(lock_client* client, const char* lockspace, const void* prefix,
                        size_t prefix_len, lock_list_fn* callback, void* arg);
 
+/* Bits that appear only in lock_show_item.flags. */
+enum lock_shown_flag {
+  LOCK_SHOWN_GATE = 0x80000,     /* The request closes its queue after a cold start. */
+  LOCK_SHOWN_RANGED = 0x100000,  /* The lock holds or wants a range. See lock_show_ranges(). */
+  LOCK_SHOWN_RETAINED = 0x200000 /* The lock is retained, and `session` is the id of its failure. */
+};
+
 typedef struct lock_show_item {
   int granted;         /* 0 for a waiting request. These are listed in queue order. */
   enum lock_mode mode; /* The held mode, or else the requested mode. */
@@ -69,7 +76,7 @@ typedef struct lock_show_item {
   int stale;
   int waiting;          /* Nonzero if a request or a conversion is waiting. */
   enum lock_mode wants; /* The mode that it is waiting for. */
-  uint32_t flags;       /* The flags of liblock/request.h. */
+  uint32_t flags;       /* The flags of liblock/request.h, and enum lock_shown_flag. */
   uint32_t position;    /* The position, from 1, in the conversion or request queue. */
   /* The Unix time at which it was granted or queued, by the clock of the node that submitted the
    * operation. */
@@ -91,6 +98,14 @@ typedef int lock_show_fn(const lock_show_item* item, void* arg);
  */
 LOCK_API int lock_show(lock_client* client, const char* lockspace, const void* name,
                        size_t name_len, lock_show_fn* callback, void* arg);
+
+/* `range` belongs to item->mode, and `wanted` to item->wants. */
+typedef int lock_show_range_fn(const lock_show_item* item, const lock_range* range,
+                               const lock_range* wanted, void* arg);
+
+/* Lists locks like lock_show(), together with their ranges. */
+LOCK_API int lock_show_ranges(lock_client* client, const char* lockspace, const void* name,
+                              size_t name_len, lock_show_range_fn* callback, void* arg);
 
 /* Gets the time in nanoseconds since the program of a session (lock_show_item.session) last called
  * its client, accurate to about a quarter of the lease. A long time can mean that the program is

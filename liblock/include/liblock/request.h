@@ -11,8 +11,8 @@
  * In addition to its own errors, every call can return:
  *  - INVALID: an argument is out of range.
  *  - FORKED: the handle belongs to the parent process.
- *  - LIMIT: the client holds or waits for 65,536 locks, or the daemon has reached a limit. See
- *    lock_advice().
+ *  - LIMIT: 65,536 requests of the client are waiting, its user's share of the lock table is full,
+ *    or the daemon has reached another limit. See lock_advice().
  *  - SYSTEM: the process is out of memory or file descriptors.
  *
  * Blocking calls can also return:
@@ -25,6 +25,7 @@
 #define LIBLOCK_REQUEST_H
 
 #include <liblock/lock.h>
+#include <liblock/range.h>
 
 #ifdef __cplusplus
 extern "C" {
@@ -83,10 +84,16 @@ enum lock_request_flag {
   LOCK_FLAG_HEAD_OF_QUEUE = 0x1000,
   /* RC: grant the lock as soon as it is compatible, even if others are waiting. */
   LOCK_FLAG_NO_ORDER = 0x2000,
-  LOCK_FLAG_ORPHAN = 0x4000,   /* R: adopt an orphan that has exactly this mode. */
-  LOCK_FLAG_OR_PR = 0x8000,    /* RC: accept PR as an alternative mode. */
-  LOCK_FLAG_OR_CW = 0x10000,   /* RC: accept CW as an alternative mode. */
-  LOCK_FLAG_FORCE = 0x20000,   /* L: release even a waiting or converting lock. */
+  LOCK_FLAG_ORPHAN = 0x4000, /* R: adopt an orphan that has exactly this mode. */
+  LOCK_FLAG_OR_PR = 0x8000,  /* RC: accept PR as an alternative mode. */
+  LOCK_FLAG_OR_CW = 0x10000, /* RC: accept CW as an alternative mode. */
+  LOCK_FLAG_FORCE = 0x20000, /* L: release even a waiting or converting lock. */
+  /* L: give up the lock as if it had been lost. A retaining lockspace keeps it in a failure with
+   * the cause LOCK_CAUSE_LOST (liblock/recovery.h), and any other lockspace frees it. */
+  LOCK_FLAG_RETAIN = 0x400000,
+  /* R: make a recovery request, which a retaining lockspace grants even after a cold start. The
+   * user must be allowed to administer the lockspace. The lock is retained unless released. */
+  LOCK_FLAG_RECOVERY = 0x800000,
   LOCK_FLAG_NOTIFY = 0x1000000 /* RCA: set by the library if `notify` is not NULL. */
 };
 
@@ -130,6 +137,10 @@ typedef struct lock_request {
    * notification and deadlock flags are allowed. A permit cannot be converted, or acquired with
    * lock_acquire_all(). */
   unsigned slots;
+  unsigned unused; /* Ignored, because older programs leave it uninitialised. */
+
+  const lock_range* range;            /* NULL selects the whole resource (liblock/range.h). */
+  lock_range_notify_fn* notify_range; /* If set, it is called instead of `notify`. */
 } lock_request;
 
 typedef struct lock_outcome {
@@ -169,10 +180,10 @@ LOCK_API int lock_acquire_with_async(lock_client* client, const lock_request* re
                                      lock_outcome_fn* callback, void* arg, uint64_t* id);
 
 /* Acquires 1 to LOCK_PARTS_MAX locks atomically, so the caller never holds some of them while it
- * waits for the rest. The requests must name different resources, and have the same `flags` (TRY
- * and those marked A), `owner` and `patience_ms`. outcomes[i] receives the outcome of requests[i],
- * and the return value applies to all of them. Once granted, the locks are independent. The errors
- * are those of lock_acquire_with(). */
+ * waits for the rest. The requests must name different resources or disjoint ranges, and have the
+ * same `flags` (TRY and those marked A), `owner` and `patience_ms`. outcomes[i] receives the
+ * outcome of requests[i], and the return value applies to all of them. Once granted, the locks are
+ * independent. The errors are those of lock_acquire_with(). */
 LOCK_API int lock_acquire_all(lock_client* client, const lock_request* requests, size_t count,
                               int timeout_ms, lock_outcome* outcomes);
 
@@ -193,13 +204,17 @@ typedef struct lock_conversion {
   const void* value;      /* LOCK_VALUE_SIZE bytes for VALUE to write, or NULL. */
   lock_notify_fn* notify; /* Replaces the lock's callback immediately. NULL removes it. */
   void* notify_arg;
-  const int* stop; /* As in lock_request. */
+  const int* stop;                    /* As in lock_request. */
+  const lock_range* range;            /* The new range, or NULL to keep the current one. */
+  lock_range_notify_fn* notify_range; /* If set, it is called instead of `notify`. */
 } lock_conversion;
 
-/* Converts a held lock to another mode. The lock keeps its id and gets a new token. While the
- * conversion waits, and if it fails, the lock keeps its old mode, token and deadline. The exception
- * is DEMOTE_ON_DEADLOCK, which can demote the lock to NL at any time after the call. With that
- * flag, do not rely on the lock until the outcome arrives, and check for the note DEMOTED.
+/* Converts a held lock to another mode or range. The lock keeps its id and gets a new token. While
+ * the conversion waits, and if it fails, the lock keeps its old mode, range, token and deadline.
+ * The exception is DEMOTE_ON_DEADLOCK, which can demote the lock to NL at any time after the call.
+ * With that flag, do not rely on the lock until the outcome arrives, and check for the note
+ * DEMOTED. The cluster converts the lock before you see the outcome, so stop using the parts of the
+ * old range that are outside the new one before the call.
  *
  * Conversions take priority over waiting requests, and a conversion to a less restrictive mode is
  * granted immediately. Two conversions that block each other are a deadlock regardless of their
@@ -234,9 +249,10 @@ LOCK_API int lock_convert_async(lock_client* client, const lock_grant* grant,
 
 /* Releases a lock like lock_release(), with these flags:
  *  - VALUE writes LOCK_VALUE_SIZE bytes from `value` to the value block if the mode is PW or EX.
- *  - INVALIDATE_VALUE marks the value block as invalid instead.
+ *  - INVALIDATE_VALUE marks the value block as invalid instead. A lock with a range ignores both.
  *  - FORCE also releases a converting lock, or a waiting request that grant->id alone identifies.
  *    That operation completes first, with CANCELLED.
+ *  - RETAIN leaves the lock to recovery if its lockspace retains locks.
  *
  * Errors:
  *  - IN_PROGRESS: the lock is being converted, and FORCE is not set.
@@ -253,7 +269,7 @@ LOCK_API int lock_release_with_async(lock_client* client, const lock_grant* gran
  *
  * Errors:
  *  - LOST: the lock is not held.
- *  - INVALID: the lock is shared or a permit of a semaphore, the time is 0 or above
+ *  - INVALID: the lock is shared, has a range or is a permit of a semaphore, the time is 0 or above
  *    LOCK_KEEP_MS_MAX, or another node is older than 0.8.0.
  *  - VERSION: this node is older than 0.8.0.
  */

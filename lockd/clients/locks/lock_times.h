@@ -1,11 +1,13 @@
 // How long the clients of this daemon wait for locks, and how long they hold them.
 #pragma once
 
+#include <algorithm>
 #include <bit>
 #include <cstddef>
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "base/histogram.h"
@@ -24,6 +26,7 @@ class GrantTimes {
     if (row.has(lock)) return;
     row.times.insert(row.times.begin() + row.place_of(lock), time);
     row.locks |= bit_of(lock);
+    ++size_;
   }
 
   std::optional<base::Duration> find(base::RequestId lock) const {
@@ -41,6 +44,7 @@ class GrantTimes {
     const base::Duration time = *place;
     row.times.erase(place);
     row.locks &= ~bit_of(lock);
+    --size_;
     if (row.locks == 0) {
       rows_.erase(found);
     } else if (row.times.size() < row.times.capacity() / 4) {
@@ -49,11 +53,13 @@ class GrantTimes {
     return time;
   }
 
-  template <typename Look>
-  void for_each(const Look& look) const {
-    for (const auto& [number, row] : rows_) {
-      for (const base::Duration time : row.times) look(time);
-    }
+  std::size_t size() const { return size_; }
+
+  // Removes 1 to 64 of the first locks, and returns their times. There must be a lock.
+  std::vector<base::Duration> take_some() {
+    std::vector<base::Duration> times = std::move(rows_.extract(rows_.begin()).mapped().times);
+    size_ -= times.size();
+    return times;
   }
 
  private:
@@ -75,6 +81,7 @@ class GrantTimes {
   };
 
   std::map<std::uint64_t, Row> rows_;
+  std::size_t size_ = 0;
 };
 
 // The start times of one session's pending requests and held locks.
@@ -97,6 +104,7 @@ class LockTimes {
              base::RequestId lock) {
     if (const auto asked = session.asked.extract(request)) waits_.add(now.boot - asked.mapped());
     session.held.add(lock, now.boot);
+    count_ended(1);
   }
 
   // Records that the request failed.
@@ -106,15 +114,38 @@ class LockTimes {
     if (const auto since = session.held.take(lock)) holds_.add(now.boot - *since);
   }
 
-  // The session is no longer served here.
-  void release_all(base::Instant now, const SessionTimes& session) {
-    session.held.for_each([&](base::Duration since) { holds_.add(now.boot - since); });
+  // The session is no longer served here. If it has many locks, later calls count the rest.
+  void release_all(base::Instant now, SessionTimes& session) {
+    if (session.held.size() == 0) return;
+    ended_.push_back({now.boot, std::exchange(session.held, {})});
+    count_ended(std::min(ended_.back().held.size(), kLocksPerStep));
+  }
+
+  // Counts about this many locks of ended sessions. It must be called periodically.
+  void count_ended(std::size_t locks = kLocksPerStep) {
+    for (std::size_t counted = 0; counted < locks && !ended_.empty();) {
+      Ended& session = ended_.back();
+      for (const base::Duration since : session.held.take_some()) {
+        holds_.add(session.at - since);
+        ++counted;
+      }
+      if (session.held.size() == 0) ended_.pop_back();
+    }
   }
 
   const base::Histogram& waits() const { return waits_; }
   const base::Histogram& holds() const { return holds_; }
 
  private:
+  static constexpr std::size_t kLocksPerStep = 8192;
+
+  struct Ended {
+    base::Duration at;
+    GrantTimes held;
+  };
+
+  // Each grant removes a lock, so this never has more of them than the table can hold.
+  std::vector<Ended> ended_;
   base::Histogram waits_;
   base::Histogram holds_;
 };

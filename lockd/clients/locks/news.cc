@@ -1,13 +1,34 @@
 #include "lockd/clients/locks/news.h"
 
+#include <algorithm>
+#include <cstddef>
+#include <vector>
+
 #include "base/mutant.h"
 
 namespace lockd {
 
 namespace protocol = liblock::protocol;
 
+namespace {
+
+// Several batches fit into the output buffer of a connection.
+constexpr std::ptrdiff_t kBlocksPerBatch = 1024;
+
+}  // namespace
+
 void News::on(Instant now, SessionSlot& slot, const Blocked& blocked) {
-  answers_.tell(now, slot, protocol::Blocks{blocked.lock, blocked.token, blocked.mode});
+  tell(now, slot, {blocked.lock, blocked.token, blocked.mode, blocked.range});
+}
+
+// Ranges and session leases came with the same protocol version. After a resume, the client's
+// version is unknown until its first message.
+void News::tell(Instant now, SessionSlot& slot, protocol::Blocks blocks) {
+  if (blocks.grown() && !slot.knows_leases) {
+    if (!slot.repeats_up_to) return slot.blocks_due.push_back(blocks.acquire);
+    blocks.range = {};
+  }
+  answers_.tell(now, slot, blocks);
 }
 
 void News::on(Instant now, SessionSlot& slot, const Deadlocked& deadlocked) {
@@ -30,18 +51,28 @@ void News::on(Instant now, SessionSlot& slot, const LockspaceChanged& changed) {
 }
 
 void News::tell_blocks(Instant now, SessionSlot& slot) {
-  const State& table = *replica_.table();
-  const dlm::Table& locks = table.locks();
-  // Mostly nobody waits, and the session may have many locks.
-  const std::size_t shown = locks.notified_of(slot.id) > 0 ? locks.count_of(slot.id) : 0;
-  for (const dlm::LockView& lock : table.locks_of(slot.id, shown)) {
+  if (MUTANT("sessions_blocks_lost_at_resume")) return;
+  slot.blocks_due.clear();
+  for (const dlm::LockView& lock : replica_.table()->locks().notified_locks_of(slot.id))
+    slot.blocks_due.push_back(lock.lock.acquired_by);
+  tell_due_blocks(now, slot);
+}
+
+void News::tell_due_blocks(Instant now, SessionSlot& slot) {
+  std::vector<RequestId>& due = slot.blocks_due;
+  if (due.empty() || replica_.table() == nullptr) return;
+  const std::vector<RequestId> batch(due.end() - std::min(std::ssize(due), kBlocksPerBatch),
+                                     due.end());
+  due.resize(due.size() - batch.size());
+  if (due.empty()) due.shrink_to_fit();
+  for (const RequestId id : batch) {
     if (!slot.connection) return;
-    if (!lock.granted || lock.notified == dlm::Mode::nl) continue;
-    if (MUTANT("sessions_blocks_lost_at_resume")) continue;
+    const auto lock = replica_.table()->find_lock(slot.id, id);
+    if (!lock || !lock->granted || lock->notified == dlm::Mode::nl) continue;
     // If both CW and PR were waiting, the table has recorded PR, but a PR lock blocks only CW.
-    const bool blocks_cw = lock.mode == dlm::Mode::pr && lock.notified == dlm::Mode::pr;
-    const dlm::Mode mode = blocks_cw ? dlm::Mode::cw : lock.notified;
-    answers_.tell(now, slot, protocol::Blocks{lock.lock.acquired_by, lock.token, mode});
+    const bool blocks_cw = lock->mode == dlm::Mode::pr && lock->notified == dlm::Mode::pr;
+    tell(now, slot,
+         {id, lock->token, blocks_cw ? dlm::Mode::cw : lock->notified, lock->notified_range});
   }
 }
 

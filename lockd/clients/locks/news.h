@@ -26,7 +26,13 @@ class News {
   void tell_blocks(Instant now, SessionSlot& slot);
   void tell_lockspaces(Instant now, SessionSlot& slot);
 
+  // Continues tell_blocks(), which is limited to one batch and cannot send a range before the
+  // client has stated its capabilities. Call it whenever the client shows that it is reading.
+  void tell_due_blocks(Instant now, SessionSlot& slot);
+
  private:
+  void tell(Instant now, SessionSlot& slot, liblock::protocol::Blocks blocks);
+
   Replica& replica_;
   Queries& queries_;
   Answers& answers_;

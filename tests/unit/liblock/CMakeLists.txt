@@ -20,6 +20,7 @@ ringlock_test(liblock_machine_test MUTABLE
     barriers_test.cc codec_test.cc machine_conversions_test.cc
     holders_test.cc machine_leases_test.cc machine_lockspaces_test.cc
     machine_malformed_test.cc evs_machine_test.cc
+    machine_ranges_test.cc machine_retention_test.cc
     machine_test.cc promise_test.cc requests_test.cc
   LINKS liblock_core)
 

@@ -350,9 +350,9 @@ TEST_CASE("a session that ended inside is told so") {
   const Client client = connected(daemon);
   const Client other = connected(daemon);
   const std::uint64_t generation = enter_both(client, other);
-  daemon.forget_sessions();
   Losses losses;
   lock_on_lost(client.get(), note_loss, &losses);
+  daemon.forget_sessions();
   REQUIRE(turn_until(client.get(), [&] { return losses.sessions == 1; }));
   CHECK(leave(client, generation).error == LOCK_ERROR_LOST);
 }

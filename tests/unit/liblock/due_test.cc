@@ -45,9 +45,10 @@ TEST_CASE("what is due of an older grant of the same lock is void") {
   Due due;
   due.blocked({RequestId{1}, Token{5}, protocol::Mode::ex});
   due.blocked({RequestId{1}, Token{6}, protocol::Mode::cr});
-  due.blocked({RequestId{1}, Token{6}, protocol::Mode::pr});
+  due.blocked({RequestId{1}, Token{6}, protocol::Mode::pr, {3, 4}});
   CHECK(due.notices.at(1).token == Token{6});
-  CHECK(due.notices.at(1).modes == std::vector{protocol::Mode::cr, protocol::Mode::pr});
+  CHECK(due.notices.at(1).wanted == std::vector{std::pair(protocol::Mode::cr, base::Range{}),
+                                                std::pair(protocol::Mode::pr, base::Range{3, 4})});
 }
 
 TEST_CASE("losses and lockspaces that are not dispatched are bounded") {

@@ -75,6 +75,11 @@ TEST_CASE("a client near its deadline repeats a keep-alive that brought no time"
   REQUIRE(sends_keepalive_after(50ms));
   wire.say(protocol::State{true, 1, wire.note()});
   CHECK(wire.machine.valid_for(wire.now, lock) == kLease);
+  // Two more show the daemon that the new deadline has arrived in time [safety rule 102].
+  for (int i = 0; i < 2; ++i) {
+    REQUIRE(sends_keepalive_after(50ms));
+    wire.say(protocol::State{true, 1, wire.note()});
+  }
   CHECK_FALSE(sends_keepalive_after(400ms));
 }
 

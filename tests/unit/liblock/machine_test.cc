@@ -328,7 +328,7 @@ TEST_CASE("a lent lock that was recalled during a pause in the call is released 
 
 TEST_CASE("a client at its limit of locks takes no lent lock [safety rule 68]") {
   LentWire wire;
-  for (std::size_t i = 0; i < kLocksMax; ++i) wire.acquire("b");
+  for (std::size_t i = 0; i < kWaitingMax; ++i) wire.acquire("b");
   CHECK_FALSE(wire.take().has_value());
 }
 

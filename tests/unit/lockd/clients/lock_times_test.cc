@@ -26,11 +26,27 @@ TEST_CASE("the times of grants are those that a plain map would have") {
       plain.erase(lock);
     }
   }
-  times.for_each([&](base::Duration time) {
-    REQUIRE(time == plain.begin()->second);
-    plain.erase(plain.begin());
-  });
+  CHECK(times.size() == plain.size());
+  while (times.size() > 0) {
+    for (const base::Duration time : times.take_some()) {
+      REQUIRE(time == plain.begin()->second);
+      plain.erase(plain.begin());
+    }
+  }
   CHECK(plain.empty());
+}
+
+TEST_CASE("the holds of a large session are counted in steps, up to the time at which it ended") {
+  constexpr std::uint64_t kLocks = 20'000;
+  LockTimes times;
+  SessionTimes session;
+  for (std::uint64_t i = 1; i <= kLocks; ++i)
+    times.grant({}, session, base::RequestId{i}, base::RequestId{i});
+  times.release_all(base::Instant{} + std::chrono::microseconds(1), session);
+  CHECK(times.holds().sum() < kLocks / 2);
+  times.count_ended();
+  times.count_ended();
+  CHECK(times.holds().sum() == kLocks);
 }
 
 }  // namespace

@@ -1,0 +1,117 @@
+"""One session with more than 65,536 locks. RINGLOCK_MANY_LOCKS sets their number, and `-s` shows the measurements."""
+
+import contextlib
+import os
+import pathlib
+import time
+
+import pytest
+
+import harness as h
+from agent_site import LONG
+from lease_jobs import found_with_old_nodes
+from library_shell import started_shells
+
+OLD_LIMIT = 65_536
+LOCKS = int(os.environ.get("RINGLOCK_MANY_LOCKS", "66000"))
+LIBRARIES = ("liblock", "libdlm")
+
+
+@pytest.fixture
+def start_shell():
+    with started_shells() as start:
+        yield start
+
+
+def peak_mib(process):
+    return int(pathlib.Path(f"/proc/{process.pid}/status").read_text(encoding="ascii").split("VmHWM:")[1].split()[0]) // 1024
+
+
+@contextlib.contextmanager
+def measured(what, process):
+    start = time.monotonic()
+    yield
+    print(f"{what}: {time.monotonic() - start:.2f} s, peak memory {peak_mib(process)} MiB")
+
+
+def take_all(holder):
+    for quarter in range(1, 5):
+        with measured(f"quarter {quarter} of {LOCKS} locks", holder):
+            assert int(holder("take", LOCKS // 4)) == quarter * LOCKS // 4
+
+
+def await_locks(cluster, count):
+    h.wait_until(lambda: cluster.status(1)["locks"] == count, f"the table has {count} locks")
+
+
+@pytest.mark.parametrize("library", LIBRARIES)
+def test_a_large_session_survives_a_restart_and_closes_beside_other_clients(start_cluster, start_shell, library):
+    cluster = start_cluster(3, {"timing": {"lease_ms": int(os.environ.get("RINGLOCK_MANY_LOCKS_LEASE_MS", LONG))}})
+    holder = start_shell(cluster.socket(3), "many_locks", library)
+    take_all(holder)
+    with measured("restart and resume", holder):
+        cluster.stop(3)
+        cluster.spawn(3)
+        assert int(holder("take 1")) == LOCKS + 1
+    assert holder("lost") == "0"
+
+    other, waits = start_shell(cluster.socket(3)), []
+    kept = other.lock("kept")
+    await_locks(cluster, LOCKS + 2)
+
+    def work():
+        while not background.over.is_set():
+            start = time.monotonic()
+            other("release", other.lock("other", "0:1"))  # A range is never cached.
+            waits.append(time.monotonic() - start)
+
+    background = h.Background()
+    background.add(work)
+    with background, measured("close", holder):
+        closed = holder("close")
+        h.wait_until(lambda: cluster.status(1)["locks"] <= 2, "the locks are freed")
+    print(f"another client locked and released {len(waits)} times meanwhile, in at most {1000 * max(waits):.0f} ms")
+    assert closed == other("release", kept) == "0"
+
+
+@pytest.mark.parametrize("library", LIBRARIES)
+def test_every_lost_lock_is_reported(start_cluster, start_shell, library):
+    cluster = start_cluster(1)
+    holder = start_shell(cluster.socket(1), "many_locks", library)
+    take_all(holder)
+    cluster.pause(1)
+    with measured("lease and loss", holder):
+        h.wait_until(lambda: int(holder("lost")) == LOCKS, "all losses are reported")
+    cluster.resume(1)
+    with measured("release of the lost locks", holder):
+        if library == "libdlm":
+            last = f"inode/{LOCKS - 1}"
+            h.wait_until(lambda: [lock["mode"] for lock in cluster.answer(1, "show", last)["holders"]] == ["NL"],
+                         "the last lock is restored as a null lock")
+        await_locks(cluster, LOCKS if library == "libdlm" else 0)
+    assert int(holder("take 1")) == LOCKS + 1
+
+
+def test_a_resume_repeats_more_notifications_than_a_connection_can_buffer(start_cluster, start_shell):
+    count = 12_500
+    cluster = start_cluster(3, {"timing": {"lease_max_ms": LONG}})
+    holder, waiter = (start_shell(cluster.socket(node), "many_locks", "liblock", str(LONG)) for node in (3, 1))
+    assert int(holder("take", count)) == count
+    cluster.stop(3)
+    waiter("queue", count)
+    h.wait_until(lambda: cluster.status(1)["waiting"] == count, "the requests wait")
+    cluster.start(3)
+    h.wait_until(lambda: int(holder("notified")) == count, "all notifications arrive")
+    assert holder("lost") == "0"
+
+
+@pytest.mark.parametrize("node", (1, 3), ids=("old cluster", "old daemon"))
+def test_the_old_limit_applies_until_all_nodes_are_updated(start_cluster, start_shell, node):
+    cluster = start_cluster(0, {"timing": {"lease_ms": 20_000}})
+    found_with_old_nodes(cluster, [2, 3])
+    holder = start_shell(cluster.socket(node), "many_locks")
+    assert int(holder("take", OLD_LIMIT + 1)) == OLD_LIMIT
+    advice = holder("advice")
+    assert f"{OLD_LIMIT} locks" in advice and "update lockd on all nodes" in advice
+    assert holder("close") == "0"
+    await_locks(cluster, 0)

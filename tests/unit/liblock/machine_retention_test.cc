@@ -1,0 +1,152 @@
+// What the client machine tells its daemon about lost locks [safety rules 102, 105].
+#include "tests/unit/liblock/machine_wire.h"
+
+namespace liblock_test {
+namespace {
+
+struct LosingWire : Wire {
+  explicit LosingWire(std::uint16_t version = base::kNewestProtocolVersion) {
+    connect();
+    welcome(false, 7, version);
+    say(protocol::Margin{100ms});
+  }
+
+  void advance(Duration time) {
+    pass(time);
+    tick();
+  }
+  void reach_deadline() { advance(kLease); }
+  void end_margin() { advance(1s); }
+
+  RequestId request(bool adopts) {
+    LockRequest wanted{"default", "a", Mode::ex};
+    if (adopts) wanted.adopts = {base::SessionId{3}, RequestId{4}};
+    const RequestId id = *machine.acquire(now, wanted);
+    drain();
+    return id;
+  }
+
+  bool release_says_lost() {
+    drain();
+    return (only_sent<protocol::Release>().flags & base::lock_flag::lost) != 0;
+  }
+  bool close_says_lost() {
+    machine.close(now);
+    drain();
+    return only_sent<protocol::Close>().lost;
+  }
+};
+
+TEST_CASE("the release of a lost lock and the close before its answer say so [safety rule 102]") {
+  for (const bool is_old : {false, true}) {
+    LosingWire wire(static_cast<std::uint16_t>(base::feature::retention.version - is_old));
+    wire.hold("a", 1);
+    wire.reach_deadline();
+    wire.end_margin();
+    CHECK(wire.release_says_lost() == !is_old);
+    CHECK(wire.close_says_lost() == !is_old);
+  }
+}
+
+TEST_CASE("a close notices a deadline that has just passed") {
+  LosingWire wire;
+  wire.hold("a", 1);
+  wire.pass(kLease);
+  CHECK(wire.close_says_lost());
+}
+
+TEST_CASE("a loss is reported again after a resume, and withdrawn once the lock is released") {
+  LosingWire wire;
+  wire.hold("a", 1);
+  wire.reach_deadline();
+  wire.disconnect();
+  wire.reconnect();
+  wire.welcome(true);
+  CHECK(wire.only_sent<protocol::LocksLost>().count == 1);
+  const RequestId release = wire.only_sent<protocol::Release>().request;
+  wire.clear();
+  wire.reply(release, Answer::released);
+  CHECK(wire.only_sent<protocol::LocksLost>().count == 0);
+  CHECK_FALSE(wire.close_says_lost());
+}
+
+TEST_CASE("a program that stops its work before the deadline has lost its locks") {
+  LosingWire wire;
+  const RequestId lock = wire.hold("a", 1);
+  wire.machine.report_loss(wire.now);
+  wire.reply(*wire.machine.convert(wire.now, lock, {Mode::ex, 0, 0, {}}), Answer::granted, 2);
+  SUBCASE("it closes") {
+    CHECK(wire.close_says_lost());
+  }
+  SUBCASE("it releases") {
+    const RequestId release = *wire.machine.release(wire.now, lock);
+    CHECK(wire.release_says_lost());
+    wire.reply(release, Answer::released);
+    CHECK_FALSE(wire.close_says_lost());
+  }
+}
+
+TEST_CASE("a grant that arrives too late is retained only if it is an adoption [safety rule 105]") {
+  for (const bool adopts : {false, true}) {
+    LosingWire wire;
+    const RequestId lock = wire.request(adopts);
+    wire.pass(kLease);
+    wire.reply(lock, Answer::granted, 1);
+    CHECK(wire.release_says_lost() == adopts);
+  }
+}
+
+TEST_CASE("a request that the program does not see succeed is retained only if it is an adoption") {
+  enum class End { forgotten, forced, forgotten_after_grant, lost_unreported };
+  for (const bool adopts : {false, true}) {
+    for (const End end :
+         {End::forgotten, End::forced, End::forgotten_after_grant, End::lost_unreported}) {
+      LosingWire wire;
+      const RequestId lock = wire.request(adopts);
+      if (end >= End::forgotten_after_grant) wire.reply(lock, Answer::granted, 1);
+      if (end == End::forced) {
+        REQUIRE(wire.machine.release(wire.now, lock, base::lock_flag::force).has_value());
+      } else if (end == End::lost_unreported) {
+        wire.reach_deadline();
+        wire.machine.note_unreported(lock);
+        wire.end_margin();
+      } else {
+        wire.machine.forget(wire.now, lock);
+      }
+      CHECK(wire.release_says_lost() == adopts);
+      CHECK(wire.close_says_lost() == adopts);
+    }
+  }
+}
+
+TEST_CASE("a new request follows the releases of all lost locks, however many there are") {
+  constexpr std::size_t kLocks = protocol::kRequestWindow + 100;
+  LosingWire wire;
+  for (std::size_t i = 0; i < kLocks; ++i) wire.hold("a", i + 1);
+  wire.reach_deadline();
+  CHECK(wire.all_events<GrantLost>().size() == kLocks);
+  wire.acquire("a");
+  wire.end_margin();
+  std::size_t released = 0;
+  for (std::size_t i = 0; !std::holds_alternative<protocol::Acquire>(wire.sent.at(i)); ++i) {
+    const auto* release = std::get_if<protocol::Release>(&wire.sent[i]);
+    if (release == nullptr) continue;
+    REQUIRE(release->token == Token{++released});
+    REQUIRE(release->acknowledged < release->request);
+    wire.reply(release->request, Answer::released);
+  }
+  CHECK(released == kLocks);
+}
+
+TEST_CASE("a statement about a failure is not repeated in a new session") {
+  LosingWire wire;
+  REQUIRE(wire.machine.recover(wire.now, {"default", base::SessionId{3}}).has_value());
+  REQUIRE(wire.machine.confirm_fencing(wire.now, {base::NodeId{2}, "", 9}).has_value());
+  wire.say(protocol::Lost{});
+  REQUIRE(wire.all_events<Done>().size() == 2);
+  CHECK(wire.all_events<Done>().back().failure == Failure::lost);
+  CHECK_FALSE(wire.machine.relied_on());
+}
+
+}  // namespace
+}  // namespace liblock_test
