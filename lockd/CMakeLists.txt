@@ -91,6 +91,7 @@ ringlock_library(lockd_core MUTABLE
     clients/locks/deadlock_patrol.cc
     clients/locks/missed_result.cc
     clients/locks/news.cc
+    clients/locks/refusal_advice.cc
     clients/locks/requests.cc
     clients/locks/waits.cc
     clients/queries/lease_queries.cc
@@ -101,6 +102,7 @@ ringlock_library(lockd_core MUTABLE
     clients/queries/watchers.cc
     clients/sessions/answers.cc
     clients/sessions/lapse_detector.cc
+    clients/sessions/loss_detector.cc
     clients/sessions/losses.cc
     clients/sessions/old_libraries.cc
     clients/sessions/session_leases.cc

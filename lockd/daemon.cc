@@ -191,13 +191,17 @@ void Daemon::stop(Instant now) {
   if (stopping_) return;
   stopping_ = now;
   events_.push_back(DaemonStopping{clients_.sessions()});
+  replica_.announce_stop();
   clients_.give_rights_back(now);
   shut_down(now);
 }
 
 // A cached lock that a client holds is lost unless it reaches the table, so the daemon waits for it
 // even through a change of the ring. The clients keep half of their lease to find another daemon.
+// The same goes for NODE_STOPPING, without which the node could be fenced.
 base::Duration Daemon::rights_wait() const {
+  if (replica_.is_announcing_stop() && !MUTANT("stop_outruns_announcement"))
+    return config_.sessions.lease / 2;
   if (clients_.has_holds_under_way() && !MUTANT("stop_abandons_cached_locks")) {
     return config_.sessions.lease / 2;
   }

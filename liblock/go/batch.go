@@ -61,6 +61,10 @@ func (b *batch) add(t *ticket) {
 		b.arguments(t.request)
 	case opKeep:
 		b.number(`,"at_least_ms":`, uint64(wholeMilliseconds(t.request.atLeast)))
+	case opRelease:
+		if t.lost {
+			b.literal(`,"lost":true`)
+		}
 	}
 	b.literal("}")
 }

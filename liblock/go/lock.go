@@ -23,7 +23,7 @@ type Lock struct {
 // A grant is a stream, or a ticket of a session.
 type grant interface {
 	// unlock reports whether the server confirms that the lock was held until now.
-	unlock() bool
+	unlock(lost bool) bool
 }
 
 func newLock(grant grant, lease *lease, token uint64, wanted <-chan struct{}) *Lock {
@@ -66,7 +66,7 @@ func (l *Lock) Unlock() error {
 	l.unlock.Do(func() {
 		valid := l.ValidFor() > 0
 		l.cancel()
-		if confirmed := l.grant.unlock(); !confirmed && !valid {
+		if confirmed := l.grant.unlock(!valid); !confirmed && !valid {
 			l.result = ErrLost
 		}
 	})

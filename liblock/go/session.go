@@ -151,9 +151,10 @@ func (s *session) closeIfUnused() {
 }
 
 // finish closes a session that has ended and has no tickets. If that fails, the session expires.
+// A lock remains only if its release was given up after a loss.
 func (s *session) finish() {
 	if s.path != "" {
-		_ = s.call(context.Background(), s.client.servers.preferred.Load(), minAttemptTimeout, http.MethodDelete, "", nil, &struct{}{})
+		_ = s.call(context.Background(), s.client.servers.preferred.Load(), minAttemptTimeout, http.MethodDelete, "?lost=true", nil, &struct{}{})
 	}
 	s.pool.close()
 	close(s.finished)

@@ -146,8 +146,9 @@ func (t *ticket) withdraw() (sent, queued bool) {
 	return sent, queued
 }
 
-func (t *ticket) unlock() bool {
+func (t *ticket) unlock(lost bool) bool {
 	t.session.mu.Lock()
+	t.lost = lost
 	t.release()
 	t.session.mu.Unlock()
 	return t.awaitRelease(unlockTimeout)

@@ -22,7 +22,7 @@ func TestABurstRespectsTheLimitsOfBatches(t *testing.T) {
 	concurrently(len(locks), func(i int) {
 		locks[i] = must(c.Lock(background, fmt.Sprint(i, strings.Repeat(`"\`, 125))))
 	})
-	concurrently(len(locks), func(i int) { check(t, locks[i].grant.unlock(), "the release is confirmed") })
+	concurrently(len(locks), func(i int) { check(t, locks[i].grant.unlock(false), "the release is confirmed") })
 	check(t, p.count("/operations") < len(locks), "calls share batches")
 	eventually(t, "at most four connections are open", func() bool { return p.connections.Load() <= 4 })
 }

@@ -110,11 +110,11 @@ func (s *stream) askServer(ctx context.Context, attempt int, timeout time.Durati
 	return s.client.call(ctx, s.client.transportFor(attempt), timeout, http.MethodPost, s.url+"/renew", nil)
 }
 
-func (s *stream) unlock() bool {
+func (s *stream) unlock(lost bool) bool {
 	defer s.hangUp()
 	s.renewal.Stop()
 	s.lease.end()
-	wasHeld := s.release()
+	wasHeld := s.release(lost)
 	if wasHeld {
 		sleep(s.response, releaseTimeout) // A response that ends by itself leaves a reusable connection.
 	}
@@ -123,10 +123,13 @@ func (s *stream) unlock() bool {
 
 // release reports whether the server confirms that the lock was held until now. It tries twice,
 // because a pooled connection may be dead.
-func (s *stream) release() bool {
-	c := s.client
+func (s *stream) release(lost bool) bool {
+	c, target := s.client, s.url
+	if lost {
+		target += "?lost=true"
+	}
 	for attempt := 0; attempt < 2; attempt++ {
-		r, err := c.call(context.Background(), c.transportFor(attempt), releaseTimeout, http.MethodDelete, s.url, nil)
+		r, err := c.call(context.Background(), c.transportFor(attempt), releaseTimeout, http.MethodDelete, target, nil)
 		if err == nil {
 			return r.WasHeld
 		}

@@ -143,7 +143,7 @@ func (s *stream) abandon(ctx context.Context, cause error) bool {
 		return true
 	}
 	released := make(chan bool, 1)
-	go func() { released <- s.release() }()
+	go func() { released <- s.release(false) }()
 	select {
 	case wasHeld := <-released:
 		return wasHeld

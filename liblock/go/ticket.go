@@ -27,6 +27,7 @@ type ticket struct {
 
 	listening bool
 	removed   bool
+	lost      bool // The program had lost the lock when it released it.
 }
 
 // submit replaces an unanswered operation, and keeps its place in the queue.

@@ -50,10 +50,14 @@ struct HttpOperation {
   // This is for Kind::keep.
   std::uint32_t at_least_ms = 0;
 
+  // This is for Kind::release. The client may have lost the lock [safety rule 102].
+  bool lost = false;
+
   static void fields(auto& io, auto& v) {
     io.word("kind", v.kind, Kind::lock, Kind::release);
     io("lock", v.lock);
     if (v.kind == Kind::keep) io("at_least_ms", v.at_least_ms);
+    if (v.kind == Kind::release) io("lost", v.lost);
     if (v.kind != Kind::lock) return;
     io.name("lockspace", v.lockspace, kLockspaceBytesMax);
     io.name("resource", v.resource, kResourceBytesMax);
@@ -101,7 +105,17 @@ struct HttpSessionCall {
 };
 
 struct HttpRenew : HttpSessionCall {};
-struct HttpClose : HttpSessionCall {};
+
+struct HttpClose : HttpSessionCall {
+  bool lost = false;  // The client may have lost the locks that it has not released.
+
+  static void fields(auto& io, auto& v) {
+    HttpSessionCall::fields(io, v);
+    io("lost", v.lost);
+  }
+
+  friend bool operator==(const HttpClose&, const HttpClose&) = default;
+};
 
 struct HttpOperate : HttpSessionCall {
   RequestId acknowledged{};

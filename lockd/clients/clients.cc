@@ -94,7 +94,8 @@ void Clients::hang_up(Instant now, ConnectionId id, HangUp how) {
   if (slot != nullptr && how == HangUp::closed_by_client && !slot->may_be_served_elsewhere()) {
     // Every process that had the socket has closed it: the client's own end [safety rule 10].
     slot->connection.reset();
-    if (slot->phase != SessionSlot::Phase::closing) slots_.order_close(now, *slot);
+    const auto cause = slot->loss.lost_at_exit(now) ? Close::Cause::lost : Close::Cause::exited;
+    if (slot->phase != SessionSlot::Phase::closing) slots_.order_close(now, *slot, cause);
   } else {
     connections_.part(now, *connection);
   }
@@ -209,10 +210,10 @@ void Clients::check_gateway(Instant now, ConnectionId id, const ClientConnection
 }
 
 // Nodes take turns to restart by a lock (debian/lockd-restart). A witness needs that lock too, and
-// an administrator may revoke a lock there.
+// an administrator may revoke a lock or recover a failure there.
 bool Clients::may_use_witness(const Peer& peer, const protocol::Hello& hello) const {
-  const bool is_known =
-      hello.command.starts_with("lockd-restart ") || hello.command == "lockctl revoke";
+  const bool is_known = hello.command.starts_with("lockd-restart ") ||
+                        hello.command == "lockctl revoke" || hello.command == "lockctl failures";
   return hello.kind != protocol::HelloKind::evs && is_known &&
          (access_.is_owner(peer) || MUTANT("witness_serves_any_user"));
 }
@@ -221,21 +222,23 @@ void Clients::on(Instant now, ConnectionId id, const protocol::Keepalive& keepal
   Connection& connection = *connections_.find(id);
   connection.stamp = keepalive.stamp;
   if (SessionSlot* slot = connections_.slot_of(connection)) {
-    slot->hear(now, keepalive.acknowledged);
+    slots_.hear(now, *slot, keepalive.stamp, keepalive.acknowledged, std::nullopt);
     if (keepalive.acknowledged != RequestId{}) slot->called = now;
-    old_libraries_.on_message(now, slot->id, keepalive.stamp, keepalive.acknowledged, true);
+    news_.tell_due_blocks(now, *slot);
   }
   answers_.tell_state(now, id);
 }
 
-void Clients::on(Instant now, ConnectionId id, const protocol::Close&) {
+void Clients::on(Instant now, ConnectionId id, const protocol::Close& close) {
   Connection& connection = *connections_.find(id);
   SessionSlot* slot = connections_.slot_of(connection);
   if (slot == nullptr) {
     connections_.part(now, connection);
     return connections_.close(id);
   }
-  if (slot->phase != SessionSlot::Phase::closing) slots_.order_close(now, *slot);
+  const auto cause =
+      slot->loss.lost_at_close(now, close) ? Close::Cause::lost : Close::Cause::orderly;
+  if (slot->phase != SessionSlot::Phase::closing) slots_.order_close(now, *slot, cause);
 }
 
 void Clients::on(Instant now, ConnectionId id, const protocol::UnderRights& word) {
@@ -246,6 +249,7 @@ void Clients::on(Instant now, ConnectionId id, const protocol::UnderRights& word
   slot->takes_rights = MUTANT("old_library_gets_cached_locks");
   slot->repeats_up_to = word.last;
   old_libraries_.on(slot->id, word);
+  slots_.note_old_library(*slot, word.last);
 }
 
 void Clients::on(Instant now, ConnectionId id, const protocol::Capabilities& capabilities) {
@@ -259,7 +263,13 @@ void Clients::on(Instant now, ConnectionId id, const protocol::Capabilities& cap
   slot->repeats_up_to = capabilities.last;
   old_libraries_.forget(slot->id);
   answers_.tell(now, *slot, protocol::Margin{answers_.margin_of(*slot)});
-  if (capabilities.knows_leases) leases_.ask(now, *slot, capabilities.lease);
+  if (capabilities.knows_leases) {
+    slot->loss.on_current_library();
+    leases_.ask(now, *slot, capabilities.lease);
+  } else {
+    slots_.note_old_library(*slot, capabilities.last);
+  }
+  news_.tell_due_blocks(now, *slot);
 }
 
 void Clients::on(Instant now, ConnectionId id, const protocol::LocksLost& lost) {
@@ -299,6 +309,8 @@ void Clients::on(Instant now, ConnectionId id, const protocol::StatusQuery& quer
       {"sessions_lost", statistics_.sessions_lost},
       {"locks_lost", statistics_.locks_lost + replica_.statistics().locks_expired},
       {"revocations", replica_.statistics().revocations},
+      {"failures", table != nullptr ? table->failures().all().size() : 0},
+      {"locks_retained", table != nullptr ? retained_locks_in(*table) : 0},
       {"http_sessions", table != nullptr ? table->http_sessions().all().size() : 0},
       {"http_renewals", statistics_.http_renewals},
       {"requests_denied", statistics_.requests_denied},
@@ -471,6 +483,7 @@ void Clients::handle_timeout(Instant now) {
   connections_.drop_speechless(now);
   sessions_.sweep(now);
   http_calls_.sweep();
+  times_.count_ended();
   next_sweep_.reset();
   if (connections() > 0 || sessions() > 0) next_sweep_ = now.boot + config_.lease / 8;
 }

@@ -135,6 +135,16 @@ Duration Expiry::promises_last(std::optional<SessionId> session) const {
   return wait_for(std::max(config_.lease, lease));
 }
 
+// The second margin allows for the time that the renewal took to get here [safety rule 102].
+bool Expiry::is_overdue(Instant now, SessionId session) const {
+  const Session* found = epoch_.table ? epoch_.table->state.find(session) : nullptr;
+  const auto mark = found != nullptr ? found->mark() : std::nullopt;
+  const auto renewed = mark ? waits_.start_of(*mark) : std::nullopt;
+  if (!renewed || MUTANT("loss_ignores_http_deadline")) return false;
+  const Duration valid = epoch_.table->state.lease_of(*found) - config_.lease_margin;
+  return base::elapsed_at_most(*renewed, now) >= valid - std::min(config_.lease_margin, valid / 4);
+}
+
 // [safety rule 88]
 Duration Expiry::orphan_wait(const Mark& mark) const {
   const State& table = epoch_.table->state;

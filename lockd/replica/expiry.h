@@ -34,6 +34,9 @@ class Expiry : private ReplicaContext {
   // See Replica::promises_last().
   Duration promises_last(std::optional<SessionId> session) const;
 
+  // See Replica::is_overdue().
+  bool is_overdue(Instant now, SessionId session) const;
+
   // W for this lease, with the largest clock drift in the cluster [safety rule 81].
   Duration wait_for(Duration lease) const { return config_.wait_for(lease, drift_ppm_); }
 

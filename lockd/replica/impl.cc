@@ -133,6 +133,7 @@ void Replica::Impl::confirm_epoch() {
   activation_.confirm(ceiling_.value());
   if (activation_.format() >= feature::node_returns.format)
     ring_.send_command(NodePresent{config_.boot_id});
+  if (announces_stop_ && !MUTANT("stop_announced_once")) send_node_stopping();
   if (epoch_.follows()) {
     ++table_version_;
   } else {
@@ -205,7 +206,24 @@ std::optional<base::Buffer> Replica::Impl::poll_multicast(std::size_t room) {
 void Replica::Impl::prepare_stop(Instant now) {
   if (stopping_) return;
   stopping_.emplace(context_, activation_, ceiling_, now);
+  announce_stop();
   test_disks(now);
+}
+
+void Replica::Impl::announce_stop() {
+  if (!std::exchange(announces_stop_, true) && epoch_.in_epoch()) send_node_stopping();
+}
+
+void Replica::Impl::send_node_stopping() {
+  stop_delivered_ = false;
+  if (activation_.format() >= feature::retention.format) ring_.send_command(NodeStopping{});
+}
+
+bool Replica::Impl::is_announcing_stop() const {
+  const MemberSetPtr set = members_.member_set();
+  const bool has_no_quorum = activation_.round() && activation_.round()->no_choice();
+  return announces_stop_ && !stop_delivered_ && !has_no_quorum && set != nullptr &&
+         !set->settings.retaining.empty();
 }
 
 void Replica::Impl::test_disks(Instant now) {

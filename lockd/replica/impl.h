@@ -30,6 +30,8 @@ class Replica::Impl {
   base::Result<void, SubmitError> submit(Instant now, const Command::Body& body);
   std::optional<base::Buffer> poll_multicast(std::size_t room);
   void prepare_stop(Instant now);
+  void announce_stop();
+  bool is_announcing_stop() const;
 
   // table.cc
   std::optional<Effect> poll_effect();
@@ -51,6 +53,7 @@ class Replica::Impl {
   template <typename Message>
   void dispatch(Instant now, const Processor& origin, Message&& message);
   void confirm_epoch();
+  void send_node_stopping();
   void after_written();
   void test_disks(Instant now);
   void keep_house(Instant now);
@@ -96,6 +99,8 @@ class Replica::Impl {
 
   Lease lease_{config_};
   bool clocks_agree_ = true;
+  bool announces_stop_ = false;
+  bool stop_delivered_ = false;  // NODE_STOPPING has followed the last NODE_PRESENT.
   OwnCommands own_{config_.commands_max, config_.command_bytes_max};
   HeldEffects held_;
   std::vector<SessionId> changed_http_sessions_;

@@ -70,6 +70,11 @@ void OrphanWaits::set_length(const Mark& mark, base::Duration length) {
   if (was_pending) pending_.emplace(wait.end(), mark);
 }
 
+std::optional<Instant> OrphanWaits::start_of(const Mark& mark) const {
+  const auto found = waits_.find(mark);
+  return found == waits_.end() ? std::nullopt : std::optional(found->second.from);
+}
+
 bool OrphanWaits::remove(SessionId session) {
   const auto begin = waits_.lower_bound(Mark{session, {}, {}});
   auto end = begin;

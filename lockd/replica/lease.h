@@ -75,6 +75,8 @@ class OrphanWaits {
   // Gives a running wait another length, from the same start.
   void set_length(const Mark& mark, base::Duration length);
 
+  std::optional<Instant> start_of(const Mark& mark) const;
+
   // The marks of a session that is no orphan any more. True if there was one.
   bool remove(SessionId session);
   void clear();

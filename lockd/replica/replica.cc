@@ -71,6 +71,9 @@ const State* Replica::table() const {
 Duration Replica::promises_last(std::optional<SessionId> session) const {
   return impl_->expiry_.promises_last(session);
 }
+bool Replica::is_overdue(Instant now, SessionId session) const {
+  return impl_->expiry_.is_overdue(now, session);
+}
 Duration Replica::wait_for(Duration lease) const {
   return impl_->expiry_.wait_for(lease);
 }
@@ -99,6 +102,12 @@ bool Replica::poll_new_ring() {
 }
 void Replica::prepare_stop(Instant now) {
   impl_->prepare_stop(now);
+}
+void Replica::announce_stop() {
+  impl_->announce_stop();
+}
+bool Replica::is_announcing_stop() const {
+  return impl_->is_announcing_stop();
 }
 bool Replica::may_stop(Instant now) const {
   return impl_->stopping_ && impl_->stopping_->may_stop(now);

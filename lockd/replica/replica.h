@@ -242,6 +242,10 @@ class Replica {
   // session, it applies to the locks that this daemon has granted from its cache.
   base::Duration promises_last(std::optional<SessionId> session = std::nullopt) const;
 
+  // Whether the client of this HTTP session may have reached the deadline of its last renewal. A
+  // node that has loaded the table since that renewal notices it too late.
+  bool is_overdue(Instant now, SessionId session) const;
+
   // W for this lease, with the largest clock drift in the cluster.
   base::Duration wait_for(base::Duration lease) const;
 
@@ -284,6 +288,13 @@ class Replica {
   // Whether it can, after prepare_stop(). This stays false for as long as programs have sessions
   // and the other nodes need a slow disk for their majority.
   bool may_stop(Instant now) const;
+
+  // Orders NODE_STOPPING now and in every later epoch, so that the node is not fenced for its
+  // absence. prepare_stop() includes this.
+  void announce_stop();
+
+  // Whether the cluster has retaining lockspaces, and may still receive that announcement.
+  bool is_announcing_stop() const;
 
   // The nodes whose disks were too slow in the last test of prepare_stop().
   std::vector<base::NodeId> disks_delaying_stop() const;

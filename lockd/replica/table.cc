@@ -38,6 +38,7 @@ void Replica::Impl::on(Instant now, const Processor&, Activate&& activate) {
     ++statistics_.cold_starts;
     discard_effects();
     expiry_.on_cold_start(now, activate.cold_lease);
+    reports_.on_cold_start();
     if (watcher_ != nullptr) watcher_->replaced(epoch_.table->state);
     return;
   }
@@ -104,6 +105,8 @@ void Replica::Impl::on(Instant now, const Processor& origin, Ordered&& m) {
   if (std::holds_alternative<Purge>(m.command.body)) {
     epoch_.active->purge_sent = false;
   }
+  if (std::holds_alternative<NodeStopping>(m.command.body) && origin == self_)
+    stop_delivered_ = !ring_.in_transition();
   if (epoch_.follows()) {
     ++statistics_.applied;
     statistics_.applied_in_transition += ring_.in_transition() ? 1 : 0;

@@ -8,12 +8,14 @@
 #include <vector>
 
 #include "base/ids.h"
+#include "base/retention.h"
+#include "lockd/state/effects.h"
 
 namespace lockd {
 
 class State;
 
-// The orphan locks of one process were freed because its node did not return.
+// The orphan locks of one process have expired because its node did not return.
 struct ExpiredOrphans {
   base::NodeId node{};
   std::uint32_t pid = 0;
@@ -23,6 +25,8 @@ struct ExpiredOrphans {
   // These name one of the locks.
   std::string lockspace;
   std::string resource;
+
+  bool some_retained = false;  // Some are in a retaining lockspace.
 };
 
 // The process of a session. It is empty if the table does not know the session.
@@ -52,7 +56,23 @@ struct RevokedGrant {
   SessionProcess author;
 };
 
-using TableReport = std::variant<ExpiredOrphans, LostLocks, RevokedGrant>;
+struct NewFailure {
+  base::SessionId failure{};
+  std::string lockspace;
+  base::FailureCause cause{};
+  SessionProcess holder;
+};
+
+// A failure was confirmed, or has ended.
+struct RecoveryStep {
+  base::SessionId failure{};
+  FailureChanged::Kind kind{};
+  SessionProcess author;  // It is empty if the failure has ended by itself.
+};
+
+using TableReport = std::variant<ExpiredOrphans, LostLocks, RevokedGrant, NewFailure, RecoveryStep>;
+
+std::size_t retained_locks_in(const State& table);
 
 SessionProcess process_of(const State& table, base::SessionId session);
 

@@ -1,8 +1,16 @@
 #include "lockd/replica/table_reports.h"
 
+#include <algorithm>
+
 #include "base/fixed_phrases.h"
 
 namespace lockd {
+
+std::size_t retained_locks_in(const State& table) {
+  std::size_t locks = 0;
+  for (const auto& [id, failure] : table.failures().all()) locks += table.locks().orphans_of(id);
+  return locks;
+}
 
 SessionProcess process_of(const State& table, SessionId session) {
   const Session* found = table.find(session);
@@ -12,16 +20,16 @@ SessionProcess process_of(const State& table, SessionId session) {
 
 LostLocks granted_locks_of(const State& table, SessionId session) {
   constexpr std::size_t kNamedMax = 16;
-  const std::size_t all = table.locks().count_of(session);
-  LostLocks locks{process_of(table, session), {}, all - table.locks().orphans_of(session)};
+  constexpr std::size_t kWaitingSkippedMax = 4096;
+  const std::size_t waiting = table.locks().waiting_of(session);
+  LostLocks locks{process_of(table, session),
+                  {},
+                  table.locks().count_of(session) - table.locks().orphans_of(session) - waiting};
+  if (waiting > kWaitingSkippedMax) return locks;
 
-  // Waiting requests come first, and few sessions have many of them.
-  std::vector<dlm::LockView> views = table.locks_of(session, 2 * kNamedMax);
-  if (views.size() < all && views.back().waiting) views = table.locks_of(session, all);
-  for (const dlm::LockView& view : views) {
-    if (!view.granted) {
-      --locks.count;
-    } else if (!view.orphan && locks.named.size() < kNamedMax) {
+  // Waiting requests come first.
+  for (const dlm::LockView& view : table.locks_of(session, waiting + 2 * kNamedMax)) {
+    if (view.granted && !view.orphan && locks.named.size() < kNamedMax) {
       locks.named.push_back(
           {base::text_of(view.on.lockspace), base::text_of(view.on.resource), view.token});
     }
@@ -47,7 +55,24 @@ void TableReports::on_effect(const Effect& effect) {
                                        process_of(table, revoked->holder),
                                        process_of(table, revoked->by)});
     statistics_.revocations += counts_for_ring() ? 1 : 0;
+  } else if (const auto* changed = std::get_if<FailureChanged>(&effect)) {
+    using Kind = FailureChanged::Kind;
+    if (changed->kind == Kind::created) return report_failure(changed->failure);
+    if (changed->kind == Kind::extended || changed->kind == Kind::waited) return;
+    reports_.emplace_back(RecoveryStep{changed->failure, changed->kind,
+                                       process_of(epoch_.table->state, changed->by)});
   }
+}
+
+void TableReports::on_cold_start() {
+  for (const auto& [id, failure] : epoch_.table->state.failures().all()) report_failure(id);
+}
+
+void TableReports::report_failure(SessionId id) {
+  const State& table = epoch_.table->state;
+  if (const Failure* failure = table.failures().find(id))
+    reports_.emplace_back(
+        NewFailure{id, failure->lockspace, failure->cause, process_of(table, id)});
 }
 
 void TableReports::report_expiry(SessionId id) {
@@ -56,9 +81,12 @@ void TableReports::report_expiry(SessionId id) {
   if (session == nullptr || session->house()) return;
   if (const std::size_t orphans = table.locks().orphans_of(id); orphans > 0) {
     const dlm::ResourceName one = table.locks_of(id, 1).front().on;
+    const bool some_retained = std::ranges::any_of(table.retaining(), [&](const auto& mark) {
+      return table.locks().holds_in(id, base::bytes_of(mark.name));
+    });
     reports_.emplace_back(ExpiredOrphans{session->at.node, session->pid, session->program, orphans,
-                                         base::text_of(one.lockspace),
-                                         base::text_of(one.resource)});
+                                         base::text_of(one.lockspace), base::text_of(one.resource),
+                                         some_retained});
   }
   LostLocks lost = granted_locks_of(table, id);
   if (lost.count == 0) return;

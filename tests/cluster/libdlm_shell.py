@@ -40,6 +40,15 @@ class Operations:
                   else self.dlm.dlm_lock_wait(*request))
         return ctypes.get_errno() if failed else self.lksb.status, self.lksb.flags
 
+    def leave_by_force(self, name):
+        return self.dlm.dlm_release_lockspace(name.encode(), ctypes.c_void_p(self.handle), 1)
+
+    def start_thread(self):
+        return self.dlm.dlm_ls_pthread_init(ctypes.c_void_p(self.handle))
+
+    def unlock(self):
+        return self.dlm.dlm_ls_unlock_wait(ctypes.c_void_p(self.handle), self.lksb.id, 0, ctypes.byref(self.lksb))
+
 
 class Shell:
     def __init__(self, process):

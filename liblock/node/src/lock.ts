@@ -30,7 +30,7 @@ export interface Lock {
 /** The program's view of a lock in a session or a stream. */
 export class GrantedLock implements Lock {
   readonly #deadline: Deadline;
-  readonly #sendRelease: () => Promise<boolean>;
+  readonly #sendRelease: (lost: boolean) => Promise<boolean>;
   readonly #ended = new LazyAbortController();
   readonly #wanted = new LazyAbortController();
   #released?: Promise<void>;
@@ -39,7 +39,7 @@ export class GrantedLock implements Lock {
   constructor(
     readonly token: bigint,
     deadline: Deadline,
-    sendRelease: () => Promise<boolean>,
+    sendRelease: (lost: boolean) => Promise<boolean>,
   ) {
     this.#deadline = deadline;
     this.#sendRelease = sendRelease;
@@ -65,7 +65,7 @@ export class GrantedLock implements Lock {
   readonly release = (): Promise<void> => {
     const valid = this.validForMs() > 0;
     this.#released ??= Promise.resolve().then(async () => {
-      if (!(await this.#sendRelease()) && !valid) throw this.#ended.signal.reason;
+      if (!(await this.#sendRelease(!valid)) && !valid) throw this.#ended.signal.reason;
     });
     this.#ended.abort(RELEASED);
     return this.#released;

@@ -26,6 +26,9 @@ std::optional<protocol::Lent> Rights::lend(Instant now, SessionSlot& slot, ByNam
       right.uses_in_a_row >= config_.lent_after && right.holds.empty() && tokens > 0;
   if (!slot.borrows || !worth_it || right.mode != dlm::Mode::ex) return std::nullopt;
   if (!has_room(slot, 1)) return std::nullopt;
+  const std::string lockspace = lockspace_of(found->first);
+  if (replica_.last_table()->find_retaining(base::bytes_of(lockspace)) != nullptr)
+    return std::nullopt;
   if (!slot.places && slot.connection) slot.places = config_.new_places(*slot.connection);
   Loan::To to{slot.id, 0};
   for (auto at = lent_.lower_bound(to); at != lent_.end() && at->first == to; ++at) ++to.place;
@@ -37,7 +40,6 @@ std::optional<protocol::Lent> Rights::lend(Instant now, SessionSlot& slot, ByNam
   lent_.emplace(to, found);
   ++statistics_.lent;
   look_soon(now);
-  const std::string lockspace = lockspace_of(found->first);
   return protocol::Lent{
       static_cast<std::uint32_t>(to.place), loan,      Token{right.last_token},
       static_cast<std::uint32_t>(tokens),   lockspace, found->first.substr(1 + lockspace.size())};

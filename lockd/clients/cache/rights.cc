@@ -36,6 +36,11 @@ bool is_below_floor(const State& table, const dlm::LockView& entry) {
          base::value(entry.token) <= table.membership()->in_force->settings.token_floor;
 }
 
+// The table must know every holder in such a lockspace [safety rule 100].
+bool is_retaining(const State& table, base::Bytes lockspace) {
+  return table.find_retaining(lockspace) != nullptr && !MUTANT("retention_cache_not_recalled");
+}
+
 }  // namespace
 
 // ---- What clients ask for ----
@@ -49,7 +54,7 @@ bool Rights::has_room(const SessionSlot& slot, std::size_t more) const {
   const std::size_t in_table = table->locks().count_of(slot.id);
   const std::size_t at_most = in_table + protocol::kPartsMax * slot.unanswered.size() +
                               held_.size() + lent_.size() + kHoldsMax * leaving_.size();
-  return in_table < kLocksOfSessionMax && at_most + more <= table->limits().locks.locks_per_session;
+  return in_table < kLocksOfSessionMax && at_most + more <= table->locks_per_session();
 }
 
 void Rights::make_room(Instant now, const SessionSlot& slot, std::size_t locks) {
@@ -80,6 +85,7 @@ bool Rights::may_grant(Instant now, const SessionSlot& slot, const protocol::Acq
          slot.phase == SessionSlot::Phase::attached && may_cache_for(slot, *table) &&
          asked.plain() && room && (fresh || MUTANT("right_grants_repeated")) &&
          dlm::covers(right.mode, asked.mode) && has_room(slot, 1) &&
+         !is_retaining(*table, base::bytes_of(asked.lockspace)) &&
          table->lets_hold(slot.id, asked.lockspace, held_.size() + 1);
 }
 
@@ -172,6 +178,7 @@ base::LockFlags Rights::wish(Instant now, const SessionSlot& slot, RequestId loc
   }
   const std::optional<dlm::LockView> view = table->find_lock(slot.id, lock);
   if (!view || !view->granted || view->waiting || view->slots != 0) return 0;
+  if (!view->range.whole() || is_retaining(*table, view->on.lockspace)) return 0;
   if (config_.never_in.count(base::text_of(view->on.lockspace)) != 0) return 0;
   const std::string key = key_of(view->on);
   if (rights_.find(key) != rights_.end()) return 0;
@@ -279,6 +286,13 @@ bool Rights::all_given_back() const {
   return rights_.empty() && leaving_.empty() && (!house || table->locks().count_of(*house) == 0);
 }
 
+bool Rights::may_be_held_by(SessionId session) const {
+  const auto held = held_.lower_bound({session, RequestId{0}});
+  const auto lent = lent_.lower_bound({session, 0});
+  return has_holds_under_way() || (held != held_.end() && held->first.session == session) ||
+         (lent != lent_.end() && lent->first.session == session);
+}
+
 // ---- What the order says ----
 
 void Rights::on(Instant now, const Settled& settled) {
@@ -301,7 +315,8 @@ void Rights::on(Instant now, const Settled& settled) {
   right.place = by_use_.insert(by_use_.end(), found->first);
   ++statistics_.given;
   if (ended_) return publish_all(now);
-  if (view->notified != dlm::Mode::nl) return publish(now, found, statistics_.asked);
+  if (view->notified != dlm::Mode::nl || is_retaining(*replica_.table(), view->on.lockspace))
+    return publish(now, found, statistics_.asked);
   if (rights_.size() > config_.rights_max) {
     publish(now, rights_.find(by_use_.front()), statistics_.unused);
   }
@@ -328,7 +343,8 @@ void Rights::review(Instant now) {
     const bool ours = view && house == right->second.house;
     if (!ours && !MUTANT("right_used_in_doubt")) {
       publish(now, right, statistics_.doubted);
-    } else if (ours && (view->notified != dlm::Mode::nl || is_below_floor(table, *view))) {
+    } else if (ours && (view->notified != dlm::Mode::nl || is_below_floor(table, *view) ||
+                        is_retaining(table, view->on.lockspace))) {
       publish(now, right, statistics_.asked);
     }
   }

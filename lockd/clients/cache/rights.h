@@ -117,6 +117,9 @@ class Rights {
   void end(Instant now);
   bool all_given_back() const;
 
+  // Whether the session can have a lock that the table does not show yet.
+  bool may_be_held_by(SessionId session) const;
+
   // Whether a client holds a lock that is still on its way into the table.
   bool has_holds_under_way() const { return !leaving_.empty(); }
 

@@ -75,6 +75,6 @@ struct EventsDropped {
 using DaemonEvent =
     std::variant<ClientRefused, ClientDropped, RequestDenied, SessionLost, ConfigurationChanged,
                  PhaseChanged, QuorumRuleChanged, DaemonStopping, DaemonFailed, EventsDropped,
-                 ExpiredOrphans, LostLocks, RevokedGrant>;
+                 ExpiredOrphans, LostLocks, RevokedGrant, NewFailure, RecoveryStep>;
 
 }  // namespace lockd

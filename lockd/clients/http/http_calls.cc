@@ -127,12 +127,14 @@ void HttpCalls::submit_renewals(Instant now) {
 
 void HttpCalls::on(Instant now, ConnectionId id, const protocol::HttpClose& close) {
   if (const Call* call = admit(now, id, close, close.key, 1))
-    outbox_.submit(now, CloseHttp{call->ticket, call->credentials});
+    outbox_.submit(now, CloseHttp{call->ticket, call->credentials,
+                                  close.lost || replica_.is_overdue(now, close.key.session)});
 }
 
 void HttpCalls::on(Instant now, ConnectionId id, const protocol::HttpOperate& operate) {
   Call* call = admit(now, id, operate, operate.key, operate.operations.size());
   if (call == nullptr) return;
+  const bool is_overdue = replica_.is_overdue(now, operate.key.session);
   for (std::size_t i = 0; i < operate.operations.size(); ++i) {
     const HttpOperation& operation = operate.operations[i];
     const auto denial = operation.kind == HttpOperation::Kind::lock
@@ -143,7 +145,8 @@ void HttpCalls::on(Instant now, ConnectionId id, const protocol::HttpOperate& op
       call->outcomes[i].denial = denial->substr(0, protocol::HttpResult::kShortAdviceBytesMax);
     }
     outbox_.submit(now, OperateHttp{HttpTicket{base::value(call->ticket) + i}, call->credentials,
-                                    operate.acknowledged, operation, denial.has_value()});
+                                    operate.acknowledged, operation, denial.has_value(),
+                                    operation.lost || is_overdue});
   }
 }
 

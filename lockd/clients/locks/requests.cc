@@ -6,6 +6,7 @@
 
 #include "base/mutant.h"
 #include "lockd/clients/locks/missed_result.h"
+#include "lockd/clients/locks/refusal_advice.h"
 
 namespace lockd {
 
@@ -15,6 +16,9 @@ namespace {
 
 using Phase = SessionSlot::Phase;
 using Unanswered = std::map<RequestId, Command::Body>;
+
+// A resume and a close visit all waiting requests of a session. Our libraries allow half as many.
+constexpr std::size_t kWaitsOfSessionMax = 131'072;
 
 // How many requests this is: each part of one for several has a number and a reply of its own.
 std::size_t parts_of(const Command::Body& body) {
@@ -88,9 +92,9 @@ SessionSlot* Requests::hear(Instant now, ConnectionId id, const protocol::AskedH
     return nullptr;
   }
   connection.stamp = header.stamp;
-  slot->hear(now, header.acknowledged);
+  slots_.hear(now, *slot, header.stamp, header.acknowledged, header.request);
   slot->called = now;
-  old_libraries_.on_message(now, slot->id, header.stamp, header.acknowledged, false);
+  if (connection.wire.unwritten().empty()) news_.tell_due_blocks(now, *slot);
   return slot;
 }
 
@@ -101,6 +105,11 @@ void Requests::take(Instant now, SessionSlot& slot, RequestId request, Command::
         now, *slot.connection, protocol::Refusal::limit,
         "more than " + std::to_string(protocol::kInFlightMax) +
             " requests are outstanding; wait for replies before sending more");
+  }
+  if (slot.waiting.size() >= kWaitsOfSessionMax && lock_meant(body, request) != RequestId{}) {
+    return connections_.refuse(now, *slot.connection, protocol::Refusal::limit,
+                               "more than " + std::to_string(kWaitsOfSessionMax) +
+                                   " requests are waiting for locks; cancel some");
   }
   const auto [kept, fresh] = slot.unanswered.emplace(request, std::move(body));
   if (lock_meant(kept->second, request) != RequestId{})
@@ -134,6 +143,44 @@ void Requests::deny(Instant now, SessionSlot& slot, RequestId request, const std
   answers_.answer(now, slot, Reply{request, {}, {}, {}}, protocol::Answer::not_permitted, why);
 }
 
+// Its release for a caller that has vanished looks like any other [safety rule 102].
+bool Requests::is_old_gateway(ConnectionId id, const SessionSlot& slot) {
+  return !slot.loss.library_reports_losses() && connections_.find(id)->wire.is_gateway() &&
+         !MUTANT("loss_trusts_old_gateway");
+}
+
+// A request that the table already has is only being repeated, and must get its original result.
+std::optional<std::string> Requests::retention_refusal(ConnectionId id, const SessionSlot& slot,
+                                                       const protocol::Acquire& acquire) {
+  if (!acquire.recovers() && !is_old_gateway(id, slot)) return std::nullopt;
+  const State* table = replica_.last_table();
+  const auto known = table != nullptr ? table->find_lock(slot.id, acquire.request) : std::nullopt;
+  if (acquire.recovers()) {
+    if (known && (known->flags & base::lock_flag::recovery) != 0) return std::nullopt;
+    return permissions_.why_no_administrator(id, acquire.lockspace);
+  }
+  if (known || table == nullptr ||
+      table->find_retaining(base::bytes_of(acquire.lockspace)) == nullptr)
+    return std::nullopt;
+  return "this lockd-web is too old for a retaining lockspace, because it does not report lost "
+         "locks; update it to version 0.10.0 or later";
+}
+
+bool Requests::may_be_lost(ConnectionId id, const SessionSlot& slot,
+                           const protocol::Release& release) {
+  if (slot.loss.library_reports_losses()) return slot.loss.lost_at_release(release, false);
+  const State* table = replica_.last_table();
+  const auto lock = table != nullptr ? table->find_lock(slot.id, release.lock) : std::nullopt;
+
+  // A node without a quorum may have missed a new mark.
+  if (is_old_gateway(id, slot) && release.token != Token{} &&
+      (replica_.table() == nullptr ||
+       (lock && table->find_retaining(lock->on.lockspace) != nullptr)))
+    return true;
+  return slot.loss.lost_at_release(
+      release, lock && (lock->mode == dlm::Mode::pw || lock->mode == dlm::Mode::ex));
+}
+
 void Requests::on(Instant now, ConnectionId id, const protocol::Acquire& acquire) {
   SessionSlot* slot = hear(now, id, acquire);
   if (slot == nullptr) return;
@@ -144,10 +191,8 @@ void Requests::on(Instant now, ConnectionId id, const protocol::Acquire& acquire
   if ((acquire.flags & base::lock_flag::any_user) != 0) {
     return answers_.answer(now, *slot, acquire.request, protocol::Answer::invalid);
   }
-  if (acquire.recovers()) {
-    if (const auto why = permissions_.why_no_administrator(id, acquire.lockspace))
-      return deny(now, *slot, acquire.request, *why);
-  }
+  if (const auto why = retention_refusal(id, *slot, acquire))
+    return deny(now, *slot, acquire.request, *why);
   base::LockFlags permission = 0;
   if ((acquire.flags & base::lock_flag::adopt_orphan) != 0) {
     const auto why = permissions_.why_no_administrator(id, acquire.lockspace, acquire.resource);
@@ -177,6 +222,7 @@ void Requests::on(Instant now, ConnectionId id, const protocol::Release& release
   if (!base::legal_release(release.flags & ~base::lock_flag::lost)) {
     return answers_.answer(now, *slot, release.request, protocol::Answer::invalid);
   }
+  const bool lost = may_be_lost(id, *slot, release);
   const base::LockFlags writes = base::lock_flag::value_block | base::lock_flag::invalidate_value;
   if ((release.flags & writes) != 0 && !MUTANT("value_written_under_right")) {
     rights_.publish(now, slot->id, release.lock);
@@ -190,7 +236,7 @@ void Requests::on(Instant now, ConnectionId id, const protocol::Release& release
   }
   old_libraries_.on(now, slot->id, release);
   protocol::Release ordered = release;
-  ordered.flags |= rights_.wish(now, *slot, release.lock);
+  ordered.flags |= lost ? base::lock_flag::lost : rights_.wish(now, *slot, release.lock);
   take(now, *slot, ordered);
 }
 
@@ -362,8 +408,8 @@ Requests::Next Requests::on(Instant now, SessionSlot& slot, const Reply& reply) 
   const auto* cancel = std::get_if<Cancel>(&found->second);
   const bool cancels = cancel != nullptr;
   if (cancels && status == Status::cancelled) {
-    const auto waiting = slot.waiting;
-    for (const auto& [waits, of] : waiting) {
+    for (auto next = slot.waiting.begin(); next != slot.waiting.end();) {
+      const auto [waits, of] = *next++;
       if (of.lock != cancel->lock) continue;
       waits_.end(slot, waits);
       LockTimes::deny(slot.times, waits);
@@ -438,6 +484,16 @@ const Feature* Requests::missing_feature(const Command::Body& asked) const {
 
 std::string Requests::advice_on(Instant now, const SessionSlot& slot, const Command::Body& asked,
                                 Status status) {
+  if (status == Status::granted || status == Status::queued || status == Status::released)
+    return {};
+  if (const Feature* missing = missing_feature(asked);
+      missing != nullptr && status == Status::invalid) {
+    return std::string(missing->name) + " need cluster format " + std::to_string(missing->format) +
+           ": update lockd on all nodes (lockctl members shows the format)";
+  }
+  if (std::string advice = refusal_advice(*replica_.table(), slot.id, asked, status);
+      !advice.empty())
+    return advice;
   switch (status) {
     case Status::too_many_locks: {
       const State& table = *replica_.table();
@@ -454,13 +510,9 @@ std::string Requests::advice_on(Instant now, const SessionSlot& slot, const Comm
     case Status::too_many_arrivals:
       return limit_advice_.on_barriers(now, *replica_.table());
     case Status::invalid:
-      if (const Feature* missing = missing_feature(asked)) {
-        return std::string(missing->name) + " need cluster format " +
-               std::to_string(missing->format) +
-               ": update lockd on all nodes (lockctl members shows the format)";
-      }
       if (std::holds_alternative<KeepLock>(asked))
-        return "a minimum hold needs an exclusive lock that is not a semaphore permit";
+        return "a minimum hold needs an exclusive lock that has no range and is not a semaphore "
+               "permit";
       return "the flags conflict with each other or with the mode; see the documentation of the "
              "call";
     case Status::not_permitted:

@@ -115,6 +115,11 @@ class Requests {
   void take(Instant now, SessionSlot& slot, RequestId request, Command::Body body);
   void submit(Instant now, const SessionSlot& slot, RequestId request, Command::Body& body);
   bool is_vain_try(const SessionSlot& slot, RequestId request, base::LockFlags flags);
+  bool is_old_gateway(ConnectionId id, const SessionSlot& slot);
+  std::optional<std::string> retention_refusal(ConnectionId id, const SessionSlot& slot,
+                                               const liblock::protocol::Acquire& acquire);
+  bool may_be_lost(ConnectionId id, const SessionSlot& slot,
+                   const liblock::protocol::Release& release);
   bool ends_holders(const SessionSlot& slot, const liblock::protocol::LeaveLockspace& leave);
   void deny(Instant now, SessionSlot& slot, RequestId request, const std::string& why);
   const Feature* missing_feature(const Command::Body& asked) const;

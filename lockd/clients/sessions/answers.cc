@@ -82,6 +82,7 @@ bool Answers::may_tell(Instant now) const {
 protocol::LeaseNote Answers::note(Instant now, SessionSlot& slot) {
   const protocol::LeaseNote note = promise(now, slot);
   if (LapseDetector* detector = old_libraries_.detector(slot.id)) detector->on_note(note);
+  slot.loss.on_note(now, note);
   return note;
 }
 
@@ -139,6 +140,8 @@ void Answers::answer(Instant now, SessionSlot& slot, const Reply& outcome, proto
   }
   reply.note = note(now, slot);
   if (LapseDetector* detector = old_libraries_.detector(slot.id)) detector->on_reply(reply.request);
+  slot.loss.on_reply(reply.request);
+  if (answer == protocol::Answer::granted) slot.loss.on_grant();
   reply.advice = advice;
   connections_.send(now, *slot.connection, reply);
 }
@@ -147,6 +150,7 @@ void Answers::welcome(Instant now, SessionSlot& slot, protocol::Welcome welcome)
   old_libraries_.add(slot.id);
   welcome.note = note(now, slot);
   old_libraries_.detector(slot.id)->on_welcome(welcome.resumed);
+  slot.loss = LossDetector(now, welcome, margin_of(slot));
   tell(now, slot, welcome);
 }
 

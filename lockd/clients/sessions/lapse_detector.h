@@ -24,13 +24,15 @@ class LapseDetector {
   // A message of the client. Returns true if the deadline may have passed before it was sent.
   bool on_message(base::Instant stamp, base::RequestId acknowledged, bool is_keepalive);
 
+  // The caller has another proof that the client has received this deadline.
+  void learn(base::Instant deadline);
+  const std::optional<base::Instant>& known() const { return known_; }
+
  private:
   struct Reply {
     base::RequestId request{};
     base::Instant deadline;
   };
-
-  void learn(base::Instant deadline);
 
   std::optional<base::Instant> known_;  // A deadline that the client has certainly received.
 

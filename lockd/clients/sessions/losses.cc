@@ -7,6 +7,7 @@
 namespace lockd {
 
 void Losses::on(Instant now, SessionSlot& slot, const liblock::protocol::LocksLost& reported) {
+  slot.loss.on_loss_report(reported.count);
   const State* table = replica_.last_table();
   if (slot.loss_reported || table == nullptr) return;
   LostLocks lost{process_of(*table, slot.id)};
@@ -32,7 +33,7 @@ void Losses::on_session_lost(SessionSlot& slot, std::string_view cause) {
   if (slot.loss_reported) return;
   LostLocks lost = held_locks(slot);
   // The table may have freed them already, or may have started cold.
-  if (lost.count == 0) slot.times.held.for_each([&](base::Duration) { ++lost.count; });
+  if (lost.count == 0) lost.count = slot.times.held.size();
   if (lost.count == 0) ++statistics_.sessions_lost;
   report(slot, std::move(lost), cause);
 }

@@ -72,6 +72,7 @@ inline bool Outbox::is_early(const Command::Body& body) const {
   const auto* acquire = std::get_if<Acquire>(&body);
   const State* table = replica_.table();
   if (acquire == nullptr || table == nullptr || (acquire->flags & kPassesQueue) != 0) return false;
+  if (acquire->recovers() || !acquire->range.whole()) return false;
   const auto resource = table->locks().find(
       dlm::ResourceName{base::bytes_of(acquire->lockspace), base::bytes_of(acquire->resource)});
   return resource && resource->waiters >= kLongQueue;

@@ -9,6 +9,7 @@
 #include <memory>
 #include <optional>
 #include <set>
+#include <vector>
 
 #include "barrier/barrier.h"
 #include "base/ids.h"
@@ -17,6 +18,7 @@
 #include "liblock/protocol/lent_places.h"
 #include "lockd/clients/connections/client_connection.h"
 #include "lockd/clients/locks/lock_times.h"
+#include "lockd/clients/sessions/loss_detector.h"
 #include "lockd/state/command.h"
 
 namespace lockd {
@@ -81,6 +83,8 @@ struct SessionSlot {
   // Its locks have been reported as lost, and it has not been granted another since.
   bool loss_reported = false;
 
+  LossDetector loss;
+
   // How often a RESUME was tried with a generation that turned out too low.
   unsigned overtaken = 0;
 
@@ -112,6 +116,9 @@ struct SessionSlot {
 
   // When the patience of these ends that have one, on the boot clock.
   std::map<base::RequestId, base::Duration> patience;
+
+  // The locks whose notifications are still to be repeated after a resume.
+  std::vector<base::RequestId> blocks_due;
 
   SessionTimes times;
 

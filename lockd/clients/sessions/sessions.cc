@@ -125,6 +125,7 @@ void Sessions::resume(Instant now, ConnectionId id, const protocol::Hello& hello
   slot->repeats_up_to.reset();
   slot->takes_rights = slot->borrows = slot->knows_leases = false;
   slot->wanted_lease.reset();
+  slot->loss = {};
   slot->places.reset();
   MOMENT("resume_under_way");
   slots_.forget_requests(*slot);

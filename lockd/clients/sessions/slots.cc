@@ -12,6 +12,11 @@ namespace {
 
 using Phase = SessionSlot::Phase;
 
+bool is_release_of_lost_lock(const std::pair<const RequestId, Command::Body>& request) {
+  const auto* release = std::get_if<Release>(&request.second);
+  return release != nullptr && (release->flags & base::lock_flag::lost) != 0;
+}
+
 }  // namespace
 
 void SessionSlot::hear(Instant now, base::RequestId client_acknowledged) {
@@ -95,6 +100,7 @@ void Slots::order_resume(Instant now, SessionSlot& slot) {
     if (const Session* session = table->find(slot.id))
       newest = std::max(newest, session->generation);
   }
+  if (newest != slot.generation) slot.loss.on_grant();  // Another daemon has served the client.
   outbox_.discard(slot.id);
   rights_.publish(now, slot.id);
   slot.phase = Phase::resuming;
@@ -110,13 +116,38 @@ void Slots::count_promises_elsewhere(Instant now, SessionSlot& slot) const {
                                                   : std::optional(slot.id)));
 }
 
+void Slots::hear(Instant now, SessionSlot& slot, Instant stamp, RequestId acknowledged,
+                 std::optional<RequestId> request) {
+  slot.hear(now, acknowledged);
+  old_libraries_.on_message(now, slot.id, stamp, acknowledged, !request);
+  const State* table = replica_.table();
+  const bool has_locks = table == nullptr || slot.phase != Phase::attached ||
+                         table->locks().count_of(slot.id) > 0 || rights_.may_be_held_by(slot.id);
+  slot.loss.on_message(now, {stamp, acknowledged, request, slot.unanswered.empty(), has_locks});
+}
+
+void Slots::note_old_library(SessionSlot& slot, RequestId last) const {
+  const Session* session = replica_.table() != nullptr ? replica_.table()->find(slot.id) : nullptr;
+  slot.loss.on_old_library(last, session != nullptr && (last <= session->acknowledged ||
+                                                        session->reply(last) != nullptr));
+}
+
 void Slots::order_close(Instant now, SessionSlot& slot) {
+  const bool lost = slot.loss.lost_at_expiry() && !MUTANT("loss_ignores_silence");
+  order_close(now, slot, lost ? Close::Cause::lost : Close::Cause::orderly);
+}
+
+// The CLOSE replaces the releases that are not ordered yet [safety rule 102].
+void Slots::order_close(Instant now, SessionSlot& slot, Close::Cause cause) {
+  if (std::ranges::any_of(slot.unanswered, is_release_of_lost_lock) &&
+      !MUTANT("loss_dropped_with_delayed_release"))
+    cause = Close::Cause::lost;
   slot.phase = Phase::closing;
   slot.unanswered.clear();
   slot.times.asked.clear();
   waits_.end_all(slot);
   rights_.publish(now, slot.id);
-  outbox_.submit(now, Close{slot.id, slot.generation});
+  outbox_.submit(now, Close{slot.id, slot.generation, cause});
 }
 
 void Slots::abandon(Instant now, SessionSlot& slot) {

@@ -51,7 +51,16 @@ class Slots {
   // locks [safety rule 10].
   void count_promises_elsewhere(Instant now, SessionSlot& slot) const;
 
+  // Without a cause, the daemon closes the session because its client has not kept it alive.
+  void order_close(Instant now, SessionSlot& slot, Close::Cause cause);
   void order_close(Instant now, SessionSlot& slot);
+
+  // Records a request of the client, or a keep-alive if there is no request.
+  void hear(Instant now, SessionSlot& slot, Instant stamp, RequestId acknowledged,
+            std::optional<RequestId> request);
+
+  // Records that the client's library does not report losses, and has made requests up to `last`.
+  void note_old_library(SessionSlot& slot, RequestId last) const;
 
   // Handles a closed or broken connection whose client may still be running and relying on its
   // locks. Its deadline is not extended, but it may resume. The session is closed when the last

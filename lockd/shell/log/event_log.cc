@@ -70,7 +70,8 @@ void write_one(Log& log, const SessionLost& event) {
 }
 
 void write_one(Log& log, const ExpiredOrphans& event) {
-  log.warning("orphan locks were freed because their node failed",
+  log.warning(event.some_retained ? "orphan locks were lost because their node failed"
+                                  : "orphan locks were freed because their node failed",
               {{"node", base::value(event.node)},
                {"pid", event.pid},
                {"program", event.program},
@@ -115,6 +116,48 @@ void write_one(Log& log, const RevokedGrant& event) {
                {"node", base::value(event.holder.node)},
                {"pid", event.holder.pid},
                {"program", event.holder.program}});
+}
+
+void write_one(Log& log, const NewFailure& event) {
+  const std::string advice =
+      "see lockctl failures show " + std::to_string(base::value(event.failure));
+  if (event.cause == base::FailureCause::cold_start) {
+    return log.warning("lockspace grants only recovery requests after a cold start",
+                       {{"failure", base::value(event.failure)},
+                        {"lockspace", event.lockspace},
+                        {"advice", advice}});
+  }
+  log.in_bulk(LogLevel::warning, "locks retained",
+              {{"failure", base::value(event.failure)},
+               {"lockspace", event.lockspace},
+               {"cause", base::to_string(event.cause)},
+               {"node", base::value(event.holder.node)},
+               {"uid", event.holder.uid},
+               {"pid", event.holder.pid},
+               {"program", event.holder.program},
+               {"advice", advice}});
+}
+
+std::string_view statement_in(const RecoveryStep& step) {
+  using Kind = FailureChanged::Kind;
+  if (step.kind == Kind::fenced) return "the machine was fenced";
+  if (step.kind == Kind::tokens_checked) return "the resource checks fencing tokens";
+  if (step.kind == Kind::holder_stopped) return "the holder has stopped";
+  return "the locks were adopted, or need no repair";
+}
+
+void write_one(Log& log, const RecoveryStep& event) {
+  const std::string_view message =
+      event.kind == FailureChanged::Kind::ended ? "failure ended" : "failure confirmed";
+  if (event.author.node == base::NodeId{})
+    return log.in_bulk(LogLevel::info, message, {{"failure", base::value(event.failure)}});
+  log.in_bulk(LogLevel::warning, message,
+              {{"failure", base::value(event.failure)},
+               {"statement", statement_in(event)},
+               {"by_node", base::value(event.author.node)},
+               {"by_uid", event.author.uid},
+               {"by_pid", event.author.pid},
+               {"by_program", event.author.program}});
 }
 
 void write_one(Log& log, const ConfigurationChanged& event) {

@@ -58,6 +58,7 @@ struct Keep {
 
 struct Release {
   std::string hold;
+  bool lost = false;  // The caller says that it may have lost the lock.
 };
 
 struct FindLeader {

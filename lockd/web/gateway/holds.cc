@@ -49,6 +49,7 @@ void Holds::start(Instant now, CallId call, const Renew& renew) {
 Duration Holds::promise(Instant now, Hold& hold) {
   const Duration left = machine_.valid_for(now, hold.request);
   hold.state = Holding{{now, left + machine_.margin()}};
+  hold.deadline = now + left;
   return left;
 }
 
@@ -71,7 +72,7 @@ void Holds::start(Instant now, CallId call, const Release& release) {
   } else if (hold != nullptr) {
     if (std::holds_alternative<Holding>(hold->state))
       replies_.push_back({hold->call, Ended{false}});
-    if (const auto operation = remove(now, *hold)) {
+    if (const auto operation = remove(now, *hold, release.lost)) {
       releases_.emplace(*operation, call);
       on_release_(now, release.hold);
       return;
@@ -103,11 +104,14 @@ void Holds::refuse(Instant now, Hold& hold, const Refusal& refusal) {
 }
 
 // Returns the release operation if the lock was held.
-std::optional<RequestId> Holds::remove(Instant now, Hold& hold) {
+std::optional<RequestId> Holds::remove(Instant now, Hold& hold, bool lost) {
   std::optional<RequestId> operation;
   const bool is_requested = by_request_.erase(hold.request) > 0;
   if (!std::holds_alternative<Waiting>(hold.state)) {
-    if (const auto released = machine_.release(now, hold.request)) operation = *released;
+    // The caller has counted from before its request, so its deadline is earlier [safety rule 102].
+    const bool overdue = base::elapsed_at_most(hold.deadline, now) >= -machine_.margin();
+    const base::LockFlags flags = lost || overdue ? base::lock_flag::lost : 0;
+    if (const auto released = machine_.release(now, hold.request, flags)) operation = *released;
   } else if (is_requested) {
     machine_.forget(now, hold.request);
   }

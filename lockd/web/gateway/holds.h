@@ -76,6 +76,7 @@ class Holds {
     std::string secret;
     std::variant<Waiting, Holding, Expiring> state;
     RequestId request{};
+    Instant deadline{};  // The last one that was reported.
   };
 
   Hold* find(CallId call);
@@ -87,7 +88,7 @@ class Holds {
   Duration promise(Instant now, Hold& hold);
   void let_expire(Instant now, Hold& hold);
   void refuse(Instant now, Hold& hold, const Refusal& refusal);
-  std::optional<RequestId> remove(Instant now, Hold& hold);
+  std::optional<RequestId> remove(Instant now, Hold& hold, bool lost = false);
 
   ClientMachine& machine_;
   Lookups& lookups_;

@@ -29,6 +29,7 @@ struct RenewSession {
 
 struct CloseSession {
   HttpSessionKey key;
+  bool lost = false;
 };
 
 struct Operate {

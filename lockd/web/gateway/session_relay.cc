@@ -27,7 +27,7 @@ protocol::Request message_of(std::uint64_t call, const RenewSession& renew) {
 }
 
 protocol::Request message_of(std::uint64_t call, const CloseSession& close) {
-  return protocol::HttpClose{{call, close.key}};
+  return protocol::HttpClose{{call, close.key}, close.lost};
 }
 
 protocol::Request message_of(std::uint64_t call, const PollEvents& poll) {

@@ -111,4 +111,11 @@ std::uint32_t minimum_hold_ms(BodyFields& fields) {
   return fields.number("at_least_ms", 1, liblock::operations::KeepLock::kMillisecondsMax);
 }
 
+bool reports_loss(const ApiRequest& request) {
+  const std::string lost = request.argument("lost");
+  if (!lost.empty() && lost != "true" && lost != "false")
+    throw std::invalid_argument("lost must be true or false");
+  return lost == "true";
+}
+
 }  // namespace lockd::web

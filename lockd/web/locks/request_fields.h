@@ -70,4 +70,7 @@ gateway::Name name_in_body(BodyFields& fields);
 bool is_shared_mode(BodyFields& fields);
 std::uint32_t minimum_hold_ms(BodyFields& fields);
 
+// It is part of the query, which older servers ignore.
+bool reports_loss(const ApiRequest& request);
+
 }  // namespace lockd::web

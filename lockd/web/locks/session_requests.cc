@@ -70,11 +70,15 @@ HttpOperation keep_operation(RequestId number, BodyFields& fields) {
       .kind = HttpOperation::Kind::keep, .lock = number, .at_least_ms = minimum_hold_ms(fields)};
 }
 
+HttpOperation release_operation(RequestId number, bool lost) {
+  return {.kind = HttpOperation::Kind::release, .lock = number, .lost = lost};
+}
+
 HttpOperation named_operation(RequestId number, BodyFields& fields) {
   const auto name = fields.text("op");
   if (name == "lock") return lock_operation(number, fields);
   if (name == "keep") return keep_operation(number, fields);
-  if (name == "release") return {HttpOperation::Kind::release, number};
+  if (name == "release") return release_operation(number, fields.flag("lost"));
   throw std::invalid_argument(R"(op must be "lock", "keep" or "release")");
 }
 
@@ -116,7 +120,7 @@ gateway::Call parse_renew_session(RouteInput& in) {
 }
 
 gateway::Call parse_close_session(RouteInput& in) {
-  return gateway::CloseSession{session_key(in)};
+  return gateway::CloseSession{session_key(in), reports_loss(in.request)};
 }
 
 gateway::Call parse_batch(RouteInput& in) {
@@ -147,7 +151,7 @@ gateway::Call parse_single_keep(RouteInput& in) {
 }
 
 gateway::Call parse_single_release(RouteInput& in) {
-  return single(in, {HttpOperation::Kind::release, number_in_path(in)});
+  return single(in, release_operation(number_in_path(in), reports_loss(in.request)));
 }
 
 }  // namespace lockd::web

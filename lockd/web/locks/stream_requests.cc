@@ -102,7 +102,7 @@ gateway::Call parse_renew(RouteInput& in) {
 }
 
 gateway::Call parse_release(RouteInput& in) {
-  return gateway::Release{checked_id(in.path.id)};
+  return gateway::Release{checked_id(in.path.id), reports_loss(in.request)};
 }
 
 gateway::Call parse_leader(RouteInput& in) {

@@ -20,6 +20,8 @@ export interface Request {
   readonly call: Call;
   readonly resolve: (outcome: Outcome) => void;
   lock?: GrantedLock;
+  /** The program had lost the lock when it released it. */
+  lost?: true;
 }
 
 /**
@@ -169,7 +171,10 @@ export class Requests {
     const { claim } = request;
     if (request.phase === "asking" || request.phase === "waiting") {
       if (!token) throw new ForeignResponse(200);
-      const release = () => new Promise<boolean>((done) => this.#release(request, done));
+      const release = (lost: boolean) => {
+        if (lost) request.lost = true;
+        return new Promise<boolean>((done) => this.#release(request, done));
+      };
       request.lock = new GrantedLock(BigInt(token), deadline, release);
       if (claim.kind === "lock" && claim.notify) this.#listening.add(request);
       else this.#listening.delete(request);
@@ -208,7 +213,7 @@ export class Requests {
 
   #queueRelease(request: Request): void {
     if (request.phase !== "releasing") return;
-    this.#outbox.put(request, { op: "release", lock: 0 });
+    this.#outbox.put(request, { op: "release", lock: 0, lost: request.lost });
     this.#onChange();
   }
 

@@ -241,7 +241,9 @@ export class Session {
     this.#state = "closed";
     if (address) {
       const options = { timeoutMs: MIN_ATTEMPT_TIMEOUT_MS, background: !this.#options.singleUse };
-      const request = { method: "DELETE", ...address, ...options };
+      // A lock remains only if its release was given up after a loss.
+      const path = `${address.path}?lost=true`;
+      const request = { method: "DELETE", ...address, path, ...options };
       await this.#connection.send(this.#servers.preferred, request).catch(() => undefined);
     }
     if (!this.#connection.busy) this.#connection.close();

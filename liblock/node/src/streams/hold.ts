@@ -204,10 +204,10 @@ class Hold {
       if (failures > 1) this.#pool.closeIdle(this.#server);
       return (await this.#send("/renew", { background: true })).valid_ms ?? 0;
     });
-    const lock = new GrantedLock(token, deadline, async () => {
+    const lock = new GrantedLock(token, deadline, async (lost) => {
       renewer.stop();
       clearTimeout(this.#check);
-      const wasHeld = await this.#sendRelease();
+      const wasHeld = await this.#sendRelease(lost);
       // A stream that ends by itself leaves a reusable connection.
       const timer = setTimeout(this.#stream.close, wasHeld ? MIN_ATTEMPT_TIMEOUT_MS : 0);
       await streamEnded;
@@ -234,8 +234,9 @@ class Hold {
   }
 
   // It tries twice, because the server may have closed an idle connection.
-  async #sendRelease(): Promise<boolean> {
-    const send = () => this.#send("", { method: "DELETE", timeoutMs: MIN_ATTEMPT_TIMEOUT_MS });
+  async #sendRelease(lost = false): Promise<boolean> {
+    const query = lost ? "?lost=true" : "";
+    const send = () => this.#send(query, { method: "DELETE", timeoutMs: MIN_ATTEMPT_TIMEOUT_MS });
     try {
       return (await send().catch(send)).was_held === true;
     } catch {

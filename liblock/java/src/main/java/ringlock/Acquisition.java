@@ -139,7 +139,7 @@ final class Acquisition extends Call<Lock> {
     Hold released = hold;
     hold = null;
     if (released != null) {
-      released.release(onReleased);
+      released.release(false, onReleased);
     }
   }
 

@@ -11,5 +11,5 @@ interface Hold {
    * Releases the lock or cancels the request, and may be called only once. The callback learns
    * whether the server confirms that a granted lock was held until now.
    */
-  void release(Consumer<Boolean> onReleased);
+  void release(boolean lost, Consumer<Boolean> onReleased);
 }

@@ -93,7 +93,7 @@ public final class Lock implements AutoCloseable {
       }
     }
     CompletableFuture<Boolean> confirmed = new CompletableFuture<>();
-    loop.execute(() -> release(confirmed));
+    loop.execute(() -> release(!valid, confirmed));
     if (!confirmed.join() && !valid) {
       throw RinglockException.lost();
     }
@@ -116,10 +116,11 @@ public final class Lock implements AutoCloseable {
     }
   }
 
-  private void release(CompletableFuture<Boolean> confirmed) {
+  private void release(boolean wasLost, CompletableFuture<Boolean> confirmed) {
     EventLoop.Timer limit = loop.timer();
     limit.set(Client.RELEASE_MILLIS, () -> confirmed.complete(false));
     hold.release(
+        wasLost,
         wasHeld -> {
           limit.cancel();
           confirmed.complete(wasHeld);

@@ -154,8 +154,10 @@ final class Session implements Lease.Owner, Client.Activity {
     } else if (lease != null) {
       closing = true;
       timer.set(Client.RELEASE_MILLIS, this::stopClosing);
+      // A lock remains only if its release was given up after a loss.
+      Request close = request("DELETE", "?lost=true", "");
       openOrClose.start(
-          (server, timeout) -> new Exchange(client, server, request("DELETE", "", ""), timeout),
+          (server, timeout) -> new Exchange(client, server, close, timeout),
           reply -> stopClosing(),
           error -> {
             if (error.is("gone")) {

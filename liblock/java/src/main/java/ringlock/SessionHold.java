@@ -23,6 +23,7 @@ final class SessionHold implements Hold {
   private long number; // It is 0 until the request is sent.
   private long token;
   private Lock lock;
+  private boolean lost;
   private Consumer<Boolean> onReleased;
 
   SessionHold(Session session, Acquisition call) {
@@ -44,6 +45,9 @@ final class SessionHold implements Hold {
   }
 
   String nextOperation() {
+    if (state == State.RELEASING && lost) {
+      return Json.write(Map.of("op", "release", "lock", number, "lost", true));
+    }
     if (state == State.RELEASING) {
       return Json.write(Map.of("op", "release", "lock", number));
     }
@@ -115,7 +119,8 @@ final class SessionHold implements Hold {
   }
 
   @Override
-  public void release(Consumer<Boolean> onReleased) {
+  public void release(boolean lost, Consumer<Boolean> onReleased) {
+    this.lost = lost;
     this.onReleased = onReleased;
     session.events.unsubscribe(this);
     if (mayBeGranted()) {

@@ -234,7 +234,7 @@ final class StreamHold implements Hold, Lease.Owner, Client.Activity {
   }
 
   @Override
-  public void release(Consumer<Boolean> onReleased) {
+  public void release(boolean lost, Consumer<Boolean> onReleased) {
     released = true;
     client.activities.remove(this);
     stopAsking();
@@ -244,7 +244,7 @@ final class StreamHold implements Hold, Lease.Owner, Client.Activity {
       lease.end();
     }
     if (mayBeGranted()) {
-      sendRelease(2, onReleased);
+      sendRelease(lost ? path + "?lost=true" : path, 2, onReleased);
       return;
     }
     if (!stream.wasSent()) {
@@ -254,8 +254,8 @@ final class StreamHold implements Hold, Lease.Owner, Client.Activity {
   }
 
   // If all attempts fail, the end of the stream frees the lock.
-  private void sendRelease(int attempts, Consumer<Boolean> onReleased) {
-    new Exchange(client, server, new Request("DELETE", path), RELEASE_ATTEMPT_MILLIS)
+  private void sendRelease(String target, int attempts, Consumer<Boolean> onReleased) {
+    new Exchange(client, server, new Request("DELETE", target), RELEASE_ATTEMPT_MILLIS)
         .send(
             reply -> {
               // A stream that ends by itself leaves a reusable connection.
@@ -265,7 +265,7 @@ final class StreamHold implements Hold, Lease.Owner, Client.Activity {
             error -> {
               client.servers.leave(server);
               if (attempts > 1) {
-                sendRelease(attempts - 1, onReleased);
+                sendRelease(target, attempts - 1, onReleased);
               } else {
                 stream.close();
                 onReleased.accept(false);

@@ -1,0 +1,181 @@
+// When the daemon assumes that a client has lost its locks, and when that doubt ends.
+#include "lockd/clients/sessions/loss_detector.h"
+
+#include <doctest/doctest.h>
+
+#include <chrono>
+
+namespace lockd::detector_test {
+namespace {
+
+namespace protocol = liblock::protocol;
+namespace flag = base::lock_flag;
+using namespace std::chrono_literals;
+using base::Duration;
+using base::RequestId;
+
+// A connection with a lease of 1.6 s. The clocks of its two ends differ by an hour.
+struct Conversation {
+  static constexpr Duration kValid = 1600ms;
+
+  explicit Conversation(bool resumed = false) {
+    protocol::Welcome welcome;
+    welcome.resumed = resumed;
+    welcome.lease = kValid;
+    welcome.note = note();
+    detector = LossDetector(now(), welcome, 200ms);
+    if (!resumed) detector.on_grant();
+  }
+
+  base::Instant now() const { return {time, time}; }
+  base::Instant stamp() const { return now() + (1h - delay); }
+  protocol::LeaseNote note(Duration remaining = kValid) const {
+    protocol::LeaseNote made;
+    made.echo = stamp();
+    made.remaining = remaining;
+    return made;
+  }
+
+  void keep_alive(Duration after = 400ms, Duration remaining = kValid) {
+    time += after;
+    detector.on_message(now(), {stamp(), {}, {}, true});
+    detector.on_note(now(), note(remaining));
+  }
+  void idle(int keepalives) {
+    for (int i = 0; i < keepalives; ++i) keep_alive();
+  }
+  void request(std::uint64_t in_flight = 1, bool has_locks = true) {
+    time += 1ms;
+    const RequestId id{++last};
+    detector.on_message(now(), {stamp(), RequestId{last - in_flight}, id, true, has_locks});
+    detector.on_note(now(), note());
+    detector.on_reply(id);
+  }
+
+  bool release_is_lost(bool writes = false, base::LockFlags flags = 0) const {
+    return detector.lost_at_release({RequestId{1}, base::Token{7}, flags}, writes);
+  }
+  bool exit_is_lost(Duration after = 0s) const { return detector.lost_at_exit(now() + after); }
+  bool close_is_lost() const { return detector.lost_at_close(now(), {}); }
+
+  Duration time = 10s;
+  Duration delay = 0s;
+  std::uint64_t last = 1000;
+  LossDetector detector;
+};
+
+TEST_CASE("loss: a client that renews in time is never suspected, even if its clock is slow") {
+  Conversation client;
+  for (int i = 0; i < 2000; ++i) {
+    client.delay += 1ms;
+    client.keep_alive();
+    REQUIRE_FALSE(
+        (client.exit_is_lost(400ms) || client.close_is_lost() || client.release_is_lost()));
+  }
+}
+
+TEST_CASE("loss: an exit is judged by the deadline that the client has certainly read") {
+  Conversation client;
+  client.detector.on_current_library();
+  CHECK_FALSE(client.exit_is_lost(1100ms));
+  CHECK(client.exit_is_lost(1300ms));
+  client.keep_alive(1s);
+  CHECK(client.exit_is_lost(600ms));
+  client.keep_alive();
+  CHECK_FALSE(client.exit_is_lost(200ms));
+}
+
+TEST_CASE("loss: a keep-alive that arrives late does not make the following exit look early") {
+  Conversation client;
+  client.detector.on_current_library();
+  client.delay = 1200ms;
+  client.keep_alive(1600ms);
+  CHECK(client.exit_is_lost());
+}
+
+TEST_CASE("loss: a reported loss counts until the library withdraws it") {
+  Conversation client;
+  client.detector.on_current_library();
+  CHECK(client.detector.lost_at_close(client.now(), {true}));
+  client.detector.on_loss_report(2);
+  client.idle(10);
+  CHECK(client.release_is_lost(true, flag::lost));
+  CHECK_FALSE(client.release_is_lost(true, flag::invalidate_value));
+  CHECK(client.exit_is_lost());
+  CHECK(client.close_is_lost());
+  client.detector.on_loss_report(0);
+  CHECK_FALSE(client.exit_is_lost());
+  CHECK_FALSE(client.close_is_lost());
+}
+
+TEST_CASE("loss: an old library is suspected after a lapse until its queue must be empty") {
+  Conversation client;
+  CHECK(client.release_is_lost(true, flag::invalidate_value));
+  client.keep_alive(1600ms);
+  for (int i = 0; i < 5; ++i) client.keep_alive(20ms);
+  CHECK(client.release_is_lost());
+  CHECK(client.release_is_lost(true, flag::force));
+  CHECK_FALSE(client.release_is_lost(true));
+  CHECK_FALSE(client.detector.lost_at_release({RequestId{2}, {}, flag::force}, false));
+  CHECK(client.exit_is_lost());
+  SUBCASE("it is idle") {
+    client.idle(2);
+  }
+  SUBCASE("it is busy") {
+    for (int i = 0; i < 1000; ++i) client.request(protocol::kInFlightMax);
+    CHECK(client.release_is_lost());
+    for (int i = 0; i < 30; ++i) client.request(10);
+  }
+  CHECK_FALSE(client.release_is_lost());
+  CHECK_FALSE(client.exit_is_lost());
+}
+
+TEST_CASE("loss: a resumed client is suspected until it shows that it has lost nothing") {
+  CHECK(LossDetector().lost_at_close({}, {}));
+  Conversation client(true);
+  CHECK(client.exit_is_lost());
+  SUBCASE("the current library") {
+    client.detector.on_current_library();
+  }
+  SUBCASE("an old library without new requests") {
+    client.detector.on_old_library(RequestId{client.last}, true);
+  }
+  SUBCASE("an old library with a new request") {
+    client.detector.on_old_library(RequestId{client.last + 1}, false);
+    client.request();
+    CHECK(client.release_is_lost());
+    client.request();
+  }
+  SUBCASE("the first library") {
+    client.request();
+    CHECK(client.release_is_lost());
+    client.idle(2);
+  }
+  CHECK_FALSE(client.release_is_lost());
+  CHECK_FALSE(client.exit_is_lost());
+}
+
+TEST_CASE("loss: a deadline that passes while the client has no locks means nothing") {
+  Conversation client;
+  client.time += 1min;
+  client.request(1, false);
+  CHECK_FALSE(client.detector.lost_at_expiry());
+  client.detector.on_grant();
+  client.request();
+  CHECK_FALSE(client.release_is_lost());
+  CHECK_FALSE(client.close_is_lost());
+  CHECK(client.detector.lost_at_expiry());
+}
+
+TEST_CASE("loss: an old lockctl run may have stopped its command although the lease recovered") {
+  Conversation client;
+  client.keep_alive(400ms, 1200ms);
+  client.idle(2);
+  CHECK(client.close_is_lost());
+  CHECK_FALSE(client.release_is_lost());
+  client.idle(3);
+  CHECK_FALSE(client.close_is_lost());
+}
+
+}  // namespace
+}  // namespace lockd::detector_test
