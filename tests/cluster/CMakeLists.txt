@@ -68,6 +68,13 @@ ringlock_pytest(absences absences_test.py)
 ringlock_pytest(lockspaces lockspaces_test.py)
 ringlock_pytest(leases leases_test.py -k "not full_length")
 ringlock_pytest(revoke revoke_test.py)
+ringlock_program(library_shell SOURCES library_shell.cc LINKS liblock Threads::Threads)
+ringlock_program(many_locks SOURCES many_locks.cc LINKS liblock libdlm)
+foreach(name library_ranges library_recovery many_locks)
+  ringlock_pytest(${name} ${name}_test.py)
+endforeach()
+ringlock_pytest(retention retention_test.py -m "not long")
+ringlock_pytest(failures failures_test.py -m "not long")
 ringlock_pytest(pacemaker_guard pacemaker_test.py -k guard)
 ringlock_pytest(pacemaker pacemaker_test.py -k "not guard")
 ringlock_pytest(long_job examples_test.py -k test_long_job)
@@ -76,7 +83,8 @@ ringlock_pytest(consumers examples_test.py -k test_consumers ENVIRONMENT ${toolc
 
 add_test(NAME released_programs COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/released/programs ${PROJECT_BINARY_DIR}/released)
 set_tests_properties(released_programs PROPERTIES FIXTURES_SETUP released SKIP_RETURN_CODE 77 PROCESSORS 2 TIMEOUT 7200)
-set_tests_properties(released released_update promise absences lockspaces leases revoke web
+set_tests_properties(released released_update promise absences lockspaces leases revoke retention failures web
+  library_ranges many_locks
   PROPERTIES FIXTURES_REQUIRED released)
 
 # These tests run alone. Their daemons have short time-outs, and a lock that is lost without a fault is an error.

@@ -23,7 +23,7 @@ ringlock_test(base_test SOURCES base/address_test.cc base/bytes_test.cc
     base/last_words_test.cc LINKS base)
 ringlock_test(dlm_test MUTABLE
   SOURCES
-    dlm/deadlock_test.cc dlm/freeze_test.cc dlm/modes_test.cc dlm/rights_test.cc
+    dlm/deadlock_test.cc dlm/freeze_test.cc dlm/modes_test.cc dlm/ranges_test.cc dlm/rights_test.cc
     dlm/snapshot_test.cc dlm/table_test.cc
   LINKS dlm)
 ringlock_test(evs_test MUTABLE
@@ -53,6 +53,7 @@ ringlock_test(tools_test
   SOURCES
     tools/ancestry_test.cc tools/answers_test.cc tools/barriers_test.cc tools/cached_test.cc tools/duration_test.cc
     tools/name_test.cc
+    tools/retention_test.cc
     tools/narrow_paths_test.cc
     tools/watch_json_test.cc
     tools/keys_test.cc tools/guard_test.cc
@@ -135,6 +136,9 @@ ringlock_test(lockd_http_test MUTABLE
 ringlock_test(lockd_failures_test MUTABLE
   SOURCES lockd/state/random_retention_test.cc lockd/state/recovery_test.cc lockd/state/retention_test.cc
   LINKS lockd_state)
+ringlock_test(lockd_loss_test MUTABLE
+  SOURCES lockd/clients/loss_detector_test.cc lockd/clients/retention_daemon_test.cc
+  LINKS test_cluster)
 ringlock_test(lockd_replica_test MUTABLE
   SOURCES
     lockd/replica/ring_policy_test.cc
