@@ -1,7 +1,9 @@
 #include <liblock/fence.h>
 
+#include <algorithm>
 #include <chrono>
 #include <condition_variable>
+#include <map>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -15,11 +17,14 @@
 #include "liblock/api/owner.h"
 #include "liblock/fence/fence_file.h"
 #include "liblock/fence/fence_record.h"
+#include "liblock/fence/fence_table.h"
 #include "liblock/protocol/messages.h"
 
 namespace {
 
+using liblock::FenceAccess;
 using liblock::FenceFile;
+using liblock::FenceName;
 using liblock::FenceRecord;
 using liblock::FenceTokens;
 using liblock::FenceUse;
@@ -32,41 +37,25 @@ constexpr std::size_t kInsideMax = 65'536;
 // Of the last lock_fence_create() or lock_fence_open() in this thread that failed.
 thread_local std::string open_advice;
 
-struct Name {
-  std::string lockspace;
-  std::string name;
+// The ranges of the callers that are inside for one lock, by pass.
+struct Occupants {
+  std::map<std::uint64_t, base::Range> readers;
+  std::map<std::uint64_t, base::Range> writers;
 
-  friend bool operator==(const Name&, const Name&) = default;
-};
-
-struct HashName {
-  std::size_t operator()(const Name& name) const {
-    const std::hash<std::string> hash;
-    return hash(name.lockspace) * 31 + hash(name.name);
+  bool conflict_with(const FenceAccess& access) const {
+    const auto overlaps = [&](const auto& one) { return one.second.overlaps(access.range); };
+    return std::ranges::any_of(writers, overlaps) ||
+           (access.use == FenceUse::write && std::ranges::any_of(readers, overlaps));
   }
 };
 
-// A lock with those who are inside.
-struct Lock {
-  FenceRecord record;
-  std::size_t readers = 0;
-  bool writer = false;
-
-  bool room_for(FenceUse use) const { return !writer && (use == FenceUse::read || readers == 0); }
-};
-
-struct Inside {
-  Lock* lock = nullptr;
-  FenceUse use{};
-};
-
-std::optional<Name> name_of(const char* lockspace, const void* name, size_t name_len) {
+std::optional<FenceName> name_of(const char* lockspace, const void* name, size_t name_len) {
   const std::string_view space = lockspace == nullptr ? "default" : lockspace;
   if (name == nullptr || name_len == 0 || name_len > liblock::protocol::kResourceBytesMax ||
       space.empty() || space.size() > liblock::protocol::kLockspaceBytesMax) {
     return std::nullopt;
   }
-  return Name{std::string(space), std::string(static_cast<const char*>(name), name_len)};
+  return FenceName{std::string(space), std::string(static_cast<const char*>(name), name_len)};
 }
 
 // Rounded up to whole groups of the file; 0 if it is too many.
@@ -96,37 +85,23 @@ int fail(const FenceFile::Error& error) {
 // raised in one order, in memory and in the file.
 struct lock_fence {
   lock_fence(std::optional<FenceFile> opened, std::uint32_t room)
-      : file(std::move(opened)), capacity(room) {
+      : file(std::move(opened)), table(file ? file->capacity() : room) {
     if (!file) return;
-    capacity = file->capacity();
     advice = file->repaired();
-    for (FenceRecord& record : file->take_records()) {
-      const Name name{record.lockspace, record.name};
-      locks[name].record = std::move(record);
-      ++used;
-    }
+    for (const FenceRecord& record : file->take_records()) table.put(record);
   }
 
-  int enter(const Name& name, FenceUse use, std::uint64_t token, int timeout_ms,
-            lock_fence_pass* pass) {
+  int enter(const FenceAccess& access, int timeout_ms, lock_fence_pass* pass) {
     const auto end = std::chrono::steady_clock::now() + std::chrono::milliseconds(timeout_ms);
     bool time_is_over = timeout_ms == 0;
     std::unique_lock guard(mutex);
     if (failed) return LOCK_ERROR_FILE;
-    const auto known = locks.find(name);
-    if (used >= capacity && (known == locks.end() || known->second.record.generation == 0)) {
-      advice = "this fence is full with " + std::to_string(used) +
-               " locks, and entries are never removed: open it with a higher locks_max (at most " +
-               std::to_string(LOCK_FENCE_LOCKS_MAX) +
-               "), use coarser locks, or divide the names between several fences";
-      return LOCK_ERROR_LIMIT;
-    }
-    Lock& lock = locks[name];
     for (;;) {
-      if (!lock.record.tokens.admits(use, token)) return LOCK_ERROR_STALE;
-      // Before it waits: from now on nobody whose turn is over comes in.
-      if (!raise(name, lock, lock.record.tokens.raised(use, token))) return LOCK_ERROR_FILE;
-      if (lock.room_for(use)) break;
+      if (!table.seen(access.lock, access.range).admits(access.use, access.token))
+        return LOCK_ERROR_STALE;
+      // The token is recorded before the wait, so that no older holder can enter meanwhile.
+      if (const int error = record(access); error != 0) return error;
+      if (!occupants[access.lock].conflict_with(access)) break;
       if (time_is_over) return LOCK_ERROR_IN_USE;
       if (timeout_ms < 0) {
         left.wait(guard);
@@ -140,8 +115,9 @@ struct lock_fence {
                " callers are inside this fence: each must call lock_fence_leave()";
       return LOCK_ERROR_LIMIT;
     }
-    inside.emplace(++last_pass, Inside{&lock, use});
-    use == FenceUse::write ? void(lock.writer = true) : void(++lock.readers);
+    Occupants& lock = occupants[access.lock];
+    inside.emplace(++last_pass, &lock);
+    (access.use == FenceUse::write ? lock.writers : lock.readers).emplace(last_pass, access.range);
     pass->id = last_pass;
     return 0;
   }
@@ -150,41 +126,50 @@ struct lock_fence {
     const std::lock_guard guard(mutex);
     const auto found = inside.find(pass);
     if (found == inside.end()) return LOCK_ERROR_NOT_HELD;
-    Lock& lock = *found->second.lock;
-    found->second.use == FenceUse::write ? void(lock.writer = false) : void(--lock.readers);
+    found->second->readers.erase(pass);
+    found->second->writers.erase(pass);
     inside.erase(found);
     left.notify_all();
     return 0;
   }
 
-  // False if the file failed. A lock has a place in the file only from its first token on.
-  bool raise(const Name& name, Lock& lock, const FenceTokens& tokens) {
-    if (tokens == lock.record.tokens) return true;
-    FenceRecord next = {.index = lock.record.generation == 0 ? used : lock.record.index,
-                        .generation = lock.record.generation + 1,
-                        .tokens = tokens,
-                        .lockspace = name.lockspace,
-                        .name = name.name};
-    if (file) {
-      if (const auto written = file->write(next); !written) {
-        failed = true;
-        advice = written.error().text;
-        return false;
-      }
+  int record(const FenceAccess& access) {
+    if (table.has_recorded(access)) return 0;
+    auto next = table.prepare(access);
+    if (!next) {
+      advice = "this fence is full with " + std::to_string(table.capacity()) +
+               " locks and ranges, and never forgets a token: open it with a higher locks_max (at "
+               "most " +
+               std::to_string(LOCK_FENCE_LOCKS_MAX) +
+               "), use coarser locks, or divide the names between several fences";
+      return LOCK_ERROR_LIMIT;
     }
-    if (next.generation == 1) ++used;
-    lock.record = std::move(next);
-    return true;
+    // If memory runs out in between, the table no longer matches the file.
+    failed = true;
+    if (next->needs_both_copies()) {
+      if (!write(*next)) return LOCK_ERROR_FILE;
+      ++next->generation;  // The next generation is synced in the other copy.
+    }
+    if (!write(*next)) return LOCK_ERROR_FILE;
+    table.put(*next);
+    failed = false;
+    return 0;
+  }
+
+  bool write(const FenceRecord& next) {
+    if (!file) return true;
+    const auto written = file->write(next);
+    if (!written) advice = written.error().text;
+    return written.has_value();
   }
 
   const liblock::Owner owner;
   std::mutex mutex;
   std::condition_variable left;  // Somebody has.
   std::optional<FenceFile> file;
-  std::uint32_t capacity;
-  std::uint32_t used = 0;  // Locks of which a token was seen.
-  std::unordered_map<Name, Lock, HashName> locks;
-  std::unordered_map<std::uint64_t, Inside> inside;
+  liblock::FenceTable table;
+  std::map<FenceName, Occupants> occupants;  // It has only locks that are in the table.
+  std::unordered_map<std::uint64_t, Occupants*> inside;
   std::uint64_t last_pass = 0;
   bool failed = false;
   std::string advice;
@@ -234,7 +219,14 @@ void lock_fence_close(lock_fence* fence) {
 int lock_fence_enter(lock_fence* fence, const char* lockspace, const void* name, size_t name_len,
                      enum lock_fence_use use, uint64_t token, int timeout_ms,
                      lock_fence_pass* pass) {
-  if (fence == nullptr || pass == nullptr || token == 0 ||
+  return lock_fence_enter_range(fence, lockspace, name, name_len, 0, base::Range::kEnd, use, token,
+                                timeout_ms, pass);
+}
+
+int lock_fence_enter_range(lock_fence* fence, const char* lockspace, const void* name,
+                           size_t name_len, uint64_t start, uint64_t end, enum lock_fence_use use,
+                           uint64_t token, int timeout_ms, lock_fence_pass* pass) {
+  if (fence == nullptr || pass == nullptr || token == 0 || start >= end ||
       (use != LOCK_FENCE_READ && use != LOCK_FENCE_WRITE)) {
     return LOCK_ERROR_INVALID;
   }
@@ -242,8 +234,8 @@ int lock_fence_enter(lock_fence* fence, const char* lockspace, const void* name,
   return guarded([&] {
     const auto wanted = name_of(lockspace, name, name_len);
     if (!wanted) return int{LOCK_ERROR_INVALID};
-    return fence->enter(*wanted, use == LOCK_FENCE_WRITE ? FenceUse::write : FenceUse::read, token,
-                        timeout_ms, pass);
+    const FenceUse kind = use == LOCK_FENCE_WRITE ? FenceUse::write : FenceUse::read;
+    return fence->enter({*wanted, {start, end}, kind, token}, timeout_ms, pass);
   });
 }
 
@@ -255,18 +247,21 @@ int lock_fence_leave(lock_fence* fence, const lock_fence_pass* pass) {
 
 int lock_fence_seen(lock_fence* fence, const char* lockspace, const void* name, size_t name_len,
                     lock_fence_tokens* tokens) {
+  return lock_fence_seen_range(fence, lockspace, name, name_len, 0, base::Range::kEnd, tokens);
+}
+
+int lock_fence_seen_range(lock_fence* fence, const char* lockspace, const void* name,
+                          size_t name_len, uint64_t start, uint64_t end,
+                          lock_fence_tokens* tokens) {
   if (fence == nullptr || tokens == nullptr) return LOCK_ERROR_INVALID;
   *tokens = {};
   if (!fence->owner.asks()) return LOCK_ERROR_FORKED;
   return guarded([&] {
     const auto wanted = name_of(lockspace, name, name_len);
-    if (!wanted) return int{LOCK_ERROR_INVALID};
+    if (!wanted || start >= end) return int{LOCK_ERROR_INVALID};
     const std::lock_guard guard(fence->mutex);
-    const auto found = fence->locks.find(*wanted);
-    if (found != fence->locks.end()) {
-      const FenceTokens& seen = found->second.record.tokens;
-      *tokens = {.any = seen.any, .written = seen.written};
-    }
+    const FenceTokens seen = fence->table.seen(*wanted, {start, end});
+    *tokens = {.any = seen.any, .written = seen.written};
     return 0;
   });
 }

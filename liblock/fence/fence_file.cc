@@ -179,7 +179,8 @@ FenceFile::Result<void> FenceFile::read() {
     if (!choice) return damaged("record " + std::to_string(index) + " is invalid");
     if (choice->record.generation > 0) {
       if (records_.size() != index) return damaged("there is a gap between its records");
-      if (!names.emplace(choice->record.lockspace, choice->record.name).second) {
+      if (choice->record.range.whole() &&
+          !names.emplace(choice->record.lockspace, choice->record.name).second) {
         return damaged("two records refer to the same lock");
       }
       records_.push_back(choice->record);

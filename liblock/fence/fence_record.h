@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "base/bytes.h"
+#include "base/range.h"
 #include "base/result.h"
 
 namespace liblock {
@@ -32,6 +33,11 @@ struct FenceRecord {
   FenceTokens tokens;
   std::string lockspace;
   std::string name;
+  base::Range range{};
+
+  // Versions without ranges take a copy with a range for damaged, and would use the other copy. So
+  // no access may rely on such a record while its other copy could still be free.
+  bool needs_both_copies() const { return generation == 1 && !range.whole(); }
 
   friend bool operator==(const FenceRecord&, const FenceRecord&) = default;
 };

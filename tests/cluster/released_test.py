@@ -120,6 +120,27 @@ def enter_fence(library_path, path, *tokens):
 
 
 @pytest.mark.parametrize("commit", h.RELEASES)
+def test_a_released_library_refuses_a_fence_only_once_it_has_ranges(commit, tmp_path):
+    path, seen = tmp_path / "jobs.fence", 4294967300
+    shutil.copy(os.path.join(SAMPLES, h.RELEASES[0], "jobs.fence"), path)
+    old, new = h.released_file(commit, "liblock.so.0.*"), os.path.join(h.BUILD, "liblock", "liblock.so")
+    assert enter_fence(new, path, seen + 1) == [0]
+    assert enter_fence(old, path, seen, seen + 1) == [STALE, 0]
+
+    library, fence, number = ctypes.CDLL(new), ctypes.c_void_p(), ctypes.c_uint64
+    entered = ctypes.create_string_buffer(256)
+    assert library.lock_fence_open(bytes(path), 0, ctypes.byref(fence)) == 0
+    assert library.lock_fence_enter_range(fence, None, b"jobs", ctypes.c_size_t(4), number(0), number(10), WRITE,
+                                          number(seen + 2), 0, entered) == 0
+    library.lock_fence_leave(fence, entered)
+    library.lock_fence_close(fence)
+    stored = path.read_bytes()
+    assert ctypes.CDLL(old).lock_fence_open(bytes(path), 0, ctypes.byref(fence)) == -21  # LOCK_ERROR_DAMAGED
+    assert path.read_bytes() == stored
+    assert enter_fence(new, path, seen + 1, seen + 2) == [STALE, 0]
+
+
+@pytest.mark.parametrize("commit", h.RELEASES)
 def test_a_stored_fence_remembers(commit, tmp_path):
     """The first release has stored the sample. The library of a later release stores a higher token in it."""
     path, seen = shutil.copy(os.path.join(SAMPLES, h.RELEASES[0], "jobs.fence"), tmp_path), 4294967300

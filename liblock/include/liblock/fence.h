@@ -39,6 +39,9 @@ int main(int argc, char** argv) {
  * together. A writer excludes all other users of its lock. A caller that enters again while it is
  * inside can deadlock.
  *
+ * For locks with ranges, lock_fence_enter_range() applies all these rules to each byte separately.
+ * A call without a range covers every byte.
+ *
  * A new highest token is written to disk with one fdatasync() before lock_fence_enter() returns.
  * Other accesses do not touch the disk, so the cost is paid once per grant. All locks of a fence
  * wait for that write. If this is too slow, use several fences.
@@ -98,7 +101,8 @@ LOCK_API int lock_fence_create(const char* path, unsigned locks_max);
  * A NULL path opens an empty in-memory fence with room for `locks_max` locks. The resource must
  * then store the result of lock_fence_seen() itself, in the same transaction as the access and
  * before lock_fence_leave(), even for a READ. At start-up it restores the tokens by entering and
- * leaving with each: first with `written` as a WRITE, then with `any` as a READ.
+ * leaving with each: first with `written` as a WRITE, then with `any` as a READ. With ranges,
+ * it stores and restores the tokens of each block that it never divides between two locks.
  *
  * Errors:
  *  - IN_USE: another process or fence has the file open.
@@ -145,6 +149,23 @@ LOCK_API int lock_fence_enter(lock_fence* fence, const char* lockspace, const vo
                               size_t name_len, enum lock_fence_use use, uint64_t token,
                               int timeout_ms, lock_fence_pass* pass);
 
+/* Works like lock_fence_enter(), but only for the bytes from `start` up to but not including `end`.
+ * An `end` of UINT64_MAX means "to the end". Callers with disjoint ranges neither reject nor wait
+ * for each other. The range must cover the access, and lie within the range that was granted with
+ * `token`. Pass the whole granted range to pay for only one disk write per grant.
+ *
+ * A range takes one of the fence's `locks_max` records until higher tokens have covered all its
+ * bytes. The first use of a record for a range costs a second fdatasync(). Libraries older than
+ * version 0.10.0 refuse a file with range records as damaged, and leave it unchanged.
+ *
+ * It returns the errors of lock_fence_enter(). INVALID also means that the range is empty or
+ * reversed, and LIMIT that there is no room for another range.
+ */
+LOCK_API int lock_fence_enter_range(lock_fence* fence, const char* lockspace, const void* name,
+                                    size_t name_len, uint64_t start, uint64_t end,
+                                    enum lock_fence_use use, uint64_t token, int timeout_ms,
+                                    lock_fence_pass* pass);
+
 /* Leaves the fence. Call it, from any thread, once the access has either taken effect or can never
  * do so. It blocks only while a disk write is in progress.
  *
@@ -171,6 +192,11 @@ typedef struct lock_fence_tokens {
  */
 LOCK_API int lock_fence_seen(lock_fence* fence, const char* lockspace, const void* name,
                              size_t name_len, lock_fence_tokens* tokens);
+
+/* Works like lock_fence_seen(), but gets the highest tokens of any byte in a range. */
+LOCK_API int lock_fence_seen_range(lock_fence* fence, const char* lockspace, const void* name,
+                                   size_t name_len, uint64_t start, uint64_t end,
+                                   lock_fence_tokens* tokens);
 
 /* Copies the explanation of the last LIMIT or FILE error into `text`, NUL-terminated and truncated
  * to `size`. Returns its length without the NUL. Before any such error, the text describes what

@@ -64,12 +64,14 @@ class fence {
   ~fence() { lock_fence_close(fence_); }
 
   // Waits until conflicting users have left. Returns std::nullopt if the token is stale, in which
-  // case the caller must not access the resource.
+  // case the caller must not access the resource. If `what` has a range, only those bytes are
+  // checked.
   std::optional<pass> enter(const resource& what, fence_use use, std::uint64_t token) {
     lock_fence_pass id{};
-    const int error =
-        lock_fence_enter(fence_, what.lockspace.c_str(), what.name.data(), what.name.size(),
-                         static_cast<lock_fence_use>(use), token, -1, &id);
+    const byte_range range = what.range.value_or(byte_range{0, LOCK_RANGE_END});
+    const int error = lock_fence_enter_range(fence_, what.lockspace.c_str(), what.name.data(),
+                                             what.name.size(), range.start, range.end,
+                                             static_cast<lock_fence_use>(use), token, -1, &id);
     if (error == LOCK_ERROR_STALE) return std::nullopt;
     if (error < 0) throw std::system_error(code_of(error), advice(fence_));
     return pass(fence_, id);

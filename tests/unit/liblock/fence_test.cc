@@ -12,6 +12,7 @@
 #include <filesystem>
 #include <functional>
 #include <iterator>
+#include <liblock/fence.hpp>
 #include <map>
 #include <memory>
 #include <optional>
@@ -717,4 +718,240 @@ TEST_CASE("a resource that stores the tokens itself gives them to a fence in mem
   CHECK(visit(fence, "a", kWrite, stored.written) == 0);
   CHECK(visit(fence, "a", kRead, stored.any) == 0);
   CHECK(seen(fence, "a") == stored);
+}
+
+// ---- Ranges ----
+
+namespace {
+
+int enter_range(const Fence& fence, base::Range range, lock_fence_use use, std::uint64_t token,
+                lock_fence_pass& pass, char name = 'a') {
+  return lock_fence_enter_range(fence.get(), nullptr, &name, 1, range.start, range.end, use, token,
+                                0, &pass);
+}
+
+int visit_range(const Fence& fence, base::Range range, lock_fence_use use, std::uint64_t token,
+                char name = 'a') {
+  lock_fence_pass pass{};
+  const int error = enter_range(fence, range, use, token, pass, name);
+  if (error == 0) CHECK(lock_fence_leave(fence.get(), &pass) == 0);
+  return error;
+}
+
+// The model has two tokens for each byte of two locks. Its last byte stands for all later ones.
+struct ByteModel {
+  static constexpr std::uint64_t kBytes = 12;
+  std::map<std::pair<char, std::uint64_t>, liblock::FenceTokens> tokens;
+
+  static base::Range range_of(std::uint64_t first, std::uint64_t last) {
+    return {first, last + 1 == kBytes ? base::Range::kEnd : last + 1};
+  }
+
+  static ByteModel of(const Fence& fence) {
+    ByteModel model;
+    for (const char name : {'a', 'b'}) {
+      for (std::uint64_t byte = 0; byte < kBytes; ++byte) {
+        lock_fence_tokens found{};
+        REQUIRE(lock_fence_seen_range(fence.get(), nullptr, &name, 1, byte,
+                                      range_of(byte, byte).end, &found) == 0);
+        model.tokens[{name, byte}] = {found.any, found.written};
+      }
+    }
+    return model;
+  }
+
+  // Returns nothing if the token is stale.
+  std::optional<ByteModel> after(char name, base::Range range, bool write,
+                                 std::uint64_t token) const {
+    ByteModel next = *this;
+    for (std::uint64_t byte = range.start; byte < std::min(range.end, kBytes); ++byte) {
+      liblock::FenceTokens& one = next.tokens[{name, byte}];
+      if (token < (write ? one.any : one.written)) return std::nullopt;
+      Model::raise(one, write, token);
+    }
+    return next;
+  }
+
+  friend bool operator==(const ByteModel&, const ByteModel&) = default;
+};
+
+void compare_ranges_with_model(std::uint64_t seed, const base::Buffer& empty,
+                               std::map<int, int>& outcomes) {
+  base::Random random(seed);
+  const Folder folder;
+  put(folder.file(), empty);
+  std::optional<FakeDisk> disk(empty);
+  Fence fence = open_fence(folder.file());
+  ByteModel model = ByteModel::of(fence);
+  const auto any_part = [&random](const FakeDisk::Write& write) {
+    const std::size_t size = write.bytes.size();
+    return std::pair<std::size_t, std::size_t>(
+        0, random.below(2) == 0 ? size * random.below(2) : random.below(size));
+  };
+  for (std::uint64_t step = 1; step <= 100; ++step) {
+    if (random.below(8) == 0) disk->cut_power_at(random.below(8), any_part);
+    if (random.below(30) == 0) disk->fail_sync();
+    const char name = random.below(3) == 0 ? 'b' : 'a';
+    const std::uint64_t first = random.below(ByteModel::kBytes);
+    base::Range range = ByteModel::range_of(first, first + random.below(ByteModel::kBytes - first));
+    if (random.below(12) == 0) range = {};
+    const bool write = random.below(3) != 0;
+    const std::uint64_t token = 1 + step / 2 + random.below(4);
+    const auto next = model.after(name, range, write, token);
+    const int error = visit_range(fence, range, write ? kWrite : kRead, token, name);
+    ++outcomes[error];
+    REQUIRE((error == LOCK_ERROR_STALE) == !next);
+    if (error == LOCK_ERROR_FILE || random.below(10) == 0) {
+      for (fence.reset(); !fence;) {
+        if (disk->power_is_cut()) {
+          put(folder.file(), disk->content());
+          disk.emplace(content_of(folder.file()));
+        }
+        const int opened = try_open(folder.file(), fence);
+        REQUIRE((opened == 0 || opened == LOCK_ERROR_FILE));
+      }
+    }
+    // An access that met a disk failure is recorded either completely or not at all.
+    const ByteModel found = ByteModel::of(fence);
+    if (error == 0 || (error == LOCK_ERROR_FILE && found != model)) model = *next;
+    REQUIRE(found == model);
+  }
+}
+
+}  // namespace
+
+TEST_CASE("a fence checks each byte of a range, and a call without a range covers all") {
+  const Fence fence = memory_fence();
+  CHECK(visit_range(fence, {10, 20}, kWrite, 9) == 0);
+  CHECK(visit_range(fence, {0, 10}, kWrite, 5) == 0);
+  CHECK(visit_range(fence, {20, base::Range::kEnd}, kWrite, 4) == 0);
+  CHECK(visit_range(fence, {0, 11}, kWrite, 8) == LOCK_ERROR_STALE);
+  CHECK(visit_range(fence, {19, 30}, kRead, 8) == LOCK_ERROR_STALE);
+  CHECK(visit_range(fence, {0, 10}, kWrite, 5) == 0);
+  CHECK(visit(fence, "a", kWrite, 8) == LOCK_ERROR_STALE);
+  CHECK(seen(fence, "a") == liblock::FenceTokens{.any = 9, .written = 9});
+  CHECK(visit(fence, "a", kRead, 10) == 0);
+  CHECK(visit_range(fence, {10, 20}, kWrite, 9) == LOCK_ERROR_STALE);
+  CHECK(visit_range(fence, {0, 10}, kRead, 6) == 0);
+}
+
+TEST_CASE("the C++ fence checks the range of its resource") {
+  const Folder folder;
+  ringlock::fence::create(folder.file(), kLocks);
+  ringlock::fence fence(folder.file());
+  const auto admits = [&](const ringlock::resource& what, std::uint64_t token) {
+    return fence.enter(what, ringlock::fence_use::write, token).has_value();
+  };
+  CHECK(admits({"a", ringlock::byte_range{10, 20}}, 9));
+  CHECK(admits({"a", ringlock::byte_range{0, 10}}, 5));
+  CHECK_FALSE(admits({"a", ringlock::byte_range{0, 11}}, 5));
+  CHECK_FALSE(admits("a", 5));
+  CHECK_THROWS_AS(admits({"a", ringlock::byte_range{3, 3}}, 10), std::system_error);
+}
+
+TEST_CASE("a fence refuses an empty or reversed range") {
+  const Fence fence = memory_fence();
+  for (const base::Range range : {base::Range{0, 0}, base::Range{5, 5}, base::Range{6, 5}}) {
+    CHECK(visit_range(fence, range, kWrite, 1) == LOCK_ERROR_INVALID);
+    lock_fence_tokens tokens{};
+    CHECK(lock_fence_seen_range(fence.get(), nullptr, "a", 1, range.start, range.end, &tokens) ==
+          LOCK_ERROR_INVALID);
+  }
+}
+
+TEST_CASE("writers of disjoint ranges are inside a fence together") {
+  const Fence fence = memory_fence();
+  lock_fence_pass first{};
+  lock_fence_pass other{};
+  CHECK(enter_range(fence, {0, 10}, kWrite, 3, first) == 0);
+  CHECK(enter_range(fence, {10, 20}, kWrite, 2, other) == 0);
+  CHECK(enter_range(fence, {20, 30}, kRead, 1, other) == 0);
+  CHECK(visit_range(fence, {9, 10}, kRead, 4) == LOCK_ERROR_IN_USE);
+  CHECK(visit_range(fence, {29, 40}, kWrite, 5) == LOCK_ERROR_IN_USE);
+  CHECK(visit_range(fence, {30, 40}, kWrite, 6) == 0);
+  CHECK(lock_fence_leave(fence.get(), &first) == 0);
+  CHECK(visit_range(fence, {0, 10}, kWrite, 7) == 0);
+  CHECK(visit(fence, "a", kRead, 8) == LOCK_ERROR_IN_USE);
+}
+
+TEST_CASE("a fence that is full of ranges forgets none, and a covering write makes room") {
+  const Folder folder;
+  Fence fence = new_fence(folder.file());
+  for (std::uint64_t i = 0; i < kLocks; ++i)
+    CHECK(visit_range(fence, {i, i + 1}, kWrite, 10 + i) == 0);
+  CHECK(visit_range(fence, {50, 60}, kWrite, 30) == LOCK_ERROR_LIMIT);
+  CHECK(mentions(advice(fence), "locks_max"));
+  CHECK(visit_range(fence, {0, 1}, kRead, 31) == 0);
+  std::uint64_t room = kLocks;
+  SUBCASE("it is enlarged") {
+    fence.reset();
+    open_fence(folder.file(), 2 * kLocks);
+    fence = open_fence(folder.file());
+  }
+  SUBCASE("the whole resource is written") {
+    CHECK(visit(fence, "a", kWrite, 32) == 0);
+    --room;
+  }
+  for (std::uint64_t i = 0; i < room; ++i)
+    CHECK(visit_range(fence, {i, i + 1}, kWrite, 1 + i, 'b') == 0);
+  for (std::uint64_t i = 0; i < kLocks; ++i)
+    CHECK(visit_range(fence, {i, i + 1}, kWrite, 9 + i) == LOCK_ERROR_STALE);
+}
+
+TEST_CASE("a fence reuses the record of a range that several others cover") {
+  const Fence fence = memory_fence();
+  for (std::uint64_t token = 1; token <= 300; token += 3) {
+    const std::uint64_t cut = 100 + token;
+    REQUIRE(visit_range(fence, {cut - 1, cut + 1}, kWrite, token) == 0);
+    REQUIRE(visit_range(fence, {0, cut}, kWrite, token + 1) == 0);
+    REQUIRE(visit_range(fence, {cut, 1000}, kWrite, token + 2) == 0);
+  }
+}
+
+TEST_CASE("a fence needs one record for the adjacent ranges of one token") {
+  const Fence fence = memory_fence();
+  for (std::uint64_t i = 0; i < 100; ++i) {
+    REQUIRE(visit_range(fence, {500 + i, 501 + i}, kWrite, 7) == 0);
+    REQUIRE(visit_range(fence, {499 - i, 500 - i}, kWrite, 7) == 0);
+  }
+}
+
+TEST_CASE("a fence admits a new range only when neither copy of its record is free on the disk") {
+  const Folder folder;
+  Fence fence = new_fence(folder.file());
+  std::optional<FakeDisk> disk(content_of(folder.file()));
+  const base::Buffer empty = disk->content();
+  SUBCASE("nothing fails") {}
+  SUBCASE("the server dies between writing and syncing the second copy") {
+    disk->cut_power_at(
+        3, [](const FakeDisk::Write&) { return std::pair<std::size_t, std::size_t>(); });
+    CHECK(visit_range(fence, {0, 10}, kWrite, 5) == LOCK_ERROR_FILE);
+    fence.reset();
+    disk.emplace(base::Buffer(disk->content()));
+    fence = open_fence(folder.file());
+  }
+  CHECK(visit_range(fence, {0, 10}, kWrite, 5) == 0);
+  for (const unsigned slot : {0U, 1U}) {
+    const auto copy = [&](base::Bytes file) {
+      return file.subspan(liblock::fence_slot_offset(0, slot), liblock::kFenceSlotBytes);
+    };
+    CHECK_FALSE(std::ranges::equal(copy(disk->content()), copy(empty)));
+  }
+  CHECK(visit_range(fence, {2, 8}, kWrite, 5) == 0);
+  CHECK(disk->syncs() == 2);
+  CHECK(visit_range(fence, {0, 10}, kWrite, 6) == 0);
+  CHECK(disk->syncs() == 3);
+}
+
+TEST_CASE("a fence agrees with a model of each byte, through power cuts and failed syncs") {
+  const base::Buffer empty = empty_content();
+  std::map<int, int> outcomes;
+  for (std::uint64_t seed = 1; seed <= 200; ++seed) {
+    CAPTURE(seed);
+    compare_ranges_with_model(seed, empty, outcomes);
+  }
+  CHECK(outcomes.size() == 4);
+  CHECK(outcomes[0] > 5'000);
+  for (const int error : {LOCK_ERROR_STALE, LOCK_ERROR_FILE, LOCK_ERROR_LIMIT})
+    CHECK(outcomes[error] > 100);
 }
