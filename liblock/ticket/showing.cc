@@ -16,12 +16,12 @@ struct Process {
   std::string_view command;
 };
 
-int collect(const lock_show_item* lock, void* items) {
+int collect(const lock_show_item* lock, const lock_range* range, const lock_range*, void* items) {
   const Process process{lock->pid, {lock->command.data, lock->command.len}};
   if (holder_kind(process) == HolderKind::daemon) return 0;
   const auto kind = lock->granted != 0 ? LOCK_ITEM_HOLDER : LOCK_ITEM_WAITER;
   static_cast<std::vector<Item>*>(items)->push_back(
-      {{0, kind, lock->mode, lock->node, lock->pid, lock->uid, lock->since, lock->token, 0},
+      {{0, kind, lock->mode, lock->node, lock->pid, lock->uid, lock->since, lock->token, 0, *range},
        std::string(process.command)});
   return 0;
 }
@@ -30,8 +30,16 @@ int collect(const lock_show_item* lock, void* items) {
 
 Item item_of(const Leadership& leadership) {
   if (const auto& leader = leadership.leader) {
-    return {{0, LOCK_ITEM_HOLDER, LOCK_MODE_EX, value(leader->node), leader->pid, leader->uid,
-             leader->since, value(leader->token), 0},
+    return {{0,
+             LOCK_ITEM_HOLDER,
+             LOCK_MODE_EX,
+             value(leader->node),
+             leader->pid,
+             leader->uid,
+             leader->since,
+             value(leader->token),
+             0,
+             {}},
             leader->label};
   }
   Item nobody;
@@ -45,8 +53,8 @@ void Showing::start(const std::shared_ptr<Connection>& connection, const Qualifi
     if (!self) return;
     std::vector<Item> items;
     const int error = unlocked(lock, [&] {
-      return lock_show(client, resource.lockspace.c_str(), resource.name.data(),
-                       resource.name.size(), collect, &items);
+      return lock_show_ranges(client, resource.lockspace.c_str(), resource.name.data(),
+                              resource.name.size(), collect, &items);
     });
     for (Item& item : items) self->add_item(std::move(item));
     self->finish_call(error, client);

@@ -168,7 +168,8 @@ int lock_ticket_acquire(lock_ticket ticket, lock_ticket connection, const lock_r
     for (std::size_t i = 0; i < count; ++i) {
       const auto request = liblock::read_sized<lock_request>(
           reinterpret_cast<const char*>(requests) + i * requests->size);
-      if (!request || request->notify != nullptr) return LOCK_ERROR_INVALID;
+      if (!request || request->notify != nullptr || request->notify_range != nullptr)
+        return LOCK_ERROR_INVALID;
       copies.emplace_back(*request).size = sizeof(lock_request);
     }
     return start_on<Acquisition>(ticket, connected, std::move(copies), waiter);

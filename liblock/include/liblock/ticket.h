@@ -70,7 +70,7 @@ LOCK_API uint64_t lock_ticket_lease_ms(lock_ticket connection);
 /* Ends and frees all tickets that belong to `client`, including granted locks. */
 LOCK_API void lock_ticket_close(lock_ticket client);
 
-/* Requests one lock, or several as lock_acquire_all() does. The requests must not set `notify`.
+/* Requests one lock, or several as lock_acquire_all() does. The requests must not set callbacks.
  * `waiter` is the owner that is blocked meanwhile, or 0. If that is not the owner of the request
  * and has locks on this connection, deadlock detection attributes the wait to `waiter`, and the
  * granted lock has no owner. The status of a granted lock changes to LOST when it is lost. */
@@ -117,6 +117,7 @@ typedef struct lock_ticket_item {
   uint32_t since; /* Seconds since 1970. */
   uint64_t token;
   size_t data_len;
+  lock_range range; /* For lock_ticket_show(): the range that is held or wanted. */
 } lock_ticket_item;
 
 /* A process in a view. */

@@ -20,12 +20,13 @@ from .holders import LockInfo
 from .jobs import Once
 from .leaders import Election, Leader, Leaders
 from .locks import Lock
+from .ranges import Range
 from .reentrant import RLock
 
 __all__ = ["Barrier", "BrokenError", "BusyError", "Client", "DeadlockError", "Election", "Group", "Held", "Leader", "Leaders",
            "Lock", "LockError", "LockInfo", "LockTimeoutError", "LossEvent", "LostError", "Member", "Message", "Once",
-           "Participant", "RLock", "SkippedError", "Timeout", "UnavailableError", "View", "barrier", "elect", "group", "leader",
-           "leaders", "lock", "lock_all", "once", "rlock", "semaphore"]
+           "Participant", "RLock", "Range", "SkippedError", "Timeout", "UnavailableError", "View", "barrier", "elect", "group",
+           "leader", "leaders", "lock", "lock_all", "once", "rlock", "semaphore"]
 
 barrier = _client.barrier
 elect = _client.elect

@@ -15,6 +15,7 @@ from .groups import Group
 from .jobs import Once
 from .leaders import Election, Leader, Leaders, find_leader
 from .locks import Lock
+from .ranges import Part, Range
 from .reentrant import RLock
 from .session import Connectable, Session
 from .waiting import run
@@ -50,19 +51,25 @@ class Client(Connectable):
         """The granted lease in seconds. It is None if the client has not asked for a lease, or is not connected."""
         return self._session.granted_lease_ms() / 1000 or None
 
-    def lock(self, name: str | bytes, *, shared: bool = False, lockspace: str = "default", timeout: Timeout = None) -> Lock:
-        """Returns a lock that waits up to `timeout`. Any number of readers can hold it `shared`."""
-        return Lock(self, name, shared, lockspace, timeout)
+    def lock(self, name: str | bytes, *, shared: bool = False, lockspace: str = "default", timeout: Timeout = None,
+             range: Range | None = None) -> Lock:
+        """Returns a lock that waits up to `timeout`. Any number of readers can hold it `shared`.
 
-    def lock_all(self, names: typing.Iterable[str | bytes], *, shared: bool = False, lockspace: str = "default",
-                 timeout: Timeout = None) -> Lock:
-        """Returns a lock that acquires all names atomically. Their order cannot cause a deadlock."""
+        With `range=(start, end)`, it covers only those bytes. The end is excluded, and None means the end of the resource."""
+        return Lock(self, name, shared, lockspace, timeout, range=range)
+
+    def lock_all(self, names: typing.Iterable[Part], *, shared: bool = False, lockspace: str = "default",
+                 timeout: Timeout = None, range: Range | None = None) -> Lock:
+        """Returns a lock that acquires all names atomically. Their order cannot cause a deadlock.
+
+        A pair (name, (start, end)) has a range of its own, and `range` applies to the other names."""
         if isinstance(names, (str, bytes)):
             raise TypeError("lock_all() takes a list of names; use lock() for a single name")
         unique = [*dict.fromkeys(names)]
         if not 1 <= len(unique) <= library.PARTS_MAX:
             raise ValueError(f"lock_all() takes 1 to {library.PARTS_MAX} names, not {len(unique)}")
-        return Lock(self, unique[0], shared, lockspace, timeout, more_names=unique[1:])
+        first = unique[0]
+        return Lock(self, first[0] if isinstance(first, tuple) else first, shared, lockspace, timeout, parts=unique, range=range)
 
     def semaphore(self, name: str | bytes, slots: int, *, lockspace: str = "default", timeout: Timeout = None) -> Lock:
         """Returns a lock that up to `slots` callers can hold at the same time, each with its own token."""
@@ -70,9 +77,10 @@ class Client(Connectable):
             raise ValueError(f"a semaphore must have 1 to {library.SLOTS_MAX} slots, not {slots}")
         return Lock(self, name, False, lockspace, timeout, slots)
 
-    def rlock(self, name: str | bytes, *, lockspace: str = "default", timeout: Timeout = None) -> RLock:
-        """Returns a lock that its holder can take again, like threading.RLock."""
-        return RLock(self, name, lockspace, timeout)
+    def rlock(self, name: str | bytes, *, lockspace: str = "default", timeout: Timeout = None,
+              range: Range | None = None) -> RLock:
+        """Returns a lock that its holder can take again, like threading.RLock. That includes any part of its range."""
+        return RLock(self, name, lockspace, timeout, range)
 
     def once(self, name: str | bytes, at_least: float | datetime.timedelta = 30, *, lockspace: str = "default",
              timeout: Timeout = 30) -> Once:

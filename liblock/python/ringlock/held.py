@@ -64,7 +64,7 @@ class Held:
 
     def __init__(self, client: Connectable, name: str | bytes) -> None:
         self.name = name
-        self.tokens: dict[str | bytes, int] = {}  # The token of each name, for lock_all().
+        self.tokens: dict[typing.Any, int] = {}  # The keys are the names or pairs that lock_all() was given.
         self._client, self._ticket = client, Ticket()
         self._end: typing.Callable[[], int] = functools.partial(liblock.lock_ticket_end, self._ticket.number)
 

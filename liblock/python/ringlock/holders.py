@@ -8,13 +8,13 @@ import typing
 
 from . import library
 from .library import liblock
+from .ranges import WHOLE, Bounds, EncodedPart, overlap, split
 from .session import Connectable, Session
 from .tickets import Steps, Ticket
 from .waiting import run, run_async
 
 
-class LockInfo(typing.NamedTuple):
-    """A program that holds a lock or waits for it. The token of a waiter is 0."""
+class _Fields(typing.NamedTuple):
     label: str
     node: int
     pid: int
@@ -24,10 +24,20 @@ class LockInfo(typing.NamedTuple):
     since: datetime.datetime | None
 
 
+class LockInfo(_Fields):
+    """A program that holds a lock or waits for it. The token of a waiter is 0."""
+
+    # This is not an element of the tuple, because programs unpack its seven fields.
+    range: Bounds | None = None
+
+
 def info_of(item: library.Item) -> LockInfo:
     since = datetime.datetime.fromtimestamp(item.since, datetime.UTC) if item.since else None
-    return LockInfo(item.data.decode(errors="backslashreplace"), item.node, item.pid, item.uid, item.mode != library.EXCLUSIVE,
+    info = LockInfo(item.data.decode(errors="backslashreplace"), item.node, item.pid, item.uid, item.mode != library.EXCLUSIVE,
                     item.token, since)
+    if item.range.end and (item.range.start, item.range.end) != WHOLE:
+        info.range = item.range.start, item.range.end
+    return info
 
 
 def show(session: Session, lockspace: bytes, name: bytes, kind: int, deadline: float) -> Steps[list[LockInfo]]:
@@ -49,27 +59,30 @@ def _refresh(session: Session, ticket: Ticket, lockspace: bytes, name: bytes, de
         raise ticket.error(status)
 
 
-def _query(client: Connectable, lockspace: bytes, probes: dict[bytes, Ticket], kind: int) -> Steps[list[LockInfo]]:
+def _query(client: Connectable, lockspace: bytes, parts: list[EncodedPart], probes: dict[bytes, Ticket],
+           kind: int) -> Steps[list[LockInfo]]:
     deadline, found = client._answer_deadline(), []
     for name, probe in probes.items():
         yield from _refresh(client._session, probe, lockspace, name, deadline)
-        found += yield from show(client._session, lockspace, name, kind, deadline)
+        shown = yield from show(client._session, lockspace, name, kind, deadline)
+        wanted = [bounds for other, bounds in map(split, parts) if other == name]
+        found += [info for info in shown if any(overlap(info.range or WHOLE, bounds) for bounds in wanted)]
     return found
 
 
-def query(client: Connectable, lockspace: bytes, names: list[bytes], kind: int) -> list[LockInfo]:
-    probes = {name: Ticket() for name in names}
+def query(client: Connectable, lockspace: bytes, parts: list[EncodedPart], kind: int) -> list[LockInfo]:
+    probes = {name: Ticket() for name, _ in map(split, parts)}
     try:
-        return run(_query(client, lockspace, probes, kind))
+        return run(_query(client, lockspace, parts, probes, kind))
     finally:
         for probe in probes.values():
             probe.end()
 
 
-async def query_async(client: Connectable, lockspace: bytes, names: list[bytes], kind: int) -> list[LockInfo]:
-    probes = {name: Ticket() for name in names}
+async def query_async(client: Connectable, lockspace: bytes, parts: list[EncodedPart], kind: int) -> list[LockInfo]:
+    probes = {name: Ticket() for name, _ in map(split, parts)}
     try:
-        return await run_async(_query(client, lockspace, probes, kind))
+        return await run_async(_query(client, lockspace, parts, probes, kind))
     finally:
         for probe in probes.values():
             probe.end()

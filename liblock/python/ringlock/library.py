@@ -11,6 +11,7 @@ TRY = 0x1
 AGREED, SAFE = 2, 3
 SLOTS_MAX, PARTS_MAX, KEEP_SECONDS_MAX, MESSAGE_BYTES_MAX = 65535, 64, 86400, 1 << 20
 LEASE_SECONDS_MAX = 600
+RANGE_END = (1 << 64) - 1
 
 # The statuses of a ticket.
 PENDING = 1
@@ -27,10 +28,14 @@ class Options(ctypes.Structure):
                 ("no_rights", c_int), ("lease_ms", c_int64)]
 
 
+class Range(ctypes.Structure):
+    _fields_ = [("start", c_uint64), ("end", c_uint64)]
+
+
 class Request(ctypes.Structure):
     _fields_ = [("size", c_size_t), ("lockspace", c_char_p), ("name", c_char_p), ("name_len", c_size_t), ("mode", c_int),
                 ("flags", c_uint), ("owner", c_uint64), ("patience_ms", c_uint), ("notify", c_void_p), ("notify_arg", c_void_p),
-                ("stop", c_void_p), ("slots", c_uint)]
+                ("stop", c_void_p), ("slots", c_uint), ("unused", c_uint), ("range", POINTER(Range)), ("notify_range", c_void_p)]
 
 
 class Barrier(ctypes.Structure):
@@ -40,7 +45,7 @@ class Barrier(ctypes.Structure):
 
 class Item(ctypes.Structure):
     _fields_ = [("size", c_size_t), ("kind", c_int), ("mode", c_int), ("node", c_uint32), ("pid", c_uint32), ("uid", c_uint32),
-                ("since", c_uint32), ("token", c_uint64), ("data_len", c_size_t)]
+                ("since", c_uint32), ("token", c_uint64), ("data_len", c_size_t), ("range", Range)]
     data: bytes
 
 
@@ -58,7 +63,7 @@ _FUNCTIONS: dict[str, tuple[object, tuple[object, ...]]] = {
     "lock_ticket_end": (c_int, (_TICKET,)),
     "lock_ticket_free": (None, (_TICKET,)),
     "lock_ticket_connect": (c_int, (_TICKET, _TICKET, POINTER(Options))),
-    # A library without this function would ignore Options.lease_ms, so the import must fail with it.
+    # A library without this function would ignore Options.lease_ms and Request.range, so the import must fail with it.
     "lock_ticket_lease_ms": (c_uint64, (_TICKET,)),
     "lock_ticket_close": (None, (_TICKET,)),
     "lock_ticket_acquire": (c_int, (_TICKET, _TICKET, POINTER(Request), c_size_t, c_uint64)),

@@ -14,6 +14,7 @@ from .errors import BusyError
 from .held import ExceptionType, Held, leave_async
 from .holders import LockInfo
 from .library import liblock
+from .ranges import WHOLE, Part, Range, bounds_of, encode_part, split
 from .session import Connectable, Session
 from .statements import Requester, caller, callers, current_task, current_thread, statement_of
 from .tickets import Steps
@@ -45,14 +46,19 @@ class Lock:
     _held_type = Held
 
     def __init__(self, client: Connectable, name: str | bytes, shared: bool, lockspace: str, timeout: Timeout, slots: int = 0,
-                 more_names: typing.Sequence[str | bytes] = ()) -> None:
+                 parts: typing.Sequence[Part] = (), range: Range | None = None) -> None:
+        """With `parts`, it locks those, and `name` is the name of the first."""
+        encode_name(name)  # Only `parts` may contain pairs.
         self._client, self.name, self._timeout, self._slots = client, name, seconds_of(timeout), slots
-        self._names = {encode_name(one): one for one in (name, *more_names)}
+        bounds = bounds_of(range)
+        self._names = {encode_part(one, bounds): one for one in parts or (name,)}
         self._lockspace, self._mode = encode_text(lockspace, "a lockspace"), library.SHARED if shared else library.EXCLUSIVE
         self._direct_entries: blocks.DirectEntries[Held] = blocks.DirectEntries()
 
     def __repr__(self) -> str:
-        return f"<ringlock.{type(self).__name__} {', '.join(map(repr, self._names.values()))}>"
+        parts = [given if isinstance(given, tuple) or isinstance(part, bytes) else (given, part[1])
+                 for part, given in self._names.items()]
+        return f"<ringlock.{type(self).__name__} {', '.join(map(repr, parts))}>"
 
     def _take(self, held: Held, seconds: float, requester: Requester) -> Steps[Held]:
         """Subclasses override this. The caller ends `held` if anything is raised."""
@@ -61,7 +67,9 @@ class Lock:
     def _request(self, session: Session, held: Held, seconds: float, requester: Requester, deadline: float = 0) -> Steps[Held]:
         deadline = deadline or time.monotonic() + (seconds or self._client.answer_timeout)
         parts = [library.Request(_REQUEST_SIZE, self._lockspace, name, len(name), self._mode, 0 if seconds else library.TRY,
-                                 requester.owner, slots=self._slots) for name in self._names]
+                                 requester.owner, slots=self._slots,
+                                 range=None if bounds == WHOLE else ctypes.pointer(library.Range(*bounds)))
+                 for name, bounds in map(split, self._names)]
         requests = parts[0] if len(parts) == 1 else (library.Request * len(parts))(*parts)
         ticket = held._ticket
         waiter = requester.waiter if seconds else 0
@@ -153,7 +161,7 @@ class Lock:
         return decorate(function, locked, locked_async)
 
     def holders(self) -> list[LockInfo]:
-        """Returns the programs that hold the lock. The answer can be out of date as soon as it is returned."""
+        """Returns the programs that hold any part of the lock. The answer can be out of date as soon as it is returned."""
         return holders.query(self._client, self._lockspace, [*self._names], library.HOLDER)
 
     def waiters(self) -> list[LockInfo]:

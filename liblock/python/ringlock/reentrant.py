@@ -13,12 +13,16 @@ from .arguments import Default, Timeout
 from .held import Held
 from .library import liblock
 from .locks import Lock
+from .ranges import WHOLE, Bounds, Range, contains, split
 from .session import Connectable
 from .statements import ENTER_METHODS, Requester, caller, callers, current_task, current_thread
 from .tickets import Steps, Ticket
 
 _ADAPTERS = (*ENTER_METHODS, "enter_context")
 _NOT_FOR_TASKS = "an rlock belongs to a thread, which tasks share: use client.lock() in a task"
+
+# The holder (a thread and a task), the resource (a client, a lockspace and a name) and the range.
+_Key = tuple[typing.Hashable, typing.Hashable, Bounds]
 
 # Thread pools that serve requests run each in a context of its own. This marker tells those contexts apart.
 _context_marker: contextvars.ContextVar[object] = contextvars.ContextVar("ringlock context")
@@ -47,25 +51,31 @@ class _Holding:
 
 
 # The references are weak for blocks in generators, because the driver's frame could keep a dropped generator alive.
-_holdings: dict[typing.Hashable, typing.Callable[[], _Holding | None]] = {}
+_holdings: dict[_Key, typing.Callable[[], _Holding | None]] = {}
 os.register_at_fork(after_in_child=_holdings.clear)
 
 
-def _holding_of(key: typing.Hashable) -> _Holding | None:
+def _holding_of(key: _Key) -> _Holding | None:
     reference = _holdings.get(key)
     return reference() if reference else None
+
+
+def _keys_covering(key: _Key) -> list[_Key]:
+    if key[2] == WHOLE:
+        return [key]
+    return [other for other in _holdings.copy() if other[:2] == key[:2] and contains(other[2], key[2])]
 
 
 class Level(Held):
     """One acquisition of an rlock. The lock is released with the last of them."""
 
-    _key: tuple[typing.Hashable, ...]
+    _key: _Key
     _holding: _Holding
 
     def release(self) -> None:
         """Raises RuntimeError in another thread, as threading.RLock does. A `with` block may end anywhere."""
         is_open = not self.released and liblock.lock_ticket_token(self._ticket.number, 0)
-        if is_open and self._key[:2] != (current_thread(), current_task()):
+        if is_open and self._key[0] != (current_thread(), current_task()):
             raise RuntimeError(f"the lock {self.name!r} belongs to the thread or task that took it: only that one can release it")
         super().release()
 
@@ -84,19 +94,22 @@ class RLock(Lock):
 
     _held_type = Level
 
-    def __init__(self, client: Connectable, name: str | bytes, lockspace: str, timeout: Timeout) -> None:
-        super().__init__(client, name, False, lockspace, timeout)
+    def __init__(self, client: Connectable, name: str | bytes, lockspace: str, timeout: Timeout,
+                 range: Range | None = None) -> None:
+        super().__init__(client, name, False, lockspace, timeout, range=range)
 
     def _take(self, held: Held, seconds: float, requester: Requester) -> Steps[Held]:
         assert isinstance(held, Level)
-        key = held._key = (current_thread(), current_task(), self._client._session.client, self._lockspace, *self._names)
-        holding = _holding_of(key)
-        if holding and holding.includes_caller():
-            status = liblock.lock_ticket_share(held._ticket.number, holding.ticket.number)
-            if status != library.NOT_HELD:
-                held._holding = holding
-                yield from held._ticket.succeed(status, 0)
-                return self._with_tokens(held)
+        name, bounds = split(next(iter(self._names)))
+        key = held._key = ((current_thread(), current_task()), (self._client._session.client, self._lockspace, name), bounds)
+        for outer in _keys_covering(key):
+            holding = _holding_of(outer)
+            if holding and holding.includes_caller():
+                status = liblock.lock_ticket_share(held._ticket.number, holding.ticket.number)
+                if status != library.NOT_HELD:
+                    held._key, held._holding = outer, holding
+                    yield from held._ticket.succeed(status, 0)
+                    return self._with_tokens(held)
         if not requester.generator:
             requester.owner = requester.waiter  # Only this thread can release the lock, also after acquire().
         yield from super()._take(held, seconds, requester)
