@@ -75,8 +75,7 @@ class History {
 
   void complain(const std::string& what) { verdict_.complaints.push_back(what); }
 
-  // Late is a write of somebody whose journal others have taken over. Who is alive is never late:
-  // he had been told to stop, and had stopped, before anybody raised the fence.
+  // The disk may refuse only a process whose journal another has taken over.
   void add_refused(const Write& write) {
     ++verdict_.refused;
     TransactionName by;
@@ -126,8 +125,6 @@ class History {
       case State::recovering:
         if (rests) complain(who + "is recovered a second time");
         if (before.state == State::recovering) ++verdict_.interrupted;
-        if (header->generation < generation_) complain(who + "is recovered by an older generation");
-        generation_ = std::max(generation_, header->generation);
         break;
       case State::recovered: {
         if (before.state != State::recovering || before.token != header->token) {
@@ -157,6 +154,13 @@ class History {
     std::int64_t moved = 0;
     for (const Block& block : {intent->from, intent->to}) {
       if (block.number >= blocks_.size()) return complain(who + "there is no such block");
+      for (const auto& [number, other] : journals_) {
+        if (other.open &&
+            (other.open->from.number == block.number || other.open->to.number == block.number)) {
+          complain(who + "uses " + block_region(block.number) + " while " + journal_region(number) +
+                   " has an unfinished transaction on it");
+        }
+      }
       const Block& now = blocks_[block.number];
       moved += block.balance - now.balance;
       if (block.version != now.version + 1 || block.by != intent->name) {
@@ -188,10 +192,6 @@ class History {
     ++verdict_.transactions;
     const Intent& intent = *journal->open;
     committed_[mark->name] = {intent, {intent.from.number, intent.to.number}};
-    for (const auto& [number, other] : journals_) {
-      if (other.header.state != State::recovering) continue;
-      complain(who + "is committed while " + journal_region(number) + " is being recovered");
-    }
   }
 
   // Null, and a complaint, if this is not for the owner of the journal to write.
@@ -235,7 +235,6 @@ class History {
   std::vector<Block> blocks_;
   std::map<TransactionName, Committed> committed_;
   std::map<std::string, std::uint64_t> tokens_;  // The highest of each region.
-  std::uint64_t generation_ = 0;
 };
 
 // What the sectors say without their history.

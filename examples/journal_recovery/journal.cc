@@ -111,8 +111,8 @@ std::string text_of(const Header& header) {
   return sealed("journal " + std::to_string(header.journal) + ' ' +
                 kStates[static_cast<std::size_t>(header.state)] + " life " +
                 std::to_string(header.life) + " token " + std::to_string(header.token) +
-                " generation " + std::to_string(header.generation) + " replayed " +
-                std::to_string(header.replayed) + " dropped " + std::to_string(header.dropped));
+                " replayed " + std::to_string(header.replayed) + " dropped " +
+                std::to_string(header.dropped));
 }
 
 std::string text_of(const Intent& intent) {
@@ -154,7 +154,6 @@ std::optional<Header> parse_header(const std::string& text) {
   const std::string state = words.word();
   words.expect("life", header.life);
   words.expect("token", header.token);
-  words.expect("generation", header.generation);
   words.expect("replayed", header.replayed);
   words.expect("dropped", header.dropped);
   for (std::size_t i = 0; i < kStates.size() && words.ended(); ++i) {

@@ -18,8 +18,8 @@ constexpr std::size_t kSectorBytes = 256;
 
 // The first sector: what the disk was made for.
 struct Superblock {
-  unsigned journals = 8;  // For the lockspace's slots 1 to 8.
-  unsigned entries = 4;   // Of each journal, used in a ring.
+  unsigned journals = 8;
+  unsigned entries = 4;  // Of each journal, used in a ring.
   unsigned blocks = 16;
   std::int64_t balance = 1000;  // Of each block at first.
 
@@ -58,10 +58,11 @@ struct Header {
   unsigned journal = 0;
   State state = State::free;
   std::uint64_t life = 0;
-  std::uint64_t token = 0;       // Of who wrote this: the owner, or who recovers.
-  std::uint64_t generation = 0;  // Of the recovery: the barrier's.
+  std::uint64_t token = 0;  // Of who wrote this: the owner, or who recovers.
   unsigned replayed = 0;
   unsigned dropped = 0;
+
+  bool is_clean() const { return state == State::free || state == State::recovered; }
 
   friend bool operator==(const Header&, const Header&) = default;
 };

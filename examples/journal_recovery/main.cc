@@ -15,7 +15,6 @@
 #include <fstream>
 #include <iterator>
 #include <string>
-#include <system_error>
 #include <vector>
 
 #include "check.h"
@@ -27,7 +26,6 @@ using namespace journal_recovery;
 namespace {
 
 constexpr int kUsage = 64;
-constexpr int kShutOut = 3;
 
 int check_disk(const std::string& path) {
   std::ifstream disk(path, std::ios::binary);
@@ -85,19 +83,7 @@ int main(int argc, char** argv) try {
       "  node SOCKET [--pair A,B] [--stop-at POINT[:N]]\n",
       stderr);
   return kUsage;
-} catch (const Lost& lost) {
-  tell(std::string("LOST: ") + lost.what() + "; no further writes will be made");
-  return kShutOut;
-} catch (const Refused& refused) {
-  tell(std::string("REFUSED by the disk: ") + refused.what());
-  return kShutOut;
 } catch (const std::exception& error) {
-  // A lock that was lost while the library waited for something.
-  const auto* system = dynamic_cast<const std::system_error*>(&error);
-  if (system != nullptr && system->code() == ringlock::errc::lost) {
-    tell(std::string("LOST: ") + error.what() + "; no further writes will be made");
-    return kShutOut;
-  }
   std::fprintf(stderr, "journal_recovery: %s\n", error.what());
   return 1;
 }

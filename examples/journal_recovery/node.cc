@@ -1,11 +1,10 @@
 #include "node.h"
 
-#include <poll.h>
-
-#include <algorithm>
 #include <chrono>
 #include <csignal>
+#include <cstdlib>
 #include <random>
+#include <thread>
 
 #include "recovery.h"
 #include "transfer.h"
@@ -13,100 +12,86 @@
 namespace journal_recovery {
 namespace {
 
-constexpr int kPauseMs = 10;  // Between two transactions.
+constexpr std::chrono::milliseconds kPause(10);  // Between two transactions.
 constexpr std::uint64_t kTellEach = 100;
 constexpr std::int64_t kAmountMax = 50;
-constexpr std::chrono::milliseconds kMountPatience(1000);
+constexpr int kShutOut = 3;
 
 volatile std::sig_atomic_t ended = 0;
+
+// No destructor runs, so the cluster retains all locks of the process in one failure.
+[[noreturn]] void exit_with_locks(int code, const std::string& reason) {
+  tell(reason + "; no further writes will be made");
+  std::_Exit(code);
+}
 
 class Node {
  public:
   Node(const std::string& disk_socket, const NodeOptions& options)
-      : volume_(disk_socket, options.stop),
-        watch_(volume_.client, volume_.superblock.journals),
-        recovery_(volume_, watch_),
-        pair_(options.pair),
-        random_(volume_.journal) {}
+      : volume_(disk_socket, options.stop), pair_(options.pair) {
+    require_retention(volume_);
+  }
 
-  void run() {
-    watch_.start(0);
+  void run() try {
     while (ended == 0) {
-      volume_.client.dispatch();
-      volume_.require_session();
-      watch_.give_way();
-      if (recovery_.is_due()) {
-        recovery_.run();
-        told_ = false;
-      } else if (!watch_.orphaned().empty()) {
-        recovery_.arrive();
-      } else if (recovery_.waits()) {
-        recovery_.withdraw();
-      } else {
-        go_on();
-      }
-      wait_for_news();
+      step();
+      std::this_thread::sleep_for(kPause);
     }
-    leave();
+    if (volume_.journal) unmount();
+  } catch (const Lost& lost) {
+    exit_with_locks(kShutOut, std::string("LOST: ") + lost.what());
+  } catch (const Refused& refused) {
+    exit_with_locks(kShutOut, std::string("REFUSED by the disk: ") + refused.what());
+  } catch (const std::exception& error) {
+    exit_with_locks(1, std::string("ERROR: ") + error.what());
   }
 
  private:
-  void go_on() try {
-    if (!volume_.owned.is_held()) {
-      mount();
+  void step() try {
+    volume_.client.dispatch();
+    volume_.update_deadline();
+    const bool had_failures = recover_failures(volume_);
+    if (!volume_.journal) {
+      if (!had_failures) mount();
     } else if (carry_out(volume_, draw(), sequence_ + 1)) {
-      ++sequence_;
-      if (!std::exchange(told_, true) || sequence_ % kTellEach == 0) {
+      if (++sequence_ % kTellEach == 1)
         tell("transaction " + std::to_string(sequence_) + " is done");
-      }
     }
   } catch (const std::system_error& error) {
-    // Our daemon is out of touch with the others, or gone. Either that ends, or our lease does.
-    if (error.code() != ringlock::errc::not_quorate &&
-        error.code() != ringlock::errc::daemon_gone) {
-      throw;
-    }
+    if (error.code() == ringlock::errc::lost) throw Lost(error.what());
+    // Either the outage ends, or the lease does.
+    const bool outage =
+        error.code() == ringlock::errc::not_quorate || error.code() == ringlock::errc::daemon_gone;
+    if (!outage || volume_.repair) throw;
   }
 
-  // Becomes the owner of the journal, if nothing is to be recovered: not in the middle of a
-  // recovery, which has the lock "control".
+  // Takes the first free journal. The lock of a journal that needs recovery is never free.
   void mount() {
-    const auto control_lock = volume_.client.try_acquire(control());
-    if (!control_lock) return;
-    watch_.catch_up();
-    if (!watch_.orphaned().empty() || !watch_.is_free(volume_.journal)) return;
-    watch_.stop(volume_.journal);
-    const std::string region = journal_region(volume_.journal);
-    ringlock::terms terms;
-    terms.flags = LOCK_FLAG_VALUE;
-    terms.owner = LOCK_OWNER_NONE;
-    auto lock =
-        volume_.client.acquire_for({kLockspace, region}, kMountPatience, ringlock::mode::ex, terms);
-    if (!lock || !is_clean(lock->notes(), lock->value())) {
-      lock.reset();
-      return watch_.start_again(volume_.journal);
+    for (unsigned number = 1; number <= volume_.superblock.journals; ++number) {
+      const std::string region = journal_region(number);
+      auto lock = volume_.client.try_acquire({kLockspace, region});
+      if (!lock) continue;
+      const std::uint64_t token = lock->token();
+      const Header before = volume_.read_header(region, token);
+      if (!before.is_clean()) throw std::runtime_error(region + " was freed without a recovery");
+      volume_.journal = std::move(lock);
+      volume_.update_deadline();
+      volume_.header = {
+          .journal = number, .state = State::used, .life = before.life + 1, .token = token};
+      volume_.write("mount", {region, 0, token, text_of(volume_.header)});
+      random_.seed(number);
+      return tell(region + " is mounted as incarnation " + std::to_string(volume_.header.life) +
+                  ", with token " + std::to_string(token));
     }
-    const auto before = parse_header(volume_.disk.read(region, 0, lock->token()));
-    if (!before) throw std::runtime_error(region + ": the header is damaged");
-    volume_.header = Header{.journal = volume_.journal,
-                            .state = State::used,
-                            .life = before->life + 1,
-                            .token = lock->token()};
-    volume_.write("mount", *lock, region, 0, text_of(volume_.header));
-    volume_.owned = std::move(*lock);
-    sequence_ = 0;
-    tell(region + " is mounted as incarnation " + std::to_string(volume_.header.life) +
-         ", with token " + std::to_string(volume_.header.token));
   }
 
-  void leave() {
-    if (!volume_.owned.is_held()) return;
+  void unmount() {
+    const std::string region = journal_region(volume_.header.journal);
+    volume_.update_deadline();
     volume_.header.state = State::free;
-    volume_.write("leave", volume_.owned, journal_region(volume_.journal), 0,
-                  text_of(volume_.header));
-    volume_.owned.release(clean_note(volume_.generation));
-    tell(journal_region(volume_.journal) + " was unmounted cleanly after " +
-         std::to_string(sequence_) + " transactions");
+    volume_.write("leave", {region, 0, volume_.header.token, text_of(volume_.header)});
+    volume_.journal->release();
+    tell(region + " was unmounted cleanly after " + std::to_string(sequence_) + " transactions");
   }
 
   Transfer draw() {
@@ -121,19 +106,10 @@ class Node {
     return transfer;
   }
 
-  void wait_for_news() {
-    pollfd news = {volume_.client.fd(), POLLIN, 0};
-    const int wanted = volume_.client.timeout_ms();
-    poll(&news, 1, wanted < 0 ? kPauseMs : std::min(wanted, kPauseMs));
-  }
-
   Volume volume_;
-  Watch watch_;
-  Recovery recovery_;
   const std::optional<std::pair<unsigned, unsigned>> pair_;
   std::minstd_rand random_;
   std::uint64_t sequence_ = 0;
-  bool told_ = false;  // Of the first transaction since the last recovery.
 };
 
 }  // namespace

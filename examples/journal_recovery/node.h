@@ -15,7 +15,7 @@ struct NodeOptions {
   std::optional<std::pair<unsigned, unsigned>> pair;
 };
 
-// Until SIGTERM. Throws Lost and Refused.
+// Runs until SIGTERM. After an error, it ends the process without releasing its locks.
 void run_node(const std::string& disk_socket, const NodeOptions& options);
 
 }  // namespace journal_recovery

@@ -13,9 +13,8 @@ struct Transfer {
   std::int64_t amount = 0;
 };
 
-// The owner of a journal does one after the other. False: nothing has happened, since a lock could
-// not be had, or somebody died with it. Throws Lost and Refused; then it is for others to find out
-// how far it has come.
+// Returns false, and does nothing, if a block is in use or retained. After an exception, the
+// process must exit without releasing its locks.
 bool carry_out(Volume& volume, const Transfer& transfer, std::uint64_t sequence);
 
 }  // namespace journal_recovery

@@ -4,10 +4,9 @@ recover its journal once and go on, and the checker finds nothing wrong.
 In the tests marked `plants` the example is built outside the tree against what was installed, and with each rule removed:
 the checker says what went wrong."""
 
-import functools
 import glob
-import json
 import os
+import re
 import shlex
 import shutil
 import signal
@@ -19,28 +18,22 @@ import harness as h
 from harness import Cluster, check
 from toolchain import CXX, FLAGS
 
-from journal_crew import Crew, poll, result
+from journal_crew import RETAIN, Crew, result
 
 PROGRAM = os.environ.get("RINGLOCK_JOURNAL_RECOVERY") or os.path.join(h.BUILD, "tests", "cluster", "journal_recovery")
 NODES = (1, 2, 3)
 LATER = 20  # A stop is at this transaction, so that there were some before.
 
 
-def crew(cluster):
-    return Crew(PROGRAM, cluster.parent, cluster.socket)
+def crew(cluster, program=PROGRAM):
+    marked = cluster.lockctl(1, *RETAIN)
+    check(marked.returncode == 0, marked.stderr)
+    return Crew(program, cluster.parent, cluster.socket)
 
 
 def mount_all(crew_, **options):
-    """One after the other: so each node's slot, and its journal, is its own number."""
+    """They mount in turn, so each gets the journal with its node's number."""
     return [crew_.mount(node, *options.get(f"node{node}", ())) for node in NODES]
-
-
-def go_on(nodes, since):
-    for node, mark in zip(nodes, since):
-        node.wait_for("recovery", mark)
-        node.wait_for("is complete", mark)
-        mark = next(i for i in range(mark, len(node.said)) if "is complete" in node.said[i])
-        node.wait_for("is done", mark)
 
 
 def judged(crew_, **wanted):
@@ -61,7 +54,7 @@ def killed(point, **wanted):
         since = one.mark(), three.mark()
         crew_.nodes[2].wait_to_stand_still(point)
         crew_.nodes[2].kill()
-        go_on((one, three), since)
+        crew_.wait_for_recovery((one, three), since)
         # It comes back, to a journal that is in order.
         crew_.mount(2).wait_for("is done")
         judged(crew_, recoveries=1, interrupted=0, refused=0, **wanted)
@@ -95,8 +88,7 @@ def test_killed_with_its_node(cluster):
         crew_.nodes[2].wait_to_stand_still("second")
         cluster.kill(2)
         crew_.nodes[2].kill()
-        one.wait_for("node 2 failed", since[0])
-        go_on((one, three), since)
+        crew_.wait_for_recovery((one, three), since)
         cluster.start(2)
         crew_.mount(2).wait_for("is done")
         judged(crew_, recoveries=1, replayed=1, dropped=0, interrupted=0, refused=0)
@@ -108,7 +100,7 @@ def paused(point):
         one, two, three = mount_all(crew_, node2=("--stop-at", f"{point}:{LATER}"))
         since = one.mark(), three.mark()
         crew_.nodes[2].wait_to_stand_still(point)
-        go_on((one, three), since)
+        crew_.wait_for_recovery((one, three), since)
         two.send(signal.SIGCONT)
         two.wait_for("REFUSED by the disk")
         check(two.wait() == 3, "it says so, and ends")
@@ -131,7 +123,7 @@ def test_stopped_anywhere(cluster):
         two.wait_for("is done")
         since = one.mark(), three.mark()
         two.send(signal.SIGSTOP)
-        go_on((one, three), since)
+        crew_.wait_for_recovery((one, three), since)
         two.send(signal.SIGCONT)
         check(two.wait() == 3, "\n".join(two.said[-5:]))
         judged(crew_, recoveries=1)
@@ -152,13 +144,13 @@ def second_failure(times, pause, **wanted):
         second.wait_to_stand_still()
         second.send(signal.SIGCONT)
         second.wait_for("journal/2: replayed 1, dropped 0")
-        mark = second.mark()
         second.wait_for(f"journal/{1 if first is one else 3}: replayed 0, dropped 0")
-        second.wait_for("is done", mark)
+        crew_.wait_for_work(second)
         if pause:
             first.send(signal.SIGCONT)
             check(first.wait() == 3, "\n".join(first.said[-5:]))
         judged(crew_, **wanted)
+        return crew_.writes()
 
 
 def test_recoverer_killed_before_it_replays():
@@ -169,9 +161,14 @@ def test_recoverer_killed_in_the_middle():
     second_failure(2, False, recoveries=2, interrupted=1, replayed=1)
 
 
-def test_recoverer_paused():
-    """Even who recovers may come too late."""
-    second_failure(2, True, recoveries=2, interrupted=1, replayed=1, refused=1)
+def test_a_survivor_keeps_working_on_other_blocks_while_the_recoverer_is_paused():
+    writes = second_failure(2, True, recoveries=2, interrupted=1, replayed=1, refused=1)
+    begun, taken_over = (at for at, line in enumerate(writes) if " journal 2 recovering " in line)
+    retained = set(re.findall(r" block (\d+)", [line for line in writes if " intent 2 " in line][-1]))
+    meanwhile = "".join(writes[begun:taken_over])
+    intents = dict(re.findall(r" intent (\d+ \d+ \d+)(.*)", meanwhile))
+    assert intents.keys() & re.findall(r" done (\d+ \d+ \d+)", meanwhile)
+    assert len(retained) == 2 and retained.isdisjoint(re.findall(r" block (\d+)", "".join(intents.values())))
 
 
 def test_cut_off():
@@ -184,30 +181,61 @@ def test_cut_off():
         two.send(signal.SIGCONT)
         two.wait_for("LOST", or_text="REFUSED")
         check(two.wait() == 3, "\n".join(two.said[-5:]))
-        one.wait_for("node 2 failed", since[0])
-        go_on((one, three), since)
+        crew_.wait_for_recovery((one, three), since)
         cluster.relay.ask("heal")
         crew_.mount(2).wait_for("is done")
         judged(crew_, recoveries=1)
 
 
-def test_all_at_once(cluster):
-    """Of the whole cluster nothing is left but the disk. Who comes back first recovers all journals."""
+def cold_start(cluster, crew_):
+    """Leaves nothing but the disk, on which node 3 has an unfinished transaction."""
+    mount_all(crew_, node3=("--stop-at", f"second:{LATER}"))
+    crew_.nodes[3].wait_to_stand_still("second")
+    for node in NODES:
+        crew_.nodes[node].kill()
+    cluster.kill(*NODES)
+    for node in NODES:
+        cluster.start(node)
+
+
+@pytest.mark.parametrize("interrupted", [0, 1])
+def test_all_journals_are_recovered_after_a_cold_start(cluster, interrupted):
     with crew(cluster) as crew_:
-        mount_all(crew_, node3=("--stop-at", f"second:{LATER}"))
-        crew_.nodes[3].wait_to_stand_still("second")
-        for node in NODES:
-            crew_.nodes[node].kill()
-        for node in NODES:
-            cluster.kill(node)
-        for node in NODES:
-            cluster.start(node)
-        one = crew_.mount(1)
-        one.wait_for("is done")
-        for node in NODES:
-            one.wait_for(f"journal/{node}: replayed")
-        one.wait_for("journal/3: replayed 1, dropped 0")
-        judged(crew_, recoveries=3)
+        cold_start(cluster, crew_)
+        if interrupted:
+            crew_.node(3, "--stop-at", "replay:2").wait_to_stand_still()
+            crew_.nodes[3].kill()
+        for racer in [crew_.node(1), crew_.node(2)]:
+            racer.wait_for("is done")
+        assert judged(crew_, recoveries=3, interrupted=interrupted)["replayed"] >= 1
+
+
+def test_a_disk_error_retains_the_locks_in_use_and_idle_blocks_have_none(cluster):
+    def locked():
+        return set(re.findall(r"(?:journal|block)/\d+", cluster.lockctl(1, "ls", "--lockspace", "journal_recovery").stdout))
+
+    with crew(cluster) as crew_:
+        one = crew_.mount(1, "--pair", "4,7", "--stop-at", "second")
+        one.wait_to_stand_still()
+        assert locked() == {"journal/1", "block/4", "block/7"}
+        crew_.disk.kill()
+        one.send(signal.SIGCONT)
+        assert one.wait() == 1
+        h.wait_until(lambda: [failure["locks"] for failure in cluster.answer(2, "failures")["failures"]] == [3],
+                     "its three locks are retained")
+        crew_.serve()
+        crew_.mount(2)
+        judged(crew_, recoveries=1, replayed=1)
+
+
+def test_it_refuses_a_lockspace_without_the_full_mark(cluster):
+    with Crew(PROGRAM, cluster.parent, cluster.socket) as crew_:
+        for option in (None, "--dead-writers", "--repair"):
+            if option:
+                assert cluster.lockctl(1, *RETAIN[:3], option).returncode == 0
+            crew_.node(1).wait_for("run: lockctl " + " ".join(RETAIN))
+            assert crew_.nodes[1].wait() == 1
+        assert crew_.writes() == []
 
 
 def test_come_and_go(cluster):
@@ -274,102 +302,59 @@ class Builder:
         return shlex.split(self.run("pkg-config", what, "liblock"))
 
 
-def recovered(crew, since, nodes=(1, 3)):
-    """When the recovery of node 2's journal is over for these."""
-    for node, mark in zip(nodes, since):
-        crew.nodes[node].wait_for("is complete", mark)
-
-
-def marks(crew, nodes=(1, 3)):
-    return [crew.nodes[node].mark() for node in nodes]
-
-
-def dies(crew, point, *options, others_wait=lambda: True):
-    mount_all(crew, node1=options, node2=("--stop-at", f"{point}:{LATER}", *options), node3=options)
-    since = marks(crew)
-    crew.nodes[2].wait_to_stand_still()
-    poll(others_wait, "the others wait for its locks")
-    crew.nodes[2].kill()
-    recovered(crew, since)
-
-
-def before_the_commit(crew):
-    dies(crew, "commit")
-
-
-def after_the_commit(crew):
-    dies(crew, "second")
-
-
-def others_want_its_blocks(crew):
-    """They wait for the locks that the dead one had, and are granted them before anything is recovered."""
-    def both_wait():
-        shown = crew.lockctl("--json", "show", "--lockspace", "journal_recovery", "block/1")
-        return len(json.loads(shown.stdout)["waiters"]) == 2
-    dies(crew, "block", *SAME_BLOCKS, others_wait=both_wait)
-
-
-def it_wakes(crew):
-    mount_all(crew, node2=("--stop-at", f"second:{LATER}"))
-    two = crew.nodes[2]
-    since = marks(crew)
+def fails(crew_, point, *options, dies=True):
+    one, two, three = mount_all(crew_, node1=options, node2=("--stop-at", f"{point}:{LATER}", *options), node3=options)
     two.wait_to_stand_still()
-    recovered(crew, since)
-    two.send(signal.SIGCONT)
-    check(two.wait() == 3, "it notices, sooner or later")
+    if dies:
+        two.kill()
+    crew_.wait_for_recovery((one, three), (0, 0))
 
 
-def one_recovers_slowly(crew):
-    """The first node, if it is the one who recovers, stands still before it writes anything again."""
-    mount_all(crew, node1=("--stop-at", "replay"), node2=("--stop-at", f"second:{LATER}"))
-    one, two, three = (crew.nodes[node] for node in (1, 2, 3))
-    since = marks(crew)
-    two.wait_to_stand_still()
-    two.kill()
-    poll(lambda: one.stands_still() or three.find("journal/2: replayed") or not one.runs(), "somebody recovers")
-    if crew.planted:
-        three.wait_for("is done", three.mark())
-    one.send(signal.SIGCONT)
-    if not crew.planted:
-        recovered(crew, since)
+def before_the_commit(_, crew_):
+    fails(crew_, "commit")
+
+
+def after_the_commit(_, crew_):
+    fails(crew_, "second", *SAME_BLOCKS)
+
+
+def it_wakes(_, crew_):
+    fails(crew_, "second", dies=False)
+    crew_.nodes[2].send(signal.SIGCONT)
+    check(crew_.nodes[2].wait() == 3, "it notices, sooner or later")
+
+
+def all_restart(cluster, crew_):
+    cold_start(cluster, crew_)
+    crew_.node(1).wait_for("is complete")
 
 
 PLANTS = [
     ("the disk looks at no token", it_wakes, "was accepted after one with",
      [("disk_server.cc", "if (!inside) {", "if (false) {")]),
-    ("one recovers, and the others go on", one_recovers_slowly, "is committed while journal/2 is being recovered",
-     [("recovery.cc", "const lock_barrier where = barrier();", "round_ = Round{volume_.generation + 1, {\n"
-       "      volume_.owned.is_held() ? volume_.journal : 0}};\n  return;\n  const lock_barrier where = barrier();"),
-      ("recovery.cc", "void Recovery::leave() {", "void Recovery::leave() {\n  return;"),
-      ("node.cc", "} else if (!watch_.orphaned().empty()) {",
-       "} else if (!watch_.orphaned().empty() && (volume_.journal == 1 || !volume_.owned.is_held())) {")]),
-    ("what a lock's value says of its last owner is ignored", others_want_its_blocks, "over version",
-     [("transfer.cc", "if ((lock.notes() & LOCK_NOTE_VALUE_INVALID) != 0) return false;", "(void)lock;"),
-      ("transfer.cc", "kPatience(500)", "kPatience(60'000)")]),
-    ("each recovers what others have recovered", after_the_commit, "is recovered a second time",
-     [("recovery.cc", "if (!is_clean(lock->notes(), lock->value())) lock->convert", "lock->convert"),
-      ("recovery.cc", "  if (is_clean(lock->notes(), lock->value())) {\n    if (suspects", "  if (false) {\n    if (suspects"),
-      ("recovery.cc", "|| header->state == State::recovered)", "|| false)")]),
+    ("retained locks are freed without a repair", after_the_commit, "while journal/2 has an unfinished transaction",
+     [("recovery.cc", 'region.starts_with("journal/")', "false")]),
+    ("a cold start checks no journal", all_restart, "was committed and never reached",
+     [("recovery.cc", "if (!volume.repair->is_cold_start()) return tokens;", "return tokens;")]),
+    ("a clean journal is recovered", all_restart, "is recovered a second time",
+     [("recovery.cc", "if (header.is_clean()) return;", "")]),
     ("what was not committed is replayed", before_the_commit, "was not committed",
      [("journal.cc", "++replay.dropped;", "replay.committed.push_back(*intent);")]),
     ("a replay adds instead of writing what was to be", after_the_commit, "differs from its intent",
-     [("recovery.cc", "text_of(block));", "text_of(Block{block.number, block.balance + 1, block.version + 1, block.by}));")]),
+     [("recovery.cc", "text_of(block)", "text_of(Block{block.number, block.balance + 1, block.version + 1, block.by})")]),
     ("blocks are written before the commit", after_the_commit, "was not committed",
-     [("transfer.cc", 'volume.write("commit", volume.owned, journal, mark_at, text_of(Mark{intent.name, false}));',
-       'volume.write("early", from_lock, block_region(transfer.from), 0, text_of(intent.from));\n'
-       '  volume.write("commit", volume.owned, journal, mark_at, text_of(Mark{intent.name, false}));')]),
+     [("transfer.cc", 'volume.write("commit",',
+       'volume.write("early", {from, 0, from_token, text_of(intent.from)});\n  volume.write("commit",')]),
     ("a journal is never replayed", after_the_commit, "the replayed and dropped counts do not match",
-     [("recovery.cc", "const Replay replay = replay_of(dead.header, sectors);", "const Replay replay;")]),
+     [("recovery.cc", "const Replay replay = replay_of(header, sectors);", "const Replay replay;")]),
 ]
 
 
-def complaints(program, scenario, planted):
-    with Cluster(3) as cluster, Crew(program, cluster.parent, cluster.socket) as crew:
-        crew.planted = planted
-        crew.lockctl = functools.partial(cluster.lockctl, 1)
-        scenario(crew)
-        crew.end()
-        code, lines = crew.check()
+def complaints(program, scenario):
+    with Cluster(3) as cluster, crew(cluster, program) as crew_:
+        scenario(cluster, crew_)
+        crew_.end()
+        code, lines = crew_.check()
         check(result(lines) and (code == 0) == (result(lines)["wrong"] == 0), "\n".join(lines))
         return lines
 
@@ -382,7 +367,7 @@ def builder(tmp_path_factory):
 @pytest.mark.plants
 @pytest.mark.parametrize("scenario", dict.fromkeys(scenario for _, scenario, _, _ in PLANTS))
 def test_the_checker_finds_nothing_in_the_example(builder, scenario):
-    lines = complaints(builder.program, scenario, False)
+    lines = complaints(builder.program, scenario)
     check(result(lines)["wrong"] == 0, "\n".join(lines))
 
 
@@ -390,5 +375,5 @@ def test_the_checker_finds_nothing_in_the_example(builder, scenario):
 @pytest.mark.parametrize("number", range(len(PLANTS)), ids=[what for what, _, _, _ in PLANTS])
 def test_the_checker_finds_a_removed_rule(builder, number):
     _, scenario, complaint, changes = PLANTS[number]
-    lines = complaints(builder.plant(number, changes), scenario, True)
+    lines = complaints(builder.plant(number, changes), scenario)
     check(any(complaint in line for line in lines), "not found:\n" + "\n".join(lines))

@@ -14,7 +14,7 @@ import tempfile
 import threading
 import time
 
-from journal_crew import Crew, Failure, poll, result
+from journal_crew import RETAIN, Crew, Failure, poll, result
 from local_cluster.waiting import Failure as NodesFailure
 from ringlock_nodes import RinglockNodes
 
@@ -62,15 +62,13 @@ class Demonstration:
     def others(self, node):
         return [self.crew.nodes[other] for other in NODES if other != node]
 
-    def wait_for_recovery(self, processes, since):
-        for process, mark in zip(processes, since):
-            process.wait_for("is complete", mark)
-            mark += next(i for i, line in enumerate(process.said[mark:]) if "is complete" in line)
-            process.wait_for("is done", mark)
-
     def run(self):
         story = self.story
         story.chapter("Three nodes share a disk. Each has a journal on the disk and holds that journal's lock.")
+        marked = self.nodes.cluster.lockctl(1, *RETAIN)
+        if marked.returncode != 0:
+            raise Failure(f"the lockspace could not be marked: {marked.stderr}")
+        story.tell("the lockspace retains the locks of a failed program until another has repaired its data")
         for node in NODES:
             self.crew.mount(node, *(("--stop-at", f"second:{LATER}") if node == 2 else ()))
         self.killed()
@@ -95,7 +93,7 @@ class Demonstration:
         victim.wait_to_stand_still()
         self.story.tell("killed the program on node 2 (SIGKILL); its journal has a change that has not reached the block")
         victim.kill()
-        self.wait_for_recovery(others, since)
+        self.crew.wait_for_recovery(others, since)
 
     def paused(self):
         self.story.chapter("The program restarts and is paused before a commit. To the others, it appears to be dead.")
@@ -103,8 +101,8 @@ class Demonstration:
         others = self.others(2)
         since = [other.mark() for other in others]
         victim.wait_to_stand_still()
-        self.story.tell("it has checked its deadline and is about to write; the others wait for its lease to expire")
-        self.wait_for_recovery(others, since)
+        self.story.tell("it has checked its deadline and is about to write; the others keep working on other blocks")
+        self.crew.wait_for_recovery(others, since)
         self.story.tell("the program resumes, and its write reaches the disk")
         victim.send(signal.SIGCONT)
         victim.wait_for("REFUSED")
@@ -121,7 +119,7 @@ class Demonstration:
         victim.send(signal.SIGCONT)
         victim.wait_for("LOST", or_text="REFUSED")
         victim.wait()
-        self.wait_for_recovery(others, since)
+        self.crew.wait_for_recovery(others, since)
         self.nodes.heal()
         self.story.tell("the partition has healed")
         poll(lambda: self.nodes.serves(2), "node 2 is back")
@@ -144,8 +142,7 @@ class Demonstration:
         self.story.tell(f"{last.name} repeats the recovery, which is safe because replaying a block is idempotent")
         since = last.mark()
         last.send(signal.SIGCONT)
-        last.wait_for(f"journal/{first.name.split()[1]}: replayed 0", since)
-        last.wait_for("is done", since)
+        self.crew.wait_for_recovery([last], [since])
 
 
 def main():

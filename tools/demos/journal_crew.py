@@ -8,6 +8,7 @@ import threading
 import time
 
 DEADLINE = 120  # Seconds for one awaited thing; a loaded machine may need some.
+RETAIN = ("lockspace", "retain", "journal_recovery", "--dead-writers", "--repair")  # The arguments for lockctl.
 
 
 class Failure(Exception):
@@ -115,9 +116,12 @@ class Crew:
 
     def __enter__(self):
         subprocess.run([self.program, "format", self.disk_path], check=True)
+        self.serve()
+        return self
+
+    def serve(self):
         self.disk = self.start("disk", "serve", self.disk_path, self.disk_socket)
         self.disk.wait_for("ready")
-        return self
 
     def __exit__(self, *_):
         for process in self.everybody:
@@ -143,6 +147,26 @@ class Crew:
         node = self.node(number, *options)
         node.wait_for("is mounted")
         return node
+
+    def writes(self):
+        """Returns the lines of the trace for the writes that the disk has accepted."""
+        with open(f"{self.disk_path}.trace", encoding="ascii") as trace:
+            return [line for line in trace if line.startswith("ok ")]
+
+    def wait_for_work(self, process):
+        """Waits until the process commits another transaction."""
+        journal, since = process.wait_for("is mounted").split()[0].removeprefix("journal/"), len(self.writes())
+        poll(lambda: not process.runs() or any(f" commit {journal} " in line for line in self.writes()[since:]),
+             f"{process.name} commits a transaction")
+        if not process.runs():
+            raise Failure(f"{process.name} has exited:\n" + "\n".join(process.said[-20:]))
+
+    def wait_for_recovery(self, survivors, since):
+        """Waits until one survivor has completed a recovery after its mark, and each has worked afterwards."""
+        poll(lambda: any(one.find("is complete", mark) or not one.runs() for one, mark in zip(survivors, since)),
+             "a recovery is complete")
+        for one in survivors:
+            self.wait_for_work(one)
 
     def end(self):
         """All nodes leave, then the disk. Names those who could not."""

@@ -32,18 +32,17 @@ class Disk {
   }
 
   void mount(unsigned journal, std::uint64_t life, std::uint64_t token) {
-    header({journal, State::used, life, token, 0, 0, 0});
+    header({journal, State::used, life, token, 0, 0});
   }
   void leave(unsigned journal, std::uint64_t life, std::uint64_t token) {
-    header({journal, State::free, life, token, 0, 0, 0});
+    header({journal, State::free, life, token, 0, 0});
   }
-  void recovering(unsigned journal, std::uint64_t life, std::uint64_t token,
-                  std::uint64_t generation) {
-    header({journal, State::recovering, life, token, generation, 0, 0});
+  void recovering(unsigned journal, std::uint64_t life, std::uint64_t token) {
+    header({journal, State::recovering, life, token, 0, 0});
   }
-  void recovered(unsigned journal, std::uint64_t life, std::uint64_t token,
-                 std::uint64_t generation, unsigned replayed, unsigned dropped) {
-    header({journal, State::recovered, life, token, generation, replayed, dropped});
+  void recovered(unsigned journal, std::uint64_t life, std::uint64_t token, unsigned replayed,
+                 unsigned dropped) {
+    header({journal, State::recovered, life, token, replayed, dropped});
   }
 
   Block block(unsigned number) const {
@@ -120,10 +119,10 @@ Disk orphaned(int blocks, Intent& intent) {
 }
 
 void recover(Disk& disk, const Intent& intent) {
-  disk.recovering(2, 1, 30, 29);
+  disk.recovering(2, 1, 30);
   disk.apply(intent.from, 30);
   disk.apply(intent.to, 30);
-  disk.recovered(2, 1, 30, 29, 1, 0);
+  disk.recovered(2, 1, 30, 1, 0);
 }
 
 }  // namespace
@@ -151,8 +150,12 @@ TEST_CASE("a recovery is well, wherever its owner has died, and when it was done
     Disk disk = orphaned(blocks, intent);
     SUBCASE("at once") {}
     SUBCASE("after one that was interrupted") {
-      disk.recovering(2, 1, 27, 26);
+      disk.recovering(2, 1, 27);
       disk.apply(intent.from, 27);
+    }
+    SUBCASE("while another process works on other blocks") {
+      disk.recovering(2, 1, 27);
+      disk.transaction({1, 1, 2}, 10, 0, 3, 28);
     }
     // The fence of the journal is up before the header says why.
     disk.refuse("journal/2", mark_sector(kSuperblock, 1), 11, text_of(Mark{intent.name, true}));
@@ -170,15 +173,15 @@ TEST_CASE("a recovery is well, wherever its owner has died, and when it was done
 TEST_CASE("what was not committed is dropped") {
   Disk disk = used();
   disk.begin(disk.intent({2, 1, 1}, 1, 2), 11);
-  disk.recovering(2, 1, 30, 29);
+  disk.recovering(2, 1, 30);
   SUBCASE("well") {
-    disk.recovered(2, 1, 30, 29, 0, 1);
+    disk.recovered(2, 1, 30, 0, 1);
     disk.leave(1, 1, 10);
     CHECK(complaints(disk) == "");
   }
   SUBCASE("but it is replayed") {
     disk.apply(disk.intent({2, 1, 1}, 1, 2).from, 30);
-    disk.recovered(2, 1, 30, 29, 1, 0);
+    disk.recovered(2, 1, 30, 1, 0);
     complains(disk, "block/1: transaction 2.1.1 was not committed");
     complains(disk, "the replayed and dropped counts do not match the open transaction");
   }
@@ -228,16 +231,16 @@ TEST_CASE("planted faults of a recovery are found") {
       {"incarnation 1: is recovered a second time",
        [](Disk& disk, const Intent& intent) {
          recover(disk, intent);
-         disk.recovering(2, 1, 40, 39);
+         disk.recovering(2, 1, 40);
        }},
       {"never reached block/2",
        [](Disk& disk, const Intent&) {
-         disk.recovering(2, 1, 30, 29);
-         disk.recovered(2, 1, 30, 29, 1, 0);
+         disk.recovering(2, 1, 30);
+         disk.recovered(2, 1, 30, 1, 0);
        }},
       {"wrote data that differs from its intent",
        [](Disk& disk, const Intent& intent) {
-         disk.recovering(2, 1, 30, 29);
+         disk.recovering(2, 1, 30);
          Block twice = intent.from;
          twice.balance -= 10;
          disk.apply(twice, 30);
@@ -248,10 +251,10 @@ TEST_CASE("planted faults of a recovery are found") {
          disk.transaction({1, 1, 2}, 10, 2, 3, 25);
          recover(disk, intent);
        }},
-      {"1.1.2: is committed while journal/2 is being recovered",
+      {"1.1.2: uses block/1 while journal/2 has an unfinished transaction on it",
        [](Disk& disk, const Intent&) {
-         disk.recovering(2, 1, 30, 29);
-         disk.transaction({1, 1, 2}, 10, 0, 3, 31);
+         disk.recovering(2, 1, 30);
+         disk.transaction({1, 1, 2}, 10, 1, 3, 31);
        }},
       {"1.1.2 was refused, though its journal is in use",
        [](Disk& disk, const Intent& intent) {
@@ -282,11 +285,6 @@ TEST_CASE("planted faults of a recovery are found") {
          recover(disk, intent);
          disk.mark(intent.name, 11, true);
        }},
-      {"is recovered by an older generation",
-       [](Disk& disk, const Intent& intent) {
-         recover(disk, intent);
-         disk.recovering(1, 1, 40, 28);
-       }},
       {"incarnation 2: begins before the previous incarnation was recovered",
        [](Disk& disk, const Intent&) { disk.mount(2, 2, 30); }},
       {"incarnation 3: follows incarnation 1",
@@ -296,8 +294,8 @@ TEST_CASE("planted faults of a recovery are found") {
        }},
       {"is marked recovered by a process that did not start the recovery",
        [](Disk& disk, const Intent&) {
-         disk.recovering(2, 1, 30, 29);
-         disk.recovered(2, 1, 31, 29, 1, 0);
+         disk.recovering(2, 1, 30);
+         disk.recovered(2, 1, 31, 1, 0);
        }},
       {"incarnation 1: is unmounted in the middle of a transaction",
        [](Disk& disk, const Intent&) { disk.leave(2, 1, 11); }},
@@ -305,7 +303,7 @@ TEST_CASE("planted faults of a recovery are found") {
        [](Disk& disk, const Intent&) { disk.leave(2, 1, 12); }},
       {"has another writer's token",
        [](Disk& disk, const Intent&) {
-         disk.write("journal/2", 0, 31, text_of(Header{2, State::recovering, 1, 30, 29, 0, 0}));
+         disk.write("journal/2", 0, 31, text_of(Header{2, State::recovering, 1, 30, 0, 0}));
        }},
   };
   for (const Planted& one : planted) {
@@ -397,7 +395,7 @@ TEST_CASE("each record is read as it was written") {
     CHECK(parse_mark(text_of(mark)) == mark);
   }
   for (const State state : {State::free, State::used, State::recovering, State::recovered}) {
-    const Header header{4, state, 3, 4294967330, 17, 1, 2};
+    const Header header{4, state, 3, 4294967330, 1, 2};
     CHECK(parse_header(text_of(header)) == header);
   }
 }
@@ -421,7 +419,7 @@ TEST_CASE("the longest record fits in a sector") {
   const Block block{9999, INT64_MIN, most, {8, 4294967295, 4294967295}};
   const Intent intent{{8, 4294967295, 4294967295}, block, block};
   CHECK(text_of(intent).size() <= kSectorBytes);
-  CHECK(text_of(Header{8, State::recovering, most, most, most, UINT_MAX, UINT_MAX}).size() <=
+  CHECK(text_of(Header{8, State::recovering, most, most, UINT_MAX, UINT_MAX}).size() <=
         kSectorBytes);
 }
 
@@ -470,7 +468,7 @@ using namespace journal_recovery;
 
 namespace {
 
-const Header kHeader{2, State::used, 5, 100, 0, 0, 0};
+const Header kHeader{2, State::used, 5, 100, 0, 0};
 
 Intent intent(std::uint64_t life, std::uint64_t sequence) {
   const TransactionName name{2, life, sequence};
