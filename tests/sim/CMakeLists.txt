@@ -26,7 +26,7 @@ ringlock_test(evs_checker_test SOURCES evs_checker_test.cc LINKS sim_evs_checker
 # The judge of locks and replicas: needs the types of dlm and evs, none of their code.
 add_library(sim_lock_checker STATIC
   lock_absences.cc lock_beliefs.cc lock_checker.cc lock_epochs.cc lock_holds.cc lock_order.cc lock_queues.cc
-  lock_results.cc lock_revocations.cc lock_spaces.cc lock_values.cc)
+  lock_failures.cc lock_results.cc lock_retention.cc lock_revocations.cc lock_spaces.cc lock_values.cc)
 target_link_libraries(sim_lock_checker PUBLIC base PRIVATE ringlock_warnings)
 ringlock_test(lock_checker_test SOURCES lock_checker_test.cc LINKS sim_lock_checker)
 
@@ -67,7 +67,8 @@ add_library(sim_world STATIC
   agents.cc aim.cc aimed_faults.cc barrier_script.cc client.cc client_hoard.cc client_probe.cc client_script.cc
   client_timeouts.cc clients.cc disk.cc faults.cc files.cc lasting_partition.cc liars.cc lossy_ring.cc machine.cc
   members.cc network.cc observe.cc process_checker.cc process_play.cc read_barriers.cc run_options.cc
-  sick_nodes.cc traits.cc users.cc wire_tap.cc world.cc bans.cc disasters.cc leases.cc revocations.cc http.cc)
+  sick_nodes.cc traits.cc users.cc wire_tap.cc world.cc bans.cc disasters.cc leases.cc revocations.cc http.cc
+  client_ranges.cc client_recovery.cc storage.cc)
 target_link_libraries(sim_world
   PUBLIC lockd_core_mutable liblock_core_mutable sim_mutants sim_barrier_checker sim_evs_checker sim_lock_checker sim_seal_checker
     sim_lease_checker sim_majority_checker sim_plans sim_http lockd_recovery_mutable
@@ -93,6 +94,7 @@ add_test(NAME sim_seeds COMMAND ${sim_test} seeds ${seeds})
 add_test(NAME sim_members COMMAND ${sim_test} members ${workload_seeds})
 add_test(NAME sim_barriers COMMAND ${sim_test} barriers ${workload_seeds})
 add_test(NAME sim_http COMMAND ${sim_test} http ${onset_seeds})
+add_test(NAME sim_storage COMMAND ${sim_test} storage ${onset_seeds})
 add_test(NAME sim_sick COMMAND ${sim_test} sick ${planned_seeds})
 add_test(NAME sim_onset COMMAND ${sim_test} onset ${onset_seeds})
 add_test(NAME sim_outages COMMAND ${sim_test} outages ${onset_seeds})
@@ -110,4 +112,4 @@ if(NOT RINGLOCK_SANITIZE)
     WORKING_DIRECTORY ${PROJECT_SOURCE_DIR}/tests)
 endif()
 set_tests_properties(sim_seeds sim_members sim_barriers sim_http sim_sick sim_onset sim_outages sim_slow sim_staged
-  PROPERTIES TIMEOUT 1200 PROCESSORS 2)
+  sim_storage PROPERTIES TIMEOUT 1200 PROCESSORS 2)

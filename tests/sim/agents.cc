@@ -289,6 +289,13 @@ void World::fail_agent() {
                 Happening::agent_cut, index, number);
     return;
   }
+  kill_agent(index);
+}
+
+void World::kill_agent(std::size_t index) {
+  Agent& agent = agents_[index];
+  const std::uint64_t number = *agent.link;
+  AgentLink& link = links_.at(number);
   coverage_.add("fault.agent_death");
   say(link.node, "agent " + std::to_string(index) + " dies");
   for (const auto& [connection, channel] : link.channels) {

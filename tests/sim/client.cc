@@ -19,6 +19,8 @@ liblock::ClientConfig client_config(base::Random& random, const Traffic& traffic
   // Some act as the library of version 0.3.0, which knows no margin.
   if (random.chance(traffic.old_libraries ? 4 : 1, 6))
     config.version = base::feature::client_margin.version - 1;
+  if (traffic.retention && random.chance(1, 5))
+    config.version = base::feature::retention.version - 1;
   if (lease.length > Duration(0)) {
     config.version = lease.old_protocol ? base::feature::session_leases.version - 1
                                         : base::kNewestProtocolVersion;
@@ -36,7 +38,7 @@ liblock::ClientConfig client_config(base::Random& random, const Traffic& traffic
 }
 
 Told told_of(const liblock::Granted& granted) {
-  return {granted.token, granted.mode, granted.notes, granted.value};
+  return {granted.token, granted.mode, granted.notes, granted.value, granted.range};
 }
 
 LockspaceSeen seen_of(const liblock::protocol::LockspaceState& state) {
@@ -116,7 +118,8 @@ void Client::hear(Duration now, const liblock::Event& event) {
     ++blocks;
     found->second.blocked = true;
     found->second.act_at = now + random_.between(milliseconds(0), milliseconds(100));
-    checker_.client_blocks(now, name_of(blocked->request), blocked->token, blocked->mode);
+    checker_.client_blocks(now, name_of(blocked->request), blocked->token, blocked->mode,
+                           blocked->range);
   } else if (const auto* released = std::get_if<liblock::Released>(&event)) {
     last_event = "released";
     const auto found = requests_.find(released->request);
@@ -134,6 +137,8 @@ void Client::hear(Duration now, const liblock::Event& event) {
     last_event = "lockspace " + std::to_string(space->state.generation);
     ++lockspace_changes;
     if (session_) checker_.client_told_of(now, *session_, seen_of(space->state));
+  } else if (const auto* query = std::get_if<liblock::QueryAnswered>(&event)) {
+    on_answer(now, query->answer);
   } else if (const auto* turned_away = std::get_if<liblock::Refused>(&event)) {
     at_session_limit = turned_away->refusal == liblock::protocol::Refusal::limit;
   } else if (std::holds_alternative<liblock::Opened>(event)) {
@@ -193,6 +198,8 @@ void Client::converted(Duration now, const liblock::Converted& converted) {
   request.conversion.reset();
   request.blocked = false;
   request.mode = converted.lock.mode;
+  if (std::exchange(request.range, converted.lock.range) != converted.lock.range)
+    counters.add("ranges.changed");
   request.token = converted.lock.token;
   if (converted.lock.value) request.number = number_in(converted.lock.value);
   request.act_at = now + random_.between(milliseconds(1), milliseconds(150));
@@ -278,9 +285,11 @@ void Client::on_session(Duration now) {
 void Client::ask(Duration now, base::RequestId id) {
   if (!session_) return;
   const Request& request = requests_.at(id);
-  checker_.client_asks(now, name_of(id),
-                       {request.resource, request.mode, request.flags, dlm::Owner{request.owner},
-                        request.first, request.parts, request.slots});
+  checker_.client_asks(
+      now, name_of(id),
+      {request.resource, request.mode, request.flags, dlm::Owner{request.owner}, request.first,
+       request.parts, request.slots, lockspace_of(request.resource), request.range,
+       request.recovery, request.adopts, is_gateway() ? "" : host, is_current()});
 }
 
 void Client::wind_down() {
@@ -305,7 +314,7 @@ void Client::end(base::RequestId id) {
 }
 
 void Client::die(Duration now) {
-  if (session_ && !outlives_socket()) checker_.client_closed(now, *session_);
+  if (session_ && !outlives_socket()) checker_.client_closed(now, *session_, true);
   checker_.client_gone(number_);
   if (barriers_) barriers_->die();
 }

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <algorithm>
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -32,11 +33,26 @@ namespace sim {
 // than every write.
 class Resources {
  public:
-  bool access(const std::string& resource, bool write, base::Token token) {
-    Seen& seen = seen_[resource];
-    if (token < (write ? std::max(seen.read, seen.written) : seen.written)) return false;
-    base::Token& highest = write ? seen.written : seen.read;
-    highest = std::max(highest, token);
+  // A resource keeps tokens for each of its blocks, which together cover all 64-bit offsets.
+  static constexpr std::uint64_t kBlocks = 8;
+
+  static base::Range blocks(std::uint64_t first, std::uint64_t end) {
+    constexpr std::uint64_t kBlockBytes = base::Range::kEnd / kBlocks;
+    return {first * kBlockBytes, end == kBlocks ? base::Range::kEnd : end * kBlockBytes};
+  }
+
+  bool access(const std::string& resource, bool write, base::Token token,
+              const base::Range& range = {}) {
+    std::array<Seen, kBlocks>& stored = seen_[resource];
+    std::array<Seen, kBlocks> updated = stored;
+    for (std::uint64_t block = 0; block < kBlocks; ++block) {
+      if (!range.contains(blocks(block, block + 1))) continue;
+      Seen& seen = updated[block];
+      if (token < (write ? std::max(seen.read, seen.written) : seen.written)) return false;
+      base::Token& highest = write ? seen.written : seen.read;
+      highest = std::max(highest, token);
+    }
+    stored = updated;
     return true;
   }
 
@@ -45,7 +61,7 @@ class Resources {
     base::Token read{};
     base::Token written{};
   };
-  std::map<std::string, Seen> seen_;
+  std::map<std::string, std::array<Seen, kBlocks>> seen_;
 };
 
 // A transaction: what it has yet to ask for.
@@ -103,6 +119,8 @@ class Client {
   void drop_orphans(Duration now, base::NodeId node);
 
   void revoke(Duration now, const liblock::operations::Revoke& grant);
+  void confirm_fencing(Duration now, const liblock::operations::ConfirmFencing& fencing);
+  bool is_repairing() const;
 
   // The process dies. What it leaves behind others may hear of, who then try to adopt it.
   void die(Duration now);
@@ -151,6 +169,12 @@ class Client {
   bool disabled = false;          // Its lease was refused.
   Duration last_lease{};          // The one that it had when the world last looked.
 
+  std::string host;  // The process ends if this node or agent is fenced.
+
+  // If it is not zero, the client only recovers failures, and acts on one listing in so many.
+  std::uint64_t recovery_pace = 0;
+  liblock::protocol::Retention last_listing;
+
   // The access rules deny it all names that begin like this, and it was granted one all the same.
   std::optional<std::string> forbidden;
   bool trespassed = false;
@@ -169,7 +193,9 @@ class Client {
     thread,
     hoard,
     probe,
-    kept
+    kept,
+    ranged,
+    repair
   };
 
   struct Request {
@@ -191,15 +217,20 @@ class Client {
     std::optional<base::RequestId> conversion;
     std::uint64_t number = 0;  // What it read in the value block.
     Duration act_at{};
+    base::Range range{};
+    bool recovery = false;
+    std::optional<dlm::LockName> adopts;
   };
 
   // client_script.cc
+  static const char* lockspace_of(const std::string& resource);
   void begin(Duration now);
   void begin_one(Duration now, Request request, bool no_queue);
   std::optional<liblock::Granted> take_lent(Duration& now, const liblock::LockRequest& asked,
                                             bool may_pause);
   void note_use(const Request& request);
   void begin_several(Duration now, const std::vector<std::string>& resources);
+  void ask_for_all(Duration now, liblock::AllRequest asked);
   void begin_transaction(Duration now);
   void go_on(Duration now);
   void end_transaction();
@@ -224,6 +255,22 @@ class Client {
 
   // client_probe.cc
   void probe(Duration now);
+
+  // client_ranges.cc
+  bool uses_ranges() const { return traffic_.ranges && is_current(); }
+  base::Range draw_range();
+  void begin_ranged(Duration now);
+  void begin_several_ranges(Duration now);
+  void draw_range_conversion(liblock::LockConversion& conversion);
+
+  // client_recovery.cc
+  void list_failures(Duration now);
+  void on_answer(Duration now, const liblock::protocol::Response& answer);
+  void recover(Duration now, const liblock::protocol::FailureInfo& failure);
+  void recover_cold_start(Duration now, const liblock::protocol::FailureInfo& failure);
+  void declare(Duration now, const liblock::protocol::FailureInfo& failure,
+               liblock::operations::Recover::Step step);
+  void adopt(Duration now, const liblock::protocol::RetainedLocks& listed);
 
   // client_timeouts.cc
   void time_out(Duration now, base::RequestId id);
@@ -264,6 +311,8 @@ class Client {
   std::optional<Transaction> transaction_;
   std::vector<LeftBehind> left_behind_;
   std::uint64_t last_owner_ = 0;
+  std::map<std::uint32_t, base::SessionId> listed_failures_;  // The keys are open queries.
+  bool is_listing_ = false;
   bool joined_ = false;
   bool winding_down_ = false;
   bool letting_go_ = false;

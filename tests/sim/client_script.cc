@@ -19,10 +19,6 @@ const char* const kSemaphore = "slots";
 const char* const kLockspace = "team";
 const char* const kInLockspace = "t";
 
-const char* lockspace_of(const std::string& resource) {
-  return resource == kInLockspace ? kLockspace : "default";
-}
-
 // Written numbers grow, whoever writes.
 dlm::ValueBlock block_of(std::uint64_t number) {
   dlm::ValueBlock value{};
@@ -37,6 +33,10 @@ bool writes(dlm::Mode mode) {
 }
 
 }  // namespace
+
+const char* Client::lockspace_of(const std::string& resource) {
+  return resource == kInLockspace ? kLockspace : "default";
+}
 
 void Client::act(Duration now) {
   if (probe_every > Duration(0)) return probe(now);
@@ -63,7 +63,11 @@ void Client::act(Duration now) {
   if (traffic_.lockspaces) visit_lockspace(now);
   const std::size_t most = traffic_.plain() ? kAtATimeMax : kAtATimeMaxOfMany;
   if (!winding_down_) fill_hoard(now);
-  if (!winding_down_ && requests_.size() - hoarded() < most) begin(now);
+  if (recovery_pace != 0) {
+    list_failures(now);
+  } else if (!winding_down_ && requests_.size() - hoarded() < most) {
+    begin(now);
+  }
   next_act_ = now + (traffic_.own ? random_.between(milliseconds(1), milliseconds(25))
                                   : random_.between(milliseconds(5), milliseconds(150)));
 }
@@ -93,6 +97,7 @@ void Client::act_on_granted(Duration now, base::RequestId id) {
   const bool ends = winding_down_ || random_.chance(1, 3);
   switch (own.role) {
     case Role::any_mode:
+    case Role::ranged:
       if (ends) break;
       return convert(now, id, static_cast<dlm::Mode>(random_.below(6)));
     case Role::value:
@@ -147,6 +152,7 @@ void Client::convert(Duration now, base::RequestId id, dlm::Mode mode) {
   conversion.mode = mode;
   conversion.flags = own.flags & (value_block | persistent | notify);
   if (own.role == Role::any_mode) conversion.flags |= draw_conversion_flags(own.mode, mode);
+  if (own.role == Role::ranged) draw_range_conversion(conversion);
   if ((own.flags & value_block) != 0) {
     if (writes(own.mode) && random_.chance(1, 10)) conversion.flags |= invalidate_value;
     if (writes(own.mode)) conversion.value = block_of(own.number + 1 + random_.below(5));
@@ -158,8 +164,8 @@ void Client::convert(Duration now, base::RequestId id, dlm::Mode mode) {
   own.conversion = *operation;
   own.patient = random_.chance(1, 2);
   own.act_at = now + random_.between(milliseconds(10), milliseconds(800));
-  checker_.client_converts(now, name_of(id),
-                           {*operation, mode, conversion.flags, conversion.value});
+  checker_.client_converts(
+      now, name_of(id), {*operation, mode, conversion.flags, conversion.value, conversion.range});
 }
 
 dlm::LockFlags Client::draw_conversion_flags(dlm::Mode from, dlm::Mode to) {
@@ -201,6 +207,8 @@ void Client::release(Duration now, base::RequestId id) {
       value = block_of(own.number + 1 + random_.below(5));
     }
   }
+  // The program abandons its work, which may be half done.
+  if (traffic_.abandons && is_current() && !winding_down_ && random_.chance(1, 12)) flags |= lost;
   if (flags == 0 && wire_.give_back_lent(clock_now(now), id)) {
     checker_.client_releases(now, name_of(id), flags, value);
     checker_.client_released(now, name_of(id));
@@ -216,6 +224,7 @@ void Client::release(Duration now, base::RequestId id) {
 void Client::begin(Duration now) {
   if (traffic_.writers && hoard == 0 && random_.chance(1, traffic_.own ? 16 : 4))
     return write_to_hoard(now);
+  if (uses_ranges() && random_.chance(1, traffic_.own ? 4 : 2)) return begin_ranged(now);
   Request request;
   if (traffic_.own && random_.chance(4, 5)) {
     request.resource = "of " + std::to_string(machine_);
@@ -290,13 +299,16 @@ void Client::begin_one(Duration now, Request request, bool refuse) {
   // Where some wait for others' locks with locks of their own, all who wait are known to the
   // detection of deadlocks: behind one who is not a ring would stay.
   if (request.owner == 0 && traffic_.transactions) request.owner = ++last_owner_;
-  const liblock::LockRequest asked{lockspace_of(request.resource),
-                                   request.resource,
-                                   request.mode,
-                                   request.flags,
-                                   base::Owner{request.owner},
-                                   request.role == Role::transaction ? 0 : draw_patience(),
-                                   request.slots};
+  liblock::LockRequest asked{lockspace_of(request.resource),
+                             request.resource,
+                             request.mode,
+                             request.flags,
+                             base::Owner{request.owner},
+                             request.role == Role::transaction ? 0 : draw_patience(),
+                             request.slots,
+                             request.range,
+                             request.recovery};
+  if (request.adopts) asked.adopts = {request.adopts->session, request.adopts->acquired_by};
   // A plain request is the last step of act(), so nothing after it uses the time before a pause.
   const auto lent = take_lent(now, asked, request.role == Role::plain);
   const auto id =
@@ -339,6 +351,10 @@ void Client::begin_several(Duration now, const std::vector<std::string>& resourc
   }
   if (random_.chance(1, 2)) std::swap(asked.parts.front(), asked.parts.back());
   asked.flags = draw_flags(Role::several);
+  ask_for_all(now, asked);
+}
+
+void Client::ask_for_all(Duration now, liblock::AllRequest asked) {
   if (random_.chance(1, 5)) asked.flags |= no_queue;
   asked.patience = draw_patience();
   // Nobody who holds what it waits for with one part waits behind another, and stays there.
@@ -353,6 +369,7 @@ void Client::begin_several(Duration now, const std::vector<std::string>& resourc
     request.resource = asked.parts[i].resource;
     request.role = Role::several;
     request.mode = asked.parts[i].mode;
+    request.range = asked.parts[i].range;
     request.flags = asked.flags;
     request.owner = base::value(asked.owner);
     request.first = *first;
@@ -394,6 +411,8 @@ void Client::go_on(Duration now) {
   if (request.resource == kSemaphore) {
     request.mode = dlm::Mode::ex;
     request.slots = 2;
+  } else if (uses_ranges()) {
+    request.range = draw_range();
   }
   transaction_->todo.pop_back();
   const std::size_t before = requests_.size();
@@ -448,6 +467,10 @@ void Client::note_use(const Request& request) {
   if (request.role == Role::transaction) counters.add("client.transaction_grants");
   if (request.role == Role::several) counters.add("client.multiple_grants");
   if (request.slots != 0) counters.add("client.semaphore_grants");
+  if (request.adopts) counters.add("storage.adopted");
+  if (request.recovery) counters.add("storage.recovery_grants");
+  if (!request.range.whole())
+    counters.add(request.parts > 1 ? "ranges.multiple_grants" : "ranges.grants");
 }
 
 // What the lock guards is used as long as the client may believe that it holds it, and sometimes
@@ -458,9 +481,10 @@ void Client::use(Duration now, base::RequestId id, const Request& request) {
   if (!believes && !random_.chance(1, 4)) return;
   if (believes) checker_.client_uses(now, name_of(id));
   // A resource can not tell by tokens who of several may use it.
-  if (request.slots != 0 || (request.mode != dlm::Mode::pr && !writes(request.mode))) return;
+  if (request.resource == kSemaphore || (request.mode != dlm::Mode::pr && !writes(request.mode)))
+    return;
   const bool write = writes(request.mode);
-  const bool accepted = resources_.access(request.resource, write, request.token);
+  const bool accepted = resources_.access(request.resource, write, request.token, request.range);
   checker_.access(now, request.resource, name_of(id), request.mode, request.token, accepted);
 }
 

@@ -10,6 +10,8 @@ namespace sim {
 using std::chrono::microseconds;
 
 std::unique_ptr<Client> World::new_client(std::size_t index) {
+  if (options_.storage.repairers > 0 && index >= options_.clients + options_.barrier_clients)
+    return new_repairer(index == administrator_ ? clients_[index]->machine() : index % serving());
   // The liar shares a machine, and so its cached locks, with an honest client. It takes only plain
   // locks, because the checker does not learn the flags of its requests.
   const bool lies = options_.liars && index == kLiar && !healed_;
@@ -33,7 +35,8 @@ std::unique_ptr<Client> World::new_client(std::size_t index) {
   if (options_.limits && random_.chance(2, 3))
     client->hoard = options_.limits->locks_per_session - 1;
   if (options_.revoke_every == Duration(0) || index != revoker()) choose_user(*client);
-  client->roams = random_.chance(1, 3) && !probes;
+  // A program that moved to another node's socket would count as running there.
+  client->roams = random_.chance(1, 3) && !probes && !traffic.retention;
   if (probes) {
     const bool judged = contains(options_.plan->judged(), machine);
     client->probe_every = options_.plan->probe_every * (judged ? 1 : 4);
@@ -44,6 +47,7 @@ std::unique_ptr<Client> World::new_client(std::size_t index) {
     client->roams = false;
     client->agent.reset();
   }
+  client->host = client->agent ? agent_name(*client->agent) : base::to_string(node_id(machine));
   if (index >= options_.clients) {
     client->take_part(barrier_plan_, barrier_checker_, coverage_);
   }
@@ -83,6 +87,10 @@ void World::to_client(const Occurrence& occurrence) {
       client.act(now_);
       queue_.push(std::max(client.next_act(), now_), Happening::client_acts, occurrence.node);
       if (end_if_refused(occurrence.node)) return;
+      if (!healed_ && !options_.faultless && client.is_repairing() && random_.chance(1, 6)) {
+        coverage_.add("storage.repairer_died");
+        return kill_client(occurrence.node);
+      }
       if (client.paused || healed_ || !client.blocks_with_hoard() || !random_.chance(1, 3)) break;
       coverage_.add("client.ended_with_many");
       return kill_client(occurrence.node);
@@ -102,6 +110,8 @@ void World::after_client(std::size_t index) {
   if (base::value(client.last_token) >> 53 != 0) {
     violations_.push_back({"TM", "a token has passed 2^53"});
   }
+  if (client.last_listing.ticket > highest_ceiling_ + 1)
+    violations_.push_back({"TM", "a ticket covers session ids that no disk has reserved"});
   if (client.trespassed) {
     violations_.push_back({"ACL", "a client was granted a lock that an access rule denies it"});
   }
@@ -171,21 +181,25 @@ void World::disconnect(std::size_t index) {
 }
 
 // Clients ask for nothing new. Root logs in at a node of the core to drop what dead processes have
-// left behind.
+// left behind, and to recover the remaining failures.
 void World::wind_down() {
   traffic_ = false;
   whole_for_ = 0;
   for (auto& client : clients_) client->wind_down();
   for (HttpClient& client : http_clients_) client.wind_down();
-  if (!with_daemons() || !options_.traffic.orphans) return;
+  const bool repairs = options_.storage.repairers > 0;
+  if (!with_daemons() || !(options_.traffic.orphans || repairs)) return;
   const auto node = static_cast<std::size_t>(std::ranges::find(core_, true) - core_.begin());
   if (node >= serving()) return;
   administrator_ = clients_.size();
-  clients_.push_back(std::make_unique<Client>(node, machines_[node]->clock(), random_.fork(),
-                                              lock_checker_, resources_, Traffic{},
-                                              ++clients_made_));
+  clients_.push_back(repairs ? new_repairer(node)
+                             : std::make_unique<Client>(node, machines_[node]->clock(),
+                                                        random_.fork(), lock_checker_, resources_,
+                                                        Traffic{}, ++clients_made_));
   deferred_clients_.emplace_back();
   pipe_times_.emplace_back();
+  clients_.back()->wind_down();
+  if (repairs) queue_.push(now_, Happening::client_acts, *administrator_);
   after_client(*administrator_);
 }
 

@@ -67,6 +67,10 @@ enum class Happening : std::uint8_t {
   revocation,      // A client tries to revoke a grant.
   holder_fails,    // Fault `number` hits a revoked holder or its machine `node`.
   http_action,     // An HTTP client, proxy or server takes action `number`.
+  mark,            // An administrator marks a lockspace as retaining.
+  purge,           // An administrator drops the orphan locks of a node.
+  fencing,         // The fencer looks for a machine to power off.
+  fencing_ends,    // It confirms its fencing `number`.
 };
 
 struct Occurrence {

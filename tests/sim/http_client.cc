@@ -114,6 +114,7 @@ void HttpClient::lose_session() {
     if (request.token && !request.releasing) use(request);
     if (!random_.chance(1, 3)) continue;
     release(request);
+    request.unanswered->lost = true;
     releases.operations.emplace_back(*request.unanswered);
   }
   if (!releases.operations.empty()) send_and_forget({caller_, releases});

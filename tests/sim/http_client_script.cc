@@ -111,8 +111,9 @@ void HttpClient::ask() {
   dlm::LockFlags flags = lock.notify ? base::lock_flag::notify : 0;
   if (lock.wait != HttpOperation::Wait::queue) flags |= base::lock_flag::no_queue;
   checker.client_asks(session_->key.session, lock);
-  locks.client_asks(host.now(), name_of(request),
-                    {lock.resource, mode_of_lock(lock), flags, {}, lock.lock, 1, lock.slots});
+  locks.client_asks(
+      host.now(), name_of(request),
+      {lock.resource, mode_of_lock(lock), flags, {}, lock.lock, 1, lock.slots, lock.lockspace});
 }
 
 // The table refuses a minimum hold unless the lock is exclusive.

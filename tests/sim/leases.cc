@@ -152,6 +152,10 @@ LeaseChecker::Waits World::waits_in(const lockd::State& table) const {
       waits["the silent HTTP " + name] = table.lease_of(session);
       continue;
     }
+    if (session.failed()) {
+      waits["the failed " + name] = table.lease_of(session);
+      continue;
+    }
     // A refused resume after a failure starts the wait again, and so does a forced leave.
     const int leases = options_.faultless && !session.ended() ? 1 : 2;
     if (session.lease_state.revoked) waits["the revoked " + name] = longest_lease_of(id) * leases;

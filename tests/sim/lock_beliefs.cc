@@ -48,6 +48,12 @@ void LockChecker::Impl::client_asks(LockName name, const Asked& asked) {
   lock.first = asked.first;
   lock.parts = asked.parts;
   lock.slots = asked.slots;
+  lock.wanted_range = asked.range;
+  lock.recovery = asked.recovery;
+  lock.adopts = asked.adopts;
+  lock.machine = asked.machine;
+  lock.current_library = asked.current_library;
+  if (!asked.lockspace.empty()) resources_[lock.resource].lockspace = asked.lockspace;
   lock.highest_before = resources_[lock.resource].highest_ok;
   // Before there are rights tokens grow over all locks.
   if (format_ < kFormatOfRights) lock.highest_before.fill(highest_ok_);
@@ -82,6 +88,7 @@ void LockChecker::Impl::client_granted(TrueTime at, LockName name, const Told& t
   const Right* right = lock.granted ? nullptr : right_of(token);
   if (right != nullptr) {
     const bool fits = right->on == lock.resource && told.mode == lock.mode &&
+                      lock.wanted_range.whole() &&
                       (right->mode == Mode::ex || told.mode == Mode::pr || told.mode == Mode::cr);
     if (!fits) wrong("NPG", "was granted under a right to another lock or mode");
     lock.token = token;
@@ -109,13 +116,17 @@ void LockChecker::Impl::client_granted(TrueTime at, LockName name, const Told& t
   lock.ok = true;
   note_token(lock, told.mode, token);
   session.believed.push_back(name);
-  lock.told_mode = told.mode;
-  believe(at, name, bit(told.mode));
+  believe(at, name, told);
 }
 
 // From now on, and for certain until the deadline.
-void LockChecker::Impl::believe(TrueTime at, LockName name, unsigned modes) {
+void LockChecker::Impl::believe(TrueTime at, LockName name, const Told& told) {
   Lock& lock = locks_[name];
+  if (told.range != lock.granted_range)
+    report("NPG", text(at) + text(name) + " is reported with another range than it has");
+  const unsigned modes = bit(told.mode);
+  lock.told_mode = told.mode;
+  lock.believed_range = told.range;
   note_token(lock, lock.told_mode, lock.token);
   lock.belief = modes;
   lock.ok_at = at;
@@ -127,6 +138,16 @@ void LockChecker::Impl::believe(TrueTime at, LockName name, unsigned modes) {
   }
   auto& believers = resources_[lock.resource].believers;
   if (!contains(believers, name)) believers.push_back(name);
+  begin_use(at, name);
+}
+
+bool LockChecker::Impl::excludes(const Lock& a, const Lock& b) {
+  return a.resource == b.resource && overlap(a.believed_range, b.believed_range) &&
+         all_conflict(a.belief, b.belief);
+}
+
+bool LockChecker::Impl::is_writer(const Lock& lock) {
+  return all_conflict(lock.belief, bit(Mode::pr));
 }
 
 // Forgets, on the way, those whose belief is over; so each is looked at once in vain.
@@ -136,7 +157,7 @@ std::optional<LockName> LockChecker::Impl::believer_against(LockName name, TrueT
   const std::uint16_t slots = locks_[name].slots;
   if (slots != 0 && has_free_slot(believers, name, slots)) return std::nullopt;
   for (const LockName other : believers) {
-    if (other != name && all_conflict(locks_[other].belief, locks_[name].belief)) return other;
+    if (other != name && excludes(locks_[other], locks_[name])) return other;
   }
   return std::nullopt;
 }
@@ -168,6 +189,8 @@ void LockChecker::Impl::client_releases(LockName name, LockFlags flags,
 void LockChecker::Impl::client_converts(LockName name, const AskedConversion& asked) {
   Lock& lock = locks_[name];
   lock.conversions.push_back(asked);
+  lock.wanted_range = asked.range.value_or(lock.believed_range);
+  lock.believed_range = common_part(lock.believed_range, lock.wanted_range);
   lock.belief |= modes_of(asked.mode, asked.flags);
   if ((asked.flags & base::lock_flag::demote_on_deadlock) != 0) lock.belief |= bit(Mode::nl);
 }
@@ -189,8 +212,7 @@ void LockChecker::Impl::client_converted(TrueTime at, LockName name, RequestId o
   }
   compare_told(at, name, told);
   compare_result(at, {name.session, operation}, told);
-  lock.told_mode = told.mode;
-  believe(at, name, bit(told.mode));
+  believe(at, name, told);
 }
 
 void LockChecker::Impl::client_not_converted(TrueTime at, LockName name, RequestId operation,
@@ -208,14 +230,18 @@ void LockChecker::Impl::client_not_converted(TrueTime at, LockName name, Request
   if (told.mode != held) {
     wrong("NLR", "and keeps " + text(told.mode) + ", but the order has " + text(held));
   }
-  lock.told_mode = told.mode;
-  believe(at, name, bit(told.mode));
+  believe(at, name, told);
 }
 
-void LockChecker::Impl::client_blocks(TrueTime at, LockName name, Token token, Mode mode) {
+void LockChecker::Impl::client_blocks(TrueTime at, LockName name, Token token, Mode mode,
+                                      const Range& range) {
   const Lock& lock = locks_[name];
   if (lock.token != token) return;  // Converted meanwhile: the word is late.
-  if (!lock.modes_told_of.contains(mode)) {
+  // A library that knows no ranges is notified without one.
+  const auto matches = [&](const std::pair<Mode, Range>& sent) {
+    return sent.first == mode && (sent.second == range || !lock.current_library);
+  };
+  if (std::ranges::none_of(lock.notifications, matches)) {
     report("BLK", text(at) + text(name) + " is told that it stands against " + text(mode) +
                       ", but nobody waited");
   }
@@ -335,6 +361,8 @@ void LockChecker::Impl::access(TrueTime at, std::string_view resource, LockName 
     }
     return;
   }
+  // The tokens of disjoint ranges say nothing about each other.
+  if (!locks_[name].believed_range.whole()) return;
   for (std::size_t other = 0; other < kModes; ++other) {
     const Token seen = resources_[on].accepted[other];
     if (!conflict(other, number(mode)) || seen <= token) continue;

@@ -20,6 +20,13 @@ std::size_t number(Mode mode) {
 bool conflict(std::size_t a, std::size_t b) {
   return kMayStandBeside[a][b] == '0';
 }
+Range common_part(const Range& a, const Range& b) {
+  return {std::max(a.start, b.start), std::min(a.end, b.end)};
+}
+bool overlap(const Range& a, const Range& b) {
+  const Range both = common_part(a, b);
+  return both.start < both.end;
+}
 
 std::string text(LockName lock) {
   return "lock " + std::to_string(base::value(lock.session)) + "/" +
@@ -114,8 +121,9 @@ void LockChecker::client_ok(TrueTime at, LockName lock, Token token) {
 void LockChecker::client_granted(TrueTime at, LockName lock, const Told& told) {
   impl_->client_granted(at, lock, told);
 }
-void LockChecker::client_releases(TrueTime, LockName lock, LockFlags flags,
+void LockChecker::client_releases(TrueTime at, LockName lock, LockFlags flags,
                                   const std::optional<ValueBlock>& value) {
+  impl_->end_use(at, lock, flags);
   impl_->client_releases(lock, flags, value);
 }
 void LockChecker::client_converts(TrueTime, LockName lock, const AskedConversion& asked) {
@@ -129,8 +137,9 @@ void LockChecker::client_not_converted(TrueTime at, LockName lock, RequestId ope
                                        const Told& told) {
   impl_->client_not_converted(at, lock, operation, told);
 }
-void LockChecker::client_blocks(TrueTime at, LockName lock, Token token, Mode mode) {
-  impl_->client_blocks(at, lock, token, mode);
+void LockChecker::client_blocks(TrueTime at, LockName lock, Token token, Mode mode,
+                                const Range& range) {
+  impl_->client_blocks(at, lock, token, mode, range);
 }
 void LockChecker::client_operates(std::uint64_t client, RequestId operation) {
   impl_->client_operates(client, operation);
@@ -165,7 +174,8 @@ void LockChecker::client_kept(TrueTime at, LockName request) {
 void LockChecker::client_lost(TrueTime at, LockName lock) {
   impl_->client_lost(at, lock);
 }
-void LockChecker::client_closed(TrueTime, SessionId session) {
+void LockChecker::client_closed(TrueTime at, SessionId session, bool died) {
+  impl_->end_uses_of(at, session, died);
   impl_->client_closed(session);
 }
 void LockChecker::client_hangs_up(SessionId session) {
@@ -183,6 +193,15 @@ void LockChecker::client_uses(TrueTime at, LockName lock) {
 void LockChecker::access(TrueTime at, std::string_view resource, LockName lock, Mode mode,
                          Token token, bool accepted) {
   impl_->access(at, resource, lock, mode, token, accepted);
+}
+void LockChecker::mark_in_effect(TrueTime at, const base::RetainingLockspace& mark) {
+  impl_->mark_in_effect(at, mark);
+}
+void LockChecker::machine_fenced(const std::string& machine) {
+  impl_->machine_fenced(machine);
+}
+void LockChecker::cold_start_recovered(const std::string& lockspace, SessionId failure) {
+  impl_->cold_start_recovered(lockspace, failure);
 }
 void LockChecker::lease_promised(TrueTime, SessionId session, TrueTime until) {
   impl_->lease_promised(session, until);

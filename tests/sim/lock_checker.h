@@ -1,7 +1,7 @@
 // Judges a run of a whole cluster by what locks promise: ME, ME-T, TM, LIN, NPG, NLR, RX, FIFO, LF,
-// NFE, NLW, NLO, LVB, NDL, BLK, ALL, ONE, RES, HOLD, REVOKE, ORPHAN and SPACE for locks and
-// lockspaces, E10 to E12 for the replicas. It knows what clients, daemons and replicas told, and
-// nothing of how they work. The properties are stated in docs/testing.md.
+// NFE, NLW, NLO, LVB, NDL, BLK, ALL, ONE, RES, HOLD, REVOKE, ORPHAN, SPACE, RETAIN and FREE for
+// locks and lockspaces, E10 to E12 for the replicas. It knows what clients, daemons and replicas
+// told, and nothing of how they work. The properties are stated in docs/testing.md.
 //
 // Reports are made in the order of true time. Times are true time: the simulator's own clock, or
 // one boot clock where all processes run on one machine. Memory is a record a request, a session
@@ -10,6 +10,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -18,6 +19,7 @@
 #include <vector>
 
 #include "base/ids.h"
+#include "base/retention.h"
 #include "base/time.h"
 #include "dlm/lock.h"
 #include "evs/event.h"
@@ -72,6 +74,13 @@ struct Asked {
   std::size_t parts = 1;
 
   std::uint16_t slots = 0;  // Of a semaphore.
+
+  std::string lockspace{};
+  base::Range range{};
+  bool recovery = false;
+  std::optional<dlm::LockName> adopts{};  // This is a retained lock.
+  std::string machine{};                  // The program runs there. An HTTP caller has none.
+  bool current_library = false;           // It knows ranges, and reports a possible loss.
 };
 
 // What a client is told that it holds.
@@ -80,6 +89,7 @@ struct Told {
   dlm::Mode mode{};
   dlm::GrantNotes notes = 0;
   std::optional<dlm::ValueBlock> value{};
+  base::Range range{};
 };
 
 // Why a request or a conversion failed, as the program sees it.
@@ -113,6 +123,7 @@ struct AskedConversion {
   dlm::Mode mode{};
   dlm::LockFlags flags = 0;
   std::optional<dlm::ValueBlock> value{};
+  std::optional<base::Range> range{};
 };
 
 // A lockspace as the order has it, or as a client is told: members and those who failed, by node.
@@ -135,6 +146,24 @@ struct OrderedEnd {
   base::SessionId session{};
   How how{};
   bool with_node = false;  // No lock of it stays as an orphan.
+};
+
+// An administrator states that the holder of a failure is harmless, or that its data is repaired.
+struct OrderedStatement {
+  base::SessionId failure{};
+  bool repaired = false;
+};
+
+// What a command means for retaining lockspaces.
+struct OrderedRetention {
+  std::vector<std::string> lockspaces{};              // An administrator has asked to mark these.
+  std::map<dlm::LockName, dlm::LockName> retained{};  // It maps old names to new ones.
+  std::optional<OrderedStatement> statement{};
+  std::vector<base::SessionId> unreachable{};  // No further grant is reported to these sessions.
+
+  // These are the failures of a cold start by lockspace, and their requests with the resources.
+  std::map<std::string, base::SessionId> closed{};
+  std::map<dlm::LockName, std::string> gates{};
 };
 
 struct OrderedBarriers;  // tests/sim/barrier_checker.h
@@ -189,6 +218,8 @@ struct Applied {
 
   // It is null in a run without HTTP sessions.
   std::shared_ptr<const OrderedHttp> http{};
+
+  OrderedRetention retention{};
 };
 
 // The content of the command that makes an epoch active.
@@ -246,7 +277,8 @@ class LockChecker {
                             const Told& told);
 
   // Is told that somebody waits for `mode`.
-  void client_blocks(TrueTime at, dlm::LockName lock, base::Token token, dlm::Mode mode);
+  void client_blocks(TrueTime at, dlm::LockName lock, base::Token token, dlm::Mode mode,
+                     const base::Range& range = {});
 
   // An operation that is answered once; `client` is any number of a process.
   void client_operates(std::uint64_t client, dlm::RequestId operation);
@@ -271,7 +303,7 @@ class LockChecker {
   void client_kept(TrueTime at, dlm::LockName request);
 
   // The client closed its session, or died.
-  void client_closed(TrueTime at, base::SessionId session);
+  void client_closed(TrueTime at, base::SessionId session, bool died = false);
 
   // The client ends its connection, and lives: what it does not believe in may be freed at once.
   void client_hangs_up(base::SessionId session);
@@ -289,6 +321,15 @@ class LockChecker {
   // A resource that compares tokens was used. What it refuses is reported too.
   void access(TrueTime at, std::string_view resource, dlm::LockName lock, dlm::Mode mode,
               base::Token token, bool accepted);
+
+  // Administrators. From now on, a lock in this lockspace is in use until it is given up in time.
+  void mark_in_effect(TrueTime at, const base::RetainingLockspace& mark);
+
+  // The machine has lost its power. Report this before the deaths of its programs.
+  void machine_fenced(const std::string& machine);
+
+  // All holders from before the cold start with this failure have stopped, and the data is sound.
+  void cold_start_recovered(const std::string& lockspace, base::SessionId failure);
 
   // Daemons. `until`: the true time at which the longest duration ends that a daemon handed out to
   // this session, whether or not the client knows it.

@@ -20,6 +20,7 @@
 namespace sim {
 
 using base::Processor;
+using base::Range;
 using base::RingId;
 using base::SessionId;
 using base::Token;
@@ -52,6 +53,8 @@ std::size_t number(Mode mode);
 // Written again from the definition of the modes: the judge does not borrow the rule from the
 // accused.
 bool conflict(std::size_t a, std::size_t b);
+Range common_part(const Range& a, const Range& b);
+bool overlap(const Range& a, const Range& b);
 std::string_view mode_name(std::size_t mode);
 
 std::string text(LockName lock);
@@ -115,7 +118,7 @@ class LockChecker::Impl {
   void client_converts(LockName name, const AskedConversion& asked);
   void client_converted(TrueTime at, LockName name, RequestId operation, const Told& told);
   void client_not_converted(TrueTime at, LockName name, RequestId operation, const Told& told);
-  void client_blocks(TrueTime at, LockName name, Token token, Mode mode);
+  void client_blocks(TrueTime at, LockName name, Token token, Mode mode, const Range& range);
   void client_operates(std::uint64_t client, RequestId operation);
   void client_answered(TrueTime at, std::uint64_t client, RequestId operation);
   void client_gone(std::uint64_t client);
@@ -134,6 +137,11 @@ class LockChecker::Impl {
   void client_uses(TrueTime at, LockName name);
   void access(TrueTime at, std::string_view resource, LockName name, Mode mode, Token token,
               bool accepted);
+  void end_use(TrueTime at, LockName name, LockFlags flags);
+  void end_uses_of(TrueTime at, SessionId id, bool died);
+  void mark_in_effect(TrueTime at, const base::RetainingLockspace& mark);
+  void machine_fenced(const std::string& machine);
+  void cold_start_recovered(const std::string& lockspace, SessionId failure);
   void lease_promised(SessionId id, TrueTime until);
   void somebody_failed() { somebody_failed_ = true; }
   void undisturbed(TrueTime at) { undisturbed_from_ = at; }
@@ -174,6 +182,13 @@ class LockChecker::Impl {
     bool over = false;           // Nobody believes in it any more, or ever will.
     std::uint64_t asked_as = 0;  // In the order of what clients ask and give up.
     std::uint64_t over_as = 0;
+    Range wanted_range;  // This is the range of its last request or conversion.
+    Range believed_range;
+    bool recovery = false;
+    std::optional<LockName> adopts;
+    std::string machine;
+    bool current_library = false;
+    bool released_in_time = false;
 
     // As the order has it.
     bool granted = false;
@@ -183,18 +198,30 @@ class LockChecker::Impl {
     bool granted_to_ended = false;  // Its present mode, which nobody was told of.
     std::size_t granted_on = 0;
     Mode granted_mode{};
+    Range granted_range;
     Token token{};
     LockFlags ordered_flags = 0;     // Those of the last request or conversion.
     RequestId granted_by{};          // The request or conversion of the last grant.
     std::optional<ValueBlock> read;  // What it was granted with.
     std::optional<Mode> told_of;     // Since the last grant: the highest that it stands against.
     bool demoted = false;            // By a conversion that waits.
-    std::set<Mode> modes_told_of;
+    std::vector<std::pair<Mode, Range>> notifications;
     RequestId waits_by{};
     Mode wants{};
     OrderedPlace queued_at;  // By this command it began to wait.
     std::string lockspace;   // Known from its first grant on,
     OrderedPlace held_from;  // which was this command.
+    SessionId closed_by{};   // It was asked for while this failure of a cold start existed.
+  };
+
+  // A program has got a lock in a retaining lockspace, and has not given it up in time.
+  struct Use {
+    bool harmless = false;  // Nothing can read or write under this lock any more.
+    bool fenced = false;
+    bool repaired = false;
+    bool orphan = false;  // The lock is persistent, and its process has exited in time.
+    bool purged = false;  // An administrator has dropped that orphan while its node was present.
+    LockName retained_as;
   };
 
   struct Session {
@@ -213,6 +240,7 @@ class LockChecker::Impl {
     std::vector<std::pair<OrderedPlace, Processor>> served;  // By whom, from when on.
     std::optional<std::uint32_t> agent;
     bool keeps_orphans = false;  // It has ended, and its persistent locks have to stay.
+    std::optional<OrderedPlace> unreachable;  // Its program hears of no later grant.
 
     Processor served_before(const OrderedPlace& place) const {
       Processor last;
@@ -252,6 +280,7 @@ class LockChecker::Impl {
   };
 
   struct Resource {
+    std::string lockspace;
     std::vector<LockName> believers;
     std::array<Token, kModes> highest_ok{};   // That any client had.
     std::vector<Right> rights;                // In the order.
@@ -344,12 +373,14 @@ class LockChecker::Impl {
     return session.believed.empty() ? kNever : session.deadline + margin_;
   }
 
+  static bool excludes(const Lock& a, const Lock& b);
+  static bool is_writer(const Lock& lock);
   std::optional<LockName> believer_against(LockName name, TrueTime at);
   void note_token(const Lock& lock, Mode mode, Token token);
   const Right* right_of(Token token) const;
   std::size_t right(const Applied& applied, const OrderedEffect& ordered);
   void compare_told(TrueTime at, LockName name, const Told& told);
-  void believe(TrueTime at, LockName name, unsigned modes);
+  void believe(TrueTime at, LockName name, const Told& told);
   void begin_epoch(TrueTime at, Epoch& epoch);
   void begin_empty();
   void apply_in_order(const Applied& applied);
@@ -359,7 +390,13 @@ class LockChecker::Impl {
   void refuse(const Applied& applied, const dlm::Effect& effect, bool converts);
   void enter(const Applied& applied, const dlm::Effect& effect);
   std::optional<AskedConversion> asked_conversion(const Lock& lock, RequestId operation) const;
-  bool must_wait(const Resource& resource, Mode mode, LockFlags flags, std::uint16_t slots) const;
+  bool must_wait(const Resource& resource, LockName name, Mode mode, LockFlags flags,
+                 std::uint16_t slots) const;
+
+  // Finds the first request ahead of this one in the queue that wants an overlapping range.
+  std::optional<LockName> first_ahead(const std::deque<LockName>& queue, LockName name) const;
+  std::vector<LockName> holding(std::vector<LockName> locks, const Range& range) const;
+
   bool conversion_must_wait(const Resource& resource, LockName name, Mode mode) const;
   bool fits_in_any(const Resource& resource, LockName name, Mode mode, LockFlags flags,
                    std::uint16_t slots) const;
@@ -402,6 +439,22 @@ class LockChecker::Impl {
   // Revocations: lock_revocations.cc. These run before and after the effects of a command.
   void begin_revocation(const Applied& applied, const OrderedRevoke& revoke);
   void check_revoked(const Applied& applied);
+
+  // The promise of retaining lockspaces: lock_retention.cc.
+  const base::RetainingLockspace* mark_of(LockName name) const;
+  bool is_certainly_valid(TrueTime at, LockName name) const;
+  void begin_use(TrueTime at, LockName name);
+  const char* objection_of(TrueTime at, LockName name, bool adopted) const;
+  void follow_uses(const Applied& applied);
+  std::optional<LockName> use_behind(LockName name) const;
+  void end_orphan_use(LockName name, bool adopted);
+
+  // Retained locks in the order: lock_failures.cc.
+  void note_failures(const Applied& applied);
+  void retain(const Applied& applied, LockName old_name, LockName new_name);
+  void check_need_to_retain(const Applied& applied, LockName name);
+  void take_retained(const Applied& applied, LockName name);
+  void forget_failures();
 
   // Short absences of daemons: lock_absences.cc.
   void note_presence(const Applied& applied);
@@ -458,6 +511,11 @@ class LockChecker::Impl {
   std::map<base::NodeId, Presence> presence_;
   std::map<Processor, std::uint64_t> boots_;  // Of the daemons that have had a Presence.
   OrderedPlace last_drop_;
+
+  std::map<std::string, base::RetainingLockspace> marks_;  // They were reported to be in effect.
+  std::map<LockName, Use> uses_;
+  std::map<SessionId, SessionId> holders_of_failures_;
+  std::set<SessionId> failures_;  // These have had locks or requests since the last cold start.
 
   std::map<std::uint64_t, Epoch> epochs_;
   std::map<Processor, Replica> replicas_;

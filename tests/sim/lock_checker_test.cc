@@ -1483,4 +1483,82 @@ TEST_CASE("REVOKE: a revocation must hit the grant that it names, and no other")
   CHECK(after({lock(kA, 2), Token{5}, false, true, Outcome::revoked}, true) == seen);
 }
 
+TEST_CASE("ME, FIFO, LIN: only overlapping ranges conflict and wait for each other") {
+  // A holds [0, 10), and B waits for [5, 20). Then C asks.
+  const auto history = [](const base::Range& range, bool is_granted) {
+    Kinds k;
+    const auto ask = [&](SessionId session, const base::Range& asked, std::uint64_t token) {
+      const LockName name = lock(session, 1);
+      k.checker().client_asks(ms(10), name, {.resource = "k", .mode = Mode::ex, .range = asked});
+      OrderedEffect one =
+          token != 0 ? granted(name, "k", Mode::ex, token) : queued(name, "k", Mode::ex);
+      one.effect.range = asked;
+      k.apply({one});
+    };
+    ask(kA, {0, 10}, 1);
+    ask(kB, {5, 20}, 0);
+    ask(kC, range, is_granted ? 2 : 0);
+    return k.violations();
+  };
+  CHECK(history({20, 30}, true) == kNothing);
+  CHECK(history({19, 30}, false) == kNothing);
+  CHECK(history({20, 30}, false) == std::set<std::string>{"LIN", "NLW"});
+  CHECK(history({19, 30}, true) == std::set<std::string>{"FIFO"});
+  CHECK(history({0, 1}, true) == std::set<std::string>{"ME"});
+}
+
+TEST_CASE("RETAIN: a lost lock is in use until its own machine is fenced and its data repaired") {
+  const auto history = [](const std::string& fenced, bool needs_repair, bool repaired) {
+    Kinds k;
+    const auto apply = [&](std::vector<OrderedEffect> effects, const OrderedRetention& retention) {
+      Applied applied = k.next(std::move(effects));
+      applied.at = ms(1000);
+      applied.retention = retention;
+      k.apply(applied);
+    };
+    k.checker().mark_in_effect(ms(5), {"disk", false, needs_repair});
+    for (const SessionId session : {kA, kB})
+      k.checker().client_asks(
+          ms(10), lock(session, 1),
+          {.resource = "k", .mode = Mode::ex, .lockspace = "disk", .machine = "1"});
+    k.apply({granted(lock(kA, 1), "k", Mode::ex, 1)});
+    ok(13, lock(kA, 1), 1)(k.checker());
+    k.checker().client_lost(ms(900), lock(kA, 1));
+    apply({released(lock(kA, 1), Mode::ex, 1), granted(lock(kD, 2), "k", Mode::ex, 2)},
+          {.retained = {{lock(kA, 1), lock(kD, 2)}}});
+    k.checker().machine_fenced(fenced);
+    if (repaired) apply({}, {.statement = OrderedStatement{kD, true}});
+    apply({released(lock(kD, 2), Mode::ex, 2), granted(lock(kB, 1), "k", Mode::ex, 3)}, {});
+    deadline(1000, kB, 2000)(k.checker());
+    ok(1001, lock(kB, 1), 3)(k.checker());
+    return k.violations();
+  };
+  const std::set<std::string> seen{"RETAIN"};
+  CHECK(history("1", false, false) == kNothing);
+  CHECK(history("1", true, true) == kNothing);
+  CHECK(history("1", true, false) == seen);
+  CHECK(history("2", false, false) == seen);
+  CHECK(history("2", true, true) == seen);
+}
+
+TEST_CASE("FREE: a lock that was released in time is not retained") {
+  const auto history = [](std::int64_t released_at) {
+    Kinds k;
+    k.checker().mark_in_effect(ms(5), {"disk"});
+    k.checker().client_asks(
+        ms(10), lock(kA, 1),
+        {.resource = "k", .mode = Mode::ex, .lockspace = "disk", .current_library = true});
+    k.apply({granted(lock(kA, 1), "k", Mode::ex, 1)});
+    ok(13, lock(kA, 1), 1)(k.checker());
+    releases(released_at, lock(kA, 1))(k.checker());
+    Applied applied =
+        k.next({released(lock(kA, 1), Mode::ex, 1), granted(lock(kD, 2), "k", Mode::ex, 2)});
+    applied.retention.retained = {{lock(kA, 1), lock(kD, 2)}};
+    k.apply(applied);
+    return k.violations();
+  };
+  CHECK(history(899) == std::set<std::string>{"FREE"});
+  CHECK(history(901) == kNothing);
+}
+
 }  // namespace sim

@@ -132,6 +132,7 @@ void LockChecker::Impl::begin_empty() {
     locks_.erase(hold);
     results_.erase(hold);
   }
+  forget_failures();
   presence_.clear();
   boots_.clear();
 }

@@ -90,6 +90,8 @@ void LockChecker::Impl::apply_in_order(const Applied& applied) {
     sessions_[session].attached_by = applied.place;
   }
   note_presence(applied);
+  note_failures(applied);
+  follow_uses(applied);
   note_results(applied);
   if (applied.hold) begin_hold(applied, *applied.hold);
   if (applied.revoke) begin_revocation(applied, *applied.revoke);
@@ -120,7 +122,7 @@ void LockChecker::Impl::apply_in_order(const Applied& applied) {
       case dlm::Effect::Kind::granted:
         if (converts) {
           convert(applied, ordered);
-        } else {
+        } else if (!failures_.contains(effect.lock.session)) {
           grant(applied, ordered);
         }
         break;
@@ -198,15 +200,19 @@ void LockChecker::Impl::apply_after_cold(const Applied& applied) {
   order_.emplace(applied.place, outcome_of(applied));
   for (OrderListener* listener : listeners) listener->ordered(applied);
   note_results(applied);
+  follow_uses(applied);
   if (applied.hold) asked_holds_[applied.hold->request].ordered = true;
   lockspaces_seen_.insert(applied.lockspaces.begin(), applied.lockspaces.end());
   for (const auto& [effect, resource, of_right, tokens] : applied.effects) {
     if (effect.kind != dlm::Effect::Kind::granted || of_right) continue;
+    const auto is_it = [name = effect.lock](const auto& one) { return one.second == name; };
+    if (std::ranges::any_of(applied.retention.retained, is_it)) continue;
     Lock& lock = locks_[effect.lock];
     lock.granted = true;
     lock.gone = true;
     lock.granted_on = resource_of(resource);
     lock.granted_mode = effect.mode;
+    lock.granted_range = effect.range;
     lock.token = effect.token;
     resources_[lock.granted_on].ghosts[number(effect.mode)].push_back(effect.lock);
   }
@@ -256,9 +262,9 @@ void LockChecker::Impl::queue(const Applied& applied, const OrderedEffect& order
   Resource& resource = resources_[lock.granted_on];
   // What it lets go by its demotion may have come before it, and is told later.
   const bool demotes = (lock.ordered_flags & demote_on_deadlock) != 0;
-  const bool must =
-      converts ? demotes || conversion_must_wait(resource, name, lock.wants)
-               : lock.parts > 1 || must_wait(resource, lock.wants, lock.ordered_flags, lock.slots);
+  const bool must = converts ? demotes || conversion_must_wait(resource, name, lock.wants)
+                             : lock.parts > 1 || must_wait(resource, name, lock.wants,
+                                                           lock.ordered_flags, lock.slots);
   if (!must) {
     report("LIN", text(applied.at) + text(name) + " has to wait by " + text(applied.place) +
                       ", with nothing in its way");
@@ -289,21 +295,41 @@ void LockChecker::Impl::refuse(const Applied& applied, const dlm::Effect& effect
       converts ? !asked || !lock.held ||
                      conversion_must_wait(resources_[lock.granted_on], effect.lock, asked->mode)
                : !lock.asked || lock.parts > 1 ||
-                     must_wait(resources_[lock.resource], lock.mode, lock.flags, lock.slots);
+                     must_wait(resources_[lock.resource], effect.lock, lock.mode, lock.flags,
+                               lock.slots);
   if (must) return;
   report("LIN", text(applied.at) + text(effect.lock) + " is refused by " + text(applied.place) +
                     ", with nothing in its way");
 }
 
 // Whether a new request has somebody in its way, or before it.
-bool LockChecker::Impl::must_wait(const Resource& resource, Mode mode, LockFlags flags,
-                                  std::uint16_t slots) const {
+bool LockChecker::Impl::must_wait(const Resource& resource, LockName name, Mode mode,
+                                  LockFlags flags, std::uint16_t slots) const {
   if ((flags & expedite) != 0) return false;
   if (!resource.granted_since_cold) return true;
   const bool nobody_before =
       (flags & no_order) != 0 ||
-      (resource.converting.empty() && (resource.waiting.empty() || (flags & head_of_queue) != 0));
-  return !nobody_before || !fits_in_any(resource, {}, mode, flags, slots);
+      (!first_ahead(resource.converting, name) &&
+       (!first_ahead(resource.waiting, name) || (flags & head_of_queue) != 0));
+  return !nobody_before || !fits_in_any(resource, name, mode, flags, slots);
+}
+
+std::optional<LockName> LockChecker::Impl::first_ahead(const std::deque<LockName>& queue,
+                                                       LockName name) const {
+  for (const LockName other : queue) {
+    if (other == name) break;
+    if (overlap(locks_.at(other).wanted_range, locks_.at(name).wanted_range)) return other;
+  }
+  return std::nullopt;
+}
+
+// Selects the locks that have a part of this range.
+std::vector<LockName> LockChecker::Impl::holding(std::vector<LockName> locks,
+                                                 const Range& range) const {
+  if (range.whole()) return locks;
+  std::erase_if(locks,
+                [&](LockName name) { return !overlap(locks_.at(name).granted_range, range); });
+  return locks;
 }
 
 bool LockChecker::Impl::has_free_slot(const std::vector<LockName>& holders, LockName name,
@@ -337,6 +363,7 @@ bool LockChecker::Impl::fits_in_any(const Resource& resource, LockName name, Mod
 // Beside what all others hold.
 bool LockChecker::Impl::fits(const Resource& resource, LockName name, Mode mode,
                              std::uint16_t slots) const {
+  const Range range = name == LockName{} ? Range{} : locks_.at(name).wanted_range;
   for (const Right& right : resource.rights) {
     if (conflict(number(right.mode), number(mode))) return false;
   }
@@ -347,7 +374,7 @@ bool LockChecker::Impl::fits(const Resource& resource, LockName name, Mode mode,
       continue;
     }
     for (const LockName holder : resource.holders[other]) {
-      if (holder != name) return false;
+      if (holder != name && overlap(locks_.at(holder).granted_range, range)) return false;
     }
   }
   return true;
@@ -368,6 +395,7 @@ void LockChecker::Impl::grant(const Applied& applied, const OrderedEffect& order
   lock.ordered_flags = lock.flags;
   const bool adopts = (lock.flags & adopt_orphan) != 0;
   if (adopts) take_adopted(applied, name);
+  if (lock.adopts) take_retained(applied, name);
 
   const bool other = (ordered.effect.notes & base::grant_note::other_mode) != 0;
   if (lock.asked &&
@@ -380,13 +408,14 @@ void LockChecker::Impl::grant(const Applied& applied, const OrderedEffect& order
   const Right* right = right_of(ordered.effect.token);
   const bool published = right != nullptr && published_.count(right->token) != 0;
   if (published) lock.ordered_flags = 0;
-  const bool passes = published || adopts || (lock.flags & (no_order | expedite)) != 0;
-  if (!passes && !resource.converting.empty()) {
-    wrong("FIFO", "ahead of the conversion of " + text(resource.converting.front()));
+  const bool passes =
+      published || adopts || lock.adopts || (lock.flags & (no_order | expedite)) != 0;
+  if (const auto ahead = first_ahead(resource.converting, name); ahead && !passes) {
+    wrong("FIFO", "ahead of the conversion of " + text(*ahead));
   }
   const bool at_head = !waited && (lock.flags & head_of_queue) != 0;
-  if (!passes && !at_head && !resource.waiting.empty() && place != resource.waiting.begin()) {
-    wrong("FIFO", "ahead of " + text(resource.waiting.front()));
+  if (const auto ahead = first_ahead(resource.waiting, name); ahead && !passes && !at_head) {
+    wrong("FIFO", "ahead of " + text(*ahead));
   }
   if (waited) resource.waiting.erase(place);
   lock.granted = true;
@@ -418,11 +447,14 @@ void LockChecker::Impl::enter(const Applied& applied, const dlm::Effect& effect)
   // The last token of a right is only reserved, so a lock that is published may have it.
   if (effect.token == highest_ordered_ && !published) wrong("TM", "which was granted before");
   highest_ordered_ = std::max(highest_ordered_, effect.token);
+  // A cached lock has no range, but its program may have asked for one since.
+  if (effect.range != (published ? Range{} : lock.wanted_range))
+    wrong("NPG", "with another range than asked for");
 
   for (std::size_t other = 0; other < kModes; ++other) {
     if (!conflict(other, number(mode))) continue;
     // Who lets its mode go rather than wait for ever may have done so.
-    const std::vector<LockName> holders = resource.holders[other];
+    const std::vector<LockName> holders = holding(resource.holders[other], effect.range);
     for (const LockName holder : holders) {
       const bool demotes = (locks_[holder].ordered_flags & demote_on_deadlock) != 0 &&
                            std::find(resource.converting.begin(), resource.converting.end(),
@@ -430,21 +462,21 @@ void LockChecker::Impl::enter(const Applied& applied, const dlm::Effect& effect)
       if (holder != name && demotes) demote(holder);
     }
     const bool slot = lock.slots != 0 && other == number(Mode::ex);
-    if (!resource.holders[other].empty() &&
-        !(slot && has_free_slot(resource.holders[other], name, lock.slots))) {
-      wrong("ME", "in " + text(mode) + " beside " + text(resource.holders[other].front()) + " in " +
+    std::vector<LockName> believers = holding(resource.holders[other], effect.range);
+    if (!believers.empty() && !(slot && has_free_slot(believers, name, lock.slots))) {
+      wrong("ME", "in " + text(mode) + " beside " + text(believers.front()) + " in " +
                       std::string(mode_name(other)));
     }
     std::erase_if(resource.ghosts[other], [&](LockName ghost) {
       return locks_[ghost].over || sessions_[ghost.session].closed;
     });
     // Of a semaphore those who may still believe take slots, as holders do.
-    std::vector<LockName> believers = resource.holders[other];
-    for (const LockName ghost : resource.ghosts[other]) {
+    const std::vector<LockName> ghosts = holding(resource.ghosts[other], effect.range);
+    for (const LockName ghost : ghosts) {
       if (possible_until(sessions_[ghost.session]) >= applied.at) believers.push_back(ghost);
     }
     if (slot && has_free_slot(believers, name, lock.slots)) continue;
-    for (const LockName ghost : resource.ghosts[other]) {
+    for (const LockName ghost : ghosts) {
       if (!clocks_hold_ || possible_until(sessions_[ghost.session]) < applied.at) continue;
       wrong("RX", "while the client of " + text(ghost) + " may still believe in it");
       break;
@@ -453,9 +485,10 @@ void LockChecker::Impl::enter(const Applied& applied, const dlm::Effect& effect)
   lock.held = true;
   if (mode != Mode::nl) resource.granted_since_cold = true;
   lock.granted_mode = mode;
+  lock.granted_range = effect.range;
   lock.token = effect.token;
   lock.granted_by = effect.request != RequestId{} ? effect.request : name.acquired_by;
-  lock.modes_told_of.clear();
+  lock.notifications.clear();
   lock.told_of.reset();
   lock.demoted = false;
   resource.holders[number(mode)].push_back(name);
@@ -480,18 +513,25 @@ void LockChecker::Impl::free(const Applied& applied, const dlm::Effect& effect) 
   if (!lock.held) return wrong("NLR", "but does not hold");
   if (effect.token != lock.token) wrong("NLR", "under another token than it was granted");
   const Session& session = sessions_[name.session];
+  const auto successor = applied.retention.retained.find(name);
+  const bool is_retained = successor != applied.retention.retained.end();
   // A request that still waited when its process ended leaves no orphan.
-  if (session.closed && session.ended_by == applied.place && !lock.session_had_ended &&
-      !session.revoked && (lock.ordered_flags & persistent) != 0) {
+  if (!is_retained && session.closed && session.ended_by == applied.place &&
+      !lock.session_had_ended && !session.revoked && (lock.ordered_flags & persistent) != 0) {
     wrong("ORPHAN", "with its process, which it should outlive");
-  } else if (must_stay(name)) {
+  } else if (!is_retained && must_stay(name)) {
     wrong("ORPHAN", "although it is an orphan whose node has not failed");
   }
   // No effect reports the demotion of a conversion that is still waiting when its lock ends.
   const bool may_be_demoted =
       effect.request != RequestId{} && (lock.ordered_flags & demote_on_deadlock) != 0;
   if (may_be_demoted && effect.mode == Mode::nl) demote(name);
-  value_of_released(name);
+  if (is_retained) {
+    retain(applied, name, successor->second);
+  } else {
+    value_of_released(name);
+    end_orphan_use(name, false);
+  }
   lock.held = false;
   erase(resource.holders[number(lock.granted_mode)], name);
   forget_if_empty(resource);

@@ -37,7 +37,7 @@ void LockChecker::Impl::convert(const Applied& applied, const OrderedEffect& ord
 
   const auto place = std::find(resource.converting.begin(), resource.converting.end(), name);
   if (place != resource.converting.end()) {
-    const LockName front = resource.converting.front();
+    const LockName front = first_ahead(resource.converting, name).value_or(name);
     // A conversion that has lost its mode is told to wait before those that go by that.
     const bool demoted = (locks_[front].ordered_flags & base::lock_flag::demote_on_deadlock) != 0 &&
                          locks_[front].queued_at == applied.place;
@@ -45,6 +45,8 @@ void LockChecker::Impl::convert(const Applied& applied, const OrderedEffect& ord
     if (front != name && !jumps) wrong("FIFO", "ahead of the conversion of " + text(front));
     resource.converting.erase(place);
   }
+  // After a conversion the table cannot tell which earlier grants were reported.
+  if (auto& unreachable = sessions_[name.session].unreachable) unreachable = applied.place;
   const Mode from = lock.granted_mode;
   erase(resource.holders[number(from)], name);
   enter(applied, effect);
@@ -102,6 +104,7 @@ void LockChecker::Impl::take_adopted(const Applied& applied, LockName name) {
   locks_[*orphan].held = false;
   locks_[*orphan].gone = true;
   erase(holders, *orphan);
+  end_orphan_use(*orphan, true);
 }
 
 // A holder hears that it stands against somebody.
@@ -121,7 +124,8 @@ void LockChecker::Impl::block(const Applied& applied, const dlm::Effect& effect)
   if (!own && !conflict(number(lock.granted_mode), number(effect.mode))) {
     wrong("beside which it may stand");
   }
-  lock.modes_told_of.insert(effect.mode);
+  if (!own && !overlap(lock.granted_range, effect.range)) wrong("in a range that it does not hold");
+  lock.notifications.emplace_back(effect.mode, effect.range);
   lock.told_of = lock.told_of ? std::max(*lock.told_of, effect.mode) : effect.mode;
 }
 
@@ -162,10 +166,11 @@ void LockChecker::Impl::check_queues(const Applied& applied,
                         ", though it is its turn and nothing is in its way");
     };
     for (const LockName name : resource.converting) {
-      look_at(name, name == resource.converting.front(), true);
+      look_at(name, !first_ahead(resource.converting, name), true);
     }
     for (const LockName name : resource.waiting) {
-      look_at(name, resource.converting.empty() && name == resource.waiting.front(), false);
+      look_at(name, !first_ahead(resource.converting, name) && !first_ahead(resource.waiting, name),
+              false);
     }
   }
 }
@@ -199,6 +204,7 @@ void LockChecker::Impl::check_told_of_waiters(const Applied& applied, const Reso
       if ((lock.ordered_flags & base::lock_flag::notify) == 0) continue;
       if (contains(resource.converting, holder) || sessions_[holder.session].ended) continue;
       for (const LockName waiter : waiters) {
+        if (!overlap(lock.granted_range, locks_[waiter].wanted_range)) continue;
         const Mode wants = locks_[waiter].wants;
         if (!conflict(mode, number(wants)) || (lock.told_of && *lock.told_of >= wants)) continue;
         report("BLK", text(applied.at) + text(holder) + " has not heard after " +
@@ -237,9 +243,13 @@ std::vector<bool> LockChecker::Impl::true_steps(const dlm::Deadlock& deadlock) c
     const bool is_waiting =
         step.waits == deadlock.victim || queued(resource, step.waits) ||
         (waits->second.parts > 1 && waits->second.first == deadlock.victim.acquired_by);
-    const bool holds = blocker->second.held && blocker->second.granted_on == on->second &&
+    const Range& wanted = waits->second.wanted_range;
+    const bool holds = blocker->second.held && overlap(blocker->second.granted_range, wanted) &&
+                       blocker->second.granted_on == on->second &&
                        conflict(number(blocker->second.granted_mode), number(step.wants));
-    const bool stands_before = queued(resource, step.blocker) || step.blocker == deadlock.victim;
+    const bool stands_before =
+        (queued(resource, step.blocker) || step.blocker == deadlock.victim) &&
+        overlap(blocker->second.wanted_range, wanted);
     const bool same_owner =
         step.blocker == next.waits || (step.blocker.session == next.waits.session &&
                                        (blocker->second.owner == follows->second.owner ||

@@ -56,7 +56,7 @@ void LockChecker::Impl::transfer_value(const Applied& applied, const dlm::Effect
 void LockChecker::Impl::value_of_released(LockName name) {
   const Lock& lock = locks_[name];
   Resource& resource = resources_[lock.granted_on];
-  if (!writes_when_leaving(lock.granted_mode)) return;
+  if (!writes_when_leaving(lock.granted_mode) || !lock.granted_range.whole()) return;
   if (lock.granted_to_ended) {
     // Nobody was told of it, so nobody has written. A mark says less than one could know.
     if (resource.marked == false) resource.marked.reset();

@@ -103,7 +103,7 @@ lockd::ReplicaConfig replica_config(std::size_t index, const RunOptions& options
   if (const auto& tiny = options.limits) {
     dlm::Limits& locks = config.state_limits.locks;
     locks.locks_per_session = tiny->locks_per_session;
-    if (tiny->locks > 0) locks.locks = locks.resources = tiny->locks;
+    locks.locks = locks.resources = tiny->locks;
     config.state_limits.sessions.sessions_per_user_max = tiny->sessions_per_user;
   }
   return config;

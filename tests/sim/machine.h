@@ -44,7 +44,8 @@ class Machine : private evs::TraceSink {
   void crash();
 
   // Every third start of the daemon follows a reboot.
-  std::uint64_t boots() const { return (lives_ + options_.seed + index_) / 3; }
+  std::uint64_t boots() const { return (lives_ + options_.seed + index_) / 3 + extra_boots_; }
+  void reboot() { ++extra_boots_; }
 
   // An orderly stop has two steps, like Service::stop() and Service::end() in lockd/shell/.
   void stop(Duration true_time);
@@ -158,6 +159,7 @@ class Machine : private evs::TraceSink {
   std::vector<lockd::ReplicaNode> listed_;
   std::uint32_t disks_ = 0;  // That it ever had.
   std::uint32_t lives_ = 0;
+  std::uint32_t extra_boots_ = 0;
   Disk disk_;
   lockd::ClusterId cluster_ = kCluster;
   lockd::Record inherited_;

@@ -28,8 +28,9 @@ void World::found_before() {
   set->id = 1;
   set->founded = {1, node_id(0), 1};
   const bool by_the_last_version =
-      options_.from_last_format || (options_.seed % 4 == 0 && !options_.is_focused() &&
-                                    !options_.plan && options_.workload != Workload::http);
+      options_.from_last_format ||
+      (options_.seed % 4 == 0 && !options_.is_focused() && !options_.plan &&
+       options_.workload != Workload::http && options_.workload != Workload::storage);
   set->format = by_the_last_version ? lockd::kNewestFormat - 1 : lockd::kNewestFormat;
   for (std::size_t i = 0; i < machines_.size(); ++i) {
     lockd::Member member;
@@ -40,6 +41,7 @@ void World::found_before() {
     set->members.push_back(member);
   }
   if (options_.users) set->settings.rules = standing_rules();
+  if (!options_.storage.mark_at) set->settings.retaining = options_.storage.marks;
   founded_with_rules_ = options_.rules;
   for (auto& machine : machines_) machine->was_active(1, set);
 }

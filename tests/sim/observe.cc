@@ -56,6 +56,12 @@ bool loads_again(const lockd::State& state) {
   return loaded && loaded->digest() == state.digest();
 }
 
+std::string range_in_trace(const base::Range& range) {
+  if (range.whole()) return "";
+  const std::uint64_t block = Resources::blocks(0, 1).end;
+  return " blocks " + std::to_string(range.start / block) + ":" + std::to_string(range.end / block);
+}
+
 LockspaceSeen seen_in_table(const std::string& name, const lockd::Lockspace& lockspace) {
   LockspaceSeen seen{name, lockspace.generation, lockspace.gone.empty(), {}, {}};
   for (const auto& member : lockspace.members) {
@@ -250,6 +256,8 @@ void World::applied(const lockd::Epoch& epoch, const evs::Delivery& delivery,
   if (told.postponed) coverage_.add("locks.steps_postponed");
   const auto command = command_in(delivery.payload);
   if (http_network_) read_http(command ? &*command : nullptr, state, effects, told);
+  if (options_.traffic.retention)
+    told.retention = read_retention(command ? &*command : nullptr, state, effects);
   if (command) {
     told.sender_boot = boots_.at(told.sender);
     read_orphans_and_holds(*command, state, told);
@@ -283,7 +291,7 @@ void World::applied(const lockd::Epoch& epoch, const evs::Delivery& delivery,
       if (tokens == 0 && change.kind == dlm::Effect::Kind::granted) {
         coverage_.add("rights.placeholders");
       }
-      if (state.locks().count_of(change.lock.session) > state.limits().locks.locks_per_session) {
+      if (state.locks().count_of(change.lock.session) > state.locks_per_session()) {
         violations_.push_back({"LIM", "a session has more locks than its limit allows"});
       }
       if (change.kind == dlm::Effect::Kind::granted && houses_.count(change.lock.session) == 0) {
@@ -301,7 +309,7 @@ void World::applied(const lockd::Epoch& epoch, const evs::Delivery& delivery,
                        std::to_string(base::value(change.request)) + " token " +
                        std::to_string(base::value(change.token)) + " " +
                        std::string(dlm::to_string(change.status)) + " notes " +
-                       std::to_string(change.notes));
+                       std::to_string(change.notes) + range_in_trace(change.range));
     }
   }
   for (const lockd::Effect& effect : effects) {

@@ -108,6 +108,8 @@ std::string text_of(const Traffic& traffic) {
   text += traffic.old_libraries ? " old-libraries" : "";
   text += traffic.slots ? " slots" : "";
   text += traffic.holds ? " holds" : "";
+  text += traffic.ranges ? " ranges" : "";
+  text += traffic.abandons ? " abandons" : "";
   return text;
 }
 
@@ -405,6 +407,53 @@ RunOptions draw_http(std::uint64_t seed) {
   return o;
 }
 
+// Each way to lose a lock would be rare if it had to be drawn among all other traits.
+void draw_storage_faults(RunOptions& o, base::Random& random) {
+  const auto every = [&](int least, int most) {
+    return random.between(milliseconds(least), milliseconds(most));
+  };
+  if (random.chance(1, 2)) o.client_fault_every = every(200, 1000);
+  if (random.chance(1, 3)) o.pause_every = every(500, 2000);
+  if (random.chance(1, 2)) o.storage.fence_every = every(300, 1500);
+  if (o.clients > 1 && random.chance(1, 5)) o.revoke_every = every(300, 1000);
+  if (random.chance(1, 5)) o.traffic.lockspaces = o.traffic.force = true;
+  if (o.agents == 0 && random.chance(1, 6)) {
+    o.agents = 1;
+    o.agent_fault_every = every(500, 1500);
+  }
+  o.traffic.orphans |= random.chance(1, 4);
+  if (o.traffic.orphans && random.chance(1, 2)) o.storage.purge_every = every(100, 600);
+  o.traffic.abandons = random.chance(1, 5);
+}
+
+RunOptions draw_storage(std::uint64_t seed) {
+  base::Random random(seed ^ 0x73746f72616765u);
+  RunOptions o = draw_http(random.u64());
+  o.seed = seed;
+  o.workload = Workload::storage;
+  if (random.chance(3, 4)) o.http = {};
+  // A daemon needs its clocks to rule out that a program has lost its locks.
+  if (o.clocks == Clocks::astray) o.clocks = Clocks::one_far;
+  o.faulty_time += milliseconds(1000);
+  o.traffic.retention = true;
+  o.traffic.ranges = random.chance(2, 3);
+  o.traffic.modes |= random.chance(1, 3);
+  o.traffic.jumps |= random.chance(1, 6);
+  o.storage.repairers = 2;
+  o.storage.recovery_pace = random.chance(1, 2) ? 2 : 12;
+  for (const char* name : {"default", "team"}) {
+    if (random.chance(7, 8))
+      o.storage.marks.push_back({name, random.chance(1, 2), random.chance(1, 2)});
+  }
+  // A disaster preserves only the marks that all records have. A new mark needs a new ring.
+  const bool marked_before = o.faultless || o.disaster != Disaster::none ||
+                             (o.change_every == Duration(0) && random.chance(1, 3));
+  if (!marked_before) o.storage.mark_at = random.between(Duration(0), o.faulty_time / 2);
+  if (!o.faultless) draw_storage_faults(o, random);
+  if (o.agents > 0) o.users = true;  // Otherwise the daemons do not learn the names of agents.
+  return o;
+}
+
 }  // namespace
 
 const std::map<std::string, Workload>& workloads() {
@@ -415,7 +464,7 @@ const std::map<std::string, Workload>& workloads() {
       {"onset", Workload::onset},       {"slow", Workload::slow},
       {"links", Workload::links},       {"staged", Workload::staged},
       {"disaster", Workload::disaster}, {"outages", Workload::outages},
-      {"http", Workload::http}};
+      {"http", Workload::http},         {"storage", Workload::storage}};
   return by_name;
 }
 
@@ -426,6 +475,7 @@ std::string to_string(Workload workload) {
 
 RunOptions RunOptions::from_seed(std::uint64_t seed, std::optional<Workload> workload) {
   if (workload == Workload::http) return draw_http(seed);
+  if (workload == Workload::storage) return draw_storage(seed);
   base::Random random(seed ^ 0x72696e676c6f636bu);
   if (!workload) workload = planned_workload(seed);
   if (workload >= Workload::sick) return draw_planned(seed, *workload, random);
@@ -483,7 +533,7 @@ std::string RunOptions::to_string() const {
     if (limits) {
       text += " locks_per_session=" + std::to_string(limits->locks_per_session);
       text += " sessions_per_user=" + std::to_string(limits->sessions_per_user);
-      if (limits->locks > 0) text += " locks=" + std::to_string(limits->locks);
+      text += " locks=" + std::to_string(limits->locks);
     }
     if (purge_step > 0) text += " purge_step=" + std::to_string(purge_step);
     if (many_holders > 0) text += " holders=" + std::to_string(many_holders);
@@ -510,6 +560,13 @@ std::string RunOptions::to_string() const {
     text += " http_server_fault_ms=" + ms(http.server_fault_every);
     text += " http_client_fault_ms=" + ms(http.client_fault_every);
   }
+  for (const base::RetainingLockspace& mark : storage.marks) {
+    text += " retain=" + mark.name + (mark.dead_writers ? ",dead-writers" : "") +
+            (mark.repair ? ",repair" : "");
+  }
+  if (storage.mark_at) text += " mark_at_ms=" + ms(*storage.mark_at);
+  if (storage.fence_every > Duration(0)) text += " fence_ms=" + ms(storage.fence_every);
+  if (storage.purge_every > Duration(0)) text += " purge_ms=" + ms(storage.purge_every);
   text += farewells ? " farewells" : "";
   text += faultless ? " faultless" : "";
   text += one_way_cuts ? " one-way" : "";

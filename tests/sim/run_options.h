@@ -9,7 +9,9 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <vector>
 
+#include "base/retention.h"
 #include "base/time.h"
 #include "tests/sim/fault_plan.h"
 #include "tests/sim/virtual_clock.h"
@@ -24,6 +26,7 @@ enum class Workload : std::uint8_t {
   focused,   // A small cluster of today's format with a few features and faults (traits.h).
   disaster,  // As `focused`, but the majority is lost, or all disks are restored from snapshots.
   http,      // As `focused`, `cluster` or `disaster`, with HTTP sessions beside the other clients.
+  storage,   // As `http` or its basis, with retaining lockspaces and byte ranges.
 
   // These have a fault plan, and the product's default time-outs and lease.
   sick,     // A minority of the votes is half alive.
@@ -61,6 +64,9 @@ struct Traffic {
   bool good_clocks = true;      // All clocks are within the drift, so a hold has to last its time.
   bool writers = false;         // Clients ask for an exclusive lock on the name that others hoard.
   bool large_requests = false;  // Some requests of a probe fill a datagram.
+  bool ranges = false;          // Clients with the current library lock byte ranges.
+  bool retention = false;  // Lockspaces are marked, and some libraries are too old to know that.
+  bool abandons = false;   // Some releases ask for the lock to be retained.
 
   bool plain() const {
     return !modes && !values && !cached && !transactions && !several && !orphans && !lockspaces &&
@@ -77,7 +83,7 @@ enum class WallClocks : std::uint8_t { unset, correct, wrong };
 struct TinyLimits {
   std::size_t locks_per_session = 0;
   std::size_t sessions_per_user = 0;
-  std::size_t locks = 0;  // In the whole table; 0 keeps the usual limit.
+  std::size_t locks = 0;  // In the whole table.
 };
 
 struct HttpOptions {
@@ -91,6 +97,15 @@ struct HttpOptions {
   // The mean time between deaths or pauses, of any server and of each client. Zero means never.
   Duration server_fault_every{};
   Duration client_fault_every{};
+};
+
+struct StorageOptions {
+  std::vector<base::RetainingLockspace> marks;
+  std::optional<Duration> mark_at;  // Without it, the records have the marks from the start.
+  std::size_t repairers = 0;
+  std::uint64_t recovery_pace = 0;  // A repairer acts on a failure in one of so many listings.
+  Duration fence_every{};
+  Duration purge_every{};
 };
 
 struct RunOptions {
@@ -196,6 +211,7 @@ struct RunOptions {
   Duration agent_fault_every{};
 
   HttpOptions http;
+  StorageOptions storage;
   Traffic traffic;
   std::size_t barrier_clients = 0;  // Beside them.
   bool large_messages = false;
@@ -220,7 +236,7 @@ struct RunOptions {
     const bool planned = plan && (plan->change_every > Duration(0) || plan->removed != 0);
     return planned || change_every > Duration(0) || rule_change_every > Duration(0) ||
            ban_every > Duration(0) || raise_every > Duration(0) ||
-           disaster == Disaster::lost_majority;
+           disaster == Disaster::lost_majority || storage.mark_at.has_value();
   }
   bool is_focused() const {
     return workload == Workload::focused || workload == Workload::disaster;

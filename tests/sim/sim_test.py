@@ -4,7 +4,7 @@ the same seed, exit codes as documented, and planted bugs found by a judge.
 
 usage: sim_test.py PATH-OF-RINGLOCK-SIM seeds SEEDS | members SEEDS | barriers SEEDS | sick SEEDS | onset SEEDS
                                         | staged SEEDS | slow SEEDS | outages SEEDS | http SEEDS | links ROUNDS
-                                        | replay | usage | canaries | loss
+                                        | storage SEEDS | replay | usage | canaries | loss
 
 SEEDS is a count, or FIRST-LAST. In each of ROUNDS, every graph of dead links is run once.
 """
@@ -88,6 +88,14 @@ HTTP_COUNTERS = [
     "http.operate.waiting", "http.operate.busy", "http.operate.retry", "http.operate.kept", "http.operate.released",
     "http.operate.conflict", "http.operate.denied", "http.operate.gone", "http.operate.invalid", "http.operate.limit",
     "replica.snapshots_loaded", "fault.blackout", "leases.limit_lowered", "disaster.restored", "disaster.recovered",
+]
+STORAGE_COUNTERS = [
+    "failure.lost", "failure.stopped", "failure.revoked", "failure.evicted", "failure.died", "failure.extended",
+    "failure.fenced", "failure.holder_stopped", "failure.tokens_checked", "storage.marked_while_cached",
+    "storage.mark_pending", "storage.node_fenced", "storage.agent_fenced", "storage.adopted", "storage.repairer_died",
+    "storage.recovery_grants", "storage.cold_start_recovered", "storage.range_retained", "ranges.grants",
+    "ranges.multiple_grants", "ranges.changed", "client.old_library_grants", "client.persistent_grants",
+    "http.session_lost", "fault.blackout", "disaster.restored", "disaster.recovered", "members.updated",
 ]
 
 # The sizes of the workload `links`, and whether a link can be dead in one direction only.
@@ -194,7 +202,8 @@ def links(program, rounds):
 
 def replay(program):
     for seed, *options in (["3"], ["11"], ["42"], ["3", "--workload", "barriers"],
-                           ["3", "--workload", "onset"], ["3", "--workload", "http"]):
+                           ["3", "--workload", "onset"], ["3", "--workload", "http"],
+                           ["3", "--workload", "storage"]):
         first = run([program, "--seed", seed, "--trace", *options])
         second = run([program, "--seed", seed, "--trace", *options])
         if first.returncode != 0:
@@ -276,6 +285,8 @@ if __name__ == "__main__":
         seeds(program, sys.argv[3], OUTAGE_COUNTERS, "--workload", "outages")
     elif what == "http":
         seeds(program, sys.argv[3], HTTP_COUNTERS, "--workload", "http")
+    elif what == "storage":
+        seeds(program, sys.argv[3], STORAGE_COUNTERS, "--workload", "storage")
     elif what == "staged":
         seeds(program, sys.argv[3], STAGED_COUNTERS, "--workload", "staged")
     elif what == "links":

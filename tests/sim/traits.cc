@@ -65,6 +65,8 @@ void with_tiny_limits(RunOptions& o, Random& random) {
   o.users = true;
   o.limits = {2 + random.below(3), 2 + random.below(3),
               random.chance(1, 3) ? 8 + random.below(16) : 0};
+  // From format 12 on, only the table and a user's share of it limit a session.
+  if (o.limits->locks == 0) o.limits->locks = 4 * o.limits->locks_per_session;
   o.purge_step = 1 + random.below(3);
 }
 

@@ -81,7 +81,9 @@ World::World(const RunOptions& options, bool trace)
     barrier_plan_ =
         BarrierPlan::draw(random_, options_.barrier_clients, serving(), options_.traffic.force);
   }
-  for (std::size_t i = 0; with_daemons() && i < options_.clients + options_.barrier_clients; ++i) {
+  const std::size_t clients =
+      options_.clients + options_.barrier_clients + options_.storage.repairers;
+  for (std::size_t i = 0; with_daemons() && i < clients; ++i) {
     clients_.push_back(new_client(i));
   }
   deferred_clients_.resize(clients_.size());
@@ -124,6 +126,9 @@ RunResult World::run() {
   }
   schedule(Happening::limit_change, options_.limit_change_every);
   schedule(Happening::revocation, options_.revoke_every);
+  schedule(Happening::fencing, options_.storage.fence_every);
+  schedule(Happening::purge, options_.storage.purge_every);
+  if (options_.storage.mark_at) queue_.push(*options_.storage.mark_at, Happening::mark, 0);
   if (options_.liars) queue_.push(now_, Happening::lie, 0);
   queue_.push(options_.faulty_time, Happening::heal, 0);
 
@@ -507,6 +512,18 @@ void World::to_world(const Occurrence& occurrence) {
     case Happening::http_action:
       run_http_action(occurrence.number);
       break;
+    case Happening::mark:
+      mark_lockspace();
+      break;
+    case Happening::purge:
+      purge_orphans();
+      break;
+    case Happening::fencing:
+      fence();
+      break;
+    case Happening::fencing_ends:
+      confirm_fencing(occurrence.number);
+      break;
     case Happening::lie:
       lie();
       break;
@@ -672,7 +689,7 @@ bool World::at_rest() const {
     if (status.cold || status.orphans > 0) return false;
     const lockd::State& table = *machine->daemon().replica().table();
     if (table.counts().locks > 0 || table.counts().outcomes > 0) return false;
-    if (!table.http_sessions().all().empty()) return false;
+    if (!table.http_sessions().all().empty() || !table.failures().all().empty()) return false;
     if (!table.barriers().open_steps().empty()) return false;
     const auto is_revoked = [](const auto& one) {
       return one.second.lease_state.revoked.has_value();

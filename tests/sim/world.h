@@ -191,6 +191,18 @@ class World : public MachineObserver, private base::MomentListener, private Http
   OrderedRevoke read_revocation(const lockd::Revoke& revoke, const lockd::State& state,
                                 const lockd::Effects& effects);
 
+  // Retaining lockspaces and fencing: storage.cc.
+  std::unique_ptr<Client> new_repairer(std::size_t node);
+  std::size_t any_repairer();
+  void mark_lockspace();
+  void purge_orphans();
+  void fence();
+  void cut_power(const liblock::operations::ConfirmFencing& victim);
+  void confirm_fencing(std::uint64_t number);
+  OrderedRetention read_retention(const lockd::Command::Body* command, const lockd::State& state,
+                                  const lockd::Effects& effects);
+  void count_change(const lockd::State& state, const lockd::FailureChanged& change);
+
   // Bans of agents: bans.cc.
   void change_ban();
   bool lift_a_ban(std::size_t at);
@@ -248,6 +260,7 @@ class World : public MachineObserver, private base::MomentListener, private Http
   bool reset_links_of(std::size_t node);
   void close_links_of(std::size_t node);
   void fail_agent();
+  void kill_agent(std::size_t index);
 
   // HTTP sessions: http.cc.
   void begin_http();
@@ -333,6 +346,7 @@ class World : public MachineObserver, private base::MomentListener, private Http
   std::map<std::uint64_t, Duration> limits_by_epoch_;
   bool had_shared_lease_ = false;  // An epoch had a format without leases per session.
   std::vector<liblock::operations::Revoke> revocations_;
+  std::vector<liblock::operations::ConfirmFencing> fencings_;
   std::vector<Agent> agents_;
   std::optional<ProcessPlay> processes_;
   std::map<std::uint64_t, AgentLink> links_;        // By number.
