@@ -1,6 +1,7 @@
 """lockctl and lockd-web with retained locks and ranges (docs/commands.md). The tests run each remedy that is printed."""
 
 import json
+import os
 import re
 import signal
 import subprocess
@@ -20,6 +21,14 @@ StartJob = Callable[..., Job]
 StartCluster = Callable[..., Any]
 SHORT = ("--lease", "0")
 HOSTILE = "<b>$(touch x)</b>"
+
+DYING_WRITERS = """
+import os, sys, ringlock
+clients = [ringlock.Client(sys.argv[1]) for _ in range(70)]
+locks = [clients[min(at, 69)].lock("a", range=(at, at + 1)) for at in range(200)]
+held = [lock.__enter__() for lock in locks]
+os._exit(0)
+"""
 
 
 @pytest.fixture
@@ -49,6 +58,12 @@ def follow(cluster: h.Cluster, advice: str, *options: str) -> str:
     return says(cluster, *command[1].split(), *options)
 
 
+def alert_text(alert: str, failure: dict[str, Any]) -> str:
+    with open(os.path.join(h.ROOT, "lockd", "web", "monitoring", "alerts.yml"), encoding="utf-8") as file:
+        rule = file.read().partition(f"alert: {alert}\n")[2].partition("\n\n")[0]
+    return rule.replace("{{ $labels.failure }}", str(failure["id"]))
+
+
 def queue(cluster: h.Cluster, start_job: StartJob, name: str, *options: str) -> Job:
     job = start_job(cluster.socket(1), name, *options, wait=False)
     h.wait_until(lambda: job.pid in [one["pid"] for one in waiters(cluster, 1, name)], f"a job waits for {name}")
@@ -57,6 +72,12 @@ def queue(cluster: h.Cluster, start_job: StartJob, name: str, *options: str) -> 
 
 def revoked(cluster: h.Cluster, job: Job) -> str:
     return says(cluster, "revoke", job.name, "--token", str(job.token))
+
+
+def exported(cluster: h.Cluster) -> str:
+    with open(cluster.path("export.json"), "w", encoding="utf-8") as file:
+        file.write(says(cluster, "export"))
+    return file.name
 
 
 def completions(cluster: h.Cluster, *words: str) -> list[str]:
@@ -75,7 +96,7 @@ def next_event(watch: subprocess.Popen[str], *keys: str) -> list[Any]:
 
 def test_every_report_names_a_command_that_ends_the_wait(node: ScriptCluster, start_job: StartJob) -> None:
     retain(node)
-    names = ("doctor", "list", "revoke", "why", "show", "run", "try", "wait")
+    names = ("doctor", "list", "revoke", "alert", "why", "show", "run", "try", "wait")
     jobs = {name: start_job(node.socket(1), name, *SHORT) for name in names}
     queued = {name: queue(node, start_job, name) for name in names}
     revocations = {name: revoked(node, job) for name, job in jobs.items()}
@@ -101,6 +122,7 @@ def test_every_report_names_a_command_that_ends_the_wait(node: ScriptCluster, st
         "doctor": lambda: node.lockctl(1, "doctor").stdout,
         "list": lambda: node.answer(1, "failures")["failures"][0]["remedy"],
         "revoke": lambda: revocations["revoke"],
+        "alert": lambda: alert_text("RinglockFencingAwaited", failure_on(node, "alert", "fencing")),
         "why": lambda: says(node, "why", "why"),
         "show": lambda: says(node, "show", "show"),
         "run": queued["run"].stderr.readline,
@@ -131,6 +153,7 @@ def test_a_repair_adopts_the_lock_and_frees_it_only_if_it_succeeds(node: ScriptC
     succeeds(run(node, 1, "a", "--recovery", "-n", *part, "--", "true"))
     first.started()
 
+    assert failure["remedy"] in alert_text("RinglockRepairAwaited", failure)
     assert waiters(node, 1, "b") and "waiters can proceed" in follow(node, advice)
     second.started()
 
@@ -206,6 +229,7 @@ def test_the_gate_of_a_cold_start_is_no_request(start_cluster: StartCluster, sta
     retain(node)
     node.restart_with({})
     failure = failure_on(node, "a", "repair")
+    assert failure["remedy"] in alert_text("RinglockLockspaceClosed", failure)
     assert "is free" not in says(node, "show", "a")
     fails(run(node, 1, "a", "-n", "--", "true"), UNAVAILABLE, "cold start", failure["remedy"])
     with waiting(node, None, 1, "watch", "--type", "waits") as watch:
@@ -224,6 +248,7 @@ def test_the_gate_of_a_cold_start_is_no_request(start_cluster: StartCluster, sta
     job.started()
 
 
+@pytest.mark.long
 def test_the_page_and_the_metrics_show_a_failure(node: ScriptCluster, start_job: StartJob) -> None:
     browser.require()
     retain(node)
@@ -243,6 +268,20 @@ def test_the_page_and_the_metrics_show_a_failure(node: ScriptCluster, start_job:
         page.wait_for("return document.querySelector('.failures').hidden", "the failure has ended")
 
 
+def test_long_lists_are_complete(node: ScriptCluster) -> None:
+    retain(node, "--dead-writers", "--repair")
+    environment = {**os.environ, "LD_LIBRARY_PATH": os.path.join(h.BUILD, "liblock")}
+    succeeds(h.run(*h.PYTHON, "-c", DYING_WRITERS, node.socket(1), env=environment))
+    h.wait_until(lambda: sum(one["locks"] for one in node.answer(1, "failures")["failures"]) == 200, "all locks are retained")
+    shown = node.answer(1, "show", "a")
+    assert sorted(one["range"]["start"] for one in shown["holders"]) == list(range(200)) and len(shown["failures"]) == 70
+    largest = max(shown["failures"], key=lambda one: one["locks"])
+    assert len(node.answer(1, "failures", "show", str(largest["id"]))["retained_locks"]) == 131
+    with Web(node.socket(1)) as web:
+        assert web.api("locks")["locks"][0]["holders_omitted"] == 136 and "and 199 more" in says(node, "top")
+        assert (web.metric("locks_retained"), web.api("failures")["total"]) == (200, 70)
+
+
 def test_an_ordinary_user_can_only_look(node: ScriptCluster, start_job: StartJob) -> None:
     h.require_root("to act as another user")
     node.open_to_users()
@@ -259,12 +298,11 @@ def test_an_ordinary_user_can_only_look(node: ScriptCluster, start_job: StartJob
 def test_a_restore_adds_marks_and_weakens_none(node: ScriptCluster) -> None:
     retain(node, "--dead-writers")
     says(node, "lockspace", "retain", "other", "--repair")
-    with open(node.path("export.json"), "w", encoding="utf-8") as file:
-        file.write(says(node, "export"))
+    path = exported(node)
     retain(node, "--repair")
     says(node, "lockspace", "retain", "other", "--off")
     assert completions(node, "lockspace", "retain") == ["default"]
-    assert [node.answer(1, "restore", file.name)["changed"] for _ in range(2)] == [True, False]
+    assert [node.answer(1, "restore", path)["changed"] for _ in range(2)] == [True, False]
     assert node.answer(1, "failures")["lockspaces"] == [
         {"name": "default", "dead_writers": True, "repair": True, "in_effect": True},
         {"name": "other", "dead_writers": False, "repair": True, "in_effect": True}]
@@ -341,4 +379,4 @@ def test_a_released_lockctl_is_not_misled(node: ScriptCluster, start_job: StartJ
         assert [next_event(watch, "pid") for _ in range(2)] == [["granted", job.pid], ["granted", 0]]
     assert "retained by failure" in succeeds(h.run(*old, "ls")) and "orphan" in succeeds(h.run(*old, "show", "a"))
     fails(h.run(*old, "leader", "a"), 1)
-    fails(h.run(*old, "restore", "/dev/stdin", input=says(node, "export")), CONFIG, "newer version")
+    fails(h.run(*old, "restore", exported(node)), CONFIG, "newer version")
