@@ -82,6 +82,8 @@ bool Table::turn_has_come(const LockRecord& lock, When when) const {
   }
   if (lock.has(no_order) && !MUTANT("dlm_no_order_ignored")) return true;
   if (lock.wants_range) {
+    const List& front = queues->converting.empty() ? queues->waiting : queues->converting;
+    if (front.first == lock.wait) return true;
     return RangeIndex(store_, lock.resource).first_waiter(store_.ranges_of(lock).wanted) ==
            store_.wait_of(lock).lock;
   }
@@ -177,12 +179,19 @@ void Table::enqueue(WaitRecord wait, const Range& range, const std::optional<Val
 // After something has gone: grants what can go now, and lets the holders know of what can not.
 void Table::scan(Slot resource, Effects& effects) {
   if (store_.resources()[resource].queues == kNoSlot) return;
-  const bool costly = has_many_groups(store_, resource);
-  if (costly && changes_left_ == 0) return postpone(resource);
+  std::size_t cost = has_many_groups(store_, resource) ? kCostOfManyGroups : 0;
+  // Each scan examines all parts of the first request, and those with a range need a search.
+  const Slot front = store_.queues_of(store_.resources()[resource])->waiting.first;
+  if (front != kNoSlot && store_.waits()[front].parts > 1 && store_.ranges().resources.size() > 0) {
+    for (const Slot part : parts_of(store_.waits()[front])) {
+      if (store_.locks()[part].ranged()) ++cost;
+    }
+  }
+  if (cost > 0 && changes_left_ == 0) return postpone(resource);
   const bool finished = grant_converting(resource, effects) && grant_waiting(resource, effects) &&
                         refuse_tries(resource, effects) &&
                         (MUTANT("dlm_scan_tells_nobody") || notify_of_waiting(resource, effects));
-  if (costly) spend(kCostOfManyGroups);
+  spend(cost);
   if (!finished) return postpone(resource);
   if (store_.resources()[resource].queues == kNoSlot || store_.sweep_of(resource).pending()) return;
   store_.set_postponed(resource, 0);
@@ -270,8 +279,11 @@ Slot Table::next_request(Slot resource) const {
     return judge(lock, mode, When::queued) == Verdict::grant;
   };
   const WaitRecord& front = store_.waits()[queues->waiting.first];
-  if (is_due(front.lock) && (front.parts == 1 || MUTANT("dlm_part_granted_alone") ||
-                             std::ranges::all_of(parts_of(front), is_due))) {
+  // Behind conversions, the turn of a range needs a search, which dlm/range_scan.cc accounts for.
+  const bool searches = !queues->converting.empty() && store_.locks()[front.lock].wants_range;
+  if (!searches && is_due(front.lock) &&
+      (front.parts == 1 || MUTANT("dlm_part_granted_alone") ||
+       std::ranges::all_of(parts_of(front), is_due))) {
     return front.lock;
   }
   if (queues->special == 0) return kNoSlot;

@@ -156,6 +156,14 @@ bool RangeIndex::has_waiter_against(Mode held) const {
   return false;
 }
 
+std::size_t RangeIndex::trees_of_waiters() const {
+  std::size_t trees = 0;
+  for (const auto* queue : {&ranged_.conversions, &ranged_.requests}) {
+    for (const Waits& waits : *queue) trees += waits.below.root == kNoSlot ? 0 : 2;
+  }
+  return trees;
+}
+
 void RangeIndex::visit_conversions_against(Mode held, const Range& range,
                                            const Visitor& visit) const {
   for (std::size_t mode = 0; mode < kModes; ++mode) {

@@ -41,6 +41,7 @@ class RangeIndex {
 
   Slot first_waiter_for(Mode mode, const Range& range) const;
   bool has_waiter_against(Mode held) const;
+  std::size_t trees_of_waiters() const;  // It counts those that are not empty.
   void visit_conversions_against(Mode held, const Range& range, const Visitor& visit) const;
   std::vector<Slot> unordered_waiters(const Range& range, std::size_t most) const;
 

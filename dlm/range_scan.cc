@@ -28,6 +28,7 @@ void Table::RangeScan::before_grant(Slot slot, Mode mode, const Range& range) {
   if (queues() == nullptr) return;
   const LockRecord& lock = store_.locks()[slot];
   note_obstacle(slot);
+  if (lock.wait != kNoSlot && lock.ranged()) count_searches(1);
   before_wait_ends(slot);
   if (!lock.granted() || MUTANT("range_conversion_wakes_nobody")) return;
   const Range held = store_.ranges_of(lock).held;
@@ -85,6 +86,12 @@ void Table::RangeScan::run(const RangeTask& task, Effects& effects) {
   }
 }
 
+// Examining a waiter can search every tree of waiters, and each of them counts as a change.
+void Table::RangeScan::count_searches(std::size_t waiters) {
+  store_.count_searched(waiters);
+  table_.spend(waiters * RangeIndex(store_, resource_).trees_of_waiters());
+}
+
 bool Table::RangeScan::may_continue() {
   if (table_.changes_left_ == 0) request_sweep();
   return table_.changes_left_ > 0;
@@ -120,8 +127,7 @@ void Table::RangeScan::grant_unordered(const Range& range, Effects& effects) {
 void Table::RangeScan::refuse_tries(Effects& effects) {
   for (Slot lock = store_.first_behind(resource_, Role::ranged_try, 0);
        lock != kNoSlot && may_continue(); lock = store_.next_in_group(lock, Role::ranged_try)) {
-    store_.count_searched();
-    table_.spend(1);
+    count_searches(1);
     if (!refuse_if_blocked(lock, effects)) continue;
     table_.range_tasks_.push_back({RangeTask::Kind::tries, resource_});
     return;
@@ -175,14 +181,11 @@ bool Table::RangeScan::is_due(Slot slot) const {
 
 bool Table::RangeScan::grant_if_due(Slot slot, Effects& effects) {
   const WaitRecord& wait = store_.wait_of(store_.locks()[slot]);
-  store_.count_searched();
-  if (!is_due(slot)) {
-    table_.spend(1);
-    return false;
-  }
+  count_searches(1);
+  if (!is_due(slot)) return false;
+  if (wait.parts > 1) count_searches(wait.parts - 1U);
   if (wait.parts > 1 &&
       !std::ranges::all_of(table_.parts_of(wait), [&](Slot part) { return is_due(part); })) {
-    table_.spend(wait.parts);
     return false;
   }
   table_.grant_request(slot, effects);

@@ -34,6 +34,7 @@ class Table::RangeScan {
   const QueuesRecord* queues() const { return store_.queues_of(store_.resources()[resource_]); }
   void note_free(Mode held, const Range& range);
   void note_tries();
+  void count_searches(std::size_t waiters);
   bool may_continue();
 
   void grant_in_order(const Range& range, Effects& effects);

@@ -240,7 +240,7 @@ class RangeHistory {
   const std::uint64_t owners_ = random_.below(3);
   const std::uint64_t percent_whole_ = random_.below(50);
   const std::size_t locks_aimed_at_ = random_.between(3, 24);
-  const std::size_t changes_ = random_.chance(1, 2) ? random_.between(1, 4) : 512;
+  const std::size_t changes_ = random_.chance(1, 2) ? random_.between(1, 12) : 512;
   std::vector<std::uint64_t> bounds_ = {0};
   std::uint64_t requests_ = 0;
 
