@@ -18,9 +18,11 @@ ringlock_program(two_mutexes SOURCES two_mutexes.cc LINKS liblock Threads::Threa
 ringlock_program(deadlock_search SOURCES deadlock_search.cc LINKS dlm lockd_core)
 ringlock_program(many_sessions SOURCES many_sessions.cc LINKS lockd_core)
 ringlock_program(longest_step SOURCES longest_step.cc worst_shapes.cc LINKS lockd_state)
+ringlock_program(range_requests SOURCES range_requests.cc LINKS lockd_state)
 ringlock_program(agent_swarm SOURCES agent_swarm.cc LINKS lockd_agent_parts)
 # No test needs these: whoever measures builds them by name.
-set_target_properties(two_mutexes deadlock_search many_sessions longest_step agent_swarm PROPERTIES EXCLUDE_FROM_ALL ON)
+set_target_properties(two_mutexes deadlock_search many_sessions longest_step range_requests agent_swarm
+  PROPERTIES EXCLUDE_FROM_ALL ON)
 
 ringlock_test(load_test SOURCES load_test.cc LINKS load_parts)
 find_package(Python3 REQUIRED COMPONENTS Interpreter)

@@ -2,6 +2,7 @@
 // The shapes that are built with it are in worst_shapes.cc.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -55,6 +56,17 @@ class ShapedState {
   void start_cold() {
     state_.start_cold(kRing, 1, {});
     begin_membership();
+  }
+
+  // Raises the format, if necessary, for a shape that does not exist without this feature.
+  void require(const base::Feature& feature) {
+    format_ = std::max(format_, feature.format);
+    begin_membership();
+  }
+
+  void retain_until_repair() {
+    retaining_ = {{.name = "default", .repair = true}};
+    require(base::feature::retention);
   }
 
   // Applies a command. It is observed unless `operation` is empty.
@@ -135,6 +147,7 @@ class ShapedState {
   void begin_membership() {
     lockd::MemberSet set;
     set.format = format_;
+    set.settings.retaining = retaining_;
     set.members.push_back({.id = base::NodeId{1}, .name = "", .addresses = {}, .more = {}});
     state_.begin_membership(set, {});
   }
@@ -150,6 +163,7 @@ class ShapedState {
   }
 
   base::Format format_;
+  std::vector<base::RetainingLockspace> retaining_;
   Observer observer_;
   lockd::State state_;
   lockd::Effects effects_;

@@ -279,6 +279,99 @@ void busy_owner(ShapedState& s, std::size_t size) {
   s.acquire("acquire", owner, "z", Mode::ex, 0, 1);
 }
 
+Reply lock_range(ShapedState& s, std::string_view operation, Client& c, Mode mode, dlm::Range range,
+                 dlm::LockFlags flags = 0) {
+  const Reply reply =
+      s.ask(operation, c, lockd::Acquire{c.next(), "default", "x", mode, flags, {}, 0, 0, range});
+  CHECK(reply.status == lockd::Status::granted || reply.status == lockd::Status::queued);
+  return reply;
+}
+
+// The ranges are disjoint, and in an order that makes the processor's caches useless.
+std::vector<Client> fill_ranges(ShapedState& s, std::size_t size, dlm::LockFlags flags) {
+  return s.fill(size, [&](Client& c, std::size_t i) {
+    const std::uint64_t start = static_cast<std::uint32_t>(i * 2'654'435'761U);
+    lock_range(s, i + 1 == size ? "acquire" : "", c, Mode::ex, {start, start + 1}, flags);
+  });
+}
+
+// Each range has a holder that is notified, and a waiter that takes it over.
+void held_ranges(ShapedState& s, std::size_t size) {
+  s.require(base::feature::ranges);
+  const std::vector<Client> holders = fill_ranges(s, size / 2, flag::notify);
+  Client other = s.open(1);
+  const Reply whole = s.acquire("acquire", other, "x", Mode::ex);
+  s.purge();
+  fill_ranges(s, size / 2, 0);
+  s.ask("cancel", other, lockd::Cancel{other.next(), whole.request});
+  copy_image(s);
+  close_all(s, holders);
+  CHECK(s.state().counts().waiting == 0);
+}
+
+// One release makes all ranges grantable.
+void range_queue(ShapedState& s, std::size_t size) {
+  s.require(base::feature::ranges);
+  Client other = s.open(1);
+  const Reply writer = s.acquire({}, other, "x", Mode::ex);
+  const std::vector<Client> clients = fill_ranges(s, size, flag::no_order | flag::notify);
+  s.release("release", other, writer);
+  s.purge();
+  CHECK(s.state().counts().waiting == 0);
+  close_all(s, clients);
+}
+
+// Ranges of all lengths and modes overlap, and the short ones have waited longest.
+void mixed_ranges(ShapedState& s, std::size_t size) {
+  s.require(base::feature::ranges);
+  base::Random random(1);
+  Client other = s.open(1);
+  const Reply writer = s.acquire({}, other, "x", Mode::ex);
+  const std::vector<Client> clients = s.fill(size, [&](Client& c, std::size_t i) {
+    const std::uint64_t start = random.below(std::uint64_t{1} << 40);
+    const std::uint64_t length = random.between(1, std::uint64_t{1} << (10 + 30 * i / size));
+    lock_range(s, {}, c, static_cast<Mode>(random.below(dlm::kModes)), {start, start + length},
+               flag::notify);
+  });
+  s.release("release", other, writer);
+  s.purge();
+  close_all(s, clients);
+}
+
+// A name with many holders and waiters gets its first range, and loses it again.
+void first_range(ShapedState& s, std::size_t size) {
+  s.require(base::feature::ranges);
+  fill_name(s, size / 2, Mode::pr, 0);
+  fill_name(s, size / 2, Mode::ex, 0);
+  Client other = s.open(1);
+  s.release("release", other, lock_range(s, "acquire", other, Mode::pr, {0, 1}, flag::no_order));
+  const Reply waiter = lock_range(s, "acquire", other, Mode::ex, {0, 1});
+  s.ask("cancel", other, lockd::Cancel{other.next(), waiter.request});
+}
+
+// A node fails in a retaining lockspace. Half of its locks are ranges of one name.
+void retained_locks(ShapedState& s, std::size_t size) {
+  using Step = lockd::Recover::Step;
+  s.retain_until_repair();
+  fill_ranges(s, size / 2, flag::notify);
+  s.fill(size / 2, [&](Client& c, std::size_t i) { s.acquire({}, c, to_string(i), Mode::ex); });
+  s.fail_node();
+  s.purge();
+  CHECK(s.state().locks().locks() == size / 2 * 2);
+  copy_image(s);
+  Client other = s.open(1);
+  while (!s.state().failures().all().empty()) {
+    const base::SessionId failure = s.state().failures().all().begin()->first;
+    for (const Step step : {Step::holder_stopped, Step::finish}) {
+      const Reply reply =
+          s.ask("recover", other, lockd::Recover{other.next(), "default", failure, step});
+      CHECK(reply.status == lockd::Status::done);
+    }
+  }
+  s.purge();
+  CHECK(s.state().locks().locks() == 0);
+}
+
 lockd::BarrierSettings barrier_of(std::uint32_t parties) {
   lockd::BarrierSettings settings;
   settings.parties = parties;
@@ -355,6 +448,11 @@ constexpr std::array kShapes = {
     Shape{"chain", chain},
     Shape{"chain_of_pairs", chain_of_pairs},
     Shape{"busy_owner", busy_owner},
+    Shape{"held_ranges", held_ranges},
+    Shape{"range_queue", range_queue},
+    Shape{"mixed_ranges", mixed_ranges},
+    Shape{"first_range", first_range},
+    Shape{"retained_locks", retained_locks},
     Shape{"sessions", sessions, false},
     Shape{"barriers", barriers, false},
 };
