@@ -175,6 +175,23 @@ def test_the_package_raises_the_limits_of_udp_buffers(lab):
     assert machine.do("cat /run/?mem_max").split() == ["4194304"] * 2
 
 
+# ---- The fencing service ----
+
+def test_the_fencing_service_runs_only_once_it_is_enabled_and_a_purge_removes_its_passwords(node):
+    config, package = "/etc/lockd/fencer.toml", "/packages/current/ringlock-fencer_*.deb"
+    node.do(f"install -m 600 /usr/share/ringlock-fencer/fencer.sample.toml {config}; systemctl start lockd-fencer", code=1)
+    node.await_output("journalctl -u lockd-fencer", "install the agent")
+    node.do(f"systemctl stop lockd-fencer; sed -i s,/usr/sbin/fence_ipmilan,/bin/false, {config}; dpkg -i {package}")
+    node.do("systemctl is-enabled lockd-fencer || systemctl is-active lockd-fencer", code=3)
+    node.do("systemctl enable --now lockd-fencer")
+    node.await_output("journalctl -u lockd-fencer", "watching for failed nodes")
+    pid = node.main_pid("lockd-fencer")
+    node.do(f"logger --socket-errors=on outside; ! nsenter --mount --target {pid} logger --socket-errors=on inside")
+    node.do(f"dpkg -i {package}; systemctl is-active lockd-fencer")
+    assert node.main_pid("lockd-fencer") != pid
+    node.do(f"apt purge ringlock-fencer; test ! -e {config}; test ! -e /usr/share/ringlock-fencer; lockctl run job -- true")
+
+
 # ---- Removal ----
 
 def test_purging_the_daemon_leaves_an_agent_on_the_same_machine_alone(lab, node):

@@ -33,7 +33,10 @@ async def _spawn(*arguments: str) -> Process:
 
 
 def _error(process: Process, output: bytes) -> LockctlError:
-    return LockctlError(" ".join(output.decode(errors="replace").split()) or f"lockctl exited with {process.returncode}")
+    text = output.decode(errors="replace")
+    with contextlib.suppress(ValueError, KeyError, TypeError):
+        text = str(json.loads(text)["error"])
+    return LockctlError(" ".join(text.split()) or f"lockctl exited with {process.returncode}")
 
 
 async def _call(*arguments: str) -> bytes:
