@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Iterable
 
 from guest import NETWORKS, Guest, GuestError
+from guest_bmc import running_bmc
 from guest_image import image, make_disk
 
 JOURNAL_LINES = 60
@@ -59,12 +60,16 @@ class GuestLab:
         with open(self._folder / "shared", "wb") as shared:
             shared.truncate(512 * 1024 * 1024)
         for name, source in self._packages.items():
-            (self._folder / "debs" / name).mkdir(parents=True)
+            (self._folder / "debs" / name / "storage").mkdir(parents=True)
             for package in ("ringlock", "ringlock-tools", "ringlock-corosync"):
                 found = sorted(source.glob(f"{package}_*.deb"))
                 if not found:
                     raise GuestError(f"{source} has no package {package}; tools/package builds it")
                 shutil.copy(found[-1], self._folder / "debs" / name)
+            # Only the test of lvmlockd installs these, and older versions do not have all of them.
+            for package in ("ringlock-fencer", "liblock0", "liblock-compat"):
+                for path in sorted(source.glob(f"{package}_*.deb"))[-1:]:
+                    shutil.copy(path, self._folder / "debs" / name / "storage")
         make_disk(self._folder / "packages", self._folder / "debs", "512M")
 
     def boot(self, count: int) -> list[Guest]:
@@ -98,6 +103,10 @@ class GuestLab:
                             self.guests[int(line) - 1].cut_power()
                             self.fenced.append((guest.number, int(line)))
                     connection.sendall(b"off\n")
+
+    def start_bmc(self, guest: Guest) -> None:
+        """Lets the other guests power this one off through IPMI."""
+        self._cleanup.enter_context(running_bmc(guest, self._enter))
 
     def disconnect(self, guest: Guest, networks: Iterable[int] = (1, 2)) -> None:
         self._ip(*(f"link set {guest.name}.{net} nomaster" for net in networks))
