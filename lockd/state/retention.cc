@@ -63,15 +63,17 @@ bool State::has_cached_locks_in(const std::string& lockspace) const {
 void State::note_unreported_grants(const Session& session) {
   if (retaining().empty() || session.house() || locks_.count_of(session.id) == 0) return;
   Suspect suspect = failures_.suspect(session.id);
-  suspect.unreported_from = Token{locks_.next_token()};
+  if (!suspect.unreported_from) suspect.unreported_from = Token{locks_.next_token()};
   failures_.put(session.id, suspect);
 }
 
 // A lock keeps no trace of its earlier grants. So after a conversion or an adoption, its new token
 // must not make it look as if it had never protected anything.
 void State::note_conversion(const Session& session) {
-  if (failures_.suspect(session.id).unreported_from && !MUTANT("retention_frees_converted_lock"))
-    note_unreported_grants(session);
+  Suspect suspect = failures_.suspect(session.id);
+  if (!suspect.unreported_from || MUTANT("retention_frees_converted_lock")) return;
+  suspect.unreported_from = Token{locks_.next_token()};
+  failures_.put(session.id, suspect);
 }
 
 // A program that sends a request has not been fenced.

@@ -113,7 +113,8 @@ TEST_CASE_FIXTURE(RetentionRig, "a revoked program leaves only the locks that it
   revoke(holder, held);
   ask(holder, operations::Convert{held.request, Mode::ex});
   lock(holder, "b");
-  close(holder, Close::Cause::orderly);
+  cut_off();
+  let_time_pass();
   CHECK(!is_free("a"));
   CHECK(is_free("b"));
 }
