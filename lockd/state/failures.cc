@@ -4,7 +4,6 @@
 #include "base/fields.h"
 #include "base/hash.h"
 #include "dlm/slots.h"
-#include "evs/config.h"
 
 namespace lockd {
 namespace {
@@ -120,7 +119,7 @@ Failures Failures::deserialize(base::ByteReader& in) {
     table.put(id, failure);
   }
   for (const auto& [id, suspect] : read_records<Suspect>(in)) table.put(id, suspect);
-  for (std::uint32_t left = in.count8(evs::kMembersMax); left > 0; --left) {
+  for (std::uint32_t left = in.u8(); left > 0; --left) {
     const base::NodeId node = in.node();
     if (!table.stopped_.empty() && node <= *table.stopped_.rbegin()) in.fail();
     table.set_stopped(node, true);
