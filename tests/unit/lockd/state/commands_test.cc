@@ -352,7 +352,7 @@ TEST_CASE("older nodes get a command that they can read in place of a range or a
       Release{request(7), RequestId{6}, Token{1}, base::lock_flag::lost},
       Close{SessionId{0x21}, Generation{2}, Close::Cause::exited},
       Recover{request(6), "l"},
-      ConfirmFencing{request(6)}};
+      ConfirmFencing{request(6), {}}};
   for (const Command::Body& body : bodies) {
     CAPTURE(body.index());
     CHECK(decode_command(kRing, encoded({kRing, body})) == Command{kRing, body});
