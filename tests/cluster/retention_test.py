@@ -111,7 +111,7 @@ def test_no_library_frees_a_lost_lock_by_its_own_release_close_or_abort(start_cl
 
 @pytest.mark.parametrize("fault", ["restart", "partition"])
 def test_a_holder_that_has_survived_a_fault_frees_its_lock(start_cluster, start_job, hold, fault):
-    cluster = start_cluster(3, {"timing": {"lease_ms": 60_000}}, relayed=True)
+    cluster = start_cluster(3, {"timing": {"lease_ms": 60_000, "lease_margin_ms": 200}}, relayed=True)
     retain(cluster)
     jobs = [start_job(cluster.socket(3), f"run-{release}", *IN_SPACE, version=version(release)) for release in LIBRARIES]
     # The first library proves nothing when it reconnects, so it stays in doubt for a part of its lease.
@@ -125,8 +125,9 @@ def test_a_holder_that_has_survived_a_fault_frees_its_lock(start_cluster, start_
         cluster.relay.ask("partition 1,2 3")
         h.wait_until(lambda: cluster.status(1)["holders"] == 2, "node 3 has departed")
         cluster.relay.ask("heal")
+    h.wait_until(lambda: cluster.status(3)["counters"]["sessions_resumed"] >= len(jobs) + len(programs), "all have resumed")
     for name, program in programs.items():
-        assert program("lock", name, PR, CONVERT)[0] == 0  # Its session has resumed.
+        assert program("lock", name, PR, CONVERT)[0] == 0  # The library has seen the resume.
         if name.startswith("unlock"):
             assert program("unlock") == 0
         else:

@@ -39,6 +39,7 @@ def test_a_release_in_time_frees_the_lock_unless_it_reports_a_loss(node, web, lo
     assert session.send("DELETE", f"/locks/2{query}").first["state"] == "released"
     assert session.send("DELETE", query).first == {}
     assert set(causes(node, "stream", *names).values()) == {"lost" if lost else "free"}
+    assert Session(web).outcomes(lock(1, "batch", "once", lockspace=SPACE)) == ["retry" if lost else "granted"]
 
 
 def test_the_released_server_is_refused(node, start_web, tmp_path):

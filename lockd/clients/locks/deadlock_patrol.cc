@@ -17,8 +17,7 @@ constexpr base::Duration kRestForEachLook = std::chrono::microseconds(10);
 }  // namespace
 
 void DeadlockPatrol::add(Instant now, const dlm::Wait& wait) {
-  const bool known = std::find(waits_.begin(), waits_.end(), wait) != waits_.end();
-  if (known || waits_.size() >= kWaitsMax) return;
+  if (waits_.size() >= kWaitsMax || !pending_.emplace(wait.lock, wait.request).second) return;
   if (waits_.empty()) next_ = std::max(next_, now.boot + kFirst);
   waits_.push_back(wait);
 }
@@ -31,13 +30,14 @@ std::optional<dlm::Deadlock> DeadlockPatrol::search(Instant now, const dlm::Tabl
   if (waits_.empty() || now.boot < next_) return std::nullopt;
   const dlm::Wait wait = waits_.front();
   waits_.pop_front();
+  pending_.erase({wait.lock, wait.request});
   std::size_t looks = kLooksMax;
   dlm::Deadlock found;
   const dlm::Searched searched = table.search(wait, looks, found);
   next_ = now.boot + std::max(kFirst, static_cast<int>(kLooksMax - looks) * kRestForEachLook);
   if (searched != dlm::Searched::deadlock) return std::nullopt;
   // Until the order has heard of it the ring may open by itself, and another one be there.
-  if (!MUTANT("patrol_searches_once")) waits_.push_back(wait);
+  if (!MUTANT("patrol_searches_once")) add(now, wait);
   return found;
 }
 

@@ -6,6 +6,8 @@
 #include <cstddef>
 #include <deque>
 #include <optional>
+#include <set>
+#include <utility>
 
 #include "base/time.h"
 #include "dlm/table.h"
@@ -33,6 +35,7 @@ class DeadlockPatrol {
 
  private:
   std::deque<dlm::Wait> waits_;
+  std::set<std::pair<dlm::LockName, base::RequestId>> pending_;  // It is an index of waits_.
   base::Duration next_{0};
 };
 

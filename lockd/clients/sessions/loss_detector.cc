@@ -18,6 +18,10 @@ constexpr base::Duration kGuardMargin = std::chrono::milliseconds(50);
 // A client that has at most this many requests in flight can send any other.
 constexpr std::uint64_t kInFlightWithRoom = protocol::kInFlightMax - protocol::kPartsMax;
 
+base::Instant later_readings(base::Instant a, base::Instant b) {
+  return {std::max(a.boot, b.boot), std::max(a.raw, b.raw)};
+}
+
 }  // namespace
 
 // The daemon does not know the deadline that a resuming client had.
@@ -26,9 +30,9 @@ LossDetector::LossDetector(base::Instant now, const protocol::Welcome& welcome,
     : lease_(welcome.lease),
       margin_(margin),
       in_welcome_(welcome.note.echo + welcome.note.remaining),
-      newest_deadline_(in_welcome_.boot),
-      client_clock_(welcome.note.echo.boot),
-      own_clock_(now.boot),
+      newest_deadline_(in_welcome_),
+      client_clock_(welcome.note.echo),
+      own_clock_(now),
       may_hold_(welcome.resumed),
       last_grace_period_(welcome.resumed ? std::optional(now.boot) : std::nullopt) {
   lapse_.on_note(welcome.note);
@@ -40,7 +44,7 @@ void LossDetector::on_note(base::Instant now, const protocol::LeaseNote& note) {
   lapse_.on_note(note);
   if (!may_hold_ && !MUTANT("loss_suspects_idle_client")) lapse_.learn(note.echo + note.remaining);
   if (may_hold_ && is_in_grace_period(now)) last_grace_period_ = now.boot;
-  newest_deadline_ = std::max(newest_deadline_, note.echo.boot + note.remaining);
+  newest_deadline_ = later_readings(newest_deadline_, note.echo + note.remaining);
 }
 
 void LossDetector::on_current_library() {
@@ -57,9 +61,9 @@ void LossDetector::on_old_library(base::RequestId last, bool executed) {
 
 void LossDetector::on_message(base::Instant now, const Message& message) {
   client_clock_ = MUTANT("loss_trusts_late_message")
-                      ? message.stamp.boot
-                      : std::max(client_time(now), message.stamp.boot);
-  own_clock_ = now.boot;
+                      ? message.stamp
+                      : later_readings(client_time(now), message.stamp);
+  own_clock_ = now;
   const bool lapsed = lapse_.on_message(message.stamp, message.acknowledged, !message.request);
   if (message.all_answered && !message.has_locks) {
     may_hold_ = false;
@@ -124,21 +128,27 @@ bool LossDetector::lost_at_close(base::Instant now, const protocol::Close& close
 bool LossDetector::lost_at_exit(base::Instant now) const {
   if (!may_hold_) return false;
   if (doubt_ || !lapse_.known() || (reported_ && !MUTANT("loss_report_ignored"))) return true;
-  const base::Duration time = client_time(now);
-  if (lapse_.known()->boot - time <= lease_ / 16 && !MUTANT("loss_trusts_unread_deadline"))
+  const base::Duration error = lease_ / 16 + base::elapsed_at_most(own_clock_, now) / 4;
+  if (time_until(*lapse_.known(), now) <= error && !MUTANT("loss_trusts_unread_deadline"))
     return true;
-  return newest_deadline_ - time <= lease_ / 4;
+  return time_until(newest_deadline_, now) <= lease_ / 4;
 }
 
 // The end of a connection has no stamp, so its time is estimated from the fastest recent message.
 // The estimate runs slightly slow, so that a drift between the clocks cannot accumulate.
-base::Duration LossDetector::client_time(base::Instant now) const {
-  const base::Duration elapsed = now.boot - own_clock_;
-  return client_clock_ + elapsed - std::min(elapsed, lease_) / 64;
+base::Instant LossDetector::client_time(base::Instant now) const {
+  const auto slowed = [](base::Duration elapsed) { return elapsed - elapsed / 64; };
+  return {client_clock_.boot + slowed(now.boot - own_clock_.boot),
+          client_clock_.raw + slowed(now.raw - own_clock_.raw)};
+}
+
+// A deadline has passed as soon as either clock says so.
+base::Duration LossDetector::time_until(base::Instant deadline, base::Instant now) const {
+  return -base::elapsed_at_most(deadline, client_time(now));
 }
 
 bool LossDetector::is_in_grace_period(base::Instant now) const {
-  return newest_deadline_ - client_time(now) <= lease_ / 2 + kGuardMargin;
+  return time_until(newest_deadline_, now) <= lease_ / 2 + kGuardMargin;
 }
 
 }  // namespace lockd

@@ -63,18 +63,19 @@ class LossDetector {
   };
 
   bool shows_empty_queue(Doubt& doubt, const Message& message) const;
-  base::Duration client_time(base::Instant now) const;
+  base::Instant client_time(base::Instant now) const;
+  base::Duration time_until(base::Instant deadline, base::Instant now) const;
   bool is_in_grace_period(base::Instant now) const;
 
   base::Duration lease_{0};
   base::Duration margin_{0};
   LapseDetector lapse_;
   base::Instant in_welcome_;
-  base::Duration newest_deadline_{0};  // It is on the client's boot clock, and may be unread.
+  base::Instant newest_deadline_;  // It is on the client's clocks, and may be unread.
 
-  // A reading of the client's boot clock, and of the daemon's at about the same moment.
-  base::Duration client_clock_{0};
-  base::Duration own_clock_{0};
+  // A reading of the client's clocks, and of the daemon's at about the same moment.
+  base::Instant client_clock_;
+  base::Instant own_clock_;
 
   bool is_current_ = false;
   bool may_hold_ = true;

@@ -137,11 +137,20 @@ void Slots::order_close(Instant now, SessionSlot& slot) {
   order_close(now, slot, lost ? Close::Cause::lost : Close::Cause::orderly);
 }
 
-// The CLOSE replaces the releases that are not ordered yet [safety rule 102].
+// The CLOSE must not change the meaning of a release that is not ordered yet [safety rule 102]. An
+// old library's release may still be delayed, and a second copy has no effect.
 void Slots::order_close(Instant now, SessionSlot& slot, Close::Cause cause) {
   if (std::ranges::any_of(slot.unanswered, is_release_of_lost_lock) &&
       !MUTANT("loss_dropped_with_delayed_release"))
     cause = Close::Cause::lost;
+  if (cause != Close::Cause::orderly && old_libraries_.detector(slot.id) != nullptr) {
+    for (auto& [request, body] : slot.unanswered) {
+      auto* release = std::get_if<Release>(&body);
+      if (release == nullptr) continue;
+      release->request = {slot.id, slot.generation, request, slot.acknowledged};
+      outbox_.submit(now, body);
+    }
+  }
   slot.phase = Phase::closing;
   slot.unanswered.clear();
   slot.times.asked.clear();

@@ -93,6 +93,16 @@ TEST_CASE("loss: a keep-alive that arrives late does not make the following exit
   CHECK(client.exit_is_lost());
 }
 
+TEST_CASE("loss: either clock can end a long lease, and the client's may be faster than ours") {
+  Conversation client;
+  client.detector.on_current_library();
+  for (int i = 0; i < 2; ++i) client.keep_alive(400ms, 10min);
+  CHECK_FALSE(client.exit_is_lost(5min));
+  CHECK(client.exit_is_lost(9min));
+  CHECK(client.detector.lost_at_exit({client.time + 5min, client.time + 10min}));
+  CHECK(client.detector.lost_at_exit({client.time + 10min, client.time + 5min}));
+}
+
 TEST_CASE("loss: a reported loss counts until the library withdraws it") {
   Conversation client;
   client.detector.on_current_library();

@@ -104,6 +104,16 @@ TEST_CASE("retaining: a close does not free a lost lock whose release is still d
   CHECK(rig.causes() == Causes{FailureCause::lost});
 }
 
+TEST_CASE("retaining: an exit does not retain a lock whose ordinary release is still delayed") {
+  RetainingRig rig;
+  Holder holder = rig.hold(0, "a");
+  rig.resume(holder, 1);
+  REQUIRE_FALSE(
+      holder.client->answer(holder.client->release(holder.lock.request, holder.lock.token)));
+  holder.client->hang_up();
+  CHECK(rig.table().counts().locks == 0);
+}
+
 TEST_CASE("retaining: the release of a lost lock leaves no cache entry") {
   RetainingRig rig(false);
   Client& client = *rig.open(0).client;
