@@ -14,7 +14,7 @@ from library_shell import started_shells
 
 OLD_LIMIT = 65_536
 LOCKS = int(os.environ.get("RINGLOCK_MANY_LOCKS", "66000"))
-LIBRARIES = ("liblock", "libdlm")
+LIBRARIES = (pytest.param("liblock", marks=pytest.mark.long), "libdlm")  # libdlm uses liblock.
 
 
 @pytest.fixture
@@ -46,6 +46,7 @@ def await_locks(cluster, count):
 
 @pytest.mark.parametrize("library", LIBRARIES)
 def test_a_large_session_survives_a_restart_and_closes_beside_other_clients(start_cluster, start_shell, library):
+    # The lease must cover the time in which the restarted daemon loads the table.
     cluster = start_cluster(3, {"timing": {"lease_ms": int(os.environ.get("RINGLOCK_MANY_LOCKS_LEASE_MS", LONG))}})
     holder = start_shell(cluster.socket(3), "many_locks", library)
     take_all(holder)
@@ -74,6 +75,16 @@ def test_a_large_session_survives_a_restart_and_closes_beside_other_clients(star
     assert closed == other("release", kept) == "0"
 
 
+@pytest.mark.long
+def test_a_large_session_resumes_at_another_daemon_within_the_default_lease(cluster, start_shell):
+    holder = start_shell(f"{cluster.socket(3)}:{cluster.socket(2)}", "many_locks")
+    take_all(holder)
+    with measured("stop and resume", holder):
+        cluster.stop(3)
+        assert int(holder("take 1")) == LOCKS + 1
+    assert holder("lost") == "0"
+
+
 @pytest.mark.parametrize("library", LIBRARIES)
 def test_every_lost_lock_is_reported(start_cluster, start_shell, library):
     cluster = start_cluster(1)
@@ -92,6 +103,7 @@ def test_every_lost_lock_is_reported(start_cluster, start_shell, library):
     assert int(holder("take 1")) == LOCKS + 1
 
 
+@pytest.mark.long
 def test_a_resume_repeats_more_notifications_than_a_connection_can_buffer(start_cluster, start_shell):
     count = 12_500
     cluster = start_cluster(3, {"timing": {"lease_max_ms": LONG}})
@@ -105,7 +117,7 @@ def test_a_resume_repeats_more_notifications_than_a_connection_can_buffer(start_
     assert holder("lost") == "0"
 
 
-@pytest.mark.parametrize("node", (1, 3), ids=("old cluster", "old daemon"))
+@pytest.mark.parametrize("node", (1, pytest.param(3, marks=pytest.mark.long)), ids=("old cluster", "old daemon"))
 def test_the_old_limit_applies_until_all_nodes_are_updated(start_cluster, start_shell, node):
     cluster = start_cluster(0, {"timing": {"lease_ms": 20_000}})
     found_with_old_nodes(cluster, [2, 3])
