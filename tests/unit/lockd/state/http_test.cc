@@ -217,7 +217,7 @@ TEST_CASE("a lock keeps its latest event until it is released [safety rule 99]")
 TEST_CASE("HTTP sessions obey the limits on sessions, locks and unacknowledged numbers") {
   StateLimits limits;
   limits.sessions.sessions_per_user_max = 1;
-  limits.locks.locks_per_session = 2;
+  limits.locks.resources = 2;
   limits.purge_step = 1;
   HttpBench bench(limits);
   CHECK(bench.try_open(0).status == Status::full);
