@@ -134,8 +134,11 @@ void Client::ask_for_hold(Duration now, base::RequestId id) {
 
 // Whether it goes on as it is.
 bool Client::keeps(Duration now, Request& request) {
-  // A program asks for a long lease in order to work through an outage.
-  const bool works_on = wire_.granted_lease() > Duration(0) && wire_.in_jeopardy(clock_now(now));
+  // A program asks for a long lease in order to work through an outage. Half of the programs on
+  // shared storage work on too.
+  const bool persists =
+      wire_.granted_lease() > Duration(0) || (traffic_.retention && number_ % 2 == 0);
+  const bool works_on = persists && wire_.in_jeopardy(clock_now(now));
   if (ignores_revocation_ || (works_on && !winding_down_)) return true;
   if (request.role == Role::transaction) return is_of_transaction(request);
   if (request.role == Role::cached && request.mode != dlm::Mode::nl) {

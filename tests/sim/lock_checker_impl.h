@@ -451,6 +451,8 @@ class LockChecker::Impl {
 
   // Retained locks in the order: lock_failures.cc.
   void note_failures(const Applied& applied);
+  void note_unreachable(Session& session);
+  void note_departures(const Activation& activation);
   void retain(const Applied& applied, LockName old_name, LockName new_name);
   void check_need_to_retain(const Applied& applied, LockName name);
   void take_retained(const Applied& applied, LockName name);

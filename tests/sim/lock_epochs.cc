@@ -96,6 +96,7 @@ void LockChecker::Impl::begin_epoch(TrueTime at, Epoch& epoch) {
   }
   frontier_ = {activation.epoch, activation.ring, 0, 0};
   carry_presence_over(activation);
+  note_departures(activation);
   if (!activation.cold) return;
   last_cold_ = activation.epoch;
   begin_empty();

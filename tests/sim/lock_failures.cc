@@ -7,10 +7,7 @@ namespace sim {
 void LockChecker::Impl::note_failures(const Applied& applied) {
   const OrderedRetention& retention = applied.retention;
   for (const auto& [session, daemon] : applied.attached) sessions_[session].unreachable.reset();
-  for (const SessionId id : retention.unreachable) {
-    // The table takes no notes while nothing is marked.
-    if (!marks_.empty()) sessions_[id].unreachable = applied.place;
-  }
+  for (const SessionId id : retention.unreachable) note_unreachable(sessions_[id]);
   for (const auto& [name, resource] : retention.gates) {
     const std::size_t on = resource_of(resource);
     if (contains(resources_[on].waiting, name)) continue;
@@ -28,6 +25,17 @@ void LockChecker::Impl::note_failures(const Applied& applied) {
     lock.flags &=
         ~(base::lock_flag::no_order | base::lock_flag::head_of_queue | base::lock_flag::expedite);
     if (lock.recovery) lock.flags |= base::lock_flag::no_order;
+  }
+}
+
+// The table takes no notes while nothing is marked.
+void LockChecker::Impl::note_unreachable(Session& session) {
+  if (!marks_.empty() && !session.unreachable) session.unreachable = frontier_;
+}
+
+void LockChecker::Impl::note_departures(const Activation& activation) {
+  for (auto& [id, session] : sessions_) {
+    if (contains(activation.departed, session.at.node)) note_unreachable(session);
   }
 }
 

@@ -434,7 +434,6 @@ RunOptions draw_storage(std::uint64_t seed) {
   if (random.chance(3, 4)) o.http = {};
   // A daemon needs its clocks to rule out that a program has lost its locks.
   if (o.clocks == Clocks::astray) o.clocks = Clocks::one_far;
-  o.faulty_time += milliseconds(1000);
   o.traffic.retention = true;
   o.traffic.ranges = random.chance(2, 3);
   o.traffic.modes |= random.chance(1, 3);

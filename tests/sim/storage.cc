@@ -40,18 +40,26 @@ void World::mark_lockspace() {
     lockd::MemberWish retain;
     retain.kind = lockd::MemberWish::Kind::retain;
     retain.lockspace = mark;
-    if (wish(*at, retain) && has_cached_locks) coverage_.add("storage.marked_while_cached");
+    if (!wish(*at, retain) || !has_cached_locks) return;
+    coverage_.add("storage.marked_while_cached");
+    // A node that fails now cannot return its cached locks.
+    const std::size_t node = random_.below(serving());
+    if (node != *at && machines_[node]->running() && random_.chance(2, 3)) crash(node);
     return;
   }
 }
 
-// The purge is aimed at any node, including one that is absent.
+// Most purges are aimed at a node that is absent.
 void World::purge_orphans() {
   if (healed_) return;
   schedule(Happening::purge, options_.storage.purge_every);
   const std::size_t index = any_repairer();
   if (clients_[index]->paused || !clients_[index]->wire().ready()) return;
-  clients_[index]->drop_orphans(now_, node_id(random_.below(serving())));
+  for (std::size_t node = 0; node < serving(); ++node) {
+    const bool is_absent =
+        !accepts_connections(node) || !network_.connected(node, clients_[index]->server);
+    if (is_absent || random_.chance(1, 12)) clients_[index]->drop_orphans(now_, node_id(node));
+  }
   after_client(index);
 }
 
@@ -101,7 +109,11 @@ void World::cut_power(const liblock::operations::ConfirmFencing& victim) {
   }
 }
 
+// A confirmation stays true, so the fencer may repeat it at any time.
 void World::confirm_fencing(std::uint64_t number) {
+  if (traffic_ && random_.chance(3, 4))
+    queue_.push(now_ + random_.between(Duration(0), options_.lease), Happening::fencing_ends, 0,
+                number);
   const std::size_t index = any_repairer();
   if (clients_[index]->paused) return;
   clients_[index]->confirm_fencing(now_, fencings_[number]);
