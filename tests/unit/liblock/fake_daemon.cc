@@ -448,7 +448,10 @@ dlm::Effects FakeDaemon::apply(SessionId session, const Request& request) {
                     convert->patience},
                    effects);
   } else if (const auto* release = std::get_if<Release>(&request)) {
-    table_.release({{session, release->lock}, release->token, release->flags & ~base::lock_flag::lost, release->value},
+    table_.release({{session, release->lock},
+                    release->token,
+                    release->flags & ~base::lock_flag::lost,
+                    release->value},
                    effects);
   } else if (const auto* cancel = std::get_if<Cancel>(&request)) {
     table_.cancel({session, cancel->lock}, dlm::Status::withdrawn, effects);
