@@ -35,6 +35,9 @@ CHECKERS = {
     "http_acknowledged_executed": "http AMO", "http_early_release_forgotten": "http LEAK",
     "http_new_session_reported_gone": "http GONE", "http_once_skips_for_old_lease": "http ONCE",
     "http_secret_ignored": "http OWNER", "http_try_reported_as_waiting": "http RES",
+    "retention_frees_at_expiry": "RETAIN", "retention_ignores_ticket": "RETAIN", "retention_skips_repair": "RETAIN",
+    "retention_skips_wait": "RETAIN", "retention_keeps_unreported_grant": "FREE", "range_ignores_plain_holder": "ME",
+    "range_overtakes_waiter": "FIFO", "range_waits_for_disjoint": "NLW",
 }
 
 # The seeds of `staged` take the plans in tests/sim/staged_plans.cc in turn. These mutants need one plan, and seldom

@@ -8,6 +8,9 @@ void LockChecker::Impl::mark_in_effect(TrueTime at, const base::RetainingLockspa
   if (!marks_.emplace(mark.name, mark).second) return;
   for (const Resource& resource : resources_) {
     if (resource.lockspace != mark.name) continue;
+    if (!resource.rights.empty())
+      report("RETAIN",
+             text(at) + "the mark of " + mark.name + " is in effect, but a lock is still cached");
     for (const LockName name : resource.believers) {
       if (is_certainly_valid(at, name)) uses_.try_emplace(name);
     }
