@@ -19,6 +19,11 @@ void LockChecker::Impl::note_failures(const Applied& applied) {
     const auto found = locks_.find(ordered.effect.lock);
     if (found == locks_.end() || !found->second.asked) continue;
     Lock& lock = found->second;
+    // After a conversion or an adoption, the table cannot tell which grants were reported.
+    auto& unreachable = sessions_[found->first.session].unreachable;
+    const bool adopts = (lock.flags & base::lock_flag::adopt_orphan) != 0 && !lock.granted;
+    if (unreachable && (adopts || asked_conversion(lock, ordered.effect.request)))
+      unreachable = applied.place;
     const auto closed = retention.closed.find(resources_[lock.resource].lockspace);
     if (closed == retention.closed.end() || holds_until_.contains(found->first)) continue;
     lock.closed_by = closed->second;
@@ -67,7 +72,10 @@ void LockChecker::Impl::check_need_to_retain(const Applied& applied, LockName na
   if (!contains(applied.retention.lockspaces, lock.lockspace) && !lock.lockspace.empty())
     wrong("but nobody has marked its lockspace");
   if (lock.recovery || lock.adopts) return;
-  if (session.unreachable && lock.held_from > *session.unreachable)
+  // An unreported persistent lock becomes an ordinary orphan, and can then be retained like any.
+  const bool is_orphan = (lock.ordered_flags & base::lock_flag::persistent) != 0 &&
+                         session.ended_by != OrderedPlace{} && session.ended_by < applied.place;
+  if (!is_orphan && session.unreachable && lock.held_from > *session.unreachable)
     wrong("but its program cannot have heard of it");
   if (!lock.released_in_time || session.revoked || session.forced || session.closed) return;
   // An old library marks the value block of a lost lock, so such a release looks like a loss.

@@ -45,8 +45,6 @@ void LockChecker::Impl::convert(const Applied& applied, const OrderedEffect& ord
     if (front != name && !jumps) wrong("FIFO", "ahead of the conversion of " + text(front));
     resource.converting.erase(place);
   }
-  // After a conversion the table cannot tell which earlier grants were reported.
-  if (auto& unreachable = sessions_[name.session].unreachable) unreachable = applied.place;
   const Mode from = lock.granted_mode;
   erase(resource.holders[number(from)], name);
   enter(applied, effect);
