@@ -38,7 +38,8 @@ void LockChecker::Impl::begin_use(TrueTime at, LockName name) {
   for (const auto& [other, use] : uses_) {
     if (other == name || (other != adopted && !excludes(locks_.at(other), lock))) continue;
     // A recovery request exists in order to pass the locks that a cold start has forgotten.
-    if (lock.recovery && base::value(locks_.at(other).token) < base::value(lock.closed_by))
+    if ((lock.recovery || lock.adopts) &&
+        base::value(locks_.at(other).token) < base::value(lock.closed_by))
       continue;
     if (objection_of(at, other, other == adopted) != nullptr) obstacles.push_back(other);
   }
@@ -112,6 +113,9 @@ void LockChecker::Impl::follow_uses(const Applied& applied) {
     const bool is_left = session.ended && locks_.at(name).held;
     if (!statement) {
       use.purged |= use.orphan && is_left && is_present(session.at.node, boot_of(session.at));
+      // A purge ends a session a second time only if that session is waiting for its node.
+      if (std::ranges::count(applied.ended, name.session, &OrderedEnd::session) > 0)
+        use.purged = false;
     } else if (use.retained_as.session == statement->failure) {
       (statement->repaired ? use.repaired : use.harmless) = true;
     } else if (is_left && holders_of_failures_[statement->failure] == name.session) {
