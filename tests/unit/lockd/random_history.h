@@ -606,6 +606,7 @@ class History {
   void on(std::uint32_t, const HttpApplied&) {}
   void on(std::uint32_t, const HttpRenewed&) {}
   void on(std::uint32_t, const HttpChanged&) {}
+  void on(std::uint32_t, const FailureChanged&) {}
   void on(std::uint32_t, const Unsearched&) {}
 
   // ---- Judgement
