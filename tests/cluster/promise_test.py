@@ -277,7 +277,8 @@ def acquire_batch(program, first):
 
 
 def test_a_lent_lock_counts_against_the_limit_of_a_session():
-    with PromiseCluster(**LONG) as cluster:
+    """Sessions have that limit only while a node runs an older release."""
+    with PromiseCluster(**LONG, versions={2: h.released(h.RELEASES[-1])}) as cluster:
         program = cluster.program(1)
         cluster.warm_up(program, "hot")
         for first in range(0, SESSION_LOCKS_MAX, BATCH):
