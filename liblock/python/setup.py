@@ -39,5 +39,7 @@ class BuildWithLibrary(build_py):  # type: ignore
                             "-Wl,--gc-sections,-Bsymbolic,-z,defs", "-Xlinker", f"--version-script={exports}"], check=True)
 
 
-# The wheel depends on the platform, but not on the version of Python.
-setup(cmdclass={"build_py": BuildWithLibrary}, options={"bdist_wheel": {"plat_name": sysconfig.get_platform()}})
+# The wheel depends on the platform, but not on the version of Python. The licence is set here, because old and new versions
+# of setuptools disagree about its form in pyproject.toml.
+setup(cmdclass={"build_py": BuildWithLibrary}, options={"bdist_wheel": {"plat_name": sysconfig.get_platform()}},
+      license="BSD-3-Clause")

@@ -1,5 +1,6 @@
 """The wheel is all that a program needs. With RINGLOCK_COMPILE_WHEEL=1 its library is compiled too, which takes minutes."""
 
+import email
 import os
 import pathlib
 import re
@@ -36,6 +37,10 @@ def test_a_wheel_from_a_git_url_works_in_a_fresh_environment(ringlock_daemon, tm
 
     library = pathlib.Path(call(venv / "bin" / "python", "-c", PROGRAM).strip())
     assert library.is_relative_to(venv) and library.with_name("py.typed").exists()
+    information, = library.parents[1].glob("ringlock-*.dist-info")
+    metadata = email.message_from_string((information / "METADATA").read_text())
+    assert [path.read_text() for path in information.rglob("LICENSE")] == [(checkout / "LICENSE").read_text()]
+    assert metadata["License"] == "BSD-3-Clause" and "import ringlock" in metadata.get_payload()
     needed = re.findall(r"NEEDED\s+(\S+)", call("objdump", "-p", library))
     print(wheel.name, "needs", needed)
     assert needed and all(re.match(r"libc\.|libm\.|libpthread\.|ld-linux", name) for name in needed)
