@@ -3,14 +3,19 @@
 from __future__ import annotations
 
 import ctypes
+import functools
 import os
 import time
 import typing
+import weakref
 
 from . import library
 from .errors import LockError
 from .library import liblock
 from .tickets import Steps, Ticket
+
+# A WeakSet would run Python code during garbage collection, and could swallow an exception from a signal handler.
+_sessions: dict[int, weakref.ref[Session]] = {}
 
 
 class Session:
@@ -25,6 +30,9 @@ class Session:
         self._connection = Ticket()
         self.client: int = parent.client if parent else self._connection.number
         self.closed = False
+        self.last_path: bytes | None = None
+        if not parent:
+            _sessions[self.client] = weakref.ref(self, functools.partial(_sessions.pop, self.client))
 
     def __reduce__(self) -> tuple[object, ...]:
         # An older package can load a session without a lease, and refuses one with a lease.
@@ -35,7 +43,10 @@ class Session:
         return int(liblock.lock_ticket_lease_ms(self._connection.number))
 
     def socket_path(self) -> bytes | None:
-        return self.socket if self.socket is not None else os.environb.get(b"LOCKD_SOCKET") or None
+        """Chooses the path for a new connection."""
+        path = self.socket if self.socket is not None else os.environb.get(b"LOCKD_SOCKET") or None
+        (self._parent or self).last_path = path
+        return path
 
     def check_open(self) -> None:
         """An operation that does not build on a connection calls this after it has started, because close() may have run."""
@@ -67,6 +78,13 @@ class Session:
     def close(self) -> None:
         self.closed = True
         self.disconnect()
+
+
+def disconnect_all(socket: str) -> None:
+    """Disconnects the sessions that last used this socket."""
+    for reference in _sessions.copy().values():
+        if (session := reference()) and session.last_path == os.fsencode(socket):
+            session.disconnect()
 
 
 class Connectable:

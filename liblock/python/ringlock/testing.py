@@ -9,6 +9,7 @@ import select
 import shutil
 import signal
 import subprocess
+import sys
 import tempfile
 import time
 import typing
@@ -17,8 +18,23 @@ import pytest
 
 from .client import Client, default_client
 from .errors import LostError
+from .session import disconnect_all
 
 _TIMEOUT = 60
+
+# This program stops the daemon, even a paused one, if the tests exit without cleaning up. It watches its parent, because
+# forked workers would keep a pipe open, and PR_SET_PDEATHSIG already fires when the starting thread ends.
+_GUARD = f"""
+import os, sys, time
+tests, daemon = map(int, sys.argv[1:])
+while os.getppid() == tests:
+    time.sleep(0.1)
+os.kill(daemon, {signal.SIGTERM:d})
+os.kill(daemon, {signal.SIGCONT:d})
+"""
+
+# The path of the socket for each run of pytest.
+_links: dict[pytest.Config, str] = {}
 
 
 class Daemon:
@@ -33,6 +49,10 @@ class Daemon:
             log = stack.enter_context(tempfile.TemporaryFile("w+"))
             process = stack.enter_context(subprocess.Popen([program, "--dev"], stdout=subprocess.PIPE, stderr=log, text=True))
             stack.callback(process.terminate)
+            guard = stack.enter_context(subprocess.Popen(
+                [sys.executable, "-I", "-S", "-c", _GUARD, str(os.getpid()), str(process.pid)], stdin=subprocess.DEVNULL,
+                stdout=log, stderr=log, start_new_session=True))
+            stack.callback(guard.kill)
             line = process.stdout.readline() if process.stdout and select.select([process.stdout], [], [], _TIMEOUT)[0] else ""
             if not line.startswith("LOCKD_SOCKET="):
                 log.seek(0)
@@ -69,13 +89,28 @@ class Daemon:
         self._cleanup.close()
 
 
-def _daemon(monkeypatch: pytest.MonkeyPatch) -> typing.Iterator[Daemon]:
+def _link_to(socket: str, config: pytest.Config) -> str:
+    """Gives the daemons of all tests the same path, because a fork server or a worker keeps its first LOCKD_SOCKET."""
+    if config not in _links:
+        # The daemon has chosen a directory whose path is short enough for a socket.
+        folder = tempfile.mkdtemp(prefix="lockd-", dir=os.path.dirname(os.path.dirname(socket)))
+        _links[config] = os.path.join(folder, "lockd.sock")
+        config.add_cleanup(lambda: shutil.rmtree(os.path.dirname(_links.pop(config)), ignore_errors=True))
+    with contextlib.suppress(FileNotFoundError):
+        os.unlink(_links[config])
+    os.symlink(socket, _links[config])
+    return _links[config]
+
+
+def _daemon(monkeypatch: pytest.MonkeyPatch, pytestconfig: pytest.Config) -> typing.Iterator[Daemon]:
     """Starts a daemon for one test, and points LOCKD_SOCKET and the functions of the package at it."""
     with contextlib.closing(Daemon()) as daemon:
+        daemon.socket = _link_to(daemon.socket, pytestconfig)
         monkeypatch.setenv("LOCKD_SOCKET", daemon.socket)
         default_client._session.disconnect()
         yield daemon
         default_client._session.disconnect()
+        disconnect_all(daemon.socket)
 
 
 ringlock_daemon = pytest.fixture(name="ringlock_daemon")(_daemon)
