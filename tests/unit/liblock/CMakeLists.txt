@@ -24,6 +24,8 @@ ringlock_test(liblock_machine_test MUTABLE
     machine_test.cc promise_test.cc requests_test.cc
   LINKS liblock_core)
 
+ringlock_test(liblock_group_test MUTABLE SOURCES group_member_test.cc LINKS liblock_group)
+
 # Of the library itself.
 ringlock_test(liblock_test
   SOURCES

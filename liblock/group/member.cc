@@ -1,0 +1,317 @@
+#include "liblock/group/member.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/mutant.h"
+#include "liblock/group/synchroniser.h"
+
+namespace liblock::group {
+namespace {
+
+constexpr base::Duration kReconnectMin = std::chrono::milliseconds(50);
+constexpr base::Duration kReconnectMax = std::chrono::seconds(1);
+
+bool is_member(const View& view, const MemberId& member) {
+  return std::ranges::binary_search(view.members, member, {}, &Peer::id);
+}
+
+}  // namespace
+
+class Member::Impl {
+ public:
+  explicit Impl(const MemberConfig& from) : config(from) {}
+
+  void on(base::Duration now, ViewPtr view);
+  void on(base::Duration now, Message message);
+  void on(base::Duration now, Receipt receipt);
+  void advance(base::Duration now);
+  void end_stream();
+  void finish(Error why);
+  void fail(Error why);
+  void drop_obsolete_tasks();
+  bool holds_messages() const { return !is_leaving && !synchroniser.is_settled(); }
+  bool needs_stream() const { return !synchroniser.is_settled() || donor.is_saving(); }
+  std::size_t unread_bytes() const;
+
+  const MemberConfig config;
+  Outbox outbox;
+  EventQueue events;
+  Donor donor{config, outbox, events};
+  Replica replica{config, outbox, events};
+  Synchroniser synchroniser{config, outbox, events, donor, replica};
+
+  std::optional<MemberId> self;  // This is set while the member is in the group.
+  bool has_entered = false;
+  bool is_leaving = false;
+  bool has_asked_to_exit = false;
+  std::optional<Error> end;
+  std::uint64_t malformed = 0;
+
+  std::optional<base::Duration> connect_at = base::Duration::zero();
+  base::Duration backoff = kReconnectMin;
+  std::optional<base::Duration> tick_at;
+
+  // The program last made progress at `active_at`, and has had a state to load since `load_due_at`.
+  base::Duration active_at{};
+  std::optional<base::Duration> load_due_at;
+  std::optional<base::Duration> ranking_since;
+};
+
+void Member::Impl::on(base::Duration now, ViewPtr view) {
+  if (!is_member(*view, view->self)) return finish(Error::left);
+  self = view->self;
+  has_entered = true;
+  backoff = kReconnectMin;
+  if (!is_leaving) synchroniser.on_view(now, std::move(view));
+}
+
+void Member::Impl::on(base::Duration now, Message message) {
+  if (!message.control && message.sender == self) {
+    if (const auto sent = outbox.confirm()) message.number = sent->number;
+  }
+  if (is_leaving || !self) return;
+  if (!message.control) return synchroniser.on_message(std::move(message));
+  if (!synchroniser.on_control(now, std::move(message))) ++malformed;
+}
+
+void Member::Impl::on(base::Duration, Receipt receipt) {
+  const auto sent = outbox.confirm();
+  if (!sent || receipt.delivered || is_leaving) return;
+  events.push(Undeliverable{sent->number, sent->to});
+}
+
+// This follows every input.
+void Member::Impl::advance(base::Duration now) {
+  if (!end && !is_leaving) {
+    if (!synchroniser.failure()) synchroniser.advance(now);
+    if (const auto failure = synchroniser.failure()) {
+      finish(*failure);
+    } else if (unread_bytes() > config.unread_bytes_max) {
+      donor.abort_all(Abort::Why::too_slow);
+      // A member with a current state can wait for its program, unless a choice holds everything.
+      const bool can_wait =
+          replica.copy() == Copy::current && synchroniser.bytes() <= config.unread_bytes_max;
+      if (self && !can_wait) finish(Error::too_slow);
+    }
+  }
+  drop_obsolete_tasks();
+  load_due_at = replica.awaits_program() ? std::optional(load_due_at.value_or(now)) : std::nullopt;
+  const bool has_timeouts =
+      (self && holds_messages()) || donor.is_busy() || load_due_at || ranking_since;
+  tick_at = has_timeouts ? std::optional(tick_at.value_or(now + config.tick())) : std::nullopt;
+}
+
+void Member::Impl::end_stream() {
+  self.reset();
+  synchroniser.reset();
+  std::vector<std::uint64_t> numbers = outbox.abandon();
+  if (numbers.empty() || MUTANT("member_unknown_outcome_unreported")) return;
+  events.push(UnknownOutcome{std::move(numbers)});
+}
+
+void Member::Impl::finish(Error why) {
+  end_stream();
+  end = why;
+}
+
+// The program itself has failed, so its state cannot be trusted.
+void Member::Impl::fail(Error why) {
+  replica.invalidate();
+  finish(why);
+}
+
+void Member::Impl::drop_obsolete_tasks() {
+  const auto is_obsolete = [this](const Event& event) {
+    if (const auto* save = std::get_if<Save>(&event)) return !donor.has(save->task);
+    if (const auto* load = std::get_if<Load>(&event)) return !replica.has(load->task);
+    if (const auto* rank = std::get_if<Rank>(&event)) return !synchroniser.awaits_rank(rank->task);
+    return false;
+  };
+  while (!events.empty() && is_obsolete(events.front())) events.pop();
+}
+
+// The state that is still arriving has a limit of its own.
+std::size_t Member::Impl::unread_bytes() const {
+  const std::size_t window = replica.fetching() == nullptr ? 0 : replica.fetching()->bytes();
+  return events.bytes() + synchroniser.bytes() + replica.bytes() - window;
+}
+
+Member::Member(const MemberConfig& config) : impl_(std::make_unique<Impl>(config)) {}
+
+Member::~Member() = default;
+
+// ---- The daemon ----
+
+// A program that has fallen behind catches up before it rejoins.
+bool Member::poll_connect(base::Duration now) {
+  if (impl_->end || !impl_->connect_at || now < *impl_->connect_at) return false;
+  const bool is_behind = impl_->unread_bytes() >= impl_->config.unread_bytes;
+  impl_->connect_at = is_behind ? std::optional(now + kReconnectMax) : std::nullopt;
+  return !is_behind;
+}
+
+MemberRole Member::role() const {
+  if (!impl_->config.has_state) return MemberRole::stateless;
+  return impl_->replica.copy() >= Copy::outdated ? MemberRole::rejoiner : MemberRole::joiner;
+}
+
+bool Member::wants_stream() const {
+  const std::size_t unread = impl_->unread_bytes();
+  return unread < impl_->config.unread_bytes ||
+         (impl_->needs_stream() && unread <= impl_->config.unread_bytes_max);
+}
+
+void Member::handle(base::Duration now, StreamEvent event) {
+  if (impl_->end) return;
+  std::visit([&](auto& one) { impl_->on(now, std::move(one)); }, event);
+  impl_->advance(now);
+}
+
+void Member::handle_disconnected(base::Duration now, bool may_retry) {
+  Impl& impl = *impl_;
+  if (impl.end) return;
+  if (!may_retry || !impl.config.rejoins || !impl.has_entered || impl.is_leaving) {
+    impl.finish(Error::disconnected);
+  } else if (impl.self) {
+    impl.events.push(Disconnected{});
+    impl.end_stream();
+  }
+  impl.connect_at = now + std::exchange(impl.backoff, std::min(2 * impl.backoff, kReconnectMax));
+  impl.advance(now);
+}
+
+const Outgoing* Member::next_outgoing() const {
+  return impl_->self ? impl_->outbox.next(impl_->holds_messages()) : nullptr;
+}
+
+void Member::pop_outgoing() {
+  impl_->outbox.pop(impl_->holds_messages());
+}
+
+bool Member::poll_exit() {
+  return impl_->is_leaving && impl_->self && impl_->outbox.empty() &&
+         !std::exchange(impl_->has_asked_to_exit, true);
+}
+
+std::optional<base::Duration> Member::next_timeout() const {
+  const Impl& impl = *impl_;
+  if (impl.end) return std::nullopt;
+  if (impl.connect_at && impl.tick_at) return std::min(*impl.connect_at, *impl.tick_at);
+  return impl.connect_at ? impl.connect_at : impl.tick_at;
+}
+
+void Member::handle_timeout(base::Duration now) {
+  Impl& impl = *impl_;
+  if (impl.end || !impl.tick_at || now < *impl.tick_at) return;
+  impl.tick_at.reset();
+  const base::Duration overdue = now - impl.config.timeout;
+  if (impl.load_due_at && std::max(*impl.load_due_at, impl.active_at) <= overdue) {
+    impl.fail(Error::load_timed_out);
+  } else if (impl.ranking_since && *impl.ranking_since <= overdue) {
+    impl.fail(Error::rank_timed_out);
+  } else {
+    impl.donor.tick(now, impl.active_at);
+    impl.synchroniser.tick(now);
+  }
+  impl.advance(now);
+}
+
+std::optional<Error> Member::end() const {
+  return impl_->end;
+}
+
+// ---- The program ----
+
+bool Member::has_event() const {
+  return !impl_->events.empty() && !impl_->replica.is_loading() && !impl_->is_leaving;
+}
+
+std::optional<Event> Member::poll_event(base::Duration now) {
+  if (!has_event()) return std::nullopt;
+  Event event = impl_->events.pop();
+  impl_->active_at = now;
+  if (const auto* save = std::get_if<Save>(&event)) impl_->donor.begin(now, save->task);
+  if (const auto* load = std::get_if<Load>(&event)) impl_->replica.begin_load(load->task);
+  if (std::holds_alternative<Rank>(event)) impl_->ranking_since = now;
+  impl_->advance(now);
+  return event;
+}
+
+base::Result<std::uint64_t, Error> Member::send(base::Bytes payload, bool safe,
+                                                std::optional<MemberId> to) {
+  if (impl_->end || impl_->is_leaving) return base::error(impl_->end.value_or(Error::left));
+  if (payload.size() > kMessageBytesMax) return base::error(Error::too_long);
+  const ViewPtr& view = impl_->synchroniser.view();
+  if (to && view && !is_member(*view, *to)) return base::error(Error::no_such_member);
+  if (!is_writable()) return base::error(Error::try_again);
+  Outgoing message{safe, false, {}, {payload.begin(), payload.end()}};
+  if (to) message.to.push_back(*to);
+  return impl_->outbox.add(std::move(message));
+}
+
+bool Member::is_writable() const {
+  return impl_->outbox.has_room();
+}
+
+void Member::leave() {
+  Impl& impl = *impl_;
+  if (std::exchange(impl.is_leaving, true)) return;
+  impl.synchroniser.reset();
+  impl.replica.invalidate();
+  impl.load_due_at = impl.ranking_since = std::nullopt;
+  bool has_unknown = false;
+  for (const Event& event : impl.events.take()) {
+    if (std::holds_alternative<UnknownOutcome>(event)) has_unknown = true;
+  }
+  if (impl.end || impl.self) return;
+  if (impl.outbox.empty() && !has_unknown) {
+    impl.finish(Error::left);
+  } else if (impl.has_entered) {
+    impl.finish(Error::disconnected);
+  }
+}
+
+base::Result<std::size_t, Error> Member::write_state(base::Duration now, TaskId task,
+                                                     base::Bytes bytes) {
+  const auto written = impl_->donor.write(now, task, bytes);
+  if (written) impl_->active_at = now;
+  return written;
+}
+
+base::Result<std::size_t, Error> Member::read_state(base::Duration now, TaskId task,
+                                                    std::span<std::byte> buffer) {
+  const auto read = impl_->replica.read(now, task, buffer);
+  if (read && *read > 0) impl_->active_at = now;
+  impl_->advance(now);
+  return read;
+}
+
+void Member::finish_save(base::Duration now, TaskId task, bool ok) {
+  impl_->donor.finish(now, task, ok);
+  impl_->advance(now);
+}
+
+void Member::finish_load(base::Duration now, TaskId task, bool ok) {
+  const bool counts = impl_->replica.finish_load(now, task);
+  if (counts && !ok && !MUTANT("state_failed_load_ignored")) impl_->fail(Error::load_failed);
+  impl_->active_at = now;
+  impl_->advance(now);
+}
+
+void Member::set_rank(base::Duration now, TaskId task, std::uint64_t rank) {
+  impl_->ranking_since.reset();
+  impl_->synchroniser.set_rank(task, rank);
+  impl_->advance(now);
+}
+
+std::size_t Member::buffered_bytes() const {
+  return impl_->events.bytes() + impl_->synchroniser.bytes() + impl_->replica.bytes() +
+         impl_->donor.bytes() + impl_->outbox.bytes();
+}
+
+std::uint64_t Member::malformed() const {
+  return impl_->malformed;
+}
+
+}  // namespace liblock::group

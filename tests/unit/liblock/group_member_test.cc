@@ -1,0 +1,323 @@
+// The rules of state transfer, merging and rejoining in docs/groups.md.
+#include <doctest/doctest.h>
+
+#include "base/random.h"
+#include "liblock/group/control.h"
+#include "tests/unit/liblock/group_member_fixture.h"
+
+namespace liblock::group::test {
+namespace {
+
+// Two members share a state of many windows.
+struct Pair : IdealGroup {
+  explicit Pair(const MemberConfig& config = small_config())
+      : a(add(nullptr, config)), b(add(&a, config)) {
+    for (int i = 0; i < 300; ++i) text += std::to_string(i);
+    a.send(text);
+    run();
+    REQUIRE(b.state == text);
+    a.events.clear();
+    b.events.clear();
+  }
+
+  // Only `b` keeps the quorum, and `a` writes more.
+  void diverge() {
+    form_ring({&a}, false);
+    form_ring({&b}, true);
+    a.send("a");
+    a.send("a");
+    b.send("b");
+    run();
+  }
+
+  Program& a;
+  Program& b;
+  std::string text;
+};
+
+struct RankedPair : Pair {
+  static MemberConfig config() {
+    MemberConfig ranked = small_config();
+    ranked.has_rank = true;
+    return ranked;
+  }
+  RankedPair() : Pair(config()) {}
+};
+
+TEST_CASE_FIXTURE(Pair,
+                  "a joiner gets the state as of its view and then exactly the later messages") {
+  Program& joiner = add(&a);
+  for (Program* one : {&a, &b, &joiner}) {
+    one->member.handle({}, Message{{}, false, false, false, false, {std::byte{'x'}}});
+  }
+  b.send("y");
+  run();
+  CHECK(joiner.state == text + "xy");
+  CHECK(a.state == text + "xy");
+  CHECK(joiner.all<Message>().size() == 2);
+  CHECK(joiner.all<ViewPtr>().at(0)->id == joiner.view->id);
+  CHECK(b.all<Load>().empty());
+  CHECK(b.all<Save>().empty());
+}
+
+TEST_CASE_FIXTURE(Pair, "a dead donor is replaced without losing the joiner's direct messages") {
+  a.hangs_at = 200;
+  Program& joiner = add(&a);
+  b.send("x");
+  b.send("hello", joiner.peer.id);
+  run();
+  REQUIRE(joiner.loading);
+  disconnect(a);
+  run();
+  CHECK(joiner.state == text + "x");
+  CHECK(joiner.all<Load>().size() == 2);
+  CHECK(joiner.all<ViewPtr>().at(0)->id == b.all<ViewPtr>().back()->id);
+  CHECK(base::text_of(joiner.all<Message>().at(0).payload) == "hello");
+}
+
+TEST_CASE_FIXTURE(Pair, "a save that fails or hangs is reported and another donor steps in") {
+  SUBCASE("it fails") {
+    a.fails = true;
+  }
+  SUBCASE("it hangs") {
+    a.hangs_at = 200;
+  }
+  Program& joiner = add(&a);
+  run(2 * kTimeout);
+  CHECK(joiner.state == text);
+  a.hangs_at = SIZE_MAX;
+  run();
+  CHECK(a.all<SaveFailed>().at(0).why == (a.fails ? Error::save_failed : Error::save_timed_out));
+  CHECK(!a.member.end());
+}
+
+TEST_CASE_FIXTURE(Pair, "a donor whose process is stopped is replaced") {
+  a.hangs_at = 200;
+  Program& joiner = add(&a);
+  run();
+  a.is_stopped = true;
+  run(2 * kTimeout);
+  CHECK(joiner.state == text);
+}
+
+TEST_CASE_FIXTURE(
+    Pair, "a joiner that cannot get the state ends without a view and the others continue") {
+  Program& joiner = add(&a);
+  Error expected{};
+  SUBCASE("no save works") {
+    a.fails = b.fails = true;
+    expected = Error::save_failed;
+  }
+  SUBCASE("its load fails") {
+    joiner.fails = true;
+    expected = Error::load_failed;
+  }
+  SUBCASE("its load hangs") {
+    joiner.hangs_at = 100;
+    expected = Error::load_timed_out;
+  }
+  SUBCASE("the others are stopped") {
+    a.is_stopped = b.is_stopped = true;
+    expected = Error::no_answer;
+  }
+  SUBCASE("it cannot keep up") {
+    joiner.hangs_at = 100;
+    b.send(std::string(kUnreadBytesMax, 'x'));
+    text += std::string(kUnreadBytesMax, 'x');
+    expected = Error::too_slow;
+  }
+  run(2 * kTimeout);
+  joiner.hangs_at = SIZE_MAX;
+  a.is_stopped = b.is_stopped = false;
+  a.send("y");
+  run();
+  CHECK(joiner.member.end() == expected);
+  CHECK(joiner.all<ViewPtr>().empty());
+  CHECK(a.state == text + "y");
+  CHECK(b.state == text + "y");
+}
+
+TEST_CASE_FIXTURE(Pair,
+                  "a donor stays within one window of its joiner and gives up on a stopped one") {
+  Program& joiner = add(&a);
+  joiner.hangs_at = 100;
+  run();
+  REQUIRE(a.saving);
+  CHECK(a.saved <= 100 + kWindowBytes);
+  joiner.is_stopped = true;
+  run(2 * kTimeout);
+  CHECK(!a.saving);
+  CHECK(a.all<SaveFailed>().empty());
+}
+
+TEST_CASE_FIXTURE(
+    Pair, "after a merge the state with the latest quorum continues and the loser is warned") {
+  diverge();
+  a.events.clear();
+  form_ring({&a, &b}, true);
+  run();
+  CHECK(a.state == text + "b");
+  CHECK(b.state == text + "b");
+  CHECK(std::holds_alternative<Superseded>(a.events.at(0)));
+  CHECK(b.all<Superseded>().empty());
+}
+
+TEST_CASE_FIXTURE(RankedPair, "the program's rank overrides the quorum") {
+  diverge();
+  a.rank = 2;
+  b.rank = 1;
+  form_ring({&a, &b}, true);
+  run();
+  CHECK(a.state == text + "aa");
+  CHECK(b.state == text + "aa");
+}
+
+TEST_CASE_FIXTURE(RankedPair, "a rank function that hangs ends only its own member") {
+  diverge();
+  b.rank = 1;
+  form_ring({&a, &b}, true);
+  b.send("x");
+  run(2 * kTimeout);
+  CHECK(a.member.end() == Error::rank_timed_out);
+  CHECK(b.state == text + "bx");
+}
+
+TEST_CASE_FIXTURE(Pair,
+                  "only the side with the latest quorum continues early without a silent side") {
+  diverge();
+  SUBCASE("the minority is silent") {
+    a.is_stopped = true;
+  }
+  SUBCASE("the majority is silent") {
+    b.is_stopped = true;
+  }
+  form_ring({&a, &b}, true);
+  b.send("x");
+  run(kTimeout / 2);
+  if (a.is_stopped) CHECK(b.state == text + "bx");
+  a.is_stopped = b.is_stopped = false;
+  run();
+  CHECK(a.state == text + "bx");
+}
+
+TEST_CASE_FIXTURE(Pair, "a merge that breaks up before the choice gives the old state no quorum") {
+  diverge();
+  form_ring({&a, &b}, true);
+  a.member.handle({}, Message{{}, true, false, false, false, {}});
+  form_ring({&a}, false);
+  form_ring({&b}, false);
+  run();
+  CHECK(a.all<Message>().back().transitional);
+  form_ring({&a, &b}, true);
+  run();
+  CHECK(a.state == text + "b");
+}
+
+TEST_CASE_FIXTURE(Pair, "a loser falls back on its old state only if it has not begun to load") {
+  diverge();
+  SUBCASE("it has not begun") {
+    b.hangs_at = 16;
+  }
+  SUBCASE("it has begun") {
+    b.hangs_at = 200;
+  }
+  form_ring({&a, &b}, true);
+  run();
+  disconnect(b);
+  a.events.clear();
+  run(2 * kTimeout);
+  if (b.hangs_at < kWindowBytes) {
+    CHECK(a.state == text + "aa");
+    CHECK(a.all<ViewPtr>().size() == 1);
+  } else {
+    CHECK(a.member.end() == Error::no_state);
+    CHECK(a.all<ViewPtr>().empty());
+  }
+}
+
+TEST_CASE_FIXTURE(Pair, "a joiner that is cut off from all donors waits for the merge") {
+  a.hangs_at = 200;
+  Program& joiner = add(&a);
+  run();
+  form_ring({&a, &b}, true);
+  form_ring({&joiner}, false);
+  a.hangs_at = SIZE_MAX;
+  run(3 * kTimeout);
+  CHECK(joiner.all<ViewPtr>().empty());
+  form_ring({&a, &b, &joiner}, true);
+  run();
+  CHECK(joiner.state == text);
+}
+
+TEST_CASE_FIXTURE(Pair,
+                  "a member that rejoins gets the state and learns which outcomes are unknown") {
+  const std::uint64_t in_flight = a.send("lost");
+  a.member.pop_outgoing();
+  const std::uint64_t queued = a.send("lost");
+  disconnect(a);
+  const std::uint64_t later = a.send("y");
+  b.send("x");
+  run();
+  enter(a, &b);
+  run();
+  CHECK(a.all<Disconnected>().size() == 1);
+  CHECK(a.all<UnknownOutcome>().at(0).numbers == std::vector{in_flight, queued});
+  CHECK(a.all<Message>().at(0).number == later);
+  CHECK(a.state == text + "xy");
+}
+
+TEST_CASE_FIXTURE(Pair, "after a cold start the newest copy wins even if it arrives last") {
+  disconnect(a);
+  b.send("x");
+  run();
+  disconnect(b);
+  Program& empty = add(nullptr);
+  for (Program* one : {&a, &b}) {
+    run();
+    enter(*one, &empty);
+  }
+  run();
+  for (const Program* one : {&a, &b, &empty}) CHECK(one->state == text + "x");
+}
+
+TEST_CASE_FIXTURE(Pair, "a message to a member that has left is an error for its sender") {
+  const std::uint64_t number = a.send("x", b.peer.id);
+  disconnect(b);
+  run();
+  CHECK(a.all<Undeliverable>().at(0).number == number);
+  CHECK(a.member.send({}, false, b.peer.id).error() == Error::no_such_member);
+}
+
+TEST_CASE_FIXTURE(Pair, "a member leaves only after its messages") {
+  a.send("x");
+  a.member.leave();
+  CHECK(!a.member.poll_exit());
+  run();
+  CHECK(a.member.poll_exit());
+  CHECK(b.state == text + "x");
+  CHECK(a.events.empty());
+}
+
+TEST_CASE_FIXTURE(Pair, "damaged control messages are counted and leave a current state alone") {
+  base::Random random(1);
+  const ViewId id = a.view->id;
+  for (int i = 0; i < 500; ++i) {
+    for (const Control& control :
+         std::vector<Control>{Offer{id, Copy::current, 9, {}}, Decide{id}, Credit{id},
+                              Chunk{id, 0, true, {}}, Abort{id}}) {
+      base::Buffer bytes = encode_control(control);
+      bytes[random.below(bytes.size())] = static_cast<std::byte>(random.below(256));
+      if (random.chance(1, 2)) bytes.resize(random.below(bytes.size()));
+      for (Program* one : {&a, &b})
+        one->member.handle({}, Message{b.peer.id, false, false, false, true, bytes});
+    }
+  }
+  a.send("x");
+  run();
+  CHECK(a.member.malformed() > 0);
+  CHECK(a.state == text + "x");
+  CHECK(b.state == text + "x");
+}
+
+}  // namespace
+}  // namespace liblock::group::test
