@@ -78,6 +78,8 @@ void LockChecker::Impl::check_need_to_retain(const Applied& applied, LockName na
   if (!is_orphan && session.unreachable && lock.held_from > *session.unreachable)
     wrong("but its program cannot have heard of it");
   if (!lock.released_in_time || session.revoked || session.forced || session.closed) return;
+  // A release can be lost together with its session. The rule NFE judges whether that may happen.
+  if (session.ended && applied.at > session.deadline) return;
   // An old library marks the value block of a lost lock, so such a release looks like a loss.
   if (!lock.current_library && (lock.release->flags & base::lock_flag::invalidate_value) != 0)
     return;
