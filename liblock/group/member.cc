@@ -48,6 +48,9 @@ class Member::Impl {
   std::optional<Error> end;
   std::uint64_t malformed = 0;
 
+  // This message may never have been ordered, and the program does not know that yet.
+  std::optional<std::uint64_t> unreported_loss;
+
   std::optional<base::Duration> connect_at = base::Duration::zero();
   base::Duration backoff = kReconnectMin;
   std::optional<base::Duration> tick_at;
@@ -59,7 +62,8 @@ class Member::Impl {
 };
 
 void Member::Impl::on(base::Duration now, ViewPtr view) {
-  if (!is_member(*view, view->self)) return finish(Error::left);
+  if (!is_member(*view, view->self))
+    return finish(unreported_loss ? Error::disconnected : Error::left);
   self = view->self;
   has_entered = true;
   backoff = kReconnectMin;
@@ -107,6 +111,7 @@ void Member::Impl::end_stream() {
   synchroniser.reset();
   std::vector<std::uint64_t> numbers = outbox.abandon();
   if (numbers.empty() || MUTANT("member_unknown_outcome_unreported")) return;
+  unreported_loss = numbers.back();
   events.push(UnknownOutcome{std::move(numbers)});
 }
 
@@ -234,6 +239,10 @@ std::optional<Event> Member::poll_event(base::Duration now) {
   if (const auto* save = std::get_if<Save>(&event)) impl_->donor.begin(now, save->task);
   if (const auto* load = std::get_if<Load>(&event)) impl_->replica.begin_load(load->task);
   if (std::holds_alternative<Rank>(event)) impl_->ranking_since = now;
+  const auto* unknown = std::get_if<UnknownOutcome>(&event);
+  if (unknown != nullptr && unknown->numbers.back() == impl_->unreported_loss) {
+    impl_->unreported_loss.reset();
+  }
   impl_->advance(now);
   return event;
 }
@@ -260,12 +269,9 @@ void Member::leave() {
   impl.synchroniser.reset();
   impl.replica.invalidate();
   impl.load_due_at = impl.ranking_since = std::nullopt;
-  bool has_unknown = false;
-  for (const Event& event : impl.events.take()) {
-    if (std::holds_alternative<UnknownOutcome>(event)) has_unknown = true;
-  }
+  impl.events.take();
   if (impl.end || impl.self) return;
-  if (impl.outbox.empty() && !has_unknown) {
+  if (impl.outbox.empty() && !impl.unreported_loss) {
     impl.finish(Error::left);
   } else if (impl.has_entered) {
     impl.finish(Error::disconnected);

@@ -161,8 +161,13 @@ void Synchroniser::offer(base::Duration now, const Choice& choice) {
       events_.push(Rank{*turn_->rank_task, side, history.quorate_epoch, history.messages});
     }
   }
+  if (choice.has_own_side_offered()) {
+    if (has_waited_enough(now, choice) && !std::exchange(turn_->has_asked_to_decide, true)) {
+      outbox_.add_control(Decide{choice.view().id});
+    }
+    return;
+  }
   if (turn_->has_offered || turn_->rank_task || now < turn_->offer_at) return;
-  if (choice.has_own_side_offered()) return;
   outbox_.add_control(Offer{choice.view().id, copy, turn_->rank.value_or(0), history});
   turn_->has_offered = true;
 }
@@ -177,12 +182,16 @@ base::Duration Synchroniser::offer_delay(const Choice& choice) const {
   return position < kPromptOffers ? base::Duration() : config_.tick();
 }
 
-// A state that had a quorum in the preceding epoch of the lock table wins by the default rule.
-base::Duration Synchroniser::wait_for_offers(const Choice& choice) const {
+// Only a current state may continue without the silent members. One that had a quorum in the
+// preceding epoch of the lock table would win by the default rule, so it need not wait as long.
+bool Synchroniser::has_waited_enough(base::Duration now, const Choice& choice) const {
+  if (replica_.copy() != Copy::current) return false;
   const History& history = replica_.history();
   const bool is_primary = choice.view().quorate && !history.is_idle && history.quorate_epoch != 0 &&
                           (history.quorate_epoch >> 32) + 1 >= choice.view().epoch >> 32;
-  return is_primary && !config_.has_rank ? config_.short_timeout() : config_.timeout;
+  if (is_primary && held_.bytes() > config_.unread_bytes_max / 2) return true;
+  return now - turn_->since >=
+         (is_primary && !config_.has_rank ? config_.short_timeout() : config_.timeout);
 }
 
 void Synchroniser::set_rank(TaskId task, std::uint64_t rank) {
@@ -235,15 +244,9 @@ void Synchroniser::tick(base::Duration now) {
   if (stateless_since_ && choices_.empty() && now - *stateless_since_ >= config_.timeout) {
     failure_ = Error::no_state;
   }
-  if (!turn_) return;
-  const Choice& choice = choices_.front();
-  const base::Duration waited = now - turn_->since;
-  if (replica_.copy() != Copy::current) {
-    // Only a current state may continue without the silent members, so its holders get more time.
-    if (waited >= config_.timeout * 3 / 2) failure_ = Error::no_answer;
-  } else if (choice.has_own_side_offered() && waited >= wait_for_offers(choice) &&
-             !std::exchange(turn_->has_asked_to_decide, true)) {
-    outbox_.add_control(Decide{choice.view().id});
+  // The holders of a current state need some time after their own time-out to end the choice.
+  if (turn_ && replica_.copy() != Copy::current && now - turn_->since >= config_.timeout * 3 / 2) {
+    failure_ = Error::no_answer;
   }
 }
 

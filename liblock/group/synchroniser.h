@@ -58,7 +58,7 @@ class Synchroniser {
   bool is_fetching(const ViewId& view, const MemberId& donor) const;
   void offer(base::Duration now, const Choice& choice);
   base::Duration offer_delay(const Choice& choice) const;
-  base::Duration wait_for_offers(const Choice& choice) const;
+  bool has_waited_enough(base::Duration now, const Choice& choice) const;
   void follow(base::Duration now, const Choice& choice);
   void retry();
   void retry_or_fail(Error why);

@@ -288,6 +288,30 @@ TEST_CASE_FIXTURE(Pair, "a message to a member that has left is an error for its
   CHECK(a.member.send({}, false, b.peer.id).error() == Error::no_such_member);
 }
 
+TEST_CASE_FIXTURE(Pair, "a flood during the wait for a silent minority does not end the majority") {
+  diverge();
+  a.is_stopped = true;
+  form_ring({&a, &b}, true);
+  for (int i = 0; i < 5; ++i) {
+    run(50ms);
+    b.member.handle({}, Message{{}, false, false, false, false, base::Buffer(kUnreadBytesMax / 4)});
+  }
+  run(kTimeout / 2);
+  CHECK(!b.member.end());
+  CHECK(b.all<Message>().size() == 6);
+}
+
+TEST_CASE_FIXTURE(Pair, "leaving fails if the program has not yet heard of a lost message") {
+  a.send("lost");
+  disconnect(a);
+  enter(a, &b);
+  a.member.leave();
+  View last = *a.view;
+  last.members.pop_back();
+  a.member.handle({}, std::make_shared<const View>(last));
+  CHECK(a.member.end() == Error::disconnected);
+}
+
 TEST_CASE_FIXTURE(Pair, "a member leaves only after its messages") {
   a.send("x");
   a.member.leave();
