@@ -1,6 +1,22 @@
 # The codec, shared with lockd.
 ringlock_library(liblock_protocol SOURCES protocol/codec.cc protocol/messages.cc LINKS base)
 
+# State transfer and rejoining for the members of groups. This is pure, and independent of the client protocol.
+ringlock_library(liblock_group MUTABLE
+  SOURCES
+    group/choice.cc
+    group/control.cc
+    group/donor.cc
+    group/download.cc
+    group/event_queue.cc
+    group/events.cc
+    group/history.cc
+    group/member.cc
+    group/outbox.cc
+    group/replica.cc
+    group/synchroniser.cc
+  LINKS base)
+
 # The machines of a client, for locks and for groups: pure, linked by the library and by the simulator. One file a line, sorted.
 ringlock_library(liblock_core MUTABLE
   SOURCES
@@ -20,7 +36,8 @@ ringlock_library(liblock_core MUTABLE
     client/succession.cc
     client/unconfirmed_locks.cc
     evs/evs_machine.cc
-  LINKS liblock_protocol base)
+    evs/member_connection.cc
+  LINKS liblock_group liblock_protocol base)
 
 # The C library, shared (`liblock`) and static (`liblock_static`), with all that it stands on inside.
 add_library(liblock_objects OBJECT
@@ -51,6 +68,11 @@ add_library(liblock_objects OBJECT
   api/watch.cc
   evs/evs.cc
   evs/evs_instance.cc
+  evs/group.cc
+  evs/group_dispatcher.cc
+  evs/member_driver.cc
+  evs/member_errors.cc
+  evs/member_socket.cc
   fence/fence.cc
   fence/fence_file.cc
   fence/fence_record.cc
@@ -61,6 +83,8 @@ add_library(liblock_tickets OBJECT
   ticket/connection.cc
   ticket/group.cc
   ticket/leader_watch.cc
+  ticket/member_items.cc
+  ticket/membership.cc
   ticket/operation.cc
   ticket/registry.cc
   ticket/showing.cc
@@ -75,7 +99,7 @@ set_target_properties(liblock PROPERTIES
 
 # The archive holds everything, so that -llock is enough.
 add_library(liblock_static STATIC $<TARGET_OBJECTS:liblock_objects> $<TARGET_OBJECTS:liblock_tickets>
-  $<TARGET_OBJECTS:liblock_core> $<TARGET_OBJECTS:liblock_protocol> $<TARGET_OBJECTS:base>)
+  $<TARGET_OBJECTS:liblock_core> $<TARGET_OBJECTS:liblock_group> $<TARGET_OBJECTS:liblock_protocol> $<TARGET_OBJECTS:base>)
 
 foreach(library liblock_objects liblock_tickets liblock liblock_static)
   target_include_directories(${library} PUBLIC include)

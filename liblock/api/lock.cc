@@ -127,7 +127,7 @@ const char* lock_strerror(int error) {
       return "a request, conversion or barrier arrival is already in progress: wait for its "
              "outcome";
     case LOCK_ERROR_NOT_FOUND:
-      return "there is no such lockspace, barrier, orphan, failure or deadlock";
+      return "there is no such lockspace, barrier, group member, orphan, failure or deadlock";
     case LOCK_ERROR_EXISTS:
       return "this node has already joined the lockspace";
     case LOCK_ERROR_BROKEN:
@@ -135,6 +135,8 @@ const char* lock_strerror(int error) {
              "or was deleted";
     case LOCK_ERROR_DIFFERENT:
       return "the barrier already exists with different settings";
+    case LOCK_ERROR_TRANSFER:
+      return "the group's state could not be transferred";
     default:
       return "unknown error";
   }

@@ -1,5 +1,7 @@
 #include "liblock/evs/evs_instance.h"
 
+#include <sys/epoll.h>
+#include <sys/timerfd.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -29,6 +31,7 @@ int error_of_denial(protocol::EvsDenial denial) {
   switch (denial) {
     case protocol::EvsDenial::there_already:
     case protocol::EvsDenial::leaving:
+    case protocol::EvsDenial::pid_in_use:
       return LOCK_ERROR_IN_USE;
     case protocol::EvsDenial::not_there:
       return LOCK_ERROR_NOT_JOINED;
@@ -38,6 +41,25 @@ int error_of_denial(protocol::EvsDenial denial) {
       break;
   }
   return LOCK_ERROR_VERSION;
+}
+
+const char* advice_of_denial(protocol::EvsDenial denial) {
+  switch (denial) {
+    case protocol::EvsDenial::there_already:
+      return "this instance is already in the group; open another instance for a second member";
+    case protocol::EvsDenial::leaving:
+      return "this instance is still leaving the group; wait for its final view";
+    case protocol::EvsDenial::pid_in_use:
+      return "another member on this node has the same process id, which needs cluster format 12 "
+             "and is never possible with libcpg; upgrade all nodes, or use another process";
+    case protocol::EvsDenial::not_there:
+      return "this instance is not in the group; enter it first";
+    case protocol::EvsDenial::too_many:
+      return "the group, this node or this user has reached its limit of members; close some";
+    case protocol::EvsDenial::too_old:
+      break;
+  }
+  return "a daemon in the cluster is too old for membership views; upgrade all nodes";
 }
 
 }  // namespace
@@ -78,8 +100,8 @@ bool EvsInstance::wait(Lock& lock, std::optional<base::Duration> until, Done don
     transmit();
     read_all();
   };
-  const auto never = [] { return std::optional<base::Duration>(); };
-  return polling_.wait(lock, link_, until, turn, never, done);
+  const auto due = [this] { return machine_.next_timeout(); };
+  return polling_.wait(lock, link_, until, turn, due, done);
 }
 
 void EvsInstance::read_all() {
@@ -95,9 +117,32 @@ void EvsInstance::read_all() {
     }
     if (!bytes || bytes->size() < Link::kReadBytes) break;
   }
+  check_daemon(true);
   if (machine_.end()) link_.disconnect();
   link_.notify(machine_.has_event() || machine_.end().has_value());
   polling_.wake_all(link_);
+}
+
+bool EvsInstance::create_timer() {
+  Descriptor timer(timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC | TFD_NONBLOCK));
+  epoll_event readable{};
+  readable.events = EPOLLIN;
+  if (!timer || epoll_ctl(poll_fd(), EPOLL_CTL_ADD, timer.get(), &readable) != 0) return false;
+  timer_ = std::move(timer);
+  return true;
+}
+
+void EvsInstance::check_daemon(bool is_reading) {
+  if (!machine_.next_timeout()) return;
+  machine_.handle_timeout(base::read_clock(CLOCK_BOOTTIME), is_reading);
+  const std::optional<base::Duration> next = machine_.next_timeout();
+  if (!next || std::exchange(timer_at_, next) == next) return;
+  transmit();
+  // Setting the timer also clears its last expiry.
+  itimerspec setting{};
+  setting.it_value.tv_sec = static_cast<time_t>(*next / std::chrono::seconds(1));
+  setting.it_value.tv_nsec = static_cast<long>((*next % std::chrono::seconds(1)).count());
+  timerfd_settime(timer_.get(), TFD_TIMER_ABSTIME, &setting, nullptr);
 }
 
 void EvsInstance::transmit() {
@@ -173,7 +218,7 @@ int EvsInstance::dispatch(unsigned max) {
   if (dispatching_) return 0;
   if (link_.connected()) {
     transmit();
-    if (machine_.wants_bytes()) read_all();
+    machine_.wants_bytes() ? read_all() : check_daemon(false);
   }
   struct Dispatching {
     Dispatching(EvsInstance& of, Lock& lock) : instance(of), held(lock) {
@@ -223,6 +268,20 @@ void EvsInstance::call(const protocol::EvsView& view) {
   as_told.left_len = left.size();
   as_told.joined = joined.data();
   as_told.joined_len = joined.size();
+  std::vector<std::uint64_t> numbers;
+  numbers.reserve(members.size() + left.size() + joined.size());
+  for (const auto* list : {&view.members, &view.left, &view.joined}) {
+    for (const protocol::EvsProcess& process : *list) numbers.push_back(process.number);
+  }
+  as_told.member_numbers = numbers.data();
+  as_told.left_numbers = as_told.member_numbers + members.size();
+  as_told.joined_numbers = as_told.left_numbers + left.size();
+  for (std::size_t i = 0; i < left.size(); ++i) {
+    if (view.left[i].is_self) as_told.self = &left[i];
+  }
+  for (std::size_t i = 0; i < members.size(); ++i) {
+    if (view.members[i].is_self) as_told.self = &members[i];
+  }
   options_.view(handle_, &as_told, options_.arg);
 }
 
@@ -235,6 +294,9 @@ void EvsInstance::call(Lock& lock, EvsEvent&& event) {
     if (options_.configuration != nullptr) options_.configuration(handle_, &view, options_.arg);
   } else if (const auto* kept = std::get_if<KeptDelivery>(&event)) {
     const protocol::EvsDeliveryView* const delivery = &kept->view();
+    // The daemon may also hold a message over from a ring that never settled.
+    const bool is_transitional =
+        told_.from.kind == protocol::EvsKind::transitional || delivery->ring != told_.from.ring;
     lock.unlock();
     static_assert(sizeof(lock_evs_group) == sizeof(base::GroupKey));
     lock_evs_delivery view{};
@@ -247,6 +309,7 @@ void EvsInstance::call(Lock& lock, EvsEvent&& event) {
     view.groups_len = delivery->groups.size();
     view.message = delivery->payload.data();
     view.message_len = delivery->payload.size();
+    view.transitional = is_transitional;
     if (options_.deliver != nullptr) options_.deliver(handle_, &view, options_.arg);
   } else if (const auto* view = std::get_if<protocol::EvsView>(&event)) {
     lock.unlock();
@@ -267,11 +330,15 @@ void EvsInstance::call(Lock& lock, EvsEvent&& event) {
 }
 
 int EvsInstance::ask(Lock& lock, const base::Result<std::uint32_t, EvsError>& query) {
+  denial_advice_ = "";
   if (!query) return error_of(query.error());
   const base::Duration until = read_clocks().boot + options_.answer_timeout;
   const bool done =
       wait(lock, until, [&] { return machine_.answered(*query) || machine_.end().has_value(); });
-  if (const auto denial = machine_.denial(*query)) return error_of_denial(*denial);
+  if (const auto denial = machine_.denial(*query)) {
+    denial_advice_ = advice_of_denial(*denial);
+    return error_of_denial(*denial);
+  }
   if (machine_.answered(*query)) return 0;
   return done ? error_of_end() : LOCK_ERROR_DAEMON_GONE;
 }
@@ -288,8 +355,16 @@ int EvsInstance::leave(std::span<const base::GroupKey> groups) {
 
 int EvsInstance::enter(const base::GroupKey& group, std::string name) {
   Lock lock(mutex_);
-  return ask(lock,
-             machine_.enter({0, group, static_cast<std::uint32_t>(getpid()), std::move(name), ""}));
+  if (!timer_ && !create_timer()) return LOCK_ERROR_SYSTEM;
+  const auto pid = static_cast<std::uint32_t>(getpid());
+  const int error = ask(lock, machine_.enter_as_instance({0, group, pid, std::move(name), ""}));
+  // An entry without a reply may still take effect.
+  if (!timer_at_ && (error == 0 || error == LOCK_ERROR_DAEMON_GONE)) {
+    machine_.watch_daemon(read_clocks().boot, options_.answer_timeout);
+    check_daemon(false);
+    polling_.wake(link_);
+  }
+  return error;
 }
 
 int EvsInstance::exit(const base::GroupKey& group) {
@@ -346,7 +421,11 @@ lock_evs_configuration EvsInstance::configuration() {
 
 std::string EvsInstance::advice() {
   Lock lock(mutex_);
-  return machine_.end() ? machine_.end()->advice : std::string();
+  const std::optional<EvsEnd>& end = machine_.end();
+  if (!end) return denial_advice_;
+  if (end->why != EvsEnd::Why::disconnected || !end->advice.empty()) return end->advice;
+  return "the connection was closed because lockd has stopped or, behind an agent, because the "
+         "agent has stopped or left its node; connect again";
 }
 
 }  // namespace liblock

@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "base/time.h"
+#include "liblock/api/descriptor.h"
 #include "liblock/api/link.h"
 #include "liblock/api/owner.h"
 #include "liblock/api/polling.h"
@@ -81,6 +82,8 @@ class EvsInstance {
   template <typename Done>
   bool wait(Lock& lock, std::optional<base::Duration> until, Done done);
   void read_all();
+  bool create_timer();
+  void check_daemon(bool is_reading);
   void transmit();
   int ask(Lock& lock, const base::Result<std::uint32_t, EvsError>& query);
   template <typename Give>
@@ -99,7 +102,12 @@ class EvsInstance {
   bool dispatching_ = false;  // A thread runs callbacks.
   Link link_;
   EvsMachine machine_;
-  Told told_;  // The last configuration that was told, or the first one.
+  Told told_;                       // The last configuration that was told, or the first one.
+  const char* denial_advice_ = "";  // This explains the last request, if it was denied.
+
+  // Once the instance has entered a group, this makes poll_fd() readable for check_daemon().
+  Descriptor timer_;
+  std::optional<base::Duration> timer_at_;
 };
 
 }  // namespace liblock

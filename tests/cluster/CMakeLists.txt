@@ -21,6 +21,10 @@ ringlock_pytest(fence_examples fence_examples_test.py ENVIRONMENT ${toolchain})
 ringlock_program(evs_api SOURCES evs_api.cc LINKS liblock)
 ringlock_program(evs_compat SOURCES evs_compat.c LINKS libevs)
 
+ringlock_program(evs_members SOURCES evs_members.cc LINKS liblock Threads::Threads)
+ringlock_pytest(evs_members evs_members_test.py)
+set_tests_properties(evs_members PROPERTIES FIXTURES_REQUIRED released)
+
 # What tools/demo recovery shows; the test of it builds it as a stranger would.
 find_package(Threads REQUIRED)
 file(GLOB journal_recovery CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/examples/journal_recovery/*.cc)
@@ -70,7 +74,7 @@ ringlock_pytest(leases leases_test.py -k "not full_length")
 ringlock_pytest(revoke revoke_test.py)
 ringlock_program(library_shell SOURCES library_shell.cc LINKS liblock Threads::Threads)
 ringlock_program(many_locks SOURCES many_locks.cc LINKS liblock libdlm)
-foreach(name fencer fencer_core library_ranges library_recovery many_locks)
+foreach(name fencer fencer_core group_demo group_faults group_members library_ranges library_recovery many_locks)
   ringlock_pytest(${name} ${name}_test.py -m "not long")
 endforeach()
 ringlock_pytest(retention retention_test.py -m "not long")
@@ -84,7 +88,7 @@ ringlock_pytest(consumers examples_test.py -k test_consumers ENVIRONMENT ${toolc
 add_test(NAME released_programs COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/released/programs ${PROJECT_BINARY_DIR}/released)
 set_tests_properties(released_programs PROPERTIES FIXTURES_SETUP released SKIP_RETURN_CODE 77 PROCESSORS 2 TIMEOUT 7200)
 set_tests_properties(released released_update promise absences lockspaces leases revoke retention failures web
-  library_ranges many_locks
+  group_faults group_members library_ranges many_locks
   PROPERTIES FIXTURES_REQUIRED released)
 
 # These tests run alone. Their daemons have short time-outs, and a lock that is lost without a fault is an error.

@@ -181,6 +181,14 @@ PAGES = {
         "lock_evs_enter lock_evs_exit": "enter a group with membership views",
         "lock_evs_multicast lock_evs_multicast_joined lock_evs_flush": "send messages to groups of processes",
     },
+    "group": {
+        "lock_group_enter lock_group_leave lock_group_close lock_group_self lock_group_buffered_bytes lock_group_advice":
+            "be a member of a group",
+        "lock_group_dispatch lock_group_fd lock_group_send": "send and receive as a member",
+        "lock_group_write lock_group_keep_writer lock_group_finish_writer lock_group_read": "save and load a group's state",
+        "lock_group_member_id_compare lock_group_view_id_compare lock_group_member_id_text lock_group_view_id_text":
+            "compare and print the ids of members and views",
+    },
     "fence": {
         "lock_fence_enter lock_fence_leave lock_fence_create lock_fence_open lock_fence_close lock_fence_seen lock_fence_advice "
         "lock_fence_enter_range lock_fence_seen_range": "reject stale fencing tokens",
@@ -206,8 +214,11 @@ PAGES = {
         "lock_ticket_revocation":
             "take locks from a language binding",
         "lock_ticket_arrive lock_ticket_show lock_ticket_confirm_busy lock_ticket_find_leader lock_ticket_watch_leader "
-        "lock_ticket_enter_group lock_ticket_send":
+        "lock_ticket_enter_group lock_ticket_send lock_ticket_quorate lock_ticket_has_unsent":
             "use barriers, queries and groups from a language binding",
+        "lock_ticket_enter_member lock_ticket_member_self lock_ticket_member_send lock_ticket_await_change "
+        "lock_ticket_read_state lock_ticket_write_state lock_ticket_finish_task":
+            "be a member of a group from a language binding",
         "lock_ticket_open_channel lock_ticket_subscribe lock_ticket_next": "wait for tickets in an event loop",
     },
 }
@@ -218,12 +229,13 @@ TITLES = {
     "lockspace": "lockspaces and their members",
     "barrier": "barriers for programs on several machines",
     "evs": "totally ordered group messaging",
+    "group": "group members with state transfer",
     "query": "queries about locks and the cluster",
     "ticket": "cluster locks for language bindings",
 }
 # Headers for C++.
 CXX = {"lock": "lock", "request": "lock", "range": "lock", "recovery": "recovery", "barrier": "barrier", "evs": "evs",
-       "fence": "fence"}
+       "group": "group", "fence": "fence"}
 NAME = re.compile(r"\b(?:lock|LOCK)_\w+")
 
 

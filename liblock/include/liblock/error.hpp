@@ -46,6 +46,7 @@ enum class errc {
   exists = LOCK_ERROR_EXISTS,
   broken = LOCK_ERROR_BROKEN,
   different = LOCK_ERROR_DIFFERENT,
+  transfer = LOCK_ERROR_TRANSFER,
 };
 
 inline const std::error_category& category() noexcept {

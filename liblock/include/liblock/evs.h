@@ -48,23 +48,29 @@ int main(void) {
  * To learn about the other members, enter the group instead of joining it. Processes that have
  * entered receive views, which list each member's node, process id and name. A view is delivered
  * whenever a process enters, leaves or exits, and whenever the nodes change. All members see the
- * same views at the same positions in the stream.
+ * same views at the same positions in the stream. liblock/group.h adds member ids, direct messages,
+ * state transfer and rejoining.
  *
  * An instance is one connection to the daemon. It ends when the daemon stops, when the program
  * dispatches too slowly, or with lock_evs_close(). lock_evs_dispatch() first delivers the remaining
  * events, and then returns the reason on every call. The library does not reconnect, because the
  * stream would have a gap. Open a new instance, which starts with its own configuration.
  *
+ * Once an instance has entered a group, it also ends if its daemon or agent hangs. The library
+ * checks this while the program dispatches, so the descriptor becomes readable about once a second.
+ * A hang is reported after answer_timeout_ms and at most three further seconds.
+ *
  * The daemon enforces these limits. Users share them, so one user may be refused while there is
  * still room for others.
  *  - A message has up to 1,048,576 bytes.
  *  - A message can be sent to 256 groups, and an instance can join 256.
- *  - A node can have 64 processes in one group, and 1,024 in all groups.
+ *  - A group can have 4,096 members. A node can have 1,024 in one group and 4,096 in all groups,
+ *    or 64 and 1,024 below cluster format 12.
  *  - About 2 MiB of sent messages can wait for the ring. Beyond that, sending returns TRY_AGAIN,
  *    and the `writable` callback runs later.
  *  - An instance can have 32 MiB of unread messages, or 4 MiB once senders have stopped waiting for
  *    it. Beyond that, the stream ends with TOO_SLOW.
- *  - A daemon serves 256 instances, of which one user can have 48. Root can have 1,024.
+ *  - A daemon serves 1,024 instances, of which a user other than root can have 600.
  *
  * When half a MiB is waiting for a reader, all nodes hold back messages to its groups, and later
  * messages from the same senders, until it has caught up. Below cluster format 6, they hold back
@@ -144,6 +150,10 @@ typedef struct lock_evs_delivery {
   size_t groups_len;
   const void* message;
   size_t message_len;
+
+  /* Nonzero if the message is delivered in a transitional configuration. The nodes that have left
+   * may never receive it, even if it is SAFE. */
+  int transitional;
 } lock_evs_delivery;
 
 /* A ring change is reported as two configurations. The first is transitional, and contains the
@@ -200,6 +210,15 @@ typedef struct lock_evs_view {
   size_t left_len;
   const lock_evs_process* joined; /* These are also listed in `members`. */
   size_t joined_len;
+
+  /* The receiver's own entry in `members`, or in `left` if this is its final view. */
+  const lock_evs_process* self;
+
+  /* Several members on a node can have the same process id. These arrays have a number for each
+   * entry of the lists above, which is unique within its node and group. */
+  const uint64_t* member_numbers;
+  const uint64_t* left_numbers;
+  const uint64_t* joined_numbers;
 } lock_evs_view;
 typedef void lock_evs_view_fn(lock_evs* evs, const lock_evs_view* view, void* arg);
 
@@ -269,7 +288,7 @@ LOCK_API int lock_evs_fd(lock_evs* evs);
  * and in the calling thread. It never blocks, and returns the number of events, which can be 0.
  * Once the instance has ended and all earlier events have been dispatched, it returns an error:
  *  - DAEMON_GONE: the daemon is not responding or has closed the connection.
- *  - NO_DAEMON: the daemon is shutting down.
+ *  - NO_DAEMON: the daemon is shutting down, or the agent has left its node.
  *  - TOO_SLOW: the program did not dispatch fast enough.
  *  - LIMIT: a limit was reached.
  *  - PROTOCOL: the daemon sent an invalid reply.
@@ -301,7 +320,9 @@ LOCK_API int lock_evs_leave(lock_evs* evs, const lock_evs_group* groups, size_t 
  * call are ordered after that view.
  *
  * The errors are those of lock_evs_dispatch(), and:
- *  - IN_USE: this process is already in the group, or has only just left it.
+ *  - IN_USE: this instance is already in the group, or has only just left it. Another member on the
+ *    node with the same process id is an obstacle only below cluster format 12, or if it uses
+ *    libcpg.
  *  - LIMIT: a limit was reached.
  *  - VERSION: a daemon in the cluster is too old.
  *  - INVALID: an argument is out of range.
@@ -366,10 +387,10 @@ LOCK_API int lock_evs_self(lock_evs* evs, lock_evs_processor* self);
  */
 LOCK_API int lock_evs_current(lock_evs* evs, lock_evs_configuration* configuration);
 
-/* Copies the daemon's explanation of why the instance ended (LIMIT, PERMISSION, VERSION, NO_DAEMON
- * or TOO_SLOW) into `text`, NUL-terminated and truncated to `size`. Returns its length without the
- * NUL. If `evs` is NULL, it explains the last failure of lock_evs_open() in this thread. The call
- * never blocks. */
+/* Explains why the instance has ended, or else why the daemon has denied its last request. The text
+ * is NUL-terminated and truncated to `size`, and the call returns its length without the NUL. If
+ * `evs` is NULL, it explains the last failure of lock_evs_open() in this thread. The call never
+ * blocks. */
 LOCK_API size_t lock_evs_advice(lock_evs* evs, char* text, size_t size);
 
 #ifdef __cplusplus

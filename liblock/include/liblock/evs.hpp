@@ -24,13 +24,27 @@
 #include <exception>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <span>
+#include <stdexcept>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
 namespace ringlock {
+
+// An error of group communication. what() says what happened and what to do.
+class group_error : public std::system_error {
+ public:
+  group_error(int error, const std::string& advice)
+      : std::system_error(code_of(error)), advice_(advice) {}
+
+  const char* what() const noexcept override { return advice_.what(); }
+
+ private:
+  std::runtime_error advice_;  // Unlike a string, this can be copied without an exception.
+};
 
 enum class guarantee {
   unordered = LOCK_EVS_UNORDERED,
@@ -96,6 +110,7 @@ struct view {
   std::vector<process> members;
   std::vector<process> left;
   std::vector<process> joined;
+  std::optional<std::size_t> self;  // The receiver's index in `members`, unless it has left.
 
   view() = default;
   explicit view(const lock_evs_view& from)
@@ -104,7 +119,11 @@ struct view {
         cause(static_cast<enum cause>(from.cause)),
         members(processes(from.members, from.members_len)),
         left(processes(from.left, from.left_len)),
-        joined(processes(from.joined, from.joined_len)) {}
+        joined(processes(from.joined, from.joined_len)) {
+    for (std::size_t i = 0; i < from.members_len; ++i) {
+      if (from.members + i == from.self) self = i;
+    }
+  }
 
  private:
   static std::vector<process> processes(const lock_evs_process* from, std::size_t count) {
@@ -145,26 +164,27 @@ class evs {
     given.view = &on_view;
     given.quorum = wanted.quorum ? &on_quorum : nullptr;
     lock_evs* opened = nullptr;
-    check(lock_evs_open(&given, &opened), "lock_evs_open");
+    check_call(lock_evs_open(&given, &opened), "lock_evs_open");
     handle_.reset(opened);
   }
 
   void join(const group& one) { join(std::span(&one, 1)); }
   void join(std::span<const group> groups) {
     const auto keys = keys_of(groups);
-    check(lock_evs_join(get(), keys.data(), keys.size()), "lock_evs_join");
+    check_call(lock_evs_join(get(), keys.data(), keys.size()), "lock_evs_join");
   }
   void leave(const group& one) { leave(std::span(&one, 1)); }
   void leave(std::span<const group> groups) {
     const auto keys = keys_of(groups);
-    check(lock_evs_leave(get(), keys.data(), keys.size()), "lock_evs_leave");
+    check_call(lock_evs_leave(get(), keys.data(), keys.size()), "lock_evs_leave");
   }
 
   // An empty `name` selects the name of the program.
   void enter(const group& one, const std::string& name = {}) {
-    check(lock_evs_enter(get(), &one, name.empty() ? nullptr : name.c_str()), "lock_evs_enter");
+    check_call(lock_evs_enter(get(), &one, name.empty() ? nullptr : name.c_str()),
+               "lock_evs_enter");
   }
-  void exit(const group& one) { check(lock_evs_exit(get(), &one), "lock_evs_exit"); }
+  void exit(const group& one) { check_call(lock_evs_exit(get(), &one), "lock_evs_exit"); }
 
   // Returns false if the send buffer is full. Try again when `writable` is called.
   [[nodiscard]] bool try_multicast(std::span<const group> to, std::string_view message,
@@ -195,7 +215,7 @@ class evs {
   unsigned dispatch(unsigned max = 0) {
     const int count = lock_evs_dispatch(get(), max);
     if (const auto thrown = std::exchange(state_->thrown, nullptr)) std::rethrow_exception(thrown);
-    check(count, "lock_evs_dispatch");
+    check_call(count, "lock_evs_dispatch");
     return static_cast<unsigned>(count);
   }
 
@@ -210,7 +230,7 @@ class evs {
   bool flush(std::chrono::milliseconds time = std::chrono::milliseconds(-1)) {
     const int error = lock_evs_flush(get(), static_cast<int>(time.count()));
     if (error == LOCK_ERROR_TIMEOUT) return false;
-    check(error, "lock_evs_flush");
+    check_call(error, "lock_evs_flush");
     return true;
   }
 
@@ -280,9 +300,20 @@ class evs {
     return {groups.begin(), groups.end()};
   }
 
-  static bool sent(int error) {
+  // The general messages of these codes do not name the cause, so the advice replaces them.
+  void check_call(int error, const char* what) const {
+    if (error == LOCK_ERROR_NO_DAEMON || error == LOCK_ERROR_DAEMON_GONE ||
+        error == LOCK_ERROR_IN_USE) {
+      char advice[512];
+      if (lock_evs_advice(get(), advice, sizeof advice) > 0)
+        throw group_error(error, std::string(what) + ": " + advice);
+    }
+    check(error, what);
+  }
+
+  bool sent(int error) const {
     if (error == LOCK_ERROR_TRY_AGAIN) return false;
-    check(error, "lock_evs_multicast");
+    check_call(error, "lock_evs_multicast");
     return true;
   }
 

@@ -128,7 +128,8 @@ enum lock_error {
   LOCK_ERROR_NOT_FOUND = -25,   /* The lockspace, barrier, failure or other object is unknown. */
   LOCK_ERROR_EXISTS = -26,      /* This node has already joined the lockspace. */
   LOCK_ERROR_BROKEN = -27,      /* The barrier was broken. Its outcome gives the reason. */
-  LOCK_ERROR_DIFFERENT = -28    /* The barrier already exists with different settings. */
+  LOCK_ERROR_DIFFERENT = -28,   /* The barrier already exists with different settings. */
+  LOCK_ERROR_TRANSFER = -29     /* A state transfer has failed (liblock/group.h). */
 };
 
 /* Returns a static message for an error code, or for 0. It never returns NULL or blocks. */
