@@ -21,6 +21,9 @@ if(LIBLOCK_FOUND)
   add_executable(follow_count shared_value/follow_count.cc)
   target_link_libraries(follow_count PRIVATE PkgConfig::LIBLOCK Threads::Threads)
 
+  add_executable(replicated_store replicated_store/store.cc)
+  target_link_libraries(replicated_store PRIVATE PkgConfig::LIBLOCK)
+
   add_executable(file_store file_store/file_store.cc)
   target_link_libraries(file_store PRIVATE PkgConfig::LIBLOCK Threads::Threads)
 

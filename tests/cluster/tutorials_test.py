@@ -8,6 +8,7 @@ import signal
 import subprocess
 import tempfile
 import time
+from pathlib import Path
 
 import pytest
 
@@ -26,7 +27,7 @@ MASKS = [
     (r"^((?:holds|waits \d+) \w\w \S+ \d+) \d+ \d+ \d+s ", r"\1 PID UID TIME "),
     (r"\b(pid|lockctl lock, for) \d+", r"\1 PID"),
     (r"\blockctl \d+ on node", "lockctl PID on node"),
-    (r"^(\w+ \d+) \d+ lockctl$", r"\1 PID lockctl"),
+    (r"^(\w+ \d+) \d+ lockctl (\d+):[0-9a-f]{16}/\d+$", r"\1 PID lockctl \2:MEMBER"),
     (r"\buid \d+", "uid UID"),
     (r"^(regular|transitional|ring) \d+\.", r"\1 RING."),
     (r"\bepoch [1-9]\d*", "epoch EPOCH"),
@@ -101,7 +102,8 @@ class Shell:
     "node 1: active, epoch <1>, 3 of 3 votes, 0 locks", "version 1 of the members, format 12",
     "holds    EX    <4294967300>  1     <7171>  <0>    <1>s     sleep 100", "waits 1  EX  -  2  <7180>  <0>  <0>s  sleep 100",
     "2  active  1  0.10.0  now  127.<203>.<12>.<145>:7002", "node 1 pid <7290> (lockctl lock, for <7100>: bash) and of 1 more.",
-    "transitional <17>.2: nodes 2 3, left 1", "message <23>.<0> from node 1", "workers  1  <4711>  lockctl",
+    "transitional <17>.2: nodes 2 3, left 1", "message <23>.<0> from node 1",
+    "workers  1  <4711>  lockctl  1:<1234567890123456>/<7>",
     "entered: lockctl <4711> on node 1", "uid <0> at node 1  1 there, 1 missing", "3 (this one)  <1234567890123456>",
     "journal/1 is mounted as incarnation 1, with token <4294967373>", "RESULT transactions=<10> replayed=1 wrong=0"])
 def test_masking_in_the_readme_and_tutorials(sample):
@@ -119,6 +121,12 @@ def test_an_exit_code_in_the_readme_or_a_tutorial_is_not_taken_for_a_token():
     assert plain("75", "lockctl lock plan") == plain("1", "lockctl lock plan") != plain("0", "lockctl lock plan")
     for command in ("echo $?", "lockctl lock plan; echo $?"):
         assert plain("75", command) != plain("1", command)
+
+
+def test_the_tutorial_on_groups_prints_the_whole_store_in_under_60_lines():
+    store = Path(ROOT, "examples/replicated_store/store.py").read_text()
+    assert f"```python\n{store}```" in Path(ROOT, PAGES["groups"]).read_text()
+    assert len(store.splitlines()) < 60
 
 
 @pytest.mark.parametrize("page", PAGES.values(), ids=PAGES)
@@ -147,8 +155,8 @@ def test_commands(page):
             assert right, f"{page} says:\n" + "\n".join(expected)
             done += 1
     finally:
-        if os.path.exists(ring):
-            subprocess.run([os.path.join(ROOT, "tools", "cluster"), "down", ring], check=False)
+        for key in Path(parent).glob("ring*/key"):
+            subprocess.run([os.path.join(ROOT, "tools", "cluster"), "down", key.parent], check=False)
         os.killpg(shell.process.pid, signal.SIGKILL)  # With what it has left in the background.
         shell.process.wait()
         shutil.rmtree(parent)
