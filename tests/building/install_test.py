@@ -74,7 +74,7 @@ def test_the_target_installed_builds_everything_that_is_installed():
 
 
 @pytest.mark.parametrize("words, program", [([], "demos/demo.py"), (["partition"], "drill/partition.py"),
-                                            (["recovery"], "demos/demo_recovery.py")])
+                                            (["recovery"], "demos/demo_recovery.py"), (["groups"], "demos/demo_groups.py")])
 def test_the_tutorials_can_follow_any_demo(tmp_path, words, program):
     """A tutorial uses only what the demo has built, and the targets that the tutorial itself tells the reader to build."""
     write(tmp_path / "build", f'#!/bin/bash\necho "$@" >{tmp_path}/asked; echo {tmp_path}\n', 0o755)
