@@ -551,8 +551,7 @@ void transitional_is_marked() {
                   },
               .configure = [&](const ringlock::configuration& next) { ring = next; }});
   for (int i = 0; i < 80; ++i) a.evs->multicast(group_name, message, guarantee::safe);
-  for (int round = 0; marked == 0; ++round) {
-    EXPECT(round < 30);
+  for (int round = 0; round < 30 && marked == 0; ++round) {
     delivered = 0;
     AWAIT(delivered > 100);
     start_fault("pause 2");
@@ -561,6 +560,7 @@ void transitional_is_marked() {
     fault("resume 2");
     AWAIT(ring.members.size() == 2);
   }
+  EXPECT(marked > 0);
 }
 
 void an_old_daemon_has_no_members() {
