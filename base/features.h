@@ -143,6 +143,9 @@ inline constexpr Feature large_sessions{12, 11, "more than 65,536 locks per sess
 // Clients report the locks that they have lost, and the daemon reports the age of the oldest lock.
 inline constexpr Feature lock_monitoring{1, 11, "reports on lost and old locks"};
 
+// The members of a group have ids, complete views and direct messages (docs/groups.md).
+inline constexpr Feature group_members{12, 11, "group members"};
+
 }  // namespace feature
 
 }  // namespace base

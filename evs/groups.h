@@ -35,6 +35,8 @@ class Groups {
   // That somebody has joined, behind this one in their order, up to kGroupsMax.
   std::vector<GroupKey> joined_behind(const GroupKey& after) const;
 
+  bool empty() const { return groups_.empty(); }
+
   // How many groups it is in.
   std::size_t joined(ReceiverId receiver) const;
 

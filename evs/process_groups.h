@@ -25,20 +25,26 @@
 
 #include "base/bytes.h"
 #include "base/ids.h"
+#include "base/result.h"
 #include "evs/event.h"
 #include "evs/groups.h"
 #include "evs/process_word.h"
 
 namespace evs {
 
+using base::MemberId;
+
 // A process in a group, as a view names it.
 struct GroupProcess {
   Processor node;
   std::uint32_t pid = 0;
   std::string name;
+  std::uint64_t number = 0;
+  base::MemberRole role = base::MemberRole::stateless;
+  std::uint8_t side = 0;
 
   friend bool operator<(const GroupProcess& a, const GroupProcess& b) {
-    return std::tie(a.node, a.pid) < std::tie(b.node, b.pid);
+    return std::tie(a.node, a.pid, a.number) < std::tie(b.node, b.pid, b.number);
   }
 };
 
@@ -66,7 +72,29 @@ struct GroupsSettled {
   RingId ring;
 };
 
-using ProcessGroupEvent = std::variant<GroupView, GroupsSettled>;
+// A receiver with Entrant::is_member gets these two instead of GroupView.
+struct WholeView {
+  base::ViewId id;
+  bool transitional = false;
+  std::uint64_t epoch = 0;
+  std::uint64_t own_number = 0;       // It is set in the receiver's first view.
+  std::vector<GroupProcess> members;  // They are sorted by id.
+  std::vector<ReceiverId> to;
+};
+struct ViewChange {
+  base::ViewId id;
+  bool transitional = false;
+  ViewCause cause = ViewCause::entered;
+  GroupProcess member;
+  std::vector<ReceiverId> to;
+};
+
+// The receiver's process has no place in a full group. The receiver must end.
+struct Evicted {
+  ReceiverId receiver{};
+};
+
+using ProcessGroupEvent = std::variant<GroupView, GroupsSettled, WholeView, ViewChange, Evicted>;
 
 enum class EnterError : std::uint8_t {
   there_already,  // The group already has a process with this id.
@@ -78,10 +106,27 @@ class ProcessGroups {
  public:
   explicit ProcessGroups(const Processor& self) : self_(self), known_{self} {}
 
-  // These request that a local process join or leave a group; a view reports completion. `user` is
-  // stored only for usage().
-  std::optional<EnterError> enter(ReceiverId receiver, const ProcessEntry& process,
-                                  std::uint32_t user = 0);
+  // The cluster has format 12. A numbered word from another node proves the same.
+  void use_numbers() { numbered_ = true; }
+  bool is_numbered() const { return numbered_; }
+  const ProcessLimits& limits() const {
+    return numbered_ ? kProcessLimits : kUnnumberedProcessLimits;
+  }
+
+  struct Entrant {
+    ReceiverId receiver{};
+    std::uint32_t user = 0;  // It is stored only for usage().
+
+    // Receivers with the same value and the same process id exclude each other from a group.
+    // Without numbers, the process id alone does.
+    std::optional<std::uint64_t> process{};
+
+    bool is_member = false;  // It wants the views of docs/groups.md, which need numbers.
+  };
+
+  // Requests that a local process enter a group, and returns its number. A view reports completion.
+  base::Result<std::uint64_t, EnterError> enter(const Entrant& entrant, ProcessEntry process);
+  std::optional<EnterError> conflict(const Entrant& entrant, const ProcessPlace& place) const;
 
   // Counts the processes of this node, from enter() until their end has been ordered.
   struct Usage {
@@ -91,10 +136,7 @@ class ProcessGroups {
     std::size_t of_user_in_group = 0;
   };
   Usage usage(std::uint32_t user, const GroupKey& group) const;
-  bool has_own(const ProcessPlace& place) const { return own_.contains(place); }
 
-  // Whether leave() would have an effect: the receiver has joined and is not already leaving.
-  bool can_leave(ReceiverId receiver, const GroupKey& group) const;
   void leave(ReceiverId receiver, const GroupKey& group);
 
   // The receiver is gone, and its processes with it.
@@ -118,6 +160,11 @@ class ProcessGroups {
   // Notes any other message from the sender in this ring. A member with processes lists them first.
   void on_other(const Processor& sender, const RingId& ring);
 
+  // Call this once in each ring, at the safe message that decides its quorum, after on_other().
+  // `attempt` is the number of the epoch that the ring tries to begin, or 0 without a quorum.
+  void on_quorum(std::uint64_t attempt);
+  bool knows_quorum() const { return epoch_.has_value(); }
+
   // Returns the next control message to multicast, if it fits into `most` bytes.
   std::optional<base::Buffer> poll_word(std::size_t most);
 
@@ -129,15 +176,43 @@ class ProcessGroups {
   // Whether the views of the current ring have been delivered.
   bool settled() const { return settled_; }
   const RingId& ring() const { return ring_; }
+  const Processor& self() const { return self_; }
+  bool is_transitional() const { return transitional_; }
+
+  // Whether the node has been in all our configurations since the groups were last settled.
+  bool has_stayed(const Processor& node) const { return known_.contains(node); }
 
   // The groups of a receiver are those in which a view has shown its process.
   bool is_in_any(ReceiverId receiver) const { return entered_.joined(receiver) > 0; }
   const std::set<GroupKey>& groups_of(ReceiverId receiver) const {
-    return entered_.groups_of(receiver);
+    return (is_in_any(receiver) ? entered_ : local_members_).groups_of(receiver);
   }
   const std::vector<ReceiverId>& receivers(std::span<const GroupKey> groups) {
     return entered_.receivers(groups);
   }
+
+  // The receivers with Entrant::is_member are listed here, and not by receivers() or is_in_any().
+  const std::vector<ReceiverId>& local_members(const GroupKey& group) {
+    return local_members_.receivers(std::span(&group, 1));
+  }
+  bool has_local_members(std::span<const GroupKey> groups) {
+    return !local_members_.empty() && !local_members_.receivers(groups).empty();
+  }
+
+  struct Process {
+    std::uint32_t pid = 0;
+    std::string name;
+    std::string title;
+    base::MemberRole role = base::MemberRole::stateless;
+
+    // These are set only for a process of this node. The receiver may be gone.
+    std::optional<ReceiverId> receiver{};
+    bool is_member = false;
+  };
+  using Members = std::map<MemberId, Process>;
+
+  // Returns the current view, or null if the group is empty.
+  const Members* members_of(const GroupKey& group) const;
 
   // Lists the members of these groups after a given position, for display.
   struct Found {
@@ -150,37 +225,30 @@ class ProcessGroups {
   std::uint64_t malformed() const { return malformed_; }
 
  private:
-  // By group, then node and pid: the order of every view.
-  using Id = std::pair<Processor, std::uint32_t>;
-  struct Names {
-    std::string name;
-    std::string title;
-  };
-  using Members = std::map<Id, Names>;
-
   struct Own {
-    std::optional<ReceiverId> receiver;  // None: it is gone.
-    bool in = false;                     // Its view has been delivered.
+    Entrant entrant;
+    bool gone = false;  // The receiver is gone.
+    bool in = false;    // Its view has been delivered.
     bool leaves = false;
-    std::uint32_t user = 0;
   };
-  struct Wanted {
-    ProcessWord::Body body;
-    bool sent = false;  // In the current ring.
-  };
+  using Surplus = std::set<std::pair<GroupKey, MemberId>>;
 
   void on(const Processor& sender, ProcessList&& list);
   void on(const Processor& sender, ProcessEnters&& word);
   void on(const Processor& sender, ProcessLeaves&& word);
   void on(const Processor& sender, StopOrder&& word);
-  void hear(const Processor& sender, std::vector<ProcessEntry>&& processes);
+  void hear(const Processor& sender, ProcessList&& list);
   void settle();
-  void take_out_lost();
-  void put_in_new(const std::vector<Processor>& nodes);
+  Surplus remove_surplus();
+  void evict(const ProcessPlace& place);
+  std::optional<Entrant> remove_own(const ProcessPlace& place);
+  void take_out_lost(const Surplus& surplus);
+  void put_in_new();
+  void tell_change(const GroupKey& group, ViewCause cause, const GroupProcess& process);
+  void tell_whole(const Members& members, std::uint64_t own_number, std::vector<ReceiverId> to);
   void tell(const GroupKey& group, ViewCause cause, std::vector<GroupProcess> left,
             std::vector<GroupProcess> joined, std::optional<ReceiverId> leaver = std::nullopt);
   void applied_own();
-  std::size_t count(const Members& members, const Processor& node) const;
   ProcessList own_list() const;
 
   Processor self_;
@@ -188,6 +256,19 @@ class ProcessGroups {
   std::vector<Processor> members_;
   bool settled_ = false;
   bool list_due_ = false;
+  bool transitional_ = false;
+  base::ViewId view_id_;  // All groups share the counter.
+
+  bool numbered_ = false;
+  bool always_lists_ = false;
+  std::uint64_t next_number_ = kFirstMemberNumber;
+  std::uint64_t history_ = 0;  // See ProcessList.
+  std::uint64_t highest_attempt_ = 0;
+
+  // These describe the current ring.
+  bool has_numbered_list_ = false;
+  std::uint64_t listed_attempt_ = 0;
+  std::optional<std::uint64_t> epoch_;
 
   // The members that stayed with this one throughout, whose entries in `groups_` are therefore
   // current.
@@ -195,12 +276,16 @@ class ProcessGroups {
   std::set<Processor> departed_;  // In the current transitional configuration.
 
   // The processes that the members of this ring have reported.
-  std::map<Processor, std::vector<ProcessEntry>> told_;
+  std::map<Processor, ProcessList> told_;
 
   std::map<GroupKey, Members> groups_;
   std::map<ProcessPlace, Own> own_;  // From enter() until the departure is ordered.
-  std::deque<Wanted> wanted_;        // Local control messages that have not taken effect.
+  std::map<ReceiverId, std::set<ProcessPlace>> places_;  // These two index `own_`.
+  std::map<std::uint32_t, std::size_t> of_user_;
+  std::deque<ProcessWord::Body> wanted_;  // Local words that have not taken effect.
+  std::size_t sent_ = 0;                  // So many of them were sent in this ring.
   Groups entered_;
+  Groups local_members_;
   std::deque<ProcessGroupEvent> events_;
   std::optional<std::string> stop_order_;
   std::uint64_t malformed_ = 0;

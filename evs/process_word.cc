@@ -4,10 +4,26 @@
 
 #include "base/check.h"
 #include "base/fields.h"
+#include "evs/config.h"
 
 namespace evs {
 
 namespace {
+
+// This is added to the kind of a numbered word.
+constexpr std::uint8_t kNumberedKinds = 4;
+static_assert(std::variant_size_v<ProcessWord::Body> <= kNumberedKinds);
+static_assert(64 + kProcessLimits.all * (47 + kProcessNameBytesMax + kGroupTitleBytesMax) <
+              kMessageBytesMax);
+
+void number_by_pid(ProcessWord::Body& body) {
+  const auto number = [](ProcessPlace& place) { place.number = place.pid; };
+  if (auto* enters = std::get_if<ProcessEnters>(&body)) number(enters->process.place);
+  if (auto* leaves = std::get_if<ProcessLeaves>(&body)) number(leaves->place);
+  if (auto* list = std::get_if<ProcessList>(&body)) {
+    for (ProcessEntry& entry : list->processes) number(entry.place);
+  }
+}
 
 template <std::size_t index = 0>
 std::optional<ProcessWord::Body> read_word_body(std::uint8_t kind, base::FieldReader& in) {
@@ -26,21 +42,25 @@ std::optional<ProcessWord::Body> read_word_body(std::uint8_t kind, base::FieldRe
 
 base::Buffer encode(const ProcessWord& word) {
   base::Buffer bytes;
-  base::FieldWriter out(bytes, base::Counts::one_byte);
+  base::FieldWriter out(bytes, base::Counts::one_byte, word.numbered);
   out("ring", word.ring);
-  out("kind", static_cast<std::uint8_t>(word.body.index()));
+  out("kind", static_cast<std::uint8_t>(word.body.index() + (word.numbered ? kNumberedKinds : 0)));
   std::visit([&](const auto& body) { out("", body); }, word.body);
   return bytes;
 }
 
 std::optional<ProcessWord> decode_process_word(base::Bytes bytes) {
-  base::FieldReader in(bytes, base::Counts::one_byte);
+  base::ByteReader head(bytes);
   ProcessWord word;
-  std::uint8_t kind = 0;
-  in("ring", word.ring);
-  in("kind", kind);
-  auto body = read_word_body(kind, in);
-  if (!body) return std::nullopt;
+  word.ring = head.ring();
+  const std::uint8_t kind = head.u8();
+  word.numbered = kind >= kNumberedKinds;
+  base::FieldReader in(head.rest(), base::Counts::one_byte, word.numbered);
+  auto body =
+      read_word_body(static_cast<std::uint8_t>(word.numbered ? kind - kNumberedKinds : kind), in);
+  if (head.failed() || !body || (word.numbered && std::holds_alternative<StopOrder>(*body)))
+    return std::nullopt;
+  if (!word.numbered) number_by_pid(*body);
   word.body = std::move(*body);
   return word;
 }

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "base/bytes.h"
+#include "base/group_ids.h"
 #include "base/ids.h"
 
 namespace evs {
@@ -18,27 +19,36 @@ namespace evs {
 using base::GroupKey;
 using base::Processor;
 
-// Limits per node: across all groups, and in a single group.
-constexpr std::size_t kProcessesMax = 1024;
-constexpr std::size_t kProcessesOfGroupMax = 64;
+// The limits of one node.
+struct ProcessLimits {
+  std::size_t all = 0;
+  std::size_t in_group = 0;
+};
+constexpr ProcessLimits kProcessLimits{4096, 1024};
+constexpr ProcessLimits kUnnumberedProcessLimits{1024, 64};  // These apply below format 12.
+
+// The limit of one group in the whole ring.
+constexpr std::size_t kViewMembersMax = 4096;
 
 constexpr std::size_t kProcessNameBytesMax = 64;
 constexpr std::size_t kGroupTitleBytesMax = 128;
 constexpr std::size_t kStopReasonBytesMax = 255;
 
-// Identifies a node's process in a group. A process can join a group only once.
+// Identifies a node's process in a group.
 struct ProcessPlace {
   GroupKey group;
-  std::uint32_t pid = 0;  // As seen by the process itself.
+  std::uint32_t pid = 0;     // As seen by the process itself.
+  std::uint64_t number = 0;  // See base::MemberId. It equals `pid` in an unnumbered word.
 
   static void fields(auto& io, auto& v) {
     io("group", v.group);
     io("pid", v.pid);
+    if (io.grown()) io("number", v.number);
   }
 
   friend bool operator==(const ProcessPlace&, const ProcessPlace&) = default;
   friend bool operator<(const ProcessPlace& a, const ProcessPlace& b) {
-    return std::tie(a.group, a.pid) < std::tie(b.group, b.pid);
+    return std::tie(a.group, a.pid, a.number) < std::tie(b.group, b.pid, b.number);
   }
 };
 
@@ -46,22 +56,35 @@ struct ProcessEntry {
   ProcessPlace place;
   std::string name;   // The process name, for display.
   std::string title;  // The group name, if the key does not contain it.
+  base::MemberRole role = base::MemberRole::stateless;
 
   static void fields(auto& io, auto& v) {
     io("place", v.place);
     io.short_text("name", v.name, kProcessNameBytesMax);
     io.short_text("title", v.title, kGroupTitleBytesMax);
+    if (io.grown())
+      io.word("role", v.role, base::MemberRole::stateless, base::MemberRole::rejoiner);
   }
 
   friend bool operator==(const ProcessEntry&, const ProcessEntry&) = default;
 };
 
 // All of the sender's processes at the start of this ring. A member without processes sends no
-// list.
+// list, unless it has ever received a numbered word.
 struct ProcessList {
   std::vector<ProcessEntry> processes;
 
-  static void fields(auto& io, auto& v) { io.long_list("processes", v.processes, kProcessesMax); }
+  // A digest of the sender's configurations since the last ring that it has settled.
+  std::uint64_t history = 0;
+  std::uint64_t highest_attempt = 0;  // See ProcessGroups::on_quorum().
+
+  static void fields(auto& io, auto& v) {
+    io.long_list("processes", v.processes,
+                 io.grown() ? kProcessLimits.all : kUnnumberedProcessLimits.all);
+    if (!io.grown()) return;
+    io("history", v.history);
+    io("highest_attempt", v.highest_attempt);
+  }
 
   friend bool operator==(const ProcessList&, const ProcessList&) = default;
 };
@@ -105,6 +128,7 @@ struct ProcessWord {
 
   base::RingId ring;  // The message is ignored if it is ordered in any other ring.
   Body body;
+  bool numbered = false;  // The word has the fields of format 12. A StopOrder never has.
 };
 
 base::Buffer encode(const ProcessWord& word);

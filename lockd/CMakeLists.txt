@@ -85,6 +85,7 @@ ringlock_library(lockd_core MUTABLE
     clients/groups/group_flow.cc
     clients/groups/instance_clients.cc
     clients/groups/instances.cc
+    clients/groups/message_router.cc
     clients/http/http_calls.cc
     clients/http/http_results.cc
     clients/locks/barrier_outcomes.cc

@@ -54,6 +54,7 @@ void Daemon::handle_event(Instant now, evs::Event&& event) {
   const auto& change = std::get<evs::ConfigurationChange>(event);
   events_.push_back(ConfigurationChanged{change});
   clients_.instances().tell(instances_.on_configuration(now, change));
+  tell_instances();
   clients_.corosync().quorum().on_configuration(now, change.configuration);
   watchers_.on_configuration(now, change);
   clients_.watchers().tell();
@@ -69,13 +70,16 @@ void Daemon::handle_delivery(Instant now, evs::Delivery&& delivery) {
       tell_instances();
     }
     replica_.handle_event(now, std::move(delivery));
+    if (!instances_.processes().knows_quorum()) pass_on_quorum();
     for (TableReport& report : replica_.take_reports())
       std::visit([this](auto& one) { events_.emplace_back(std::move(one)); }, report);
     clients_.watchers().tell();
-  } else if (kind == static_cast<std::byte>(PayloadKind::group)) {
+  } else if (kind == static_cast<std::byte>(PayloadKind::group) ||
+             kind == static_cast<std::byte>(PayloadKind::member)) {
     delivery.payload.pop_back();
-    const auto news = instances_.on_delivery(delivery, delivery.payload);
-    if (news) clients_.instances().tell(*news);
+    const bool of_member = kind == static_cast<std::byte>(PayloadKind::member);
+    for (const InstanceNews& news : instances_.on_delivery(delivery, of_member))
+      clients_.instances().tell(news);
   } else if (kind == static_cast<std::byte>(PayloadKind::flow)) {
     delivery.payload.pop_back();
     instances_.on_word(now, delivery.sender, delivery.payload);
@@ -90,6 +94,13 @@ void Daemon::handle_delivery(Instant now, evs::Delivery&& delivery) {
   } else {
     ++foreign_payloads_;
   }
+}
+
+void Daemon::pass_on_quorum() {
+  const std::optional<std::uint64_t> attempt = replica_.attempt_of_ring();
+  if (!attempt) return;
+  instances_.on_quorum(*attempt);
+  tell_instances();
 }
 
 void Daemon::tell_instances() {
@@ -119,7 +130,7 @@ std::optional<Outgoing> Daemon::poll_multicast(std::size_t room) {
     next.service = evs::Service::unordered;
     next.payload = std::move(*word);
   } else if (auto to_groups = instances_.poll_multicast(room)) {
-    kind = PayloadKind::group;
+    kind = to_groups->of_member ? PayloadKind::member : PayloadKind::group;
     next.service = to_groups->service;
     next.payload = std::move(to_groups->message);
   } else {
@@ -143,6 +154,7 @@ void Daemon::handle_evidence(Instant now, const evs::TokenEvidence* evidence) {
     clients_.tell(now, *effect);
   }
   clients_.advance(now);
+  instances_.follow_format(replica_);
   instances_.watch_readers(now,
                            [this](ConnectionId id) { return clients_.instances().reading(id); });
   if (const auto quorum = instances_.review_quorum(now, replica_.phase())) {

@@ -63,6 +63,7 @@ enum class PayloadKind : std::uint8_t {
   process = 4,  // evs/process_word.h; needs feature::process_groups
   admin = 5,    // lockd/admin/tunnels.h; needs feature::tunnels. The driver handles these itself.
   votes = 6,    // lockd/clients/corosync/vote_quorum.h; needs feature::vote_quorum
+  member = 7,   // evs/group_message.h; needs feature::group_members
 };
 
 struct DaemonConfig {
@@ -203,6 +204,7 @@ class Daemon {
   base::Duration rights_wait() const;
   void shut_down(Instant now);
   void note_phase(Instant now);
+  void pass_on_quorum();
   void tell_instances();
   void handle_delivery(Instant now, evs::Delivery&& delivery);
 

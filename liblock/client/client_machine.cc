@@ -56,6 +56,10 @@ constexpr bool kIsOfInstances =
     std::is_same_v<Message, protocol::EvsConfiguration> ||
     std::is_same_v<Message, protocol::EvsDenied> || std::is_same_v<Message, protocol::EvsView> ||
     std::is_same_v<Message, protocol::EvsSettled> || std::is_same_v<Message, protocol::EvsQuorum> ||
+    std::is_same_v<Message, protocol::GroupView> ||
+    std::is_same_v<Message, protocol::GroupChange> ||
+    std::is_same_v<Message, protocol::GroupDelivery> ||
+    std::is_same_v<Message, protocol::GroupReceipt> ||
     std::is_same_v<Message, protocol::VoteState> || std::is_same_v<Message, protocol::KeyChanged>;
 
 }  // namespace

@@ -19,7 +19,8 @@ bool can_be_asked(const Message& message) {
   }
   &&!std::is_same_v<Message, protocol::EvsJoin> && !std::is_same_v<Message, protocol::EvsLeave> &&
       !std::is_same_v<Message, protocol::EvsEnter> && !std::is_same_v<Message, protocol::EvsExit> &&
-      !std::is_same_v<Message, protocol::EvsFollow>;
+      !std::is_same_v<Message, protocol::EvsFollow> &&
+      !std::is_same_v<Message, protocol::GroupEnter>;
 }
 bool can_be_asked(const protocol::List& list) {
   return fits(list.lockspace, protocol::kLockspaceBytesMax) &&
@@ -148,6 +149,9 @@ void Questions::send_all() {
     if (std::exchange(question.sent, true)) continue;
     if (auto* show = std::get_if<protocol::Show>(&question.what)) {
       show->detailed = connection_.knows(base::feature::access_rules);
+    }
+    if (auto* processes = std::get_if<protocol::EvsProcessesQuery>(&question.what)) {
+      processes->detailed = connection_.knows(base::feature::group_members);
     }
     if (!connection_.knows(base::feature::ranges)) {
       if (auto* list = std::get_if<protocol::List>(&question.what)) list->detailed = false;

@@ -18,6 +18,13 @@ std::uint64_t size_of(const EvsEvent& event) {
   return protocol::evs_cost(delivery->view().groups.size(), delivery->view().payload.size());
 }
 
+std::uint64_t size_of(const GroupEvent& event) {
+  if (const auto* view = std::get_if<protocol::GroupView>(&event))
+    return protocol::evs_cost(0, view->members.size() * sizeof(protocol::GroupPeer));
+  const auto* delivery = std::get_if<protocol::GroupDelivery>(&event);
+  return protocol::evs_cost(0, delivery == nullptr ? 0 : delivery->payload.size());
+}
+
 bool in_range(std::span<const base::GroupKey> groups) {
   return !groups.empty() && groups.size() <= protocol::kEvsGroupsMax;
 }
@@ -69,6 +76,7 @@ void EvsMachine::handle_connected(base::Instant now) {
 
 void EvsMachine::handle_bytes(base::Bytes bytes) {
   if (end_) return;
+  if (watch_ && !bytes.empty()) watch_->heard = true;
   if (taken_events_ > events_.size() / 2) {
     events_.erase(events_.begin(), events_.begin() + static_cast<std::ptrdiff_t>(taken_events_));
     taken_events_ = 0;
@@ -80,6 +88,10 @@ void EvsMachine::handle_bytes(base::Bytes bytes) {
     if (!content->has_value()) return;
     if (const auto delivery = protocol::decode_evs_delivery(**content)) {
       on(*delivery);
+      continue;
+    }
+    if (auto delivery = protocol::decode_group_delivery(**content)) {
+      keep_group_event(std::move(*delivery));
       continue;
     }
     auto response = protocol::decode_response(**content);
@@ -96,12 +108,49 @@ void EvsMachine::finish(EvsEnd end) {
   if (!end_) end_ = std::move(end);
 }
 
+// ---- A daemon that hangs ----
+
+void EvsMachine::watch_daemon(base::Duration now, base::Duration answer_timeout) {
+  const auto period = std::clamp<base::Duration>(answer_timeout / 2, std::chrono::milliseconds(1),
+                                                 std::chrono::seconds(1));
+  watch_ = Watch{answer_timeout, period, now + period};
+}
+
+std::optional<base::Duration> EvsMachine::next_timeout() const {
+  return watch_ && !end_ ? std::optional(watch_->check_at) : std::nullopt;
+}
+
+void EvsMachine::handle_timeout(base::Duration now, bool is_reading) {
+  if (!watch_ || end_ || now < watch_->check_at) return;
+  Watch& watch = *watch_;
+  watch.check_at = now + watch.period;
+  if (std::exchange(watch.heard, false)) return watch.unanswered_for.reset();
+  if (!is_reading && !MUTANT("unread_daemon_counts_as_hung")) return;
+  if (!watch.unanswered_for) {
+    watch.unanswered_for = base::Duration::zero();
+    if (open()) static_cast<void>(echo());
+    return;
+  }
+  *watch.unanswered_for += watch.period;
+  if (*watch.unanswered_for < watch.timeout || MUTANT("hung_daemon_unnoticed")) return;
+  finish({EvsEnd::Why::disconnected,
+          {},
+          "the daemon or agent has stopped responding, so the other members may have removed this "
+          "one; check lockd or lockd-agent, and enter the group again",
+          true});
+}
+
 // ---- What the daemon says ----
 
 template <typename Event, typename... Parts>
 void EvsMachine::keep(Parts&&... parts) {
   kept_bytes_ +=
       size_of(events_.emplace_back(std::in_place_type<Event>, std::forward<Parts>(parts)...));
+  if (kept_bytes_ > kKeptBytesMax) finish({EvsEnd::Why::not_dispatched, {}, {}});
+}
+
+void EvsMachine::keep_group_event(GroupEvent&& event) {
+  kept_bytes_ += size_of(group_events_.emplace_back(std::move(event)));
   if (kept_bytes_ > kKeptBytesMax) finish({EvsEnd::Why::not_dispatched, {}, {}});
 }
 
@@ -124,6 +173,13 @@ void EvsMachine::on(protocol::EvsDone&& done) {
 void EvsMachine::on(protocol::EvsDenied&& denied) {
   answered_ = std::max(answered_, denied.query);
   denied_ = denied;
+  const auto entry = pending_entries_.extract(denied.query);
+  if (!entry || denied.why > protocol::EvsDenial::leaving) return;
+  const bool is_own = own_numbers_.contains(entry.mapped()) ||
+                      std::ranges::any_of(pending_entries_, [&](const auto& other) {
+                        return other.first < denied.query && other.second == entry.mapped();
+                      });
+  if (!is_own) denied_->why = protocol::EvsDenial::pid_in_use;
 }
 
 void EvsMachine::on(protocol::EvsCredit&& credit) {
@@ -143,7 +199,31 @@ void EvsMachine::on(protocol::EvsConfiguration&& configuration) {
   keep<protocol::EvsConfiguration>(std::move(configuration));
 }
 
+// An instance's first view of a group is the one in which it enters.
+void EvsMachine::identify(protocol::EvsView& view) {
+  const auto number_of = [&](const protocol::EvsProcess& process) -> std::uint64_t {
+    return view.detailed ? process.number : process.pid;
+  };
+  if (!own_numbers_.contains(view.group)) {
+    const auto entry = std::ranges::find_if(
+        pending_entries_, [&](const auto& pending) { return pending.second == view.group; });
+    if (entry == pending_entries_.end() || view.joined.empty()) return;
+    pending_entries_.erase(entry);
+    own_numbers_[view.group] = number_of(view.joined.front());
+  }
+  const std::uint64_t own = own_numbers_.at(view.group);
+  for (auto* list : {&view.members, &view.left, &view.joined}) {
+    for (protocol::EvsProcess& process : *list) {
+      process.number = number_of(process);
+      process.is_self = process.node == self() && process.number == own;
+    }
+  }
+  if (std::ranges::any_of(view.left, &protocol::EvsProcess::is_self))
+    own_numbers_.erase(view.group);
+}
+
 void EvsMachine::on(protocol::EvsView&& view) {
+  identify(view);
   keep<protocol::EvsView>(std::move(view));
 }
 
@@ -178,7 +258,28 @@ EvsEvent EvsMachine::take_event() {
   return std::move(events_[taken_events_++]);
 }
 
+std::optional<GroupEvent> EvsMachine::take_group_event() {
+  if (group_events_.empty()) return std::nullopt;
+  std::optional<GroupEvent> event = std::move(group_events_.front());
+  group_events_.pop_front();
+  kept_bytes_ -= size_of(*event);
+  return event;
+}
+
 // ---- Requests ----
+
+base::Result<void, EvsError> EvsMachine::send(protocol::GroupSend message) {
+  if (end_) return base::error(EvsError::ended);
+  if (!message.is_valid()) return base::error(EvsError::invalid);
+  const std::uint64_t cost = protocol::group_cost(message.to.size(), message.payload.size());
+  if (window_used() + cost > window_) {
+    wants_room_ = true;
+    return base::error(EvsError::try_again);
+  }
+  given_ += cost;
+  say(std::move(message));
+  return {};
+}
 
 base::Result<void, EvsError> EvsMachine::multicast(protocol::Guarantee guarantee,
                                                    std::span<const base::GroupKey> groups,
@@ -275,6 +376,14 @@ base::Result<std::uint32_t, EvsError> EvsMachine::enter(protocol::EvsEnter wish)
     return base::error(EvsError::invalid);
   }
   return ask(std::move(wish));
+}
+
+base::Result<std::uint32_t, EvsError> EvsMachine::enter_as_instance(protocol::EvsEnter wish) {
+  const base::GroupKey group = wish.group;
+  wish.detailed = knows(base::feature::group_members);
+  const auto query = enter(std::move(wish));
+  if (query) pending_entries_[*query] = group;
+  return query;
 }
 
 base::Result<std::uint32_t, EvsError> EvsMachine::exit(const base::GroupKey& group) {

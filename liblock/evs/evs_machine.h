@@ -9,6 +9,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <memory>
 #include <optional>
@@ -61,6 +62,10 @@ using EvsEvent = std::variant<KeptDelivery, protocol::EvsConfiguration, EvsWrita
                               protocol::EvsView, protocol::EvsSettled, protocol::EvsQuorum,
                               protocol::VoteState, protocol::KeyChanged>;
 
+// Only an instance that has sent GroupEnter receives these (liblock/evs/member_connection.h).
+using GroupEvent = std::variant<protocol::GroupView, protocol::GroupChange, protocol::GroupDelivery,
+                                protocol::GroupReceipt>;
+
 enum class EvsError : std::uint8_t {
   invalid,  // No group, too many, or a message that is too long.
   limit,    // More groups than an instance can join.
@@ -81,6 +86,7 @@ struct EvsEnd {
   Why why = Why::disconnected;
   protocol::Refusal refusal{};  // Of `refused`.
   std::string advice;
+  bool is_silent = false;  // The instance is `disconnected` because its daemon or agent hangs.
 };
 
 class EvsMachine {
@@ -92,6 +98,15 @@ class EvsMachine {
   void handle_connected(base::Instant now);
   void handle_bytes(base::Bytes bytes);
   void handle_disconnected();
+
+  // From now on, the instance sends an echo request after a second or two of silence, and ends if
+  // nothing at all arrives within `answer_timeout` after that. Times are on the boot clock.
+  void watch_daemon(base::Duration now, base::Duration answer_timeout);
+  std::optional<base::Duration> next_timeout() const;
+
+  // The driver reads the socket before this call, or else clears `is_reading`. Early calls are
+  // harmless, and a late call counts as a punctual one, because the program may have been stopped.
+  void handle_timeout(base::Duration now, bool is_reading = true);
 
   // The daemon has sent these with its welcome. Without them all messages go over the socket.
   void attach(std::shared_ptr<protocol::Trays> trays) { trays_ = std::move(trays); }
@@ -118,6 +133,16 @@ class EvsMachine {
   base::Result<std::uint32_t, EvsError> exit(const base::GroupKey& group);
   base::Result<std::uint32_t, EvsError> follow();
   std::optional<protocol::EvsDenial> denial(std::uint32_t query) const;
+
+  // This is like enter(), but other instances may have the same process id if the cluster supports
+  // that; otherwise the denial is `pid_in_use`. With any daemon, the processes in the views then
+  // have `is_self`, and a `number` that is unique within their node and group.
+  base::Result<std::uint32_t, EvsError> enter_as_instance(protocol::EvsEnter wish);
+
+  // These are for an instance that has sent GroupEnter.
+  base::Result<void, EvsError> send(protocol::GroupSend message);
+  std::optional<GroupEvent> take_group_event();
+  std::uint64_t window_used() const { return given_ - taken_; }
 
   // Changes nothing; answered behind all that is told before.
   base::Result<std::uint32_t, EvsError> echo();
@@ -163,6 +188,14 @@ class EvsMachine {
   static constexpr std::uint64_t kKeptBytesSoft = 1024 * 1024;
   static constexpr std::uint64_t kKeptBytesMax = 16 * 1024 * 1024;
 
+  struct Watch {
+    base::Duration timeout{};
+    base::Duration period{};
+    base::Duration check_at{};
+    bool heard = false;  // Bytes have arrived since the last check.
+    std::optional<base::Duration> unanswered_for{};
+  };
+
   void on(protocol::EvsWelcome&& welcome);
   void on(protocol::EvsDone&& done);
   void on(protocol::EvsCredit&& credit);
@@ -178,7 +211,9 @@ class EvsMachine {
   void on(protocol::Welcome&& welcome);
   template <typename Other>
   void on(Other&& other) {
-    if constexpr (requires { other.query; }) {
+    if constexpr (std::is_constructible_v<GroupEvent, Other>) {
+      return keep_group_event(std::forward<Other>(other));
+    } else if constexpr (requires { other.query; }) {
       if (other.query > answered_ && other.query <= asked_) {
         answered_ = other.query;
         answers_.emplace(answered_, std::move(other));
@@ -197,6 +232,8 @@ class EvsMachine {
   bool post(base::Bytes frame);
   template <typename Event, typename... Parts>
   void keep(Parts&&... parts);
+  void keep_group_event(GroupEvent&& event);
+  void identify(protocol::EvsView& view);
   void finish(EvsEnd end);
 
   protocol::Instance instance_;
@@ -227,6 +264,13 @@ class EvsMachine {
   std::uint64_t given_ = 0;
   std::uint64_t taken_ = 0;
   bool wants_room_ = false;
+  std::deque<GroupEvent> group_events_;
+  std::optional<Watch> watch_;
+
+  // These serve enter_as_instance(). A request is pending until its denial or its first view.
+  std::map<std::uint32_t, base::GroupKey> pending_entries_;
+  std::map<base::GroupKey, std::uint64_t> own_numbers_;
+
   std::optional<EvsEnd> end_;
 };
 

@@ -159,9 +159,16 @@ template <> constexpr std::uint8_t kType<RetainedLocksQuery> = 147;
 template <> constexpr std::uint8_t kType<Recover> = 148;
 template <> constexpr std::uint8_t kType<ConfirmFencing> = 149;
 template <> constexpr std::uint8_t kType<RangesQuery> = 150;
+template <> constexpr std::uint8_t kType<GroupEnter> = 156;
+template <> constexpr std::uint8_t kType<GroupSend> = 157;
 template <> constexpr std::uint8_t kType<Retention> = 192;
 template <> constexpr std::uint8_t kType<RetainedLocks> = 193;
 template <> constexpr std::uint8_t kType<Ranges> = 194;
+template <> constexpr std::uint8_t kType<GroupView> = 198;
+template <> constexpr std::uint8_t kType<GroupChange> = 199;
+template <> constexpr std::uint8_t kType<GroupDelivery> = 200;
+template <> constexpr std::uint8_t kType<GroupDeliveryView> = 200;
+template <> constexpr std::uint8_t kType<GroupReceipt> = 201;
 
 // A message that has grown has a second type for its new form: a program that does not know the new
 // one takes the old one as it always was.
@@ -179,9 +186,13 @@ template <> constexpr std::uint8_t kGrownType<Convert> = 152;
 template <> constexpr std::uint8_t kGrownType<Close> = 153;
 template <> constexpr std::uint8_t kGrownType<List> = 154;
 template <> constexpr std::uint8_t kGrownType<Watch> = 155;
+template <> constexpr std::uint8_t kGrownType<EvsEnter> = 158;
+template <> constexpr std::uint8_t kGrownType<EvsProcessesQuery> = 159;
 template <> constexpr std::uint8_t kGrownType<Blocks> = 195;
 template <> constexpr std::uint8_t kGrownType<ListPage> = 196;
 template <> constexpr std::uint8_t kGrownType<LockWatched> = 197;
+template <> constexpr std::uint8_t kGrownType<EvsView> = 202;
+template <> constexpr std::uint8_t kGrownType<EvsProcesses> = 203;
 // clang-format on
 
 template <typename Message>
@@ -197,7 +208,8 @@ constexpr std::size_t content_max_of(std::size_t others) {
       std::is_same_v<Message, EvsJoin> || std::is_same_v<Message, EvsLeave> ||
       std::is_same_v<Message, EvsMulticast> || std::is_same_v<Message, EvsMulticastView> ||
       std::is_same_v<Message, EvsDelivery> || std::is_same_v<Message, EvsDeliveryView> ||
-      std::is_same_v<Message, EvsView>;
+      std::is_same_v<Message, EvsView> || std::is_same_v<Message, GroupSend> ||
+      std::is_same_v<Message, GroupView> || std::is_same_v<Message, GroupDelivery>;
   return long_one ? kEvsFrameBytesMax : others;
 }
 
@@ -242,8 +254,8 @@ static_assert(64 + kMembersMax * (64 + 2 * kTextBytesMax) +
               kResponseBytesMax);
 static_assert(kRingEventsMax * (80 + 2 * kTextBytesMax) < kResponseBytesMax);
 static_assert(64 + 3 * kMembersMax * 12 < kResponseBytesMax);
-static_assert(128 + 2 * kViewProcessesMax * (18 + kProcessNameBytesMax) < kEvsFrameBytesMax);
-static_assert(64 + kProcessesMax * (52 + kProcessNameBytesMax + kGroupTitleBytesMax) <
+static_assert(128 + 2 * kViewProcessesMax * (26 + kProcessNameBytesMax) < kEvsFrameBytesMax);
+static_assert(64 + kProcessesMax * (60 + kProcessNameBytesMax + kGroupTitleBytesMax) <
               kResponseBytesMax);
 static_assert(64 + kEvsGroupsMax * sizeof(GroupKey) < kResponseBytesMax);
 static_assert(128 + kEvsGroupsMax * sizeof(GroupKey) + kEvsPayloadBytesMax < kEvsFrameBytesMax);
@@ -336,6 +348,21 @@ void encode(const EvsDeliveryView& delivery, base::Buffer& out) {
        delivery.sequence, delivery.index, base::value(delivery.guarantee), delivery.groups.size()});
   out.insert(out.end(), groups.begin(), groups.end());
   out.insert(out.end(), delivery.payload.begin(), delivery.payload.end());
+}
+
+void encode(const GroupDeliveryView& delivery, base::Buffer& out) {
+  constexpr std::size_t kHeadBytes = 25;
+  CHECK(delivery.payload.size() <= kEvsPayloadBytesMax);
+  const auto& [node, incarnation] = delivery.sender.node;
+  base::append_little_endian<4, 1, 4, 8, 8, 1, 1, 1, 1>(
+      out, {kHeadBytes + delivery.payload.size(), kType<GroupDeliveryView>, base::value(node),
+            base::value(incarnation), delivery.sender.number, delivery.safe, delivery.transitional,
+            delivery.direct, delivery.control});
+  out.insert(out.end(), delivery.payload.begin(), delivery.payload.end());
+}
+
+std::optional<GroupDelivery> decode_group_delivery(Bytes content) {
+  return decode_view<GroupDelivery>(content);
 }
 
 std::optional<EvsDeliveryView> decode_evs_delivery(Bytes content) {

@@ -19,6 +19,7 @@ void encode(const Response& response, base::Buffer& out);
 // For the messages that there are most of: nothing is copied but into the frame.
 void encode(const EvsMulticastView& message, base::Buffer& out);
 void encode(const EvsDeliveryView& delivery, base::Buffer& out);
+void encode(const GroupDeliveryView& delivery, base::Buffer& out);
 
 enum class DecodeError : std::uint8_t {
   unknown_type,
@@ -33,6 +34,9 @@ base::Result<Response, DecodeError> decode_response(base::Bytes content);
 // These borrow from the content. None if it is another message, or malformed.
 std::optional<EvsDeliveryView> decode_evs_delivery(base::Bytes content);
 std::optional<EvsMulticastView> decode_evs_multicast(base::Bytes content);
+
+// This is a faster decode_response() for one type.
+std::optional<GroupDelivery> decode_group_delivery(base::Bytes content);
 
 // Collects a stream and cuts it. Keeps at most one frame and what was appended behind it: append no
 // more than you read at once, and drain next() before you append again.

@@ -81,8 +81,8 @@ struct EvsGroups {
 
 constexpr std::size_t kProcessNameBytesMax = 64;
 constexpr std::size_t kGroupTitleBytesMax = 128;
-constexpr std::size_t kViewProcessesMax = 64 * 64;  // So many of one group at a node, on 64 nodes.
-constexpr std::size_t kProcessesMax = 128;          // In one page.
+constexpr std::size_t kViewProcessesMax = 4096;
+constexpr std::size_t kProcessesMax = 128;  // In one page.
 
 // Puts a process into a group: all who are in it are told, and it is told who is. Answered with
 // EvsDone or EvsDenied at once; an EvsView follows when it is in the order. From that one on the
@@ -93,6 +93,12 @@ struct EvsEnter {
   std::uint32_t pid = 0;
   std::string name;   // Of the process, for people.
   std::string title;  // Of the group, where its key does not say it.
+
+  // The instance may share its process id with others, and wants detailed views. This needs a
+  // daemon with feature::group_members.
+  bool detailed = false;
+
+  bool grown() const { return detailed; }
 
   static void fields(auto& io, auto& v) {
     io("query", v.query);
@@ -133,11 +139,13 @@ struct ProcessPlace {
   GroupKey group;
   Processor node;
   std::uint32_t pid = 0;
+  std::uint64_t number = 0;  // See base::MemberId. Only detailed messages have it.
 
   static void fields(auto& io, auto& v) {
     io("group", v.group);
     io("node", v.node);
     io("pid", v.pid);
+    if (io.grown()) io("number", v.number);
   }
 
   friend auto operator<=>(const ProcessPlace&, const ProcessPlace&) = default;
@@ -148,6 +156,9 @@ struct ProcessPlace {
 struct EvsProcessesQuery {
   std::uint32_t query = 0;
   ProcessPlace after;
+  bool detailed = false;  // This needs a daemon with feature::group_members.
+
+  bool grown() const { return detailed; }
 
   static void fields(auto& io, auto& v) {
     io("query", v.query);
@@ -172,6 +183,9 @@ struct EvsProcesses {
   };
   std::uint32_t query = 0;
   std::vector<Process> processes;  // None: there are no more.
+  bool detailed = false;
+
+  bool grown() const { return detailed; }
 
   static void fields(auto& io, auto& v) {
     io("query", v.query);
@@ -310,6 +324,10 @@ enum class EvsDenial : std::uint8_t {
   not_there = 3,
   too_many = 4,  // Processes of this node, or groups of this instance.
   too_old = 5,   // The cluster has members that know no process groups.
+
+  // Another instance has entered with this process id, and uses libcpg or a format below 12. The
+  // daemon never sends this value; EvsMachine derives it.
+  pid_in_use = 6,
 };
 struct EvsDenied {
   std::uint32_t query = 0;
@@ -327,10 +345,13 @@ struct EvsProcess {
   Processor node;
   std::uint32_t pid = 0;
   std::string name;
+  std::uint64_t number = 0;  // See base::MemberId. Only detailed views have it.
+  bool is_self = false;      // This is not sent; see EvsMachine::enter_as_instance().
 
   static void fields(auto& io, auto& v) {
     io("node", v.node);
     io("pid", v.pid);
+    if (io.grown()) io("number", v.number);
     io.text("name", v.name, kProcessNameBytesMax);
   }
 
@@ -353,6 +374,9 @@ struct EvsView {
   std::vector<EvsProcess> members;
   std::vector<EvsProcess> left;
   std::vector<EvsProcess> joined;  // In `members` too.
+  bool detailed = false;
+
+  bool grown() const { return detailed; }
 
   static void fields(auto& io, auto& v) {
     io("group", v.group);

@@ -31,6 +31,7 @@
 #include "liblock/protocol/barrier_messages.h"
 #include "liblock/protocol/corosync_messages.h"
 #include "liblock/protocol/evs_messages.h"
+#include "liblock/protocol/group_messages.h"
 #include "liblock/protocol/health_messages.h"
 #include "liblock/protocol/http_messages.h"
 #include "liblock/protocol/lease_messages.h"
@@ -194,7 +195,8 @@ using RequestVariant = std::variant<
     Capabilities, ConfirmHold, HealthQuery, ChangeBan, BansQuery, AdminCall, CorosyncCall, KeepLock,
     ActFor, ProcessId, SetPermissions, RaiseTokens, OutsidersQuery, Revoke, LocksLost, LeasesQuery,
     AgesQuery, HttpOpen, HttpRenew, HttpClose, HttpOperate, HttpPoll, HttpCancel, SetRetention,
-    RetentionQuery, RetainedLocksQuery, Recover, ConfirmFencing, RangesQuery>;
+    RetentionQuery, RetainedLocksQuery, Recover, ConfirmFencing, RangesQuery, GroupEnter,
+    GroupSend>;
 
 // ---- Daemon to client ----
 
@@ -294,15 +296,17 @@ struct Margin {
   friend bool operator==(const Margin&, const Margin&) = default;
 };
 
-using ResponseVariant = std::variant<
-    Welcome, Refused, Reply, State, Lost, ListPage, ShowPage, Status, Members, EvsWelcome, EvsDone,
-    EvsCredit, EvsDelivery, EvsConfiguration, EvsGroups, RingStatus, RingLogPage, Why, Blocks,
-    Deadlock, LockspaceState, DeadlockAnswer, LockspacesPage, WatchGap, LockWatched,
-    DeadlockWatched, SessionWatched, LockspaceWatched, ConfigurationWatched, QuorumWatched,
-    BarrierOutcome, BarriersPage, LastCall, ClusterView, ChangeAnswer, Meters, HoldSettled, Lent,
-    Rules, EvsDenied, EvsView, EvsSettled, EvsQuorum, EvsProcesses, NodeAnswer, Keys, Names, Margin,
-    Health, Bans, AdminAnswer, VoteState, CorosyncInfo, KeyChanged, Outsiders, LeaseGranted,
-    Revoked, Leases, Ages, HttpAnswer, Retention, RetainedLocks, Ranges>;
+using ResponseVariant =
+    std::variant<Welcome, Refused, Reply, State, Lost, ListPage, ShowPage, Status, Members,
+                 EvsWelcome, EvsDone, EvsCredit, EvsDelivery, EvsConfiguration, EvsGroups,
+                 RingStatus, RingLogPage, Why, Blocks, Deadlock, LockspaceState, DeadlockAnswer,
+                 LockspacesPage, WatchGap, LockWatched, DeadlockWatched, SessionWatched,
+                 LockspaceWatched, ConfigurationWatched, QuorumWatched, BarrierOutcome,
+                 BarriersPage, LastCall, ClusterView, ChangeAnswer, Meters, HoldSettled, Lent,
+                 Rules, EvsDenied, EvsView, EvsSettled, EvsQuorum, EvsProcesses, NodeAnswer, Keys,
+                 Names, Margin, Health, Bans, AdminAnswer, VoteState, CorosyncInfo, KeyChanged,
+                 Outsiders, LeaseGranted, Revoked, Leases, Ages, HttpAnswer, Retention,
+                 RetainedLocks, Ranges, GroupView, GroupChange, GroupDelivery, GroupReceipt>;
 
 // ---- Any request, and any response ----
 

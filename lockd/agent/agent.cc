@@ -156,6 +156,7 @@ void Agent::on(const ChannelBytes& bytes) {
   if (found == channels_.end()) return;
   Client& client = clients_.at(found->second);
   if (client.gone) return;
+  client.responses.pass(bytes.bytes);
   std::size_t taken = 0;
   if (client.to_client.empty()) taken = server_->write(found->second, bytes.bytes);
   link_->carrier->link().make_room(bytes.channel, taken);
@@ -176,6 +177,15 @@ void Agent::on(const ChannelEnded& ended) {
   Client& client = clients_.at(id);
   client.channel.reset();
   client.closed = true;
+  const std::optional<std::string>& cause = link_->carrier->link().over();
+  if (cause && !client.gone && client.to_client.empty() &&
+      client.responses.is_instance_between_frames()) {
+    constexpr std::size_t kCauseBytesMax = 200;
+    return refuse(id, "this machine's agent has lost its link to node " +
+                          base::to_string(link_->node.node) + " (" +
+                          cause->substr(0, kCauseBytesMax) +
+                          "), and groups do not move with the agent; enter the group again");
+  }
   if (client.gone || client.to_client.empty() || link_->carrier->link().over()) hang_up(id);
 }
 

@@ -14,6 +14,7 @@
 #include "base/result.h"
 #include "base/time.h"
 #include "lockd/agent/config.h"
+#include "lockd/agent/response_tracker.h"
 #include "lockd/agent/seeker.h"
 #include "lockd/shell/client_server.h"
 #include "lockd/shell/log/log.h"
@@ -62,6 +63,7 @@ class Agent : private ClientServer::Listener, private Carrier::Listener {
     base::Buffer to_client;            // Output that the socket has not accepted yet.
     bool closed = false;               // The node hung up. Close once the output is written.
     std::optional<HangUp> gone;        // The client hung up. Report it once the input is sent.
+    ResponseTracker responses;
   };
   using Clients = std::map<ConnectionId, Client>;
 

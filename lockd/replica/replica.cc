@@ -121,6 +121,12 @@ std::vector<base::NodeId> Replica::disks_delaying_epoch(Instant now) const {
 MemberSetPtr Replica::member_set() const {
   return impl_->members_.member_set();
 }
+std::optional<std::uint64_t> Replica::attempt_of_ring() const {
+  const std::optional<Round>& round = impl_->activation_.round();
+  if (round && round->choice() != nullptr) return round->choice()->attempt.number;
+  if (round && round->no_choice()) return 0;
+  return std::nullopt;
+}
 MembersStatus Replica::members() const {
   return impl_->members_.members();
 }

@@ -308,6 +308,10 @@ class Replica {
   // The set in force alone, as members() has it.
   MemberSetPtr member_set() const;
 
+  // Returns the number of the epoch that this ring attempts, or 0 if it has no quorum. All members
+  // learn the same number from the ring's last EXCHANGE, and have none before.
+  std::optional<std::uint64_t> attempt_of_ring() const;
+
   // What others outside the ring should be told now and then, without their addresses; and what was
   // heard of them, which may change ring_nodes().
   Notice notice() const;

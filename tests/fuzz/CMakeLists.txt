@@ -31,7 +31,7 @@ foreach(target ${targets})
 endforeach()
 
 # Generates seeds for the ring and client protocols. It is built only on request.
-ringlock_program(fuzz_seeds SOURCES seeds.cc LINKS lockd_core evs_net)
+ringlock_program(fuzz_seeds SOURCES seeds.cc LINKS lockd_core evs_net liblock_group)
 set_target_properties(fuzz_seeds PROPERTIES EXCLUDE_FROM_ALL ON)
 
 ringlock_compile_quickly(fuzz fuzz_seeds)

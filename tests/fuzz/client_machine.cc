@@ -2,6 +2,7 @@
 // for no longer than a lease.
 #include "liblock/client/client_machine.h"
 #include "liblock/evs/evs_machine.h"
+#include "liblock/evs/member_connection.h"
 #include "tests/fuzz/fuzz.h"
 
 namespace fuzz::client_machine {
@@ -173,6 +174,7 @@ void of_groups(fuzz::Input input) {
   liblock::EvsMachine machine({}, "fuzz");
   machine.handle_connected({1000s, 900s});
   const base::GroupKey group{};
+  liblock::group::Connection member({1000s, 900s}, {});
   while (!input.empty() && !machine.end()) {
     switch (input.u8() % 8) {
       case 0:
@@ -183,6 +185,8 @@ void of_groups(fuzz::Input input) {
         base::Buffer frame;
         base::ByteWriter(frame).bytes32(content);
         machine.handle_bytes(frame);
+        member.handle_bytes(frame);
+        while (member.poll_event()) member.send({});
         break;
       }
       case 4:
@@ -193,6 +197,7 @@ void of_groups(fuzz::Input input) {
         break;
       case 6:
         machine.join(std::span(&group, 1));
+        machine.enter_as_instance({0, group, 7, "", ""});
         break;
       case 7:
         machine.leave(std::span(&group, 1));

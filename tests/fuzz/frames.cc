@@ -6,6 +6,7 @@
 #include "evs/frame.h"
 #include "evs/group_message.h"
 #include "evs/process_word.h"
+#include "liblock/group/control.h"
 #include "tests/fuzz/fuzz.h"
 
 namespace fuzz::frames {
@@ -28,6 +29,18 @@ std::optional<std::vector<evs::Reassembled>> take_all(evs::Reassembly& reassembl
   return all;
 }
 
+void decode_as_of_member(base::Bytes bytes) {
+  if (const auto control = liblock::group::decode_control(bytes))
+    fuzz::require(fuzz::equal(liblock::group::encode_control(*control), bytes),
+                  "a control message has one form in bytes");
+  evs::GroupMessage message;
+  if (!evs::decode_member_message(bytes, message)) return;
+  base::Buffer again;
+  evs::encode_member_message(message.groups, {message.senders, message.control, message.to},
+                             message.payload, again);
+  fuzz::require(fuzz::equal(again, bytes), "a member message has one form in bytes");
+}
+
 void take_apart(fuzz::Input input) {
   evs::Reassembly reassembly;
   while (!input.empty()) {
@@ -38,6 +51,7 @@ void take_apart(fuzz::Input input) {
       if (const auto word = evs::decode_process_word(message.payload)) {
         fuzz::require(fuzz::equal(encode(*word), message.payload), "a word has one form in bytes");
       }
+      decode_as_of_member(message.payload);
       evs::GroupMessage to_groups;
       if (!evs::decode_group_message(message.payload, to_groups)) continue;
       base::Buffer again;

@@ -12,6 +12,7 @@
 #include "evs/group_message.h"
 #include "evs/net/handshake.h"
 #include "evs/net/sealer.h"
+#include "liblock/group/control.h"
 #include "liblock/protocol/codec.h"
 #include "lockd/daemon.h"
 #include "lockd/members/notice.h"
@@ -162,6 +163,13 @@ void of_the_ring(Seeds& seeds) {
   evs::encode_group_message(groups, base::bytes_of("hello"), to_groups);
   evs::SendQueue queue(64 * 1024);
   queue.push(evs::Service::agreed, to_groups);
+  const base::MemberId member{kOne, evs::kFirstMemberNumber};
+  Buffer direct;
+  evs::encode_member_message(std::span(groups, 1), {{&member.number, 1}, true, {&member, 1}}, {},
+                             direct);
+  queue.push(evs::Service::agreed, direct);
+  queue.push(evs::Service::agreed, liblock::group::encode_control(liblock::group::Offer{}));
+  queue.push(evs::Service::agreed, liblock::group::encode_control(liblock::group::Chunk{}));
   while (!queue.empty()) frames.piece(queue.pack(50).payload);
   seeds.write("frames", payloads);
   Buffer both;
@@ -422,6 +430,10 @@ void of_requests(Seeds& seeds) {
       {evs, EvsJoin{1, {group}}, EvsMulticast{Guarantee::safe, {group}, text("hello")},
        EvsLeave{2, {group}}, EvsFollow{3}, EvsEnter{4, group, 7, "program", "group"},
        EvsExit{5, group}, EvsPosted{0}},
+      {evs, GroupEnter{1, group, 7, "member", base::MemberRole::joiner},
+       GroupSend{true, true, {}, text("offer")},
+       GroupSend{false, false, {{kOne, evs::kFirstMemberNumber}}, text("direct")},
+       EvsProcessesQuery{2, {}, true}, EvsExit{3, group}},
       {query, StopNode{1, NodeId{2}, "reason"}, ChangeKey{2, false, {"key", 2, "v"}},
        ChangeKey{3, true, {"key", 0, ""}}, KeysQuery{4, ""}}};
   for (const auto& conversation : conversations) {
@@ -557,16 +569,21 @@ void of_responses(Seeds& seeds) {
       ConfigurationWatched{1, 9, false, kRing, {NodeId{1}}, {}, {}},
       QuorumWatched{1, 9, true, "active", 4, 2, 3},
       Refused{Refusal::session_lost, "advice"}};
-  const Response of_groups[] = {EvsWelcome{kVersion, kOne, kEvsWindow},
-                                configuration,
-                                EvsDone{1},
-                                delivery,
-                                EvsCredit{133},
-                                EvsDenied{2, EvsDenial::leaving},
-                                EvsView{{}, {}, EvsCause::left, {}, {{kThree, 7, "p"}}, {}},
-                                EvsSettled{},
-                                EvsQuorum{{}, true},
-                                Refused{Refusal::too_slow, "advice"}};
+  const Response of_groups[] = {
+      EvsWelcome{base::kNewestProtocolVersion, kOne, kEvsWindow},
+      configuration,
+      EvsDone{1},
+      delivery,
+      EvsCredit{133},
+      EvsDenied{2, EvsDenial::leaving},
+      EvsView{{}, {}, EvsCause::left, {}, {{kThree, 7, "p"}}, {}},
+      EvsSettled{},
+      EvsQuorum{{}, true},
+      GroupView{{}, false, 1, 7, {{{kOne, 7}, 7, "p"}}},
+      GroupChange{{}, false, GroupChange::Cause::entered, {{kThree, 7}, 7, "q"}},
+      GroupDelivery{{kThree, 7}, true, false, false, false, {}},
+      GroupReceipt{true},
+      Refused{Refusal::too_slow, "advice"}};
   Buffer locks;
   fuzz::Output to_locks(locks);
   to_locks.u8(0).u8(0).u8(4);

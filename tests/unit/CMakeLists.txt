@@ -95,6 +95,9 @@ ringlock_test(lockd_test MUTABLE
     lockd/state/state_test.cc
     lockd/daemon_test.cc
   LINKS test_cluster)
+ringlock_test(lockd_groups_test MUTABLE
+  SOURCES lockd/clients/group_members_test.cc
+  LINKS test_cluster liblock_core)
 ringlock_test(gateway_test
   SOURCES lockd/web/gateway_test.cc lockd/web/session_relay_test.cc
   LINKS test_cluster web_gateway)

@@ -1,6 +1,7 @@
 #include "lockd/clients/connections/client_connection.h"
 
 #include <algorithm>
+#include <type_traits>
 #include <utility>
 
 #include "base/check.h"
@@ -35,21 +36,49 @@ ClientConnection::ClientConnection(const Peer& peer, std::size_t unwritten_max)
 
 template <typename Message>
 bool ClientConnection::send_message(const Message& message, std::size_t limit) {
-  base::Buffer* last = later_chunks_.empty() ? &out_ : &later_chunks_.back();
-  if (last->size() >= kChunkBytes) last = &later_chunks_.emplace_back();
+  Chunk* chunk = later_chunks_.empty() ? &out_ : &later_chunks_.back();
+  if (chunk->shared || chunk->own.size() >= kChunkBytes) chunk = &later_chunks_.emplace_back();
+  base::Buffer* const last = &chunk->own;
   const std::size_t before = last->size();
-  protocol::encode(message, *last);
+  if constexpr (std::is_same_v<Message, base::Bytes>) {
+    last->insert(last->end(), message.begin(), message.end());
+  } else {
+    protocol::encode(message, *last);
+  }
   const std::size_t added = last->size() - before;
   if (unwritten_bytes_ + added > limit) {
     last->resize(before);
     return false;
   }
   unwritten_bytes_ += added;
+  update_charges();
   return true;
 }
 
 template bool ClientConnection::send_message(const protocol::Response&, std::size_t);
 template bool ClientConnection::send_message(const protocol::EvsDeliveryView&, std::size_t);
+template bool ClientConnection::send_message(const protocol::GroupDeliveryView&, std::size_t);
+template bool ClientConnection::send_message(const base::Bytes&, std::size_t);
+
+bool ClientConnection::send(const std::shared_ptr<const SharedFrame>& frame) {
+  if (unwritten_bytes_ + frame->bytes.size() > unwritten_max_) return false;
+  (unwritten_bytes_ == 0 ? out_ : later_chunks_.emplace_back()).shared = frame;
+  unwritten_bytes_ += frame->bytes.size();
+  shared_bytes_ += frame->bytes.size();
+  return true;
+}
+
+void ClientConnection::charge_to(UnreadBudgets& budgets) {
+  allowance_ = budgets.allowance;
+  charge_ = {budgets.all, peer().uid};
+  excess_charge_ = {budgets.excess, peer().uid};
+}
+
+void ClientConnection::update_charges() {
+  const std::size_t own = MemoryBudget::in_steps(unwritten_bytes_ - shared_bytes_);
+  charge_.set(own);
+  excess_charge_.set(own - std::min(own, allowance_));
+}
 
 void ClientConnection::send_last(const protocol::Response& response) {
   send_message(response, SIZE_MAX);
@@ -61,30 +90,34 @@ void ClientConnection::expect_groups(std::size_t unwritten_max) {
 }
 
 base::Bytes ClientConnection::unwritten() const {
-  return base::Bytes(out_).subspan(written_);
+  return base::Bytes(out_.shared ? out_.shared->bytes : out_.own).subspan(written_);
 }
 
 void ClientConnection::wrote(std::size_t bytes) {
-  CHECK(bytes <= out_.size() - written_);
+  CHECK(bytes <= unwritten().size());
   written_ += bytes;
   written_ever_ += bytes;
   unwritten_bytes_ -= bytes;
-  if (written_ == out_.size()) {
+  if (out_.shared) shared_bytes_ -= bytes;
+  update_charges();
+  base::Buffer& own = out_.own;
+  if (unwritten().empty()) {
     // A burst's buffer is not kept for a client that goes quiet.
-    if (out_.capacity() > std::min(unwritten_max_ / 4, kChunkBytes)) base::Buffer().swap(out_);
-    out_.clear();
+    if (own.capacity() > std::min(unwritten_max_ / 4, kChunkBytes)) base::Buffer().swap(own);
+    own.clear();
+    out_.shared.reset();
     written_ = 0;
     if (later_chunks_.empty()) return;
     out_ = std::move(later_chunks_.front());
     later_chunks_.pop_front();
-  } else if (written_ > out_.size() / 2) {
-    out_.erase(out_.begin(), out_.begin() + static_cast<std::ptrdiff_t>(written_));
+  } else if (!out_.shared && written_ > own.size() / 2) {
+    own.erase(own.begin(), own.begin() + static_cast<std::ptrdiff_t>(written_));
     written_ = 0;
   }
 }
 
 void ClientConnection::shed_memory() {
-  if (out_.empty()) base::Buffer().swap(out_);
+  if (out_.own.empty()) base::Buffer().swap(out_.own);
 }
 
 }  // namespace lockd

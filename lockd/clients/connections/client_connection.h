@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <list>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -14,6 +15,7 @@
 #include "base/result.h"
 #include "liblock/protocol/codec.h"
 #include "liblock/protocol/messages.h"
+#include "lockd/clients/connections/memory_budget.h"
 #include "lockd/state/command.h"
 
 namespace lockd {
@@ -52,6 +54,19 @@ std::string owner_of(const Peer& peer);
 // the socket any more, and so that nobody relies on what it held.
 enum class HangUp : std::uint8_t { closed_by_client, broken };
 
+// The memory of the messages that EVS instances have not read yet.
+struct UnreadBudgets {
+  std::size_t allowance = 0;
+  MemoryBudget all{};
+  MemoryBudget excess{};  // This counts what each instance has beyond the allowance.
+};
+
+// An encoded response that many connections of one user queue without copying it.
+struct SharedFrame {
+  base::Buffer bytes;
+  MemoryBudget::Charge charge;
+};
+
 class ClientConnection {
  public:
   // `unwritten_max`: responses that may wait for a client that does not read.
@@ -82,6 +97,14 @@ class ClientConnection {
   bool send(const liblock::protocol::EvsDeliveryView& delivery) {
     return send_message(delivery, unwritten_max_);
   }
+  bool send(const liblock::protocol::GroupDeliveryView& delivery) {
+    return send_message(delivery, unwritten_max_);
+  }
+  bool send(base::Bytes frame) { return send_message(frame, unwritten_max_); }
+  bool send(const std::shared_ptr<const SharedFrame>& frame);
+
+  // From now on the queue counts against these budgets, which must outlive the connection.
+  void charge_to(UnreadBudgets& budgets);
 
   // Queues a response whatever waits: the last one.
   void send_last(const liblock::protocol::Response& response);
@@ -99,6 +122,12 @@ class ClientConnection {
   // A long queue is kept in chunks, because copying it as a whole would delay the token.
   static constexpr std::size_t kChunkBytes = std::size_t{8} * 1024 * 1024;
 
+  struct Chunk {
+    base::Buffer own;
+    std::shared_ptr<const SharedFrame> shared;  // If this is set, `own` is empty.
+  };
+
+  void update_charges();
   template <typename Message>
   bool send_message(const Message& message, std::size_t limit);
 
@@ -106,11 +135,15 @@ class ClientConnection {
   std::optional<Peer> caller_;
   std::size_t unwritten_max_;
   liblock::protocol::FrameCutter cutter_;
-  base::Buffer out_;
+  Chunk out_;
   std::size_t written_ = 0;  // Of `out_`.
-  std::list<base::Buffer> later_chunks_;
+  std::list<Chunk> later_chunks_;
   std::size_t unwritten_bytes_ = 0;
   std::uint64_t written_ever_ = 0;
+  std::size_t shared_bytes_ = 0;  // They are part of `unwritten_bytes_`.
+  std::size_t allowance_ = 0;
+  MemoryBudget::Charge charge_;
+  MemoryBudget::Charge excess_charge_;
 };
 
 }  // namespace lockd

@@ -19,6 +19,13 @@ constexpr std::size_t kEventsMax = 256;
 // Connections beyond the limit, so that somebody can look after those who have reached it.
 constexpr std::size_t kRoomOfRoot = 32;
 
+// No budget counts an empty output buffer, so beyond this many instances they are not kept.
+constexpr std::size_t kInstancesWithBuffersMax = 256;
+
+constexpr const char* kNodeOfAgentLeaving =
+    "the node that this machine's agent was using is shutting down, and groups do not move with "
+    "the agent; enter the group again";
+
 constexpr const char* kLeaving =
     "this daemon is shutting down; use another one, or try again later";
 
@@ -160,6 +167,8 @@ void Connections::shut_down(Instant now) {
     if (connection == nullptr) continue;
     if (slot_of(*connection) != nullptr) {
       send(now, id, protocol::Lost{protocol::LostReason::shutdown});
+    } else if (connection->is<stage::Instance>() && !connection->wire.process().is_local()) {
+      send(now, id, protocol::Refused{protocol::Refusal::no_clients, kNodeOfAgentLeaving});
     } else {
       send(now, id, protocol::Refused{protocol::Refusal::no_clients, kLeaving});
     }
@@ -169,6 +178,7 @@ void Connections::shut_down(Instant now) {
 }
 
 std::optional<ClientOutput> Connections::poll_output() {
+  parting_.reset();
   while (!output_.empty()) {
     const ConnectionId id = output_.front();
     output_.pop_front();
@@ -190,6 +200,8 @@ void Connections::wrote(ConnectionId id, std::size_t bytes) {
   if (connection == nullptr) return;
   const bool took_all = bytes == connection->wire.unwritten().size();
   connection->wire.wrote(bytes);
+  if (connection->is<stage::Instance>() && instances_.size() > kInstancesWithBuffersMax)
+    connection->wire.shed_memory();
   if (took_all) writable(id, *connection);
   if (connection->is<stage::CutOff>() && connection->wire.unwritten().empty()) close(id);
 }

@@ -122,6 +122,7 @@ class Connections {
   std::optional<DaemonEvent> poll_event();
 
   const std::map<ConnectionId, Connection>& all() const { return connections_; }
+  UnreadBudgets& unread() { return unread_; }
 
   // For tests and simulation: fails a CHECK if an invariant is violated.
   void check_invariants() const;
@@ -138,6 +139,7 @@ class Connections {
   Instances& instances_;
   Watchers& watchers_;
   SessionsStatistics& statistics_;
+  UnreadBudgets unread_{config_.instance_unwritten_bytes_max};
   std::map<ConnectionId, Connection> connections_;
   std::map<std::uint32_t, std::size_t> of_user_;
   std::size_t of_agents_ = 0;  // Of the connections.

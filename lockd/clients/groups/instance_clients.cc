@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "base/mutant.h"
-#include "lockd/state/shares.h"
 
 namespace lockd {
 
@@ -23,6 +22,7 @@ void InstanceClients::open(Instant now, ConnectionId id, bool is_privileged) {
   }
   connection.stage = stage::Instance{config_.new_trays ? config_.new_trays(id) : nullptr};
   connection.wire.expect_groups(config_.reader_unwritten_bytes_max);
+  connection.wire.charge_to(connections_.unread());
   protocol::EvsWelcome welcome;
   welcome.self = self_;
   connections_.send(now, id, welcome);
@@ -73,9 +73,30 @@ void InstanceClients::on(Instant now, ConnectionId id, const protocol::EvsLeave&
 
 void InstanceClients::on(Instant now, ConnectionId id, const protocol::EvsMulticastView& message) {
   if (!is_instance(now, id) || !may_use(now, id, message.groups)) return;
-  if (!instances_.multicast(id, message)) {
-    connections_.refuse(now, id, protocol::Refusal::malformed,
-                        "the client sent more than the flow control window allows");
+  if (const auto taken = instances_.multicast(id, message); !taken) refuse(now, id, taken.error());
+}
+
+void InstanceClients::on(Instant now, ConnectionId id, const protocol::GroupSend& message) {
+  if (!is_instance(now, id)) return;
+  const base::GroupKey* const group = instances_.group_of_member(id);
+  if (group != nullptr && !may_use(now, id, std::span(group, 1))) return;
+  if (const auto taken = instances_.send(id, message); !taken) refuse(now, id, taken.error());
+}
+
+void InstanceClients::refuse(Instant now, ConnectionId id, MulticastError error) {
+  switch (error) {
+    case MulticastError::window:
+      return connections_.refuse(now, id, protocol::Refusal::malformed,
+                                 "the client sent more than the flow control window allows");
+    case MulticastError::invalid:
+      return connections_.refuse(
+          now, id, protocol::Refusal::malformed,
+          "the client sent a direct or control message that is invalid, or without being a member");
+    case MulticastError::memory:
+      return connections_.refuse(now, id, protocol::Refusal::limit,
+                                 owner_of(connections_.find(id)->wire.peer()) +
+                                     " has used up its share of the memory for unsent group "
+                                     "messages; send from fewer instances at once");
   }
 }
 
@@ -114,11 +135,26 @@ void InstanceClients::answer(ConnectionId id, std::uint32_t query,
   }
 }
 
-void InstanceClients::on(Instant now, ConnectionId id, const protocol::EvsEnter& wish) {
-  if (!is_instance(now, id) || !may_use(now, id, wish.group, wish.title)) return;
+void InstanceClients::prepare_entry(ConnectionId id) {
   Connection& connection = *connections_.find(id);
   std::get<stage::Instance>(connection.stage).has_entered = true;
   connection.wire.expect_groups(config_.member_unwritten_bytes_max);
+  instances_.follow_format(replica_);
+}
+
+void InstanceClients::on(Instant now, ConnectionId id, const protocol::EvsEnter& wish) {
+  if (!is_instance(now, id) || !may_use(now, id, wish.group, wish.title)) return;
+  prepare_entry(id);
+  const Peer& process = connections_.find(id)->wire.process();
+  answer(id, wish.query,
+         knows_processes(replica_) ? instances_.enter(id, process, wish)
+                                   : protocol::EvsDenial::too_old);
+}
+
+void InstanceClients::on(Instant now, ConnectionId id, const protocol::GroupEnter& wish) {
+  if (!is_instance(now, id) || !may_use(now, id, wish.group, "")) return;
+  prepare_entry(id);
+  // A node that has not joined the cluster yet does not know its access rules.
   answer(id, wish.query,
          knows_processes(replica_) ? instances_.enter(id, wish) : protocol::EvsDenial::too_old);
 }
@@ -144,15 +180,16 @@ bool InstanceClients::follow_quietly(Instant now, ConnectionId id) {
 
 void InstanceClients::on(Instant now, ConnectionId id, const protocol::EvsProcessesQuery& query) {
   const Reader reader(access_, connections_.find(id)->wire.peer());
-  protocol::EvsProcesses answer{query.query, {}};
+  protocol::EvsProcesses answer{query.query, {}, query.detailed};
   protocol::ProcessPlace after = query.after;
+  if (!query.detailed) after.number = UINT64_MAX;
   // An empty page would be the end.
   while (answer.processes.empty()) {
-    const auto found = instances_.processes().find_behind({after.group, after.pid}, after.node,
-                                                          protocol::kProcessesMax);
+    const auto found = instances_.processes().find_behind({after.group, after.pid, after.number},
+                                                          after.node, protocol::kProcessesMax);
     if (found.empty()) break;
     for (const auto& [process, node] : found) {
-      after = {process.place.group, node, process.place.pid};
+      after = {process.place.group, node, process.place.pid, process.place.number};
       if (!reader.may_see_group(after.group, process.title)) continue;
       answer.processes.push_back({after, process.name, process.title});
     }
@@ -175,11 +212,42 @@ void InstanceClients::on(Instant now, ConnectionId id, const protocol::EvsGroups
 }
 
 void InstanceClients::tell(const InstanceNews& news) {
+  constexpr std::size_t kFewReceivers = 16;
+  if (const auto* refused = std::get_if<protocol::Refused>(&news.response)) {
+    for (const ConnectionId id : news.to) end(id, *refused);
+    return;
+  }
   std::visit(
       [&](const auto& response) {
-        for (const ConnectionId id : news.to) tell(id, response);
+        if (news.to.size() <= kFewReceivers) {
+          for (const ConnectionId id : news.to) tell(id, response);
+          return;
+        }
+        base::Buffer frame;
+        protocol::encode(response, frame);
+        tell_many(news.to, frame);
       },
       news.response);
+}
+
+// Copying a large message for hundreds of receivers would delay the token.
+void InstanceClients::tell_many(std::span<const ConnectionId> to, const base::Buffer& frame) {
+  constexpr std::size_t kCopiedBytesMax = 4096;
+  std::map<std::uint32_t, std::shared_ptr<const SharedFrame>> of_user;
+  for (const ConnectionId id : to) {
+    if (frame.size() <= kCopiedBytesMax) {
+      tell(id, base::Bytes(frame));
+    } else if (const Connection* connection = connections_.find(id)) {
+      const std::uint32_t uid = connection->wire.peer().uid;
+      std::shared_ptr<const SharedFrame>& shared = of_user[uid];
+      if (shared == nullptr) {
+        SharedFrame copy{frame, {connections_.unread().all, uid}};
+        copy.charge.set(frame.size());
+        shared = std::make_shared<const SharedFrame>(std::move(copy));
+      }
+      tell(id, shared);
+    }
+  }
 }
 
 template <typename Response>
@@ -188,6 +256,7 @@ void InstanceClients::tell(ConnectionId id, const Response& response) {
   if (connection == nullptr || !connection->is<stage::Instance>()) return;
   if (has_room(id, *connection) && connection->wire.send(response)) {
     connections_.writable(id, *connection);
+    if (connection->wire.unwritten_bytes() >= GroupFlow::kBehindBytes) instances_.note_backlog(id);
   } else if (!MUTANT("groups_hole_for_slow_reader")) {
     cut_off(id);
   }
@@ -199,20 +268,14 @@ void InstanceClients::tell_credits() {
 
 // Every instance may have some bytes unread. Users share the memory for anything beyond that.
 bool InstanceClients::has_room(ConnectionId id, const Connection& connection) const {
+  if (connection.wire.unwritten_bytes() < MemoryBudget::kStepBytes) return true;
+  const std::uint32_t uid = connection.wire.peer().uid;
+  const bool root = uid == 0 || MUTANT("shares_of_unread_bytes_ignored");
+  if (!connections_.unread().all.is_within(config_.unwritten_memory_max, uid, root)) return false;
   if (connection.wire.unwritten_bytes() <= config_.instance_unwritten_bytes_max) return true;
   const bool reads = !instances_.is_left_behind(id) && !MUTANT("groups_reader_cut_off");
   if (!reads && !std::get<stage::Instance>(connection.stage).has_entered) return false;
-  const std::uint32_t uid = connection.wire.peer().uid;
-  std::size_t all = 0;
-  std::size_t own = 0;
-  instances_.for_each([&](ConnectionId one, std::uint32_t user) {
-    const std::size_t unread = reading(one).unread;
-    const std::size_t excess = unread - std::min(unread, config_.instance_unwritten_bytes_max);
-    all += excess;
-    own += user == uid ? excess : 0;
-  });
-  const bool root = uid == 0 || MUTANT("shares_of_unread_bytes_ignored");
-  return lets_take(config_.all_unwritten_bytes_max, all, 0, root, [own] { return own; });
+  return connections_.unread().excess.is_within(config_.all_unwritten_bytes_max, uid, root);
 }
 
 // What it was sent so far stays whole, and ends with the reason: a stream with a hole would be
@@ -222,13 +285,20 @@ void InstanceClients::cut_off(ConnectionId id) {
   ++statistics_.slow_readers;
   connections_.report(
       ClientDropped{connection.wire.peer(), "an EVS instance is not reading its messages", {}});
+  end(id,
+      protocol::Refused{protocol::Refusal::too_slow,
+                        "this instance stopped reading while " +
+                            std::to_string(connection.wire.unwritten_bytes()) +
+                            " bytes were queued for it; open another one and dispatch more often"});
+}
+
+void InstanceClients::end(ConnectionId id, const protocol::Refused& why) {
+  Connection* connection = connections_.find(id);
+  if (connection == nullptr || !connection->is<stage::Instance>()) return;
   instances_.mute(id);
-  connection.stage = stage::CutOff{};
-  connection.wire.send_last(protocol::Refused{
-      protocol::Refusal::too_slow,
-      "this instance stopped reading while " + std::to_string(connection.wire.unwritten_bytes()) +
-          " bytes were queued for it; open another one and dispatch more often"});
-  connections_.writable(id, connection);
+  connection->stage = stage::CutOff{};
+  connection->wire.send_last(why);
+  connections_.writable(id, *connection);
 }
 
 GroupFlow::Reading InstanceClients::reading(ConnectionId id) const {

@@ -40,6 +40,8 @@ class InstanceClients {
   void on(Instant now, ConnectionId id, const liblock::protocol::EvsEnter& wish);
   void on(Instant now, ConnectionId id, const liblock::protocol::EvsExit& wish);
   void on(Instant now, ConnectionId id, const liblock::protocol::EvsFollow& wish);
+  void on(Instant now, ConnectionId id, const liblock::protocol::GroupEnter& wish);
+  void on(Instant now, ConnectionId id, const liblock::protocol::GroupSend& message);
 
   // Any client may ask. Groups that it may not read are omitted.
   void on(Instant now, ConnectionId id, const liblock::protocol::EvsGroupsQuery& query);
@@ -62,6 +64,10 @@ class InstanceClients {
   template <typename Response>
   void tell(ConnectionId id, const Response& response);
   void cut_off(ConnectionId id);
+  void end(ConnectionId id, const liblock::protocol::Refused& why);
+  void tell_many(std::span<const ConnectionId> to, const base::Buffer& frame);
+  void prepare_entry(ConnectionId id);
+  void refuse(Instant now, ConnectionId id, MulticastError error);
   bool has_room(ConnectionId id, const Connection& connection) const;
 
   const SessionsConfig& config_;

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/cpg_name.h"
 #include "base/mutant.h"
 #include "lockd/clients/connections/fair_share.h"
 #include "lockd/state/shares.h"
@@ -19,7 +20,8 @@ static_assert(protocol::kEvsPayloadBytesMax == evs::kGroupPayloadBytesMax);
 static_assert(protocol::kMembersMax >= evs::kMembersMax);
 static_assert(protocol::kProcessNameBytesMax == evs::kProcessNameBytesMax);
 static_assert(protocol::kGroupTitleBytesMax == evs::kGroupTitleBytesMax);
-static_assert(protocol::kViewProcessesMax >= evs::kProcessesOfGroupMax * evs::kMembersMax);
+static_assert(protocol::kViewProcessesMax == evs::kViewMembersMax);
+static_assert(protocol::kViewProcessesMax == evs::kRecipientsMax);
 
 // Credit is told in portions of the window, and when nothing waits any more.
 constexpr std::uint64_t kCreditPortion = protocol::kEvsWindow / 8;
@@ -36,8 +38,18 @@ std::vector<ConnectionId> connections(const std::vector<evs::ReceiverId>& receiv
 
 std::vector<protocol::EvsProcess> told_of(const std::vector<evs::GroupProcess>& processes) {
   std::vector<protocol::EvsProcess> told;
-  for (const evs::GroupProcess& one : processes) told.push_back({one.node, one.pid, one.name});
+  for (const evs::GroupProcess& one : processes)
+    told.push_back({one.node, one.pid, one.name, one.number});
   return told;
+}
+
+protocol::GroupPeer group_peer_of(const evs::GroupProcess& process) {
+  return {{process.node, process.number}, process.pid, process.name, process.role, process.side};
+}
+
+bool decode_either(bool of_member, base::Bytes bytes, evs::GroupMessage& message) {
+  return of_member ? evs::decode_member_message(bytes, message)
+                   : evs::decode_group_message(bytes, message);
 }
 
 // Moves an entry to the end of its queue, or removes it if it has nothing more to send.
@@ -66,6 +78,8 @@ base::Result<void, OpenInstanceError> Instances::open(ConnectionId connection, s
   ++users_[uid].instances;
   Instance instance;
   instance.uid = uid;
+  instance.is_privileged = is_privileged;
+  if (!is_privileged) instance.unsent = {unsent_, uid};
   const bool fresh = instances_.emplace(connection, std::move(instance)).second;
   CHECK(fresh);
   return {};
@@ -96,20 +110,53 @@ bool knows_group_pauses(const Replica& replica) {
   return set != nullptr && set->format >= feature::group_pauses.format;
 }
 
-std::optional<protocol::EvsDenial> Instances::enter(ConnectionId connection,
+void Instances::follow_format(const Replica& replica) {
+  if (processes_.is_numbered()) return;
+  const MemberSetPtr set = replica.member_set();
+  if (set != nullptr && set->format >= feature::group_members.format) processes_.use_numbers();
+}
+
+std::optional<protocol::EvsDenial> Instances::enter(ConnectionId connection, const Peer& peer,
                                                     const protocol::EvsEnter& wish) {
   Instance& instance = instances_.at(connection);
-  const evs::ProcessPlace place{wish.group, wish.pid};
-  if (!processes_.has_own(place) && !has_share_of_processes(instance.uid, wish.group)) {
+  if (instance.is_member) return protocol::EvsDenial::too_many;
+  instance.wants_details = instance.wants_details || wish.detailed;
+  evs::ProcessGroups::Entrant entrant{receiver(connection), instance.uid};
+  // An older library expects that its process can enter only once. Containers can report the same
+  // process id, but the kernel's id or the user tells them apart.
+  if (!wish.detailed) entrant.process = std::uint64_t{peer.uid} << 32 | peer.pid;
+  return admit(connection, entrant, {{wish.group, wish.pid}, wish.name, wish.title});
+}
+
+std::optional<protocol::EvsDenial> Instances::enter(ConnectionId connection,
+                                                    const protocol::GroupEnter& wish) {
+  const Instance& instance = instances_.at(connection);
+  if (!processes_.is_numbered()) return protocol::EvsDenial::too_old;
+  if (instance.has_entered) return protocol::EvsDenial::too_many;
+  return admit(connection, {receiver(connection), instance.uid, std::nullopt, true},
+               {{wish.group, wish.pid}, wish.name, "", wish.role});
+}
+
+std::optional<protocol::EvsDenial> Instances::admit(ConnectionId connection,
+                                                    evs::ProcessGroups::Entrant entrant,
+                                                    const evs::ProcessEntry& process) {
+  const base::GroupKey& group = process.place.group;
+  // libcpg identifies a member by its node and process id alone.
+  const bool is_cpg = base::cpg_name_of(group, "") || base::cpg_long_name_size(group);
+  if (is_cpg && !MUTANT("cpg_admits_equal_pids")) entrant.process = 0;
+  if (!processes_.conflict(entrant, process.place) && !has_share_of_processes(entrant.user, group))
     return protocol::EvsDenial::too_many;
-  }
-  const auto error =
-      processes_.enter(receiver(connection), {place, wish.name, wish.title}, instance.uid);
-  if (!error) {
-    if (!wish.title.empty()) instance.titles[wish.group] = wish.title;
+  const auto number = processes_.enter(entrant, process);
+  if (number) {
+    Instance& instance = instances_.at(connection);
+    instance.has_entered = true;
+    instance.is_member = entrant.is_member;
+    Entered& entered = instance.entered[group];
+    entered.number = *number;
+    if (!process.title.empty()) entered.title = process.title;
     return std::nullopt;
   }
-  switch (*error) {
+  switch (number.error()) {
     case evs::EnterError::there_already:
       return protocol::EvsDenial::there_already;
     case evs::EnterError::leaving:
@@ -123,8 +170,8 @@ std::optional<protocol::EvsDenial> Instances::enter(ConnectionId connection,
 bool Instances::has_share_of_processes(std::uint32_t uid, const base::GroupKey& group) const {
   const evs::ProcessGroups::Usage usage = processes_.usage(uid, group);
   const bool root = uid == 0 || MUTANT("shares_of_processes_ignored");
-  return lets_take(evs::kProcessesMax, usage.all, 1, root, [&] { return usage.of_user; }) &&
-         lets_take(evs::kProcessesOfGroupMax, usage.in_group, 1, root,
+  return lets_take(processes_.limits().all, usage.all, 1, root, [&] { return usage.of_user; }) &&
+         lets_take(processes_.limits().in_group, usage.in_group, 1, root,
                    [&] { return usage.of_user_in_group; });
 }
 
@@ -132,13 +179,7 @@ bool Instances::has_share_of_processes(std::uint32_t uid, const base::GroupKey& 
 std::optional<protocol::EvsDenial> Instances::exit(ConnectionId connection,
                                                    const base::GroupKey& group) {
   Instance& instance = instances_.at(connection);
-  const bool leaves_already =
-      std::any_of(instance.waiting.begin(), instance.waiting.end(),
-                  [&](const Waiting& waiting) { return waiting.leaves == group; });
-  if (leaves_already || !processes_.can_leave(receiver(connection), group)) {
-    return protocol::EvsDenial::not_there;
-  }
-  instance.titles.erase(group);
+  if (instance.entered.erase(group) == 0) return protocol::EvsDenial::not_there;
   if (instance.waiting.empty()) {
     processes_.leave(receiver(connection), group);
   } else {
@@ -149,9 +190,15 @@ std::optional<protocol::EvsDenial> Instances::exit(ConnectionId connection,
 
 const std::string& Instances::title_of(ConnectionId connection, const base::GroupKey& group) const {
   static const std::string kNone;
-  const auto& titles = instances_.at(connection).titles;
-  const auto found = titles.find(group);
-  return found == titles.end() ? kNone : found->second;
+  const auto& entered = instances_.at(connection).entered;
+  const auto found = entered.find(group);
+  return found == entered.end() ? kNone : found->second.title;
+}
+
+const base::GroupKey* Instances::group_of_member(ConnectionId connection) const {
+  const Instance& instance = instances_.at(connection);
+  return instance.is_member && !instance.entered.empty() ? &instance.entered.begin()->first
+                                                         : nullptr;
 }
 
 void Instances::follow(ConnectionId connection, bool is_quiet) {
@@ -164,11 +211,59 @@ void Instances::follow(ConnectionId connection, bool is_quiet) {
   }
 }
 
-bool Instances::multicast(ConnectionId connection, const protocol::EvsMulticastView& message) {
+base::Result<void, MulticastError> Instances::multicast(ConnectionId connection,
+                                                        const protocol::EvsMulticastView& message) {
   Instance& instance = instances_.at(connection);
-  const std::uint64_t cost = protocol::evs_cost(message.groups.size(), message.payload.size());
-  const bool room = instance.given - instance.taken + cost <= protocol::kEvsWindow;
-  if (!room && !MUTANT("groups_window_ignored")) return false;
+  const auto queued = enqueue(connection, instance,
+                              protocol::evs_cost(message.groups.size(), message.payload.size()));
+  if (!queued) return base::error(queued.error());
+  Waiting& waiting = **queued;
+  waiting.service = static_cast<evs::Service>(message.guarantee);
+  if (!instance.entered.empty() && processes_.is_numbered()) {
+    senders_.clear();
+    for (const base::GroupKey& group : message.groups) {
+      const auto found = instance.entered.find(group);
+      senders_.push_back(found == instance.entered.end() ? 0 : found->second.number);
+      waiting.of_member = waiting.of_member || senders_.back() != 0;
+    }
+  }
+  if (waiting.of_member) {
+    evs::encode_member_message(message.groups, {senders_}, message.payload, waiting.message);
+  } else {
+    evs::encode_group_message(message.groups, message.payload, waiting.message);
+  }
+  return {};
+}
+
+base::Result<void, MulticastError> Instances::send(ConnectionId connection,
+                                                   const protocol::GroupSend& message) {
+  if (group_of_member(connection) == nullptr || !message.is_valid())
+    return base::error(MulticastError::invalid);
+  Instance& instance = instances_.at(connection);
+  const auto queued = enqueue(connection, instance,
+                              protocol::group_cost(message.to.size(), message.payload.size()));
+  if (!queued) return base::error(queued.error());
+  Waiting& waiting = **queued;
+  waiting.service = message.safe ? evs::Service::safe : evs::Service::agreed;
+  waiting.of_member = true;
+  waiting.control = message.control;
+  const auto& [group, entered] = *instance.entered.begin();
+  evs::encode_member_message(std::span(&group, 1),
+                             {std::span(&entered.number, 1), message.control, message.to},
+                             message.payload, waiting.message);
+  return {};
+}
+
+base::Result<Instances::Waiting*, MulticastError> Instances::enqueue(ConnectionId connection,
+                                                                     Instance& instance,
+                                                                     std::uint64_t cost) {
+  const std::uint64_t unsent = instance.given - instance.taken + cost;
+  if (unsent > protocol::kEvsWindow && !MUTANT("groups_window_ignored"))
+    return base::error(MulticastError::window);
+  if (unsent >= MemoryBudget::kStepBytes && !instance.is_privileged &&
+      !unsent_.is_within(config_.unsent_bytes_max, instance.uid, false))
+    return base::error(MulticastError::memory);
+  instance.unsent.set(MemoryBudget::in_steps(unsent));
   instance.given += cost;
   if (instance.waiting.empty()) {
     std::list<ConnectionId>& of_user = users_.at(instance.uid).turns;
@@ -176,10 +271,8 @@ bool Instances::multicast(ConnectionId connection, const protocol::EvsMulticastV
     of_user.push_back(connection);
   }
   Waiting& waiting = instance.waiting.emplace_back();
-  waiting.service = static_cast<evs::Service>(message.guarantee);
   waiting.cost = cost;
-  evs::encode_group_message(message.groups, message.payload, waiting.message);
-  return true;
+  return &waiting;
 }
 
 void Instances::mute(ConnectionId connection) {
@@ -187,6 +280,7 @@ void Instances::mute(ConnectionId connection) {
   if (found == instances_.end()) return;
   found->second.muted = true;
   flow_.forget(connection);
+  backlogged_.erase(connection);
   groups_.leave_all(receiver(connection));
   credits_.erase(connection);
 }
@@ -210,13 +304,18 @@ void Instances::remove(ConnectionId connection) {
 void Instances::watch_readers(Instant now,
                               const std::function<GroupFlow::Reading(ConnectionId)>& reading_of) {
   now_ = now;
-  for (const auto& [connection, instance] : instances_) {
-    if (!instance.muted) flow_.watch(now, connection, reading_of(connection));
-  }
+  word_polled_ = false;
+  for (const std::uint32_t uid : turns_) users_.at(uid).last_blocked.reset();
+  std::erase_if(backlogged_, [&](ConnectionId reader) {
+    const GroupFlow::Reading reading = reading_of(reader);
+    flow_.watch(now, reader, reading);
+    return reading.unread <= GroupFlow::kCaughtUpBytes;
+  });
 }
 
 std::optional<base::Buffer> Instances::poll_word(std::size_t most, bool by_group) {
   if (most < (by_group ? GroupFlow::kWordBytesMax : 1)) return std::nullopt;
+  if (std::exchange(word_polled_, true)) return std::nullopt;
   const auto readers = flow_.poll_word(now_);
   if (!readers) return std::nullopt;
   if (!readers->empty()) ++statistics_.pauses;
@@ -255,32 +354,38 @@ void Instances::on_word(Instant now, const base::Processor& sender, base::Bytes 
     return;
   }
   flow_.hear(now, sender, std::move(*word));
-  forget_cached_pauses();
-}
-
-void Instances::forget_cached_pauses() {
-  for (auto& [connection, instance] : instances_) instance.paused_until = base::Duration::min();
+  ++pause_changes_;
 }
 
 // The messages of an instance keep their order, so all of them wait if the first one must.
 bool Instances::is_paused(ConnectionId connection) {
   if (!flow_.has_pauses()) return false;
   Instance& instance = instances_.at(connection);
-  if (now_.boot < instance.paused_until) return true;
+  const Waiting& waiting = instance.waiting.front();
+  // A state transfer has its own flow control, and the slow reader may be waiting for it.
+  if (waiting.control && !MUTANT("pause_holds_control_messages")) return false;
+  if (instance.paused_in == pause_changes_ && now_.boot < instance.paused_until) return true;
+  instance.paused_in = pause_changes_;
   evs::GroupMessage first;
-  const bool decoded = evs::decode_group_message(instance.waiting.front().message, first);
+  const bool decoded = decode_either(waiting.of_member, waiting.message, first);
   CHECK(decoded);
   instance.paused_until = flow_.paused_until(first.groups);
   return now_.boot < instance.paused_until;
 }
 
+std::list<ConnectionId>::iterator Instances::next_sender(User& user) {
+  auto turn = user.last_blocked ? std::next(*user.last_blocked) : user.turns.begin();
+  while (turn != user.turns.end() && (is_paused(*turn) || processes_.must_wait(receiver(*turn))))
+    user.last_blocked = turn++;
+  return turn;
+}
+
 std::optional<GroupMulticast> Instances::poll_multicast(std::size_t room) {
   if (room + config_.ring_backlog_bytes < config_.ring_queue_bytes_max) return std::nullopt;
   for (auto user = turns_.begin(); user != turns_.end(); ++user) {
-    std::list<ConnectionId>& senders = users_.at(*user).turns;
-    const auto turn = std::ranges::find_if(senders, [&](ConnectionId connection) {
-      return !is_paused(connection) && !processes_.must_wait(receiver(connection));
-    });
+    User& owner = users_.at(*user);
+    std::list<ConnectionId>& senders = owner.turns;
+    const auto turn = next_sender(owner);
     if (turn == senders.end()) continue;
     const ConnectionId connection = *turn;
     Instance& instance = instances_.at(connection);
@@ -304,12 +409,13 @@ GroupMulticast Instances::take_next(ConnectionId connection, Instance& instance)
   Waiting next = std::move(instance.waiting.front());
   instance.waiting.pop_front();
   instance.taken += next.cost;
+  instance.unsent.set(MemoryBudget::in_steps(instance.given - instance.taken));
   ++statistics_.sent;
   while (!instance.waiting.empty() && instance.waiting.front().leaves) {
     processes_.leave(receiver(connection), *instance.waiting.front().leaves);
     instance.waiting.pop_front();
   }
-  return GroupMulticast{next.service, std::move(next.message)};
+  return GroupMulticast{next.service, std::move(next.message), next.of_member};
 }
 
 void Instances::credit(ConnectionId connection, Instance& instance) {
@@ -327,69 +433,24 @@ std::optional<InstanceNews> Instances::poll_credit() {
   return InstanceNews{{connection}, protocol::EvsCredit{instance.taken}};
 }
 
-const InstanceNews* Instances::on_delivery(const evs::Delivery& delivery, base::Bytes message) {
-  if (!evs::decode_group_message(message, delivered_)) {
+std::span<const InstanceNews> Instances::on_delivery(const evs::Delivery& delivery,
+                                                     bool of_member) {
+  if (!decode_either(of_member, delivery.payload, delivered_)) {
     ++statistics_.malformed;
-    return nullptr;
+    return {};
   }
-  const std::vector<evs::ReceiverId>& joined = groups_.receivers(delivered_.groups);
-  const std::vector<evs::ReceiverId>& entered = processes_.receivers(delivered_.groups);
-  if (joined.empty() && entered.empty()) return nullptr;
-  ++statistics_.delivered;
-  InstanceNews& news = delivery_news_;
-  news.to.clear();
-  for (const auto* receivers : {&joined, &entered}) {
-    for (const evs::ReceiverId to : *receivers) news.to.push_back(ConnectionId{base::value(to)});
-  }
-  if (MUTANT("one_process_of_a_node_hears")) news.to.resize(1);
-  if (!joined.empty() && !entered.empty()) {
-    std::sort(news.to.begin(), news.to.end());
-    news.to.erase(std::unique(news.to.begin(), news.to.end()), news.to.end());
-  }
-  auto& told = std::get<protocol::EvsDeliveryView>(news.response);
-  told.sender = delivery.sender;
-  told.ring = delivery.ring;
-  told.sequence = delivery.sequence;
-  told.index = delivery.index;
-  told.guarantee = static_cast<protocol::Guarantee>(delivery.service);
-  told.groups = delivered_.groups;
-  told.payload = delivered_.payload;
-  if (!processes_.settled() && !MUTANT("messages_before_views")) hold(news);
-  return &news;
-}
-
-// Who is in a process group gets everything behind the views, so that its order stays one.
-void Instances::hold(InstanceNews& news) {
-  Held held;
-  std::erase_if(news.to, [&](ConnectionId to) {
-    if (!processes_.is_in_any(receiver(to))) return false;
-    held.to.push_back(to);
-    return true;
-  });
-  if (held.to.empty()) return;
-  const auto& told = std::get<protocol::EvsDeliveryView>(news.response);
-  held.delivery = {told.sender,
-                   told.ring,
-                   told.sequence,
-                   told.index,
-                   told.guarantee,
-                   {told.groups.begin(), told.groups.end()},
-                   {told.payload.begin(), told.payload.end()}};
-  held_.push_back(std::move(held));
+  const std::span<const InstanceNews> news = router_.route(delivery, delivered_);
+  if (!news.empty()) ++statistics_.delivered;
+  return news;
 }
 
 InstanceNews Instances::on_configuration(Instant now, const evs::ConfigurationChange& change) {
   flow_.forget_words();
-  forget_cached_pauses();
+  ++pause_changes_;
   quorum_.on_configuration(now, change);
+  router_.on_configuration(change, news_);
   processes_.on_configuration(change);
   const bool regular = change.configuration.kind == evs::ConfigurationKind::regular;
-  if (!regular) departed_ = change.departed;
-  // No view has them together with those who sent these and are gone. Some of these come in the
-  // transitional configuration itself.
-  std::erase_if(held_, [&](const Held& held) {
-    return std::count(departed_.begin(), departed_.end(), held.delivery.sender) > 0;
-  });
   configuration_ = {regular ? protocol::EvsKind::regular : protocol::EvsKind::transitional,
                     change.configuration.id, change.configuration.members, change.departed,
                     change.joined};
@@ -411,19 +472,54 @@ std::vector<ConnectionId> Instances::followers() const {
   return all;
 }
 
-std::optional<InstanceNews> Instances::poll_news() {
-  if (auto event = processes_.poll_event()) {
-    if (const auto* settled = std::get_if<evs::GroupsSettled>(&*event)) {
-      for (Held& held : held_) news_.push_back({std::move(held.to), std::move(held.delivery)});
-      held_.clear();
-      return InstanceNews{followers(), protocol::EvsSettled{settled->ring}};
-    }
-    const auto& view = std::get<evs::GroupView>(*event);
-    return InstanceNews{
-        connections(view.to),
-        protocol::EvsView{view.group, view.ring, static_cast<protocol::EvsCause>(view.cause),
-                          told_of(view.members), told_of(view.left), told_of(view.joined)}};
+void Instances::announce(const evs::GroupView& view) {
+  for (const bool detailed : {false, true}) {
+    std::vector<ConnectionId> to = connections(view.to);
+    std::erase_if(to, [&](ConnectionId one) {
+      const Instance& instance = instances_.at(one);
+      return instance.muted || instance.wants_details != detailed;
+    });
+    if (to.empty()) continue;
+    news_.push_back({std::move(to), protocol::EvsView{view.group, view.ring,
+                                                      static_cast<protocol::EvsCause>(view.cause),
+                                                      told_of(view.members), told_of(view.left),
+                                                      told_of(view.joined), detailed}});
   }
+}
+
+void Instances::announce(const evs::GroupsSettled& settled) {
+  news_.push_back({followers(), protocol::EvsSettled{settled.ring}});
+  router_.on_settled(news_);
+}
+
+void Instances::announce(const evs::WholeView& view) {
+  protocol::GroupView told{view.id, view.transitional, view.epoch, view.own_number, {}};
+  for (const evs::GroupProcess& member : view.members)
+    told.members.push_back(group_peer_of(member));
+  news_.push_back({connections(view.to), std::move(told)});
+}
+
+void Instances::announce(const evs::ViewChange& change) {
+  using Cause = protocol::GroupChange::Cause;
+  Cause cause = Cause::entered;
+  if (change.cause == evs::ViewCause::left) cause = Cause::left;
+  if (change.cause == evs::ViewCause::ended) cause = Cause::ended;
+  news_.push_back(
+      {connections(change.to),
+       protocol::GroupChange{change.id, change.transitional, cause, group_peer_of(change.member)}});
+}
+
+void Instances::announce(const evs::Evicted& evicted) {
+  news_.push_back({connections({evicted.receiver}),
+                   protocol::Refused{protocol::Refusal::limit,
+                                     "the group has reached its limit of " +
+                                         std::to_string(evs::kViewMembersMax) +
+                                         " members, so this one was removed; use fewer members"}});
+}
+
+std::optional<InstanceNews> Instances::poll_news() {
+  while (const auto event = processes_.poll_event())
+    std::visit([this](const auto& one) { announce(one); }, *event);
   if (news_.empty()) return std::nullopt;
   InstanceNews news = std::move(news_.front());
   news_.pop_front();

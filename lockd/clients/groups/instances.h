@@ -26,17 +26,21 @@
 #include "lockd/clients/connections/client_connection.h"
 #include "lockd/clients/corosync/quorum_word.h"
 #include "lockd/clients/groups/group_flow.h"
+#include "lockd/clients/groups/message_router.h"
 
 namespace lockd {
 
 struct InstancesConfig {
   // Each may keep its window in this daemon, and its unread deliveries
   // (lockd/clients/sessions/sessions_config.h). Users and agents share the first number.
-  std::size_t instances_max = 256;
-  std::size_t instances_per_user_max = 48;
+  std::size_t instances_max = 1024;
+  std::size_t instances_per_user_max = 600;
 
-  // The limit of a user whom corosync would admit. Only the first 48 count against other users.
+  // The limit of a user whom corosync would admit. Only the first 600 count against other users.
   std::size_t instances_per_privileged_user_max = 1024;
+
+  // Unprivileged users share this memory for the messages that the ring has not taken yet.
+  std::size_t unsent_bytes_max = std::size_t{768} * 1024 * 1024;
 
   // Of the ring member's send queue (evs::Config). Messages to groups are added while less than
   // `ring_backlog_bytes` wait in it: more would not be sooner ordered, and locks would wait behind.
@@ -55,19 +59,11 @@ struct InstancesStatistics {
 struct GroupMulticast {
   evs::Service service = evs::Service::agreed;
   base::Buffer message;  // evs/group_message.h
-};
-
-// What these connections are to be told.
-struct InstanceNews {
-  std::vector<ConnectionId> to;
-  std::variant<liblock::protocol::EvsDeliveryView, liblock::protocol::EvsConfiguration,
-               liblock::protocol::EvsCredit, liblock::protocol::EvsDelivery,
-               liblock::protocol::EvsView, liblock::protocol::EvsSettled,
-               liblock::protocol::EvsQuorum>
-      response;  // An EvsDeliveryView borrows from the message it is made of.
+  bool of_member = false;
 };
 
 enum class OpenInstanceError : std::uint8_t { too_many, too_many_of_user };
+enum class MulticastError : std::uint8_t { window, memory, invalid };
 
 // Whether all members of the cluster know process groups: old ones would take their words for a
 // fault.
@@ -88,9 +84,14 @@ class Instances {
   bool join(ConnectionId connection, std::span<const base::GroupKey> groups);
   void leave(ConnectionId connection, std::span<const base::GroupKey> groups);
 
+  // Begins to number members once the cluster's format allows it.
+  void follow_format(const Replica& replica);
+
   // Process groups. The answers are at once; views follow by poll_news().
-  std::optional<liblock::protocol::EvsDenial> enter(ConnectionId connection,
+  std::optional<liblock::protocol::EvsDenial> enter(ConnectionId connection, const Peer& peer,
                                                     const liblock::protocol::EvsEnter& wish);
+  std::optional<liblock::protocol::EvsDenial> enter(ConnectionId connection,
+                                                    const liblock::protocol::GroupEnter& wish);
   std::optional<liblock::protocol::EvsDenial> exit(ConnectionId connection,
                                                    const base::GroupKey& group);
   const evs::ProcessGroups& processes() const { return processes_; }
@@ -112,14 +113,23 @@ class Instances {
     return groups_.joined_behind(after);
   }
 
-  // Takes a message for the ring. False, and nothing is taken, if the window does not allow it.
-  bool multicast(ConnectionId connection, const liblock::protocol::EvsMulticastView& message);
+  // Returns the group of an instance that has sent GroupEnter and has not left, or else null.
+  const base::GroupKey* group_of_member(ConnectionId connection) const;
+
+  // These take a message for the ring, or nothing after an error.
+  base::Result<void, MulticastError> multicast(ConnectionId connection,
+                                               const liblock::protocol::EvsMulticastView& message);
+  base::Result<void, MulticastError> send(ConnectionId connection,
+                                          const liblock::protocol::GroupSend& message);
 
   // It is told nothing more, but still counts.
   void mute(ConnectionId connection);
 
   // It is gone. What it had sent goes to the ring all the same, and until then it counts.
   void close(ConnectionId connection);
+
+  // GroupFlow::kBehindBytes are unread. Only such readers are watched, until they have caught up.
+  void note_backlog(ConnectionId reader) { backlogged_.insert(reader); }
 
   // How far each has read; to be called before poll_word() and poll_multicast().
   void watch_readers(Instant now,
@@ -147,6 +157,7 @@ class Instances {
   void on_other(const base::Processor& sender, const base::RingId& ring) {
     processes_.on_other(sender, ring);
   }
+  void on_quorum(std::uint64_t attempt) { processes_.on_quorum(attempt); }
 
   // What processes are told after each input from the ring.
   std::optional<InstanceNews> poll_news();
@@ -163,19 +174,14 @@ class Instances {
   // Who may send again.
   std::optional<InstanceNews> poll_credit();
 
-  // What the ring delivered; null if it concerns nobody here. `message` is the payload's. Borrowed
-  // until the next call.
-  const InstanceNews* on_delivery(const evs::Delivery& delivery, base::Bytes message);
+  // The result borrows from the delivery, and is valid until the next call.
+  std::span<const InstanceNews> on_delivery(const evs::Delivery& delivery, bool of_member);
   InstanceNews on_configuration(Instant now, const evs::ConfigurationChange& change);
 
   // The last one, without who left or joined: it begins the stream of a new instance.
   const liblock::protocol::EvsConfiguration& configuration() const { return configuration_; }
 
   std::size_t size() const { return instances_.size(); }
-  template <typename Call>
-  void for_each(Call call) const {
-    for (const auto& [connection, instance] : instances_) call(connection, instance.uid);
-  }
   const InstancesStatistics& statistics() const { return statistics_; }
 
   // For tests and simulation: CHECKs on a state that must not be.
@@ -187,6 +193,12 @@ class Instances {
     std::uint64_t cost = 0;
     base::Buffer message;
     std::optional<base::GroupKey> leaves{};  // No message: the instance leaves this group.
+    bool of_member = false;
+    bool control = false;
+  };
+  struct Entered {
+    std::uint64_t number = 0;
+    std::string title;
   };
   struct Instance {
     std::uint32_t uid = 0;
@@ -194,54 +206,69 @@ class Instances {
     bool closed = false;
     bool follows = false;
     bool is_quiet = false;
+    bool is_privileged = false;
+    bool has_entered = false;  // It has entered a group at some time.
+    bool is_member = false;    // It did so with GroupEnter.
+    bool wants_details = false;
+    MemoryBudget::Charge unsent;
     std::uint64_t given = 0;  // All that it ever sent, as evs_cost() counts.
     std::uint64_t taken = 0;  // Of that, handed to the ring.
     std::uint64_t told = 0;   // Of that, told to the client.
     std::deque<Waiting> waiting;
     base::Duration paused_until = base::Duration::min();  // Cached for the first waiting message.
-    std::map<base::GroupKey, std::string> titles;         // Of the groups that it has entered.
+    std::uint64_t paused_in = 0;  // The cache is valid while this equals `pause_changes_`.
+    std::map<base::GroupKey, Entered> entered;  // A group is listed until the request to leave.
   };
 
   struct User {
     std::size_t instances = 0;
     std::list<ConnectionId> turns;  // Its instances that have a message waiting, each once.
-  };
 
-  // Deliveries that come behind the views which the ring still has to bring.
-  struct Held {
-    std::vector<ConnectionId> to;
-    liblock::protocol::EvsDelivery delivery;
+    // The senders up to this one cannot send, and are skipped until the next watch_readers().
+    std::optional<std::list<ConnectionId>::iterator> last_blocked;
   };
 
   std::size_t shared_instances() const;
   bool has_share_of_processes(std::uint32_t uid, const base::GroupKey& group) const;
   std::vector<base::GroupKey> groups_to_pause(const std::vector<ConnectionId>& readers) const;
   bool is_paused(ConnectionId connection);
-  void forget_cached_pauses();
+  std::optional<liblock::protocol::EvsDenial> admit(ConnectionId connection,
+                                                    evs::ProcessGroups::Entrant entrant,
+                                                    const evs::ProcessEntry& process);
+  base::Result<Waiting*, MulticastError> enqueue(ConnectionId connection, Instance& instance,
+                                                 std::uint64_t cost);
+  std::list<ConnectionId>::iterator next_sender(User& user);
   GroupMulticast take_next(ConnectionId connection, Instance& instance);
-  void hold(InstanceNews& news);
+  void announce(const evs::GroupView& view);
+  void announce(const evs::GroupsSettled& settled);
+  void announce(const evs::WholeView& view);
+  void announce(const evs::ViewChange& change);
+  void announce(const evs::Evicted& evicted);
   std::vector<ConnectionId> followers() const;
   void credit(ConnectionId connection, Instance& instance);
   void remove(ConnectionId connection);
 
   InstancesConfig config_;
+  MemoryBudget unsent_;
   std::map<ConnectionId, Instance> instances_;
   std::map<std::uint32_t, User> users_;
   evs::Groups groups_;
   evs::ProcessGroups processes_;
-  std::deque<Held> held_;
-  std::vector<base::Processor> departed_;  // From the ring before, or the one that ends.
+  MessageRouter router_{groups_, processes_};
   QuorumWord quorum_;
   std::deque<InstanceNews> news_;
   GroupFlow flow_;
+  std::set<ConnectionId> backlogged_;
+  bool word_polled_ = false;  // Since the last watch_readers().
+  std::uint64_t pause_changes_ = 0;
   Instant now_;                     // Of the last watch_readers().
   std::list<std::uint32_t> turns_;  // The users that have a message waiting, each once.
   std::set<ConnectionId> credits_;
   liblock::protocol::EvsConfiguration configuration_;
 
-  // Of the last delivery: there are so many that their memory is used again.
+  // Every message needs these, so their memory is reused.
   evs::GroupMessage delivered_;
-  InstanceNews delivery_news_;
+  std::vector<std::uint64_t> senders_;
 
   InstancesStatistics statistics_;
 };

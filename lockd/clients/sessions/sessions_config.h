@@ -71,6 +71,9 @@ struct SessionsConfig {
   // This bounds what all instances have beyond instance_unwritten_bytes_max. Users share it.
   std::size_t all_unwritten_bytes_max = std::size_t{256} * 1024 * 1024;
 
+  // This bounds the memory of all unread messages. Users share it too.
+  std::size_t unwritten_memory_max = std::size_t{1280} * 1024 * 1024;
+
   // Returns memory to share with the connection's instance, which receives it with the next bytes,
   // or null.
   std::function<std::shared_ptr<liblock::protocol::Trays>(ConnectionId)> new_trays;

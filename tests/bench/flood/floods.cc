@@ -110,6 +110,9 @@ std::vector<Flood> all_floods() {
       {"EvsExit", HelloKind::evs, EvsExit{}},
       {"EvsFollow", HelloKind::evs, EvsFollow{}},
       {"EvsPosted", HelloKind::evs, EvsPosted{}},
+      {"GroupEnter", HelloKind::evs, GroupEnter{1, {}, 1, "flood"}},
+      {"GroupSend", HelloKind::evs,
+       GroupSend{true, true, std::vector<base::MemberId>(kViewProcessesMax), {}}},
   };
 }
 

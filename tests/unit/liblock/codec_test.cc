@@ -130,6 +130,10 @@ std::vector<Request> requests() {
       RulesQuery{12},
       EvsEnter{13, GroupKey{counted<32>(4)}, 77, std::string(kProcessNameBytesMax, 'p'),
                std::string(kGroupTitleBytesMax, 't')},
+      EvsEnter{13, {}, 77, "p", "t", true},
+      GroupEnter{13, GroupKey{counted<32>(4)}, 77, std::string(kProcessNameBytesMax, 'p'),
+                 base::MemberRole::rejoiner},
+      EvsProcessesQuery{16, {{}, kProcessor, 77, 78}, true},
       EvsExit{14, GroupKey{counted<32>(4)}},
       EvsFollow{15},
       EvsPosted{7},
@@ -320,6 +324,18 @@ std::vector<Response> responses(bool full) {
               std::vector<EvsProcess>(count(kViewProcessesMax), process),
               {process},
               std::vector<EvsProcess>(count(kViewProcessesMax), process)},
+      EvsView{{}, {}, EvsCause::left, {}, {{kProcessor, 77, "p", 78}}, {}, true},
+      EvsProcesses{6, {{{{}, kProcessor, 77, 78}, "p", "t"}}, true},
+      GroupView{
+          {{5, NodeId{1}, 6}, 7},
+          true,
+          8,
+          9,
+          std::vector<GroupPeer>(count(kViewProcessesMax),
+                                 {{kProcessor, 9}, 77, process.name, base::MemberRole::joiner, 3})},
+      GroupChange{
+          {{5, NodeId{1}, 6}, 7}, true, GroupChange::Cause::ended, {{kProcessor, 9}, 77, "p"}},
+      GroupReceipt{true},
       EvsSettled{{5, NodeId{1}, 6}},
       EvsQuorum{{5, NodeId{1}, 6}, true},
       EvsProcesses{6, std::vector<EvsProcesses::Process>(
@@ -425,12 +441,27 @@ TEST_CASE("every message survives the wire, at the limits of all its fields") {
   }
   for (const Response& response : responses(true)) {
     const base::Buffer frame = frame_of(response);
-    const bool long_one = std::holds_alternative<EvsView>(response);
+    const bool long_one =
+        std::holds_alternative<EvsView>(response) || std::holds_alternative<GroupView>(response);
     CHECK(frame.size() <= kFrameHeaderBytes + (long_one ? kEvsFrameBytesMax : kResponseBytesMax));
     const auto decoded = decode_response(content_of(frame));
     REQUIRE(decoded.has_value());
     CHECK(*decoded == response);
   }
+}
+
+TEST_CASE("the largest messages of a group member survive the wire") {
+  const base::MemberId member{kProcessor, 9};
+  const Request send = GroupSend{true, true, std::vector(kViewProcessesMax, member),
+                                 base::Buffer(kGroupControlBytesMax)};
+  CHECK(*decode_request(content_of(frame_of(send))) == send);
+  const GroupDelivery delivery{member, true, false, true, false, base::Buffer(kEvsPayloadBytesMax)};
+  base::Buffer frame =
+      frame_of(GroupDeliveryView{member, true, false, true, false, delivery.payload});
+  CHECK(frame == frame_of(Response(delivery)));
+  CHECK(decode_group_delivery(content_of(frame)) == delivery);
+  frame.emplace_back();
+  CHECK_FALSE(decode_group_delivery(content_of(frame)));
 }
 
 TEST_CASE("the bytes are those of docs/wire.md") {

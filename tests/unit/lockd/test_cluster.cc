@@ -37,7 +37,6 @@ void Client::hang_up(HangUp how) {
 
 void Client::hello(protocol::HelloKind kind) {
   protocol::Hello hello;
-  if (kind == protocol::HelloKind::evs) cutter_.set_content_max(protocol::kEvsFrameBytesMax);
   hello.kind = kind;
   hello.instance = instance_;
   hello.command = "a test";
@@ -102,6 +101,8 @@ void Client::take(base::Bytes bytes) {
     if (!content->has_value()) return;
     auto response = protocol::decode_response(**content);
     CHECK(response.has_value());
+    if (std::holds_alternative<protocol::EvsWelcome>(*response))
+      cutter_.set_content_max(protocol::kEvsFrameBytesMax);
     received.push_back(std::move(*response));
   }
 }

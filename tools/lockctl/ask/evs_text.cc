@@ -1,5 +1,8 @@
 #include "tools/lockctl/ask/evs_text.h"
 
+#include <liblock/group.h>
+
+#include <array>
 #include <span>
 #include <string_view>
 #include <vector>
@@ -95,6 +98,16 @@ std::string group_of(const ToldProcess& process) {
   return process.title.empty() ? name_of_key(process.place.group.bytes.data()) : process.title;
 }
 
+// An older daemon reports no number.
+std::string member_id_of(const ToldProcess& process) {
+  if (process.place.number == 0) return "-";
+  const auto& [node, incarnation] = process.place.node;
+  const lock_group_member_id id{base::value(node), base::value(incarnation), process.place.number};
+  std::array<char, LOCK_GROUP_ID_TEXT_BYTES> written{};
+  lock_group_member_id_text(&id, written.data(), written.size());
+  return written.data();
+}
+
 std::string_view bytes_of(const lock_evs_delivery& message) {
   return {static_cast<const char*>(message.message), message.message_len};
 }
@@ -180,10 +193,10 @@ std::string members_json(const lock_evs_processor& self, const lock_evs_configur
 
 std::string groups_text(const std::vector<ToldProcess>& processes,
                         const std::vector<std::string>& joined) {
-  std::vector<Row> rows = {{"GROUP", "NODE", "PID", "PROGRAM"}};
+  std::vector<Row> rows = {{"GROUP", "NODE", "PID", "PROGRAM", "MEMBER"}};
   for (const ToldProcess& one : processes) {
     rows.push_back({printable(group_of(one)), std::to_string(base::value(one.place.node.node)),
-                    std::to_string(one.place.pid), printable(one.name)});
+                    std::to_string(one.place.pid), printable(one.name), member_id_of(one)});
   }
   std::string out = processes.empty() ? "No program has entered a group.\n" : table(rows);
   if (joined.empty()) return out;
@@ -200,6 +213,10 @@ std::string groups_json(const std::vector<ToldProcess>& processes,
         processor({base::value(one.place.node.node), base::value(one.place.node.incarnation)});
     process_json["group"] = text(group_of(one));
     process_json["pid"] = one.place.pid;
+    if (one.place.number != 0) {
+      process_json["member"] = member_id_of(one);
+      process_json["number"] = one.place.number;
+    }
     process_json["name"] = text(one.name);
     list.push_back(std::move(process_json));
   }

@@ -135,31 +135,35 @@ TEST_CASE_FIXTURE(SharedNode,
 
 TEST_CASE_FIXTURE(SharedNode,
                   "a user who enters all groups it can leaves some to others and to root") {
-  CHECK(enter_all(1000) == 806);
-  CHECK(enter_all(1001) == 161);
+  CHECK(enter_all(1000) == 3225);
+  CHECK(enter_all(1001) == 645);
   for (std::uint32_t uid = 1002; enter_all(uid) > 0;) ++uid;
-  CHECK(enter_all(0) >= evs::kProcessesMax / 64);
+  CHECK(enter_all(0) >= evs::kProcessLimits.all / 64);
 }
 
 TEST_CASE_FIXTURE(SharedNode,
                   "a user who crowds one group leaves room in it for others and for root") {
+  cluster.unheard = {0};  // A thousand views would only cost time.
   const auto crowd = [&](std::uint32_t uid) {
-    Client& client = open(local_user(uid));
-    std::size_t entered = 0;
-    while (enter(client, numbered_group(0))) ++entered;
-    return entered;
+    for (std::size_t entered = 0;;) {
+      Client& client = open(local_user(uid));
+      for (std::size_t i = 0; i < evs::kGroupsMax; ++i, ++entered) {
+        if (!enter(client, numbered_group(0))) return entered;
+      }
+    }
   };
-  CHECK(crowd(1000) == 50);
-  CHECK(crowd(1001) == 10);
+  CHECK(crowd(1000) == 806);
+  CHECK(crowd(1001) == 161);
   for (std::uint32_t uid = 1002; crowd(uid) > 0;) ++uid;
   CHECK(crowd(0) > 0);
 }
 
 TEST_CASE_FIXTURE(SharedNode, "a user's share of process groups returns when its programs end") {
   Client& client = open(local_user(1000));
-  while (enter(client, numbered_group(0))) {
-  }
+  REQUIRE(enter(client, numbered_group(0)));
+  enter_all(1000);
   client.hang_up();
+  cluster.settle();
   CHECK(enter(open(local_user(1000)), numbered_group(0)));
 }
 

@@ -227,14 +227,15 @@ TEST_CASE_FIXTURE(Processes, "each gets the code for what it does wrong, and the
   CHECK_FALSE(one.closed);
 }
 
-TEST_CASE_FIXTURE(Processes, "a node has a limit of processes in a group") {
-  Client& one = cluster.connect(0, 0);
+TEST_CASE("a node has a limit of processes in a group") {
+  Processes old(3, 11);
+  Client& one = old.cluster.connect(0, 0);
   one.hello(protocol::HelloKind::evs);
-  for (std::uint32_t pid = 1; pid <= evs::kProcessesOfGroupMax; ++pid) {
-    REQUIRE_FALSE(enter(one, pid).has_value());
+  for (std::uint32_t pid = 1; pid <= evs::kUnnumberedProcessLimits.in_group; ++pid) {
+    REQUIRE_FALSE(Processes::enter(one, pid).has_value());
   }
-  CHECK(enter(one, 1000) == protocol::EvsDenial::too_many);
-  CHECK_FALSE(enter(one, 1000, key_of("other")).has_value());
+  CHECK(Processes::enter(one, 1000) == protocol::EvsDenial::too_many);
+  CHECK_FALSE(Processes::enter(one, 1000, key_of("other")).has_value());
 }
 
 TEST_CASE("a cluster with old members has no process groups") {
