@@ -1,7 +1,5 @@
 #include "liblock/ticket/group.h"
 
-#include <unistd.h>
-
 #include <algorithm>
 #include <array>
 #include <span>
@@ -19,10 +17,15 @@ constexpr unsigned kEventsPerDispatch = 16;
 constexpr int kRecheckMs = 10;
 constexpr std::chrono::seconds kLeaveTimeout{5};
 
-bool contains(std::span<const lock_evs_process> processes, std::uint32_t node, std::uint32_t pid) {
-  return std::ranges::any_of(processes, [&](const lock_evs_process& process) {
-    return process.node.node == node && process.pid == pid;
-  });
+// Members in different containers, or in one process, can have the same process id.
+bool has_joined(const lock_evs_view& view, std::size_t member) {
+  for (std::size_t i = 0; i < view.joined_len; ++i) {
+    if (view.joined[i].node.node == view.members[member].node.node &&
+        view.joined[i].pid == view.members[member].pid &&
+        view.joined_numbers[i] == view.member_numbers[member])
+      return true;
+  }
+  return false;
 }
 
 void append(std::string& data, const lock_evs_process& process, std::int32_t change) {
@@ -48,6 +51,8 @@ void Group::run(Lock& lock, const char* socket_path, const char* name) {
   options.socket_path = socket_path;
   options.deliver = on_message;
   options.view = on_view;
+  options.configuration = on_configuration;
+  options.quorum = on_quorum;
   options.arg = this;
   lock_evs* evs = nullptr;
   int error = unlocked(lock, [&] {
@@ -56,8 +61,10 @@ void Group::run(Lock& lock, const char* socket_path, const char* name) {
   });
   if (error == 0) {
     registry().close_after_fork(evs, [evs] { lock_evs_close(evs); });
+    lock_evs_self(evs, &node_);
     entered_ = evs;
     error = receive(lock, evs);
+    was_flushed_ = lock_evs_flush(evs, 0) == 0;
     entered_ = nullptr;
     registry().forget_handle(evs);
   }
@@ -71,6 +78,7 @@ void Group::run(Lock& lock, const char* socket_path, const char* name) {
 int Group::receive(Lock& lock, lock_evs* evs) {
   while (!has_left_) {
     if (leave_by_ && std::exchange(entered_, nullptr) != nullptr) {
+      was_flushed_ = lock_evs_flush(evs, 0) == 0;
       registry().forget_handle(evs);
       const int error = unlocked(lock, [&] { return lock_evs_exit(evs, &key_); });
       if (error != 0) return error;
@@ -92,35 +100,53 @@ void Group::end() {
 
 int Group::send(lock_evs_guarantee guarantee, std::string_view message) {
   if (leave_by_) return LOCK_ERROR_CANCELLED;
-  if (entered_ != nullptr)
-    return lock_evs_multicast(entered_, guarantee, &key_, 1, message.data(), message.size());
-  return outcome() == LOCK_TICKET_PENDING ? LOCK_ERROR_TRY_AGAIN : outcome();
+  if (entered_ == nullptr)
+    return outcome() == LOCK_TICKET_PENDING ? LOCK_ERROR_TRY_AGAIN : outcome();
+  const int error =
+      lock_evs_multicast(entered_, guarantee, &key_, 1, message.data(), message.size());
+  if (error == 0) ++unreturned_;
+  return error;
+}
+
+bool Group::has_unsent() const {
+  const bool is_flushed = entered_ != nullptr ? lock_evs_flush(entered_, 0) == 0 : was_flushed_;
+  return !has_left_ && (unreturned_ > 0 || !is_flushed);
+}
+
+// The quorum is unknown from the end of one ring until it is reported for the next.
+void Group::on_configuration(lock_evs*, const lock_evs_configuration* configuration,
+                             void* argument) {
+  if (configuration->transitional != 0) static_cast<Group*>(argument)->is_quorate_ = false;
+}
+
+void Group::on_quorum(lock_evs*, const lock_evs_ring*, int quorate, void* argument) {
+  static_cast<Group*>(argument)->is_quorate_ = quorate != 0;
 }
 
 void Group::on_message(lock_evs*, const lock_evs_delivery* delivery, void* argument) {
   auto& self = *static_cast<Group*>(argument);
+  if (delivery->sender.node == self.node_.node && self.unreturned_ > 0) --self.unreturned_;
   if (self.leave_by_) return;
   Item item{{}, std::string(name_of(delivery->message, delivery->message_len))};
   item.fields.kind = LOCK_ITEM_MESSAGE;
   item.fields.node = delivery->sender.node;
+  if (delivery->transitional != 0) item.fields.flags |= LOCK_ITEM_TRANSITIONAL;
+  if (self.is_quorate_) item.fields.flags |= LOCK_ITEM_QUORATE;
   self.add_item(std::move(item));
 }
 
-void Group::on_view(lock_evs* evs, const lock_evs_view* view, void* argument) {
+void Group::on_view(lock_evs*, const lock_evs_view* view, void* argument) {
   auto& self = *static_cast<Group*>(argument);
   const std::span left(view->left, view->left_len);
   if (self.leave_by_) {
-    lock_evs_processor own{};
-    lock_evs_self(evs, &own);
-    if (contains(left, own.node, static_cast<std::uint32_t>(getpid()))) self.has_left_ = true;
+    if (std::ranges::any_of(left, [&](const auto& one) { return &one == view->self; }))
+      self.has_left_ = true;
     return;
   }
   Item item;
   item.fields.kind = LOCK_ITEM_VIEW;
-  for (const lock_evs_process& member : std::span(view->members, view->members_len)) {
-    const bool is_new = contains({view->joined, view->joined_len}, member.node.node, member.pid);
-    append(item.data, member, is_new ? 1 : 0);
-  }
+  for (std::size_t i = 0; i < view->members_len; ++i)
+    append(item.data, view->members[i], has_joined(*view, i) ? 1 : 0);
   for (const lock_evs_process& member : left) append(item.data, member, -1);
   self.add_item(std::move(item));
 }

@@ -42,6 +42,7 @@ class Operation {
   // This may be called any number of times.
   virtual void end() {}
   virtual bool holds_lock() const { return false; }
+  virtual bool has_unsent() const { return false; }
 
   // Sets the status, and wakes everything that waits for it.
   void finish(int status, std::string advice = {});
@@ -51,7 +52,7 @@ class Operation {
   void unsubscribe(lock_ticket channel) { channels_.erase(channel); }
 
   void add_item(Item item);
-  int read_item(lock_ticket_item& fields, void* data, std::size_t size);
+  virtual int read_item(lock_ticket_item& fields, void* data, std::size_t size);
 
  protected:
   // Makes the operation pending until a callback of this connection finishes it.
@@ -68,9 +69,9 @@ class Operation {
   // The request that may stand in a queue of the cluster, or 0.
   virtual std::uint64_t queued_request() const { return 0; }
 
- private:
   void wake();
 
+ private:
   const lock_ticket id_;
   const lock_ticket client_;
   int status_ = LOCK_TICKET_PENDING;

@@ -19,32 +19,34 @@ struct Process {
 int collect(const lock_show_item* lock, const lock_range* range, const lock_range*, void* items) {
   const Process process{lock->pid, {lock->command.data, lock->command.len}};
   if (holder_kind(process) == HolderKind::daemon) return 0;
-  const auto kind = lock->granted != 0 ? LOCK_ITEM_HOLDER : LOCK_ITEM_WAITER;
-  static_cast<std::vector<Item>*>(items)->push_back(
-      {{0, kind, lock->mode, lock->node, lock->pid, lock->uid, lock->since, lock->token, 0, *range},
-       std::string(process.command)});
+  Item& item = static_cast<std::vector<Item>*>(items)->emplace_back();
+  item.fields.kind = lock->granted != 0 ? LOCK_ITEM_HOLDER : LOCK_ITEM_WAITER;
+  item.fields.mode = lock->mode;
+  item.fields.node = lock->node;
+  item.fields.pid = lock->pid;
+  item.fields.uid = lock->uid;
+  item.fields.since = lock->since;
+  item.fields.token = lock->token;
+  item.fields.range = *range;
+  item.data = process.command;
   return 0;
 }
 
 }  // namespace
 
 Item item_of(const Leadership& leadership) {
+  Item item;
+  item.fields.kind = leadership.leader ? LOCK_ITEM_HOLDER : LOCK_ITEM_NO_LEADER;
   if (const auto& leader = leadership.leader) {
-    return {{0,
-             LOCK_ITEM_HOLDER,
-             LOCK_MODE_EX,
-             value(leader->node),
-             leader->pid,
-             leader->uid,
-             leader->since,
-             value(leader->token),
-             0,
-             {}},
-            leader->label};
+    item.fields.mode = LOCK_MODE_EX;
+    item.fields.node = value(leader->node);
+    item.fields.pid = leader->pid;
+    item.fields.uid = leader->uid;
+    item.fields.since = leader->since;
+    item.fields.token = value(leader->token);
+    item.data = leader->label;
   }
-  Item nobody;
-  nobody.fields.kind = LOCK_ITEM_NO_LEADER;
-  return nobody;
+  return item;
 }
 
 void Showing::start(const std::shared_ptr<Connection>& connection, const QualifiedName& resource) {

@@ -13,11 +13,13 @@
 #include "liblock/ticket/channel.h"
 #include "liblock/ticket/group.h"
 #include "liblock/ticket/leader_watch.h"
+#include "liblock/ticket/membership.h"
 
 namespace {
 
 using namespace liblock::ticket;
 using liblock::name_of;
+using liblock::group::TaskId;
 
 // Exceptions come only from a lack of memory or threads.
 template <typename Call>
@@ -245,6 +247,62 @@ int lock_ticket_send(lock_ticket group, enum lock_evs_guarantee guarantee, const
                      size_t message_len) {
   return with<Group>(group, [&](Group& entered) {
     return entered.send(guarantee, name_of(message, message_len));
+  });
+}
+
+int lock_ticket_quorate(lock_ticket group) {
+  return number_from<Group>(group, [](const Group& entered) { return entered.is_quorate(); }) != 0;
+}
+
+int lock_ticket_has_unsent(lock_ticket group) {
+  return number_from<Operation>(group, [](const Operation& one) { return one.has_unsent(); }) != 0;
+}
+
+int lock_ticket_enter_member(lock_ticket ticket, lock_ticket client, const char* group,
+                             const lock_ticket_member_options* options) {
+  const auto given = liblock::read_sized<lock_ticket_member_options>(options).value_or(
+      lock_ticket_member_options{});
+  return locked([&](Lock&) { return start<Membership>(ticket, client, group, given); });
+}
+
+int lock_ticket_member_self(lock_ticket member, lock_group_member_id* self) {
+  if (self == nullptr) return LOCK_ERROR_INVALID;
+  return with<Membership>(member, [&](Membership& entered) { return entered.self(*self); });
+}
+
+int lock_ticket_member_send(lock_ticket member, const lock_group_member_id* to,
+                            enum lock_evs_guarantee guarantee, const void* message,
+                            size_t message_len, uint64_t* number) {
+  if (liblock::number_of(guarantee) > LOCK_EVS_SAFE) return LOCK_ERROR_INVALID;
+  return with<Membership>(member, [&](Membership& entered) {
+    return entered.send(to, guarantee == LOCK_EVS_SAFE, name_of(message, message_len), number);
+  });
+}
+
+int lock_ticket_await_change(lock_ticket ticket, lock_ticket member) {
+  return with<Membership>(member, [&](Membership& entered) {
+    return start<MemberChange>(ticket, entered.client(), entered);
+  });
+}
+
+int lock_ticket_read_state(lock_ticket member, uint64_t task, void* data, size_t size) {
+  if (data == nullptr || size == 0) return LOCK_ERROR_INVALID;
+  return with<Membership>(member, [&](Membership& entered) {
+    return entered.read_state(TaskId{task}, {static_cast<std::byte*>(data), size});
+  });
+}
+
+int lock_ticket_write_state(lock_ticket member, uint64_t task, const void* data, size_t size) {
+  if (data == nullptr || size == 0) return LOCK_ERROR_INVALID;
+  return with<Membership>(member, [&](Membership& entered) {
+    return entered.write_state(TaskId{task}, {static_cast<const std::byte*>(data), size});
+  });
+}
+
+int lock_ticket_finish_task(lock_ticket member, enum lock_ticket_item_kind kind, uint64_t task,
+                            int succeeded, uint64_t rank) {
+  return with<Membership>(member, [&](Membership& entered) {
+    return entered.finish_task(liblock::number_of(kind), TaskId{task}, succeeded != 0, rank);
   });
 }
 

@@ -71,8 +71,6 @@ def test_a_group_has_messages_and_views():
         assert group.receive() == ((me,), (me,), ())
         with pytest.raises(ringlock.LockTimeoutError, match="no message"):
             group.receive(0)
-        with pytest.raises(ringlock.LockError, match="already in the group"), ringlock.group("chat"):
-            pass
         run_program("""
             import ringlock
             with ringlock.group("chat", member="second") as group:

@@ -165,3 +165,27 @@ def test_real_signals(other, seed):
             except KeyboardInterrupt:
                 assert not ringlock.lock(str(round)).locked()
         """, str(seed))
+
+
+def test_real_signals_lose_no_event_of_a_member(other, seed):
+    run_program("""
+        import random, signal, sys, ringlock
+        random.seed(sys.argv[1])
+
+        def interrupt(_, frame):
+            if frame.f_globals is not globals():
+                raise KeyboardInterrupt
+
+        signal.signal(signal.SIGALRM, interrupt)
+        with ringlock.member("g") as member:
+            member.receive()
+            sent, received = [member.send(bytes(size)) for size in range(2000)], []
+            while len(received) < len(sent) and sent[-1] not in received[-1:]:
+                try:
+                    signal.setitimer(signal.ITIMER_REAL, random.uniform(0.000001, 0.00005))
+                    received.append(member.receive(60).number)
+                except KeyboardInterrupt:
+                    pass
+            signal.setitimer(signal.ITIMER_REAL, 0)
+        assert received == sent
+        """, str(seed))

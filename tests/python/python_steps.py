@@ -26,6 +26,14 @@ def await_waiters(client, name, count=1):
     h.wait_until(lambda: len(client.lock(name).waiters()) == count, f"{count} requests wait for {name}")
 
 
+def receive_until(member, kind, condition=lambda _: True):
+    """Returns the events of a group or member, up to the first of this kind that meets the condition."""
+    events = [member.receive(h.DEADLINE)]
+    while not (isinstance(events[-1], kind) and condition(events[-1])):
+        events.append(member.receive(h.DEADLINE))
+    return events
+
+
 def descriptors():
     return len(os.listdir("/proc/self/fd"))
 

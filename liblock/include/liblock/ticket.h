@@ -21,6 +21,7 @@
 
 #include <liblock/barrier.h>
 #include <liblock/evs.h>
+#include <liblock/group.h>
 #include <liblock/request.h>
 
 #ifdef __cplusplus
@@ -97,13 +98,31 @@ LOCK_API size_t lock_ticket_revocation(lock_ticket lock, char* text, size_t size
 
 /* What an item describes, and what its data is. */
 enum lock_ticket_item_kind {
-  LOCK_ITEM_HOLDER = 0,      /* A holder or leader, with its label. */
-  LOCK_ITEM_WAITER = 1,      /* A waiting request, with its label. */
-  LOCK_ITEM_NO_LEADER = 2,   /* There is no leader, or the leader is unknown. */
-  LOCK_ITEM_PARTICIPANT = 3, /* Another participant of a barrier, with its value. */
-  LOCK_ITEM_SELF = 4,        /* The caller as a participant, with its value. */
-  LOCK_ITEM_MESSAGE = 5,     /* A message to the group. */
-  LOCK_ITEM_VIEW = 6         /* A view of the group, with an array of lock_ticket_process. */
+  LOCK_ITEM_HOLDER = 0,       /* A holder or leader, with its label. */
+  LOCK_ITEM_WAITER = 1,       /* A waiting request, with its label. */
+  LOCK_ITEM_NO_LEADER = 2,    /* There is no leader, or the leader is unknown. */
+  LOCK_ITEM_PARTICIPANT = 3,  /* Another participant of a barrier, with its value. */
+  LOCK_ITEM_SELF = 4,         /* The caller as a participant, with its value. */
+  LOCK_ITEM_MESSAGE = 5,      /* A message to the group. */
+  LOCK_ITEM_VIEW = 6,         /* A view of the group, with an array of lock_ticket_process. */
+  LOCK_ITEM_MEMBER_VIEW = 7,  /* A lock_ticket_view, followed by an array of lock_ticket_peer. */
+  LOCK_ITEM_SAVE = 8,         /* The task `number` must save the state. */
+  LOCK_ITEM_LOAD = 9,         /* The task `number` must load the state. */
+  LOCK_ITEM_RANK = 10,        /* The task `number` must rank it. The data has the form of a view. */
+  LOCK_ITEM_SUPERSEDED = 11,  /* The state of `member` continues. */
+  LOCK_ITEM_SAVE_FAILED = 12, /* A save has failed, with the explanation. */
+  LOCK_ITEM_UNDELIVERABLE = 13,   /* The message `number` did not reach `member`. */
+  LOCK_ITEM_UNKNOWN_OUTCOME = 14, /* An array of uint64_t with the numbers of messages. */
+  LOCK_ITEM_DISCONNECTED = 15     /* The member will rejoin, with the explanation. */
+};
+
+/* The properties of a message or a member's view, which liblock/group.h explains. */
+enum lock_ticket_item_flag {
+  LOCK_ITEM_TRANSITIONAL = 1,
+  LOCK_ITEM_QUORATE = 2, /* A member's messages have the following flags instead. */
+  LOCK_ITEM_SAFE = 4,
+  LOCK_ITEM_DIRECT = 8,
+  LOCK_ITEM_CONFIRMED = 16
 };
 
 /* One result of an operation. Fields that do not apply are 0. */
@@ -117,7 +136,10 @@ typedef struct lock_ticket_item {
   uint32_t since; /* Seconds since 1970. */
   uint64_t token;
   size_t data_len;
-  lock_range range; /* For lock_ticket_show(): the range that is held or wanted. */
+  lock_range range;            /* For lock_ticket_show(): the range that is held or wanted. */
+  lock_group_member_id member; /* The sender of a message, or the receiver of a view. */
+  uint64_t number;             /* The number of a task, or of the member's own message. */
+  uint64_t flags;              /* A combination of enum lock_ticket_item_flag. */
 } lock_ticket_item;
 
 /* A process in a view. */
@@ -127,6 +149,22 @@ typedef struct lock_ticket_process {
   int32_t change; /* 1 if it has joined, -1 if it has left, and otherwise 0. */
   char name[68];
 } lock_ticket_process;
+
+/* A member's view as in lock_group_view, or a state to rank as in lock_group_candidate. */
+typedef struct lock_ticket_view {
+  lock_group_view_id id;
+  uint64_t epoch;
+  uint64_t messages;
+  enum lock_group_cause cause;
+} lock_ticket_view;
+
+/* A member in such a view. One that has both left and joined has two entries. */
+typedef struct lock_ticket_peer {
+  lock_group_member_id id;
+  lock_ticket_process process;
+  uint32_t side;
+  int32_t shares_state;
+} lock_ticket_peer;
 
 /* Removes the next item of a ticket, and copies it and its data.
  *
@@ -181,6 +219,63 @@ LOCK_API int lock_ticket_enter_group(lock_ticket ticket, lock_ticket client,
  */
 LOCK_API int lock_ticket_send(lock_ticket group, enum lock_evs_guarantee guarantee,
                               const void* message, size_t message_len);
+
+/* Returns 1 if the ring is known to have a quorum now, and otherwise 0. The ticket comes from
+ * lock_ticket_enter_group(). */
+LOCK_API int lock_ticket_quorate(lock_ticket group);
+
+/* Returns 1 if a group or member has accepted messages that may not have reached the ring, and
+ * otherwise 0. After lock_ticket_end(), this shows whether a failure to leave matters. */
+LOCK_API int lock_ticket_has_unsent(lock_ticket group);
+
+/* The settings of a member, which mean the same as in lock_group_options. */
+typedef struct lock_ticket_member_options {
+  size_t size; /* sizeof(lock_ticket_member_options). */
+  const char* socket_path;
+  const char* name;
+  unsigned answer_timeout_ms;
+  unsigned transfer_timeout_ms;
+  int rejoin;
+  int shares_state; /* The program handles SAVE and LOAD items. */
+  int ranks_state;  /* The program handles RANK items. */
+} lock_ticket_member_options;
+
+/* Enters a group as lock_group_enter() does. The items are the member's events. The status is 0
+ * while there may be an item, and CANCELLED once the member has left. */
+LOCK_API int lock_ticket_enter_member(lock_ticket ticket, lock_ticket client, const char* group,
+                                      const lock_ticket_member_options* options);
+
+/* Gets the member's id as lock_group_self() does.
+ *
+ * Errors:
+ *  - TRY_AGAIN: the member has not entered yet.
+ */
+LOCK_API int lock_ticket_member_self(lock_ticket member, lock_group_member_id* self);
+
+/* Sends a message as lock_group_send() does. */
+LOCK_API int lock_ticket_member_send(lock_ticket member, const lock_group_member_id* to,
+                                     enum lock_evs_guarantee guarantee, const void* message,
+                                     size_t message_len, uint64_t* number);
+
+/* Starts an operation that is pending until a call on the member that returned TRY_AGAIN may have
+ * another result. Repeat that call once before waiting, or a change could be missed. */
+LOCK_API int lock_ticket_await_change(lock_ticket ticket, lock_ticket member);
+
+/* These functions copy up to `size` bytes of a task's state, and return their number. A read
+ * returns 0 only at the end of a complete state.
+ *
+ * Errors:
+ *  - TRY_AGAIN: nothing can be copied yet.
+ *  - CANCELLED: the transfer has ended.
+ *  - INVALID: the buffer is empty.
+ */
+LOCK_API int lock_ticket_read_state(lock_ticket member, uint64_t task, void* data, size_t size);
+LOCK_API int lock_ticket_write_state(lock_ticket member, uint64_t task, const void* data,
+                                     size_t size);
+
+/* Reports the outcome of a SAVE, LOAD or RANK item. Only the last kind uses `rank`. */
+LOCK_API int lock_ticket_finish_task(lock_ticket member, enum lock_ticket_item_kind kind,
+                                     uint64_t task, int succeeded, uint64_t rank);
 
 /* Opens a channel, through which an event loop waits for tickets. It returns a file descriptor or
  * an error. Poll the descriptor, but do not read or close it. */

@@ -12,21 +12,27 @@ from . import client, library, locks
 from .arguments import Timeout
 from .barriers import Barrier, Participant
 from .client import Client, default_client as _client
-from .errors import (BrokenError, BusyError, DeadlockError, LockError, LockTimeoutError, LostError, SkippedError,
-                     UnavailableError)
+from .errors import (BrokenError, BusyError, DeadlockError, LockError, LockTimeoutError, LostError, NoSuchMemberError,
+                     SkippedError, TransferError, UnavailableError)
 from .groups import Group, Member, Message, View
 from .held import Held, LossEvent
 from .holders import LockInfo
 from .jobs import Once
 from .leaders import Election, Leader, Leaders
 from .locks import Lock
+from .member_events import (Disconnected, MemberEvent, MemberId, MemberMessage, MemberView, Peer, SaveFailed, Side, Superseded,
+                            Undeliverable, UnknownOutcome, ViewId)
+from .members import GroupMember
 from .ranges import Range
 from .reentrant import RLock
+from .state_files import AsyncStateFile
 
-__all__ = ["Barrier", "BrokenError", "BusyError", "Client", "DeadlockError", "Election", "Group", "Held", "Leader", "Leaders",
-           "Lock", "LockError", "LockInfo", "LockTimeoutError", "LossEvent", "LostError", "Member", "Message", "Once",
-           "Participant", "RLock", "Range", "SkippedError", "Timeout", "UnavailableError", "View", "barrier", "elect", "group",
-           "leader", "leaders", "lock", "lock_all", "once", "rlock", "semaphore"]
+__all__ = ["AsyncStateFile", "Barrier", "BrokenError", "BusyError", "Client", "DeadlockError", "Disconnected", "Election",
+           "Group", "GroupMember", "Held", "Leader", "Leaders", "Lock", "LockError", "LockInfo", "LockTimeoutError", "LossEvent",
+           "LostError", "Member", "MemberEvent", "MemberId", "MemberMessage", "MemberView", "Message", "NoSuchMemberError",
+           "Once", "Participant", "Peer", "RLock", "Range", "SaveFailed", "Side", "SkippedError", "Superseded", "Timeout",
+           "TransferError", "UnavailableError", "Undeliverable", "UnknownOutcome", "View", "ViewId", "barrier", "elect", "group",
+           "leader", "leaders", "lock", "lock_all", "member", "once", "rlock", "semaphore"]
 
 barrier = _client.barrier
 elect = _client.elect
@@ -35,6 +41,7 @@ leader = _client.leader
 leaders = _client.leaders
 lock = _client.lock
 lock_all = _client.lock_all
+member = _client.member
 once = _client.once
 rlock = _client.rlock
 semaphore = _client.semaphore

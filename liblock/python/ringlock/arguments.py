@@ -52,6 +52,13 @@ def encode_name(name: str | bytes) -> bytes:
     return name.encode() if isinstance(name, str) else name
 
 
+def encode_message(data: bytes) -> bytes:
+    data = bytes(memoryview(data))
+    if len(data) > library.MESSAGE_BYTES_MAX:
+        raise ValueError(f"a message can have at most {library.MESSAGE_BYTES_MAX} bytes, but this one has {len(data)}")
+    return data
+
+
 def encode_text(text: str, what: str) -> bytes:
     """Encodes a text that the library takes as a C string."""
     if not isinstance(text, str):

@@ -15,9 +15,11 @@ from .groups import Group
 from .jobs import Once
 from .leaders import Election, Leader, Leaders, find_leader
 from .locks import Lock
+from .members import GroupMember
 from .ranges import Part, Range
 from .reentrant import RLock
 from .session import Connectable, Session
+from .state_tasks import RankFunction, StateFunction
 from .waiting import run
 
 
@@ -114,6 +116,15 @@ class Client(Connectable):
     def group(self, name: str, *, member: str | None = None) -> Group:
         """Joins a group. Other members see this process as `member`, which defaults to the name of the program."""
         return Group(self, name, member)
+
+    def member(self, group: str, name: str | None = None, *, save: StateFunction | None = None, load: StateFunction | None = None,
+               rank: RankFunction | None = None, rejoin: bool = False, transfer_timeout: Timeout = 30) -> GroupMember:
+        """Enters a group as a new member with an id of its own. `name` defaults to the name of the program.
+
+        `save(file)` writes the shared state to a binary file, and `load(file)` replaces it. After a merge, the state with the
+        highest `rank(side)` continues. All three run inside receive(). `save` can instead return a function, which writes a
+        snapshot to the file in the background. With `rejoin`, the member survives a restart of its daemon."""
+        return GroupMember(self, group, name, save, load, rank, rejoin, transfer_timeout)
 
     def close(self) -> None:
         """Releases all locks, and makes waiting calls raise LockError. A closed client stays closed."""

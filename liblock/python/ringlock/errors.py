@@ -43,11 +43,26 @@ class BrokenError(LockError):
     """The barrier was broken, because a participant died or a program cancelled it."""
 
 
+class TransferError(LockError):
+    """A state transfer has broken off, or a member could not obtain the group's state."""
+
+
+class NoSuchMemberError(LockError, LookupError):
+    """The recipient of a direct message is not in the group."""
+
+
 _ERRORS: dict[int, type[LockError]] = {
     library.BUSY: BusyError, library.TIMEOUT: LockTimeoutError, library.LOST: LostError, library.DEADLOCK: DeadlockError,
     library.BROKEN: BrokenError, library.NOT_QUORATE: UnavailableError, library.NO_DAEMON: UnavailableError,
-    library.DAEMON_GONE: UnavailableError}
+    library.DAEMON_GONE: UnavailableError, library.TRANSFER: TransferError}
 
 
 def error_of(code: int, advice: str = "") -> LockError:
     return _ERRORS.get(code, LockError)(code, advice)
+
+
+def reworded(code: int, message: str, kind: type[LockError] = LockError) -> LockError:
+    """Returns an error without the library's text, which speaks of locks. `kind` is for codes without a class of their own."""
+    error = _ERRORS.get(code, kind)(message)
+    error.code = code
+    return error

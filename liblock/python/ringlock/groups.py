@@ -4,16 +4,16 @@ from __future__ import annotations
 
 import ctypes
 import math
-import os
 import time
 import typing
 
 from . import library
-from .arguments import Timeout, encode_text, seconds_of
-from .errors import LockError, LockTimeoutError
+from .arguments import Timeout, encode_message, encode_text, seconds_of
+from .errors import reworded
+from .group_tickets import GroupTicket
 from .library import liblock
 from .session import Connectable
-from .tickets import Steps, Ticket
+from .tickets import Steps
 from .waiting import run, run_async
 
 _SEND_RETRY_INTERVAL = 0.002
@@ -25,9 +25,16 @@ class Member(typing.NamedTuple):
     name: str
 
 
-class Message(typing.NamedTuple):
+class _MessageFields(typing.NamedTuple):
     data: bytes
     node: int
+
+
+class Message(_MessageFields):
+    """A message and the node of its sender. The marks are not elements of the tuple, because programs unpack it."""
+
+    transitional = False  # The view was breaking up, so other members may never receive the message, even if it is safe.
+    quorate = True  # The ring was known to have a quorum.
 
 
 class View(typing.NamedTuple):
@@ -47,11 +54,14 @@ def _view_of(data: bytes) -> View:
     return View(members(0, 1), members(1), members(-1))
 
 
-def _error(code: int, message: str, kind: type[LockError] = LockError) -> LockError:
-    """Replaces the library's text, which speaks of locks."""
-    error = kind(message)
-    error.code = code
-    return error
+def _message_of(item: library.Item) -> Message:
+    """Sets only unusual marks, so that older versions of the package can unpickle an ordinary message."""
+    message = Message(item.data, item.node)
+    if item.flags & library.IS_TRANSITIONAL:
+        message.transitional = True
+    if not item.flags & library.IS_QUORATE:
+        message.quorate = False
+    return message
 
 
 class Group:
@@ -60,38 +70,33 @@ class Group:
     view: View | None = None  # The last view that was received.
 
     def __init__(self, client: Connectable, name: str, member: str | None) -> None:
-        self._client, self.name, self._ticket, self._process = client, name, Ticket(), os.getpid()
+        self._client, self.name, self._ticket = client, name, GroupTicket(name)
         session, label = client._session, None if member is None else encode_text(member, "the name of a member")
         session.check_open()
         status = liblock.lock_ticket_enter_group(self._ticket.number, session.client, session.socket_path(),
                                                  encode_text(name, "the name of a group"), label)
         session.check_open()
         if status < 0:
-            raise self._error(status)
+            raise self._ticket.error(status)
 
-    def _error(self, status: int) -> LockError:
-        if self._process != os.getpid():
-            return LockError(library.FORKED)
-        if status == library.CANCELLED:
-            return _error(status, f"the group {self.name!r} was closed; join it again")
-        if status == library.IN_USE:
-            return _error(status, f"this process is already in the group {self.name!r}; share one Group object")
-        return self._ticket.error(status)
+    @property
+    def quorate(self) -> bool:
+        """Whether the ring is known to have a quorum now."""
+        return bool(liblock.lock_ticket_quorate(self._ticket.number))
 
     def _send(self, data: bytes, safe: bool, timeout: Timeout) -> Steps[None]:
-        data, deadline = bytes(memoryview(data)), time.monotonic() + seconds_of(timeout)
-        if len(data) > library.MESSAGE_BYTES_MAX:
-            raise ValueError(f"a message can have at most {library.MESSAGE_BYTES_MAX} bytes, but this one has {len(data)}")
+        data, deadline = encode_message(data), time.monotonic() + seconds_of(timeout)
         while status := liblock.lock_ticket_send(self._ticket.number, library.SAFE if safe else library.AGREED, data, len(data)):
             if status != library.TRY_AGAIN:
-                raise self._error(status)
+                raise self._ticket.error(status)
             if time.monotonic() >= deadline:
-                raise _error(library.TIMEOUT, "there was no room for the message in time; check that all members, including "
-                                              "this one, receive their messages", LockTimeoutError)
+                raise reworded(library.TIMEOUT, "there was no room for the message in time; check that all members, including "
+                                                "this one, receive their messages. To send data without receiving it, use the "
+                                                "direct messages or the state transfer of Client.member()")
             yield 0, _SEND_RETRY_INTERVAL
 
     def send(self, data: bytes, *, safe: bool = False, timeout: Timeout = 30) -> None:
-        """Sends a message to all members, including this one. A `safe` message is delivered only when all nodes have it."""
+        """Sends a message to all members, including this one. All nodes have a `safe` message, unless it is marked."""
         run(self._send(data, safe, timeout))
 
     async def send_async(self, data: bytes, *, safe: bool = False, timeout: Timeout = 30) -> None:
@@ -99,13 +104,13 @@ class Group:
 
     def _event(self, item: library.Item | int, end: type[Exception] | None = None) -> Message | View:
         if item == library.TIMEOUT:
-            raise _error(library.TIMEOUT, "no message or view arrived in time", LockTimeoutError)
+            raise reworded(library.TIMEOUT, "no message or view arrived in time")
         if end and item == library.CANCELLED:
             raise end
         if isinstance(item, int):
-            raise self._error(item)
+            raise self._ticket.error(item)
         if item.kind == library.MESSAGE:
-            return Message(item.data, item.node)
+            return _message_of(item)
         view = self.view = _view_of(item.data)
         return view
 
@@ -131,24 +136,24 @@ class Group:
     def _await_join(self) -> Steps[Group]:
         if self.view is None and (status := (yield from self._ticket.outcome(library.PENDING, self._client._answer_deadline()))):
             self._ticket.end()
-            raise self._error(status)
+            raise self._ticket.error(status)
         return self
 
-    def _leave(self) -> Steps[int]:
-        return self._ticket.outcome(self._ticket.end(), self._client._answer_deadline())
+    def _leave(self, raised: BaseException | None = None) -> Steps[None]:
+        return self._ticket.leave(self._client._answer_deadline(), raised)
 
     def close(self) -> None:
-        """Leaves the group after the messages that were sent, and ends all loops over it."""
+        """Leaves the group after the messages that were sent, and ends all loops over it. Raises if some may be unsent."""
         run(self._leave())
 
     def __enter__(self) -> Group:
         return run(self._await_join())
 
-    def __exit__(self, *_: object) -> None:
-        self.close()
+    def __exit__(self, _kind: object = None, raised: BaseException | None = None, *_: object) -> None:
+        run(self._leave(raised))
 
     async def __aenter__(self) -> Group:
         return await run_async(self._await_join())
 
-    async def __aexit__(self, *_: object) -> None:
-        await run_async(self._leave())
+    async def __aexit__(self, _kind: object = None, raised: BaseException | None = None, *_: object) -> None:
+        await run_async(self._leave(raised))

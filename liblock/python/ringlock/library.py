@@ -11,15 +11,21 @@ TRY = 0x1
 AGREED, SAFE = 2, 3
 SLOTS_MAX, PARTS_MAX, KEEP_SECONDS_MAX, MESSAGE_BYTES_MAX = 65535, 64, 86400, 1 << 20
 LEASE_SECONDS_MAX = 600
+ID_TEXT_BYTES = 96
 RANGE_END = (1 << 64) - 1
 
 # The statuses of a ticket.
 PENDING = 1
 BUSY, TIMEOUT, CANCELLED, NOT_QUORATE, NO_DAEMON, DAEMON_GONE, LOST, NOT_HELD, INVALID, LIMIT, PERMISSION = range(-1, -12, -1)
 FORKED, TRY_AGAIN, IN_USE, DEADLOCK, IN_PROGRESS, BROKEN = -14, -16, -20, -23, -24, -27
+NOT_FOUND, TRANSFER = -25, -29
 
 # The kinds of items.
 HOLDER, WAITER, NO_LEADER, PARTICIPANT, SELF, MESSAGE, VIEW = range(7)
+MEMBER_VIEW, SAVE, LOAD, RANK, SUPERSEDED, SAVE_FAILED, UNDELIVERABLE, UNKNOWN_OUTCOME, DISCONNECTED = range(7, 16)
+
+# The flags of items.
+IS_TRANSITIONAL, IS_QUORATE, IS_SAFE, IS_DIRECT, IS_CONFIRMED = 1, 2, 4, 8, 16
 
 
 class Options(ctypes.Structure):
@@ -43,14 +49,37 @@ class Barrier(ctypes.Structure):
                 ("unit", c_int), ("on_death", c_int), ("flags", c_uint), ("patience_ms", c_uint)]
 
 
+class MemberOptions(ctypes.Structure):
+    _fields_ = [("size", c_size_t), ("socket_path", c_char_p), ("name", c_char_p), ("answer_timeout_ms", c_uint),
+                ("transfer_timeout_ms", c_uint), ("rejoin", c_int), ("shares_state", c_int), ("ranks_state", c_int)]
+
+
+class MemberId(ctypes.Structure):
+    _fields_ = [("node", c_uint32), ("incarnation", c_uint64), ("number", c_uint64)]
+
+
+class ViewId(ctypes.Structure):
+    _fields_ = [("sequence", c_uint64), ("representative", c_uint32), ("nonce", c_uint64), ("number", c_uint64),
+                ("retry", c_uint64)]
+
+
 class Item(ctypes.Structure):
     _fields_ = [("size", c_size_t), ("kind", c_int), ("mode", c_int), ("node", c_uint32), ("pid", c_uint32), ("uid", c_uint32),
-                ("since", c_uint32), ("token", c_uint64), ("data_len", c_size_t), ("range", Range)]
+                ("since", c_uint32), ("token", c_uint64), ("data_len", c_size_t), ("range", Range), ("member", MemberId),
+                ("number", c_uint64), ("flags", c_uint64)]
     data: bytes
 
 
 class Process(ctypes.Structure):
     _fields_ = [("node", c_uint32), ("pid", c_uint32), ("change", c_int32), ("name", c_char * 68)]
+
+
+class View(ctypes.Structure):
+    _fields_ = [("id", ViewId), ("epoch", c_uint64), ("messages", c_uint64), ("cause", c_int)]
+
+
+class Peer(ctypes.Structure):
+    _fields_ = [("id", MemberId), ("process", Process), ("side", c_uint32), ("shares_state", c_int32)]
 
 
 _TICKET = c_size_t
@@ -80,6 +109,17 @@ _FUNCTIONS: dict[str, tuple[object, tuple[object, ...]]] = {
     "lock_ticket_watch_leader": (c_int, (_TICKET, _TICKET, c_char_p, *_BYTES)),
     "lock_ticket_enter_group": (c_int, (_TICKET, _TICKET, c_char_p, c_char_p, c_char_p)),
     "lock_ticket_send": (c_int, (_TICKET, c_int, *_BYTES)),
+    "lock_ticket_quorate": (c_int, (_TICKET,)),
+    "lock_ticket_has_unsent": (c_int, (_TICKET,)),
+    "lock_ticket_enter_member": (c_int, (_TICKET, _TICKET, c_char_p, POINTER(MemberOptions))),
+    "lock_ticket_member_self": (c_int, (_TICKET, POINTER(MemberId))),
+    "lock_ticket_member_send": (c_int, (_TICKET, POINTER(MemberId), c_int, *_BYTES, POINTER(c_uint64))),
+    "lock_ticket_await_change": (c_int, (_TICKET, _TICKET)),
+    "lock_ticket_read_state": (c_int, (_TICKET, c_uint64, *_BYTES)),
+    "lock_ticket_write_state": (c_int, (_TICKET, c_uint64, *_BYTES)),
+    "lock_ticket_finish_task": (c_int, (_TICKET, c_int, c_uint64, c_int, c_uint64)),
+    "lock_group_member_id_text": (c_size_t, (POINTER(MemberId), *_BYTES)),
+    "lock_group_view_id_text": (c_size_t, (POINTER(ViewId), *_BYTES)),
     "lock_ticket_open_channel": (c_int, (_TICKET,)),
     "lock_ticket_subscribe": (c_int, (_TICKET, _TICKET)),
     "lock_ticket_next": (_TICKET, (_TICKET,)),

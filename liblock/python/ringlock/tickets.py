@@ -59,9 +59,12 @@ class Ticket:
     def error(self, status: int) -> LockError:
         if status == library.NOT_HELD:
             return LockError(library.CANCELLED, "this client was closed")
+        return error_of(status, self.advice())
+
+    def advice(self) -> str:
         advice = ctypes.create_string_buffer(1024)
         liblock.lock_ticket_advice(self.number, advice, len(advice))
-        return error_of(status, advice.value.decode(errors="replace"))
+        return advice.value.decode(errors="replace")
 
     def read(self) -> library.Item | None:
         item = library.Item(ctypes.sizeof(library.Item))
