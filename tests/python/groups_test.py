@@ -20,7 +20,7 @@ def test_a_message_is_still_a_pair(other):
         assert group.quorate and message.quorate and not message.transitional
     assert message == (b"a", 1) and hash(message) == hash((b"a", 1)) and repr(message) == "Message(data=b'a', node=1)"
     assert Message.__match_args__ == ("data", "node") and not group.quorate
-    # Version 0.10.0 writes and reads exactly these bytes.
+    # Earlier versions write and read exactly these bytes.
     assert pickle.dumps(message, 3) == b"\x80\x03cringlock.groups\nMessage\nq\x00C\x01aq\x01K\x01\x86q\x02\x81q\x03."
 
 
