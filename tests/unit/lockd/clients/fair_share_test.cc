@@ -58,10 +58,10 @@ class SmallDaemon {
 };
 
 struct SharedNode {
-  Cluster cluster{1, false, kNewestFormat};
+  Cluster cluster;
   std::uint32_t last_pid = 0;
 
-  SharedNode() {
+  explicit SharedNode(Format format = kNewestFormat) : cluster(1, false, format) {
     cluster.form_all();
     cluster.pass(5s);
   }
@@ -93,6 +93,11 @@ struct SharedNode {
       }
     }
   }
+};
+
+// The lower limits of this format are reached sooner.
+struct NodeInFormat11 : SharedNode {
+  NodeInFormat11() : SharedNode(11) {}
 };
 
 }  // namespace
@@ -133,12 +138,12 @@ TEST_CASE_FIXTURE(SharedNode,
   CHECK(open_all(local_user(0)) == limits.instances_per_privileged_user_max);
 }
 
-TEST_CASE_FIXTURE(SharedNode,
+TEST_CASE_FIXTURE(NodeInFormat11,
                   "a user who enters all groups it can leaves some to others and to root") {
-  CHECK(enter_all(1000) == 3225);
-  CHECK(enter_all(1001) == 645);
+  CHECK(enter_all(1000) == 806);
+  CHECK(enter_all(1001) == 161);
   for (std::uint32_t uid = 1002; enter_all(uid) > 0;) ++uid;
-  CHECK(enter_all(0) >= evs::kProcessLimits.all / 64);
+  CHECK(enter_all(0) >= evs::kUnnumberedProcessLimits.all / 64);
 }
 
 TEST_CASE_FIXTURE(SharedNode,
@@ -158,12 +163,12 @@ TEST_CASE_FIXTURE(SharedNode,
   CHECK(crowd(0) > 0);
 }
 
-TEST_CASE_FIXTURE(SharedNode, "a user's share of process groups returns when its programs end") {
+TEST_CASE_FIXTURE(NodeInFormat11,
+                  "a user's share of process groups returns when its programs end") {
   Client& client = open(local_user(1000));
-  REQUIRE(enter(client, numbered_group(0)));
-  enter_all(1000);
+  while (enter(client, numbered_group(0))) {
+  }
   client.hang_up();
-  cluster.settle();
   CHECK(enter(open(local_user(1000)), numbered_group(0)));
 }
 
