@@ -24,6 +24,17 @@ ringlock_program(agent_swarm SOURCES agent_swarm.cc LINKS lockd_agent_parts)
 set_target_properties(two_mutexes deadlock_search many_sessions longest_step range_requests agent_swarm
   PROPERTIES EXCLUDE_FROM_ALL ON)
 
+# The programs of tests/bench/groups. They use the shared library, so that a release can take its place.
+set(evs_load ${PROJECT_SOURCE_DIR}/tools/evs_load)
+ringlock_program(evs_load_shared SOURCES ${evs_load}/load.cc ${evs_load}/main.cc ${evs_load}/ringlock_bus.cc LINKS base liblock)
+ringlock_program(evs_load_member SOURCES ${evs_load}/load.cc ${evs_load}/main.cc group_load/member_bus.cc LINKS base liblock)
+ringlock_program(group_transfer SOURCES group_load/transfer.cc LINKS liblock Threads::Threads)
+ringlock_program(group_crowd SOURCES group_load/crowd.cc LINKS liblock Threads::Threads)
+set(group_programs evs_load_shared evs_load_member group_transfer group_crowd)
+set_target_properties(${group_programs} PROPERTIES EXCLUDE_FROM_ALL ON)
+add_custom_target(bench_groups)
+add_dependencies(bench_groups ${group_programs} lockd lockctl)
+
 ringlock_test(load_test SOURCES load_test.cc LINKS load_parts)
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 ringlock_pytest(lock_figures benches_test.py -k "not (locks_vs_peers or Arithmetic or Programs)")

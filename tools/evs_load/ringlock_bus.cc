@@ -2,6 +2,7 @@
 
 #include <stdexcept>
 #include <string>
+#include <string_view>
 
 #include "tools/evs_load/load.h"
 
@@ -10,12 +11,16 @@ namespace {
 
 constexpr const char* kGroup = "evs_load";
 
+// With this prefix before the socket, the program enters the group instead of joining it.
+constexpr std::string_view kEnter = "enter:";
+
 class RinglockBus final : public Bus {
  public:
   RinglockBus(const std::string& where, Listener& listener) : listener_(listener) {
+    const bool enters = where.starts_with(kEnter);
     lock_evs_options options{};
     options.size = sizeof options;
-    options.socket_path = where.c_str();
+    options.socket_path = where.c_str() + (enters ? kEnter.size() : 0);
     options.deliver = [](lock_evs*, const lock_evs_delivery* delivery, void* self) {
       static_cast<RinglockBus*>(self)->deliver(*delivery);
     };
@@ -23,11 +28,20 @@ class RinglockBus final : public Bus {
       if (configuration->transitional) return;
       static_cast<RinglockBus*>(self)->listener_.on_members(configuration->members_len);
     };
+    if (enters) {
+      options.configuration = nullptr;
+      options.view = [](lock_evs*, const lock_evs_view* view, void* self) {
+        static_cast<RinglockBus*>(self)->listener_.on_members(view->members_len);
+      };
+    }
     options.arg = this;
     check(lock_evs_open(&options, &evs_), "open");
     check(lock_evs_self(evs_, &self_), "self");
     check(lock_evs_group_of(kGroup, &group_), "group");
-    check(lock_evs_join(evs_, &group_, 1), "join");
+    if (enters)
+      check(lock_evs_enter(evs_, &group_, nullptr), "enter");
+    else
+      check(lock_evs_join(evs_, &group_, 1), "join");
   }
 
   ~RinglockBus() override { lock_evs_close(evs_); }
