@@ -1,6 +1,7 @@
 """Members of a group while daemons restart, hang, lose each other or are updated."""
 
 import signal
+from pathlib import Path
 
 import pytest
 
@@ -161,8 +162,8 @@ def test_members_are_notified_when_their_daemon_hangs(members):
     assert a.unknown() == [number] and a.member.id != old
 
 
-@pytest.mark.parametrize("order", [(1, 2, 3), pytest.param((3, 2, 1), marks=pytest.mark.long)], ids=["old first", "old last"])
-def test_the_newest_state_survives_a_cold_start(members, order):
+def stop_all_daemons(members):
+    """Returns three disconnected members, of which the first has missed a confirmed write."""
     a, b, c = replicas = members.on_each_node(rejoin=True)
     a.write("old")
     members.cluster.stop(1)
@@ -172,6 +173,30 @@ def test_the_newest_state_survives_a_cold_start(members, order):
     members.cluster.kill(2, 3)
     for replica in replicas:
         replica.first(ringlock.Disconnected)
+    return replicas
+
+
+def test_a_queued_message_does_not_let_an_old_state_win_a_cold_start(members):
+    a, b, c = stop_all_daemons(members)
+    number = a.member.send(b"queued", safe=True)
+    # The other members cannot connect until the old state has a quorum.
+    for node in (2, 3):
+        members.cluster.configure(node, {"socket": f"hidden{node}.sock"})
+    for node in (1, 2, 3):
+        members.cluster.spawn(node)
+    a.wait(lambda: (view := a.member.view) and view.quorate, "has a quorum")
+    for node in (2, 3):
+        socket = Path(members.cluster.socket(node))
+        socket.unlink()
+        socket.symlink_to(f"hidden{node}.sock")
+    a.wait(lambda: number in a.outcomes(), "has an outcome for its message")
+    assert common_log(a, b, c)[:2] == ["old", "new"]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("order", [(1, 2, 3), (3, 2, 1)], ids=["old first", "old last"])
+def test_the_newest_state_survives_a_cold_start(members, order):
+    a, b, c = replicas = stop_all_daemons(members)
     for node in order:
         members.cluster.spawn(node)
         replicas[node - 1].wait(lambda: replicas[node - 1].member.view, "has rejoined")
