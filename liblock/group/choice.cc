@@ -89,6 +89,7 @@ void Choice::decide() {
   Winner winner{donor, offer.history, {}};
   if (!is_current) {
     winner.history.is_idle = true;
+    winner.history.is_tentative = offer.copy == Copy::outdated && !MUTANT("state_resumes_at_once");
     winner.history.doubtful_until = {};
   }
   if ((is_merge() || !is_current) && !MUTANT("state_choice_never_doubted")) {

@@ -85,8 +85,15 @@ struct Abort {
   }
 };
 
+// Ends the wait for members that may bring back a newer state. It counts only in this view.
+struct Resume {
+  ViewId view;
+
+  static void fields(auto& io, auto& v) { io("view", v.view); }
+};
+
 // The index of the alternative is the first byte on the wire.
-using Control = std::variant<Offer, Decide, Retry, Credit, Chunk, Abort>;
+using Control = std::variant<Offer, Decide, Retry, Credit, Chunk, Abort, Resume>;
 
 base::Buffer encode_control(const Control& control);
 std::optional<Control> decode_control(base::Bytes bytes);

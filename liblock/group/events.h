@@ -68,7 +68,7 @@ struct Undeliverable {
   MemberId to;
 };
 
-// The program will not receive these messages of its own. Other members may have received them.
+// These messages of the program will not return under their numbers. Others may receive them.
 struct UnknownOutcome {
   std::vector<std::uint64_t> numbers;
 };

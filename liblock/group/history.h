@@ -20,11 +20,15 @@ struct History {
   // A single member has started or brought back this state, and nothing has happened to it since.
   bool is_idle = true;
 
+  // A member has brought this state back, and another may be about to return with a newer one.
+  // Until a Resume, the state gains nothing from a quorum, and no message counts as confirmed.
+  bool is_tentative = false;
+
   // The state was chosen without a member that departed at this view. That member may have chosen
   // another one, so nothing before this view counts as confirmed.
   ViewId doubtful_until;
 
-  void record_view(const View& view);
+  void record_view(const View& view, bool follows_marked_view);
   void record_message(const View& view);
   bool doubts(const View& view) const { return view.id < doubtful_until; }
   auto last_quorum() const { return std::tuple(quorate_epoch, quorate_view, quorate_messages); }
@@ -35,6 +39,7 @@ struct History {
     io("quorate_messages", v.quorate_messages);
     io("messages", v.messages);
     io("is_idle", v.is_idle);
+    io("is_tentative", v.is_tentative);
     io("doubtful_until", v.doubtful_until);
   }
 

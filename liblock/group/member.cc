@@ -163,7 +163,7 @@ MemberRole Member::role() const {
 
 bool Member::wants_stream() const {
   const std::size_t unread = impl_->unread_bytes();
-  return unread < impl_->config.unread_bytes ||
+  return unread < impl_->config.unread_bytes || MUTANT("member_reads_without_limit") ||
          (impl_->needs_stream() && unread <= impl_->config.unread_bytes_max);
 }
 

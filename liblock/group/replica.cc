@@ -26,13 +26,18 @@ void Replica::apply(Event event) {
   if (copy_ != Copy::current) return skip(std::move(event));
   if (auto* view = std::get_if<ViewPtr>(&event)) return present(std::move(*view));
   auto& message = std::get<Message>(event);
+  if (message.control) {
+    history_.is_tentative = false;
+    return;
+  }
   if (!message.direct) history_.record_message(*presented_);
-  if (history_.doubts(*presented_)) message.transitional = true;
+  const bool is_tentative = history_.is_tentative && presented_->quorate && !message.direct;
+  if (is_tentative || history_.doubts(*presented_)) message.transitional = true;
   events_.push(std::move(event));
 }
 
 void Replica::present(ViewPtr view) {
-  history_.record_view(*view);
+  history_.record_view(*view, presented_ && presented_->transitional);
   if (has_skipped_ || history_.doubts(*view)) {
     View adjusted = *view;
     if (history_.doubts(*view)) adjusted.transitional = true;

@@ -19,7 +19,7 @@ class Replica {
   Copy copy() const { return copy_; }
   const History& history() const { return history_; }
 
-  // Takes the next view or message of the stream.
+  // Takes the next view or message of the stream. The only control message is a Resume.
   void apply(Event event);
 
   // The program's own copy, or the one that is arriving, continues. The next event must be `view`.

@@ -22,6 +22,7 @@ void Synchroniser::on_view(base::Duration now, ViewPtr view) {
     replica_.resume(view->id, {});
     return replica_.apply(std::move(view));
   }
+  quorate_since_ = view->quorate ? std::optional(quorate_since_.value_or(now)) : std::nullopt;
   for (Choice& choice : choices_) choice.on_view(*view);
   for (const Peer& peer : view->left) {
     donor_.drop(now, peer.id);
@@ -66,6 +67,8 @@ bool Synchroniser::on_control(base::Duration now, Message message) {
     if (Choice* choice = choice_at(offered->view)) choice->on_offer(sender, *offered);
   } else if (const auto* decide = std::get_if<Decide>(&*control)) {
     if (Choice* choice = choice_at(decide->view)) choice->on_decide(sender);
+  } else if (const auto* resume = std::get_if<Resume>(&*control)) {
+    if (resume->view == view_->id) on_message(std::move(message));
   } else {
     on_retry(message);
   }
@@ -125,6 +128,7 @@ void Synchroniser::advance(base::Duration now) {
   }
   if (replica_.copy() == Copy::current) {
     failed_transfers_ = 0;
+    ask_to_resume(now);
   } else if (needs_retry_ && !is_retry_in_flight_ && replica_.fetching() == nullptr) {
     outbox_.add_control(Retry{});
     is_retry_in_flight_ = true;
@@ -136,6 +140,7 @@ void Synchroniser::reset() {
   donor_.abort_all(Abort::Why::cancelled);
   replica_.interrupt(held_);
   view_.reset();
+  quorate_since_.reset();
   choices_.clear();
   turn_.reset();
   needs_retry_ = is_retry_in_flight_ = false;
@@ -221,6 +226,13 @@ void Synchroniser::follow(base::Duration now, const Choice& choice) {
   } else {
     needs_retry_ = true;
   }
+}
+
+// A restarted daemon can be in the ring well before its members try to connect again.
+void Synchroniser::ask_to_resume(base::Duration now) {
+  if (!awaits_rejoiners() || now - *quorate_since_ < config_.short_timeout()) return;
+  if (std::exchange(asked_to_resume_in_, view_->id) != view_->id)
+    outbox_.add_control(Resume{view_->id});
 }
 
 // ---- Failures ----

@@ -37,7 +37,9 @@ class Synchroniser {
 
   // The last view that has arrived, or null.
   const ViewPtr& view() const { return view_; }
-  bool is_settled() const { return choices_.empty() && replica_.copy() == Copy::current; }
+  bool is_settled() const {
+    return choices_.empty() && replica_.copy() == Copy::current && !awaits_rejoiners();
+  }
   std::optional<Error> failure() const { return failure_; }
   std::size_t bytes() const { return held_.bytes(); }
 
@@ -60,6 +62,8 @@ class Synchroniser {
   base::Duration offer_delay(const Choice& choice) const;
   bool has_waited_enough(base::Duration now, const Choice& choice) const;
   void follow(base::Duration now, const Choice& choice);
+  bool awaits_rejoiners() const { return replica_.history().is_tentative && quorate_since_; }
+  void ask_to_resume(base::Duration now);
   void retry();
   void retry_or_fail(Error why);
 
@@ -74,6 +78,9 @@ class Synchroniser {
   std::deque<Choice> choices_;
   std::optional<Turn> turn_;
   std::uint64_t last_task_ = 0;
+
+  std::optional<base::Duration> quorate_since_;
+  ViewId asked_to_resume_in_;
 
   bool needs_retry_ = false;
   bool is_retry_in_flight_ = false;

@@ -129,6 +129,9 @@ class IdealGroup {
     install(members, ViewCause::ring, quorate ? ++epoch_ << 32 : 0);
   }
 
+  // All daemons have crashed before recording the last rings.
+  void forget_epochs() { epoch_ = 0; }
+
   void run(base::Duration time = 1s) {
     for (const base::Duration end = now_ + time; now_ < end; now_ += 50ms) {
       for (bool is_active = true; std::exchange(is_active, false);) {

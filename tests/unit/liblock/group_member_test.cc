@@ -280,6 +280,57 @@ TEST_CASE_FIXTURE(Pair, "after a cold start the newest copy wins even if it arri
   for (const Program* one : {&a, &b, &empty}) CHECK(one->state == text + "x");
 }
 
+TEST_CASE_FIXTURE(Pair, "a state that is brought back waits for members with a newer one") {
+  disconnect(a);
+  b.send("x");
+  run();
+  disconnect(b);
+  enter(a, nullptr, false);
+  run(kTimeout);
+  form_ring({&a}, true);
+  a.send("y");
+  a.member.handle({}, Message{{}, true, false, false, false, {}});
+  run();
+  CHECK(a.all<Message>().at(0).transitional);
+  SUBCASE("one returns") {
+    enter(b, &a);
+    text += "x";
+  }
+  SUBCASE("none returns") {}
+  run(2s);
+  CHECK(a.state == text + "y");
+  CHECK(!a.all<Message>().back().transitional);
+}
+
+TEST_CASE_FIXTURE(Pair,
+                  "an empty joiner does not replace a holder that departs before it answers") {
+  disconnect(b);
+  Program& empty = add(&a);
+  SUBCASE("the connection breaks") {}
+  SUBCASE("the node crashes") {
+    form_ring({&empty}, true);
+  }
+  disconnect(a);
+  run();
+  enter(a, &empty);
+  run();
+  CHECK(a.state == text);
+  CHECK(empty.state == text);
+}
+
+TEST_CASE_FIXTURE(Pair, "a state wins over its own past even if the epochs have fallen") {
+  form_ring({&a, &b}, true);
+  disconnect(a);
+  disconnect(b);
+  forget_epochs();
+  enter(b, nullptr);
+  b.send("x");
+  run(kTimeout);
+  enter(a, &b);
+  run();
+  CHECK(a.state == text + "x");
+}
+
 TEST_CASE_FIXTURE(Pair, "a message to a member that has left is an error for its sender") {
   const std::uint64_t number = a.send("x", b.peer.id);
   disconnect(b);
@@ -328,7 +379,7 @@ TEST_CASE_FIXTURE(Pair, "damaged control messages are counted and leave a curren
   for (int i = 0; i < 500; ++i) {
     for (const Control& control :
          std::vector<Control>{Offer{id, Copy::current, 9, {}}, Decide{id}, Credit{id},
-                              Chunk{id, 0, true, {}}, Abort{id}}) {
+                              Chunk{id, 0, true, {}}, Abort{id}, Resume{id}}) {
       base::Buffer bytes = encode_control(control);
       bytes[random.below(bytes.size())] = static_cast<std::byte>(random.below(256));
       if (random.chance(1, 2)) bytes.resize(random.below(bytes.size()));
