@@ -38,6 +38,14 @@ CHECKERS = {
     "retention_frees_at_expiry": "RETAIN", "retention_ignores_ticket": "RETAIN", "retention_skips_repair": "RETAIN",
     "retention_skips_wait": "RETAIN", "retention_keeps_unreported_grant": "FREE", "range_ignores_plain_holder": "ME",
     "range_overtakes_waiter": "FIFO", "range_waits_for_disjoint": "NLW",
+    "member_number_reused": "group ID", "views_numbered_locally": "group VIEW",
+    "groups_settle_before_quorum": "group QUORUM", "transitional_message_unmarked": "group SAFE",
+    "direct_message_to_all": "group DIRECT", "state_backlog_dropped": "group EVENT",
+    "member_unknown_outcome_unreported": "group OWN", "state_failed_save_completes": "group PARTIAL",
+    "state_merge_ignored": "group EQUAL", "state_replaced_silently": "group SUPERSEDED",
+    "state_quorum_ignored": "group CHOICE", "state_resumes_at_once": "group RETURN",
+    "members_identified_by_pid": "group END", "member_reads_without_limit": "group BUFFER",
+    "state_donor_not_replaced": "group LIVE",
 }
 
 # The seeds of `staged` take the plans in tests/sim/staged_plans.cc in turn. These mutants need one plan, and seldom

@@ -50,8 +50,21 @@ add_library(sim_http STATIC http_checker.cc http_client.cc http_client_script.cc
 target_link_libraries(sim_http PUBLIC web_gateway_mutable sim_lease_checker sim_lock_checker PRIVATE ringlock_warnings)
 ringlock_compile_quickly(sim_http)
 
-# The fault plans of the workloads sick, onset, staged, slow, links and outages.
-add_library(sim_plans STATIC dead_link_plans.cc fault_plan.cc outage_plans.cc sick_plans.cc slow_plans.cc staged_plans.cc)
+# The checkers of a group's streams and states.
+add_library(sim_group_checker STATIC group_event_checker.cc group_state_checker.cc group_stream_checker.cc)
+target_link_libraries(sim_group_checker PUBLIC base PRIVATE ringlock_warnings)
+ringlock_test(group_checker_test SOURCES group_checker_test.cc LINKS sim_group_checker liblock_group)
+
+# Programs around the product's group members.
+add_library(sim_groups STATIC
+  group_end_checker.cc group_old_program.cc group_play.cc group_process.cc group_program.cc group_program_script.cc
+  group_trace.cc)
+target_link_libraries(sim_groups PUBLIC sim_group_checker liblock_core_mutable sim_plans PRIVATE ringlock_warnings)
+ringlock_compile_quickly(sim_group_checker sim_groups)
+
+# The choice of aimed faults, and the fault plans of the workloads sick, onset, staged, slow, links and outages.
+add_library(sim_plans STATIC
+  aim.cc dead_link_plans.cc fault_plan.cc outage_plans.cc sick_plans.cc slow_plans.cc staged_plans.cc)
 target_link_libraries(sim_plans PUBLIC base PRIVATE ringlock_warnings)
 
 # The planted bugs by name. What links a mutable library links this.
@@ -64,14 +77,14 @@ ringlock_test(virtual_clock_test SOURCES virtual_clock_test.cc LINKS base)
 
 # The simulated world and its program. It links the mutable variants: planted bugs are switched in by name.
 add_library(sim_world STATIC
-  agents.cc aim.cc aimed_faults.cc barrier_script.cc client.cc client_hoard.cc client_probe.cc client_script.cc
+  agents.cc aimed_faults.cc barrier_script.cc client.cc client_hoard.cc client_probe.cc client_script.cc
   client_timeouts.cc clients.cc disk.cc faults.cc files.cc lasting_partition.cc liars.cc lossy_ring.cc machine.cc
   members.cc network.cc observe.cc process_checker.cc process_play.cc read_barriers.cc run_options.cc
   sick_nodes.cc traits.cc users.cc wire_tap.cc world.cc bans.cc disasters.cc leases.cc revocations.cc http.cc
-  client_ranges.cc client_recovery.cc storage.cc)
+  client_ranges.cc client_recovery.cc storage.cc programs.cc)
 target_link_libraries(sim_world
   PUBLIC lockd_core_mutable liblock_core_mutable sim_mutants sim_barrier_checker sim_evs_checker sim_lock_checker sim_seal_checker
-    sim_lease_checker sim_majority_checker sim_plans sim_http lockd_recovery_mutable
+    sim_lease_checker sim_majority_checker sim_plans sim_http sim_groups lockd_recovery_mutable
   PRIVATE ringlock_warnings)
 
 ringlock_program(ringlock-sim SOURCES runner.cc sim_main.cc LINKS sim_world)
@@ -95,6 +108,7 @@ add_test(NAME sim_members COMMAND ${sim_test} members ${workload_seeds})
 add_test(NAME sim_barriers COMMAND ${sim_test} barriers ${workload_seeds})
 add_test(NAME sim_http COMMAND ${sim_test} http ${onset_seeds})
 add_test(NAME sim_storage COMMAND ${sim_test} storage ${onset_seeds})
+add_test(NAME sim_groups COMMAND ${sim_test} groups ${onset_seeds})
 add_test(NAME sim_sick COMMAND ${sim_test} sick ${planned_seeds})
 add_test(NAME sim_onset COMMAND ${sim_test} onset ${onset_seeds})
 add_test(NAME sim_outages COMMAND ${sim_test} outages ${onset_seeds})
@@ -112,4 +126,4 @@ if(NOT RINGLOCK_SANITIZE)
     WORKING_DIRECTORY ${PROJECT_SOURCE_DIR}/tests)
 endif()
 set_tests_properties(sim_seeds sim_members sim_barriers sim_http sim_sick sim_onset sim_outages sim_slow sim_staged
-  sim_storage PROPERTIES TIMEOUT 1200 PROCESSORS 2)
+  sim_storage sim_groups PROPERTIES TIMEOUT 1200 PROCESSORS 2)

@@ -176,7 +176,7 @@ void World::to_agent_end(const Occurrence& occurrence) {
 // The agent writes to the socket of a client or a gateway, or closes it.
 void World::pass_on(std::uint64_t connection, Happening what, base::Bytes bytes) {
   const std::optional<std::size_t> client = connections_[connection];
-  if (!client) return send_to_server(connection, bytes, what == Happening::daemon_gone);
+  if (!client) return send_to_program(connection, bytes, what == Happening::daemon_gone);
   queue_.push(now_, what, *client, connection, base::Buffer(bytes.begin(), bytes.end()));
 }
 

@@ -187,6 +187,7 @@ void World::wind_down() {
   whole_for_ = 0;
   for (auto& client : clients_) client->wind_down();
   for (HttpClient& client : http_clients_) client.wind_down();
+  if (groups_) groups_->wind_down();
   const bool repairs = options_.storage.repairers > 0;
   if (!with_daemons() || !(options_.traffic.orphans || repairs)) return;
   const auto node = static_cast<std::size_t>(std::ranges::find(core_, true) - core_.begin());

@@ -66,7 +66,7 @@ enum class Happening : std::uint8_t {
   limit_change,    // An administrator changes the limit of leases.
   revocation,      // A client tries to revoke a grant.
   holder_fails,    // Fault `number` hits a revoked holder or its machine `node`.
-  http_action,     // An HTTP client, proxy or server takes action `number`.
+  program_action,  // A user of ProgramHost takes action `number`.
   mark,            // An administrator marks a lockspace as retaining.
   purge,           // An administrator drops the orphan locks of a node.
   fencing,         // The fencer looks for a machine to power off.

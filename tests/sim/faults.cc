@@ -101,8 +101,8 @@ void World::went_down(std::size_t node) {
       queue_.push(pipe_time(i), Happening::daemon_gone, i, *clients_[i]->connection);
     }
   }
-  for (const auto& [connection, server] : server_of_) {
-    if (server == node) send_to_server(connection, {}, true);
+  for (const auto& [connection, place] : place_of_) {
+    if (place == node) send_to_program(connection, {}, true);
   }
   cut_links_of(node);
   if (processes_) processes_->cut(node);

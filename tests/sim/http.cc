@@ -1,7 +1,4 @@
-// Connects the simulated HTTP servers to their daemons and agents, and reads for the checkers what
-// commands do to HTTP sessions.
-#include <chrono>
-#include <cstdio>
+// Starts the HTTP clients, and reads for the checkers what commands do to HTTP sessions.
 #include <limits>
 #include <memory>
 #include <utility>
@@ -11,8 +8,6 @@
 namespace sim {
 
 namespace {
-
-constexpr Duration kServerPipeTime = std::chrono::microseconds(20);
 
 std::set<std::string> taken_by_programs(const lockd::State& table) {
   constexpr std::size_t kAll = std::numeric_limits<std::uint32_t>::max();
@@ -42,64 +37,6 @@ void World::begin_http() {
   for (std::size_t i = 0; i < options_.http.clients; ++i)
     http_clients_.emplace_back(context, *http_network_, resources_, random.fork());
 }
-
-void World::run_at(Duration at, std::function<void()> action) {
-  http_actions_.push_back(std::move(action));
-  queue_.push(at, Happening::http_action, 0, http_actions_.size() - 1);
-}
-
-void World::run_http_action(std::uint64_t number) {
-  std::exchange(http_actions_[number], nullptr)();
-  if (http_network_->highest_token() > highest_ceiling_)
-    violations_.push_back({"TM", "a gateway has reported a token that no disk has reserved"});
-}
-
-void World::trace_http(std::size_t server, const std::string& what) {
-  if (!trace_) return;
-  std::printf("%12.6f  http %zu  %s\n", static_cast<double>(now_.count()) / 1e9, server + 1,
-              what.c_str());
-}
-
-// ---- Connections ----
-
-std::optional<std::uint64_t> World::connect_server(std::size_t server) {
-  const lockd::Peer root{0, 0, 1};
-  const bool has_agent = server >= machines_.size();
-  if (has_agent ? link_of(server - machines_.size()) == nullptr : !accepts_connections(server))
-    return std::nullopt;
-  const std::uint64_t connection = connections_.size();
-  connections_.emplace_back();
-  server_of_.emplace(connection, server);
-  if (has_agent) {
-    open_channel(server - machines_.size(), connection, root);
-  } else {
-    acting_ = server;
-    machines_[server]->connect(now_, lockd::ConnectionId{connection}, root);
-    after_machine(server);
-  }
-  return connection;
-}
-
-void World::send_from_server(std::uint64_t connection, base::Buffer bytes) {
-  const std::size_t server = server_of_.at(connection);
-  if (server >= machines_.size()) return say_to_agent(server - machines_.size(), connection, bytes);
-  queue_.push(now_ + kServerPipeTime, Happening::client_bytes, server, connection,
-              std::move(bytes));
-}
-
-void World::disconnect_server(std::uint64_t connection) {
-  const std::size_t server = server_of_.extract(connection).mapped();
-  if (server >= machines_.size())
-    return leave_agent(server - machines_.size(), connection, lockd::HangUp::closed_by_client);
-  queue_.push(now_ + kServerPipeTime, Happening::client_gone, server, connection);
-}
-
-void World::send_to_server(std::uint64_t connection, base::Bytes bytes, bool ends) {
-  if (const auto found = server_of_.find(connection); found != server_of_.end())
-    http_network_->server(found->second).receive(connection, bytes, ends);
-}
-
-// ---- The order ----
 
 void World::read_http(const lockd::Command::Body* command, const lockd::State& state,
                       const lockd::Effects& effects, Applied& applied) {

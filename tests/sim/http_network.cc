@@ -92,7 +92,7 @@ void HttpNetwork::arrive(std::size_t server, const AttemptPtr& attempt, bool is_
   const Duration began = host.now();
   const auto respond = [=, this](const std::optional<HttpOutcome>& outcome) {
     if (outcome) {
-      host.trace_http(server, describe_exchange(attempt->call, *outcome));
+      host.trace("http", server, describe_exchange(attempt->call, *outcome));
       check(began, *attempt, *outcome);
       if (server >= options.nodes && std::holds_alternative<gateway::Results>(*outcome))
         coverage.add("http.beside_agent");
@@ -153,11 +153,11 @@ void HttpNetwork::schedule_fault() {
     const Duration until =
         std::min(at + random_.between(Duration(0), 3 * options.lease), options.faulty_time);
     if (random_.chance(1, 2)) {
-      host.trace_http(server, "dies");
+      host.trace("http", server, "dies");
       coverage.add("http.server_killed");
       servers_[server].kill(until);
     } else {
-      host.trace_http(server, "freezes");
+      host.trace("http", server, "freezes");
       coverage.add("http.server_frozen");
       servers_[server].freeze(until);
     }

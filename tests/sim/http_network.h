@@ -18,7 +18,7 @@ namespace sim {
 // The parts of a run that the network and its clients share.
 struct HttpContext {
   const RunOptions& options;
-  HttpHost& host;
+  ProgramHost& host;
   HttpChecker& checker;
   LockChecker& locks;
   LeaseChecker& leases;

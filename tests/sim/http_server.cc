@@ -33,7 +33,7 @@ void HttpServer::receive(std::uint64_t connection, base::Bytes bytes, bool ends)
   if (!ends) return;
   handle(host_.now(), [=, this](Instant now) {
     if (find() == connections_.end()) return;
-    host_.disconnect_server(connection);
+    host_.disconnect_program(connection);
     gateway_->handle_disconnected(now, connections_.extract(find()).key());
   });
 }
@@ -42,7 +42,7 @@ void HttpServer::kill(Duration until) {
   down_until_ = until;
   gateway_.emplace(gateway::protocol::Instance{}, kCallsMax);
   for (const auto& [number, connection] : std::exchange(connections_, {}))
-    host_.disconnect_server(connection);
+    host_.disconnect_program(connection);
   for (const auto& [id, respond] : std::exchange(calls_, {})) respond(std::nullopt);
 }
 
@@ -75,10 +75,10 @@ void HttpServer::flush(Instant now) {
     if (!connections_.contains(*number)) {
       if (wanted) connect(now, *number);
     } else if (!wanted) {
-      host_.disconnect_server(connections_.extract(*number).mapped());
+      host_.disconnect_program(connections_.extract(*number).mapped());
       gateway_->handle_disconnected(now, *number);
     } else if (auto bytes = gateway_->poll_transmit(*number)) {
-      host_.send_from_server(connections_.at(*number), std::move(*bytes));
+      host_.send_from_program(connections_.at(*number), std::move(*bytes));
     }
   }
   while (const auto reply = gateway_->poll_reply()) {
@@ -88,7 +88,7 @@ void HttpServer::flush(Instant now) {
 }
 
 void HttpServer::connect(Instant now, gateway::SessionNumber number) {
-  const auto connection = host_.connect_server(index_);
+  const auto connection = host_.connect_program(index_);
   if (!connection) return gateway_->handle_unreachable(now, number, "it is down");
   connections_.emplace(number, *connection);
   gateway_->handle_connected(now, number);

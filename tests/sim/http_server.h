@@ -10,7 +10,7 @@
 
 #include "lockd/web/gateway/gateway.h"
 #include "tests/sim/http_exchange.h"
-#include "tests/sim/http_host.h"
+#include "tests/sim/program_host.h"
 #include "tests/sim/virtual_clock.h"
 
 namespace sim {
@@ -20,7 +20,7 @@ class HttpServer {
   // It receives nothing if the server is down, or dies before it replies.
   using Responder = std::function<void(const std::optional<HttpOutcome>&)>;
 
-  HttpServer(std::size_t index, const VirtualClock& clock, HttpHost& host)
+  HttpServer(std::size_t index, const VirtualClock& clock, ProgramHost& host)
       : index_(index), clock_(clock), host_(host) {}
 
   gateway::CallId start(const HttpCall& call, const Responder& respond);
@@ -44,7 +44,7 @@ class HttpServer {
 
   std::size_t index_;
   VirtualClock clock_;
-  HttpHost& host_;
+  ProgramHost& host_;
   std::optional<gateway::Gateway> gateway_{std::in_place, gateway::protocol::Instance{}, kCallsMax};
   std::map<gateway::SessionNumber, std::uint64_t> connections_;
   std::map<gateway::CallId, Responder> calls_;

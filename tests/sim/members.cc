@@ -30,7 +30,8 @@ void World::found_before() {
   const bool by_the_last_version =
       options_.from_last_format ||
       (options_.seed % 4 == 0 && !options_.is_focused() && !options_.plan &&
-       options_.workload != Workload::http && options_.workload != Workload::storage);
+       options_.workload != Workload::http && options_.workload != Workload::storage &&
+       options_.workload != Workload::groups);
   set->format = by_the_last_version ? lockd::kNewestFormat - 1 : lockd::kNewestFormat;
   for (std::size_t i = 0; i < machines_.size(); ++i) {
     lockd::Member member;

@@ -111,6 +111,7 @@ void World::on_event(std::size_t node, const evs::Event& event) {
       say(node, line + " }");
     }
     evs_checker_.configuration(at, *change);
+    if (groups_) groups_->installed(at, change->configuration);
     if (majority_checker_) judge_configuration(node, change->configuration);
     if (with_daemons()) lock_checker_.installed(now_, at, change->configuration);
     return;
@@ -164,7 +165,7 @@ void World::on_output(std::size_t node, lockd::ConnectionId connection, base::By
   if (processes_ && processes_->hear(connection, bytes, close)) return;
   const auto number = static_cast<std::uint64_t>(connection);
   if (!connections_[number]) {
-    if (!answer_over_link(number, bytes, close)) send_to_server(number, bytes, close);
+    if (!answer_over_link(number, bytes, close)) send_to_program(number, bytes, close);
     return;
   }
   const std::size_t client = *connections_[number];

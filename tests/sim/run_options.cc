@@ -453,6 +453,34 @@ RunOptions draw_storage(std::uint64_t seed) {
   return o;
 }
 
+// The programs and their faults are drawn in group_play.cc.
+RunOptions draw_groups(std::uint64_t seed) {
+  base::Random random(seed ^ 0x67726f757073u);
+  const Workload basis = random.chance(7, 8) ? Workload::focused : Workload::cluster;
+  RunOptions o;
+  while (!o.sets || o.nodes > 5 || o.rules || o.limits || o.liars || o.wrong_files || o.faultless ||
+         o.lease_limit > Duration(0) || o.revoke_every > Duration(0)) {
+    o = RunOptions::from_seed(random.u64(), basis);
+  }
+  o.seed = seed;
+  o.workload = Workload::groups;
+  o.clients = 1;
+  o.barrier_clients = o.many_holders = 0;
+  o.traffic = {.good_clocks = o.traffic.good_clocks};
+  o.core = false;
+  o.faulty_time += milliseconds(1500);
+  if (o.agents == 0 && random.chance(1, 4)) o.agents = 1;
+  if (random.chance(1, 2))
+    o.partition_every = random.between(milliseconds(300), milliseconds(1200));
+  // In a healthy cluster, only the programs can be the cause of a time-out.
+  if (!o.changes() && random.chance(1, 6)) {
+    take_faults_away(o);
+    o.aimed_faults = o.disk_errors = o.slow_disks = o.sluggish_disks = o.lost_results = false;
+    o.agent_fault_every = Duration(0);
+  }
+  return o;
+}
+
 }  // namespace
 
 const std::map<std::string, Workload>& workloads() {
@@ -463,7 +491,8 @@ const std::map<std::string, Workload>& workloads() {
       {"onset", Workload::onset},       {"slow", Workload::slow},
       {"links", Workload::links},       {"staged", Workload::staged},
       {"disaster", Workload::disaster}, {"outages", Workload::outages},
-      {"http", Workload::http},         {"storage", Workload::storage}};
+      {"http", Workload::http},         {"storage", Workload::storage},
+      {"groups", Workload::groups}};
   return by_name;
 }
 
@@ -475,6 +504,7 @@ std::string to_string(Workload workload) {
 RunOptions RunOptions::from_seed(std::uint64_t seed, std::optional<Workload> workload) {
   if (workload == Workload::http) return draw_http(seed);
   if (workload == Workload::storage) return draw_storage(seed);
+  if (workload == Workload::groups) return draw_groups(seed);
   base::Random random(seed ^ 0x72696e676c6f636bu);
   if (!workload) workload = planned_workload(seed);
   if (workload >= Workload::sick) return draw_planned(seed, *workload, random);

@@ -27,6 +27,7 @@ enum class Workload : std::uint8_t {
   disaster,  // As `focused`, but the majority is lost, or all disks are restored from snapshots.
   http,      // As `focused`, `cluster` or `disaster`, with HTTP sessions beside the other clients.
   storage,   // As `http` or its basis, with retaining lockspaces and byte ranges.
+  groups,    // As `focused` or `cluster`, with few locks and with members that share a state.
 
   // These have a fault plan, and the product's default time-outs and lease.
   sick,     // A minority of the votes is half alive.

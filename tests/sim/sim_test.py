@@ -4,7 +4,7 @@ the same seed, exit codes as documented, and planted bugs found by a judge.
 
 usage: sim_test.py PATH-OF-RINGLOCK-SIM seeds SEEDS | members SEEDS | barriers SEEDS | sick SEEDS | onset SEEDS
                                         | staged SEEDS | slow SEEDS | outages SEEDS | http SEEDS | links ROUNDS
-                                        | storage SEEDS | replay | usage | canaries | loss
+                                        | storage SEEDS | groups SEEDS | replay | usage | canaries | loss
 
 SEEDS is a count, or FIRST-LAST. In each of ROUNDS, every graph of dead links is run once.
 """
@@ -97,6 +97,15 @@ STORAGE_COUNTERS = [
     "ranges.multiple_grants", "ranges.changed", "client.old_library_grants", "client.persistent_grants",
     "http.session_lost", "fault.blackout", "disaster.restored", "disaster.recovered", "members.updated",
 ]
+GROUP_COUNTERS = [f"groups.{name}" for name in (
+    "transfers", "several_windows", "donor_replaced", "load_repeated", "merges", "rejoins", "state_brought_back",
+    "superseded_state_revived", "marked_after_split", "choice_timed_out", "chosen_by.rank", "chosen_by.quorum",
+    "chosen_by.messages", "chosen_by.size", "confirmed", "transitional", "direct", "direct_postponed", "no_such_member",
+    "event.undeliverable", "event.unknown_outcome", "behind_agent", "old_style_views", "from_non_member",
+    "stopped_reading", "daemon_hangs", "save_failed", "save_timed_out", "end.left", "end.disconnected", "end.too_slow",
+    "end.save_failed", "end.load_failed", "end.load_timed_out", "end.rank_timed_out", "end.no_answer", "end.no_state",
+    "marked_while_tentative",
+)]
 
 # The sizes of the workload `links`, and whether a link can be dead in one direction only.
 GRAPHS = [(3, True), (4, True), (5, False)]
@@ -203,7 +212,7 @@ def links(program, rounds):
 def replay(program):
     for seed, *options in (["3"], ["11"], ["42"], ["3", "--workload", "barriers"],
                            ["3", "--workload", "onset"], ["3", "--workload", "http"],
-                           ["3", "--workload", "storage"]):
+                           ["3", "--workload", "storage"], ["3", "--workload", "groups"]):
         first = run([program, "--seed", seed, "--trace", *options])
         second = run([program, "--seed", seed, "--trace", *options])
         if first.returncode != 0:
@@ -287,6 +296,8 @@ if __name__ == "__main__":
         seeds(program, sys.argv[3], HTTP_COUNTERS, "--workload", "http")
     elif what == "storage":
         seeds(program, sys.argv[3], STORAGE_COUNTERS, "--workload", "storage")
+    elif what == "groups":
+        seeds(program, sys.argv[3], GROUP_COUNTERS, "--workload", "groups")
     elif what == "staged":
         seeds(program, sys.argv[3], STAGED_COUNTERS, "--workload", "staged")
     elif what == "links":

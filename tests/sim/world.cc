@@ -102,6 +102,8 @@ World::~World() {
 RunResult World::run() {
   if (trace_) std::printf("%s\n", options_.to_string().c_str());
   MomentListener::current = this;
+  if (options_.workload == Workload::groups)
+    groups_.emplace(options_, static_cast<ProgramHost&>(*this), coverage_, trace_);
   for (std::size_t i = 0; i < machines_.size(); ++i) restart(i);
   if (options_.plan) begin_plan();
   if (options_.agents > 0) begin_agents();
@@ -193,6 +195,10 @@ RunResult World::run() {
     }
     coverage_.add("processes.views", processes_->checker().views());
   }
+  if (groups_) {
+    groups_->finish(rested || whole_for_ >= kSettledLooks);
+    if (groups_->violation()) found.push_back(*groups_->violation());
+  }
   if (http_checker_.violation()) found.push_back(*http_checker_.violation());
   if (lease_checker_.violation()) found.push_back(*lease_checker_.violation());
   if (seal_checker_.violation()) found.push_back({"seal", *seal_checker_.violation()});
@@ -209,6 +215,7 @@ RunResult World::run() {
 bool World::violated() {
   return !violations_.empty() || lock_checker_.violated() || barrier_checker_.violated() ||
          lease_checker_.violation() || http_checker_.violation() || seal_checker_.violation() ||
+         (groups_ && groups_->violation()) ||
          (processes_ && !processes_->checker().violations().empty()) ||
          (majority_checker_ && majority_checker_->violation());
 }
@@ -509,8 +516,8 @@ void World::to_world(const Occurrence& occurrence) {
       if (!healed_ && hit(occurrence.node, Shot(shots_[occurrence.number])))
         coverage_.add("revoke.holder_failed");
       break;
-    case Happening::http_action:
-      run_http_action(occurrence.number);
+    case Happening::program_action:
+      run_program_action(occurrence.number);
       break;
     case Happening::mark:
       mark_lockspace();
@@ -699,6 +706,7 @@ bool World::at_rest() const {
   for (const auto& client : clients_) {
     if (core_[client->server] && !client->at_rest()) return false;
   }
+  if (groups_ && !groups_->at_rest()) return false;
   if (http_network_ && http_network_->has_late_requests()) return false;
   return std::ranges::all_of(http_clients_, &HttpClient::at_rest);
 }

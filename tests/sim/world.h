@@ -24,6 +24,7 @@
 #include "tests/sim/coverage.h"
 #include "tests/sim/event_queue.h"
 #include "tests/sim/evs_checker.h"
+#include "tests/sim/group_play.h"
 #include "tests/sim/http_client.h"
 #include "tests/sim/lease_checker.h"
 #include "tests/sim/lock_checker.h"
@@ -52,7 +53,7 @@ struct RunResult {
   Coverage coverage;
 };
 
-class World : public MachineObserver, private base::MomentListener, private HttpHost {
+class World : public MachineObserver, private base::MomentListener, private ProgramHost {
  public:
   // With `trace`, prints what happens, a line each.
   World(const RunOptions& options, bool trace);
@@ -262,16 +263,19 @@ class World : public MachineObserver, private base::MomentListener, private Http
   void fail_agent();
   void kill_agent(std::size_t index);
 
-  // HTTP sessions: http.cc.
-  void begin_http();
+  // HTTP servers and programs in groups: programs.cc.
   Duration now() const override { return now_; }
   void run_at(Duration at, std::function<void()> action) override;
-  void run_http_action(std::uint64_t number);
-  void trace_http(std::size_t server, const std::string& what) override;
-  std::optional<std::uint64_t> connect_server(std::size_t server) override;
-  void send_from_server(std::uint64_t connection, base::Buffer bytes) override;
-  void disconnect_server(std::uint64_t connection) override;
-  void send_to_server(std::uint64_t connection, base::Bytes bytes, bool ends);
+  void run_program_action(std::uint64_t number);
+  void trace(const char* kind, std::size_t index, const std::string& what) override;
+  void aim_at(std::size_t place, std::string_view moment, AimedFault fault) override;
+  std::optional<std::uint64_t> connect_program(std::size_t place) override;
+  void send_from_program(std::uint64_t connection, base::Buffer bytes) override;
+  void disconnect_program(std::uint64_t connection) override;
+  void send_to_program(std::uint64_t connection, base::Bytes bytes, bool ends);
+
+  // HTTP sessions: http.cc.
+  void begin_http();
   void read_http(const lockd::Command::Body* command, const lockd::State& state,
                  const lockd::Effects& effects, Applied& applied);
 
@@ -334,11 +338,11 @@ class World : public MachineObserver, private base::MomentListener, private Http
   std::vector<std::unique_ptr<Client>> clients_;
   std::vector<std::vector<Occurrence>> deferred_clients_;
   std::vector<Duration> pipe_times_;                     // A client's bytes keep their order.
-  std::vector<std::optional<std::size_t>> connections_;  // The client, or none for a gateway.
-  std::map<std::uint64_t, std::size_t> server_of_;       // For each open connection of a gateway.
+  std::vector<std::optional<std::size_t>> connections_;  // The client, or none for a program.
+  std::map<std::uint64_t, std::size_t> place_of_;        // For each open connection of a program.
   std::optional<HttpNetwork> http_network_;
   std::deque<HttpClient> http_clients_;
-  std::vector<std::function<void()>> http_actions_;
+  std::vector<std::function<void()>> program_actions_;
   WireTap wire_tap_;
   base::Random agents_random_;
   base::Random leases_random_;
@@ -348,6 +352,7 @@ class World : public MachineObserver, private base::MomentListener, private Http
   std::vector<liblock::operations::Revoke> revocations_;
   std::vector<liblock::operations::ConfirmFencing> fencings_;
   std::vector<Agent> agents_;
+  std::optional<GroupPlay> groups_;
   std::optional<ProcessPlay> processes_;
   std::map<std::uint64_t, AgentLink> links_;        // By number.
   std::map<std::uint64_t, std::uint64_t> link_of_;  // Of a connection.
