@@ -140,8 +140,8 @@ std::optional<Outgoing> Daemon::poll_multicast(std::size_t room) {
   return next;
 }
 
-std::optional<ClientOutput> Daemon::poll_output() {
-  return clients_.poll_output();
+std::optional<ClientOutput> Daemon::poll_output(bool with_bulk) {
+  return clients_.poll_output(with_bulk);
 }
 
 void Daemon::handle_evidence(Instant now, const evs::TokenEvidence* evidence) {

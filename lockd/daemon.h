@@ -140,7 +140,10 @@ class Daemon {
   bool waits_for_readers() const { return instances_.waits_for_readers(); }
 
   // What is to be written now. What a socket did not take is offered again after handle_writable().
-  std::optional<ClientOutput> poll_output();
+  // A driver that is short of time clears `with_bulk`, and does not sleep while bulk output
+  // remains.
+  std::optional<ClientOutput> poll_output(bool with_bulk = true);
+  bool has_bulk_output() const { return clients_.has_bulk_output(); }
   void handle_written(ConnectionId connection, std::size_t bytes) {
     clients_.wrote(connection, bytes);
   }

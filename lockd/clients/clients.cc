@@ -102,9 +102,10 @@ void Clients::hang_up(Instant now, ConnectionId id, HangUp how) {
   connections_.forget(id);
 }
 
-std::optional<ClientOutput> Clients::poll_output() {
+std::optional<ClientOutput> Clients::poll_output(bool with_bulk) {
+  instance_clients_.send_batches();
   instance_clients_.tell_credits();
-  return connections_.poll_output();
+  return connections_.poll_output(with_bulk);
 }
 
 void Clients::wrote(ConnectionId id, std::size_t bytes) {

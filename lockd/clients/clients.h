@@ -47,7 +47,8 @@ class Clients {
 
   // Returns the next connection that has new output or must be closed. Bytes that the socket does
   // not accept are kept until writable().
-  std::optional<ClientOutput> poll_output();
+  std::optional<ClientOutput> poll_output(bool with_bulk);
+  bool has_bulk_output() const { return connections_.has_bulk_output(); }
   void wrote(ConnectionId connection, std::size_t bytes);
   void writable(ConnectionId connection) { connections_.writable(connection); }
 

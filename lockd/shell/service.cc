@@ -412,8 +412,9 @@ void Service::before_waiting() {
   // Rounded up: the loop's clock is another one, so before_waiting() asks again.
   const base::Duration due =
       std::min(steward_->next_timeout(), daemon_->next_timeout().value_or(base::Duration::max()));
-  const auto left = scheduler_.has_backlog() ? base::Duration::zero()
-                                             : std::max(base::Duration::zero(), due - now.boot);
+  const auto left = scheduler_.has_backlog() || daemon_->has_bulk_output()
+                        ? base::Duration::zero()
+                        : std::max(base::Duration::zero(), due - now.boot);
   uv_timer_start(
       timer_, [](uv_timer_t*) {},
       static_cast<std::uint64_t>(std::chrono::ceil<std::chrono::milliseconds>(left).count()), 0);
@@ -506,7 +507,23 @@ void Service::flush() {
       daemon_->handle_written(output.connection, taken);
     }
   };
-  while (const auto output = daemon_->poll_output()) {
+  std::optional<base::Duration> deadline;
+  const auto has_time = [&] {
+    const base::Duration now = base::read_clocks().raw;
+    if (!deadline) deadline = now + ClientScheduler::kTurnBudget;
+    return now < *deadline;
+  };
+  // The other output goes first, so that it cannot use up this time.
+  const auto next_output = [&] {
+    auto output = daemon_->poll_output(false);
+    while (!output && daemon_->has_bulk_output() && has_time()) {
+      output = daemon_->poll_output();
+      const bool may_wait = output && !output->close && AgentListener::owns(output->connection);
+      if (may_wait && !agents_->may_write_bulk(output->connection)) output.reset();
+    }
+    return output;
+  };
+  while (const auto output = next_output()) {
     if (AgentListener::owns(output->connection)) {
       hand_over(*agents_, *output);
     } else {

@@ -19,6 +19,9 @@ constexpr std::size_t kEventsMax = 256;
 // Connections beyond the limit, so that somebody can look after those who have reached it.
 constexpr std::size_t kRoomOfRoot = 32;
 
+// Beyond this many instances, their output counts as bulk.
+constexpr std::size_t kFewInstances = 48;
+
 // No budget counts an empty output buffer, so beyond this many instances they are not kept.
 constexpr std::size_t kInstancesWithBuffersMax = 256;
 
@@ -177,11 +180,12 @@ void Connections::shut_down(Instant now) {
   }
 }
 
-std::optional<ClientOutput> Connections::poll_output() {
+std::optional<ClientOutput> Connections::poll_output(bool with_bulk) {
   parting_.reset();
-  while (!output_.empty()) {
-    const ConnectionId id = output_.front();
-    output_.pop_front();
+  while (!output_.empty() || ((with_bulk || shut_down_) && has_bulk_output())) {
+    std::deque<ConnectionId>& queue = output_.empty() ? bulk_output_ : output_;
+    const ConnectionId id = queue.front();
+    queue.pop_front();
     const auto found = connections_.find(id);
     if (found == connections_.end()) continue;
     Connection& connection = found->second;
@@ -213,7 +217,9 @@ void Connections::writable(ConnectionId id) {
 void Connections::writable(ConnectionId id, Connection& connection) {
   if (connection.has_output || connection.wire.unwritten().empty()) return;
   connection.has_output = true;
-  output_.push_back(id);
+  const bool is_bulk = instances_.size() > kFewInstances &&
+                       (connection.is<stage::Instance>() || connection.is<stage::CutOff>());
+  (is_bulk ? bulk_output_ : output_).push_back(id);
 }
 
 void Connections::shed_memory() {

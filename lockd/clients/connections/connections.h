@@ -64,6 +64,7 @@ struct Connection {
   bool forwarded = false;          // The process at the socket is not the client itself.
   bool closing = false;
   bool has_output = false;
+  bool has_batch = false;  // InstanceClients is collecting messages for it.
 };
 
 class Connections {
@@ -110,7 +111,10 @@ class Connections {
   void shut_down(Instant now);
   bool is_shut_down() const { return shut_down_; }
 
-  std::optional<ClientOutput> poll_output();
+  // Writing to hundreds of EVS instances can take longer than the token may wait. If there are
+  // many, their output therefore comes last, and only `with_bulk`.
+  std::optional<ClientOutput> poll_output(bool with_bulk);
+  bool has_bulk_output() const { return !bulk_output_.empty(); }
   void wrote(ConnectionId id, std::size_t bytes);
   void writable(ConnectionId id);
   void writable(ConnectionId id, Connection& connection);  // Saves the look-up.
@@ -144,6 +148,7 @@ class Connections {
   std::map<std::uint32_t, std::size_t> of_user_;
   std::size_t of_agents_ = 0;  // Of the connections.
   std::deque<ConnectionId> output_;
+  std::deque<ConnectionId> bulk_output_;
   std::optional<ClientConnection> parting_;  // Keeps the last bytes of a closed one borrowed.
   std::deque<DaemonEvent> events_;
   bool shut_down_ = false;

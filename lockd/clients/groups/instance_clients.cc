@@ -213,6 +213,7 @@ void InstanceClients::on(Instant now, ConnectionId id, const protocol::EvsGroups
 
 void InstanceClients::tell(const InstanceNews& news) {
   constexpr std::size_t kFewReceivers = 16;
+  constexpr std::size_t kBatchBytes = std::size_t{128} * 1024;
   if (const auto* refused = std::get_if<protocol::Refused>(&news.response)) {
     for (const ConnectionId id : news.to) end(id, *refused);
     return;
@@ -223,11 +224,40 @@ void InstanceClients::tell(const InstanceNews& news) {
           for (const ConnectionId id : news.to) tell(id, response);
           return;
         }
-        base::Buffer frame;
-        protocol::encode(response, frame);
-        tell_many(news.to, frame);
+        Batch& batch = batch_for(news.to);
+        protocol::encode(response, batch.frames);
+        constexpr bool is_message = requires {
+          response.payload;
+        };
+        if (!is_message || batch.frames.size() >= kBatchBytes) send_batches();
       },
       news.response);
+}
+
+InstanceClients::Batch& InstanceClients::batch_for(const std::vector<ConnectionId>& to) {
+  const auto found = std::ranges::find(batches_, to, &Batch::to);
+  if (found != batches_.end()) return *found;
+  for (const ConnectionId id : to) {
+    if (Connection* connection = instance_to_tell(id)) connection->has_batch = true;
+  }
+  return batches_.emplace_back(Batch{to, {}});
+}
+
+void InstanceClients::send_batches() {
+  for (const Batch& batch : std::exchange(batches_, {})) {
+    for (const ConnectionId id : batch.to) {
+      if (Connection* connection = connections_.find(id)) connection->has_batch = false;
+    }
+    tell_many(batch.to, batch.frames);
+  }
+}
+
+// Queues everything that must precede the next response. Returns null if the instance has ended.
+Connection* InstanceClients::instance_to_tell(ConnectionId id) {
+  Connection* connection = connections_.find(id);
+  if (connection == nullptr) return nullptr;
+  if (connection->has_batch) send_batches();
+  return connection->is<stage::Instance>() ? connection : nullptr;
 }
 
 // Copying a large message for hundreds of receivers would delay the token.
@@ -252,8 +282,8 @@ void InstanceClients::tell_many(std::span<const ConnectionId> to, const base::Bu
 
 template <typename Response>
 void InstanceClients::tell(ConnectionId id, const Response& response) {
-  Connection* connection = connections_.find(id);
-  if (connection == nullptr || !connection->is<stage::Instance>()) return;
+  Connection* connection = instance_to_tell(id);
+  if (connection == nullptr) return;
   if (has_room(id, *connection) && connection->wire.send(response)) {
     connections_.writable(id, *connection);
     if (connection->wire.unwritten_bytes() >= GroupFlow::kBehindBytes) instances_.note_backlog(id);
@@ -293,8 +323,8 @@ void InstanceClients::cut_off(ConnectionId id) {
 }
 
 void InstanceClients::end(ConnectionId id, const protocol::Refused& why) {
-  Connection* connection = connections_.find(id);
-  if (connection == nullptr || !connection->is<stage::Instance>()) return;
+  Connection* connection = instance_to_tell(id);
+  if (connection == nullptr) return;
   instances_.mute(id);
   connection->stage = stage::CutOff{};
   connection->wire.send_last(why);

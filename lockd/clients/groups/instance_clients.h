@@ -51,10 +51,22 @@ class InstanceClients {
   void tell(const InstanceNews& news);
   void tell_credits();
 
+  // Queues the messages that tell() has collected. Call it before writing.
+  void send_batches();
+
   // How far it has read.
   GroupFlow::Reading reading(ConnectionId id) const;
 
  private:
+  // Consecutive messages for the same large set of receivers are queued as one. No connection is in
+  // two batches, and anything else for it sends the batches first.
+  struct Batch {
+    std::vector<ConnectionId> to;
+    base::Buffer frames;
+  };
+
+  Batch& batch_for(const std::vector<ConnectionId>& to);
+  Connection* instance_to_tell(ConnectionId id);
   bool is_instance(Instant now, ConnectionId id);
   bool may_use(Instant now, ConnectionId id, std::span<const base::GroupKey> groups);
   bool may_use(Instant now, ConnectionId id, const base::GroupKey& group, const std::string& title);
@@ -77,6 +89,7 @@ class InstanceClients {
   Instances& instances_;
   Connections& connections_;
   SessionsStatistics& statistics_;
+  std::vector<Batch> batches_;
 };
 
 }  // namespace lockd

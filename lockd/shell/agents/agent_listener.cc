@@ -25,6 +25,8 @@ namespace {
 // All agents of a cluster can arrive at once. The kernel may grant less.
 constexpr int kAgentsWaitingMax = 4096;
 
+constexpr std::size_t kBulkBacklogMax = 4 * Link::kWindow;
+
 constexpr std::uint64_t kHourMs = std::uint64_t{3600} * 1000;
 
 struct NodeCredentials {
@@ -344,6 +346,7 @@ void AgentListener::on(Guest& guest, const ChannelEnded& ended) {
   if (found == guest.clients.end()) return;
   const ConnectionId id = found->second;
   guest.clients.erase(found);
+  std::erase(guest.bulk_queue, id);
   clients_.erase(id);
   listener_.on_hang_up(id, ended.how);
 }
@@ -390,12 +393,42 @@ void AgentListener::close(ConnectionId id) {
   const Client client = found->second;
   clients_.erase(found);
   client.guest->clients.erase(client.channel);
+  std::erase(client.guest->bulk_queue, id);
   client.guest->carrier->link().hang_up(client.channel, HangUp::broken);
   unflushed_.insert(client.guest->carrier.get());
 }
 
+bool AgentListener::may_write_bulk(ConnectionId id) {
+  const auto found = clients_.find(id);
+  if (found == clients_.end()) return true;
+  Client& client = found->second;
+  Guest& guest = *client.guest;
+  if (client.bulk == Client::Bulk::queued) return false;
+  if (std::exchange(client.bulk, Client::Bulk::idle) == Client::Bulk::due) return true;
+  if (guest.bulk_queue.empty() && guest.carrier->link().unsent().size() < kBulkBacklogMax)
+    return true;
+  client.bulk = Client::Bulk::queued;
+  guest.bulk_queue.push_back(id);
+  unflushed_.insert(guest.carrier.get());
+  return false;
+}
+
+void AgentListener::grant_bulk_turns(Guest& guest) {
+  std::size_t backlog = guest.carrier->link().unsent().size();
+  for (; !guest.bulk_queue.empty() && backlog < kBulkBacklogMax; backlog += Link::kWindow) {
+    const ConnectionId id = guest.bulk_queue.front();
+    guest.bulk_queue.pop_front();
+    clients_.at(id).bulk = Client::Bulk::due;
+    listener_.on_writable(id);
+  }
+  if (!guest.bulk_queue.empty()) unflushed_.insert(guest.carrier.get());
+}
+
 void AgentListener::flush() {
-  for (Carrier* carrier : std::exchange(unflushed_, {})) carrier->flush();
+  for (Carrier* carrier : std::exchange(unflushed_, {})) {
+    carrier->flush();
+    grant_bulk_turns(*guests_.at(carrier));
+  }
 }
 
 void AgentListener::set_serves(bool serves) {

@@ -7,6 +7,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <memory>
 #include <optional>
@@ -88,6 +89,10 @@ class AgentListener : private Carrier::Listener {
   std::size_t clients() const { return clients_.size(); }
   void add_counters(std::vector<liblock::protocol::Counter>& counters) const;
 
+  // Clients with bulk output take turns on a busy link, so that the replies about locks wait behind
+  // little of it. If this returns false, the listener's on_writable() announces the client's turn.
+  bool may_write_bulk(ConnectionId id);
+
  private:
   static constexpr std::uint64_t kFirstConnection = std::uint64_t{1} << 63;
 
@@ -96,12 +101,14 @@ class AgentListener : private Carrier::Listener {
     std::string address;
     bool let_in = false;
     std::map<ChannelId, ConnectionId> clients;
+    std::deque<ConnectionId> bulk_queue;  // See may_write_bulk(). Each client is listed once.
   };
   struct Client {
     Guest* guest = nullptr;
     ChannelId channel{};
     bool reading = true;
     std::size_t withheld = 0;  // Received bytes for which the window has not reopened.
+    enum class Bulk : std::uint8_t { idle, queued, due } bulk = Bulk::idle;
   };
 
   AgentListener(uv_loop_t& loop, const Config& config, ClientServer::Listener& clients, Log& log);
@@ -118,6 +125,7 @@ class AgentListener : private Carrier::Listener {
   void on(Guest&, const RenewedCertificate&) {}
   std::string why_refused(const Subject& agent) const;
   std::string limit_reached(const Subject& agent) const;
+  void grant_bulk_turns(Guest& guest);
   void dismiss_refused();
   void check_certificates();
   void check_certificate(Guest& guest);

@@ -442,6 +442,24 @@ TEST_CASE_FIXTURE(Rig, "many members share large messages and are listed across 
   CHECK(reader.next<protocol::EvsProcesses>().value().processes.size() == 2);
 }
 
+TEST_CASE_FIXTURE(Rig,
+                  "the output for many members keeps its order and can wait for a later turn") {
+  Program& sender = start(1, "sender");
+  for (int i = 0; i < 50; ++i) start(0, "m");
+  skip_events();
+  Program& last = programs.back();
+  cluster.standing_still = {0};
+  sender.send("one");
+  sender.send("two", {last.id()});
+  sender.send("three");
+  sender.send("four");
+  CHECK_FALSE(cluster.daemon(0).poll_output(false));
+  CHECK(cluster.daemon(0).has_bulk_output());
+  cluster.standing_still.clear();
+  cluster.settle();
+  CHECK(last.events() == "one two three four");
+}
+
 TEST_CASE("users share the memory for unsent messages") {
   InstancesConfig config;
   config.unsent_bytes_max = 10 * MemoryBudget::kStepBytes;
