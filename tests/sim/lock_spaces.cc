@@ -104,6 +104,11 @@ void LockChecker::Impl::find_failed(const Applied& applied) {
 }
 
 void LockChecker::Impl::check_failed(const Applied& applied) {
+  std::vector<std::pair<std::string, base::NodeId>> returning;
+  for (const auto& [member, failure] : failed_members_) {
+    if (is_present(member.node, failure.boot))
+      returning.emplace_back(member.lockspace, member.node);
+  }
   for (auto one = failed_members_.begin(); one != failed_members_.end();) {
     auto& [member, failure] = *one;
     const auto wrong = [&, &member = member](const std::string& what) {
@@ -119,7 +124,10 @@ void LockChecker::Impl::check_failed(const Applied& applied) {
     if (!failure.boot) failure.boot = boot_of(failure.daemon);
     const bool present = is_present(member.node, failure.boot);
     failure.joined_anew |= has_node(now.members, member.node);
-    if (contains(now.members, std::pair(member.node, member.slot))) {
+    // One command can recover the slot of an earlier boot, and give it to the returning node.
+    const bool is_reused =
+        came.empty() && !present && contains(returning, std::pair(member.lockspace, member.node));
+    if (!is_reused && contains(now.members, std::pair(member.node, member.slot))) {
       if (came.empty() && !present) wrong("is a member again, though nobody came back to it,");
       if (const auto held =
               applied.attached.empty() ? unresumed_lock(member, failure) : std::nullopt)
