@@ -32,9 +32,10 @@ FOLDERS = {
     "liblock/protocol": ["base"],
     "liblock/client": ["base", "liblock/protocol"],
     "liblock/api": ["base", "base/os", "liblock", "liblock/protocol", "liblock/client"],
-    "liblock/evs": ["base", "base/os", "liblock", "liblock/protocol", "liblock/api"],
+    "liblock/group": ["base"],
+    "liblock/evs": ["base", "base/os", "liblock", "liblock/protocol", "liblock/api", "liblock/group"],
     "liblock/fence": ["base", "base/os", "liblock", "liblock/protocol", "liblock/api"],
-    "liblock/ticket": ["liblock", "liblock/api", "liblock/client"],
+    "liblock/ticket": ["liblock", "liblock/api", "liblock/client", "liblock/evs"],
     "liblock/reports": ["base", "base/os", "liblock", "liblock/protocol", "liblock/client", "liblock/api"],
     "liblock/compat": ["base", "base/os", "liblock", "liblock/api"],
     "liblock/corosync": ["base", "liblock/protocol", "liblock/api", "liblock/evs", "liblock/compat"],
@@ -85,7 +86,8 @@ DOORS = {
     "liblock/client": ["client_machine", "client_config", "event", "busy_check", "holders", "succession"],
     "liblock/api": ["ask", "daemon_version", "link", "clocks", "copy_text", "defaults", "descriptor", "error", "guarded", "owner",
                     "polling", "quiet_thread", "arguments", "handle", "holder_queries"],
-    "liblock/evs": ["evs_machine"],
+    "liblock/group": ["member", "events", "stream"],
+    "liblock/evs": ["evs_machine", "member_driver"],
     "lockd/web/gateway": ["gateway", "calls"],
     "liblock/reports": ["query", "blocking", "cached", "client", "columns", "duration", "failure", "happenings", "lists",
                         "members", "name", "range", "retention", "showing", "status", "value", "watch_json", "watch_options"],
@@ -147,9 +149,9 @@ FORBIDDEN_WORDS = {
 # What the simulator links is pure: whole folders, and parts of others.
 PURE_FOLDERS = ["base", "evs", "dlm", "barrier", "liblock/protocol", "liblock/client", "lockd/members", "lockd/record",
                 "lockd/state", "lockd/replica", "lockd/paths", "lockd/clients", "lockd", "lockd/agent_link", "lockd/admin",
-                "lockd/web/gateway"]
+                "lockd/web/gateway", "liblock/group"]
 PURE_NOUNS = ["evs/net/aead", "evs/net/lives", "evs/net/opener", "evs/net/record", "evs/net/repeater",
-              "evs/net/replay_window", "evs/net/sealer", "liblock/evs/evs_machine"]
+              "evs/net/replay_window", "evs/net/sealer", "liblock/evs/evs_machine", "liblock/evs/member_connection"]
 
 SOURCE = re.compile(r"\.(h|cc|c|cpp|hpp)$")
 INCLUDE = re.compile(r'^\s*#\s*include\s*(["<])([^">]+)[">]', re.M)
