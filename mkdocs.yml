@@ -25,6 +25,7 @@ nav:
       - Retained locks: docs/retained-locks.md
       - Fencing: docs/fencing.md
       - Byte ranges: docs/ranges.md
+      - Groups: docs/groups.md
       - Commands under a lock: docs/commands.md
       - Python: docs/python.md
       - Python recipes: docs/python-recipes.md

@@ -172,7 +172,7 @@ typedef void lock_group_problem_fn(lock_group* group, int error, const char* adv
 typedef void lock_group_undeliverable_fn(lock_group* group, uint64_t number,
                                          const lock_group_member_id* to, void* arg);
 
-/* Lists messages of this member that it will not receive. Other members may have received them. */
+/* Lists messages of this member that have not returned. The group may still have them. */
 typedef void lock_group_unknown_outcome_fn(lock_group* group, const uint64_t* numbers,
                                            size_t numbers_len, void* arg);
 

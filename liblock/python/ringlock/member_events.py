@@ -91,7 +91,7 @@ class Superseded:
 
 @dataclass(frozen=True, slots=True)
 class UnknownOutcome:
-    """The member will not receive these messages of its own. Other members may have received them."""
+    """These messages of the member have not returned to it. The group may still have received them."""
     numbers: tuple[int, ...]
 
 
