@@ -18,6 +18,7 @@ struct MemberId {
     io("number", v.number);
   }
 
+  // NOLINTNEXTLINE(modernize-use-nullptr): clang-tidy 14 misreads the generated comparison.
   friend auto operator<=>(const MemberId&, const MemberId&) = default;
 };
 
@@ -33,6 +34,7 @@ struct ViewId {
     io("retry", v.retry);
   }
 
+  // NOLINTNEXTLINE(modernize-use-nullptr): clang-tidy 14 misreads the generated comparison.
   friend auto operator<=>(const ViewId&, const ViewId&) = default;
 };
 

@@ -33,6 +33,7 @@ ringlock_program(journal_recovery SOURCES ${journal_recovery} LINKS liblock Thre
 # The shortest programs that hold a lock.
 ringlock_program(long_job SOURCES ${PROJECT_SOURCE_DIR}/examples/long_job/long_job.cc LINKS liblock Threads::Threads)
 ringlock_program(long_job_c SOURCES ${PROJECT_SOURCE_DIR}/examples/long_job/long_job.c LINKS liblock)
+ringlock_program(replicated_store SOURCES ${PROJECT_SOURCE_DIR}/examples/replicated_store/store.cc LINKS liblock)
 
 # A program that tests/cluster/promise_test.py runs. It exports a clock_gettime of its own to liblock.
 ringlock_program(stalled_acquire SOURCES stalled_acquire.c LINKS liblock)

@@ -317,8 +317,8 @@ TEST_CASE("what a command has done is told to programs, too") {
 TEST_CASE("a message to groups is one line, and safe to print") {
   const lock_evs_group groups[] = {{"chat"}, {"b"}};
   const std::string hello = "hello\n\x1b";
-  lock_evs_delivery message{{2, 0xabc}, {16, 1, 0x1f}, 23,          4, LOCK_EVS_SAFE, groups,
-                            2,          hello.data(),  hello.size()};
+  lock_evs_delivery message{{2, 0xabc}, {16, 1, 0x1f}, 23,           4, LOCK_EVS_SAFE, groups,
+                            2,          hello.data(),  hello.size(), 0};
   CHECK(text_of(message) == "message 23.4 from node 2 to chat b, safe: hello\\x0a\\x1b\n");
   const json told = json::parse(json_of(message));
   CHECK(told["type"] == "message");
