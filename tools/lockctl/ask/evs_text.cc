@@ -213,11 +213,11 @@ std::string groups_json(const std::vector<ToldProcess>& processes,
         processor({base::value(one.place.node.node), base::value(one.place.node.incarnation)});
     process_json["group"] = text(group_of(one));
     process_json["pid"] = one.place.pid;
+    process_json["name"] = text(one.name);  // lockd-restart expects this right after the pid.
     if (one.place.number != 0) {
       process_json["member"] = member_id_of(one);
       process_json["number"] = one.place.number;
     }
-    process_json["name"] = text(one.name);
     list.push_back(std::move(process_json));
   }
   Json groups = Json::array();
