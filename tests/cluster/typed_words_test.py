@@ -166,8 +166,8 @@ def held(cluster, names):
 
         background.add(keep)
         with background:
-            for first in range(0, len(names), 500):
-                some = names[first:first + 500]
+            for first in range(0, len(names), 100):
+                some = names[first:first + 100]
                 connection.send(b"".join(wire.acquire(at, name.encode(), first) for at, name in enumerate(some, first + 1)))
                 for name in some:
                     check(connection.read_reply()[1] == wire.GRANTED, f"{name} is held")
