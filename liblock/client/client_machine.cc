@@ -164,6 +164,8 @@ void ClientMachine::flush() {
       release->flags &= ~base::lock_flag::lost;
     connection_.send(message);
   }
+  if (common_.requests.releases_lost_lock() && !common_.requests.all_sent())
+    session_.report_delayed_release();
   session_.keep_alive();
 }
 

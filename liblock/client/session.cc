@@ -112,6 +112,12 @@ void Session::send_loss_report(bool all_released) {
   }
 }
 
+void Session::report_delayed_release() {
+  if (unreported_loss_ || unreleased_loss_) return;
+  unreported_loss_ = protocol::LocksLost{1, {}};
+  send_loss_report(false);
+}
+
 void Session::on(const protocol::State& state) {
   if (!take_note(state.note)) return;
   connection_.state().primary = state.primary;

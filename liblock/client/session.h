@@ -44,6 +44,9 @@ class Session {
   void report_loss(const std::vector<RequestId>& locks);
   void send_loss_report(bool all_released);
 
+  // Reports a lock that the program has given up as lost, but whose release cannot be sent yet.
+  void report_delayed_release();
+
   // Applies a lease that starts at the stamp. If the note is invalid, it abandons the connection
   // and returns false.
   bool take_note(const protocol::LeaseNote& note);

@@ -86,6 +86,18 @@ TEST_CASE("a program that stops its work before the deadline has lost its locks"
   }
 }
 
+TEST_CASE("a lock that is given up behind a full window is reported at once [safety rule 102]") {
+  for (const bool is_full : {false, true}) {
+    LosingWire wire;
+    const RequestId lock = wire.hold("a", 1);
+    for (std::size_t i = 0; is_full && i < protocol::kInFlightMax; ++i) wire.request(false);
+    REQUIRE(wire.machine.release(wire.now, lock, base::lock_flag::lost).has_value());
+    wire.drain();
+    CHECK(wire.all_sent<protocol::Release>().size() == (is_full ? 0 : 1));
+    CHECK(wire.all_sent<protocol::LocksLost>().size() == (is_full ? 1 : 0));
+  }
+}
+
 TEST_CASE("a grant that arrives too late is retained only if it is an adoption [safety rule 105]") {
   for (const bool adopts : {false, true}) {
     LosingWire wire;
