@@ -163,6 +163,7 @@ class Client {
   Duration probe_every{};      // If not zero, it is a probe (client_probe.cc).
   bool probe_granted = false;  // Since the world last looked, as is the next.
   bool lost_a_lock = false;
+  std::optional<Duration> abandoned_work_at;
   std::shared_ptr<liblock::protocol::LentPlaces>
       page;                       // The last one that a daemon shared with it.
   bool at_session_limit = false;  // Its daemon refused it for that reason.

@@ -219,6 +219,7 @@ void Client::release(Duration now, base::RequestId id) {
   }
   // Lost by now: that is the next event.
   if (!wire_.release(clock_now(now), id, flags, value)) return;
+  if ((flags & lost) != 0) abandoned_work_at = now;
   own.conversion.reset();
   own.releasing = true;
   checker_.client_releases(now, name_of(id), flags, value);

@@ -89,10 +89,12 @@ void World::to_client(const Occurrence& occurrence) {
       if (end_if_refused(occurrence.node)) return;
       if (!healed_ && !options_.faultless && client.is_repairing() && random_.chance(1, 6)) {
         coverage_.add("storage.repairer_died");
-        return kill_client(occurrence.node);
+      } else {
+        if (client.paused || healed_ || !client.blocks_with_hoard() || !random_.chance(1, 3)) break;
+        coverage_.add("client.ended_with_many");
       }
-      if (client.paused || healed_ || !client.blocks_with_hoard() || !random_.chance(1, 3)) break;
-      coverage_.add("client.ended_with_many");
+      // The checker has been told of this release, so the call must get as far as its write.
+      if (client.abandoned_work_at == now_) after_client(occurrence.node);
       return kill_client(occurrence.node);
     default:
       break;
