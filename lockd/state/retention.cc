@@ -60,8 +60,9 @@ bool State::has_cached_locks_in(const std::string& lockspace) const {
 
 // ---- What is known about holders ----
 
+// A lockspace can be marked while the session is an orphan, so this does not depend on the marks.
 void State::note_unreported_grants(const Session& session) {
-  if (retaining().empty() || session.house() || locks_.count_of(session.id) == 0) return;
+  if (!has(feature::retention) || session.house() || locks_.count_of(session.id) == 0) return;
   Suspect suspect = failures_.suspect(session.id);
   if (!suspect.unreported_from) suspect.unreported_from = Token{locks_.next_token()};
   failures_.put(session.id, suspect);

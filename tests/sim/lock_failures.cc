@@ -33,9 +33,8 @@ void LockChecker::Impl::note_failures(const Applied& applied) {
   }
 }
 
-// The table takes no notes while nothing is marked.
 void LockChecker::Impl::note_unreachable(Session& session) {
-  if (!marks_.empty() && !session.unreachable) session.unreachable = frontier_;
+  if (!session.unreachable) session.unreachable = frontier_;
 }
 
 void LockChecker::Impl::note_departures(const Activation& activation) {

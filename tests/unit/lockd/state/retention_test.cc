@@ -108,6 +108,25 @@ TEST_CASE_FIXTURE(RetentionRig, "only what the program may have used is retained
   CHECK(state.locks().locks() == 0);
 }
 
+TEST_CASE_FIXTURE(RetentionRig, "a mark that follows the failure retains no unreported grant") {
+  use(kNewestFormat, {});
+  const Reply first = lock(root, "granted too late");
+  const Reply held = lock(holder, "held");
+  lock(holder, "granted too late");
+  SUBCASE("its node is cut off") {
+    cut_off();
+  }
+  SUBCASE("it is revoked") {
+    revoke(holder, held);
+  }
+  mark({"disk"});
+  unlock(root, first);
+  cut_off();
+  let_time_pass();
+  CHECK(!is_free("held"));
+  CHECK(is_free("granted too late"));
+}
+
 TEST_CASE_FIXTURE(RetentionRig, "a revoked program leaves only the locks that it has heard of") {
   const Reply held = lock(holder, "a", Mode::pr);
   revoke(holder, held);
