@@ -13,6 +13,7 @@ from local_cluster.waiting import Failure, check, poll
 
 START_SECONDS = 60
 END_SECONDS = 10
+NICENESS = -20  # A daemon must outweigh the hundreds of client threads that can wake up together.
 FIRST_PORT = 16384
 PORTS_OF_PROCESS = 64
 LINES_TOLD = 20
@@ -82,7 +83,7 @@ class Nodes:
         """Between the addresses at which the daemons themselves listen for each other, {id: "HOST:PORT"}."""
         self.relay = Relay(self.build, os.path.join(self.folder, "relay.sock"), own, self.seed, self.tcp, listen)
         if self.preferred:
-            prefer(self.relay.process.pid)
+            prefer(self.relay.process.pid, niceness=NICENESS)
 
     def environment(self, _node):
         return None  # As it is.
@@ -129,8 +130,10 @@ class Nodes:
             self.processes[node].wait(START_SECONDS)
             self.check_alive()
             self.stopping.discard(node)
-        self.processes[node] = Daemon(self.command(node), os.path.join(self.folder, f"{node}.log"), self.preferred,
+        self.processes[node] = Daemon(self.command(node), os.path.join(self.folder, f"{node}.log"), preferred=False,
                                       env=self.environment(node), start_new_session=False)
+        if self.preferred:
+            prefer(self.processes[node].pid, niceness=NICENESS)
 
     def kill(self, node):
         self.paused.discard(node)
