@@ -43,6 +43,7 @@ nav:
       - C: docs/reference/c.md
       - C++: docs/reference/cpp.md
       - Python: docs/reference/python.md
+      - libdlm: docs/reference/libdlm.md
       - Go: liblock/go/README.md
       - Java: liblock/java/README.md
       - Node.js: liblock/node/README.md

@@ -1,40 +1,6 @@
 // libdlm over liblock: programs that were made for it run on lockd as they are. Compiled twice:
 // libdlm_lt, for programs without threads, has no receiving thread, and its blocking calls return
-// how the lock operation ended. What was decided here:
-//
-// Sessions. Each handle is a session of its own, kept alive by a thread of its own in both
-// libraries: these programs do not know that somebody must talk to lockd, and may do other things
-// for minutes. No function of the program ever runs in that thread, nor a signal handler. Callbacks
-// run in dlm_dispatch(), in the receiving thread, and in blocking calls of libdlm_lt, of libdlm
-// without a receiving thread, and of callbacks. lockd allows a user 256 sessions of a node.
-//
-// Ids. Locks have numbers from 1, by handle: another process cannot convert or unlock them.
-//
-// Quorum. Lockspaces are joined, and locks wait, until there is one, however long that takes; what
-// has LKF_NOQUEUE gets EAGAIN. Without a daemon at the socket (LOCKD_SOCKET, as for liblock)
-// lockspaces are not opened: EUNATCH.
-//
-// Deadlocks. Two conversions against each other get EDEADLK as documented. Other rings are found
-// among those locks of a handle that dlm_ls_lockx() was given an xid for: who waits is that
-// transaction. Without one, nobody knows who waits, and a ring stands until a timeout.
-//
-// Loss. What a handle holds is lost if lockd is gone for longer than a lease, and others may then
-// have it. libdlm has no word for that: where the kernel keeps these locks, the node is fenced. So
-// the process ends, by abort() and with a line on stderr, if it held a lock of a mode above NL.
-// With LIBDLM_ON_LOST=ignore it goes on: the lock is demoted to NL, its blocking callback runs, and
-// its next completion has DLM_SBF_DEMOTED. A lock at NL, which protects nothing, is asked for again
-// in silence; what is read through it next is DLM_SBF_VALNOTVALID, since nobody may have kept the
-// value. Requests that wait go on waiting, and the lockspace is joined again.
-//
-// Orphans. Locks whose last flags have LKF_PERSISTENT stay when their handle or process ends.
-// LKF_ORPHAN takes one over: the answer is returned, and no callback is called. dlm_ls_purge() ends
-// those of its lockspace. Two exceptions: on another node, which has to be named for that, it ends
-// those of all lockspaces; and it leaves those of one process, with EBUSY, where another process
-// has left the same resource in the same mode.
-//
-// Not as there: dlm_release_lockspace() tells what leaving came to (EBUSY); unlocking writes the
-// value of sb_lvbptr; a process without a receiving thread can block in libdlm; resource names have
-// at least one byte; a forked child has none of its parent's locks, also not to dispatch for.
+// how the lock operation ended. docs/reference/libdlm.md lists the differences.
 #include <errno.h>
 #include <sys/types.h>
 
