@@ -1,5 +1,5 @@
 // A lockspace handle of libdlm: a session of its own, its locks by their small numbers, and the
-// callbacks that are due. What it promises is said in liblock/compat/dlm.cc.
+// callbacks that are due. What it promises is said in docs/reference/libdlm.md.
 #pragma once
 
 #include <liblock/lock.h>
