@@ -14,6 +14,7 @@
 #include "lockd/agent/agent.h"
 #include "lockd/agent/config.h"
 #include "lockd/shell/client_server.h"
+#include "lockd/shell/inventory.h"
 #include "lockd/shell/log/log.h"
 #include "lockd/shell/service_manager.h"
 #include "lockd/shell/tls/tls.h"
@@ -42,6 +43,15 @@ int check(const std::string& path, bool running) {
   }
   std::printf("%s: good; agent %s of %zu nodes\n", path.c_str(), config->name.c_str(),
               config->nodes.size());
+  return EX_OK;
+}
+
+int print_inventory(const std::string& path) {
+  if (const auto config = lockd::load_agent_config(path); !config)
+    return fail(EX_CONFIG, config.error());
+  const auto keys = lockd::inventory_of_configuration(path);
+  if (!keys) return fail(EX_CONFIG, keys.error());
+  std::fputs(keys->c_str(), stdout);
   return EX_OK;
 }
 
@@ -139,6 +149,7 @@ int run(const std::string& path, const std::string& log_format) {
 }
 
 constexpr const char* kFooter = R"(Environment:
+  LOCKD_AGENT_INSTANCE    A name that distinguishes agents with the same configuration, such as the name of a pod.
   LOCKD_MOUNTED_SECRETS   With 1, the agent accepts a configuration that others can read, as in containers.
 
 Signals:
@@ -159,6 +170,7 @@ int main(int argc, char** argv) {
       "\"lockctl setup agent NAME\" on a member of the cluster."};
   std::string config = kDefaultConfig;
   std::string checked;
+  std::string listed;
   std::string log_format;
   bool running = false;
   app.set_version_flag("--version", std::string("lockd-agent ") + RINGLOCK_VERSION);
@@ -175,6 +187,13 @@ int main(int argc, char** argv) {
   app.add_flag("--running", running,
                "With --check-config: the agent is running, so its socket may be in use")
       ->needs(check_option);
+  const auto* inventory_option =
+      app.add_option("--inventory", listed,
+                     "List the keys in this configuration, and exit. The packages use this before "
+                     "a downgrade")
+          ->type_name("FILE")
+          ->excludes(run_option)
+          ->excludes(check_option);
   app.add_option("--log-format", log_format, "Log format: text or json")
       ->check(CLI::IsMember({"text", "json"}));
   check_option->excludes(run_option);
@@ -185,5 +204,6 @@ int main(int argc, char** argv) {
     return app.exit(error) == 0 ? EX_OK : EX_USAGE;
   }
   if (check_option->count() > 0) return check(checked, running);
+  if (inventory_option->count() > 0) return print_inventory(listed);
   return run(config, log_format);
 }

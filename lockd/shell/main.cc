@@ -25,6 +25,7 @@
 #include "lockd/shell/dev_node.h"
 #include "lockd/shell/disk/record_store.h"
 #include "lockd/shell/init.h"
+#include "lockd/shell/inventory.h"
 #include "lockd/shell/log/evs_trace.h"
 #include "lockd/shell/log/log.h"
 #include "lockd/shell/service.h"
@@ -42,11 +43,13 @@ struct Options {
   std::string config;
   std::string check;
   std::string print;
+  std::string inventory;
   std::string log_format;
   std::string evs_trace;
   std::string recover;
   std::string http;
   bool dev = false;
+  bool for_reload = false;
   bool auto_init = false;
   bool join = false;  // Also by its older name, --replace.
   bool moved = false;
@@ -96,6 +99,27 @@ int check(const Options& options) {
   std::printf("%s: good; node %s%s of %zu\n", config->source.c_str(),
               base::to_string(config->self).c_str(),
               base::value(config->self) > members ? ", one" : "", members);
+  return EX_OK;
+}
+
+// A reload reads only these files, so a full disk must not prevent it.
+int check_reload(const Options& options) {
+  const auto config = load(options.check, false);
+  if (!config) return EX_CONFIG;
+  lockd::become_owner(*config);
+  const auto keys = lockd::load_keys(*config);
+  return keys ? EX_OK : fail(EX_CONFIG, keys.error());
+}
+
+int print_inventory(const Options& options) {
+  const auto config = lockd::load_config(options.inventory);
+  if (!config) return fail(EX_CONFIG, config.error());
+  const auto keys = lockd::inventory_of_configuration(options.inventory);
+  if (!keys) return fail(EX_CONFIG, keys.error());
+  lockd::become_owner(*config);
+  const auto state = lockd::inventory_of_state(*config);
+  if (!state) return fail(EX_CONFIG, state.error());
+  std::printf("%s%s", keys->c_str(), state->c_str());
   return EX_OK;
 }
 
@@ -422,11 +446,18 @@ int main(int argc, char** argv) {
           ->type_name("FILE")
           ->expected(0, 1)
           ->default_str(kDefaultConfig);
+  app.add_flag("--for-reload", options.for_reload,
+               "With --check-config: check only the files that a reload reads")
+      ->needs(checked);
   auto* printed = app.add_option("--print-config", options.print,
                                  "Print every key with its value and source, and exit")
                       ->type_name("FILE")
                       ->expected(0, 1)
                       ->default_str(kDefaultConfig);
+  auto* inventory = app.add_option("--inventory", options.inventory,
+                                   "List the keys in this configuration and the stored cluster "
+                                   "format, and exit. The packages use this before a downgrade")
+                        ->type_name("FILE");
   app.add_option("--log-format", options.log_format, "Log format: text or json")
       ->check(CLI::IsMember({"text", "json"}));
   auto* trace = app.add_option("--evs-trace", options.evs_trace,
@@ -450,6 +481,7 @@ int main(int argc, char** argv) {
   for (auto* other : {config, checked, printed, trace, automatic}) dev->excludes(other);
   checked->excludes(config)->excludes(printed);
   printed->excludes(config);
+  for (auto* other : {config, checked, printed, dev}) inventory->excludes(other);
   auto* init = app.add_subcommand("init", "Create the state directory of a new node, and exit");
   init->add_option("--config", options.config,
                    std::string("Use this configuration file instead of ") + kDefaultConfig)
@@ -503,7 +535,8 @@ int main(int argc, char** argv) {
   if (http->count() > 0 && options.http.empty()) options.http = "127.0.0.1:7081";
   if (options.dev) return run_dev(options);
   if (init->parsed()) return initialize(options);
-  if (checked->count() > 0) return check(options);
+  if (checked->count() > 0) return options.for_reload ? check_reload(options) : check(options);
+  if (inventory->count() > 0) return print_inventory(options);
   if (printed->count() > 0) return print(options);
   return run(options);
 }

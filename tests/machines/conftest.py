@@ -63,12 +63,22 @@ def lab(layers, packages, networks, tmp_path, request):
             made.print_journals()
 
 
-@pytest.fixture
-def released(lab):
-    """Adds /packages/released to the machines that boot from now on."""
+def packages_of(commit):
     if debian_root.release() != "bookworm":
         pytest.skip("the released packages need Debian 12")
-    lab.packages["released"] = debs.released()
+    return debs.released(commit)
+
+
+@pytest.fixture
+def released(lab):
+    """Adds /packages/released, with version 0.3.0, to the machines that boot from now on."""
+    lab.packages["released"] = packages_of(debs.RELEASED)
+
+
+@pytest.fixture
+def previous(lab):
+    """Adds /packages/previous, with version 0.9.0, to the machines that boot from now on."""
+    lab.packages["previous"] = packages_of(debs.PREVIOUS)
 
 
 @pytest.fixture

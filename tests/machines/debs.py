@@ -9,6 +9,7 @@ import harness as h
 from cache import cached, fingerprint
 
 RELEASED = "7cd6cbb"
+PREVIOUS = "c52185b"
 BUILD_SECONDS = 900
 
 
@@ -43,11 +44,11 @@ def newer(packages):
     return cached("newer", fingerprint(packages.glob("*.deb")), repack)
 
 
-def released():
-    """The packages of the released version, which were built for Debian 12."""
-    packages = Path(h.released(RELEASED).folder, "packages")
+def released(commit):
+    """The packages of a release, which were built for Debian 12."""
+    packages = Path(h.released(commit).folder, "packages")
     if not any(packages.glob("ringlock*.deb")):
-        raise h.Unavailable(f"{packages} has no packages; run tools/package with that folder in a checkout of {RELEASED}")
+        raise h.Unavailable(f"{packages} has no packages; run tools/package with that folder in a checkout of {commit}")
     return packages
 
 

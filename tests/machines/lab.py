@@ -104,8 +104,15 @@ def install_command(version):
 
 
 def install(machine, version):
-    """Installs the packages "current", "newer" or "released" with the pattern that the manual uses."""
+    """Installs the packages "current", "newer", "previous" or "released" with the pattern that the manual uses."""
     return machine.do(install_command(version))
+
+
+def set_up_agent(lab, node=1, number=7):
+    agent, = lab.boot(number)
+    lab[node].do("cd /share; lockctl setup agent db7; lockd-restart")
+    agent.do("lockctl setup agent --from /share/db7.agent.toml; lockctl ready --wait 1m")
+    return agent
 
 
 def files_of_ringlock(machine):

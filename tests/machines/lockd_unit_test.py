@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 import harness as h
-from lab import CONFIG, LONG_LEASE_MS, holding, install, install_command
+from lab import CONFIG, LONG_LEASE_MS, holding, install, install_command, set_up_agent
 
 AGENT_CONFIG = "/etc/lockd/agent.toml"
 
@@ -15,13 +15,6 @@ def make_typo(machine, path):
     """Returns what an error message about it must contain."""
     machine.do(f"cp {path} good; sed -i '2i sockt = 1' {path}")
     return re.compile(rf"{path}:2:.*sockt.*")
-
-
-def set_up_agent(lab, node=1, number=7):
-    agent, = lab.boot(number)
-    lab[node].do("cd /share; lockctl setup agent db7; lockd-restart")
-    agent.do("lockctl setup agent --from /share/db7.agent.toml; lockctl ready --wait 1m")
-    return agent
 
 
 def use_socket_unit(machine):

@@ -10,6 +10,8 @@ from corosync_steps import write_files
 from lab import CONFIG, boot_without_packages, files_of_ringlock, offer
 
 OPERATING = "docs/operating.md"
+SCRAPE = """python3 -c 'import urllib.request as r
+r.urlopen(r.Request("http://127.0.0.2:7080/metrics", headers={"Authorization": "Bearer secret"}))'"""
 
 
 def on(nodes, command):
@@ -37,9 +39,11 @@ def test_the_readme_installs_a_node_that_survives_a_reboot_and_can_be_removed(la
     assert machine.do(f"ps -o user= {machine.main_pid()}").strip() == "lockd"
     machine.await_success("""python3 -c 'import urllib.request as r; r.urlopen("http://127.0.0.1:7080/health/ready")'""")
     machine.do("echo secret >ringlock-token\n" + pages.first_block(pages.section(OPERATING, "### Prometheus"), "sh"))
-    machine.await_success("""python3 -c 'import urllib.request as r
-r.urlopen(r.Request("http://127.0.0.2:7080/metrics", headers={"Authorization": "Bearer secret"}))'""")
+    machine.await_success(SCRAPE)
     take_lock_over_http(machine)
+    machine.await_success(SCRAPE)
+    machine.do(pages.first_block(pages.section(OPERATING, "### Prometheus"), "sh"))
+    machine.await_success("""python3 -c 'import urllib.request as r; r.urlopen("http://127.0.0.1:7081/health")'""")
     assert not machine.do("systemctl --failed --no-legend; find /dev -name 'watchdog*'")
 
     remove, purge = pages.first_block(pages.section(OPERATING, "## Remove the packages"), "sh").splitlines()
@@ -63,6 +67,7 @@ EVENTS = {
     "If you moved the directory to another disk": on(
         [3], "systemctl stop lockd; cp -a /var/lib/lockd moved; rm -r /var/lib/lockd; mv moved /var/lib/lockd"),
     "## Update": lambda lab: offer([lab[1], lab[2], lab[3]], "newer"),
+    "### Go back": on([1], "ln -s /packages/current previous"),
     "Give the machine its new address": on([3], "ip address add 192.0.2.33/24 dev eth1"),
     "When the machines have their new addresses": on(
         [1, 2, 3], "ip address flush dev eth1; ip address add 198.51.100.{node}/24 dev eth1"),

@@ -79,6 +79,6 @@ def test_a_machine_from_which_the_old_package_was_removed_is_not_switched_again(
 def test_a_switched_machine_survives_a_downgrade(lab):
     machine = switched_by_the_old_package(lab)
     install(machine, "current")
-    machine.do("dpkg --force-depends --install /packages/released/ringlock-corosync_*.deb")
+    machine.do("RINGLOCK_FORCE_DOWNGRADE=1 dpkg --force-depends --install /packages/released/ringlock-corosync_*.deb")
     machine.reboot()
     check_uses_ringlock(machine)

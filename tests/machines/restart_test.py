@@ -119,3 +119,34 @@ def test_witnesses_take_turns_like_all_other_nodes(lab):
 def test_a_lockd_that_is_stopped_is_not_started(node):
     node.do("systemctl stop lockd; lockd-restart")
     assert node.show("lockd", "ActiveState") == "inactive"
+
+
+def test_without_a_quorum_only_a_daemon_that_has_no_locks_is_restarted(lab):
+    first, second = lab.cluster(2)
+    await_line(first.spawn("lockctl run job -- sh -c 'echo held; exec sleep infinity'"), "held")
+    second.cut_power()
+    first.await_output("lockctl --json status", '"primary":false')
+    check_refuses(first, "keeps running")
+    first.do("systemctl restart lockd")
+    pid = first.main_pid()
+    assert "so it is restarted at once" in first.do("lockd-restart --wait 1", code=69)
+    assert first.main_pid() not in (0, pid)
+
+
+@pytest.mark.long_run
+def test_a_daemon_that_could_not_come_back_is_not_stopped(lab):
+    first, _, _ = lab.boot(1, 2, 3)
+    first.do("mkdir /var/lib/lockd; mount -t tmpfs -o size=1m,mode=700,uid=$(id -u lockd) none /var/lib/lockd")
+    lab.found(1, 2, 3, lease_ms=LONG_LEASE_MS)
+    pid = first.main_pid()
+    with holding(first):
+        first.do("cat /dev/zero >/var/lib/lockd/full || true")
+        assert "space" in first.do("lockd-restart", code=78)
+        first.do("systemctl reload lockd; rm /var/lib/lockd/full")
+        first.override("lockd", "ExecStart=\nExecStart=/usr/sbin/lockd --log-formt json")
+        assert "--log-formt" in first.do("lockd-restart", code=78)
+        first.override("lockd", "")
+        first.do("cp /etc/lockd/key .; head -c 32 /dev/urandom >/etc/lockd/key")
+        assert "key" in first.do("lockd-restart", code=78)
+        assert first.main_pid() == pid
+        first.do("cp key /etc/lockd/key; lockd-restart")
