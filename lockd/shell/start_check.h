@@ -1,9 +1,10 @@
-// Implements `lockd --check-config`, which checks whether the daemon would start.
+// Checks whether the daemon would start, for `lockd --check-config` and `lockctl doctor`.
 #pragma once
 
 #include <string>
 #include <vector>
 
+#include "lockd/admin/inspection.h"
 #include "lockd/shell/config.h"
 
 namespace lockd {
@@ -14,8 +15,12 @@ struct StartCheck {
 };
 
 // Checks everything that start-up needs, and changes nothing. If a daemon is running with this
-// configuration, its addresses and socket are assumed to be usable.
+// configuration, the result is that of check_restart().
 StartCheck check_start(const Config& config);
+
+// The same for a daemon that is running, so its ports are assumed to become free. It blocks on the
+// disk and on the name service, and can run in any thread.
+std::vector<StartObstacle> check_restart(const Config& config);
 
 // Returns advice if another user, apart from root, could modify the voting record. Otherwise the
 // result is empty.

@@ -1,10 +1,12 @@
 #include "lockd/shell/disk/disk_probe.h"
 
 #include <fcntl.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
+#include <cstdlib>
 #include <system_error>
 #include <utility>
 
@@ -13,9 +15,27 @@
 
 namespace lockd {
 
+int try_new_file(const std::string& state_dir) {
+  constexpr std::uint64_t kBytesNeeded = std::uint64_t{64} * 1024;
+  struct statvfs disk {};
+  if (statvfs(state_dir.c_str(), &disk) == 0 && disk.f_blocks != 0 &&
+      std::uint64_t{disk.f_bavail} * disk.f_frsize < kBytesNeeded)
+    return ENOSPC;
+  int fd = ::open(state_dir.c_str(), O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600);
+  if (fd < 0) {  // Not every file system has unnamed files.
+    std::string path = state_dir + "/disk-probe.XXXXXX";
+    fd = mkostemp(path.data(), O_CLOEXEC);
+    if (fd < 0) return errno == EMFILE ? 0 : errno;  // A new process has free descriptors.
+    unlink(path.c_str());
+  }
+  const liblock::Descriptor file(fd);
+  return ::write(file.get(), "", 1) < 0 ? errno : 0;  // Only a write reveals an exhausted quota.
+}
+
 DiskProbe::DiskProbe(uv_loop_t& loop, const std::string& state_dir, Log& log,
                      std::function<void()> ended)
     : loop_(loop),
+      state_dir_(state_dir),
       path_(state_dir + "/disk-probe"),
       log_(log),
       ended_(std::move(ended)),
@@ -58,19 +78,21 @@ int DiskProbe::write_and_sync() {
   const auto content = begun_.count();
   const bool durable =
       pwrite(file_.get(), &content, sizeof content, 0) >= 0 && fdatasync(file_.get()) == 0;
-  return durable ? 0 : errno;
+  // An existing file can be overwritten even on a full disk.
+  return durable ? try_new_file(state_dir_) : errno;
 }
 
 void DiskProbe::end() {
   busy_ = false;
   sync_time_ = base::read_clocks().boot - begun_;
+  if (error_ != 0) ++failures_;
   if (!std::exchange(failing_, error_ != 0) && failing_) {
-    log_.repeated(
-        LogLevel::warning, "the speed of the disk cannot be measured",
-        {{"file", path_},
-         {"cause", std::generic_category().message(error_)},
-         {"advice",
-          "free some disk space, and make the file writable for the user that runs lockd"}});
+    log_.repeated(LogLevel::warning, "a test write has failed, so lockd may be unable to restart",
+                  {{"file", path_},
+                   {"cause", std::generic_category().message(error_)},
+                   {"advice",
+                    "free some disk space, and make the state directory writable for the user that "
+                    "runs lockd"}});
   }
   ended_();
 }

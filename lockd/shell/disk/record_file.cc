@@ -50,7 +50,7 @@ std::string record_path(const std::string& state_dir) {
 
 base::Result<RecordFile, RecordFile::Error> RecordFile::open(const std::string& state_dir,
                                                              const ClusterId& cluster,
-                                                             base::NodeId self) {
+                                                             base::NodeId self, Lock lock) {
   const std::string path = record_path(state_dir);
   const int fd = ::open(path.c_str(), O_RDWR | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
   if (fd < 0) {
@@ -68,12 +68,12 @@ base::Result<RecordFile, RecordFile::Error> RecordFile::open(const std::string& 
                                      "; make the state directory and the record in it writable for "
                                      "the user that runs lockd"});
   }
-  return adopt(fd, path, cluster, self);
+  return adopt(fd, path, cluster, self, lock);
 }
 
 base::Result<RecordFile, RecordFile::Error> RecordFile::adopt(int fd, const std::string& path,
                                                               const ClusterId& cluster,
-                                                              base::NodeId self) {
+                                                              base::NodeId self, Lock lock) {
   RecordFile file(fd, path);
   const auto unusable = [&path](const std::string& what) {
     return base::error(Error{Trouble::unusable, "voting record " + path + " " + what});
@@ -83,7 +83,7 @@ base::Result<RecordFile, RecordFile::Error> RecordFile::adopt(int fd, const std:
   if (S_ISDIR(status.st_mode) || S_ISFIFO(status.st_mode) || S_ISSOCK(status.st_mode)) {
     return unusable("is not a regular file; choose another state_dir");
   }
-  if (flock(fd, LOCK_EX | LOCK_NB) != 0) {
+  if (lock == Lock::exclusive && flock(fd, LOCK_EX | LOCK_NB) != 0) {
     if (errno != EWOULDBLOCK) return unusable("cannot be locked: " + reason(errno));
     return base::error(
         Error{Trouble::in_use,

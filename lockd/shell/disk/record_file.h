@@ -29,13 +29,18 @@ class RecordFile {
     std::string text;  // Names the file and says what to do.
   };
 
+  // Without the lock, the record of a running daemon can be read. It must not be written.
+  enum class Lock : std::uint8_t { exclusive, none };
+
   // The record in this folder, read back and locked until the RecordFile goes.
   static base::Result<RecordFile, Error> open(const std::string& state_dir,
-                                              const ClusterId& cluster, base::NodeId self);
+                                              const ClusterId& cluster, base::NodeId self,
+                                              Lock lock = Lock::exclusive);
 
   // The same with a file that is open; takes the descriptor. `path` is for the words of errors.
   static base::Result<RecordFile, Error> adopt(int fd, const std::string& path,
-                                               const ClusterId& cluster, base::NodeId self);
+                                               const ClusterId& cluster, base::NodeId self,
+                                               Lock lock = Lock::exclusive);
 
   RecordFile(RecordFile&& other) noexcept;
   RecordFile& operator=(RecordFile&& other) noexcept;

@@ -119,9 +119,10 @@ bool RecordStore::is_founding_unconfirmed() const {
 
 base::Result<RecordStore, RecordFile::Error> RecordStore::examine(const std::string& state_dir,
                                                                   const ClusterId& cluster,
-                                                                  base::NodeId self) {
+                                                                  base::NodeId self,
+                                                                  RecordFile::Lock lock) {
   using Trouble = RecordFile::Trouble;
-  auto first = RecordFile::open(state_dir, cluster, self);
+  auto first = RecordFile::open(state_dir, cluster, self, lock);
   if (!first) return base::error(first.error());
   RecordStore store(state_dir, std::move(*first));
   std::optional<Record> best = store.first_.record();

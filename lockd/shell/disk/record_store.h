@@ -44,9 +44,9 @@ class RecordStore {
                                                            base::NodeId self);
 
   // What open() would find; nothing is changed.
-  static base::Result<RecordStore, RecordFile::Error> examine(const std::string& state_dir,
-                                                              const ClusterId& cluster,
-                                                              base::NodeId self);
+  static base::Result<RecordStore, RecordFile::Error> examine(
+      const std::string& state_dir, const ClusterId& cluster, base::NodeId self,
+      RecordFile::Lock lock = RecordFile::Lock::exclusive);
 
   // Accepts a copy as valid, because the operator has declared the original permanently gone.
   // Returns a message for the user. [safety rule 41]

@@ -1,5 +1,5 @@
 // What `lockctl doctor` finds, and the file of `lockctl export`.
-#include "tools/lockctl/ask/doctor.h"
+#include "tools/lockctl/doctor/diagnosis.h"
 
 #include <doctest/doctest.h>
 
@@ -120,6 +120,62 @@ TEST_CASE("the doctor finds each fault, and nothing else") {
     CHECK(checks == one.checks);
     CHECK_MESSAGE(has(text_of(diagnosis), one.words), text_of(diagnosis));
   }
+}
+
+Examination three_inspected_nodes() {
+  Examination seen = three_healthy_nodes();
+  seen.status.status.node = protocol::NodeId{1};
+  seen.members.cluster->format = 12;
+  for (const protocol::Member& member : seen.members.members)
+    seen.inspected.push_back({member.node});
+  return seen;
+}
+
+TEST_CASE("the doctor judges the counters and the clock of another node") {
+  CHECK(text_of(diagnose(three_inspected_nodes())) == "ok: no problems were found\n");
+  for (const char* name : {"disk_probe_failing", "disk_sync_microseconds", "reload_failed",
+                           "other_cluster_heard", "agent_certificate_expires",
+                           "broken_link_of_node_2", "datagram_bytes_lost_to_node_2_by_link_1"}) {
+    Examination seen = three_inspected_nodes();
+    seen.inspected[2].facts.counters = {{name, 1}};
+    const Diagnosis diagnosis = diagnose(seen);
+    REQUIRE(diagnosis.findings.size() == 1);
+    CHECK(value(diagnosis.findings[0].node) == 3);
+  }
+  Examination seen = three_inspected_nodes();
+  seen.inspected[1].facts.clock_is_synchronised = false;
+  CHECK(has(text_of(diagnose(seen)), "not synchronised on node 2"));
+}
+
+TEST_CASE("the doctor does not vouch for a node that it has not checked") {
+  Examination seen = three_healthy_nodes();
+  seen.unchecked = {{protocol::NodeId{2}, UncheckedNode::Reason::permission, "why"}};
+  CHECK(diagnose(seen).worst() == Severity::ok);
+  CHECK(text_of(diagnose(seen)).starts_with("incomplete: "));
+  CHECK(has(text_of(diagnose(seen)), "not checked: node 2: why\n"));
+  seen.unchecked[0].reason = UncheckedNode::Reason::no_answer;
+  CHECK(diagnose(seen).worst() == Severity::warning);
+}
+
+TEST_CASE("the doctor recommends a recovery only where it can work") {
+  Examination seen = three_inspected_nodes();
+  seen.status.status.primary = false;
+  seen.status.status.votes = 1;
+  seen.members.cluster->nodes[1].has_disk = false;
+  seen.members.members[2].state = protocol::MemberState::absent;
+  seen.members.cluster->nodes[2].program = "0.9.0";
+  CHECK(has(text_of(diagnose(seen)), "\"lockctl recover 1\""));
+  CHECK_FALSE(has(text_of(diagnose(seen)), "lockctl members"));
+  SUBCASE("a witness cannot survive alone") {
+    seen.members.members[0].witness = true;
+  }
+  SUBCASE("the absent node is running") {
+    seen.outsiders = {{protocol::NodeId{3}}};
+    CHECK(has(text_of(diagnose(seen)), "downgraded"));
+    seen.members.cluster->format = 11;
+    CHECK_FALSE(has(text_of(diagnose(seen)), "downgraded"));
+  }
+  CHECK_FALSE(has(text_of(diagnose(seen)), "lockctl recover"));
 }
 
 TEST_CASE("an export keeps every byte, and a damaged one is refused") {

@@ -11,9 +11,9 @@ namespace tools::lockctl {
 
 namespace {
 
-constexpr std::chrono::seconds kTunnelTimeout{60};
+constexpr std::chrono::seconds kInspectionWait{2};
 constexpr std::chrono::milliseconds kTunnelPollInterval{5};
-constexpr std::chrono::milliseconds kBusyPollInterval{500};
+constexpr std::chrono::milliseconds kBusyPollInterval{200};
 
 std::uint64_t new_tunnel_id() {
   return base::ByteReader(base::bytes_of(random_bytes(sizeof(std::uint64_t)))).u64();
@@ -21,8 +21,8 @@ std::uint64_t new_tunnel_id() {
 
 }  // namespace
 
-Tunnel::Tunnel(Query& query, protocol::NodeId node)
-    : query_(query), node_(node), id_(new_tunnel_id()) {}
+Tunnel::Tunnel(Query& query, protocol::NodeId node, std::chrono::seconds timeout)
+    : query_(query), node_(node), timeout_(timeout), id_(new_tunnel_id()) {}
 
 Tunnel::~Tunnel() {
   static_cast<void>(query_.call({0, protocol::AdminCallKind::close, node_, id_, step_, ""}));
@@ -49,8 +49,10 @@ base::Result<void, Failure> Tunnel::exchange(bool waits) {
   using protocol::AdminOutcome;
   const std::string data = tls_.take_output();
   if (data.empty()) return refuse(kInternal, "TLS with " + name() + " has failed; see its log");
-  const auto deadline = std::chrono::steady_clock::now() + kTunnelTimeout;
-  while (std::chrono::steady_clock::now() < deadline) {
+  const auto elapsed = [start = std::chrono::steady_clock::now()] {
+    return std::chrono::steady_clock::now() - start;
+  };
+  while (true) {
     const auto answer =
         query_.call({0, protocol::AdminCallKind::exchange, node_, id_, step_, data});
     if (!answer) return base::error(answer.error());
@@ -60,8 +62,10 @@ base::Result<void, Failure> Tunnel::exchange(bool waits) {
       return {};
     }
     if (answer->outcome == AdminOutcome::pending) {
+      if (elapsed() >= timeout_) break;
       std::this_thread::sleep_for(kTunnelPollInterval);
-    } else if (answer->outcome == AdminOutcome::busy && waits) {
+    } else if (answer->outcome == AdminOutcome::busy &&
+               elapsed() < (waits ? timeout_ : kInspectionWait)) {
       id_ = new_tunnel_id();
       std::this_thread::sleep_for(kBusyPollInterval);
     } else {
@@ -69,6 +73,12 @@ base::Result<void, Failure> Tunnel::exchange(bool waits) {
     }
   }
   return refuse(kBusy, name() + " did not reply in time; check it, and run the command again");
+}
+
+// Closing a tunnel that does not exist has no effect, but needs the same permission.
+bool may_open_tunnels(Query& query) {
+  const auto answer = query.call({0, protocol::AdminCallKind::close, {}, 0, 0, ""});
+  return answer && answer->outcome != protocol::AdminOutcome::refused;
 }
 
 // All commands go through the members in the same order, so one of them gets all tunnels.

@@ -2,6 +2,7 @@
 // the ring. lockd/admin/tunnels.h is the daemons' part.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <list>
 #include <string>
@@ -15,13 +16,15 @@ namespace tools::lockctl {
 
 class Tunnel {
  public:
-  // `query` must outlive the tunnel.
-  Tunnel(Query& query, protocol::NodeId node);
+  // `query` must outlive the tunnel. `timeout` applies to each exchange with the node.
+  Tunnel(Query& query, protocol::NodeId node,
+         std::chrono::seconds timeout = std::chrono::seconds(60));
   ~Tunnel();
   Tunnel(const Tunnel&) = delete;
   Tunnel& operator=(const Tunnel&) = delete;
 
-  // If `waits` is set and another command has a tunnel to the node, waits for it to close.
+  // If another command has a tunnel to the node, waits for it to close: until the time-out if
+  // `waits` is set, and otherwise only long enough for `lockctl doctor` to finish there.
   base::Result<void, Failure> open(bool waits);
   base::Result<void, Failure> execute(const lockd::AdminOperation& operation);
 
@@ -35,11 +38,15 @@ class Tunnel {
 
   Query& query_;
   protocol::NodeId node_;
+  std::chrono::seconds timeout_;
   std::uint64_t id_ = 0;
   std::uint32_t step_ = 0;
   lockd::PskTls tls_{lockd::kTunnelIdentity, lockd::kTunnelKey};
   lockd::AdminReply state_;
 };
+
+// Whether the local daemon lets this user open tunnels.
+bool may_open_tunnels(Query& query);
 
 // Fails unless all members are reachable. While the tunnels are open, no other command can change a
 // secret on any member.

@@ -5,6 +5,7 @@
 #include <filesystem>
 #include <string>
 
+#include "lockd/admin/operations.h"
 #include "lockd/shell/disk/record_file.h"
 #include "lockd/shell/init.h"
 #include "lockd/shell/start_check.h"
@@ -52,6 +53,22 @@ TEST_CASE("a clock that nobody keeps right is named with the remedy") {
   constexpr int kUnsynchronised = 0x40;
   CHECK(has(advice_on_clock(kUnsynchronised), "install chrony"));
   CHECK(advice_on_clock(0).empty());
+}
+
+TEST_CASE("the largest inspection fits into a reply, and a truncated one is refused") {
+  const std::string much(1000, 'x');
+  Inspection inspection;
+  inspection.obstacles.assign(9, {StartObstacle::Kind::disk, much, std::string(255, 'p')});
+  inspection.pending_keys = much;
+  inspection.settings.assign(8, {"[timing] token_timeout_ms", much});
+  inspection.accounts.assign(base::kAccessRulesMax, {false, 1, much});
+  inspection.counters.assign(128, {"datagram_bytes_lost_from_node_4294967295_by_link_1", 1});
+  inspection.links.assign(32, {base::NodeId{1}, {}, 0, 0, base::Duration(1)});
+  const std::string bytes = encode(inspection);
+  CHECK(bytes.size() <= kInspectionBytesMax);
+  CHECK(decode_inspection(bytes + "later fields"));
+  CHECK_FALSE(decode_inspection(bytes.substr(0, bytes.size() - 1)));
+  CHECK_FALSE(decode_inspection_request(""));
 }
 
 TEST_CASE("what would make the start fail is found before it") {
