@@ -4,6 +4,7 @@ ringlock_library(liblock_reports
     blocking.cc
     columns.cc
     deadlocks.cc
+    directory.cc
     duration.cc
     failure.cc
     happenings.cc
@@ -20,6 +21,7 @@ ringlock_library(liblock_reports
     showing.cc
     status.cc
     value.cc
+    waiting_features.cc
     watch_json.cc
     watching.cc
   LINKS base liblock_static)

@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "base/lock_flags.h"
+#include "liblock/reports/duration.h"
 #include "liblock/reports/name.h"
 #include "liblock/reports/range.h"
 
@@ -38,15 +39,16 @@ std::string who(const ShownLock& lock) {
   if (value(lock.session) == 0) return "an unknown holder (earlier leases must expire first)";
   if (lock.is_retained()) return "failure " + std::to_string(value(lock.session));
   std::string text = lock.http ? "the HTTP client at " + printable(lock.http->address)
-                               : "node " + std::to_string(value(lock.node));
+                               : machine_text(lock.node, lock.identity);
   if (lock.pid != 0) text += " pid " + std::to_string(lock.pid);
-  if (!lock.command.empty()) text += " (" + printable(lock.command) + ")";
+  if (!lock.command.empty()) text += " (" + program_text(lock.command, lock.identity) + ")";
   return text;
 }
 
 // What becomes of a holder that can not give the lock back itself.
 std::string fate(const ShownLock& lock) {
   if (lock.is_retained()) return "; the lock is retained until that failure ends";
+  if (lock.hold_left) return "; the hold ends in " + format_duration(*lock.hold_left);
   if (lock.orphan)
     return "; its process has exited, and the lock remains until it is adopted or dropped";
   if (lock.revoked) return "; it has been revoked, and its lease must expire first";

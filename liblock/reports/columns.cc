@@ -34,8 +34,13 @@ Cell node(base::NodeId node, bool gone) {
   return {reports::number(value(node)) + (gone ? " (gone)" : ""), value(node)};
 }
 
-Cell member(base::NodeId node, bool self) {
-  return {std::to_string(value(node)) + (self ? " (this one)" : ""), value(node)};
+Cell member(base::NodeId node, bool self, bool through_agent) {
+  const char* mark = through_agent ? " (agent's node)" : " (this one)";
+  return {std::to_string(value(node)) + (self ? mark : ""), value(node)};
+}
+
+Cell optional_name(std::string_view bytes) {
+  return bytes.empty() ? Cell{"-"} : name(bytes);
 }
 
 Cell known(bool known, std::uint64_t value) {

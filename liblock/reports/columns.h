@@ -45,7 +45,8 @@ Cell flag(bool value);
 Cell word(std::string_view value);  // A keyword of ours; empty means none.
 Cell name(std::string_view bytes);  // Any bytes.
 Cell node(base::NodeId node, bool gone);
-Cell member(base::NodeId node, bool self);
+Cell member(base::NodeId node, bool self, bool through_agent);
+Cell optional_name(std::string_view bytes);   // JSON omits an empty one.
 Cell known(bool known, std::uint64_t value);  // "-" and null unless `known`.
 Cell range(const base::Range& range);         // JSON omits a whole range, and an open end is null.
 

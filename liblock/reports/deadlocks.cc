@@ -23,8 +23,8 @@ std::string place(const std::string& lockspace, const std::string& name) {
   return lockspace == "default" ? name : lockspace + ":" + name;
 }
 
-std::string one_of_ring(const protocol::LockRef& lock) {
-  std::string text = "node " + std::to_string(value(lock.node));
+std::string one_of_ring(const protocol::LockRef& lock, const protocol::Names& names) {
+  std::string text = "node " + id_and_name(lock.node, names);
   if (lock.pid != 0) text += " pid " + std::to_string(lock.pid);
   if (!lock.command.empty()) text += " (" + printable(lock.command) + ")";
   return text;
@@ -56,6 +56,8 @@ const Column<protocol::DeadlockAnswer> kDeadlocks[] = {
 
 class Graph {
  public:
+  explicit Graph(const protocol::Names& names) : names_(names) {}
+
   void add(const Showing& showing) {
     for (const Blocking& blocking : blockings_of(showing)) {
       const ShownLock& waiter = showing.locks[blocking.waiter];
@@ -97,8 +99,7 @@ class Graph {
   // Of a lock, or of what a deadlock tells of one.
   std::uint64_t box(const auto& lock) {
     const std::uint64_t session = value(lock.session);
-    std::string label =
-        session == 0 ? "earlier leases" : "node " + std::to_string(value(lock.node));
+    std::string label = session == 0 ? "earlier leases" : "node " + id_and_name(lock.node, names_);
     if constexpr (requires { lock.is_retained(); }) {
       if (lock.is_retained()) label = "failure " + std::to_string(session);
     }
@@ -114,6 +115,7 @@ class Graph {
                       " [label=" + dot_string(label) + style + "];\n");
   }
 
+  const protocol::Names& names_;
   std::map<std::uint64_t, std::string> boxes_;
   std::vector<std::string> arrows_;
 };
@@ -131,13 +133,14 @@ std::string text_of(const Deadlocks& deadlocks) {
     text += back == 0 ? "latest deadlock" : std::to_string(back) + " before the latest";
     text += ": request " + std::to_string(value(deadlock.request)) + " of session " +
             std::to_string(value(deadlock.victim));
-    if (victim != deadlock.steps.end()) text += ", " + one_of_ring(victim->waits) + ",";
+    if (victim != deadlock.steps.end())
+      text += ", " + one_of_ring(victim->waits, deadlocks.names) + ",";
     text += " was denied\n";
     for (const protocol::DeadlockStep& step : deadlock.steps) {
-      text += "  " + one_of_ring(step.waits) + " waits for " + std::string(to_string(step.wants)) +
-              " on " + printable(step.resource) +
+      text += "  " + one_of_ring(step.waits, deadlocks.names) + " waits for " +
+              std::string(to_string(step.wants)) + " on " + printable(step.resource) +
               (step.lockspace == "default" ? "" : " in " + printable(step.lockspace)) + ", which " +
-              one_of_ring(step.blocker) + " holds or has requested in " +
+              one_of_ring(step.blocker, deadlocks.names) + " holds or has requested in " +
               std::string(to_string(step.has)) + "\n";
     }
   }
@@ -153,7 +156,7 @@ Json steps_json(const std::vector<protocol::DeadlockStep>& steps) {
 }
 
 std::string dot_of(const Waits& waits, const Deadlocks& deadlocks) {
-  Graph graph;
+  Graph graph(deadlocks.names);
   for (const Showing& showing : waits.resources) graph.add(showing);
   for (const protocol::DeadlockAnswer& deadlock : deadlocks.deadlocks) graph.add(deadlock);
   return graph.text(waits.left_out);

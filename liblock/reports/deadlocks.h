@@ -15,6 +15,7 @@ namespace liblock::reports {
 
 struct Deadlocks {
   std::vector<protocol::DeadlockAnswer> deadlocks;  // Newest first; may be empty.
+  protocol::Names names{};
 };
 
 std::string text_of(const Deadlocks& deadlocks);

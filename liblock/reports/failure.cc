@@ -93,7 +93,7 @@ std::string sentence_of(int error, bool connected, const std::string& advice,
                          "owner and group, which \"ls -l\" shows";
     case LOCK_ERROR_INVALID:
       if (!connected) return socket_fault(socket);
-      break;
+      [[fallthrough]];
     case LOCK_ERROR_LIMIT:
       if (!advice.empty()) return advice;
       break;

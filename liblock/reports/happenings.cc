@@ -11,11 +11,12 @@ namespace {
 namespace protocol = liblock::protocol;
 
 // "node 1", "nodes 1, 2 and 3".
-std::string nodes_in_words(const std::vector<protocol::NodeId>& nodes) {
+std::string nodes_in_words(const std::vector<protocol::NodeId>& nodes,
+                           const protocol::Names& names) {
   std::string text = nodes.size() == 1 ? "node " : "nodes ";
   for (std::size_t i = 0; i < nodes.size(); ++i) {
     if (i > 0) text += i + 1 == nodes.size() ? " and " : ", ";
-    text += std::to_string(value(nodes[i]));
+    text += id_and_name(nodes[i], names);
   }
   return text;
 }
@@ -25,14 +26,31 @@ std::string with_capital(std::string text) {
   return text;
 }
 
-std::string program_of(const protocol::SessionWatched& news) {
-  const std::string command = news.command.empty() ? "A program" : printable(news.command);
-  return value(news.node) == 0 ? command : command + " on node " + std::to_string(value(news.node));
+std::string program_of(const protocol::SessionWatched& news, const Directory& directory) {
+  const Identity identity = directory.identify(news);
+  const std::string command =
+      news.command.empty() ? "A program" : program_text(news.command, identity);
+  return value(news.node) == 0 ? command : command + " on " + machine_text(news.node, identity);
+}
+
+Happening quorum_happening(const protocol::QuorumWatched& news) {
+  if (news.state == "cold")
+    return {0, news.second, Weight::trouble,
+            "No locks are granted here until the leases from before the cold start have expired"};
+  if (news.primary) return {0, news.second, Weight::news, "Locks are granted here"};
+  if (news.votes >= news.quorum)
+    return {0, news.second, Weight::trouble,
+            "No locks are granted here until the new ring is active"};
+  return {0, news.second, Weight::trouble,
+          "No locks are granted here: " + std::to_string(news.votes) + " votes are present, and " +
+              std::to_string(news.quorum) + " are needed"};
 }
 
 using Told = std::optional<Happening>;
 
 struct Words {
+  const Directory& directory;
+
   Told operator()(const protocol::WatchGap& gap) const {
     if (gap.resync) return std::nullopt;
     return Happening{
@@ -45,7 +63,7 @@ struct Words {
     if (!news.steps.empty()) {
       const protocol::DeadlockStep& step = news.steps.front();
       text += ": " + (step.waits.command.empty() ? "a program" : printable(step.waits.command)) +
-              " on node " + std::to_string(value(step.waits.node)) + " did not get " +
+              " on node " + id_and_name(step.waits.node, directory.nodes()) + " did not get " +
               printable(step.resource);
     }
     return Happening{0, news.second, Weight::trouble, text};
@@ -54,38 +72,20 @@ struct Words {
   Told operator()(const protocol::SessionWatched& news) const {
     using Change = protocol::SessionChange;
     if (news.change == Change::expired) {
-      return Happening{0, news.second, Weight::trouble, program_of(news) + " lost its locks"};
-    }
-    if (news.change == Change::orphaned) {
       return Happening{0, news.second, Weight::trouble,
-                       program_of(news) + " is disconnected; its locks expire with its lease"};
+                       program_of(news, directory) + " lost its locks"};
+    }
+    // Every orderly restart causes this. It becomes trouble only if the session expires.
+    if (news.change == Change::orphaned) {
+      return Happening{
+          0, news.second, Weight::news,
+          program_of(news, directory) + " is disconnected; its locks expire with its lease"};
     }
     if (news.change == Change::resumed) {
       return Happening{0, news.second, Weight::news,
-                       program_of(news) + " has reconnected and kept its locks"};
+                       program_of(news, directory) + " has reconnected and kept its locks"};
     }
     return std::nullopt;
-  }
-
-  // Who leaves is told with the transitional configuration, who comes with the regular one.
-  Told operator()(const protocol::ConfigurationWatched& news) const {
-    const std::vector<protocol::NodeId>& who = news.transitional ? news.left : news.joined;
-    if (who.empty()) return std::nullopt;
-    return Happening{
-        0, news.second, news.transitional ? Weight::trouble : Weight::news,
-        with_capital(nodes_in_words(who)) +
-            (news.transitional ? " left the ring. Remaining: " : " joined the ring. Members: ") +
-            nodes_in_words(news.members)};
-  }
-
-  Told operator()(const protocol::QuorumWatched& news) const {
-    if (news.primary) return Happening{0, news.second, Weight::news, "Locks are granted here"};
-    if (news.votes >= news.quorum)
-      return Happening{0, news.second, Weight::trouble,
-                       "No locks are granted here until the new ring is active"};
-    return Happening{0, news.second, Weight::trouble,
-                     "No locks are granted here: " + std::to_string(news.votes) +
-                         " votes are present, and " + std::to_string(news.quorum) + " are needed"};
   }
 
   Told operator()(const auto&) const { return std::nullopt; }
@@ -93,8 +93,41 @@ struct Words {
 
 }  // namespace
 
-std::optional<Happening> happening_of(const protocol::Response& news) {
-  return std::visit(Words{}, news);
+Narrator::Narrator(CountUnplanned count_unplanned)
+    : count_unplanned_(std::move(count_unplanned)), unplanned_(count_unplanned_()) {}
+
+std::optional<Happening> Narrator::describe(const protocol::Response& news,
+                                            const Directory& directory) {
+  if (const auto* ring = std::get_if<protocol::ConfigurationWatched>(&news))
+    return on_ring(*ring, directory.nodes());
+  if (const auto* quorum = std::get_if<protocol::QuorumWatched>(&news)) return on_quorum(*quorum);
+  return std::visit(Words{directory}, news);
+}
+
+// The transitional configuration lists the nodes that left, and the regular one those that joined.
+std::optional<Happening> Narrator::on_ring(const protocol::ConfigurationWatched& news,
+                                           const protocol::Names& names) {
+  in_transition_ = news.transitional;
+  bool is_fault = false;
+  if (news.transitional) {
+    const auto before = std::exchange(unplanned_, count_unplanned_());
+    is_fault = !unplanned_ || unplanned_ != before;
+  }
+  const std::vector<protocol::NodeId>& nodes = news.transitional ? news.left : news.joined;
+  if (nodes.empty()) return std::nullopt;
+  return Happening{
+      0, news.second, is_fault ? Weight::trouble : Weight::news,
+      with_capital(nodes_in_words(nodes, names)) +
+          (news.transitional ? " left the ring. Remaining: " : " joined the ring. Members: ") +
+          nodes_in_words(news.members, names)};
+}
+
+// The votes of a new ring are known only when the node has become active or inactive in it.
+std::optional<Happening> Narrator::on_quorum(const protocol::QuorumWatched& news) {
+  if (in_transition_ || (!news.primary && news.state != "inactive")) return std::nullopt;
+  Happening happening = quorum_happening(news);
+  if (std::exchange(last_quorum_text_, happening.text) == happening.text) return std::nullopt;
+  return happening;
 }
 
 const std::vector<std::string>& happening_types() {

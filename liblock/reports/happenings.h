@@ -5,12 +5,14 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <mutex>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "liblock/protocol/messages.h"
+#include "liblock/reports/directory.h"
 
 namespace liblock::reports {
 
@@ -23,10 +25,31 @@ struct Happening {
   std::string text;
 };
 
-// Returns nothing if the event is not worth showing.
-std::optional<Happening> happening_of(const liblock::protocol::Response& news);
+// Describes the events of one watch, in their order. A requested ring change is not trouble, and
+// the short pause that each ring change causes is left out.
+class Narrator {
+ public:
+  // It asks the daemon for protocol::kUnplannedChangesCounter. Without an answer, every node that
+  // leaves the ring is trouble.
+  using CountUnplanned = std::function<std::optional<std::uint64_t>()>;
 
-// The event types that happening_of() needs, named as in `lockctl watch --type`.
+  explicit Narrator(CountUnplanned count_unplanned);
+
+  // Returns nothing if the event is not worth showing.
+  std::optional<Happening> describe(const protocol::Response& news, const Directory& directory);
+
+ private:
+  std::optional<Happening> on_ring(const protocol::ConfigurationWatched& news,
+                                   const protocol::Names& names);
+  std::optional<Happening> on_quorum(const protocol::QuorumWatched& news);
+
+  CountUnplanned count_unplanned_;
+  std::optional<std::uint64_t> unplanned_;
+  bool in_transition_ = false;
+  std::string last_quorum_text_;
+};
+
+// The event types that a Narrator needs, named as in `lockctl watch --type`.
 const std::vector<std::string>& happening_types();
 
 // The most recent events. This class is thread-safe.

@@ -7,6 +7,7 @@
 #include <optional>
 #include <tuple>
 
+#include "base/agents.h"
 #include "liblock/reports/duration.h"
 
 namespace liblock::reports {
@@ -21,7 +22,19 @@ namespace {
 
 // ---- Locks ----
 
-const Column<protocol::ListItem> kLocks[] = {
+struct ListedLock : protocol::ListItem {
+  std::string node_name;
+};
+
+std::vector<ListedLock> listed_locks(const LockList& list) {
+  std::vector<ListedLock> locks;
+  locks.reserve(list.locks.size());
+  for (const protocol::ListItem& lock : list.locks)
+    locks.push_back({lock, name_in(list.names, lock.node)});
+  return locks;
+}
+
+const Column<ListedLock> kLocks[] = {
     {"LOCKSPACE", "lockspace", [](auto& v) { return cell::name(v.lockspace); },
      [](auto& v) { return v.lockspace != "default"; }},
     {"NAME", "name", [](auto& v) { return cell::name(v.resource); }},
@@ -34,7 +47,10 @@ const Column<protocol::ListItem> kLocks[] = {
     {"TOKEN", "token", [](auto& v) { return cell::number(value(v.token)); }},
     {"NODE", "node", [](auto& v) { return cell::node(v.node, v.orphaned); }},
     {nullptr, "orphaned", [](auto& v) { return cell::flag(v.orphaned); }},
+    {"NODE NAME", nullptr, [](auto& v) { return cell::optional_name(v.node_name); },
+     [](auto& v) { return !v.node_name.empty(); }},
     {"COMMAND", "command", [](auto& v) { return cell::name(v.command); }},
+    {nullptr, "node_name", [](auto& v) { return cell::optional_name(v.node_name); }},
 };
 
 // ---- Lockspaces ----
@@ -56,7 +72,27 @@ Cell permissions(unsigned permissions) {
   return {text, text};
 }
 
-const Column<protocol::LockspaceItem> kLockspaces[] = {
+struct ListedLockspace : protocol::LockspaceItem {
+  std::string node_names{};  // It has the form "1=alpha 2=beta", and includes the failed members.
+};
+
+std::vector<ListedLockspace> listed_lockspaces(const LockspaceList& list) {
+  std::vector<ListedLockspace> lockspaces;
+  for (const protocol::LockspaceItem& item : list.lockspaces) {
+    std::string names;
+    for (const protocol::NodeName& one : list.names.names) {
+      const auto is_in = [&](const std::vector<protocol::LockspaceMember>& members) {
+        return std::ranges::count(members, one.node, &protocol::LockspaceMember::node) != 0;
+      };
+      if (is_in(item.state.members) || is_in(item.state.failed))
+        names += (names.empty() ? "" : " ") + base::to_string(one.node) + "=" + one.name;
+    }
+    lockspaces.push_back({item, names});
+  }
+  return lockspaces;
+}
+
+const Column<ListedLockspace> kLockspaces[] = {
     {"NAME", "name", [](auto& v) { return cell::name(v.state.lockspace); }},
     {"GENERATION", "generation", [](auto& v) { return cell::count(v.state.generation); }},
     {nullptr, "recovered", [](auto& v) { return cell::flag(v.state.recovered); }},
@@ -66,6 +102,8 @@ const Column<protocol::LockspaceItem> kLockspaces[] = {
     {"UID", "uid", [](auto& v) { return cell::count(v.uid); }},
     {"GID", "gid", [](auto& v) { return cell::count(v.gid); }},
     {nullptr, "permissions", [](auto& v) { return permissions(v.permissions); }},
+    {"NODE NAMES", nullptr, [](auto& v) { return cell::optional_name(v.node_names); },
+     [](auto& v) { return !v.node_names.empty(); }},
 };
 
 // ---- Barriers ----
@@ -95,10 +133,16 @@ Cell patience(std::uint32_t milliseconds) {
   return {format_duration(patience), seconds(patience)};
 }
 
-Cell owner(const std::optional<protocol::BarrierUser>& owner) {
+Cell owner(const ListedBarrier& barrier) {
+  const std::optional<protocol::BarrierUser>& owner = barrier.detail.owner;
   if (!owner) return {"-", Json()};
-  return {"uid " + std::to_string(owner->uid) + " at node " + std::to_string(value(owner->node)),
-          Json{{"node", value(owner->node)}, {"uid", owner->uid}}};
+  Json json = {{"node", value(owner->node)}, {"uid", owner->uid}};
+  barrier.identity.add_to(json);
+  // A barrier stores only the hash of an agent's name.
+  const bool is_agent = owner->uid >= base::kFirstUidOfAgents;
+  return {(is_agent ? "an agent" : "uid " + std::to_string(owner->uid)) + " at node " +
+              base::to_string(owner->node),
+          json};
 }
 
 Cell entering(const ListedBarrier& barrier) {
@@ -132,10 +176,14 @@ const Column<ListedBarrier> kBarriers[] = {
     {nullptr, "steps", [](auto& v) { return cell::count(v.config.two_steps ? 2 : 1); }},
     {"PATIENCE", "patience_seconds", [](auto& v) { return patience(v.config.patience); }},
     {"KEPT", "kept", [](auto& v) { return cell::flag(!v.config.auto_delete); }},
-    {"OWNER", "owner", [](auto& v) { return owner(v.detail.owner); }},
+    {"OWNER", "owner", [](auto& v) { return owner(v); }},
     {nullptr, "late", [](auto& v) { return cell::count(v.detail.late); }},
     {"ENTERING", "entering", [](auto& v) { return entering(v); }},
     {"INSIDE", "inside", [](auto& v) { return inside(v.inside); }},
+    {"NODE NAME", nullptr, [](auto& v) { return cell::optional_name(v.identity.node_name); },
+     [](auto& v) { return !v.identity.node_name.empty(); }},
+    {"USER", nullptr, [](auto& v) { return Cell{v.identity.user_text()}; },
+     [](auto& v) { return v.identity.has_user(); }},
 };
 
 // ---- What happened to the ring ----
@@ -164,12 +212,14 @@ const Column<protocol::RingEvent> kEvents[] = {
 // ---- Keys ----
 
 const Column<KeyUse::Node> kKeys[] = {
-    {"NODE", "node", [](auto& v) { return cell::member(v.node, v.self); }},
+    {"NODE", "node", [](auto& v) { return cell::member(v.node, v.self, v.through_agent); }},
     {nullptr, "self", [](auto& v) { return cell::flag(v.self); }},
     {"KEY", "key",
      [](auto& v) {
        return Cell{v.key == 0 ? "not heard" : std::to_string(v.key), v.key};
      }},
+    {"NAME", "node_name", [](auto& v) { return cell::optional_name(v.node_name); },
+     [](auto& v) { return !v.node_name.empty(); }},
 };
 
 // ---- All of them ----
@@ -183,11 +233,12 @@ std::string list_text(const Column<Item> (&columns)[size], const std::vector<Ite
 }  // namespace
 
 std::string text_of(const LockList& list) {
-  return list_text(kLocks, list.locks, list.stale, "No locks.\n");
+  return list_text(kLocks, listed_locks(list), list.stale, "No locks.\n");
 }
 
 std::string text_of(const LockspaceList& list) {
-  return list_text(kLockspaces, list.lockspaces, list.stale, "No lockspace has been joined.\n") +
+  return list_text(kLockspaces, listed_lockspaces(list), list.stale,
+                   "No lockspace has been joined.\n") +
          (list.retention.marks.empty() ? "" : "\n" + marks_table(list.retention)) +
          (list.retention.failures.empty() ? ""
                                           : "\"lockctl failures\" says how to end the failures.\n");
@@ -206,11 +257,12 @@ std::string text_of(const KeyUse& use) {
 }
 
 std::string json_of(const LockList& list) {
-  return line({{"locks", json_of(kLocks, list.locks)}, {"stale", list.stale}});
+  return line({{"locks", json_of(kLocks, listed_locks(list))}, {"stale", list.stale}});
 }
 
 std::string json_of(const LockspaceList& list) {
-  Json json = {{"lockspaces", json_of(kLockspaces, list.lockspaces)}, {"stale", list.stale}};
+  Json json = {{"lockspaces", json_of(kLockspaces, listed_lockspaces(list))},
+               {"stale", list.stale}};
   if (!list.retention.marks.empty()) {
     json["retaining"] = marks_json(list.retention);
     json["failures"] = or_null(list.retention.quorate, list.retention.failures.size());
@@ -249,7 +301,8 @@ std::vector<const protocol::ListItem*> choose(const LockList& list, const LockCh
   for (const protocol::ListItem& lock : list.locks) {
     if (!choice.lockspace.empty() && lock.lockspace != choice.lockspace) continue;
     const bool found = choice.search.empty() || has(lock.resource, choice.search) ||
-                       has(lock.command, choice.search);
+                       has(lock.command, choice.search) ||
+                       has(name_in(list.names, lock.node), choice.search);
     if (found) chosen.push_back(&lock);
   }
   // They come by name.

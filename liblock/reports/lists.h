@@ -8,6 +8,7 @@
 
 #include "liblock/protocol/messages.h"
 #include "liblock/reports/columns.h"
+#include "liblock/reports/directory.h"
 #include "liblock/reports/retention.h"
 
 namespace liblock::reports {
@@ -17,16 +18,19 @@ namespace protocol = liblock::protocol;
 struct LockList {
   std::vector<protocol::ListItem> locks;  // Sorted by lockspace and name.
   bool stale = false;                     // Last known state; there is no quorum.
+  protocol::Names names{};
 };
 
 struct LockspaceList {
   std::vector<protocol::LockspaceItem> lockspaces;  // Sorted by name.
   bool stale = false;
   FailureList retention{};  // A lockspace can retain locks although no node has joined it.
+  protocol::Names names{};
 };
 
 struct ListedBarrier : protocol::BarrierItem {
   protocol::BarrierDetail detail;  // Empty if the cluster has older daemons.
+  Identity identity{};             // It describes the owner.
 };
 
 struct BarrierList {
@@ -44,6 +48,8 @@ struct KeyUse {
     protocol::NodeId node{};
     bool self = false;
     std::uint16_t key = 0;  // 0 if nothing was received from the node.
+    bool through_agent = false;
+    std::string node_name{};
   };
   std::vector<Node> nodes;
 };
@@ -68,7 +74,7 @@ enum class LockOrder { name, held_longest, most_waiting };
 
 struct LockChoice {
   std::string lockspace;  // Empty means all.
-  std::string search;     // Matches the name or the command, ignoring case.
+  std::string search;     // Matches the name, the command or the node's name, ignoring case.
   LockOrder order = LockOrder::name;
 };
 

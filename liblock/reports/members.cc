@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <utility>
 
 #include "liblock/reports/columns.h"
 #include "liblock/reports/duration.h"
@@ -16,6 +17,7 @@ struct KnownMember : protocol::Member {
   std::optional<protocol::ClusterNode> known;
   std::optional<std::string> name;  // Empty: it has none.
   bool is_disk_known = false;
+  bool through_agent = false;
 };
 
 std::vector<KnownMember> known_members(const MemberList& list) {
@@ -25,6 +27,7 @@ std::vector<KnownMember> known_members(const MemberList& list) {
   std::vector<KnownMember> members;
   for (const protocol::Member& member : list.members) {
     members.push_back({member, std::nullopt, std::nullopt});
+    members.back().through_agent = list.through_agent;
     if (list.names) members.back().name = name_in(*list.names, member.node);
     if (const auto* known = find_node(list, value(member.node))) members.back().known = *known;
     members.back().is_disk_known = knows_disks || member.state == protocol::MemberState::active;
@@ -98,7 +101,7 @@ Cell if_known(const KnownMember& member, Value protocol::ClusterNode::*value) {
 }
 
 const Column<KnownMember> kMembers[] = {
-    {"NODE", "node", [](auto& v) { return cell::member(v.node, v.self); }},
+    {"NODE", "node", [](auto& v) { return cell::member(v.node, v.self, v.through_agent); }},
     {"STATE", "state", [](auto& v) { return cell::word(state(v.state)); }},
     {nullptr, "self", [](auto& v) { return cell::flag(v.self); }},
     {"VOTES", "votes", [](auto& v) { return votes(v); }},
@@ -136,11 +139,6 @@ std::vector<protocol::ClusterNode> strangers(const protocol::ClusterView& cluste
 
 }  // namespace
 
-std::string name_in(const protocol::Names& names, protocol::NodeId node) {
-  const auto found = std::ranges::find(names.names, node, &protocol::NodeName::node);
-  return found == names.names.end() ? std::string() : found->name;
-}
-
 const protocol::ClusterNode* find_node(const MemberList& list, std::uint32_t node) {
   if (!list.cluster) return nullptr;
   const auto& nodes = list.cluster->nodes;
@@ -163,7 +161,8 @@ base::Result<std::uint32_t, Failure> member_called(const MemberList& list,
 
 std::string text_of(const MemberList& list) {
   std::string out = table(kMembers, known_members(list));
-  if (!list.cluster) return out + health_section(list.health);
+  const std::string links = health_section(list.health, list.names.value_or(protocol::Names{}));
+  if (!list.cluster) return out + links;
   const protocol::ClusterView& cluster = *list.cluster;
   for (const protocol::ClusterNode& node : strangers(cluster)) {
     out += "asking to join: node " + std::to_string(value(node.node)) + " from " +
@@ -176,7 +175,7 @@ std::string text_of(const MemberList& list) {
     out += cluster.settled ? "\n" : " (under way)\n";
   }
   if (!cluster.waits.empty()) out += printable(cluster.waits) + "\n";
-  return out + health_section(list.health);
+  return out + links;
 }
 
 std::string json_of(const MemberList& list) {
@@ -189,7 +188,9 @@ std::string json_of(const MemberList& list) {
     all["change"] = text(list.cluster->change);
     all["waits"] = text(list.cluster->waits);
   }
-  return line(with_health(all, list.health));
+  all = with_health(std::move(all), list.health);
+  if (list.through_agent) all["agent"] = true;
+  return line(all);
 }
 
 }  // namespace liblock::reports

@@ -7,6 +7,7 @@
 
 #include "base/result.h"
 #include "liblock/protocol/messages.h"
+#include "liblock/reports/directory.h"
 #include "liblock/reports/failure.h"
 
 namespace liblock::reports {
@@ -18,10 +19,8 @@ struct MemberList {
   std::optional<protocol::ClusterView> cluster;  // An older daemon leaves it empty.
   std::optional<protocol::Names> names{};        // Likewise.
   protocol::Health health{};                     // An older daemon leaves it empty.
+  bool through_agent = false;  // The member with `self` is then the one that serves this agent.
 };
-
-// Returns an empty string if the node has no name.
-std::string name_in(const protocol::Names& names, protocol::NodeId node);
 
 // Null if the cluster does not know the node.
 const protocol::ClusterNode* find_node(const MemberList& list, std::uint32_t node);

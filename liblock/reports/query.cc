@@ -90,6 +90,7 @@ base::Result<LockList, Failure> Query::list(const std::string& lockspace,
   std::ranges::sort(list.locks, {}, [](const protocol::ListItem& lock) {
     return std::tie(lock.lockspace, lock.resource);
   });
+  list.names = node_names();
   return list;
 }
 
@@ -122,7 +123,9 @@ void Query::add_leases(std::span<Showing> locks) const {
     for (ShownLock& lock :
          std::span(showing.locks).first(std::min(showing.locks.size(), kHoldersMax))) {
       const bool may_be_http = lock.pid == 0 && lock.command.starts_with(base::kCallerPrefix);
-      if ((lock.granted && !lock.orphan) || may_be_http) holders[lock.session].push_back(&lock);
+      const bool is_hold = holder_kind(lock) == HolderKind::minimum_hold;
+      if ((lock.granted && !lock.orphan) || may_be_http || is_hold)
+        holders[lock.session].push_back(&lock);
     }
   }
   for (auto next = holders.begin(); next != holders.end();) {
@@ -133,8 +136,9 @@ void Query::add_leases(std::span<Showing> locks) const {
     if (!answer) return;
     for (std::size_t i = 0; i < sessions.size(); ++i) {
       const protocol::SessionLease& found = answer->sessions[i];
-      if (found.lease == base::Duration::zero()) continue;
       for (ShownLock* lock : holders.at(sessions[i])) {
+        lock->hold_left = found.hold_left;
+        if (found.lease == base::Duration::zero()) continue;
         lock->http = found.http;
         if (!lock->granted) continue;
         lock->lease = found.lease;
@@ -142,6 +146,24 @@ void Query::add_leases(std::span<Showing> locks) const {
       }
     }
   }
+}
+
+void Query::add_names(std::span<Showing> locks) const {
+  const Directory known = directory();
+  for (Showing& showing : locks) {
+    for (ShownLock& lock : showing.locks) lock.identity = known.identify(lock);
+  }
+}
+
+Directory Query::directory() const {
+  const auto own = ask<protocol::Status>(protocol::StatusQuery{});
+  if (!own) return {};
+  return {node_names(), is_through_agent(*own) ? protocol::NodeId{} : own->node, &local_user_name};
+}
+
+bool Query::uses_agent() const {
+  const auto own = ask<protocol::Status>(protocol::StatusQuery{});
+  return own && is_through_agent(*own);
 }
 
 std::optional<protocol::Ages> Query::ages(std::uint64_t cursor) const {
@@ -154,6 +176,7 @@ base::Result<Showing, Failure> Query::show(const std::string& lockspace, const s
   if (!showing) return showing;
   add_leases({&*showing, 1});
   add_failures({&*showing, 1});
+  add_names({&*showing, 1});
   add_last_calls(*showing);
   return showing;
 }
@@ -172,6 +195,7 @@ base::Result<LockPage, Failure> Query::page(const LockList& list, const LockChoi
   }
   add_leases(page.locks);
   add_failures(page.locks);
+  add_names(page.locks);
   return page;
 }
 
@@ -236,6 +260,7 @@ base::Result<Deadlocks, Failure> Query::deadlocks() {
     if (!deadlock->found) break;
     all.deadlocks.push_back(*deadlock);
   }
+  all.names = node_names();
   return all;
 }
 
@@ -253,6 +278,7 @@ base::Result<LockspaceList, Failure> Query::lockspaces() {
   const auto told = ask_all<protocol::LockspacesPage>(protocol::LockspacesQuery{}, take);
   if (!told) return base::error(told.error());
   list.retention = failures("").value_or(FailureList{});
+  list.names = node_names();
   return list;
 }
 
@@ -283,6 +309,11 @@ base::Result<BarrierList, Failure> Query::barriers(const std::string& lockspace,
   question.detailed = tells_barrier_details(*status);
   const auto told = ask_all<protocol::BarriersPage>(question, take);
   if (!told) return base::error(told.error());
+  const Directory known = directory();
+  for (ListedBarrier& barrier : list.barriers) {
+    if (const auto& owner = barrier.detail.owner)
+      barrier.identity = known.identify(owner->node, owner->uid, "");
+  }
   return list;
 }
 
@@ -319,7 +350,8 @@ base::Result<FullStatus, Failure> Query::full_status() {
   full.status = std::move(*status);
   full.ring = std::move(*ring);
   if (const auto cluster = this->cluster()) full.advice = cluster->waits;
-  if (const auto names = this->names()) full.name = name_in(*names, full.status.node);
+  full.names = node_names();
+  full.name = name_in(full.names, full.status.node);
   full.narrow_paths = narrow_paths(full.status);
   full.health = health();
   if (full.advice.empty() && !full.status.primary)
@@ -358,6 +390,7 @@ base::Result<Reasons, Failure> Query::why(bool all) {
     reasons.narrow_paths = narrow_paths(*told);
   }
   reasons.health = health();
+  reasons.names = node_names();
   return reasons;
 }
 
@@ -397,7 +430,7 @@ protocol::Health Query::health() const {
 base::Result<MemberList, Failure> Query::members() {
   auto members = ask<protocol::Members>(protocol::MembersQuery{});
   if (!members) return base::error(members.error());
-  return MemberList{std::move(members->members), cluster(), names(), health()};
+  return MemberList{std::move(members->members), cluster(), names(), health(), uses_agent()};
 }
 
 base::Result<protocol::Outsiders, Failure> Query::outsiders(const protocol::Health& health) {
@@ -458,6 +491,11 @@ base::Result<KeyUse, Failure> Query::key_use() {
     }
   }
   std::ranges::sort(use.nodes, {}, &KeyUse::Node::node);
+  const protocol::Names known = node_names();
+  for (KeyUse::Node& one : use.nodes) {
+    one.through_agent = is_through_agent(*status);
+    one.node_name = name_in(known, one.node);
+  }
   return use;
 }
 
@@ -518,13 +556,7 @@ std::optional<Failure> why_not(const std::string& socket) {
   if (!full) return full.error();
   const protocol::Status& status = full->status;
   if (status.primary && status.state == "active") return std::nullopt;
-  std::string why = full->advice;
-  if (why.empty() && status.votes < status.quorum) {
-    why = "no quorum: " + std::to_string(status.votes) + " of " +
-          std::to_string(status.votes_configured) + " votes are present, and " +
-          std::to_string(status.quorum) + " are needed";
-  }
-  if (why.empty()) why = "the daemon is " + status.state;
+  std::string why = why_not_granting(*full);
   if (!full->narrow_paths.empty()) why += "; " + in_words(full->narrow_paths);
   return Failure{kUnavailable, "no locks are granted here: " + why};
 }

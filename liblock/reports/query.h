@@ -62,9 +62,18 @@ class Query {
   // the daemon is older or has no quorum.
   void add_failures(std::span<Showing> locks) const;
 
-  // Adds the leases of the first 1,024 holders of each lock, with one query for 64 sessions. It
-  // adds nothing if the daemon is older or does not answer.
+  // Adds the leases and the ends of minimum holds for the first 1,024 entries of each lock, with
+  // one query for 64 sessions. It adds nothing if the daemon is older or does not answer.
   void add_leases(std::span<Showing> locks) const;
+
+  // Adds the names of nodes, agents and users. Call it after add_failures().
+  void add_names(std::span<Showing> locks) const;
+
+  // These two lack the names of the nodes if the daemon is older or does not answer.
+  Directory directory() const;
+  protocol::Names node_names() const { return names().value_or(protocol::Names{}); }
+
+  bool uses_agent() const;
 
   // Returns the oldest grant and the oldest waiter in one part of the table. The first cursor is 0.
   // The result is empty if the daemon is older or does not answer.

@@ -43,9 +43,9 @@ base::Result<FailureList, Failure> Query::failures(const std::string& lockspace,
       return base::error(failure(error));
   } while (value(question.after) != 0 && list.failures.size() < enough);
 
-  const auto node_names = list.failures.empty() ? std::nullopt : names();
+  const protocol::Names nodes = list.failures.empty() ? protocol::Names{} : node_names();
   for (ShownFailure& one : list.failures) {
-    if (node_names) one.node_name = name_in(*node_names, one.node);
+    one.node_name = name_in(nodes, one.node);
     one.repair = std::ranges::any_of(list.marks, [&](const protocol::RetentionMark& mark) {
       return mark.lockspace.name == one.lockspace && mark.lockspace.repair;
     });

@@ -78,6 +78,17 @@ Cell http_label(const ShownLock& lock) {
   return lock.http ? cell::name(base::label_of_session(lock.uid, lock.command)) : Cell{};
 }
 
+// The UID of an agent or a caller is a hash of its name.
+bool has_real_uid(const ShownLock& lock) {
+  return lock.pid != 0 && lock.uid < base::kFirstUidOfAgents;
+}
+
+Cell hold_end(const ShownLock& lock) {
+  if (!lock.hold_left) return {"-"};
+  const auto left = std::chrono::ceil<std::chrono::seconds>(*lock.hold_left);
+  return {left.count() == 0 ? "0s" : format_duration(left), left.count()};
+}
+
 Cell flags(base::LockFlags flags) {
   const std::string text = base::to_text(flags);
   Json names = Json::array();
@@ -105,7 +116,7 @@ const Column<ShownLock> kShown[] = {
     {"PID", "pid", [](auto& v) { return cell::number(v.pid); }},
     {"UID", "uid",
      [](auto& v) {
-       return Cell{v.pid == 0 ? "-" : std::to_string(v.uid), v.uid};
+       return Cell{has_real_uid(v) ? std::to_string(v.uid) : "-", v.uid};
      }},
     {nullptr, "command", [](auto& v) { return cell::name(v.command); }},
     {nullptr, "orphaned", [](auto& v) { return cell::flag(v.orphaned); }},
@@ -133,6 +144,12 @@ const Column<ShownLock> kShown[] = {
     {nullptr, "converts_to",
      [](auto& v) { return cell::only_if(v.granted, or_null(v.waiting, to_string(v.wants))); }},
     {nullptr, "position", [](auto& v) { return cell::only_if(v.waiting, v.position); }},
+    {"ENDS IN", "ends_in_seconds", [](auto& v) { return hold_end(v); },
+     [](auto& v) { return v.hold_left.has_value(); }},
+    {"NODE NAME", nullptr, [](auto& v) { return cell::optional_name(v.identity.node_name); },
+     [](auto& v) { return !v.identity.node_name.empty(); }},
+    {"USER", nullptr, [](auto& v) { return Cell{v.identity.user_text()}; },
+     [](auto& v) { return v.identity.has_user(); }},
     {"COMMAND", nullptr,
      [](auto& v) {
        const bool nobody = v.granted && value(v.session) == 0;
@@ -212,7 +229,9 @@ Json value_json(const std::optional<base::ValueBlock>& value) {
 }
 
 Json lock_json(const ShownLock& lock) {
-  return json_of(kShown, lock);
+  Json json = json_of(kShown, lock);
+  lock.identity.add_to(json);
+  return json;
 }
 
 }  // namespace liblock::reports

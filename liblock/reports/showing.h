@@ -9,6 +9,7 @@
 #include "base/time.h"
 #include "liblock/protocol/messages.h"
 #include "liblock/reports/columns.h"
+#include "liblock/reports/directory.h"
 #include "liblock/reports/retention.h"
 
 namespace liblock::reports {
@@ -28,6 +29,9 @@ struct ShownLock : protocol::ShowLock {
 
   base::Range range{};  // The lock holds this range or, if it is not granted, waits for it.
   base::Range wanted_range{};
+
+  Identity identity{};
+  std::optional<base::Duration> hold_left{};  // Only a minimum hold has it.
 
   // The session of a retained lock is its failure.
   bool is_retained() const { return (flags & base::lock_flag::retained) != 0; }

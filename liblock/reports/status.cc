@@ -5,9 +5,11 @@
 #include <string_view>
 
 #include "liblock/reports/columns.h"
+#include "liblock/reports/directory.h"
 #include "liblock/reports/duration.h"
 #include "liblock/reports/health.h"
 #include "liblock/reports/name.h"
+#include "liblock/reports/waiting_features.h"
 
 namespace liblock::reports {
 namespace {
@@ -21,10 +23,7 @@ std::string some(std::uint64_t count, const std::string& noun) {
 }
 
 std::uint64_t counter(const protocol::Status& status, std::string_view name) {
-  for (const auto& [one, value] : status.counters) {
-    if (one == name) return value;
-  }
-  return 0;
+  return find_counter(status.counters, name).value_or(0);
 }
 
 std::string seen_by(const protocol::RingStatus& ring) {
@@ -83,14 +82,18 @@ bool is_of_the_ring(std::string_view name) {
 
 struct Peer : protocol::RingPeer {
   std::uint64_t behind = 0;
+  bool through_agent = false;
+  std::string node_name;
 
   bool is_member() const { return incarnation != 0; }
 };
 
-std::vector<Peer> peers_of(const protocol::RingStatus& ring) {
+std::vector<Peer> peers_of(const FullStatus& full) {
+  const protocol::RingStatus& ring = full.ring;
   std::vector<Peer> peers;
   for (const protocol::RingPeer& peer : ring.peers) {
-    peers.push_back({peer, ring.highest - std::min(ring.highest, peer.acknowledged)});
+    peers.push_back({peer, ring.highest - std::min(ring.highest, peer.acknowledged),
+                     is_through_agent(full.status), name_in(full.names, peer.node)});
   }
   return peers;
 }
@@ -102,7 +105,7 @@ Cell last_heard(const Peer& peer) {
 }
 
 const Column<Peer> kPeers[] = {
-    {"NODE", "node", [](auto& v) { return cell::member(v.node, v.self); }},
+    {"NODE", "node", [](auto& v) { return cell::member(v.node, v.self, v.through_agent); }},
     {nullptr, "self", [](auto& v) { return cell::flag(v.self); }},
     {nullptr, "member", [](auto& v) { return cell::flag(v.is_member()); }},
     {"STATE", nullptr,
@@ -119,6 +122,8 @@ const Column<Peer> kPeers[] = {
     {"KEY", "key", [](auto& v) { return cell::known(v.key != 0, v.key); }},
     {"INCARNATION", nullptr,
      [](auto& v) { return Cell{v.is_member() ? short_hexadecimal(v.incarnation) : "-"}; }},
+    {"NAME", "node_name", [](auto& v) { return cell::optional_name(v.node_name); },
+     [](auto& v) { return !v.node_name.empty(); }},
 };
 
 Json processor_json(const base::Processor& processor) {
@@ -126,12 +131,13 @@ Json processor_json(const base::Processor& processor) {
           {"incarnation", hexadecimal(value(processor.incarnation))}};
 }
 
-Json change_json(const protocol::Why& why) {
+Json change_json(const protocol::Why& why, const protocol::Names& names) {
   Json members = Json::array();
   for (const protocol::WhyMember& change : why.changes) {
     Json one = processor_json(change.processor);
     one["change"] = change.came ? "came" : "left";
     one["why"] = text(change.why);
+    Identity{name_in(names, change.processor.node)}.add_to(one);
     members.push_back(one);
   }
   return {{"ring", ring_json(why.ring)},
@@ -236,14 +242,37 @@ std::string ring_details(const FullStatus& full) {
   rows.push_back({"order", "packets to " + n(ring.highest) + " known, " + n(ring.received) +
                                " received, " + n(ring.delivered) + " delivered, " + n(ring.stable) +
                                " stable"});
-  return table(rows) + "\n" + table(kPeers, peers_of(ring)) + health_section(full.health) + "\n" +
+  return table(rows) + "\n" + table(kPeers, peers_of(full)) +
+         health_section(full.health, full.names) + "\n" +
          counters_table(status.counters, &is_of_the_ring);
 }
 
 }  // namespace
 
-static bool is_through_agent(const protocol::Status& status) {
-  return std::ranges::count(status.counters, "asked_through_agent", &protocol::Counter::name) > 0;
+std::optional<std::uint64_t> find_counter(const Counters& counters, std::string_view name) {
+  const auto found = std::ranges::find(counters, name, &protocol::Counter::name);
+  return found == counters.end() ? std::nullopt : std::optional(found->value);
+}
+
+std::string why_not_granting(const FullStatus& full) {
+  const protocol::Status& status = full.status;
+  if (status.state == "cold") {
+    return "all nodes were down, so the cluster is waiting for the leases of earlier holders to "
+           "expire; " +
+           (full.leases
+                ? "this takes about " + format_duration(full.leases->cold_start_wait) + " in total"
+                : "this ends by itself");
+  }
+  if (!full.advice.empty()) return full.advice;
+  if (status.state == "exchanging") return "the ring has changed, and its votes are being counted";
+  if (status.votes < status.quorum) {
+    return "no quorum: " + n(status.votes) + " of " + n(status.votes_configured) +
+           " votes are present, and " + n(status.quorum) + " are needed";
+  }
+  if (status.state == "activating")
+    return "the ring has changed, and the nodes are writing their voting records";
+  if (status.state == "loading") return "this node is loading the lock table from another one";
+  return "this node is " + status.state + "; see \"lockctl status\"";
 }
 
 std::string text_of(const FullStatus& full) {
@@ -272,7 +301,8 @@ std::string text_of(const FullStatus& full) {
   const std::vector<Row> of_ring = ring_rows(status, full.ring);
   rows.insert(rows.begin() + 2, of_ring.begin(), of_ring.end());
   if (!full.name.empty()) rows.insert(rows.begin(), {"name", printable(full.name)});
-  out += table(rows) + health_section(full.health);
+  out += table(rows) + health_section(full.health, full.names);
+  out += waiting_features_text(status);
   if (!full.counters) return out;
   return out + "\n" + counters_table(status.counters, [](std::string_view) { return true; });
 }
@@ -290,15 +320,15 @@ std::string text_of(const Reasons& reasons) {
     for (const base::NodeId node : why.members) out += " " + n(value(node));
     out += "\nthe previous ring ended: " + printable(why.trigger) + "\n";
     for (const protocol::WhyMember& change : why.changes) {
-      out += "node " + n(value(change.processor.node)) + (change.came ? " came: " : " left: ") +
-             printable(change.why) + "\n";
+      out += "node " + id_and_name(change.processor.node, reasons.names) +
+             (change.came ? " came: " : " left: ") + printable(change.why) + "\n";
     }
     if (why.changes.empty()) out += "no node left or joined\n";
   }
   const std::string broken = in_words(reasons.broken_links);
   if (!broken.empty()) out += "\nbroken: " + broken + "\n";
   if (!reasons.narrow_paths.empty()) out += "\n" + in_words(reasons.narrow_paths) + "\n";
-  return out + health_section(reasons.health);
+  return out + health_section(reasons.health, reasons.names);
 }
 
 std::string json_of(const FullStatus& full) {
@@ -350,16 +380,17 @@ std::string json_of(const FullStatus& full) {
                       {"bytes_max", ring.waiting_bytes_max},
                       {"datagrams", ring.waiting_datagrams},
                       {"packets_stored", ring.stored}}},
-                    {"peers", json_of(kPeers, peers_of(ring))},
+                    {"peers", json_of(kPeers, peers_of(full))},
                     {"broken_links", links_json(broken_links_of(status.counters))},
                     {"narrow_paths", paths_json(full.narrow_paths)},
-                    {"counters", counters}};
+                    {"counters", counters},
+                    {"update", waiting_features_json(status)}};
   return line(with_health(all, full.health));
 }
 
 std::string json_of(const Reasons& reasons) {
   Json list = Json::array();
-  for (const protocol::Why& why : reasons.changes) list.push_back(change_json(why));
+  for (const protocol::Why& why : reasons.changes) list.push_back(change_json(why, reasons.names));
   const Json all = {{"changes", list},
                     {"broken_links", links_json(reasons.broken_links)},
                     {"narrow_paths", paths_json(reasons.narrow_paths)}};

@@ -1,8 +1,10 @@
 // The state of this machine's daemon and its ring, and the reasons for ring changes.
 #pragma once
 
+#include <cstdint>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "liblock/protocol/messages.h"
@@ -22,6 +24,7 @@ struct FullStatus {
   bool counters = false;
   std::optional<protocol::VoteState> corosync{};  // An older daemon leaves it empty.
   std::optional<protocol::Leases> leases{};       // An older daemon leaves it empty.
+  protocol::Names names{};
 };
 
 struct Reasons {
@@ -29,7 +32,14 @@ struct Reasons {
   std::vector<BrokenLink> broken_links{};
   std::vector<NarrowPath> narrow_paths{};
   protocol::Health health{};
+  protocol::Names names{};
 };
+
+// The result is empty if the daemon does not report this counter.
+std::optional<std::uint64_t> find_counter(const Counters& counters, std::string_view name);
+
+// Returns a clause that explains why this node grants no locks.
+std::string why_not_granting(const FullStatus& full);
 
 std::string text_of(const FullStatus& status);
 std::string text_of(const Reasons& reasons);

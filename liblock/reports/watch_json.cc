@@ -119,15 +119,19 @@ const Column<protocol::QuorumWatched> kQuorumNews[] = {
     {nullptr, "quorum", [](auto& v) { return cell::count(v.quorum); }},
 };
 
-template <typename News, std::size_t size>
-std::string told(WatchedEvent event, const Column<News> (&columns)[size], const News& news) {
-  Json json = {{"event", watch_words()[static_cast<std::size_t>(event)]},
-               {"time", or_null(news.second != 0, news.second)}};
-  json.update(json_of(columns, news));
-  return line(json);
-}
-
 struct Teller {
+  const Directory& directory;
+
+  template <typename News, std::size_t size>
+  std::string told(WatchedEvent event, const Column<News> (&columns)[size],
+                   const News& news) const {
+    Json json = {{"event", watch_words()[static_cast<std::size_t>(event)]},
+                 {"time", or_null(news.second != 0, news.second)}};
+    json.update(json_of(columns, news));
+    if constexpr (requires { news.uid; }) directory.identify(news).add_to(json);
+    return line(json);
+  }
+
   std::string operator()(const protocol::WatchGap& gap) const {
     return line(gap.resync ? Json{{"event", "resync"}}
                            : Json{{"event", "lost"}, {"count", gap.lost}});
@@ -172,8 +176,8 @@ protocol::WatchEvents watch_events(const std::vector<std::string>& words) {
   return events;
 }
 
-std::string json_of(const protocol::Response& news) {
-  return std::visit(Teller{}, news);
+std::string json_of(const protocol::Response& news, const Directory& directory) {
+  return std::visit(Teller{directory}, news);
 }
 
 }  // namespace liblock::reports

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "liblock/protocol/messages.h"
+#include "liblock/reports/directory.h"
 
 namespace liblock::reports {
 
@@ -18,6 +19,6 @@ const std::vector<std::string>& watch_words();
 protocol::WatchEvents watch_events(const std::vector<std::string>& words);
 
 // Empty if it is no news of a watch.
-std::string json_of(const protocol::Response& news);
+std::string json_of(const protocol::Response& news, const Directory& directory = {});
 
 }  // namespace liblock::reports

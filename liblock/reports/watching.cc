@@ -11,17 +11,49 @@
 
 namespace liblock::reports {
 
+namespace {
+
+// The connection of a watch cannot ask questions, so this one opens its own. A daemon that does not
+// answer leaves the last names in place.
+class RecentDirectory {
+ public:
+  RecentDirectory(const Query& query, std::string socket)
+      : socket_(std::move(socket)), directory_(query.directory()) {}
+
+  const Directory& get() {
+    constexpr int kPatienceMs = 500;
+    constexpr std::chrono::seconds kLifetime{5};
+    if (std::chrono::steady_clock::now() - asked_ < kLifetime) return directory_;
+    if (const auto query = Query::connect(socket_, kPatienceMs)) directory_ = query->directory();
+    asked_ = std::chrono::steady_clock::now();
+    return directory_;
+  }
+
+ private:
+  std::string socket_;
+  Directory directory_;
+  std::chrono::steady_clock::time_point asked_ = std::chrono::steady_clock::now();
+};
+
+}  // namespace
+
 void Query::follow(const std::string& socket, Happenings& happenings) {
   constexpr int kPatienceMs = 2000;
   protocol::Watch wish;
   wish.events = watch_events(happening_types());
-  const auto write_down = [&](const protocol::Response* news) {
-    if (auto happening = happening_of(*news)) happenings.add(std::move(*happening));
-    return 0;
+  const auto unplanned_changes = [&]() -> std::optional<std::uint64_t> {
+    const auto query = connect(socket, kPatienceMs);
+    return query ? find_counter(query->health().counters, protocol::kUnplannedChangesCounter)
+                 : std::nullopt;
   };
   for (;;) {
     if (const auto query = connect(socket, kPatienceMs)) {
-      query->client_->client.watch(wish, std::nullopt, write_down);
+      RecentDirectory directory(*query, socket);
+      Narrator narrator(unplanned_changes);
+      query->client_->client.watch(wish, std::nullopt, [&](const protocol::Response* news) {
+        if (auto one = narrator.describe(*news, directory.get())) happenings.add(std::move(*one));
+        return 0;
+      });
     }
     std::this_thread::sleep_for(std::chrono::seconds(1));  // The daemon is away, or refuses.
   }
@@ -37,8 +69,9 @@ base::Result<void, Failure> Query::watch(const WatchOptions& options, const std:
   wish.prefix = options.prefix;
   wish.detailed = true;
   std::uint64_t told = 0;
+  RecentDirectory names(*this, socket_);
   const auto on_news = [&](const protocol::Response* news) {
-    if (!tell(json_of(*news))) return kEnough;
+    if (!tell(json_of(*news, names.get()))) return kEnough;
     return ++told == options.count ? kEnough : 0;
   };
   const int error = client_->client.watch(std::move(wish), std::nullopt, on_news);

@@ -127,6 +127,7 @@ JsonAnswer DaemonView::lock(const std::string& lockspace, const std::string& nam
   if (!showing) return base::error(showing.error());
   query->add_leases({&*showing, 1});
   query->add_failures({&*showing, 1});
+  query->add_names({&*showing, 1});
   const liblock::reports::Blockings blockings{*showing, liblock::reports::blockings_of(*showing)};
   Json json = parsed(json_of(*showing));
   json["why"] = parsed(json_of(blockings));

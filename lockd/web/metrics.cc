@@ -60,11 +60,18 @@ constexpr Row kCounters[] = {
      "Events dropped because a watcher read too slowly."},
 };
 
+// Older daemons lack these. They are then left out, because 0 would claim that all is well.
+constexpr Row kOptionalCounters[] = {
+    {protocol::kUnplannedChangesCounter, "ring_unplanned_changes_total",
+     "Ring changes that a failure or the return of a failed node has caused."},
+    {"disk_probes_failed", "disk_probe_failures_total",
+     "Failed test writes to the state directory."},
+};
+
 constexpr std::string_view kRefused = "datagrams_refused_";
 
 std::uint64_t counter(const protocol::Status& status, std::string_view name) {
-  const auto found = std::ranges::find(status.counters, name, &protocol::Counter::name);
-  return found == status.counters.end() ? 0 : found->value;
+  return liblock::reports::find_counter(status.counters, name).value_or(0);
 }
 
 void add_cluster(Exposition& out, const protocol::Status& status) {
@@ -99,6 +106,9 @@ void add_agents(Exposition& out, const protocol::Status& status) {
             static_cast<double>(counter(status, "agent_clients")));
   out.counter("agents_refused_total", "Connections refused on the agent port.",
               counter(status, "agents_refused"));
+  out.counter("agents_refused_banned_total",
+              "The refused connections that came from banned agents.",
+              counter(status, "agents_refused_banned"));
   const std::uint64_t expires = counter(status, "agent_certificate_expires");
   if (expires == 0) return;  // An older daemon does not report it.
   out.gauge("agent_certificate_expiry_timestamp_seconds",
@@ -112,6 +122,11 @@ void add_members(Exposition& out, const liblock::reports::MemberList& list) {
   for (const protocol::Member& member : list.members) {
     const bool up = member.state != protocol::MemberState::absent;
     out.sample(up ? 1.0 : 0.0, {{"member", std::to_string(value(member.node))}});
+  }
+  if (list.names && !list.names->names.empty()) {
+    out.metric("member_name_info", MetricType::gauge, "The name of each member that has one.");
+    for (const auto& [node, name] : list.names->names)
+      out.sample(1.0, {{"member", base::to_string(node)}, {"name", name}});
   }
   if (!list.cluster) return;
   out.metric("member_info", MetricType::gauge, "The version of lockd on each member.");
@@ -238,6 +253,9 @@ void add_disk(Exposition& out, const protocol::Status& status) {
   if (found == status.counters.end()) return;  // An older daemon does not measure it.
   out.gauge("disk_sync_seconds", "Duration of the latest synced write to the state directory.",
             seconds(std::chrono::microseconds(found->value)));
+  if (!liblock::reports::find_counter(status.counters, "disk_probes_failed")) return;
+  out.gauge("disk_writable", "Whether the latest test write to the state directory has succeeded.",
+            counter(status, "disk_probe_failing") == 0 ? 1 : 0);
 }
 
 void add_links(Exposition& out, const std::vector<protocol::PeerLink>& links) {
@@ -341,8 +359,16 @@ std::string metrics_of(const Reading& reading) {
   add_links(out, reading.status->health.links);
   add_probation(out, reading.status->health);
   for (const Row& row : kCounters) out.counter(row.metric, row.help, counter(status, row.counter));
+  for (const Row& row : kOptionalCounters) {
+    if (const auto found = liblock::reports::find_counter(status.counters, row.counter))
+      out.counter(row.metric, row.help, *found);
+  }
   out.gauge("reload_failed", "Whether the last reload of the configuration or the keys has failed.",
             static_cast<double>(counter(status, "reload_failed")));
+  out.gauge("format_held", "Whether this node holds the cluster at its current format.",
+            static_cast<double>(counter(status, "format_held")));
+  out.gauge("format_outdated", "Whether this node supports a newer format than the cluster uses.",
+            counter(status, "outdated_format") != 0 ? 1 : 0);
   out.gauge("other_cluster_heard", "Whether this node hears a second cluster with the same origin.",
             static_cast<double>(counter(status, "other_cluster_heard")));
   out.gauge("tokens_ahead_seconds", "How far the fencing tokens are ahead of this node's clock.",

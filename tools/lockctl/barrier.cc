@@ -13,6 +13,7 @@
 #include "base/os/clocks.h"
 #include "liblock/reports/failure.h"
 #include "liblock/reports/name.h"
+#include "liblock/reports/query.h"
 #include "tools/lockctl/ask/barrier_text.h"
 #include "tools/lockctl/run/patience.h"
 #include "tools/lockctl/run/signals.h"
@@ -190,11 +191,17 @@ class Wait {
     return report;
   }
 
+  protocol::Names node_names() const {
+    constexpr int kNamesPatienceMs = 500;
+    const auto query = Query::connect(socket_, kNamesPatienceMs);
+    return query ? query->node_names() : protocol::Names{};
+  }
+
   Failure failure_of_end(const std::optional<BarrierOutcome>& outcome) const {
     switch (end_.error) {
       case LOCK_ERROR_BROKEN:
         return {outcome && outcome->ending == "timed_out" ? kBusy : kLost,
-                named(outcome ? reason_of(*outcome) : "broken")};
+                named(outcome ? reason_of(*outcome, node_names()) : "broken")};
       case LOCK_ERROR_CANCELLED:
         return {kBusy,
                 named("not all participants arrived in time; this job has withdrawn and no longer "

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "liblock/reports/failure.h"
+#include "liblock/reports/query.h"
 #include "tools/lockctl/ask/evs_text.h"
 
 namespace tools::lockctl {
@@ -149,7 +150,10 @@ base::Result<std::string, Failure> evs_members(const std::string& socket, bool j
   int error = lock_evs_self(opened->get(), &self);
   if (error == 0) error = lock_evs_current(opened->get(), &current);
   if (error != 0) return base::error(failure_of_evs(error, opened->get(), socket));
-  return json ? members_json(self, current) : members_text(self, current);
+  if (json) return members_json(self, current);
+  const auto query = Query::connect(socket);
+  if (!query) return members_text(self, current);
+  return members_text(self, current, query->node_names(), query->uses_agent());
 }
 
 }  // namespace tools::lockctl

@@ -133,6 +133,7 @@ class Revocation {
     if (!showing) return base::error(showing.error());
     if (showing->stale) return base::error(query->failure(LOCK_ERROR_NOT_QUORATE));
     query->add_failures({&*showing, 1});
+    query->add_names({&*showing, 1});
     auto grant = choose(narrowed(*showing, options_.range));
     if (!grant) return grant;
     const auto leases = ask_leases(*query, {grant->lock.session});

@@ -31,6 +31,9 @@ RingSteward::RingSteward(evs::net::Member& member, Daemon& daemon, RingAddresses
 
 void RingSteward::attend(base::Instant now) {
   follow(now);
+  const evs::Node& node = member_.node();
+  if (std::exchange(installs_, node.statistics().installs) != node.statistics().installs)
+    unplanned_.update(node.recorder(), nodes_);
   let_floor_move(now);
   if (daemon_.poll_new_ring()) member_.form_anew();
   paths_.attend(now);

@@ -18,6 +18,7 @@
 #include "lockd/shell/log/log.h"
 #include "lockd/shell/ring/path_watch.h"
 #include "lockd/shell/ring/ring_addresses.h"
+#include "lockd/shell/ring/unplanned_changes.h"
 
 namespace lockd {
 
@@ -43,6 +44,8 @@ class RingSteward {
   // Which of the neighbours do not get large datagrams.
   const PathWatch& paths() const { return paths_; }
 
+  std::uint64_t unplanned_changes() const { return unplanned_.count(); }
+
   // Applies the addresses of a reloaded configuration file.
   void learn(AddressBook::Addresses of_file);
   void use_datagram_bytes(std::size_t bytes);
@@ -62,6 +65,8 @@ class RingSteward {
   Log& log_;
   LinkLog links_;
   PathWatch paths_;
+  UnplannedChanges unplanned_;
+  std::uint64_t installs_ = 0;                   // The rings that unplanned_ has seen.
   std::vector<base::NodeId> nodes_;              // As the ring member knows them.
   std::vector<evs::net::NodeAddresses> placed_;  // Their addresses.
   std::uint64_t set_ = 0;                        // The member set whose addresses are known.

@@ -67,6 +67,14 @@ groups:
           summary: "{{ $labels.instance }} cannot write its voting record"
           description: "Free some space in /var/lib/lockd, or replace the disk. The node then regains its vote automatically."
 
+      - alert: RinglockDiskNotWritable
+        expr: ringlock_disk_writable == 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot write to its state directory, so lockd could not restart there"
+          description: "Do not restart lockd. Free some space in /var/lib/lockd, or repair the disk. \"lockctl doctor\" shows the error."
+
       - alert: RinglockDiskSlow
         expr: ringlock_disk_sync_seconds > ringlock_lease_seconds / 4
         for: 1m
@@ -75,12 +83,24 @@ groups:
           summary: "The disk of {{ $labels.instance }} is slow, so locks may be lost if another node fails"
           description: "Reduce other load on the disk that holds /var/lib/lockd, or move the directory to a faster disk."
 
+      # Versions before 0.10.0 count only the total. It is used until the first node of a cluster has been updated.
       - alert: RinglockRingUnstable
-        expr: increase(ringlock_ring_changes_total[10m]) > 6
+        expr: >-
+          increase(ringlock_ring_unplanned_changes_total[10m]) > 6
+          or (increase(ringlock_ring_changes_total[10m]) > 6
+              unless on (job, cluster) count_over_time(ringlock_ring_unplanned_changes_total[15m]))
         labels: {severity: warning}
         annotations:
           summary: "The ring of {{ $labels.instance }} is changing frequently"
           description: "Run \"lockctl why --all\" to see the reasons. Common causes are packet loss and a machine that is starved of CPU time."
+
+      - alert: RinglockRingChangesPersist
+        expr: increase(ringlock_ring_changes_total[10m]) - increase(ringlock_ring_unplanned_changes_total[10m]) > 6
+        for: 2h
+        labels: {severity: warning}
+        annotations:
+          summary: "The ring of {{ $labels.instance }} has been changing on request for two hours"
+          description: "Run \"lockctl why --all\". Look for a script or a supervisor that keeps restarting lockd or changing the rules."
 
       - alert: RinglockSessionsLost
         expr: increase(ringlock_sessions_lost_total[5m]) > 0
@@ -220,13 +240,16 @@ groups:
           summary: "The certificate of an agent of {{ $labels.instance }}, or of the agents' CA, expires within 14 days"
           description: "The lockd log identifies the certificate. Upgrade that agent so that it renews its certificate automatically."
 
+      # A banned agent keeps trying, which is expected. Versions before 0.10.0 do not count it separately.
       - alert: RinglockAgentsRefused
-        expr: increase(ringlock_agents_refused_total[5m]) > 50
+        expr: >-
+          (increase(ringlock_agents_refused_total[5m]) - increase(ringlock_agents_refused_banned_total[5m])
+           or increase(ringlock_agents_refused_total[5m])) > 50
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} keeps refusing connections on its agent port"
-          description: "An agent is banned or has an invalid certificate, or an unknown client is connecting. The lockd log shows the address."
+          description: "An agent has an invalid certificate, or an unknown client is connecting. The lockd log shows the address."
 
       - alert: RinglockVersionsDiffer
         expr: count by (job, cluster) (count by (job, cluster, version) (ringlock_member_info unless ignoring (version) ringlock_member_up == 0)) > 1

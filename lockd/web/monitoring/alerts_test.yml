@@ -36,6 +36,34 @@ tests:
     promql_expr_test:
       - {expr: 'count(max_over_time(ALERTS{alertstate="firing"}[70m]))', eval_time: 70m, exp_samples: []}
 
+  - name: requested changes raise no alert, even on a node that has not been updated yet
+    interval: 1m
+    input_series:
+      - {series: 'ringlock_ring_changes_total{job="ringlock",instance="a"}', values: "0+5x30 150x40"}
+      - {series: 'ringlock_ring_unplanned_changes_total{job="ringlock",instance="a"}', values: "0x70"}
+      - {series: 'ringlock_ring_changes_total{job="ringlock",instance="b"}', values: "0+5x30 150x40"}
+      - {series: 'ringlock_agents_refused_total{job="ringlock",instance="a"}', values: "0+60x70"}
+      - {series: 'ringlock_agents_refused_banned_total{job="ringlock",instance="a"}', values: "0+60x70"}
+      - {series: 'ringlock_disk_writable{job="ringlock",instance="a"}', values: "1x70"}
+    promql_expr_test:
+      - {expr: 'count(max_over_time(ALERTS{alertstate="firing"}[70m]))', eval_time: 70m, exp_samples: []}
+
+  - name: faults are noticed among requested changes, and in an older cluster
+    interval: 1m
+    input_series:
+      - {series: 'ringlock_ring_changes_total{job="ringlock",instance="a"}', values: "0+5x30"}
+      - {series: 'ringlock_ring_unplanned_changes_total{job="ringlock",instance="a"}', values: "0+1x30"}
+      - {series: 'ringlock_agents_refused_total{job="ringlock",instance="a"}', values: "0+120x30"}
+      - {series: 'ringlock_agents_refused_banned_total{job="ringlock",instance="a"}', values: "0+60x30"}
+      - {series: 'ringlock_ring_changes_total{job="ringlock-old",instance="c"}', values: "0+1x30"}
+      - {series: 'ringlock_agents_refused_total{job="ringlock-old",instance="c"}', values: "0+60x30"}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{alertname="RinglockAgentsRefused"}', value: 2}
+          - {labels: '{alertname="RinglockRingUnstable"}', value: 2}
+
   - name: each lasting failure has one alert, which names its command
     interval: 1m
     input_series:
@@ -139,6 +167,8 @@ tests:
       - {series: 'ringlock_record_write_failures_total{instance="b"}', values: "0+1x430"}
       - {series: 'ringlock_disk_sync_seconds{instance="b"}', values: "2x430"}
       - {series: 'ringlock_ring_changes_total{instance="b"}', values: "0+2x430"}
+      - {series: 'ringlock_ring_unplanned_changes_total{instance="b"}', values: "0+1x430"}
+      - {series: 'ringlock_disk_writable{instance="b"}', values: "0x430"}
       - {series: 'ringlock_sessions_lost_total{instance="b"}', values: "0+1x430"}
       - {series: 'ringlock_locks_lost_total{instance="b"}', values: "0+1x430"}
       - {series: 'ringlock_oldest_holder_seconds{instance="b"}', values: "86400+60x430"}
@@ -158,6 +188,7 @@ tests:
           - {labels: '{alertname="RinglockAgentsRefused"}', value: 1}
           - {labels: '{alertname="RinglockNetworkLinkBroken"}', value: 1}
           - {labels: '{alertname="RinglockReloadFailed"}', value: 1}
+          - {labels: '{alertname="RinglockDiskNotWritable"}', value: 1}
           - {labels: '{alertname="RinglockDiskSlow"}', value: 1}
           - {labels: '{alertname="RinglockDown"}', value: 1}
           - {labels: '{alertname="RinglockLeaseShort"}', value: 1}
@@ -173,6 +204,7 @@ tests:
           - {labels: '{alertname="RinglockOldWaiter"}', value: 1}
           - {labels: '{alertname="RinglockRecordNotWritten"}', value: 1}
           - {labels: '{alertname="RinglockRetransmissions"}', value: 1}
+          - {labels: '{alertname="RinglockRingChangesPersist"}', value: 1}
           - {labels: '{alertname="RinglockRingUnstable"}', value: 1}
           - {labels: '{alertname="RinglockSessionsLost"}', value: 1}
           - {labels: '{alertname="RinglockStrangeDatagrams"}', value: 1}

@@ -9,10 +9,11 @@ const TITLES = ["Link to", "Grade", "Loss in", "Loss out", "Round trip"];
 const percent = (value) => (value === null ? UNKNOWN : `${value} %`);
 
 // The shown... functions reduce an answer to its texts, so the page is redrawn only when a text changes.
-export function shownLinks(links) {
+// `named` turns the id of a node into its id and name.
+export function shownLinks(links, named) {
   return links.map((link) => ({
     bad: link.grade === "down" || link.grade === "poor",
-    cells: [`Node ${link.node}`, link.grade, percent(link.loss_in_percent), percent(link.loss_out_percent),
+    cells: [`Node ${named(link.node)}`, link.grade, percent(link.loss_in_percent), percent(link.loss_out_percent),
       link.round_trip_seconds === null ? UNKNOWN : duration(link.round_trip_seconds)],
   }));
 }
@@ -26,17 +27,17 @@ export function linkRows(links) {
   ];
 }
 
-function outlook({ remaining_seconds: seconds, blocked_by: member }) {
+function outlook({ remaining_seconds: seconds, blocked_by: member }, named) {
   const wait = ago(Math.ceil(seconds));
-  if (member !== null) return ` It can rejoin ${seconds > 0 ? `${wait} after` : "when"} its link to node ${member} recovers.`;
+  if (member !== null) return ` It can rejoin ${seconds > 0 ? `${wait} after` : "when"} its link to node ${named(member)} recovers.`;
   return seconds > 0 ? ` It can rejoin in ${wait}.` : "";
 }
 
-export function shownProbation(nodes) {
+export function shownProbation(nodes, named) {
   return nodes.map((one) => {
     const relapses = one.relapses === 0 ? "" : ` It has relapsed ${one.relapses === 1 ? "once" : `${one.relapses} times`}.`;
-    return { head: `Node ${one.node} has been on probation for ${ago(one.elapsed_seconds)}`,
-      rest: ` because ${one.why}.${relapses}${outlook(one)}` };
+    return { head: `Node ${named(one.node)} has been on probation for ${ago(one.elapsed_seconds)}`,
+      rest: ` because ${one.why}.${relapses}${outlook(one, named)}` };
   });
 }
 

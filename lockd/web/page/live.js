@@ -6,7 +6,7 @@ import { element } from "./dom.js";
 import { linkRows, probationNotes, shownLinks, shownProbation } from "./health.js";
 import { LockTable } from "./lock_table.js";
 import { networkPicture } from "./network.js";
-import { ago, ask, count, nodesInWords } from "./live_words.js";
+import { ago, ask, count, idAndName, nodesInWords } from "./live_words.js";
 
 const PERIOD = 1000;
 const HAPPENINGS_SHOWN = 30;
@@ -34,7 +34,7 @@ const state = new Part("header", { class: "state", "aria-live": "polite" }, ({ s
   element("p", { class: "brand" }, "Ringlock"),
   element("h1", {}, why ? "This node is not granting locks" : "Locks are being granted"),
   element("p", { class: why ? "alarm" : "lead" }, why || votesInWords(status)),
-  element("p", { class: "note" }, `Node ${status.node} of cluster ${status.cluster.split(" ")[0]}, lockd ${status.daemon}`),
+  element("p", { class: "note" }, `${status.agent ? "An agent of node" : "Node"} ${status.node} of cluster ${status.cluster.split(" ")[0]}, lockd ${status.daemon}`),
 ]);
 
 function votesInWords({ votes, quorum, votes_configured: configured }) {
@@ -58,14 +58,15 @@ const picture = new Part("div", { class: "picture" }, (network) => networkPictur
 function networkOf({ members, status }) {
   const here = members.filter((member) => member.state !== "absent").map((member) => member.node);
   return {
-    nodes: members.map((member) => ({ id: member.node, votes: member.votes, state: member.state === "absent" ? "down" : "up" })),
+    nodes: members.map((member) => ({ id: member.node, name: member.name, votes: member.votes,
+      state: member.state === "absent" ? "down" : "up" })),
     sides: [{ nodes: here, quorate: status.primary }],
   };
 }
 
 const memberList = new Part("ul", { class: "members" }, (members) => members.map((member) =>
   element("li", {},
-    element("b", {}, `Node ${member.node}`), member.self && element("small", {}, "this node"),
+    element("b", {}, `Node ${member.node}`), member.mark && element("small", {}, member.mark),
     element("span", { class: member.state === "absent" ? "bad" : null }, member.state === "absent" ? absence(member) : member.state),
     element("small", {}, `${member.votes === 1 ? "1 vote" : `${member.votes} votes`}, ${member.address}`))));
 
@@ -74,9 +75,10 @@ function absence({ last_seen: minutes }) {
 }
 
 // Seconds would change the list with each answer.
-function shownMembers(members) {
-  return members.map(({ node, self, state, votes, address, seen_seconds: seconds }) =>
-    ({ node, self, state, votes, address, last_seen: state === "absent" ? (seconds === null ? null : Math.floor(seconds / 60)) : 0 }));
+function shownMembers({ members, agent }) {
+  return members.map(({ node, name, self, state, votes, address, seen_seconds: seconds }) =>
+    ({ node: idAndName(node, name), mark: self && (agent ? "serves this agent" : "this node"), state, votes, address,
+      last_seen: state === "absent" ? (seconds === null ? null : Math.floor(seconds / 60)) : 0 }));
 }
 
 const linkTable = new Part("table", { class: "links", "aria-label": "Links from this node" }, linkRows);
@@ -97,9 +99,10 @@ const changeList = new Part("ol", { class: "happenings" }, (changes) => changes.
   element("span", {}, `The ring has ${nodesInWords(change.nodes)}: ${change.trigger}.`,
     change.members.map(({ node, change: how, why }) => element("small", {}, ` Node ${node} ${how === "came" ? "joined" : "left"}: ${why}.`))))));
 
-function shownChanges(changes) {
+function shownChanges(changes, named) {
   return changes.slice(0, CHANGES_SHOWN).map((change) =>
-    ({ when: new Date(Date.now() - change.seconds_ago * 1000).toLocaleTimeString(), nodes: change.nodes, trigger: change.trigger, members: change.members }));
+    ({ when: new Date(Date.now() - change.seconds_ago * 1000).toLocaleTimeString(), nodes: change.nodes.map(named), trigger: change.trigger,
+      members: change.members.map((member) => ({ ...member, node: named(member.node) })) }));
 }
 
 // ---- Failures ----
@@ -137,15 +140,16 @@ let last = 0;
 
 async function refresh() {
   const { status, members, changes, why_not_ready: why } = await ask("overview");
-  state.show({ status: { node: status.node, cluster: status.cluster, daemon: status.daemon, votes: status.votes, quorum: status.quorum,
-    votes_configured: status.votes_configured }, why });
+  const named = (node) => idAndName(node, members.members.find((member) => member.node === node)?.name);
+  state.show({ status: { node: named(status.node), agent: status.agent, cluster: status.cluster, daemon: status.daemon,
+    votes: status.votes, quorum: status.quorum, votes_configured: status.votes_configured }, why });
   numbers.show(numbersOf(status));
   picture.show(networkOf({ members: members.members, status }));
-  memberList.show(shownMembers(members.members));
-  probation.show(shownProbation(members.probation));
-  linkTable.show(shownLinks(members.links));
+  memberList.show(shownMembers(members));
+  probation.show(shownProbation(members.probation, named));
+  linkTable.show(shownLinks(members.links, named));
   advice.show(members.waits ?? "");
-  changeList.show(shownChanges(changes.changes));
+  changeList.show(shownChanges(changes.changes, named));
   const news = await ask("events", { after: last });
   if (news.last < last) happenings.length = 0; // The server has restarted.
   last = news.last;

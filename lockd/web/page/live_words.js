@@ -29,6 +29,11 @@ export function leaseInWords(seconds) {
   return seconds % 60 === 0 ? `${seconds / 60} min` : `${seconds} s`;
 }
 
+// Returns "2 (beta)", or "2" if the node has no name.
+export function idAndName(node, name) {
+  return name ? `${node} (${name})` : `${node}`;
+}
+
 export function nodesInWords(nodes) {
   if (nodes.length === 1) return `node ${nodes[0]}`;
   return `nodes ${nodes.slice(0, -1).join(", ")} and ${nodes.at(-1)}`;

@@ -5,7 +5,7 @@
 
 import { element } from "./dom.js";
 import { lockParts } from "./locks.js";
-import { ago, ask, count, leaseInWords } from "./live_words.js";
+import { ago, ask, count, idAndName, leaseInWords } from "./live_words.js";
 
 const ON_A_PAGE = 50;
 const HOLDERS_EXPLAINED = 1000;
@@ -15,7 +15,7 @@ export class LockTable {
   constructor() {
     this.offset = 0;
     this.rows = new Map(); // By lockspace and name.
-    this.search = element("input", { type: "search", placeholder: "Search for a lock or a program", "aria-label": "Search",
+    this.search = element("input", { type: "search", placeholder: "Search for a lock, program or node", "aria-label": "Search",
       oninput: () => this.searchSoon() });
     this.sort = element("select", { "aria-label": "Sort order", onchange: () => this.turn(0) },
       element("option", { value: "name" }, "by name"), element("option", { value: "held" }, "held longest first"),
@@ -117,8 +117,26 @@ class LockRow {
   }
 }
 
-function personOf({ command, node, pid }) {
-  return `${command || "A program"} (node ${node}, process ${pid})`;
+function machineOf({ node, node_name: name, agent, agent_instance: instance }) {
+  return agent ? `agent ${agent}${instance ? `/${instance}` : ""}` : `node ${idAndName(node, name)}`;
+}
+
+// The command of an agent's program begins with the agent's name.
+function programOf({ command, agent }) {
+  return agent ? command.slice(command.indexOf(": ") + 2) : command;
+}
+
+function userOf({ user, unverified_user: guess, uid }) {
+  if (user) return `, user ${user}`;
+  return guess ? `, UID ${uid}, which is ${guess} on the machine that serves this page` : "";
+}
+
+function personOf(lock) {
+  return `${programOf(lock) || "A program"} on ${machineOf(lock)} (process ${lock.pid}${userOf(lock)})`;
+}
+
+function endOf({ ends_in_seconds: seconds }) {
+  return seconds === undefined ? "" : `, ends in ${ago(seconds)}`;
 }
 
 function rangeOf({ range }) {
@@ -139,10 +157,10 @@ function shownLock({ lockspace, name, holders, waiters, failures = [], holders_o
   const modes = (lock) => (lock.mode === "EX" ? "" : ` ${lock.mode}`);
   return {
     name: lockspace === "default" ? name : `${lockspace} / ${name}`,
-    holders: holders.map((holder) => ({ node: holder.node, program: `${holder.command}${modes(holder)}`, token: holder.token,
-      held: `for ${ago(holder.age_seconds)}`, lease: holder.lease_seconds && leaseInWords(holder.lease_seconds),
+    holders: holders.map((holder) => ({ machine: machineOf(holder), program: `${programOf(holder)}${modes(holder)}`, token: holder.token,
+      held: `for ${ago(holder.age_seconds)}${endOf(holder)}`, lease: holder.lease_seconds && leaseInWords(holder.lease_seconds),
       revoked: holder.revoked, retained: "failure" in holder, range: rangeOf(holder) })),
-    waiters: waiters.map((waiter) => ({ node: waiter.node, program: waiter.command, range: rangeOf(waiter) })),
+    waiters: waiters.map((waiter) => ({ machine: machineOf(waiter), program: programOf(waiter), range: rangeOf(waiter) })),
     note: omitted ? `and ${count(omitted)} more` : closed && "closed after a cold start",
   };
 }

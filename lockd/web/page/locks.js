@@ -4,6 +4,7 @@
 //   locks: [{ name, conflict, holders: [{ node, program, since, token }], waiters: [{ node, program }] }]
 //   since: seconds on the page's clock. Alternatively, `held` gives the duration as text.
 //   A holder can also have `lease` and `range`, as text, and `revoked` and `retained`. A waiter can have `range`.
+//   Both can have `machine`, a text that replaces "node N".
 //   A lock can have a `note`, which follows its holders or replaces the word "free".
 //   token: a string, because JavaScript rounds large numbers, or null if there is no token.
 //   conflict: true if two holders have incompatible modes. Only `name` and `holders` are required.
@@ -40,6 +41,6 @@ function waiting(waiters) {
   return `${waiters.slice(0, WAITERS_MAX).map(place).join(", ")}${more} ${waiters.length === 1 ? "is waiting" : "are waiting"}`;
 }
 
-function place({ node, program, range }) {
-  return `${program ? `${program} on ` : ""}node ${node}${range ? ` (range ${range})` : ""}`;
+function place({ node, machine = `node ${node}`, program, range }) {
+  return `${program ? `${program} on ` : ""}${machine}${range ? ` (range ${range})` : ""}`;
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "liblock/reports/columns.h"
+#include "liblock/reports/directory.h"
 #include "liblock/reports/name.h"
 #include "liblock/reports/value.h"
 #include "tools/lockctl/common/using_reports.h"
@@ -10,8 +11,8 @@
 namespace tools::lockctl {
 namespace {
 
-std::string lost_one(const BarrierOutcome::Lost& lost) {
-  const std::string node = "node " + std::to_string(lost.node);
+std::string lost_one(const BarrierOutcome::Lost& lost, const protocol::Names& nodes) {
+  const std::string node = "node " + id_and_name(base::NodeId{lost.node}, nodes);
   return lost.session == 0 ? node : "session " + std::to_string(lost.session) + " at " + node;
 }
 
@@ -54,14 +55,15 @@ std::string json_of(const BarrierOutcome& outcome) {
                {"losses", outcome.losses}});
 }
 
-std::string reason_of(const BarrierOutcome& outcome) {
+std::string reason_of(const BarrierOutcome& outcome, const protocol::Names& nodes) {
   const std::string begin = "broken in generation " + std::to_string(outcome.generation) + ": ";
   if (outcome.ending == "timed_out")
     return begin + "not all participants arrived before its time-out";
   if (outcome.ending == "cancelled") return begin + "it was cancelled";
   if (outcome.ending == "deleted") return begin + "it was deleted";
   std::string names;
-  for (const auto& lost : outcome.lost) names += (names.empty() ? "" : ", ") + lost_one(lost);
+  for (const auto& lost : outcome.lost)
+    names += (names.empty() ? "" : ", ") + lost_one(lost, nodes);
   const std::uint64_t more = outcome.losses - outcome.lost.size();
   if (more > 0) names += " and " + std::to_string(more) + " more";
   return begin + names + " died";

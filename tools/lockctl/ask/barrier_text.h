@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "base/ids.h"
+#include "liblock/protocol/messages.h"
 
 namespace tools::lockctl {
 
@@ -41,7 +42,7 @@ std::string text_of(const BarrierOutcome& outcome, bool values);
 std::string json_of(const BarrierOutcome& outcome);
 
 // A sentence of one that was broken: why, and who died.
-std::string reason_of(const BarrierOutcome& outcome);
+std::string reason_of(const BarrierOutcome& outcome, const liblock::protocol::Names& nodes = {});
 
 // Why a barrier or an arrival was refused: which limit it is, who uses it up, and what to do.
 std::string reason_of(const std::vector<lock_barrier_use>& uses);

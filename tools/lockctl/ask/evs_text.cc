@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "liblock/reports/columns.h"
+#include "liblock/reports/directory.h"
 #include "liblock/reports/name.h"
 #include "tools/lockctl/common/using_reports.h"
 
@@ -174,12 +175,14 @@ std::string json_of(const lock_evs_configuration& configuration) {
                {"joined", processors({configuration.joined, configuration.joined_len})}});
 }
 
-std::string members_text(const lock_evs_processor& self, const lock_evs_configuration& current) {
-  std::vector<Row> rows = {{"NODE", "INCARNATION"}};
+std::string members_text(const lock_evs_processor& self, const lock_evs_configuration& current,
+                         const protocol::Names& names, bool through_agent) {
+  std::vector<Row> rows = {{"NODE", "INCARNATION", names.names.empty() ? "" : "NAME"}};
   for (const lock_evs_processor& one : Processors(current.members, current.members_len)) {
     const bool is_self = one.incarnation == self.incarnation && one.node == self.node;
-    rows.push_back({std::to_string(one.node) + (is_self ? " (this one)" : ""),
-                    short_hexadecimal(one.incarnation)});
+    rows.push_back({cell::member(base::NodeId{one.node}, is_self, through_agent).text,
+                    short_hexadecimal(one.incarnation),
+                    printable(name_in(names, base::NodeId{one.node}))});
   }
   return "ring " + ring_text(ring_of(current.ring)) + "\n" + table(rows);
 }
@@ -192,11 +195,13 @@ std::string members_json(const lock_evs_processor& self, const lock_evs_configur
 }
 
 std::string groups_text(const std::vector<ToldProcess>& processes,
-                        const std::vector<std::string>& joined) {
-  std::vector<Row> rows = {{"GROUP", "NODE", "PID", "PROGRAM", "MEMBER"}};
+                        const std::vector<std::string>& joined, const protocol::Names& names) {
+  std::vector<Row> rows = {
+      {"GROUP", "NODE", "PID", "PROGRAM", "MEMBER", names.names.empty() ? "" : "NODE NAME"}};
   for (const ToldProcess& one : processes) {
     rows.push_back({printable(group_of(one)), std::to_string(base::value(one.place.node.node)),
-                    std::to_string(one.place.pid), printable(one.name), member_id_of(one)});
+                    std::to_string(one.place.pid), printable(one.name), member_id_of(one),
+                    printable(name_in(names, one.place.node.node))});
   }
   std::string out = processes.empty() ? "No program has entered a group.\n" : table(rows);
   if (joined.empty()) return out;
@@ -213,7 +218,7 @@ std::string groups_json(const std::vector<ToldProcess>& processes,
         processor({base::value(one.place.node.node), base::value(one.place.node.incarnation)});
     process_json["group"] = text(group_of(one));
     process_json["pid"] = one.place.pid;
-    process_json["name"] = text(one.name);  // lockd-restart expects this right after the pid.
+    process_json["name"] = text(one.name);
     if (one.place.number != 0) {
       process_json["member"] = member_id_of(one);
       process_json["number"] = one.place.number;

@@ -22,13 +22,15 @@ std::string json_of(const lock_evs_configuration& configuration);
 std::string json_of(const lock_evs_view& view);
 
 // The current members, with this daemon marked.
-std::string members_text(const lock_evs_processor& self, const lock_evs_configuration& current);
+std::string members_text(const lock_evs_processor& self, const lock_evs_configuration& current,
+                         const liblock::protocol::Names& names = {}, bool through_agent = false);
 std::string members_json(const lock_evs_processor& self, const lock_evs_configuration& current);
 
 // The members of each group, and the groups that local programs have joined without announcing it.
 using ToldProcess = liblock::protocol::EvsProcesses::Process;
 std::string groups_text(const std::vector<ToldProcess>& processes,
-                        const std::vector<std::string>& joined);
+                        const std::vector<std::string>& joined,
+                        const liblock::protocol::Names& names = {});
 std::string groups_json(const std::vector<ToldProcess>& processes,
                         const std::vector<std::string>& joined);
 

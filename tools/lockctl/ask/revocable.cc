@@ -1,5 +1,6 @@
 #include "tools/lockctl/ask/revocable.h"
 
+#include "base/agents.h"
 #include "liblock/client/holders.h"
 #include "liblock/reports/duration.h"
 #include "liblock/reports/name.h"
@@ -32,8 +33,10 @@ std::string text_of(const std::string& name, const Revocable& grant) {
   if (grant.session.http) {
     out += "  HTTP client: " + printable(grant.session.http->address);
   } else {
-    out += "  process:     pid " + std::to_string(lock.pid) + ", uid " + std::to_string(lock.uid) +
-           ", on node " + base::to_string(lock.node);
+    out += "  process:     pid " + std::to_string(lock.pid);
+    if (lock.uid < base::kFirstUidOfAgents) out += ", uid " + std::to_string(lock.uid);
+    out += ", on " + machine_text(lock.node, lock.identity);
+    if (!lock.identity.user.empty()) out += " as " + lock.identity.user_text();
   }
   out += lock.orphan ? " (it has exited)\n" : lock.orphaned ? " (unreachable)\n" : "\n";
   out += "  lease:       " + format_duration(grant.session.lease) +

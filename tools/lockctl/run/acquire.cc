@@ -53,9 +53,10 @@ void note_outcome(lock_client*, const lock_outcome* outcome, void* arg) {
 void tell_holder(const Obstacles& obstacles) {
   if (obstacles.holders.empty() || obstacles.holders.front().is_retained()) return;
   const ShownLock& holder = obstacles.holders.front();
-  std::fprintf(stderr, "lockctl: held by node %u%s: %s\n", value(holder.node),
+  std::fprintf(stderr, "lockctl: held by %s%s: %s\n",
+               machine_text(holder.node, holder.identity).c_str(),
                holder.orphaned ? " (gone; its lease is expiring)" : "",
-               printable(holder.command).c_str());
+               program_text(holder.command, holder.identity).c_str());
 }
 
 // A failure that needs somebody to act is more important than one that ends by itself.

@@ -44,6 +44,9 @@ std::optional<Showing> show_wanted(const Wanted& wanted) {
   auto showing = query->locks_on(wanted.lockspace, wanted.name);
   if (!showing || showing->stale) return std::nullopt;
   query->add_failures({&*showing, 1});
+  // No users are looked up, because a slow user database would delay the grant.
+  const Directory directory(query->node_names(), {}, nullptr);
+  for (ShownLock& lock : showing->locks) lock.identity = directory.identify(lock);
   return std::move(*showing);
 }
 

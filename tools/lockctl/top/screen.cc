@@ -19,11 +19,11 @@ constexpr std::size_t kHeadLines = 5;
 constexpr std::size_t kOtherLines = kHeadLines + kHappeningsShown + 3;
 constexpr std::size_t kLocksLeast = 3;
 
-std::string members_in_words(const std::vector<protocol::Member>& members) {
+std::string members_in_words(const TopView& view) {
   std::string text = "members ";
-  for (const protocol::Member& member : members) {
+  for (const protocol::Member& member : view.members) {
     const bool absent = member.state == protocol::MemberState::absent;
-    text += " " + std::to_string(value(member.node)) + (absent ? " (absent)" : "");
+    text += " " + id_and_name(member.node, view.names) + (absent ? " (absent)" : "");
   }
   return text;
 }
@@ -42,8 +42,11 @@ const char* order_in_words(LockOrder order) {
 
 std::string person(const ShownLock& lock) {
   if (lock.is_retained()) return "retained by failure " + std::to_string(value(lock.session));
-  return (lock.command.empty() ? "?" : printable(lock.command)) + " on node " +
-         std::to_string(value(lock.node));
+  const Identity& identity = lock.identity;
+  return (lock.command.empty() ? "?" : program_text(lock.command, identity)) + " on " +
+         machine_text(lock.node, identity) +
+         (identity.user.empty() ? "" : " as " + identity.user_text()) +
+         (lock.hold_left ? ", ends in " + format_duration(*lock.hold_left) : "");
 }
 
 // Gives the lease of the first holder, which is the one that the row names.
@@ -93,13 +96,15 @@ void add_head(std::vector<Line>& lines, const TopView& view) {
   const protocol::Status& status = view.status;
   const std::string cluster = printable(status.cluster.substr(0, status.cluster.find(' ')));
   const bool well = view.why_not_ready.empty();
-  lines.push_back({"Ringlock " + cluster + ", node " + std::to_string(value(status.node)) + ": " +
+  lines.push_back({"Ringlock " + cluster +
+                       (is_through_agent(status) ? ", through node " : ", node ") +
+                       id_and_name(status.node, view.names) + ": " +
                        (well ? "locks are granted" : printable(view.why_not_ready)),
                    well ? Look::bold : Look::alarm});
   lines.push_back({"votes    " + std::to_string(status.votes) + " of " +
                    std::to_string(status.votes_configured) + " present, " +
                    std::to_string(status.quorum) + " needed"});
-  lines.push_back({members_in_words(view.members)});
+  lines.push_back({members_in_words(view)});
   lines.push_back({"locks    " + std::to_string(status.locks) + " (" +
                    std::to_string(status.waiting) + " waiting) from " +
                    std::to_string(status.sessions) + " programs"});

@@ -19,6 +19,7 @@ struct TopView {
   protocol::Status status;
   std::string why_not_ready;  // Empty if locks are being granted.
   std::vector<protocol::Member> members;
+  protocol::Names names;
   std::size_t found = 0;  // The number of locks that match `choice`.
   std::size_t first = 0;  // The index of the first lock shown.
   std::vector<Showing> locks;

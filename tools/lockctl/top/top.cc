@@ -50,6 +50,7 @@ class Look {
     if (!members) return base::error(members.error());
     view.status = std::move(*status);
     view.members = std::move(members->members);
+    view.names = members->names.value_or(protocol::Names{});
     const auto why_not = await_ready({}, socket_);
     view.why_not_ready = why_not ? why_not->message : "";
 
