@@ -47,6 +47,13 @@ bool can_be_asked(const protocol::NameMember& wish) {
 bool can_be_asked(const protocol::ChangeBan& change) {
   return protocol::within(change.agent.name, base::kAgentNameBytesMax);
 }
+bool can_be_asked(const protocol::RestoreSettings& settings) {
+  return settings.rules.size() <= base::kAccessRulesMax &&
+         base::bytes_of(settings.rules) <= base::kAccessRulesBytesMax &&
+         settings.names.size() <= protocol::kMembersMax &&
+         settings.bans.size() <= base::kAgentBansMax &&
+         settings.retaining.size() <= base::kRetainingLockspacesMax;
+}
 bool can_be_asked(const protocol::AdminCall& call) {
   return fits(call.data, protocol::kAdminBytesMax);
 }
@@ -97,6 +104,8 @@ const base::Feature* feature_of(const protocol::Request& question) {
       std::holds_alternative<protocol::RetainedLocksQuery>(question)) {
     return &base::feature::retention;
   }
+  if (std::holds_alternative<protocol::RestoreSettings>(question))
+    return &base::feature::atomic_restore;
   if (std::holds_alternative<protocol::RangesQuery>(question)) return &base::feature::ranges;
   return nullptr;
 }

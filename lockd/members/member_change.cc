@@ -372,6 +372,52 @@ ChangePlan set_name(const MemberWish& wish, const MemberSet& set, std::span<cons
   return if_possible(set, std::move(next), here, "after this change");
 }
 
+// Each setting passes the checks of its own command, but only the final set is proposed. An old
+// export must not take away a protection that was added since, so bans and marks only accumulate.
+ChangePlan restore_settings(const MemberWish& wish, const MemberSet& set,
+                            std::span<const Disk> here) {
+  MemberSet next = successor_of(set);
+  std::string refusal;
+  const auto take = [&](ChangePlan step) {
+    if (step.outcome == Outcome::refused && refusal.empty()) refusal = std::move(step.text);
+    if (!step.set) return;
+    next.members = std::move(step.set->members);
+    next.settings = std::move(step.set->settings);
+  };
+  // The old names go first, because nodes may have swapped them.
+  for (Member& member : next.members) {
+    if (wish.names.contains(member.id)) member.name.clear();
+  }
+  if (wish.rules != set.settings.rules) take(set_rules(wish, next, here));
+  if (wish.sessions != set.settings.sessions_per_user) take(set_sessions(wish, next, here));
+  MemberWish part;
+  for (const auto& [node, name] : wish.names) {
+    part.node = node;
+    part.name = name;
+    take(set_name(part, next, here));
+  }
+  part.kind = MemberWish::Kind::ban;
+  for (const base::AgentBan& ban : wish.bans) {
+    part.name = ban.name;
+    take(change_ban(part, next, here));
+  }
+  part.kind = MemberWish::Kind::retain;
+  for (const base::RetainingLockspace& mark : wish.retaining) {
+    part.lockspace = mark;
+    for (const base::RetainingLockspace& current : next.settings.retaining) {
+      if (current.name != mark.name) continue;
+      part.lockspace.dead_writers |= current.dead_writers;
+      part.lockspace.repair |= current.repair;
+    }
+    take(set_retention(part, next, here));
+  }
+  if (!refusal.empty()) return refused(refusal + ". Nothing was restored");
+  if (next.members == set.members && next.settings == set.settings)
+    return {Outcome::fulfilled, "the cluster has these settings", {}};
+  next.change = "the settings were restored by " + wish.by;
+  return if_possible(set, std::move(next), here, "after this change");
+}
+
 }  // namespace
 
 ChangePlan plan_change(const MemberWish& wish, const Membership& membership,
@@ -412,6 +458,9 @@ ChangePlan plan_change(const MemberWish& wish, const Membership& membership,
       break;
     case MemberWish::Kind::raise_tokens:
       plan = raise_tokens(wish, set, here);
+      break;
+    case MemberWish::Kind::restore:
+      plan = restore_settings(wish, set, here);
       break;
     case MemberWish::Kind::ban:
     case MemberWish::Kind::unban:

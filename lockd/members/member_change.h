@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <span>
 #include <string>
@@ -27,7 +28,8 @@ struct MemberWish {
     unban,
     raise_tokens,
     retain,
-    stop_retaining
+    stop_retaining,
+    restore
   };
 
   Kind kind{};
@@ -43,6 +45,11 @@ struct MemberWish {
   base::RetainingLockspace lockspace;   // For retain and stop_retaining.
   std::optional<std::uint32_t> from;    // If set, the version that must be current.
   std::string by;                       // The requester, such as "root on node 1".
+
+  // A restore uses these together with `sessions` and `rules`.
+  std::map<base::NodeId, std::string> names;
+  std::vector<base::AgentBan> bans;
+  std::vector<base::RetainingLockspace> retaining;
 };
 
 struct ChangePlan {

@@ -49,15 +49,37 @@ base::Result<Settings, Failure> read_export(const RestoreOptions& options,
   return std::move(*wanted);
 }
 
-// An old export must not take away a protection that has been added since.
-RetainOptions restored_mark(base::RetainingLockspace mark, const Settings& current) {
-  const auto found =
-      std::ranges::find(current.retaining, mark.name, &base::RetainingLockspace::name);
-  if (found != current.retaining.end()) {
-    mark.dead_writers |= found->dead_writers;
-    mark.repair |= found->repair;
+// An older daemon cannot restore atomically. A dry run of each step finds refusals before the first
+// change, and a second run of the command finishes an interrupted one.
+base::Result<MembersChanged, Failure> restore_in_steps(Query& query,
+                                                       const protocol::RestoreSettings& wanted,
+                                                       const Settings& current, bool dry_run,
+                                                       const Progress& progress) {
+  ChangeRulesOptions terms;
+  terms.dry_run = dry_run;
+  auto result = set_rules(query, wanted.rules, terms, progress);
+  const auto apply = [&](auto change) {
+    if (!result) return;
+    const bool changed_before = result->changed;
+    change.dry_run = dry_run;
+    result = apply_change(query, change, progress);
+    if (result) result->changed |= changed_before;
+  };
+  for (const base::AgentBan& ban : wanted.bans) apply(BanOptions{ban.name});
+  ChangeMembersOptions step;
+  step.change = ChangeMembersOptions::Change::set_sessions;
+  step.votes = wanted.sessions_per_user;
+  apply(step);
+  step.change = ChangeMembersOptions::Change::set_name;
+  std::vector<std::string> freed;  // A dry run would find these names still taken.
+  for (const protocol::NodeName& one : wanted.names) {
+    step.node = value(one.node);
+    step.name = one.name;
+    if (!dry_run || std::ranges::count(freed, one.name) == 0) apply(step);
+    const auto old = current.names.find(step.node);
+    if (old != current.names.end() && old->second != one.name) freed.push_back(old->second);
   }
-  return {std::move(mark)};
+  return result;
 }
 
 }  // namespace
@@ -100,10 +122,8 @@ base::Result<MembersChanged, Failure> restore(Query& query, const RestoreOptions
   const auto members = query.members();
   if (!members) return base::error(members.error());
 
-  using Change = ChangeMembersOptions::Change;
-  std::vector<ChangeMembersOptions> steps(1);
-  steps.front().change = Change::set_sessions;
-  steps.front().votes = wanted->sessions_per_user;
+  protocol::RestoreSettings request{
+      0, wanted->sessions_per_user, wanted->rules, {}, wanted->bans, wanted->retaining};
   std::string skipped;
   for (const auto& [node, name] : wanted->names) {
     if (std::ranges::count(members->members, protocol::NodeId{node}, &protocol::Member::node) ==
@@ -112,23 +132,15 @@ base::Result<MembersChanged, Failure> restore(Query& query, const RestoreOptions
           ". Node " + std::to_string(node) + " (" + name + ") is not a member, and was skipped";
       continue;
     }
-    ChangeMembersOptions& step = steps.emplace_back();
-    step.change = Change::set_name;
-    step.node = node;
-    step.name = name;
+    request.names.push_back({protocol::NodeId{node}, name});
   }
 
-  auto result = set_rules(query, wanted->rules, {}, progress);
-  const auto apply = [&](const auto& change) {
-    if (!result) return;
-    const bool changed_before = result->changed;
-    result = apply_change(query, change, progress);
-    if (result) result->changed |= changed_before;
-  };
-  for (const auto& mark : wanted->retaining) apply(restored_mark(mark, *current));
-  for (const ChangeMembersOptions& step : steps) apply(step);
-  // An old export must not admit an agent that has been banned since, so no ban is lifted.
-  for (const base::AgentBan& ban : wanted->bans) apply(BanOptions{ban.name});
+  auto result = apply_change(query, request, progress);
+  if (!result && result.error().exit_code == kConfig && request.retaining.empty()) {
+    progress("this node's lockd is older than 0.10.0, so the settings are restored one by one");
+    result = restore_in_steps(query, request, *current, true, progress);
+    if (result) result = restore_in_steps(query, request, *current, false, progress);
+  }
   if (!result) return result;
   result->text =
       (result->changed ? "the settings were restored" : "the cluster already has these settings") +

@@ -11,7 +11,7 @@ namespace tools::lockctl {
 // A node without a majority answers with what it has stored.
 base::Result<Settings, Failure> read_settings(Query& query);
 
-// The rules come first, then the marks, and then the rest. If a step fails, a second run continues.
+// Applies all settings as one change. A daemon before 0.10.0 takes them one by one instead.
 base::Result<MembersChanged, Failure> restore(Query& query, const RestoreOptions& options,
                                               const Progress& progress);
 

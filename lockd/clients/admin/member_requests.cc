@@ -20,6 +20,17 @@ namespace {
 // Who was not heard for so long does not ask to be let in any more.
 constexpr base::Duration kKnocksFor = std::chrono::minutes(1);
 
+constexpr const char* kReservedCannotRetain =
+    "the lockspace \"lockd\" coordinates restarts and cannot retain locks; name another one";
+
+// The last notice of a removed node may date from its time as a member, or from before it joined.
+bool asks_to_join(Instant now, const Neighbours::Heard& heard, const MemberSet& set) {
+  if (std::ranges::count(set.settings.former_members, heard.notice.sender.node) == 0)
+    return now.boot - heard.at.boot <= kKnocksFor;
+  const bool was_member = heard.met || (heard.has_quorum && heard.notice.founded == set.founded);
+  return heard.is_recent(now) && !was_member;
+}
+
 std::string user_of(std::uint32_t uid) {
   return uid == 0 ? "root" : "user " + std::to_string(uid);
 }
@@ -113,9 +124,7 @@ protocol::ChangeAnswer MemberRequests::answer(Instant now, const Peer& peer,
   if (!is_administrator(peer))
     return refuse(
         "only root and the user that runs lockd may change which lockspaces retain locks");
-  if (name == kReservedLockspace)
-    return refuse(
-        "the lockspace \"lockd\" coordinates restarts and cannot retain locks; name another one");
+  if (name == kReservedLockspace) return refuse(kReservedCannotRetain);
   const auto is_in_lockspace = [&](const auto& failure) {
     return failure.second.lockspace == name;
   };
@@ -130,12 +139,36 @@ protocol::ChangeAnswer MemberRequests::answer(Instant now, const Peer& peer,
   if (request.from != 0) wish.from = request.from;
   protocol::ChangeAnswer answer =
       carry_out(now, peer, std::move(wish), request.query, request.only_try);
-  if (answer.outcome == ChangeOutcome::done && request.retains &&
-      table->has_cached_locks_in(name)) {
-    answer.outcome = ChangeOutcome::under_way;
-    answer.text = "the nodes are giving up their cached locks";
-  }
+  if (request.retains) await_mark(name, answer);
   return answer;
+}
+
+protocol::ChangeAnswer MemberRequests::answer(Instant now, const Peer& peer,
+                                              const protocol::RestoreSettings& request) {
+  for (const base::RetainingLockspace& mark : request.retaining) {
+    if (mark.name == kReservedLockspace)
+      return {request.query, ChangeOutcome::refused, 0, kReservedCannotRetain};
+  }
+  MemberWish wish;
+  wish.kind = MemberWish::Kind::restore;
+  wish.sessions = request.sessions_per_user;
+  wish.rules = request.rules;
+  for (const protocol::NodeName& one : request.names) wish.names[one.node] = one.name;
+  wish.bans = request.bans;
+  wish.retaining = request.retaining;
+  if (request.from != 0) wish.from = request.from;
+  protocol::ChangeAnswer answer = carry_out(now, peer, std::move(wish), request.query, false);
+  for (const base::RetainingLockspace& mark : request.retaining) await_mark(mark.name, answer);
+  return answer;
+}
+
+// A mark is in effect only when its lockspace has no cached locks [safety rule 100].
+void MemberRequests::await_mark(const std::string& lockspace,
+                                protocol::ChangeAnswer& answer) const {
+  if (answer.outcome != ChangeOutcome::done || !replica_.table()->has_cached_locks_in(lockspace))
+    return;
+  answer.outcome = ChangeOutcome::under_way;
+  answer.text = "the nodes are giving up their cached locks";
 }
 
 protocol::AdminAnswer MemberRequests::answer(Instant now, const Peer& peer,
@@ -192,7 +225,8 @@ protocol::ChangeAnswer MemberRequests::carry_out(Instant now, const Peer& peer, 
                  std::string(base::fixed_phrase::kNoMajority) +
                      " (votes present: " + std::to_string(status.votes_present) + ", " +
                      std::to_string(status.votes_needed) +
-                     " needed). Start more members first, or ask a node that has a majority");
+                     " needed). Start more members first, or ask a node that has a majority. If "
+                     "the majority is lost for good, see \"lockctl recover --help\"");
     }
     return say(ChangeOutcome::under_way, "a new ring is forming");
   }
@@ -292,7 +326,8 @@ protocol::ClusterView MemberRequests::answer(Instant now,
   }
   for (const auto& [id, heard] : replica_.neighbours().heard()) {
     const base::Duration ago = now.boot - heard.at.boot;
-    if (nodes.count(id) == 0 && (ago > kKnocksFor || !members.in_force)) continue;
+    if (nodes.count(id) == 0 && !(members.in_force && asks_to_join(now, heard, *members.in_force)))
+      continue;
     protocol::ClusterNode& node = nodes[id];
     node.program = heard.notice.program;
     node.heard = true;

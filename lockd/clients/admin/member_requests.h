@@ -61,6 +61,8 @@ class MemberRequests {
                                          const liblock::protocol::RaiseTokens& request);
   liblock::protocol::ChangeAnswer answer(Instant now, const Peer& peer,
                                          const liblock::protocol::SetRetention& request);
+  liblock::protocol::ChangeAnswer answer(Instant now, const Peer& peer,
+                                         const liblock::protocol::RestoreSettings& request);
   liblock::protocol::AdminAnswer answer(Instant now, const Peer& peer,
                                         const liblock::protocol::AdminCall& call) const;
 
@@ -76,6 +78,7 @@ class MemberRequests {
   std::string describe(const Peer& peer) const;
   liblock::protocol::ChangeAnswer carry_out(Instant now, const Peer& peer, MemberWish wish,
                                             std::uint32_t query, bool only_try);
+  void await_mark(const std::string& lockspace, liblock::protocol::ChangeAnswer& answer) const;
   std::optional<liblock::protocol::ChangeAnswer> wrong_addresses(Instant now,
                                                                  const MemberWish& wish) const;
 

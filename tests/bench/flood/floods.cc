@@ -58,6 +58,7 @@ std::vector<Flood> all_floods() {
       {"RetainedLocksQuery", HelloKind::query, RetainedLocksQuery{}},
       {"SetRetention", HelloKind::query, SetRetention{1, {"flood"}, true, 0, true}},
       {"RaiseTokens", HelloKind::query, RaiseTokens{1, 1, 0, true}},
+      {"RestoreSettings", HelloKind::query, RestoreSettings{.query = 1, .from = UINT32_MAX}},
       {"ChangeMember", HelloKind::query, ChangeMember{}},
       {"NameMember", HelloKind::query,
        NameMember{1, NodeId{1}, "flood", false, 1, false, "", "", 0, true}},

@@ -71,6 +71,7 @@ std::vector<Request> requests() {
       ChangeBan{9, {"db7"}, false, 3, true},
       BansQuery{9},
       RaiseTokens{9, 77, 3, true},
+      RestoreSettings{9, 500, {}, {{NodeId{2}, "db2"}}, {{"db7"}}, {{lockspace, true, false}}, 3},
       OutsidersQuery{9},
       CorosyncCall{9, CorosyncAction::use_settings, 2, {true, false, 7}},
       AdminCall{9, AdminCallKind::close, NodeId{2}, 7, 1, "data"},
@@ -366,7 +367,7 @@ std::vector<Response> responses(bool full) {
              std::vector<SessionLease>(
                  count(kShowLocksMax),
                  {Duration{6}, true, 7, HttpClient{std::string(kHttpAddressBytesMax, 'a'), 8}})},
-      Leases{9, true, {}, {}, {}, {}, {}, {{Duration{6}, true, 7}}},
+      Leases{9, true, {}, {}, {}, {}, {}, {{Duration{6}, true, 7, {}, Duration{8}}}},
       HttpAnswer{9, HttpError::unsupported, std::string(kAdviceBytesMax, 'a'), kHttpKey,
                  Duration{7}, Duration{5}, 4,
                  std::vector<HttpResult>(

@@ -84,6 +84,14 @@ bool awaits_majority(lock_client* client) {
   return error == 0 && waiting;
 }
 
+std::string advice_if_unnamed(Query& query, std::uint32_t node) {
+  const auto list = query.members();
+  if (!list || !list->names || !name_in(*list->names, protocol::NodeId{node}).empty()) return "";
+  return ". The node has no name, probably because another member has its host name; run: lockctl "
+         "members set-name " +
+         std::to_string(node) + " NAME";
+}
+
 // Requests a change of this version of the members, or of any version if it is 0.
 using ChangeRequest = std::function<base::Result<protocol::ChangeAnswer, int>(std::uint32_t from)>;
 
@@ -163,10 +171,13 @@ base::Result<MembersChanged, Failure> apply_change(Query& query, ChangeMembersOp
       progress("node " + std::to_string(*id) + " will have only one network");
     }
   }
-  return await_change(query, options.from, options.wait, progress, [&](std::uint32_t from) {
+  auto result = await_change(query, options.from, options.wait, progress, [&](std::uint32_t from) {
     options.from = from;
     return ask_for_change(query.client(), options);
   });
+  if (result && result->done && options.change == ChangeMembersOptions::Change::add)
+    result->text += advice_if_unnamed(query, options.node);
+  return result;
 }
 
 base::Result<protocol::ChangeAnswer, Failure> propose_change(Query& query,
@@ -206,6 +217,12 @@ base::Result<MembersChanged, Failure> apply_change(Query& query, const RetainOpt
   return carry_out(query,
                    protocol::SetRetention{0, options.lockspace, !options.off, 0, options.dry_run},
                    options.from, options.wait, progress);
+}
+
+base::Result<MembersChanged, Failure> apply_change(Query& query,
+                                                   const protocol::RestoreSettings& settings,
+                                                   const Progress& progress) {
+  return carry_out(query, settings, 0, ChangeMembersOptions{}.wait, progress);
 }
 
 // The wish has all rules as they are to be: asked again, it means the same.

@@ -101,6 +101,9 @@ Settings import_settings(const Json& file) {
   if (settings.rules.size() > base::kAccessRulesMax)
     throw std::invalid_argument("it has more than " + std::to_string(base::kAccessRulesMax) +
                                 " rules");
+  if (base::bytes_of(settings.rules) > base::kAccessRulesBytesMax)
+    throw std::invalid_argument("its rules take more than " +
+                                std::to_string(base::kAccessRulesBytesMax) + " bytes");
   for (const Json& member : import_list(file, "names")) {
     const auto name = member.at("name").get<std::string>();
     if (!base::is_node_name(name))
@@ -117,6 +120,9 @@ Settings import_settings(const Json& file) {
     if (!base::is_agent_name(settings.bans.back().name))
       throw std::invalid_argument(name.dump() + " is not a valid agent name");
   }
+  if (settings.bans.size() > base::kAgentBansMax)
+    throw std::invalid_argument("it has more than " + std::to_string(base::kAgentBansMax) +
+                                " bans");
   return settings;
 }
 
