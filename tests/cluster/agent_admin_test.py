@@ -79,8 +79,40 @@ def test_a_ban_holds_on_every_node_also_on_one_that_was_away(admin_site, by):
     succeed("agents", "unban", word, *site.at(3))
     succeed("ready", "--wait", "1m", *site.at("db7"))
     assert succeed("restore", site.path("export"), *site.at(1))["changed"]
-    assert succeed("agents", *site.at(1)) == {"banned": [word]}
+    assert succeed("agents", *site.at(1))["banned"] == [word]
     fail(REFUSED, "is banned", "invite", "--agent", word, *site.on(1))
+
+
+def test_agents_are_listed_and_a_ban_says_whom_it_matched(admin_site):
+    site = admin_site(3)
+    site.add_agent("db7")
+    succeed("members", "set-name", 2, "second", *site.at(1))
+
+    # These machines share a name, and are too many for one reply of their node.
+    file = site.path("web.toml")
+    succeed("setup", "agent", "web", "--file", file, "--node", f"{site.endpoint(2)[0]}:5600", *site.on(1))
+    for number in range(21):
+        succeed("setup", "agent", "--from", file, *site.on(f"web{number}"))
+        site.start_agent(f"web{number}")
+    h.wait_until(lambda: len(site.answer(3, "agents")["agents"]) == 22, "all agents are listed")
+    db7, *others = site.answer(1, "agents")["agents"]
+    assert len({one["address"] for one in others}) == 21 and "second" in site.lockctl(1, "agents").stdout
+    behind = succeed("agents", *site.at("db7"))
+    assert not behind["agents"] and "only root" in behind["not_asked"][0]["reason"]
+
+    for typed, count, nearest in (("DB7", 0, "db7"), ("db7.example.org", 0, "db7"), ("wbe", 0, "web"), ("offline", 0, None),
+                                  ("web", 21, None), (db7["serial"].lower(), 1, None)):
+        report = site.answer(1, "agents", "ban", typed, "--dry-run")
+        assert (report["disconnected"], report["suggestion"], report["all_asked"]) == (count, nearest, True)
+    missed = h.call(h.LOCKCTL, *site.at(1), "agents", "ban", "DB7")
+    assert "matched no connected agent" in missed and 'Did you mean "db7"?' in missed
+    assert site.answer(1, "agents", "unban", "Db7")["suggestion"] == "DB7"
+    assert "The ban disconnected 1 agent." in h.call(h.LOCKCTL, *site.at(1), "agents", "ban", "db7")
+    h.wait_until(lambda: {one["name"] for one in site.answer(1, "agents")["agents"]} == {"web"}, "db7 is gone")
+
+    site.stop(3)
+    assert "the agents of node 3 are unknown" in site.lockctl(1, "agents").stdout
+    assert not site.answer(1, "agents", "ban", "offline")["all_asked"]
 
 
 def test_a_new_authority_shuts_out_the_agents_of_the_old_one(admin_site):

@@ -194,6 +194,9 @@ void AgentListener::on(Guest& guest, const LinkHello& hello) {
   if (why.empty()) why = limit_reached(agent);
   if (!why.empty()) return guest.carrier->link().refuse(why);
   guest.let_in = true;
+  guest.instance = hello.instance;
+  guest.admission = ++admissions_;
+  guest.version = hello.program;
   ++agents_;
   ++links_of_name_[agent.name];
   guest.carrier->link().set_serves(hello_.serves);
@@ -231,6 +234,7 @@ void AgentListener::add_counters(std::vector<liblock::protocol::Counter>& counte
   counters.push_back({"agents", agents_});
   counters.push_back({"agent_clients", clients_.size()});
   counters.push_back({"agents_refused", refused_});
+  if (refused_banned_ != 0) counters.push_back({"agents_refused_banned", refused_banned_});
   counters.push_back({"agents_malformed", malformed_});
   counters.push_back({"agent_handshakes_resumed", resumed_});
   std::int64_t first = identity_->subject().expires;
@@ -238,6 +242,25 @@ void AgentListener::add_counters(std::vector<liblock::protocol::Counter>& counte
     if (guest->let_in) first = std::min(first, carrier->peer().expires);
   }
   counters.push_back({"agent_certificate_expires", static_cast<std::uint64_t>(first)});
+}
+
+AgentPage AgentListener::list(std::uint64_t cursor) const {
+  std::vector<const Guest*> rest;
+  for (const auto& [carrier, guest] : guests_) {
+    if (guest->admission > cursor && !guest->carrier->link().over()) rest.push_back(guest.get());
+  }
+  std::ranges::sort(rest, {}, &Guest::admission);
+  AgentPage page;
+  if (rest.size() > AgentPage::kAgentsMax) {
+    rest.resize(AgentPage::kAgentsMax);
+    page.next = rest.back()->admission;
+  }
+  for (const Guest* guest : rest) {
+    const Subject& agent = guest->carrier->peer();
+    page.agents.push_back({agent.name, guest->instance, guest->address, guest->version,
+                           agent.serial, static_cast<std::uint32_t>(guest->clients.size())});
+  }
+  return page;
 }
 
 void AgentListener::refuse(const std::set<std::string>& refused) {
@@ -323,7 +346,9 @@ void AgentListener::on(Guest& guest, const ChannelOpened& opened) {
   const ConnectionId id{++last_connection_};
   guest.clients.emplace(opened.channel, id);
   clients_.emplace(id, Client{&guest, opened.channel});
-  listener_.on_connect(id, peer_behind(guest.carrier->peer().name, opened.by.uid, opened.by.pid));
+  Peer peer = peer_behind(guest.carrier->peer().name, opened.by.uid, opened.by.pid);
+  peer.instance = guest.instance;
+  listener_.on_connect(id, peer);
 }
 
 void AgentListener::on(Guest& guest, const ChannelBytes& bytes) {
@@ -364,6 +389,7 @@ void AgentListener::on_over(Carrier& carrier, const std::string& why) {
                  {{"agent", carrier.peer().name}, {"address", guest->address}, {"cause", why}});
   } else {
     ++refused_;
+    if (!why_refused(carrier.peer()).empty()) ++refused_banned_;
     log_.repeated(LogLevel::warning, "agent connection refused",
                   {{"address", guest->address}, {"cause", why}});
   }

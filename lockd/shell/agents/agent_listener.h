@@ -18,6 +18,7 @@
 #include "base/bytes.h"
 #include "base/result.h"
 #include "liblock/protocol/messages.h"
+#include "lockd/admin/agent_page.h"
 #include "lockd/agent_link/bans.h"
 #include "lockd/clients/connections/client_connection.h"
 #include "lockd/members/address_book.h"
@@ -89,6 +90,9 @@ class AgentListener : private Carrier::Listener {
   std::size_t clients() const { return clients_.size(); }
   void add_counters(std::vector<liblock::protocol::Counter>& counters) const;
 
+  // Lists the agents in the order of their admission. The first cursor is 0.
+  AgentPage list(std::uint64_t cursor) const;
+
   // Clients with bulk output take turns on a busy link, so that the replies about locks wait behind
   // little of it. If this returns false, the listener's on_writable() announces the client's turn.
   bool may_write_bulk(ConnectionId id);
@@ -99,7 +103,10 @@ class AgentListener : private Carrier::Listener {
   struct Guest {
     std::unique_ptr<Carrier> carrier;
     std::string address;
+    std::string instance;
     bool let_in = false;
+    std::uint64_t admission = 0;  // Admissions are numbered from 1.
+    std::string version;
     std::map<ChannelId, ConnectionId> clients;
     std::deque<ConnectionId> bulk_queue;  // See may_write_bulk(). Each client is listed once.
   };
@@ -152,7 +159,9 @@ class AgentListener : private Carrier::Listener {
   std::map<ConnectionId, Client> clients_;
   std::uint64_t last_connection_ = kFirstConnection;
   std::map<std::string, std::int64_t> warned_;  // Time of the last warning, by certificate name.
+  std::uint64_t admissions_ = 0;
   std::uint64_t refused_ = 0;
+  std::uint64_t refused_banned_ = 0;  // A part of refused_.
   std::uint64_t malformed_ = 0;
   std::uint64_t resumed_ = 0;
 };

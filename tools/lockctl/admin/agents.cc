@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "liblock/reports/name.h"
+#include "lockd/admin/files.h"
 #include "tools/lockctl/admin/cluster_nodes.h"
 #include "tools/lockctl/admin/tunnel.h"
 
@@ -32,19 +32,18 @@ base::Result<lockd::Authority, Failure> choose_authority(const LocalNode& node,
   return authority;
 }
 
+base::Result<void, Failure> send_authority(Tunnel& tunnel, const lockd::Authority& authority,
+                                           const std::string& listen, const MemberList& members) {
+  const std::vector<ClusterNode> nodes = nodes_of(members);
+  const ClusterNode& target = *std::ranges::find(nodes, value(tunnel.node()), &ClusterNode::id);
+  return tunnel.execute({lockd::AdminOperation::Kind::admit_agents,
+                         0,
+                         {},
+                         authority.pem(),
+                         listen_like(listen, target)});
+}
+
 }  // namespace
-
-std::string text_of(const BanList& list) {
-  std::string text = list.bans.empty() ? "no agent is banned\n" : "";
-  for (const base::AgentBan& ban : list.bans) text += printable(ban.name) + " is banned\n";
-  return text;
-}
-
-std::string json_of(const BanList& list) {
-  Json names = Json::array();
-  for (const base::AgentBan& ban : list.bans) names.push_back(printable(ban.name));
-  return line({{"banned", names}});
-}
 
 base::Result<lockd::Authority, Failure> authority_of(const LocalNode& node) {
   if (node.authority_file.empty())
@@ -69,16 +68,22 @@ AdminResult enable_agents(const EnableAgentsOptions& options) {
   const auto authority = choose_authority(*node, *tunnels, options.new_authority);
   if (!authority) return base::error(authority.error());
 
-  const std::vector<ClusterNode> nodes = nodes_of(*members);
   const std::string port = ":" + std::to_string(options.port);
   std::string listen = node->agents_listen;
   if (listen.empty()) {
-    listen = listen_for(nodes);
+    listen = listen_for(nodes_of(*members));
     if (options.port != 0) listen = listen.substr(0, listen.rfind(':')) + port;
   } else if (options.port != 0 && !listen.ends_with(port)) {
     return refuse(kConfig,
                   "this node already admits agents at " + listen +
                       "; to change the port, set listen in the [agents] table of each node");
+  }
+
+  // This node comes first, because a second run can read the authority only from its disk.
+  for (const protocol::Member& member : members->members) {
+    if (member.self)
+      tunnels->splice(tunnels->begin(), *tunnels,
+                      std::ranges::find(*tunnels, member.node, &Tunnel::node));
   }
 
   AdminReport report;
@@ -87,12 +92,7 @@ AdminResult enable_agents(const EnableAgentsOptions& options) {
     if (tunnel.state().refuses_agents) continue;
     admitting.push_back(value(tunnel.node()));
     if (tunnel.state().authority == authority->certificate()) continue;
-    const ClusterNode& target = *std::ranges::find(nodes, admitting.back(), &ClusterNode::id);
-    const auto done = tunnel.execute({lockd::AdminOperation::Kind::admit_agents,
-                                      0,
-                                      {},
-                                      authority->pem(),
-                                      listen_like(listen, target)});
+    const auto done = send_authority(tunnel, *authority, listen, *members);
     if (!done) return base::error(done.error());
     report.changed = true;
   }
@@ -102,8 +102,40 @@ AdminResult enable_agents(const EnableAgentsOptions& options) {
   }
   report.lines = {std::string("the members ") + (report.changed ? "now" : "already") +
                   " admit agents at TCP port " + listen.substr(listen.rfind(':') + 1)};
+  std::ranges::sort(admitting);
   report.details["nodes"] = admitting;
   return report;
+}
+
+std::vector<std::string> finish_enabling_agents(const LocalNode& node) {
+  // An administrator who has distributed the authority by hand has also chosen the nodes.
+  if (node.authority_file != node.own.state_dir + lockd::kStoredAuthorityFile) return {};
+  auto query = Query::connect(node.own.socket);
+  const auto members = query ? query->members() : base::error(query.error());
+  if (!members) return {};
+  std::vector<std::string> lines;
+  for (const protocol::Member& member : members->members) {
+    if (member.witness || member.state == protocol::MemberState::absent) continue;
+    Tunnel tunnel(*query, member.node);
+    auto done = tunnel.open(true);
+    const auto authority = done ? authority_of(node) : base::error(done.error());
+    const lockd::AdminReply& state = tunnel.state();
+    if (!authority) {
+      done = base::error(authority.error());
+    } else if (state.refuses_agents || state.authority == authority->certificate()) {
+      continue;
+    } else if (state.authority.empty()) {
+      done = send_authority(tunnel, *authority, node.agents_listen, *members);
+    } else {
+      done = refuse(kConfig,
+                    "it uses a different certificate authority; run \"lockctl agents enable "
+                    "--new-authority\", and invite all agents again");
+    }
+    lines.push_back(done ? tunnel.name() + " now admits agents too"
+                         : "WARNING: " + tunnel.name() +
+                               " may not admit this agent: " + done.error().message);
+  }
+  return lines;
 }
 
 }  // namespace tools::lockctl

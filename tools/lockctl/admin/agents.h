@@ -1,4 +1,4 @@
-// `lockctl agents`: lists the bans, and makes all members admit agents.
+// `lockctl agents enable`: makes all members admit agents.
 #pragma once
 
 #include <string>
@@ -13,14 +13,12 @@
 
 namespace tools::lockctl {
 
-struct BanList {
-  std::vector<base::AgentBan> bans;
-};
-std::string text_of(const BanList& list);
-std::string json_of(const BanList& list);
-
 // Sends this node's authority to the members that lack it. It creates one if no member has any.
 AdminResult enable_agents(const EnableAgentsOptions& options);
+
+// Finishes an earlier enable_agents() that did not reach all members. It skips absent members, and
+// returns a line for each one that it has enabled or has failed to enable.
+std::vector<std::string> finish_enabling_agents(const LocalNode& node);
 
 base::Result<lockd::Authority, Failure> authority_of(const LocalNode& node);
 
