@@ -51,13 +51,13 @@ def test_alone():
         init = [h.LOCKD, "init", "--config", os.path.join(folder, "lockd.toml")]
         codes = [h.run(*init, *more).returncode for more in ([], ["--join"], ["--above", "7"])]
         check(codes == [0, EX_CANNOT_CREATE, EX_CANNOT_CREATE], f"only the same init can be repeated: {codes}")
-        again = setup("--alone", "--name", "other", "--folder", folder)
-        check(again.returncode == EX_CONFIG and "already set up" in again.stderr, f"nothing is overwritten: {again}")
         with Daemon(folder) as daemon:
             ready = daemon.lockctl("ready", "--wait", "1m")
             check(ready.returncode == 0, f"{ready}")
             first = daemon.lockctl("run", "hello", "--", "echo", "it works")
             check(first.stdout == "it works\n", f"{first}")
+        again = setup("--alone", "--name", "other", "--folder", folder)
+        check(again.returncode == EX_CONFIG and "already set up" in again.stderr, f"nothing is overwritten: {again}")
 
 
 def test_three_machines_and_one_more():

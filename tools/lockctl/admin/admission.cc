@@ -33,7 +33,8 @@ class Admission {
                       {"uuid", node_.cluster.uuid},
                       {"node", invitation_.node},
                       {"agent", invitation_.agent},
-                      {"members", addresses}});
+                      {"members", addresses},
+                      {"cluster", node_.cluster.name}});
     const auto message = connection_.receive();
     if (!message) return {};
     const JoinRequest request = read_join_request(*message, invitation_.kind);
@@ -75,6 +76,19 @@ class Admission {
     members_ = std::move(*members);
     nodes_ = nodes_of(members_);
     return {};
+  }
+
+  // The daemon reports no votes for a node that is still joining. Its copy of the members has them,
+  // but may lag behind.
+  void add_future_votes() {
+    const std::vector<ClusterNode> stored = current_nodes(node_.folder, {});
+    for (ClusterNode& one : nodes_) {
+      const protocol::ClusterNode* known = find_node(members_, one.id);
+      if (known == nullptr || !known->joining) continue;
+      const auto found = std::ranges::find(stored, one.id, &ClusterNode::id);
+      one.votes = one.id == invitation_.node ? invitation_.votes : 1;
+      if (found != stored.end()) one.votes = found->votes;
+    }
   }
 
   Step consume() {
@@ -161,7 +175,8 @@ class Admission {
     if (Step done = consume(); !done) return done;
     if (Step done = send_files(); !done) return done;
     const auto outcome = connection_.receive();
-    if (!outcome || !outcome->value("installed", false)) return {};
+    // A command that was interrupted may have installed the files.
+    if (outcome && !outcome->value("installed", false)) return {};
     for (const auto end = Clock::now() + kStartTimeout; Clock::now() < end;) {
       if (!read_members() && !file_exists(node_.own.state_dir)) break;
       if (incarnation() != 0 && incarnation() != old && change(Change::replace)) break;
@@ -187,6 +202,7 @@ class Admission {
   }
 
   Step send_files() {
+    if (query_) add_future_votes();
     const auto self = std::ranges::find(nodes_, invitation_.node, &ClusterNode::id);
     if (self == nodes_.end())
       return refuse(kBusy, "the node has been removed; run \"lockctl invite\" to add it again");

@@ -68,7 +68,8 @@ base::Result<Invitation, Failure> plan_invitation(const LocalNode& node,
     }
     invitation.kind = Invitation::Kind::replacement;
     invitation.node = *id;
-  } else if (member_called(*members, std::to_string(options.id))) {
+  } else if (const auto* known = find_node(*members, options.id);
+             known != nullptr && known->member && !known->joining) {
     return refuse(kBusy, "that id belongs to a member; choose another one, or use --replace");
   }
   return invitation;
@@ -93,6 +94,19 @@ AdminReport revoke_all(const LocalNode& node) {
   return {revoked > 0, {action}, {{"revoked", revoked}}};
 }
 
+// The tokens for a mistyped list may have gone to the wrong machine, and their server may listen at
+// the wrong address.
+void revoke_outdated_tokens(const LocalNode& node, const std::string& address, bool is_corrected) {
+  const Invitations invitations(node);
+  const auto has_moved = [&](const std::string& id) {
+    const auto invitation = invitations.find(id);
+    return invitation && invitation->token.address != address;
+  };
+  if (!is_corrected && std::ranges::none_of(invitations.outstanding(), has_moved)) return;
+  revoke_all(node);
+  await_join_server_exit(node);
+}
+
 }  // namespace
 
 AdminResult invite(const InviteOptions& options) {
@@ -110,14 +124,17 @@ AdminResult invite(const InviteOptions& options) {
     if (const auto authority = node.and_then(authority_of); !authority)
       return base::error(authority.error());
     report.lines = enabled->lines;
+  } else if (!options.agent.empty()) {
+    report.lines = finish_enabling_agents(*node);
   }
   if (const auto done = publish(*node, *invitation); !done) return base::error(done.error());
   const JoinToken& token = invitation->token;
   announce_from(*node, "token " + token.id + " was created for " + invitee_of(*invitation));
+  const std::vector<std::string> remarks = report.lines;
   report.lines.push_back("Run this on " + invitee_of(*invitation) + " within " +
                          in_words(options.valid_for) + ":");
   report.lines.push_back("  lockctl join " + to_string(token));
-  report.details = {{"token", to_string(token)}, {"expires", token.expires}};
+  report.details = {{"token", to_string(token)}, {"expires", token.expires}, {"remarks", remarks}};
   return report;
 }
 
@@ -134,6 +151,7 @@ base::Result<SetupReport, Failure> invite_founders(const SetupOptions& options,
     return refuse(
         kConfig,
         node->config + " does not list an address for every node; run \"lockd --check-config\"");
+  revoke_outdated_tokens(*node, self->addresses.front(), report.corrected);
   const base::Duration valid_for = InviteOptions{}.valid_for;
   for (const ClusterNode& other : nodes) {
     if (other.id == self->id) continue;

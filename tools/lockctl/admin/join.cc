@@ -1,5 +1,7 @@
 #include "tools/lockctl/admin/join.h"
 
+#include <algorithm>
+#include <array>
 #include <filesystem>
 #include <iostream>
 #include <thread>
@@ -21,8 +23,12 @@ namespace {
 
 constexpr std::chrono::minutes kJoinReadyTimeout{1};
 
+// This file holds the id of the token with which the machine has joined.
+constexpr const char* kReceiptFile = "/joined";
+
 // The record must never be used again. The other files are kept, with ".old" after their names.
-base::Result<void, Failure> retire(const LocalNode& node, bool keeps_authority) {
+// A configuration that the node keeps also stays in place, so that a second attempt finds it.
+base::Result<void, Failure> retire(const LocalNode& node, bool keeps_config) {
   if (auto stopped = node.stop_daemon(); !stopped) return stopped;
   const Invitations invitations(node);
   for (const std::string& id : invitations.outstanding()) invitations.consume(id);
@@ -32,13 +38,58 @@ base::Result<void, Failure> retire(const LocalNode& node, bool keeps_authority) 
     const std::string path = node.own.state_dir + name;
     if (unlink(path.c_str()) != 0 && errno != ENOENT) return not_written(path, errno);
   }
-  std::vector<std::string> kept = {node.folder + "/key", node.config};
-  if (!keeps_authority) kept.push_back(node.folder + "/agents.pem");
+  std::vector<std::string> kept;
+  // The key of an interrupted attempt must not replace the copy of the original one.
+  if (!nodes_in(read_file(node.folder + kUnfinishedConfig).value_or("")))
+    kept.push_back(node.folder + "/key");
+  if (!keeps_config) kept.insert(kept.end(), {node.folder + "/agents.pem", node.config});
   for (const std::string& path : kept) {
     if (rename(path.c_str(), (path + ".old").c_str()) != 0 && errno != ENOENT)
       return not_written(path, errno);
   }
+  if (keeps_config) return node.write_like_config(node.config + ".old", node.text);
   return {};
+}
+
+bool has_other_founders(const LocalNode& node, const JoinOffer& offer) {
+  const std::vector<ClusterNode> nodes = *nodes_in(node.text);
+  decltype(offer.members) listed;
+  for (const ClusterNode& one : nodes) listed[std::to_string(one.id)] = one.addresses;
+  return listed != offer.members || (!offer.cluster.empty() && offer.cluster != node.cluster.name);
+}
+
+// A node without a name takes its host name, unless another member has it.
+std::string name_clash(const JoinNodeFiles& files) {
+  std::array<char, base::kNodeNameBytesMax + 1> host{};
+  if (gethostname(host.data(), host.size()) != 0) return "";
+  const std::vector<ClusterNode> nodes = *nodes_in(files.config);
+  const auto other = std::ranges::find_if(nodes, [&](const ClusterNode& one) {
+    return one.id != files.node && !one.name.empty() &&
+           base::is_same_node_name(one.name, host.data());
+  });
+  if (other == nodes.end()) return "";
+  const std::string id = std::to_string(other->id);
+  return "This node gets no name, because node " + id + " is already called " +
+         printable(other->name) +
+         ". If that machine is gone, free the name with \"lockctl members remove " + id +
+         "\". Then run: lockctl members set-name " + std::to_string(files.node) + " NAME";
+}
+
+SetupOptions setup_options_of(const JoinOptions& options) {
+  SetupOptions setup;
+  setup.folder = options.folder;
+  setup.no_start = options.no_start;
+  return setup;
+}
+
+// An earlier run may have been interrupted before it started the node.
+AdminReport start_if_new(const JoinOptions& options, AdminReport report) {
+  const auto node = LocalNode::read(options.folder);
+  if (!node || node->is_running() || !node->is_new()) return report;
+  const SetupReport start = start_node(setup_options_of(options));
+  report.changed = start.started;
+  report.lines.insert(report.lines.end(), start.said.begin(), start.said.end());
+  return report;
 }
 
 bool await_vote(const std::string& socket, std::uint32_t node) {
@@ -109,6 +160,7 @@ class Joiner {
     const bool waits = installed->started && !before;  // An older file may name another socket.
     if (const auto failure = waits ? await_ready(kJoinReadyTimeout, kSystemSocket) : std::nullopt)
       return refuse(kBusy, "the agent is set up, but " + failure->message);
+    write_receipt();
     return AdminReport{true, installed->said, {{"agent", name}, {"started", installed->started}}};
   }
 
@@ -123,14 +175,11 @@ class Joiner {
     const bool is_member = is_of_cluster && offer.members.contains(old_id);
     const bool replaces = kind == Invitation::Kind::replacement;
     const auto invited = offer.node;
-    keeps_config_ = is_member && replaces && old_->own.id == invited;
-    if (old_ && !keeps_config_ && !options_.force) {
-      if (is_member && (invited == 0 || invited == old_->own.id)) {
-        connection_.send({{"unneeded", true}});
-        return AdminReport{false,
-                           {"this machine is already node " + old_id + " of the cluster"},
-                           {{"node", old_->own.id}}};
-      }
+    const bool corrects = is_of_cluster && kind == Invitation::Kind::founder &&
+                          has_other_founders(*old_, offer) && old_->is_new();
+    keeps_config_ = is_member && (replaces || corrects) && old_->own.id == invited;
+    if (old_ && !keeps_config_ && !corrects && !options_.force) {
+      if (is_member && (invited == 0 || invited == old_->own.id)) return already_joined(offer);
       // Only a node that the cluster has removed loses its files without a question.
       if (!is_of_cluster || is_member || old_->own.id == 0) {
         return refuse(kConfig, std::string("this machine is ") +
@@ -139,17 +188,47 @@ class Joiner {
       }
     }
     if (const auto ready = check_machine(kind, offer); !ready) return base::error(ready.error());
+    if (corrects) {
+      if (const auto stopped = old_->stop_while_new(); !stopped)
+        return base::error(stopped.error());
+    }
     connection_.send(
         {{"addresses", own_addresses()}, {"former_id", is_of_cluster ? old_->own.id : 0}});
     const auto files = receive().map(read_node_files);
     if (!files) return base::error(files.error());
     const auto installed = install(kind, *files);
+    if (installed) write_receipt();
     connection_.send({{"installed", installed.has_value()}});
     if (!installed) {
       return refuse(installed.error().exit_code,
                     installed.error().message + "\nThe token is used up; ask for a new one.");
     }
-    return report_on(kind, *installed);
+    AdminResult report = report_on(kind, start_node(setup_options_of(options_), *installed));
+    const std::string clash = kind == Invitation::Kind::node ? name_clash(*files) : "";
+    if (report && !clash.empty()) {
+      report->lines.push_back("WARNING: " + clash);
+      report->details["warning"] = clash;
+    }
+    return report;
+  }
+
+  AdminReport already_joined(const JoinOffer& offer) {
+    write_receipt();
+    connection_.send({{"unneeded", true}});
+    const std::string id = std::to_string(old_->own.id);
+    AdminReport report{false,
+                       {"this machine is already node " + id + " of the cluster"},
+                       {{"node", old_->own.id}}};
+    if (!options_.addresses.empty() && own_addresses() != offer.members.at(id)) {
+      report.lines.push_back(
+          "--address was not applied. To change it, run \"lockctl members remove " + id +
+          "\" on a member, and join with a new token");
+    }
+    return start_if_new(options_, std::move(report));
+  }
+
+  void write_receipt() const {
+    base::replace_private_file(folder_ + kReceiptFile, base::bytes_of(token_.id + "\n"));
   }
 
   base::Result<void, Failure> check_machine(Invitation::Kind kind, const JoinOffer& offer) const {
@@ -161,7 +240,8 @@ class Joiner {
       return refuse(kBusy,
                     "node " + id + " has been removed; run \"lockctl invite\" to add it again");
     const auto addresses = kind == Invitation::Kind::node ? own_addresses() : offer.members.at(id);
-    if (!keeps_config_ && !addresses.empty() && !find_self({{1, {addresses.front()}}})) {
+    const bool keeps_addresses = keeps_config_ && kind == Invitation::Kind::replacement;
+    if (!keeps_addresses && !addresses.empty() && !find_self({{1, {addresses.front()}}})) {
       return refuse(kUsage, "the node is assigned the address " + printable(addresses.front()) +
                                 ", which does not belong to this machine; use the token on the "
                                 "right machine, or correct the address");
@@ -183,9 +263,7 @@ class Joiner {
 
   base::Result<SetupReport, Failure> install(Invitation::Kind kind,
                                              const JoinNodeFiles& files) const {
-    SetupOptions setup;
-    setup.folder = options_.folder;
-    setup.no_start = options_.no_start;
+    SetupOptions setup = setup_options_of(options_);
     setup.replace = kind != Invitation::Kind::founder;
     NodePlan plan;
     plan.self = files.node;
@@ -197,7 +275,12 @@ class Joiner {
     if (!nodes) return refuse(kConfig, "the member's configuration: " + nodes.error());
     OwnPart own = keeps_config_ ? own_part_in(old_->text) : own_part(setup, plan.self);
     own.key_file = "key";
-    plan.file = adopted_file(keeps_config_ ? with_nodes(old_->text, *nodes) : plan.file, own);
+    if (keeps_config_) {
+      plan.file = setup.replace ? with_nodes(old_->text, *nodes)
+                                : with_founders(old_->text, identity_in(plan.file).name, *nodes);
+    }
+    plan.file = adopted_file(plan.file, own);
+    plan.replaces_config = keeps_config_;
 
     // A machine without a configuration can still have a key or a record.
     LocalNode leftovers;
@@ -246,19 +329,17 @@ AdminResult join(const JoinOptions& options) try {
   if (!token) return refuse(kUsage, "the token is mistyped or incomplete; copy all of it again");
 
   const std::string folder = options.folder.empty() ? kSystemFolder : options.folder;
-  const std::string receipt = folder + "/joined";
+  const std::string receipt = folder + kReceiptFile;
   const bool is_set_up = LocalNode::exists(options.folder) || file_exists(folder + "/agent.toml");
   if (is_set_up && read_file(receipt).value_or("") == token->id + "\n")
-    return AdminReport{false, {"this machine has already joined with this token"}};
+    return start_if_new(options, {false, {"this machine has already joined with this token"}});
   if (const auto made = make_folder(folder, 0755, std::nullopt); !made)
     return base::error(made.error());
   if (access(folder.c_str(), W_OK) != 0) return not_written(folder, errno);
 
   auto connection = JoinConnection::connect(*token);
   if (!connection) return base::error(connection.error());
-  AdminResult report = Joiner(options, *token, std::move(*connection)).run();
-  if (report) base::replace_private_file(receipt, base::bytes_of(token->id + "\n"));
-  return report;
+  return Joiner(options, *token, std::move(*connection)).run();
 } catch (const Json::exception&) {
   return refuse(kInternal, "the member's answer is malformed; install the same version here");
 }

@@ -46,8 +46,12 @@ std::optional<Failure> read_join_refusal(const Json& message) {
 }
 
 JoinOffer read_join_offer(const Json& message) {
-  return {unsigned_field<Invitation::Kind>(message, "kind"), message.at("uuid"),
-          unsigned_field(message, "node"), message.at("agent"), message.at("members")};
+  return {unsigned_field<Invitation::Kind>(message, "kind"),
+          message.at("uuid"),
+          unsigned_field(message, "node"),
+          message.at("agent"),
+          message.at("members"),
+          message.value("cluster", "")};
 }
 
 JoinRequest read_join_request(const Json& message, Invitation::Kind kind) {

@@ -10,6 +10,7 @@
 #include <algorithm>
 #include <filesystem>
 #include <list>
+#include <thread>
 
 #include "tools/lockctl/admin/admission.h"
 #include "tools/lockctl/admin/invitations.h"
@@ -160,6 +161,14 @@ base::Result<void, Failure> start_join_server(const LocalNode& node, const std::
   if (child < 0)
     return refuse(kInternal, "cannot start a process; check this user's resource limits");
   return {};
+}
+
+void await_join_server_exit(const LocalNode& node) {
+  const liblock::Descriptor folder(
+      open(node.own.state_dir.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  while (flock(folder.get(), LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK &&
+         Invitations(node).outstanding(1).empty())
+    std::this_thread::sleep_for(std::chrono::milliseconds(20));
 }
 
 }  // namespace tools::lockctl

@@ -51,9 +51,7 @@ class Recovery {
     const auto switched =
         switch_to(with_cluster(node_.text, {old_.name, uuid, old_.generation + 1}, survivors_));
     if (!switched) return base::error(switched.error());
-    SetupOptions setup;
-    setup.folder = options_.folder;
-    const SetupReport start = start_node(setup);
+    const SetupReport start = start_daemon();
     AdminReport report{true, {*switched}, {{"uuid", uuid}, {"started", start.started}}};
     report.lines.insert(report.lines.end(), start.said.begin(), start.said.end());
     report.lines.emplace_back(
@@ -74,6 +72,12 @@ class Recovery {
  private:
   using Step = base::Result<void, Failure>;
 
+  SetupReport start_daemon() const {
+    SetupOptions setup;
+    setup.folder = options_.folder;
+    return start_node(setup);
+  }
+
   // The daemon knows the old members, unless an earlier run has already replaced its record.
   Step read_old_cluster() {
     auto query = Query::connect(node_.own.socket);
@@ -88,7 +92,10 @@ class Recovery {
       old_nodes_ = nodes_of(*members);
       return {};
     }
-    const bool is_unfinished = members ? node_.cluster.generation > 0 : file_exists(new_config_);
+    const bool is_unfounded = members || (file_exists(node_.own.state_dir + "/record") &&
+                                          !file_exists(node_.own.state_dir + "/record2"));
+    const bool is_unfinished =
+        (is_unfounded && node_.cluster.generation > 0) || (!members && file_exists(new_config_));
     const auto saved = read_file(old_config_);
     const auto nodes = saved.and_then(nodes_in);
     if (is_unfinished && nodes) {
@@ -163,6 +170,10 @@ class Recovery {
     if (query_) {
       const auto status = query_->full_status();
       if (status && !status->advice.empty()) report.lines.push_back(printable(status->advice));
+    } else {
+      const SetupReport start = start_daemon();
+      report.changed = start.started;
+      report.lines.insert(report.lines.end(), start.said.begin(), start.said.end());
     }
     if (options_.above != 0)
       report.lines.emplace_back("--above was not applied; use \"lockctl raise-tokens\"");
@@ -177,18 +188,19 @@ class Recovery {
     return refuse(kBusy,
                   "an interrupted recovery named other survivors; start lockd, or repeat the "
                   "command with the nodes in " +
-                      new_config_);
+                      (begun ? new_config_ : node_.config));
   }
 
   // The new configuration gets its name last. Until then it marks the recovery as unfinished.
   base::Result<std::string, Failure> switch_to(const std::string& text) const {
     Step done = node_.write_checked(new_config_, text);
-    if (done) done = node_.stop_daemon();
-    if (!done && query_) unlink(new_config_.c_str());
     if (done && runs_old_cluster_)
       done = node_.write_like_config(node_.config + ".old", node_.text);
     if (done)
       done = node_.write_like_config(old_config_, with_cluster(node_.text, old_, old_nodes_));
+    // Once the daemon has stopped, a second run depends on these files.
+    if (done) done = node_.stop_daemon();
+    if (!done && query_) unlink(new_config_.c_str());
     if (!done) return base::error(done.error());
     const Ended made =
         run_program({find_daemon("lockd"), "init", "--config", new_config_, "--recover",

@@ -59,6 +59,13 @@ base::Result<std::string, Failure> read_secret(const std::string& path) {
   return std::move(*text);
 }
 
+// Like replace_file(), but it first removes the draft that an interrupted command has left behind.
+int replace_after_interruption(const std::string& path, base::Bytes content, mode_t mode,
+                               const std::optional<Account>& owner) {
+  unlink((path + ".new").c_str());
+  return replace_file(path, content, mode, owner);
+}
+
 // ---- On a member ----
 
 // What a member does: it has the authority, listens for agents, and signs for one of them.
@@ -89,7 +96,7 @@ class Member {
     const std::string file =
         new_agent_file({options_.name, nodes, std::move(identity->certificate),
                         std::move(identity->key), std::move(identity->authority)});
-    const auto write = options_.force ? replace_file : write_new;
+    const auto write = options_.force ? replace_after_interruption : write_new;
     if (const int failed = write(path, base::bytes_of(file), 0600, std::nullopt); failed != 0)
       return not_written(path, failed);
     report_.said.push_back("wrote " + path + " for the agent " + options_.name +
@@ -116,13 +123,14 @@ class Member {
   base::Result<AgentReport, Failure> take(const std::string& pem) {
     if (Done read = read_config(); !read) return base::error(read.error());
     const std::string path = authority_path();
-    if (!agents_.listen.empty() && read_file(path).value_or("") == pem) {
+    const bool has_it = read_file(path).value_or("") == pem;
+    if (!agents_.listen.empty() && has_it) {
       report_.file = path;
       report_.changed = false;
       report_.said.emplace_back("this node already has this certificate authority");
       return report_;
     }
-    if (!options_.force && file_exists(path)) {
+    if (!options_.force && !has_it && file_exists(path)) {
       return refuse(kConfig, path +
                                  " already exists. --force replaces it, after which agents with "
                                  "certificates from the old authority are refused");
@@ -173,8 +181,8 @@ class Member {
     const std::string key_file = full_path(agents_.key_file.empty() ? "key" : agents_.key_file);
     struct stat key {};
     if (stat(key_file.c_str(), &key) != 0) return not_written(path, errno);
-    const auto write = options_.force ? replace_file : write_new;
-    const int failed = write(path, base::bytes_of(pem), 0600, Account{{}, key.st_uid, key.st_gid});
+    const int failed = replace_after_interruption(path, base::bytes_of(pem), 0600,
+                                                  Account{{}, key.st_uid, key.st_gid});
     restart_ = true;  // lockd reads it when it starts.
     return failed == 0 ? Done() : not_written(path, failed);
   }
@@ -221,12 +229,13 @@ class Member {
     const std::string trial = config_ + ".agents";
     const mode_t mode = status.st_mode & 07777;
     const Account owner{{}, status.st_uid, status.st_gid};
+    unlink(trial.c_str());
     if (const int failed = write_new(trial, base::bytes_of(text), mode, owner); failed != 0)
       return std::strerror(failed);
     const Ended checked = run_program({find_daemon("lockd"), "--check-config", trial}, {});
     unlink(trial.c_str());
     if (checked.exit_code != 0) return "lockd would refuse it with [agents] added. " + checked.said;
-    const int failed = replace_file(config_, base::bytes_of(text), mode, owner);
+    const int failed = replace_after_interruption(config_, base::bytes_of(text), mode, owner);
     return failed == 0 ? "" : std::strerror(failed);
   }
 
@@ -306,7 +315,7 @@ class Agent {
     std::error_code code;
     fs::create_directories(folder_, code);
     if (code) return not_written(folder_, code.value());
-    const int failed = replace_file(config_, base::bytes_of(file), 0600, owner);
+    const int failed = replace_after_interruption(config_, base::bytes_of(file), 0600, owner);
     return failed == 0 ? Done() : not_written(config_, failed);
   }
 
@@ -323,9 +332,9 @@ class Agent {
     report_.changed = renewed_agent_file(*old, agent) != *old;
     struct stat status {};
     if (stat(config_.c_str(), &status) != 0) return not_written(config_, errno);
-    const int failed =
-        replace_file(config_, base::bytes_of(renewed_agent_file(*old, agent)),
-                     status.st_mode & 07777, Account{{}, status.st_uid, status.st_gid});
+    const int failed = replace_after_interruption(
+        config_, base::bytes_of(renewed_agent_file(*old, agent)), status.st_mode & 07777,
+        Account{{}, status.st_uid, status.st_gid});
     return failed == 0 ? Done() : not_written(config_, failed);
   }
 

@@ -242,6 +242,11 @@ std::string with_cluster(const std::string& file, const ClusterIdentity& cluster
   return rewritten(std::move(table), nodes);
 }
 
+std::string with_founders(const std::string& file, const std::string& name,
+                          const std::vector<ClusterNode>& nodes) {
+  return with_tables(file, name.empty() ? "" : "cluster.name = " + toml_string(name), nodes);
+}
+
 std::string without_machine_settings(const std::string& file) {
   toml::table table = toml::parse(file);
   const auto erase = [&](const char* name, const char* key) -> std::size_t {

@@ -79,6 +79,10 @@ std::string with_cluster(const std::string& file, const ClusterIdentity& cluster
 std::string with_tables(const std::string& file, const std::string& tables,
                         const std::vector<ClusterNode>& nodes);
 
+// Sets the name of the cluster and its nodes.
+std::string with_founders(const std::string& file, const std::string& name,
+                          const std::vector<ClusterNode>& nodes);
+
 // Drops the addresses and paths that another machine cannot use, other than those of OwnPart.
 std::string without_machine_settings(const std::string& file);
 

@@ -10,6 +10,7 @@
 
 #include "base/os/durable_file.h"
 #include "liblock/api/descriptor.h"
+#include "liblock/reports/query.h"
 #include "lockd/admin/files.h"
 #include "tools/lockctl/setup/setup.h"
 
@@ -87,6 +88,29 @@ base::Result<void, Failure> LocalNode::adopt(const std::string& path) const {
   const int code = rename(path.c_str(), config.c_str()) == 0 ? base::sync_folder_of(config) : errno;
   if (code != 0) return not_written(config, code);
   return {};
+}
+
+bool LocalNode::is_running() const {
+  return liblock::connected_to(own.socket).has_value();
+}
+
+// Every founder writes record2 before the cluster exists [safety rule 27]. The copy of the members
+// reveals a node that has lost that file. A cluster of format 1 writes neither.
+bool LocalNode::is_new() const {
+  const auto members = read_file(folder + lockd::kMembersFile);
+  if (file_exists(own.state_dir + "/record2") || !members || !members->empty()) return false;
+  if (!is_running()) return true;
+  auto query = Query::connect(own.socket);
+  const auto status = query ? query->status() : base::error(query.error());
+  return status && !status->primary;
+}
+
+base::Result<void, Failure> LocalNode::stop_while_new() const {
+  if (auto stopped = stop_daemon(); !stopped) return stopped;
+  if (is_new()) return {};
+  return refuse(kConfig,
+                "the cluster has just been founded; start lockd again, and change the cluster with "
+                "\"lockctl members\"");
 }
 
 base::Result<void, Failure> LocalNode::stop_daemon() const {

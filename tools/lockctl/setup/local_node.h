@@ -43,8 +43,17 @@ struct LocalNode {
   // Installs such a file as the configuration.
   base::Result<void, Failure> adopt(const std::string& path) const;
 
+  bool is_running() const;
+
+  // Whether `setup` or `join` has written these files, and the node has not been in a cluster
+  // since.
+  bool is_new() const;
+
   // Returns when no daemon runs with these files.
   base::Result<void, Failure> stop_daemon() const;
+
+  // The same, but it fails unless the node is still new afterwards.
+  base::Result<void, Failure> stop_while_new() const;
 };
 
 // The nodes in the directory's members.toml, or `listed` if that file names none.

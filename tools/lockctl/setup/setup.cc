@@ -1,7 +1,9 @@
 #include "tools/lockctl/setup/setup.h"
 
+#include <fcntl.h>
 #include <ifaddrs.h>
 #include <netdb.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -20,6 +22,8 @@
 #include <sstream>
 #include <utility>
 
+#include "base/os/durable_file.h"
+#include "liblock/api/descriptor.h"
 #include "liblock/reports/failure.h"
 #include "lockd/admin/files.h"
 #include "tools/lockctl/common/machine.h"
@@ -163,7 +167,7 @@ base::Result<NodePlan, Failure> plan_like_another(const SetupOptions& options) {
 
 // ---- Writing ----
 
-// Removes what was written, unless all came well.
+// Removes what was written, in reverse order, unless the set-up has succeeded.
 class Written {
  public:
   Written() = default;
@@ -176,7 +180,7 @@ class Written {
   Written(const Written&) = delete;
   Written& operator=(const Written&) = delete;
 
-  void add(std::string path) { paths_.push_back(std::move(path)); }
+  void add(std::string path) { paths_.insert(paths_.begin(), std::move(path)); }
   void add_folder(std::string path) { folders_.push_back(std::move(path)); }
   void keep() {
     paths_.clear();
@@ -202,44 +206,113 @@ class Setup {
       : options_(options),
         folder_(options.folder.empty() ? kSystemFolder : options.folder),
         config_(folder_ + "/lockd.toml"),
+        unfinished_(folder_ + kUnfinishedConfig),
         account_(options.folder.empty() && geteuid() == 0 ? find_account(kDaemonUser)
                                                           : std::nullopt),
         lockd_(find_daemon("lockd")) {}
 
   base::Result<SetupReport, Failure> run() {
-    if (file_exists(config_)) return confirm();
-    const auto plan = !options_.from.empty()     ? plan_like_another(options_)
-                      : !options_.config.empty() ? plan_by_file(options_)
-                                                 : plan_new_cluster(options_);
+    if (file_exists(config_)) return repeat();
+    const auto plan = make_plan();
     if (!plan) return base::error(plan.error());
-    if (options_.invite) return install(*plan);
     if (const Wrote written = write(*plan); !written) return base::error(written.error());
-    start();
-    say_next(*plan);
-    return report_;
+    return finish(*plan);
   }
 
   base::Result<SetupReport, Failure> install(const NodePlan& plan) {
     if (const Wrote written = write(plan); !written) return base::error(written.error());
-    return start_or_advise();
+    return report_;
   }
 
-  SetupReport start_or_advise() {
+  SetupReport start_or_advise(SetupReport so_far) {
+    report_ = std::move(so_far);
     start();
     if (!report_.started) report_.said.push_back("Start the daemon with: " + start_command());
     return report_;
   }
 
  private:
-  // The same command succeeds a second time, and changes nothing.
-  base::Result<SetupReport, Failure> confirm() const {
+  base::Result<NodePlan, Failure> make_plan() const {
+    return !options_.from.empty()     ? plan_like_another(options_)
+           : !options_.config.empty() ? plan_by_file(options_)
+                                      : plan_new_cluster(options_);
+  }
+
+  SetupReport finish(const NodePlan& plan) {
+    if (options_.invite) return start_or_advise(report_);
+    start();
+    say_next(plan);
+    return report_;
+  }
+
+  // The same command changes nothing, except that it starts a node that has yet to join. A
+  // different one corrects the founders, as long as there is no cluster.
+  base::Result<SetupReport, Failure> repeat() {
     const auto node = LocalNode::read(options_.folder);
-    if (node && is_as_asked(*node))
-      return SetupReport{config_, node->own.id, false, {"this machine is already set up"}, false};
-    return refuse(kConfig,
-                  config_ +
-                      " exists: this machine is already set up with different settings. See "
-                      "\"lockctl status\"; \"lockctl join --force\" replaces this node");
+    if (node && is_correction(*node)) {
+      const auto plan = make_plan();
+      if (!plan) return base::error(plan.error());
+      if (const Wrote done = correct(*node, *plan); !done) return base::error(done.error());
+      return finish(*plan);
+    }
+    if (!node || !is_as_asked(*node)) {
+      return refuse(kConfig,
+                    config_ +
+                        " exists: this machine is already set up with different settings. See "
+                        "\"lockctl status\"; \"lockctl join --force\" replaces this node");
+    }
+    report_ = {config_, node->own.id, false, {"this machine is already set up"}};
+    if (!node->is_running() && node->is_new()) start_or_advise(report_);
+    report_.changed = report_.started;
+    return report_;
+  }
+
+  // Only the node that generated the uuid can change the list, and the others copy it. A cluster
+  // with the old list would have needed that node, so none exists [safety rule 27].
+  bool is_correction(const LocalNode& node) const {
+    if (joins() || !options_.config.empty() || !file_exists(node.own.state_dir + "/record") ||
+        !node.is_new())
+      return false;
+    if (options_.from.empty())
+      return file_exists(node.own.state_dir + "/record.new-uuid") && !is_as_asked(node);
+    const auto plan = make_plan();
+    if (!plan) return false;
+    const ClusterIdentity cluster = identity_in(plan->file);
+    return cluster.uuid == node.cluster.uuid &&
+           (plan->self != node.own.id ||
+            with_founders(node.text, cluster.name, plan->nodes) != node.text);
+  }
+
+  // A record belongs to one node id, so a machine with another id starts again.
+  Wrote correct(const LocalNode& node, const NodePlan& plan) {
+    const bool keeps_id = plan.self == node.own.id;
+    const std::string draft = node.config + ".draft";
+    Written written;
+    written.add(draft);
+    Wrote done = node.write_checked(
+        draft,
+        keeps_id ? with_founders(node.text, identity_in(plan.file).name, plan.nodes) : plan.file);
+    if (done) done = node.stop_while_new();
+    if (done) done = node.write_like_config(config_ + ".old", node.text);
+    if (!done) return done;
+    report_ = {
+        config_, plan.self, false, {"corrected " + config_ + ", because no cluster exists yet"}};
+    report_.corrected = true;
+    if (options_.from.empty()) {
+      report_.said.emplace_back(
+          keeps_id
+              ? "Machines that are already set up must join again."
+              : "Machines that are already set up must join again, with \"lockctl join --force\".");
+    }
+    if (keeps_id) return check(draft).and_then([&] { return node.adopt(draft); });
+    if (rename(config_.c_str(), unfinished_.c_str()) != 0) return not_written(config_, errno);
+    return write(plan);
+  }
+
+  Wrote check(const std::string& draft) const {
+    const Ended checked = run_program({lockd_, "--check-config", draft}, account_);
+    if (checked.exit_code != 0) return refuse(checked.exit_code, with_name(checked.said, draft));
+    return {};
   }
 
   bool is_as_asked(const LocalNode& node) const {
@@ -261,13 +334,44 @@ class Setup {
            std::equal(addresses.begin(), addresses.end(), nodes.begin(), nodes.end(), is_listed);
   }
 
-  // The configuration gets its name last: so a set-up that failed can be done again.
+  // A record beside an unfinished configuration was created with it, and has promised nothing.
+  void discard_unfinished(const NodePlan& plan) const {
+    const auto text = read_file(unfinished_);
+    if (text && nodes_in(*text)) {
+      const std::string state_dir = fs::path(folder_) / own_part_in(*text).state_dir;
+      if (file_exists(state_dir + "/record2")) return;
+      for (const char* name : {"/record", lockd::kStoredAuthorityFile, lockd::kStoredListenFile})
+        unlink((state_dir + name).c_str());
+      const std::string key = folder_ + "/key";
+      if (plan.key || read_file(key) == std::string()) unlink(key.c_str());
+      if (plan.authority) unlink((folder_ + kAuthorityFile).c_str());
+    }
+    unlink(unfinished_.c_str());
+  }
+
+  // The configuration is written first and gets its name last. Until then it marks the other files
+  // as unfinished.
   Wrote write(const NodePlan& plan) {
     report_.config = config_;
     report_.node = plan.self;
     const std::string record = fs::path(folder_) / own_part_in(plan.file).state_dir;
-    Written written;
     if (Wrote made = make_folder(folder_, 0755, std::nullopt); !made) return made;
+    const liblock::Descriptor lock(open(folder_.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+    if ((flock(lock.get(), LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) ||
+        (file_exists(config_) && !plan.replaces_config))
+      return refuse(kConfig,
+                    "another command is setting up this machine; wait until it has finished");
+    discard_unfinished(plan);
+    if (file_exists(record + "/record")) {
+      return refuse(
+          kCannotCreate,
+          "the voting record " + record +
+              "/record already exists; if the node that it belongs to is gone for good, delete " +
+              record + "/record*");
+    }
+    Written written;
+    if (Wrote made = write_once(unfinished_, plan.file, 0644, written); !made) return made;
+    base::sync_folder_of(unfinished_);
     if (Wrote made = write_key_file(plan, written); !made) return made;
     if (Wrote made = write_authority(plan, written); !made) return made;
     if (options_.folder.empty()) {
@@ -277,23 +381,13 @@ class Setup {
       // systemd makes it anew at each start.
       if (Wrote made = make_folder("/run/lockd", 0755, account_); !made) return made;
     }
-    const std::string fresh = config_ + ".new";
-    fs::remove(fresh);
-    if (Wrote made = write_once(fresh, plan.file, 0644, written); !made) return made;
-    if (file_exists(record + "/record")) {
-      return refuse(
-          kCannotCreate,
-          "the voting record " + record +
-              "/record already exists; if the node that it belongs to is gone for good, delete " +
-              record + "/record*");
-    }
-    std::vector<std::string> words = {lockd_, "init", "--config", fresh};
+    std::vector<std::string> words = {lockd_, "init", "--config", unfinished_};
     if (joins()) words.emplace_back("--join");
     if (plan.has_new_uuid && !joins()) words.emplace_back("--new-uuid");
     const Ended ended = run_program(words, account_);
     if (ended.exit_code == kNotFound)
       return refuse(kCannotCreate, "cannot find the program lockd; install it first");
-    const std::string told = with_name(ended.said, fresh);
+    const std::string told = with_name(ended.said, unfinished_);
     if (ended.exit_code != 0) return refuse(ended.exit_code, told);
     written.add_folder(record);
     written.add(record + "/record.unconfirmed");
@@ -301,11 +395,10 @@ class Setup {
     written.add(record + "/record2");
     written.add(record + "/record");
     if (Wrote made = write_daemon_files(plan, record, written); !made) return made;
-    const Ended checked = run_program({lockd_, "--check-config", fresh}, account_);
-    if (checked.exit_code != 0) return refuse(checked.exit_code, with_name(checked.said, fresh));
-    if (link(fresh.c_str(), config_.c_str()) != 0) return not_written(config_, errno);
+    if (Wrote checked = check(unfinished_); !checked) return checked;
+    if (rename(unfinished_.c_str(), config_.c_str()) != 0) return not_written(config_, errno);
     written.keep();
-    fs::remove(fresh);
+    base::sync_folder_of(config_);
     report_.said.push_back("wrote " + config_ + " and " + folder_ + "/key");
     // What comes next is said below.
     report_.said.push_back(joins() ? "created a voting record in " + record : told);
@@ -344,9 +437,9 @@ class Setup {
   // The daemon keeps these files current from now on.
   Wrote write_daemon_files(const NodePlan& plan, const std::string& state_dir, Written& written) {
     const auto write = [&](const std::string& path, const std::string& text, mode_t mode) {
-      unlink(path.c_str());
-      written.add(path);
-      const int failed = write_new(path, base::bytes_of(text), mode, account_);
+      unlink((path + ".new").c_str());
+      if (!file_exists(path)) written.add(path);
+      const int failed = replace_file(path, base::bytes_of(text), mode, account_);
       return failed == 0 ? Wrote() : not_written(path, failed);
     };
     Wrote made = write(folder_ + lockd::kMembersFile, "", 0644);
@@ -403,6 +496,7 @@ class Setup {
   const SetupOptions& options_;
   std::string folder_;
   std::string config_;
+  std::string unfinished_;
   std::optional<Account> account_;
   std::string lockd_;
   SetupReport report_;
@@ -496,8 +590,8 @@ base::Result<SetupReport, Failure> install_node(const SetupOptions& options, con
   return Setup(options).install(plan);
 }
 
-SetupReport start_node(const SetupOptions& options) {
-  return Setup(options).start_or_advise();
+SetupReport start_node(const SetupOptions& options, SetupReport report) {
+  return Setup(options).start_or_advise(std::move(report));
 }
 
 std::string text_of(const SetupReport& report) {

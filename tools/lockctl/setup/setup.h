@@ -1,6 +1,6 @@
 // Makes this machine a node: writes its configuration and key, runs lockd to create the voting
-// record, and starts lockd if systemd is running. Existing files are never changed, and a failed
-// set-up removes what it wrote.
+// record, and starts lockd if systemd is running. A failed set-up removes what it wrote, and an
+// interrupted one can be repeated. Only the files of a node without a cluster are ever changed.
 #pragma once
 
 #include <sys/socket.h>
@@ -25,6 +25,7 @@ struct SetupReport {
   std::vector<std::string> said;  // Output lines: what was done, and the next steps.
   bool changed = true;
   std::map<std::uint32_t, std::string> tokens{};  // For the other nodes, with --invite.
+  bool corrected = false;                         // It has replaced a list of founders.
 };
 
 struct NodePlan {
@@ -39,15 +40,16 @@ struct NodePlan {
   std::string stored_listen{};
 
   bool has_new_uuid = false;  // This command has generated it, so no long lease can be running.
+  bool replaces_config = false;
 };
 
 base::Result<SetupReport, Failure> set_up(const SetupOptions& options);
 
-// Writes the files of this plan, and starts the node.
+// Writes the files of this plan, but does not start the node.
 base::Result<SetupReport, Failure> install_node(const SetupOptions& options, const NodePlan& plan);
 
-// Starts lockd if systemd runs, and otherwise says how to.
-SetupReport start_node(const SetupOptions& options);
+// Starts lockd if systemd runs, and otherwise says how to. It adds the outcome to `report`.
+SetupReport start_node(const SetupOptions& options, SetupReport report = {});
 
 OwnPart own_part(const SetupOptions& options, std::uint32_t id);
 
@@ -57,6 +59,7 @@ std::string json_of(const SetupReport& report);
 // ---- For each kind of set-up ----
 
 constexpr const char* kSystemFolder = "/etc/lockd";
+constexpr const char* kUnfinishedConfig = "/lockd.toml.unfinished";
 constexpr const char* kSystemSocket = "/run/lockd/lockd.sock";
 constexpr const char* kDaemonUser = "lockd";
 constexpr int kCannotCreate = 73;  // The exit code.

@@ -20,7 +20,8 @@ constexpr const char* kSetupFooter = R"(Examples:
                                                     import" has converted from corosync
 
 The command writes this node's configuration, key and voting record, starts lockd if systemd is
-running, and prints the next steps. It never changes existing files.
+running, and prints the next steps. Until the cluster exists, you can repeat it with corrected
+addresses. After that it changes no files.
 
 Exit codes: 64 usage; 73 a file cannot be written; 77 permission; 78 this machine is already set up
 with different settings, or lockd refuses the configuration.)";
