@@ -112,6 +112,7 @@ class Daemon {
   void handle_relative(Instant now, const Notice& notice) { replica_.handle_relative(now, notice); }
   bool poll_new_ring() { return replica_.poll_new_ring(); }
   void set_lease_limit(base::Duration limit) { replica_.set_lease_limit(limit); }
+  void set_format_hold(bool held) { replica_.set_format_hold(held); }
 
   // It changes only with Replica::member_set().
   RingPolicy ring_policy() const {
@@ -183,6 +184,7 @@ class Daemon {
 
   ReplicaStatus status(Instant now) const { return replica_.status(now); }
   const Replica& replica() const { return replica_; }
+  const Queries& queries() const { return queries_; }
   const Clients& clients() const { return clients_; }
   const Instances& instances() const { return instances_; }
 

@@ -1,13 +1,13 @@
 # The parts of lockctl that can be tested without a daemon. List one file per line, sorted.
 ringlock_library(lockctl_parts
   SOURCES
+    lockctl/admin/format.cc
     lockctl/admin/invitations.cc
     lockctl/admin/join_messages.cc
     lockctl/admin/join_token.cc
     lockctl/admin_verbs.cc
     lockctl/ask/barrier_text.cc
     lockctl/ask/changes.cc
-    lockctl/ask/doctor.cc
     lockctl/ask/evs_text.cc
     lockctl/ask/leader.cc
     lockctl/ask/reports.cc
@@ -21,6 +21,12 @@ ringlock_library(lockctl_parts
     lockctl/common/words.cc
     lockctl/complete_cursor.cc
     lockctl/corosync/reload_plan.cc
+    lockctl/doctor/agreement_checks.cc
+    lockctl/doctor/diagnosis.cc
+    lockctl/doctor/lock_checks.cc
+    lockctl/doctor/membership_checks.cc
+    lockctl/doctor/node_checks.cc
+    lockctl/doctor/remedy.cc
     lockctl/evs_verbs.cc
     lockctl/failures_verb.cc
     lockctl/hold/ancestry.cc
@@ -56,7 +62,9 @@ target_compile_definitions(lockctl_parts PRIVATE RINGLOCK_VERSION="${PROJECT_VER
 ringlock_program(lockctl
   SOURCES
     lockctl/admin/admission.cc
+    lockctl/admin/agent_list.cc
     lockctl/admin/agents.cc
+    lockctl/admin/bans.cc
     lockctl/admin/cluster_nodes.cc
     lockctl/admin/invite.cc
     lockctl/admin/join.cc
@@ -75,6 +83,7 @@ ringlock_program(lockctl
     lockctl/corosync/configure.cc
     lockctl/corosync/linked_files.cc
     lockctl/corosync/reload.cc
+    lockctl/doctor/doctor.cc
     lockctl/evs.cc
     lockctl/failures.cc
     lockctl/hold/caller.cc

@@ -10,6 +10,7 @@ constexpr const char* kStoredListenFile = "/agents.listen";
 constexpr const char* kPendingKeyFile = "/key.pending";
 constexpr const char* kInheritanceFile = "/record.inherited";
 constexpr const char* kAncestryFile = "/ancestry";
+constexpr const char* kFormatHoldFile = "/format-hold";
 
 // This one is beside the configuration. If it exists, the daemon keeps the current members in it.
 constexpr const char* kMembersFile = "/members.toml";

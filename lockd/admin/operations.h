@@ -8,6 +8,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/features.h"
 #include "base/key_set.h"
 
 namespace lockd {
@@ -17,24 +18,40 @@ namespace lockd {
 constexpr std::string_view kTunnelIdentity = "tunnel";
 constexpr std::string_view kTunnelKey = "ringlock admin tunnel";
 
+constexpr std::size_t kInspectionBytesMax = 12288;
+
 struct AdminOperation {
   static constexpr std::size_t kAuthorityBytesMax = 8192;
   static constexpr std::size_t kListenBytesMax = 255;
 
-  enum class Kind : std::uint8_t { describe, add_key, use_key, remove_key, admit_agents };
+  enum class Kind : std::uint8_t {
+    describe,
+    add_key,
+    use_key,
+    remove_key,
+    admit_agents,
+    hold_format,
+    confirm_format,
+    inspect,
+    list_agents,
+  };
 
   Kind kind = Kind::describe;
   std::uint16_t key = 0;
   std::array<std::byte, base::kSecretBytes> secret{};  // For add_key.
   std::string authority{};                             // For admit_agents, as PEM.
   std::string listen{};                                // The node's own configuration goes first.
+  std::string inspection{};                            // For inspect, the encoded request.
+  std::uint64_t cursor = 0;                            // For list_agents.
 
   static void fields(auto& io, auto& v) {
-    io.word("kind", v.kind, Kind::describe, Kind::admit_agents);
+    io.word("kind", v.kind, Kind::describe, Kind::list_agents);
     io("key", v.key);
     io("secret", v.secret);
     io.text("authority", v.authority, kAuthorityBytesMax);
     io.text("listen", v.listen, kListenBytesMax);
+    if (v.kind == Kind::inspect) io.text("inspection", v.inspection, kInspectionBytesMax);
+    if (v.kind == Kind::list_agents) io("cursor", v.cursor);
     io.skip();
   }
 };
@@ -42,6 +59,7 @@ struct AdminOperation {
 // The state of the node after an operation.
 struct AdminReply {
   static constexpr std::size_t kErrorBytesMax = 1024;
+  static constexpr std::size_t kVersionBytesMax = 64;
 
   std::string error;  // It is empty if the operation has succeeded.
   std::vector<std::uint16_t> keys;
@@ -50,6 +68,12 @@ struct AdminReply {
   bool refuses_agents = false;  // It is a witness, or is configured so.
   std::string authority;        // The public certificate, if the node admits agents.
 
+  // A daemon before version 0.10.0 sends none of these.
+  std::string version{};
+  base::Format newest_format = 0;
+  bool holds_format = false;
+  std::string inspection{};  // The encoded result of inspect or list_agents.
+
   static void fields(auto& io, auto& v) {
     io.text("error", v.error, kErrorBytesMax);
     io.list("keys", v.keys, base::kKeysMax);
@@ -57,6 +81,13 @@ struct AdminReply {
     io("can_write_keys", v.can_write_keys);
     io("refuses_agents", v.refuses_agents);
     io.text("authority", v.authority, AdminOperation::kAuthorityBytesMax);
+    if constexpr (requires { io.bytes().left(); }) {
+      if (io.bytes().left() == 0) return;
+    }
+    io.text("version", v.version, kVersionBytesMax);
+    io("newest_format", v.newest_format);
+    io("holds_format", v.holds_format);
+    io.text("inspection", v.inspection, kInspectionBytesMax);
     io.skip();
   }
 };

@@ -71,11 +71,23 @@ const State* Replica::table() const {
 Duration Replica::promises_last(std::optional<SessionId> session) const {
   return impl_->expiry_.promises_last(session);
 }
+std::optional<Duration> Replica::hold_left(Instant now, SessionId id) const {
+  return impl_->expiry_.hold_left(now, id);
+}
 bool Replica::is_overdue(Instant now, SessionId session) const {
   return impl_->expiry_.is_overdue(now, session);
 }
 Duration Replica::wait_for(Duration lease) const {
   return impl_->expiry_.wait_for(lease);
+}
+void Replica::set_format_hold(bool held) {
+  impl_->members_.set_format_hold(held);
+}
+bool Replica::holds_format() const {
+  return impl_->members_.holds_format();
+}
+Format Replica::known_format() const {
+  return impl_->members_.known_format();
 }
 void Replica::set_lease_limit(Duration limit) {
   impl_->activation_.set_lease_limit(limit);

@@ -246,8 +246,20 @@ class Replica {
   // node that has loaded the table since that renewal notices it too late.
   bool is_overdue(Instant now, SessionId session) const;
 
+  // The time until this minimum hold ends, or nothing without a quorum. A node that has just loaded
+  // the table overestimates it by up to one interval (lockd/state/minimum_holds.h).
+  std::optional<base::Duration> hold_left(Instant now, SessionId id) const;
+
   // W for this lease, with the largest clock drift in the cluster.
   base::Duration wait_for(base::Duration lease) const;
+
+  // While any member holds the cluster format, it does not rise [safety rule 107]. The others learn
+  // of a change in the next ring, for which poll_new_ring() asks.
+  void set_format_hold(bool held);
+  bool holds_format() const;
+
+  // The highest format that the cluster uses or is changing to, or 0 if this node knows no cluster.
+  Format known_format() const;
 
   // Replaces ReplicaConfig::lease_limit. If it differs, poll_new_ring() asks for a new ring.
   void set_lease_limit(base::Duration limit);

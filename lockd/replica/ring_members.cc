@@ -19,6 +19,7 @@ void RingMembers::begin_ring() {
   if (!began_) began_ = ring_.now();
   for (const Processor& member : ring_.regular().members) relatives_.forget(member.node);
   told_to_listen_ = listens_first();
+  advertised_format_ = format_to_advertise();
   find_ring_nodes();
   if (config_.reads < kFormatOfSets) return ring_.send(activation_.exchange());
   if (config_.reads >= feature::clock_tokens.format) ring_.send(activation_.clock_claim());
@@ -62,9 +63,36 @@ bool RingMembers::knows_sets() const {
                      std::any_of(record->attempts.begin(), record->attempts.end(), names_set)));
 }
 
+Format RingMembers::known_format() const {
+  Format format = format_in_notices_;
+  const auto include = [&](const MemberSetPtr& set) {
+    if (set != nullptr) format = std::max(format, set->format);
+  };
+  include(config_.inherited);
+  include(member_set());
+  if (epoch_.table && epoch_.table->state.membership() != nullptr)
+    include(epoch_.table->state.membership()->wanted);
+  if (const std::optional<Record>& record = keeper_.durable()) {
+    if (record->last_active.number != 0) format = std::max(format, kFormatOfLists);
+    include(record->set);
+    for (const Attempt& attempt : record->attempts) {
+      if (attempt.basis != nullptr) include(attempt.basis->set);
+    }
+  }
+  return format;
+}
+
+// A hold follows the cluster's format, so a node whose hold came too late can still join. Notices
+// decide only who may join, so they state what the daemon can read [safety rule 107].
+Format RingMembers::format_to_advertise() const {
+  if (!holds_format_ || MUTANT("format_hold_ignored")) return config_.reads;
+  const Format known = known_format();
+  return known == 0 ? config_.reads : std::min(known, config_.reads);
+}
+
 SetsClaim RingMembers::sets_claim() const {
   SetsClaim claim;
-  claim.reads = config_.reads;
+  claim.reads = std::max(advertised_format_, kFormatOfSets);
   const auto self = std::find_if(config_.nodes.begin(), config_.nodes.end(),
                                  [&](const ReplicaNode& node) { return node.id == self_.node; });
   claim.serves = !self->witness;
@@ -79,7 +107,8 @@ SetsClaim RingMembers::sets_claim() const {
     claim.overruled = record->overruled;
     if (record->last_active.number == 0 && !epoch_.table) claim.wanted = config_.inherited;
   }
-  claim.holds_off = activation_.upgrade_backoff().is_waiting(ring_.now()) || listens_first();
+  claim.holds_off = activation_.upgrade_backoff().is_waiting(ring_.now()) || listens_first() ||
+                    advertised_format_ == kFormatOfLists;
   if (epoch_.table) {
     claim.labelled = epoch_.table->attempt;
     if (const Membership* membership = epoch_.table->state.membership()) {
@@ -235,6 +264,8 @@ Notice RingMembers::notice() const {
 void RingMembers::handle_notice(Instant now, const Notice& notice) {
   if (notice.sender.node == self_.node || config_.reads < kFormatOfSets) return;
   neighbours_.hear(now, notice);
+  if (notice.epoch != 0 && !is_of_another_cluster(own_cluster(), notice))
+    format_in_notices_ = std::max(format_in_notices_, notice.in_use);
   if (!is_removed() && must_yield_to(notice)) {
     yielded_ = removed_ = true;
     record_removal();
@@ -271,6 +302,8 @@ bool RingMembers::wants_another_ring() const {
   if (told_to_listen_ && !listens_first()) return true;
   if (yielded_) return epoch_.active.has_value();
   if (epoch_.serving()) {
+    if (advertised_format_ != format_to_advertise() && !MUTANT("format_hold_change_unannounced"))
+      return true;
     const Membership* membership = epoch_.table->state.membership();
     if (membership == nullptr) return activation_.upgrade_backoff().is_over(ring_.now());
     return membership->wanted != nullptr && *epoch_.active->holders.begin() == self_;

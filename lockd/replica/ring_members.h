@@ -26,6 +26,10 @@ class RingMembers : private ReplicaContext {
   void change_by_itself();
   bool poll_new_ring();
 
+  void set_format_hold(bool held) { holds_format_ = held; }
+  bool holds_format() const { return holds_format_; }
+  Format known_format() const;
+
   // Notices are exchanged with nodes outside the ring.
   Notice notice() const;
   void handle_notice(Instant now, const Notice& notice);
@@ -41,6 +45,7 @@ class RingMembers : private ReplicaContext {
 
  private:
   bool knows_sets() const;
+  Format format_to_advertise() const;
   SetsClaim sets_claim() const;
   void tell_confirmed();
   void end_change();
@@ -60,6 +65,10 @@ class RingMembers : private ReplicaContext {
     MemberSetPtr set;
   };
   LastJoined last_joined_;
+
+  bool holds_format_ = false;
+  Format advertised_format_ = config_.reads;  // In this ring.
+  Format format_in_notices_ = 0;
 
   bool removed_ = false;  // A change that removes this node has completed.
   bool yielded_ = false;  // To another cluster. The node counts as removed.

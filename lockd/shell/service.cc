@@ -21,6 +21,7 @@
 #include "evs/net/entropy.h"
 #include "lockd/members/member_change.h"
 #include "lockd/paths/sizes.h"
+#include "lockd/shell/admin/format_hold.h"
 #include "lockd/shell/admin/node_secrets.h"
 #include "lockd/shell/admin/recovery.h"
 #include "lockd/shell/cpu_quota.h"
@@ -203,6 +204,12 @@ base::Result<void, std::string> Service::open(const Config& config, evs::net::Ke
   };
   settings.queries.more_counters = [this](auto& counters) {
     if (reload_failed_) counters.push_back({"reload_failed", 1});
+    if (probe_->is_failing()) counters.push_back({"disk_probe_failing", 1});
+    counters.push_back({"disk_probes_failed", probe_->failures()});
+    if (holds_format()) counters.push_back({"format_held", 1});
+    if (const Format format = daemon_->replica().known_format();
+        format != 0 && format < kReleasedFormat)
+      counters.push_back({"outdated_format", format});
     if (const auto lease = distance_.needed())
       counters.push_back({"lease_needed_ms", static_cast<std::uint64_t>(lease->count())});
     if (const std::uint64_t malformed = administration_->tunnels().malformed(); malformed != 0)
@@ -220,6 +227,7 @@ base::Result<void, std::string> Service::open(const Config& config, evs::net::Ke
   };
   settings.queries.ring.node = &member_->node();
   settings.queries.ring.waiting_datagrams = [this] { return member_->statistics().waiting; };
+  settings.queries.ring.unplanned_changes = [this] { return steward_->unplanned_changes(); };
   settings.queries.ring.key_of = [this](base::NodeId node) -> std::uint16_t {
     if (node == member_->node().self().node) return base::value(member_->key_in_use());
     const auto key = member_->key_of(node);
@@ -228,6 +236,7 @@ base::Result<void, std::string> Service::open(const Config& config, evs::net::Ke
   daemon_ =
       std::make_unique<Daemon>(settings, member_->node().self(), record_.record(), draw_secret);
   daemon_->set_wall_clock(base::read_clocks(), base::read_wall_clock());
+  set_format_hold(has_format_hold(config.state_dir));
 
   const auto ancestry = read_ancestry(config);
   if (!ancestry)
@@ -285,6 +294,15 @@ base::Result<void, std::string> Service::admit_agents_as_stored() {
   if (admitted) config_ = std::move(config);
   if (agents_ == nullptr) forget_stored_address(config_);
   return admitted;
+}
+
+void Service::set_format_hold(bool held) {
+  if (held == holds_format()) return;
+  daemon_->set_format_hold(held);
+  unsettled_ = true;
+  log_.info(
+      held ? "this node holds the cluster format" : "this node no longer holds the cluster format",
+      {{"file", config_.state_dir + kFormatHoldFile}});
 }
 
 // ---- The ring ----
@@ -624,6 +642,7 @@ void Service::begin_leaving(Instant now) {
 }
 
 void Service::reread() {
+  set_format_hold(has_format_hold(config_.state_dir));
   const bool keys_reread = reread_keys();
   reload_failed_ = !reread_configuration() || !keys_reread;
 }

@@ -107,10 +107,16 @@ class Service : private evs::net::Member::Listener,
 
   // What lockctl changes from any node.
   const Config& config() const override { return config_; }
+  const Queries& queries() const override { return daemon_->queries(); }
   const evs::net::Keyring& keys() const override { return keys_; }
   base::Result<void, std::string> use_keys(evs::net::Keyring keys) override;
   std::string authority() const override { return agents_ ? agents_->authority() : ""; }
   base::Result<void, std::string> admit_agents_as_stored() override;
+  AgentPage list_agents(std::uint64_t cursor) const override {
+    return agents_ ? agents_->list(cursor) : AgentPage();
+  }
+  bool holds_format() const override { return daemon_->replica().holds_format(); }
+  void set_format_hold(bool held) override;
   void on_admin_reply() override { unsettled_ = true; }
 
   base::Result<void, std::string> admit_agents(const Config& config);

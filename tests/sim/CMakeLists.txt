@@ -79,7 +79,7 @@ ringlock_test(virtual_clock_test SOURCES virtual_clock_test.cc LINKS base)
 add_library(sim_world STATIC
   agents.cc aimed_faults.cc barrier_script.cc client.cc client_hoard.cc client_probe.cc client_script.cc
   client_timeouts.cc clients.cc disk.cc faults.cc files.cc lasting_partition.cc liars.cc lossy_ring.cc machine.cc
-  members.cc network.cc observe.cc process_checker.cc process_play.cc read_barriers.cc run_options.cc
+  format_holds.cc members.cc network.cc observe.cc process_checker.cc process_play.cc read_barriers.cc run_options.cc
   sick_nodes.cc traits.cc users.cc wire_tap.cc world.cc bans.cc disasters.cc leases.cc revocations.cc http.cc
   client_ranges.cc client_recovery.cc storage.cc programs.cc)
 target_link_libraries(sim_world
@@ -109,6 +109,7 @@ add_test(NAME sim_barriers COMMAND ${sim_test} barriers ${workload_seeds})
 add_test(NAME sim_http COMMAND ${sim_test} http ${onset_seeds})
 add_test(NAME sim_storage COMMAND ${sim_test} storage ${onset_seeds})
 add_test(NAME sim_groups COMMAND ${sim_test} groups ${onset_seeds})
+add_test(NAME sim_updates COMMAND ${sim_test} updates ${onset_seeds})
 add_test(NAME sim_sick COMMAND ${sim_test} sick ${planned_seeds})
 add_test(NAME sim_onset COMMAND ${sim_test} onset ${onset_seeds})
 add_test(NAME sim_outages COMMAND ${sim_test} outages ${onset_seeds})
@@ -126,4 +127,4 @@ if(NOT RINGLOCK_SANITIZE)
     WORKING_DIRECTORY ${PROJECT_SOURCE_DIR}/tests)
 endif()
 set_tests_properties(sim_seeds sim_members sim_barriers sim_http sim_sick sim_onset sim_outages sim_slow sim_staged
-  sim_storage sim_groups PROPERTIES TIMEOUT 1200 PROCESSORS 2)
+  sim_storage sim_groups sim_updates PROPERTIES TIMEOUT 1200 PROCESSORS 2)

@@ -165,7 +165,7 @@ Machine::Machine(std::size_t index, const RunOptions& options, base::Random rand
 void Machine::start(Duration true_time) {
   CHECK(!running());
   paused = false;
-  if (update_installed_) reads_ = lockd::kNewestFormat;
+  reads_ = installed_.value_or(reads_);
   const Instant now = clock_.at(true_time);
   evs::TraceSink* trace = this;
   life_ = std::make_unique<Life>(config_, random_, now, seal_checker_, trace, ++lives_);
@@ -198,6 +198,7 @@ void Machine::start(Duration true_time) {
       return secret;
     });
     life_->daemon->set_observer(&observer_);
+    life_->daemon->set_format_hold(holds_format() && reads_ == lockd::kNewestFormat);
     if (options_.wall_clocks == WallClocks::wrong)
       wall_clock_error_ = draw_wall_clock_error(random_);
   }
@@ -251,6 +252,13 @@ void Machine::set_token_timeout(Duration timeout) {
   config_.join_interval = token / 12;
   config_.presence_interval = 2 * token / 3;
   config_.fail_to_receive_timeout = 3 * token;
+}
+
+void Machine::confirm_update(Duration true_time) {
+  update_confirmed_ = true;
+  if (!running()) return;
+  life_->daemon->set_format_hold(false);
+  drain(clock_.at(true_time));
 }
 
 void Machine::set_lease_limit(Duration true_time, Duration limit) {

@@ -81,9 +81,19 @@ class Machine : private evs::TraceSink {
   void record_lease_limit();
 
   // While down: another version of the daemon.
-  void update(lockd::Format reads) { reads_ = reads; }
-  void update_at_next_start() { update_installed_ = true; }
+  void update(lockd::Format reads) {
+    reads_ = reads;
+    if (installed_ < reads) installed_.reset();
+  }
+  void install_for_next_start(lockd::Format reads) { installed_ = reads; }
   lockd::Format reads() const { return reads_; }
+  bool has_only_newest_version() const {
+    return std::min(reads_, installed_.value_or(reads_)) == lockd::kNewestFormat;
+  }
+
+  // An older version ignores the hold.
+  bool holds_format() const { return options_.format_held && !update_confirmed_; }
+  void confirm_update(Duration true_time);
 
   // The daemon receives the notice of another one.
   void hear(Duration true_time, const Machine& sender);
@@ -165,7 +175,8 @@ class Machine : private evs::TraceSink {
   lockd::Record inherited_;
   base::WallTime wall_clock_error_{0};
   lockd::Format reads_;
-  bool update_installed_ = false;
+  std::optional<lockd::Format> installed_;
+  bool update_confirmed_ = false;
   Duration lease_ = options_.lease;
   Duration lease_limit_ = options_.lease_limit;
   std::optional<lockd::RecordWrite> writing_;

@@ -149,7 +149,7 @@ bool World::update_one() {
   for (const std::size_t node : running()) {
     Machine& machine = *machines_[node];
     if (machine.reads() == lockd::kNewestFormat || machine.paused || machine.leaving()) continue;
-    machine.update_at_next_start();
+    machine.install_for_next_start(lockd::kNewestFormat);
     coverage_.add("members.updated");
     stop(node);
     return true;
@@ -160,6 +160,7 @@ bool World::update_one() {
 void World::change_members() {
   if (healed_) return;
   schedule(Happening::member_change, options_.change_every);
+  if (options_.format_held && undo_or_confirm_update()) return;
   if (options_.updates && random_.chance(2, 3) && update_one()) return;
   if (random_.chance(1, 4)) return crash_for_disk();
   const auto at = where_members_can_change();
@@ -268,6 +269,7 @@ void World::put_members_right() {
     restart(i);
     return;
   }
+  if (confirm_update_on_one_node()) return;
   const auto at = where_members_can_change();
   if (!at) return;
   const lockd::MembersStatus status = machines_[*at]->daemon().replica().members();

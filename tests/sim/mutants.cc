@@ -374,6 +374,8 @@ constexpr Mutant kMutants[] = {
      "storage"},
     {"retention_skips_repair", "safety rule 105: locks are freed without a repair", "storage"},
     {"retention_skips_wait", "safety rule 103: recovery begins before the deadline", "storage"},
+    {"format_hold_ignored", "safety rule 107: a held node advertises its newest format", "updates"},
+    {"format_hold_change_unannounced", "a confirmation begins no new ring", "updates"},
     {"state_first_offer_wins", "the first state that is offered after a merge continues", "groups"},
     {"state_resumes_at_once", "a state that is brought back does not wait for newer ones",
      "groups"},

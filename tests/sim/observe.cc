@@ -212,6 +212,7 @@ void World::activated(const lockd::Epoch& epoch, const std::vector<base::Process
   told.donor = holders.front();
   told.donor_epoch = activate.donor ? activate.donor->epoch.number + offset : 0;
   note_lease_terms(told.epoch, activate);
+  check_format_hold();
   lock_checker_.activated(now_, machines_[acting_]->processor(), configuration.kind, told);
   say(acting_, "ACTIVATE epoch " + std::to_string(epoch.number) +
                    (told.cold ? " cold"

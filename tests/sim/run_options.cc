@@ -453,6 +453,19 @@ RunOptions draw_storage(std::uint64_t seed) {
   return o;
 }
 
+RunOptions draw_updates(std::uint64_t seed) {
+  base::Random random(seed ^ 0x75706461746573u);
+  RunOptions o;
+  while (!o.updates || o.change_every == Duration(0))
+    o = RunOptions::from_seed(random.u64(), Workload::focused);
+  o.seed = seed;
+  o.workload = Workload::updates;
+  o.format_held = o.from_last_format = true;
+  o.core = false;
+  o.faulty_time += milliseconds(2000);
+  return o;
+}
+
 // The programs and their faults are drawn in group_play.cc.
 RunOptions draw_groups(std::uint64_t seed) {
   base::Random random(seed ^ 0x67726f757073u);
@@ -492,7 +505,7 @@ const std::map<std::string, Workload>& workloads() {
       {"links", Workload::links},       {"staged", Workload::staged},
       {"disaster", Workload::disaster}, {"outages", Workload::outages},
       {"http", Workload::http},         {"storage", Workload::storage},
-      {"groups", Workload::groups}};
+      {"groups", Workload::groups},     {"updates", Workload::updates}};
   return by_name;
 }
 
@@ -505,6 +518,7 @@ RunOptions RunOptions::from_seed(std::uint64_t seed, std::optional<Workload> wor
   if (workload == Workload::http) return draw_http(seed);
   if (workload == Workload::storage) return draw_storage(seed);
   if (workload == Workload::groups) return draw_groups(seed);
+  if (workload == Workload::updates) return draw_updates(seed);
   base::Random random(seed ^ 0x72696e676c6f636bu);
   if (!workload) workload = planned_workload(seed);
   if (workload >= Workload::sick) return draw_planned(seed, *workload, random);

@@ -28,6 +28,7 @@ enum class Workload : std::uint8_t {
   http,      // As `focused`, `cluster` or `disaster`, with HTTP sessions beside the other clients.
   storage,   // As `http` or its basis, with retaining lockspaces and byte ranges.
   groups,    // As `focused` or `cluster`, with few locks and with members that share a state.
+  updates,   // As `focused`, with a held format, and nodes that are updated and set back.
 
   // These have a fault plan, and the product's default time-outs and lease.
   sick,     // A minority of the votes is half alive.
@@ -186,6 +187,7 @@ struct RunOptions {
   bool sets = false;
   bool updates = false;
   bool from_last_format = false;  // The updates begin at the format before today's, not the first.
+  bool format_held = false;       // All nodes begin with a hold.
   Duration change_every{};
   bool wrong_files = false;  // They also put wrong files on machines.
 

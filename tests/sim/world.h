@@ -145,6 +145,9 @@ class World : public MachineObserver, private base::MomentListener, private Prog
   bool has_to_found_again(std::size_t node) const;
   void crash_for_disk();
   bool update_one();
+  bool undo_or_confirm_update();
+  bool confirm_update_on_one_node();
+  void check_format_hold();
   void change_members();
   void raise_tokens();
   void put_members_right();

@@ -29,7 +29,7 @@ Exit codes: 77 the token is expired, used or unknown; 69 the member cannot be re
 timed out; 78 this machine is another node or agent; 73 a file cannot be written; 64 usage.)";
 
 constexpr const char* kAgentsFooter =
-    R"(Without a subcommand, this lists the bans. Examples, on a member:
+    R"(Without a subcommand, this lists the connected agents and the bans. Examples, on a member:
   lockctl invite --agent db7      Add an agent
   lockctl agents ban db7          Make all nodes refuse it
 
@@ -72,6 +72,18 @@ and the old one is kept as lockd.toml.old.
 
 Exit codes: 73 the file cannot be written; 64 usage, 77 permission, 78 configuration.)";
 
+constexpr const char* kFormatFooter =
+    R"(Without a subcommand, this shows which members hold the format. Examples, on a member:
+  lockctl format hold             Before an update, or before its last node
+  lockctl format confirm          When you no longer want to go back
+
+Without a hold, the cluster format rises as soon as all members are updated, and older versions can
+then no longer join. With a version before 0.10.0, run this on each node instead of "hold":
+  touch /var/lib/lockd/format-hold
+
+Exit codes: 75 refused or timed out; 69 no daemon or no majority; 64 usage, 77 permission,
+78 configuration.)";
+
 constexpr const char* kCorosyncFooter =
     R"(Examples, on a machine that "ringlock-corosync enable" has switched:
   lockctl corosync configure      Runs automatically before each start of lockd
@@ -109,6 +121,7 @@ void AdminVerbs::add_to(CLI::App& app) {
   add_recover(app);
   add_raise_tokens(app);
   add_set_nodes(app);
+  add_format(app);
   add_corosync(app);
 }
 
@@ -184,7 +197,7 @@ CLI::App* AdminVerbs::add_ban_change(const std::string& name, const std::string&
 }
 
 void AdminVerbs::add_agents(CLI::App& app) {
-  agents_ = app.add_subcommand("agents", "Enable, ban or unban agents");
+  agents_ = app.add_subcommand("agents", "List, enable, ban or unban agents");
   agents_->footer(kAgentsFooter);
   agents_->require_subcommand(0, 1);
   ban_ = add_ban_change("ban", "Make all nodes refuse an agent");
@@ -233,6 +246,13 @@ void AdminVerbs::add_set_nodes(CLI::App& app) {
   set_nodes_->footer(kSetNodesFooter);
   add_words(*set_nodes_, "NODE", "All nodes, including this one, each as ID=ADDRESS")->required();
   add_folder_option(*set_nodes_, set_nodes_options_.folder);
+}
+
+void AdminVerbs::add_format(CLI::App& app) {
+  format_ = app.add_subcommand("format", "Hold the cluster format, or confirm an update");
+  format_->footer(kFormatFooter)->require_subcommand(0, 1);
+  format_->add_subcommand("hold", "Keep the current format, so that an update can be undone");
+  format_->add_subcommand("confirm", "Let the format rise; this cannot be undone");
 }
 
 void AdminVerbs::add_corosync(CLI::App& app) {
@@ -292,6 +312,9 @@ std::optional<Verb> AdminVerbs::options() const {
   if (set_nodes_->parsed()) return set_nodes_options();
   if (configure_->parsed()) return configure_options_;
   if (reload_->parsed()) return reload_options_;
+  if (format_->got_subcommand("hold")) return FormatOptions{FormatOptions::Action::hold};
+  if (format_->got_subcommand("confirm")) return FormatOptions{FormatOptions::Action::confirm};
+  if (format_->parsed()) return FormatOptions{};
   if (join_->parsed()) {
     JoinOptions options = join_options_;
     options.addresses = join_->get_option("--address")->results();
@@ -309,7 +332,7 @@ std::optional<Verb> AdminVerbs::options() const {
     return options;
   }
   if (enable_->parsed()) return enable_options_;
-  if (agents_->parsed()) return ListBansOptions{};
+  if (agents_->parsed()) return ListAgentsOptions{};
   return std::nullopt;
 }
 

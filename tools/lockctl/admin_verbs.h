@@ -1,5 +1,5 @@
-// The options of `lockctl invite`, `join`, `agents`, `recover`, `raise-tokens`, `set-nodes` and
-// `corosync`.
+// The options of `lockctl invite`, `join`, `agents`, `recover`, `raise-tokens`, `set-nodes`,
+// `format` and `corosync`.
 #pragma once
 
 #include <CLI/CLI.hpp>
@@ -25,6 +25,7 @@ class AdminVerbs {
   void add_recover(CLI::App& app);
   void add_raise_tokens(CLI::App& app);
   void add_set_nodes(CLI::App& app);
+  void add_format(CLI::App& app);
   void add_corosync(CLI::App& app);
   InviteOptions invite_options() const;
   RaiseTokensOptions raise_tokens_options() const;
@@ -39,6 +40,7 @@ class AdminVerbs {
   CLI::App* recover_ = nullptr;
   CLI::App* raise_tokens_ = nullptr;
   CLI::App* set_nodes_ = nullptr;
+  CLI::App* format_ = nullptr;
   CLI::App* configure_ = nullptr;
   CLI::App* reload_ = nullptr;
   InviteOptions invite_options_;

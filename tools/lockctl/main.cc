@@ -1,9 +1,7 @@
 // lockctl: cluster locks from the command line.
-#include <sys/timex.h>
 #include <unistd.h>
 
 #include <cstdio>
-#include <ctime>
 #include <optional>
 #include <string_view>
 #include <utility>
@@ -13,7 +11,10 @@
 #include "liblock/reports/failure.h"
 #include "liblock/reports/name.h"
 #include "liblock/reports/query.h"
+#include "tools/lockctl/admin/agent_list.h"
 #include "tools/lockctl/admin/agents.h"
+#include "tools/lockctl/admin/bans.h"
+#include "tools/lockctl/admin/format.h"
 #include "tools/lockctl/admin/invite.h"
 #include "tools/lockctl/admin/join.h"
 #include "tools/lockctl/admin/key_rotation.h"
@@ -21,10 +22,8 @@
 #include "tools/lockctl/admin/recover.h"
 #include "tools/lockctl/ask/barrier_text.h"
 #include "tools/lockctl/ask/changes.h"
-#include "tools/lockctl/ask/doctor.h"
 #include "tools/lockctl/ask/evs_text.h"
 #include "tools/lockctl/ask/leader.h"
-#include "tools/lockctl/ask/lease_query.h"
 #include "tools/lockctl/backup.h"
 #include "tools/lockctl/barrier.h"
 #include "tools/lockctl/command_line.h"
@@ -32,6 +31,7 @@
 #include "tools/lockctl/complete.h"
 #include "tools/lockctl/corosync/configure.h"
 #include "tools/lockctl/corosync/reload.h"
+#include "tools/lockctl/doctor/doctor.h"
 #include "tools/lockctl/evs.h"
 #include "tools/lockctl/failures.h"
 #include "tools/lockctl/hold/hold.h"
@@ -50,26 +50,6 @@ namespace {
 
 void print(std::FILE* to, const std::string& text) {
   std::fwrite(text.data(), 1, text.size(), to);
-}
-
-base::Result<Examination, Failure> examine(const std::string& socket) {
-  auto query = Query::connect(socket);
-  if (!query) return base::error(query.error());
-  auto status = query->full_status();
-  if (!status) return base::error(status.error());
-  auto members = query->members();
-  if (!members) return base::error(members.error());
-  auto lockspaces = query->lockspaces();
-  if (!lockspaces) return base::error(lockspaces.error());
-  timex clock{};  // Without modes, adjtimex() only reads.
-  const bool synchronised = adjtimex(&clock) < 0 || (clock.status & STA_UNSYNC) == 0;
-  return Examination{std::move(*status),
-                     std::move(*members),
-                     std::time(nullptr),
-                     synchronised,
-                     std::move(lockspaces->lockspaces),
-                     ask_leases(*query).value_or(protocol::Leases{}),
-                     std::move(lockspaces->retention)};
 }
 
 // Does one verb; answers the exit code.
@@ -258,10 +238,7 @@ class Main {
   }
 
   int operator()(const DoctorOptions&) const {
-    const auto seen = examine(socket_);
-    const Diagnosis diagnosis =
-        seen ? diagnose(*seen)
-             : Diagnosis{{{Severity::critical, "daemon", seen.error().message, ""}}};
+    const Diagnosis diagnosis = check_cluster(socket_);
     print(stdout, options_.json ? json_of(diagnosis) : text_of(diagnosis));
     return static_cast<int>(diagnosis.worst());
   }
@@ -331,8 +308,8 @@ class Main {
     if (!processes) return fail(processes.error());
     const auto joined = query->groups();
     if (!joined) return fail(joined.error());
-    print(stdout,
-          options_.json ? groups_json(*processes, *joined) : groups_text(*processes, *joined));
+    print(stdout, options_.json ? groups_json(*processes, *joined)
+                                : groups_text(*processes, *joined, query->node_names()));
     return kOk;
   }
 
@@ -364,12 +341,13 @@ class Main {
     return tell(configure_from_corosync(verb));
   }
   int operator()(const CorosyncReloadOptions& verb) const { return tell(reload_corosync(verb)); }
-  int operator()(const BanOptions& verb) const { return change(verb); }
+  int operator()(const BanOptions& verb) const {
+    return ask([&](Query& query) { return change_ban(query, verb, progress()); });
+  }
   int operator()(const RaiseTokensOptions& verb) const { return change(verb); }
-  int operator()(const ListBansOptions&) const {
-    return ask([](Query& query) {
-      return query.bans().map([](const auto& bans) { return BanList{bans}; });
-    });
+  int operator()(const ListAgentsOptions&) const { return ask(list_agents); }
+  int operator()(const FormatOptions& verb) const {
+    return ask([&](Query& query) { return manage_format(query, verb); });
   }
   int operator()(const RotateKeyOptions&) const {
     return ask([this](Query& query) { return rotate_key(query, progress()); });

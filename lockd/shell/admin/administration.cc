@@ -3,7 +3,9 @@
 #include <utility>
 
 #include "base/os/clocks.h"
+#include "lockd/shell/admin/format_hold.h"
 #include "lockd/shell/admin/node_secrets.h"
+#include "lockd/shell/inspector.h"
 
 namespace lockd {
 
@@ -25,7 +27,15 @@ struct Administration::Job {
     if (!decoded)
       return base::error(std::string("the node does not support this operation; upgrade it"));
     operation = std::move(*decoded);
-    if (operation.kind == Kind::describe) return {};
+    if (operation.kind == Kind::describe || operation.kind == Kind::list_agents) return {};
+    if (operation.kind == Kind::hold_format || operation.kind == Kind::confirm_format)
+      return store_format_hold(config.state_dir, operation.kind == Kind::hold_format);
+    if (operation.kind == Kind::inspect) {
+      auto found = inspect_machine(config, keys, operation.inspection);
+      if (!found) return base::error(found.error());
+      inspection = std::move(*found);
+      return {};
+    }
     if (operation.kind == Kind::admit_agents) return store_authority(config, operation);
     auto changed = store_key_change(config, keys, operation);
     base::wipe(operation.secret);
@@ -43,6 +53,7 @@ struct Administration::Job {
   AdminOperation operation{};
   base::Result<void, std::string> stored{};
   bool can_write_keys = false;
+  std::optional<Inspection> inspection{};
 };
 
 void Administration::handle_delivery(base::Duration now, base::NodeId sender, base::Bytes payload) {
@@ -71,6 +82,15 @@ void Administration::finish(Job& job) {
     reply.can_write_keys = job.can_write_keys;
     reply.refuses_agents = node_.config().refuses_agents;
     reply.authority = node_.authority().substr(0, AdminOperation::kAuthorityBytesMax);
+    reply.version = RINGLOCK_VERSION;
+    reply.newest_format = kReleasedFormat;
+    reply.holds_format = node_.holds_format();
+    if (job.inspection) {
+      reply.inspection = encode(with_live_state(std::move(*job.inspection), node_.queries()))
+                             .substr(0, kInspectionBytesMax);
+    }
+    if (job.operation.kind == AdminOperation::Kind::list_agents)
+      reply.inspection = encode_agent_page(node_.list_agents(job.operation.cursor));
     job.tls->send(encode(reply));
   }
   // Only a peer that provokes many TLS alerts gets a reply that is cut.
@@ -82,7 +102,15 @@ void Administration::finish(Job& job) {
 base::Result<void, std::string> Administration::apply(Job& job) {
   using Kind = AdminOperation::Kind;
   const Kind kind = job.operation.kind;
-  if (kind == Kind::describe) return {};
+  if (kind == Kind::describe || kind == Kind::list_agents || kind == Kind::inspect) return {};
+  if (kind == Kind::hold_format || kind == Kind::confirm_format) {
+    const bool held = kind == Kind::hold_format;
+    log_.info("administrative action",
+              {{"action", held ? "the cluster format was held" : "the update was confirmed"},
+               {"by", job.input.by}});
+    node_.set_format_hold(held);
+    return {};
+  }
   auto applied = kind == Kind::admit_agents ? node_.admit_agents_as_stored()
                                             : node_.use_keys(std::move(job.keys));
   if (!applied) return applied;

@@ -8,8 +8,10 @@
 #include <string>
 
 #include "evs/net/keyring.h"
+#include "lockd/admin/agent_page.h"
 #include "lockd/admin/operations.h"
 #include "lockd/admin/tunnels.h"
+#include "lockd/clients/queries/queries.h"
 #include "lockd/shell/background.h"
 #include "lockd/shell/config.h"
 #include "lockd/shell/tls/psk_tls.h"
@@ -23,12 +25,17 @@ class Administration {
    public:
     virtual ~Node() = default;
     virtual const Config& config() const = 0;
+    virtual const Queries& queries() const = 0;
     virtual const evs::net::Keyring& keys() const = 0;
     virtual base::Result<void, std::string> use_keys(evs::net::Keyring keys) = 0;
 
     // The certificate of the authority, or an empty text if no agents are admitted.
     virtual std::string authority() const = 0;
     virtual base::Result<void, std::string> admit_agents_as_stored() = 0;
+    virtual AgentPage list_agents(std::uint64_t cursor) const = 0;
+
+    virtual bool holds_format() const = 0;
+    virtual void set_format_hold(bool held) = 0;
 
     // The tunnels have something to send.
     virtual void on_admin_reply() = 0;

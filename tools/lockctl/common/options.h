@@ -341,7 +341,7 @@ struct FailuresOptions {
   std::uint64_t ticket = 0;
 };
 
-struct ListBansOptions {};
+struct ListAgentsOptions {};
 
 struct BanOptions {
   std::string agent;
@@ -358,16 +358,23 @@ struct RaiseTokensOptions {
   base::Duration wait = std::chrono::seconds(60);
 };
 
-using Verb = std::variant<
-    RunOptions, LockOptions, ConvertOptions, UnlockOptions, HeldOptions, BarrierOptions,
-    LeaderOptions, ListOptions, ShowOptions, StatusOptions, ReadyOptions, RingLogOptions,
-    WhyOptions, DeadlocksOptions, MembersOptions, ChangeMembersOptions, RulesOptions,
-    ChangeRulesOptions, WatchOptions, EvsJoinOptions, EvsSendOptions, EvsMembersOptions,
-    EvsGroupsOptions, KeygenOptions, KeysOptions, SetupOptions, AgentSetupOptions, ImportOptions,
-    TopOptions, DoctorOptions, ExportOptions, RestoreOptions, RotateKeyOptions, InviteOptions,
-    JoinOptions, EnableAgentsOptions, RecoverOptions, ListBansOptions, BanOptions, SetNodesOptions,
-    CorosyncConfigureOptions, CorosyncReloadOptions, LeaveLockspaceOptions, ChmodLockspaceOptions,
-    RaiseTokensOptions, RevokeOptions, RetainOptions, FailuresOptions>;
+struct FormatOptions {
+  enum class Action : std::uint8_t { show, hold, confirm };
+  Action action = Action::show;
+};
+
+using Verb =
+    std::variant<RunOptions, LockOptions, ConvertOptions, UnlockOptions, HeldOptions,
+                 BarrierOptions, LeaderOptions, ListOptions, ShowOptions, StatusOptions,
+                 ReadyOptions, RingLogOptions, WhyOptions, DeadlocksOptions, MembersOptions,
+                 ChangeMembersOptions, RulesOptions, ChangeRulesOptions, WatchOptions,
+                 EvsJoinOptions, EvsSendOptions, EvsMembersOptions, EvsGroupsOptions, KeygenOptions,
+                 KeysOptions, SetupOptions, AgentSetupOptions, ImportOptions, TopOptions,
+                 DoctorOptions, ExportOptions, RestoreOptions, RotateKeyOptions, InviteOptions,
+                 JoinOptions, EnableAgentsOptions, RecoverOptions, ListAgentsOptions, BanOptions,
+                 SetNodesOptions, CorosyncConfigureOptions, CorosyncReloadOptions,
+                 LeaveLockspaceOptions, ChmodLockspaceOptions, RaiseTokensOptions, RevokeOptions,
+                 RetainOptions, FormatOptions, FailuresOptions>;
 
 struct Options {
   std::string socket;

@@ -1,0 +1,131 @@
+"""An update under a held cluster format can be undone until it is confirmed [safety rule 107]."""
+
+import re
+import shutil
+import signal
+from pathlib import Path
+
+import pytest
+
+import harness as h
+from admin_site import CONFIG, REFUSED, fail, succeed
+
+NODES = 1, 2, 3
+FORMATS = {"08ab684": 1, "7cd6cbb": 5, "c52185b": 11}
+NEWEST = 12
+
+
+def at(site, node):
+    return "--socket", site.socket(node)
+
+
+def hold_file(site, node):
+    return Path(site.state(node), "format-hold")
+
+
+def found(site, commit="c52185b"):
+    old = h.released(commit)
+    site.versions.update(dict.fromkeys(NODES, old))
+    site.found(NODES, fresh=FORMATS[commit] > 1)
+    return old
+
+
+def install(site, version, *nodes):
+    for node in nodes:
+        site.stop(node)
+        site.versions[node] = version
+        site.spawn(node)
+        site.await_service([node])
+
+
+def format_at(site, node):
+    return site.status(node)["counters"].get("outdated_format", NEWEST)
+
+
+def await_newest(site):
+    for node in NODES:
+        h.wait_until(lambda: site.members(node).get("format") == NEWEST, f"node {node} has the newest format")
+    site.await_service(NODES)
+
+
+@pytest.mark.parametrize("commit", FORMATS)
+def test_all_nodes_go_forward_and_back_and_forward(site, commit):
+    old = found(site, commit)
+    hold_file(site, 2).touch()
+    install(site, h.TODAY, *NODES)
+    token = site.token(1)
+    assert [format_at(site, node) for node in NODES] == [FORMATS[commit]] * 3
+    assert [site.status(node)["update"]["held"] for node in NODES] == [False, True, False]
+    pending = site.status(1)["update"]["pending"]
+    assert {one["needs_format"] for one in pending} == set(range(FORMATS[commit] + 1, NEWEST + 1))
+    assert re.search(r"lockctl format confirm.*\nfix .*\nfeature ", site.lockctl(2, "status").stdout, re.S)
+
+    install(site, old, *NODES)
+    assert site.token(1) > token
+    install(site, h.TODAY, *NODES)
+    with h.holder(site, 3, "held"):
+        if commit == "c52185b":
+            assert succeed("format", "confirm", *at(site, 1))["format"] == NEWEST
+            assert not hold_file(site, 2).exists()
+            assert not succeed("format", "confirm", *at(site, 3))["changed"]
+        else:
+            fail(CONFIG, "format-hold", "format", "confirm", *at(site, 1))
+            hold_file(site, 2).unlink()
+            site.daemons[2].send_signal(signal.SIGHUP)
+        await_newest(site)
+    assert site.status(2)["update"] == {"held": False, "pending": []}
+
+
+def test_a_hold_during_the_update_outlasts_an_absence_and_a_cold_start(site):
+    old = found(site)
+    fail(REFUSED, "touch", "format", "hold", *at(site, 1))
+    install(site, h.TODAY, 1, 2)
+    assert [node["held"] for node in succeed("format", "hold", *at(site, 2))["nodes"]] == [True, True, None]
+    assert not succeed("format", "hold", *at(site, 1))["changed"]
+    fail(REFUSED, "update it first", "format", "confirm", *at(site, 1))
+    install(site, h.TODAY, 3)
+
+    site.stop(1)
+    site.await_service([2, 3])
+    fail(REFUSED, "is absent", "format", "confirm", *at(site, 3))
+    assert hold_file(site, 2).exists()
+    hold_file(site, 2).unlink()  # Only the absent node has a hold now.
+    install(site, h.TODAY, 2)
+
+    site.kill(2, 3)
+    site.start(*NODES)
+    site.change(3, "set-sessions", "99")
+    assert succeed("format", *at(site, 3))["format"] == 11
+    site.kill(*NODES)
+    site.versions.update(dict.fromkeys(NODES, old))
+    site.start(*NODES)
+
+
+def test_a_node_whose_hold_comes_too_late_still_joins(site):
+    found(site)
+    install(site, h.TODAY, 1, 2)
+    site.stop(1)
+    hold_file(site, 1).touch()
+    install(site, h.TODAY, 3)
+    h.wait_until(lambda: site.members(2)["format"] == NEWEST, "the format rises")
+    site.start(1)
+    await_newest(site)
+
+
+def test_a_daemon_whose_program_was_replaced_keeps_its_hold(site):
+    site.found([1])
+    site.stop(1)
+    copy = shutil.copy(h.LOCKD, site.path("lockd"))
+    arguments = site.command(1)[1:]
+    site.command = lambda node: [copy, *arguments]
+    site.start(1)
+    assert succeed("format", "hold", *at(site, 1))["held"]
+    Path(copy).unlink()
+    fail(REFUSED, "lockd-restart", "format", "confirm", *at(site, 1))
+    assert hold_file(site, 1).exists()
+
+
+def test_status_can_describe_every_feature_that_needs_a_format():
+    features = re.findall(r"Feature (\w+)\{(\d+),", Path(h.ROOT, "base/features.h").read_text())
+    described = re.findall(r"feature::(\w+)", Path(h.ROOT, "liblock/reports/waiting_features.cc").read_text())
+    assert set(described) == {name for name, needed in features if needed != "1"}
