@@ -29,6 +29,10 @@ constexpr std::uint32_t kFirstUidOfAgents = std::uint32_t{1} << 31;
 // program has given.
 constexpr std::string_view kAgentSeparator = ": ";
 
+// If several machines or pods share an agent's name, it can be followed by this separator and the
+// name of the instance. That name is unverified, and serves only for display.
+constexpr char kInstanceSeparator = '/';
+
 inline std::string label_of_session(std::uint32_t uid, const std::string& text) {
   const std::size_t at = uid < kFirstUidOfAgents ? std::string::npos : text.find(kAgentSeparator);
   return at == std::string::npos ? text : text.substr(at + kAgentSeparator.size());

@@ -146,6 +146,12 @@ inline constexpr Feature lock_monitoring{1, 11, "reports on lost and old locks"}
 // The members of a group have ids, complete views and direct messages (docs/groups.md).
 inline constexpr Feature group_members{12, 11, "group members"};
 
+// The daemon turns exported settings into a single change of the member set.
+inline constexpr Feature atomic_restore{2, 11, "atomic restores"};
+
+// The text of a session says which instance of an agent it belongs to (base/agents.h).
+inline constexpr Feature agent_instances{12, 1, "instance names of agents"};
+
 }  // namespace feature
 
 }  // namespace base

@@ -118,7 +118,7 @@ ringlock_library(lockd_recovery MUTABLE SOURCES admin/recovery_check.cc LINKS ba
 
 # The certificates and the TLS that both the daemon and lockctl use.
 ringlock_library(lockd_authority
-  SOURCES shell/tls/derived_key.cc admin/operations.cc shell/tls/psk_tls.cc shell/tls/authority.cc LINKS base mbedtls)
+  SOURCES shell/tls/derived_key.cc admin/inspection.cc admin/agent_page.cc admin/operations.cc shell/tls/psk_tls.cc shell/tls/authority.cc LINKS base mbedtls)
 
 # The daemon's adapters (files, sockets, clocks) and its program.
 ringlock_library(lockd_shell
@@ -150,6 +150,8 @@ ringlock_library(lockd_shell
     shell/dlm_tree.cc
     shell/idle_memory.cc
     shell/init.cc
+    shell/inspector.cc
+    shell/inventory.cc
     shell/log/event_log.cc
     shell/log/evs_trace.cc
     shell/log/link_log.cc
@@ -164,6 +166,7 @@ ringlock_library(lockd_shell
     shell/ring/ring_counters.cc
     shell/ring/ring_member.cc
     shell/ring/ring_steward.cc
+    shell/ring/unplanned_changes.cc
     shell/service.cc
     shell/service_manager.cc
     shell/start_check.cc

@@ -1,11 +1,13 @@
-// The messages with which lockctl bans agents, raises fencing tokens, and reaches the daemons of
-// other nodes.
+// The messages with which lockctl bans agents, raises fencing tokens, restores settings, and
+// reaches the daemons of other nodes.
 #pragma once
 
 #include <string>
 #include <vector>
 
 #include "base/agents.h"
+#include "base/retention.h"
+#include "liblock/protocol/member_messages.h"
 #include "liblock/protocol/terms.h"
 
 namespace liblock::protocol {
@@ -66,6 +68,30 @@ struct RaiseTokens {
   }
 
   friend bool operator==(const RaiseTokens&, const RaiseTokens&) = default;
+};
+
+// Applies exported settings as one change. It is answered and repeated like ChangeMember, and needs
+// feature::atomic_restore.
+struct RestoreSettings {
+  std::uint32_t query = 0;
+  std::uint32_t sessions_per_user = 0;
+  std::vector<base::AccessRule> rules{};
+  std::vector<NodeName> names{};
+  std::vector<base::AgentBan> bans{};  // These and the marks are added to the existing ones.
+  std::vector<base::RetainingLockspace> retaining{};
+  std::uint32_t from = 0;
+
+  static void fields(auto& io, auto& v) {
+    io("query", v.query);
+    io("sessions_per_user", v.sessions_per_user);
+    io.list("rules", v.rules, base::kAccessRulesMax);
+    io.list("names", v.names, kMembersMax);
+    io.list("bans", v.bans, base::kAgentBansMax);
+    io.list("retaining", v.retaining, base::kRetainingLockspacesMax);
+    io("from", v.from);
+  }
+
+  friend bool operator==(const RestoreSettings&, const RestoreSettings&) = default;
 };
 
 constexpr std::size_t kAdminBytesMax = std::size_t{16} * 1024;

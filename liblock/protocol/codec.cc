@@ -161,6 +161,7 @@ template <> constexpr std::uint8_t kType<ConfirmFencing> = 149;
 template <> constexpr std::uint8_t kType<RangesQuery> = 150;
 template <> constexpr std::uint8_t kType<GroupEnter> = 156;
 template <> constexpr std::uint8_t kType<GroupSend> = 157;
+template <> constexpr std::uint8_t kType<RestoreSettings> = 160;
 template <> constexpr std::uint8_t kType<Retention> = 192;
 template <> constexpr std::uint8_t kType<RetainedLocks> = 193;
 template <> constexpr std::uint8_t kType<Ranges> = 194;

@@ -14,6 +14,9 @@ namespace liblock::protocol {
 
 constexpr std::size_t kHealthCountersMax = 16;
 
+// This counter of Health counts the ring changes that a fault has caused. Older daemons lack it.
+constexpr const char* kUnplannedChangesCounter = "ring_changes_unplanned";
+
 // The daemon answers with Health. It must have feature::link_health.
 struct HealthQuery {
   std::uint32_t query = 0;

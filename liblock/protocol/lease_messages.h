@@ -115,12 +115,14 @@ struct SessionLease {
   bool revoked = false;
   std::uint32_t locks = 0;  // Granted and waiting.
   std::optional<HttpClient> http{};
+  std::optional<Duration> hold_left{};  // Only a minimum hold has it, and only with a quorum.
 
   static void fields(auto& io, auto& v) {
     io("lease", v.lease);
     io("revoked", v.revoked);
     io("locks", v.locks);
     io("http", v.http);
+    io("hold_left", v.hold_left);
   }
 
   friend bool operator==(const SessionLease&, const SessionLease&) = default;

@@ -207,6 +207,15 @@ void Expiry::reset_hold_timer(Instant now, SessionId id) {
   hold_timers_.set(id, now.boot + (MUTANT("hold_ends_early") ? interval / 2 : interval));
 }
 
+std::optional<Duration> Expiry::hold_left(Instant now, SessionId id) const {
+  const MinimumHold* hold =
+      epoch_.serving() ? epoch_.table->state.minimum_holds().find(id) : nullptr;
+  const std::optional<Duration> tick = hold_timers_.end_of(id);
+  if (hold == nullptr || !tick) return std::nullopt;
+  return std::max(Duration::zero(), *tick - now.boot) +
+         std::chrono::milliseconds(hold->milliseconds_left - hold->interval_milliseconds());
+}
+
 void Expiry::tick_holds(Instant now) {
   for (const SessionId id : hold_timers_.take_due(now, stagger(), config_.barrier_time_out_again,
                                                   config_.housekeeping_under_way)) {

@@ -37,6 +37,9 @@ class Expiry : private ReplicaContext {
   // See Replica::is_overdue().
   bool is_overdue(Instant now, SessionId session) const;
 
+  // See Replica::hold_left().
+  std::optional<Duration> hold_left(Instant now, SessionId id) const;
+
   // W for this lease, with the largest clock drift in the cluster [safety rule 81].
   Duration wait_for(Duration lease) const { return config_.wait_for(lease, drift_ppm_); }
 

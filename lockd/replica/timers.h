@@ -57,6 +57,11 @@ class Timers {
     return in_order_.begin()->first + late;
   }
 
+  std::optional<base::Duration> end_of(Key key) const {
+    const auto found = ends_.find(key);
+    return found == ends_.end() ? std::nullopt : std::optional(found->second);
+  }
+
   std::size_t size() const { return ends_.size(); }
 
  private:

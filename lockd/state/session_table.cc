@@ -228,7 +228,8 @@ std::optional<Mark> Session::mark() const {
 std::string_view Session::agent() const {
   if (uid < kFirstUidOfAgents) return {};
   return std::string_view(program).substr(
-      0, std::min(program.find(base::kAgentSeparator), base::kAgentNameBytesMax));
+      0, std::min({program.find(base::kAgentSeparator), program.find(base::kInstanceSeparator),
+                   base::kAgentNameBytesMax}));
 }
 
 bool Session::is_in(std::uint32_t group) const {

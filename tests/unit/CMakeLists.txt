@@ -56,6 +56,7 @@ ringlock_test(tools_test
     tools/retention_test.cc
     tools/narrow_paths_test.cc
     tools/watch_json_test.cc
+    tools/directory_test.cc
     tools/keys_test.cc tools/guard_test.cc
     tools/doctor_test.cc tools/health_test.cc tools/keeper_test.cc tools/lists_test.cc lockd/web/web_test.cc
     tools/cluster_file_test.cc tools/corosync_file_test.cc tools/screen_test.cc
@@ -170,6 +171,7 @@ ringlock_test(lockd_shell_test
     lockd/shell/init_test.cc
     lockd/shell/start_check_test.cc
     lockd/shell/name_resolver_test.cc
+    lockd/shell/unplanned_changes_test.cc
     lockd/shell/idle_memory_test.cc
     lockd/shell/busy_polling_test.cc
     lockd/shell/log/log_test.cc

@@ -75,12 +75,12 @@ Exit codes:
   64 usage, 77 permission, 78 configuration, 70 internal)";
 
 constexpr const char* kDoctorFooter =
-    R"(The command checks the votes, links, packet sizes and versions of all members, and looks for retained
-locks. It checks the disk, the clock and the agent certificates of this node only, so run it on
-every node.
+    R"(Run it as root on any member. It checks the votes, versions, links, disks, clocks, settings,
+certificates and users of all nodes, and whether each could restart. It changes nothing, and lists
+the nodes that it could not check.
 
 Exit codes, as for a Nagios plugin:
-  0 no problem was found; there may be hints
+  0 no problem was found; there may be hints and unchecked nodes
   1 there are warnings
   2 no locks are granted here, or no daemon answers)";
 

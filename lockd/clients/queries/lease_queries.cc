@@ -23,7 +23,7 @@ void keep_earlier(std::uint32_t& earliest, std::uint32_t since) {
 
 }  // namespace
 
-protocol::Leases answer(const Replica& replica, std::int32_t clock_set,
+protocol::Leases answer(Instant now, const Replica& replica, std::int32_t clock_set,
                         const protocol::LeasesQuery& query) {
   const State* table = replica.last_table();
   const LeaseStatus status = replica.leases();
@@ -37,6 +37,7 @@ protocol::Leases answer(const Replica& replica, std::int32_t clock_set,
                           {}};
   for (const SessionId id : query.sessions) {
     protocol::SessionLease& shown = leases.sessions.emplace_back();
+    shown.hold_left = replica.hold_left(now, id);
     const Session* session = table != nullptr ? table->find(id) : nullptr;
     if (session == nullptr) continue;
     shown = {table->lease_of(*session), session->lease_state.revoked.has_value(),

@@ -94,9 +94,8 @@ class Queries {
   liblock::protocol::Why answer(Instant now, const liblock::protocol::WhyQuery& query) const {
     return lockd::answer(now, config_.ring, query);
   }
-  liblock::protocol::Leases answer(Instant /*now*/,
-                                   const liblock::protocol::LeasesQuery& query) const {
-    return lockd::answer(replica_, config_.clock_set(), query);
+  liblock::protocol::Leases answer(Instant now, const liblock::protocol::LeasesQuery& query) const {
+    return lockd::answer(now, replica_, config_.clock_set(), query);
   }
   liblock::protocol::Ages answer(Instant /*now*/, const liblock::protocol::AgesQuery& query) const {
     return lockd::answer(replica_, config_.clock_set(), query);

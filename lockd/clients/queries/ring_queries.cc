@@ -146,6 +146,8 @@ protocol::Health answer(base::Instant now, const RingQueriesConfig& config,
                      {"ring_heartbeats_late", counted.heartbeats_late},
                      {"ring_heartbeats_other_interval", counted.heartbeats_other_interval},
                      {"ring_sick_nodes_removed", counted.sick_nodes_removed}};
+  if (config.unplanned_changes)
+    answer.counters.push_back({protocol::kUnplannedChangesCounter, config.unplanned_changes()});
   return answer;
 }
 

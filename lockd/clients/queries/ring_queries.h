@@ -20,6 +20,7 @@ struct RingQueriesConfig {
   // What only the driver knows; may be empty.
   std::function<std::uint16_t(base::NodeId)> key_of;  // 0: not heard.
   std::function<std::uint64_t()> waiting_datagrams;
+  std::function<std::uint64_t()> unplanned_changes{};
 };
 
 liblock::protocol::RingStatus answer(base::Instant now, const RingQueriesConfig& config,
