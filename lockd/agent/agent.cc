@@ -93,7 +93,7 @@ void Agent::use_nodes() {
 // A link that stands is kept until there is a new one.
 void Agent::use_identity(std::shared_ptr<const TlsIdentity> identity) {
   identity_ = std::move(identity);
-  seeker_.use(identity_);
+  seeker_.use(identity_, config_.instance);
   warned_at_ = 0;
   renews_ = link_.has_value();
   seeker_.seek(true, renews_);

@@ -1,6 +1,7 @@
 #include "lockd/agent/config.h"
 
 #include <algorithm>
+#include <cstdlib>
 #include <filesystem>
 #include <limits>
 #include <map>
@@ -8,6 +9,7 @@
 #include <utility>
 
 #include "base/address.h"
+#include "base/agents.h"
 #include "base/check.h"
 #include "lockd/shell/config.h"
 #include "lockd/shell/config_table.h"
@@ -21,6 +23,16 @@ constexpr std::int64_t kDay = std::int64_t{24} * 60 * 60;
 constexpr std::int64_t kEndsSoon = 30 * kDay;
 
 const std::string kAgain = "run \"lockctl setup agent\" on a member of the cluster again";
+
+// The name of a pod can have 253 bytes, of which the last ones distinguish it from other pods.
+base::Result<std::string, std::string> instance_from_environment() {
+  const char* value = std::getenv("LOCKD_AGENT_INSTANCE");
+  std::string name = value == nullptr ? "" : value;
+  name.erase(0, name.size() - std::min(name.size(), base::kAgentNameBytesMax));
+  if (name.empty() || base::is_agent_name(name)) return name;
+  return base::error("LOCKD_AGENT_INSTANCE is \"" + shown(name) +
+                     "\"; use only letters, digits, dots, hyphens and underscores");
+}
 
 class AgentConfigReader {
  public:
@@ -57,6 +69,9 @@ class AgentConfigReader {
     of_log.finish(all);
     if (!complaints_.any()) check_identity(top);
     if (complaints_.any()) return base::error(complaints_.text());
+    const auto instance = instance_from_environment();
+    if (!instance) return base::error(instance.error());
+    config_.instance = *instance;
     return std::move(config_);
   }
 

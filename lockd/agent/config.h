@@ -20,6 +20,7 @@ constexpr const char* kDefaultAgentConfig = "/etc/lockd/agent.toml";
 struct AgentConfig {
   std::string source;  // The file.
   std::string name;
+  std::string instance;            // From LOCKD_AGENT_INSTANCE. It can be empty.
   std::vector<std::string> nodes;  // IP addresses or host names, with a TCP port.
   std::string socket;
   unsigned socket_mode = 0660;

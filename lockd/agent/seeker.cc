@@ -37,9 +37,10 @@ NodeSeeker::~NodeSeeker() {
   evs::net::close_and_delete(timer_);
 }
 
-void NodeSeeker::use(std::shared_ptr<const TlsIdentity> identity) {
+void NodeSeeker::use(std::shared_ptr<const TlsIdentity> identity, std::string instance) {
   attempts_.clear();
   identity_ = std::move(identity);
+  instance_ = std::move(instance);
   resumption_ = {};
 }
 
@@ -91,7 +92,8 @@ std::vector<NodeSeeker::Target> NodeSeeker::in_order(const std::vector<std::stri
   if (targets.empty()) return targets;
   auto first = std::ranges::find(targets, last_, &Target::number);
   if (first == targets.end()) {
-    const std::uint64_t hash = base::hash_bytes(0, base::bytes_of(identity_->subject().name));
+    const std::string own_name = identity_->subject().name + instance_;
+    const std::uint64_t hash = base::hash_bytes(0, base::bytes_of(own_name));
     first = targets.begin() + static_cast<std::ptrdiff_t>(hash % targets.size());
   } else if (!same_first_) {
     ++first;
@@ -125,7 +127,7 @@ void NodeSeeker::try_next(const std::vector<Target>& targets) {
       continue;
     }
     Carrier::Listener& self = *this;
-    const LinkHello hello{kLinkVersion, RINGLOCK_VERSION, {}, {}, false};
+    const LinkHello hello{kLinkVersion, RINGLOCK_VERSION, {}, {}, false, 0, instance_};
     auto carrier = std::make_unique<Carrier>(
         loop_, std::move(*fd), std::make_unique<Tls>(identity_, resumption_), hello, self);
     attempts_.push_back({target, std::move(carrier)});

@@ -50,9 +50,10 @@ class NodeSeeker : private Carrier::Listener {
   NodeSeeker& operator=(const NodeSeeker&) = delete;
 
   // Takes effect at the next seek(), which does a full handshake.
-  void use(std::shared_ptr<const TlsIdentity> identity);
+  void use(std::shared_ptr<const TlsIdentity> identity, std::string instance);
 
-  // The agent's name determines which `preferred` node is tried first. The others come last.
+  // The names of the agent and its instance determine which `preferred` node is tried first. The
+  // others come last.
   void set_nodes(std::vector<std::string> preferred, std::vector<std::string> others);
 
   // Nodes of a lower generation belong to a cluster that has been replaced [safety rule 73].
@@ -101,6 +102,7 @@ class NodeSeeker : private Carrier::Listener {
   std::vector<std::string> preferred_;
   std::vector<std::string> others_;
   std::shared_ptr<const TlsIdentity> identity_;
+  std::string instance_;
   TlsResumption resumption_;
   std::vector<Attempt> attempts_;
   std::string last_;             // The IP address of the node that was found last.

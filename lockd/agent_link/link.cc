@@ -243,6 +243,8 @@ std::optional<LinkEvent> Link::on(const LinkHello& hello) {
   if (hello.version == 0) return refuse_bytes("version 0 is not valid");
   if ((side_ == Side::agent) != (hello.node != base::NodeId{}))
     return refuse_bytes("a link must connect a node to an agent");
+  if (!hello.instance.empty() && !base::is_agent_name(hello.instance))
+    return refuse_bytes("the name of the instance is not valid");
   greeted_ = true;
   other_version_ = hello.version;
   if (side_ == Side::agent) {

@@ -13,6 +13,7 @@
 #include <variant>
 #include <vector>
 
+#include "base/agents.h"
 #include "base/bytes.h"
 #include "base/ids.h"
 #include "base/time.h"
@@ -43,7 +44,8 @@ struct Claim {
 // From this version on, an agent understands MemberAddresses and RenewedCertificate.
 constexpr std::uint16_t kLinkVersionOfRenewals = 2;
 constexpr std::uint16_t kLinkVersionOfGenerations = 3;
-constexpr std::uint16_t kLinkVersion = 3;
+constexpr std::uint16_t kLinkVersionOfInstances = 4;
+constexpr std::uint16_t kLinkVersion = 4;
 
 // The first message of each end.
 struct LinkHello {
@@ -53,6 +55,7 @@ struct LinkHello {
   base::Duration lease{};        // How long the node's clients may rely on their locks.
   bool serves = false;           // The node grants locks.
   std::uint32_t generation = 0;  // How often the node's cluster has been recovered.
+  std::string instance{};        // Distinguishes agents that share a certificate. It can be empty.
 
   friend bool operator==(const LinkHello&, const LinkHello&) = default;
 
@@ -66,6 +69,8 @@ struct LinkHello {
     io("lease", v.lease);
     io("serves", v.serves);
     if (v.version >= kLinkVersionOfGenerations) io("generation", v.generation);
+    if (v.version >= kLinkVersionOfInstances)
+      io.text("instance", v.instance, base::kAgentNameBytesMax);
     io.skip();  // Later versions may append fields.
   }
 };

@@ -278,3 +278,24 @@ def test_nothing_is_counted_twice():
         for worker in range(12):
             counted = sum(1 for _, _, by in lines if by == worker)
             check(counted >= COUNTS, f"worker {worker} has counted {counted} times, and knows of {COUNTS}")
+
+
+def test_instances_of_one_agent_spread_over_the_nodes_and_are_named_in_their_locks():
+    def environment(instance):
+        return {**os.environ, "LOCKD_AGENT_INSTANCE": instance}
+
+    with AgentSite() as site, contextlib.ExitStack() as stack:
+        refused = h.run(h.AGENT, "--check-config", site.path("agent.toml"), env=environment("web: 0"))
+        assert refused.returncode == 78 and "LOCKD_AGENT_INSTANCE" in refused.stderr
+        value = "v" * 64
+        for number, instance in enumerate([*(f"web-{n}" for n in range(8)), "long" * 60 + "-8"]):
+            pod = f"pod{number}"
+            agent = h.Daemon([h.AGENT, "--config", site.write_agent(pod, NAME)], site.path(f"{pod}.log"),
+                             env=environment(instance))
+            stack.enter_context(agent).await_log("connected to a node")
+            elect = [LOCKCTL, "--socket", site.path(f"{pod}.sock"), "elect", pod, "--value", value, "--", "sleep", "infinity"]
+            with h.Daemon(elect, site.path("elect.log")) as leader:
+                [(_, command)] = leader.wait_until(lambda: site.held(1, pod), "the candidate leads")
+                assert command == f"{NAME}/{instance[-60:]}: {value}"
+                assert site.lockctl(1, "leader", pod).stdout.split()[0] == value
+        assert all(site.status(node)["counters"]["agents"] for node in NODES)

@@ -39,6 +39,9 @@ struct Peer {
   // The caller for whom a gateway acts, with base::kCallerPrefix. It is empty for other clients.
   std::string caller{};
 
+  // Distinguishes machines that share an agent's name. It is unverified, and can be empty.
+  std::string instance{};
+
   bool is_local() const { return agent.empty(); }
 };
 

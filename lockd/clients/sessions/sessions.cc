@@ -59,6 +59,13 @@ std::string Sessions::text_of_session(const Peer& peer, const std::string& comma
   if (peer.is_local()) return label;
   label.insert(0, base::kAgentSeparator);
   const MemberSetPtr set = replica_.member_set();
+  const std::size_t used = peer.agent.size() + 1 + label.size();
+  if (set != nullptr && set->format >= feature::agent_instances.format && !peer.instance.empty() &&
+      used < kSessionTextBytesMax) {
+    // The label stays whole, because it can be a leader's value. Names of pods differ at the end.
+    const std::size_t kept = std::min(peer.instance.size(), kSessionTextBytesMax - used);
+    label.insert(0, base::kInstanceSeparator + peer.instance.substr(peer.instance.size() - kept));
+  }
   if (set != nullptr && set->format >= feature::whole_labels.format) return peer.agent + label;
   return (peer.agent.substr(0, kProgramBytesMax / 2) + label).substr(0, kProgramBytesMax);
 }

@@ -314,6 +314,18 @@ TEST_CASE("who says something else first, or is the same end, is none") {
   CHECK_FALSE(is_refused(Link::Side::node, longer));
 }
 
+TEST_CASE("the name of an instance cannot contain a separator") {
+  for (const std::string instance : {"", "web-0", "web: 0", "web/0"}) {
+    const Link agent(Link::Side::agent, {kLinkVersion, "", {}, {}, false, 0, instance}, 0s);
+    End node(Link::Side::node, hello_of_node());
+    node.link.receive(agent.unsent());
+    node.hear();
+    const bool is_valid = instance.empty() || instance == "web-0";
+    CHECK(node.link.malformed() == !is_valid);
+    if (is_valid) CHECK(node.greeted.value().instance == instance);
+  }
+}
+
 TEST_CASE("only an agent that understands them is sent the members and a certificate") {
   for (const std::uint16_t version : {std::uint16_t{1}, kLinkVersion}) {
     Link agent(Link::Side::agent, {version, "", {}, {}, false}, 0s);

@@ -94,6 +94,17 @@ TEST_CASE_FIXTURE(RetentionRig, "a machine behind an agent counts as itself [saf
   CHECK(confirm_fencing(state.next_token(), "caller:web1") == Status::not_found);
 }
 
+TEST_CASE_FIXTURE(RetentionRig, "the name of an instance is not part of its agent's name") {
+  Client remote = program(kOne, kFirstUidOfAgents, "web1/web2: writer");
+  lock(remote, "a");
+  cut_off();
+  let_time_pass();
+  confirm_fencing(state.next_token(), "web2");
+  CHECK(!is_free("a"));
+  confirm_fencing(state.next_token(), "web1");
+  CHECK(is_free("a"));
+}
+
 TEST_CASE_FIXTURE(RetentionRig,
                   "a repair holds the locks until it releases them [safety rule 105]") {
   mark({"disk", false, true});
