@@ -11,7 +11,6 @@
 #include <cerrno>
 #include <filesystem>
 #include <fstream>
-#include <iterator>
 
 #include "base/check.h"
 #include "base/os/durable_file.h"
@@ -24,7 +23,7 @@ namespace {
 
 namespace fs = std::filesystem;
 
-constexpr std::uintmax_t kFileBytesMax = std::uintmax_t{1024} * 1024;
+constexpr std::size_t kFileBytesMax = std::size_t{1024} * 1024;
 constexpr std::size_t kSaidMax = std::size_t{64} * 1024;
 
 std::string read_all(int fd) {
@@ -70,12 +69,14 @@ bool file_exists(const std::string& path) {
 }
 
 base::Result<std::string, std::string> read_file(const std::string& path) {
-  std::error_code code;
-  const std::uintmax_t size = fs::file_size(path, code);
+  // The size of a pipe, such as /dev/stdin, is not known in advance.
   std::ifstream in(path, std::ios::binary);
-  if (code || !in) return base::error(path + " cannot be read");
+  std::string text(kFileBytesMax + 1, '\0');
+  in.read(text.data(), static_cast<std::streamsize>(text.size()));
+  const auto size = static_cast<std::size_t>(in.gcount());
   if (size > kFileBytesMax) return base::error(path + " is larger than 1 MiB");
-  return std::string(std::istreambuf_iterator<char>(in), {});
+  if (!in.eof()) return base::error(path + " cannot be read");
+  return text.substr(0, size);
 }
 
 int write_new(const std::string& path, base::Bytes content, mode_t mode,
