@@ -21,6 +21,7 @@ PROMPT = "the shell is ready"
 # Asks and changes nothing: asked again until the answer is right, as a person would.
 QUESTION = re.compile(r"(^|\s)lockctl (show|ls|why|status|members|evs members)\b|lockctl leader (?!.*--watch)|cluster status")
 
+USER = subprocess.run(["id", "-un"], capture_output=True, text=True).stdout.strip()
 MASKS = [
     (r"^(\d+(?: \(this one\))?) [0-9a-f]{12,16}$", r"\1 INCARNATION"),
     (r"\b(token|generation|recovery|holds \w\w) [1-9]\d*", r"\1 TOKEN"),
@@ -29,6 +30,9 @@ MASKS = [
     (r"\blockctl \d+ on node", "lockctl PID on node"),
     (r"^(\w+ \d+) \d+ lockctl (\d+):[0-9a-f]{16}/\d+$", r"\1 PID lockctl \2:MEMBER"),
     (r"\buid \d+", "uid UID"),
+    # The column USER is missing if the user who runs the test has no name.
+    (r"\b(LEASE|INSIDE) USER\b", r"\1"),
+    (rf"(TIME \S+|missing -) (root|{re.escape(USER)})(\(unverified\))?", r"\1"),
     (r"^(regular|transitional|ring) \d+\.", r"\1 RING."),
     (r"\bepoch [1-9]\d*", "epoch EPOCH"),
     (r"^message \d+\.\d+", "message POSITION"),

@@ -25,10 +25,20 @@ bool shows_fault(const evs::FlightRecord& record) {
   }
 }
 
-bool announced_leaving(std::span<const evs::FlightRecord> records, const base::Processor& member) {
-  return std::ranges::any_of(records, [&](const evs::FlightRecord& one) {
-    return one.what.reason == evs::Reason::said_so && one.what.processor == member;
-  });
+// Another node's report of an orderly stop can overtake the announcement itself. So such a report
+// counts only if something else confirms a failure.
+bool left_by_failure(std::span<const evs::FlightRecord> records, base::NodeId node) {
+  bool reported = false;
+  bool confirmed = false;
+  for (const evs::FlightRecord& record : records) {
+    confirmed |= shows_fault(record);
+    if (record.what.processor.node != node) continue;
+    if (record.what.reason == evs::Reason::said_so) return false;
+    reported |= record.what.reason == evs::Reason::told;
+    confirmed |= record.what.event == evs::TraceEvent::link_lossy ||
+                 record.what.event == evs::TraceEvent::member_joined;
+  }
+  return confirmed || !reported;
 }
 
 }  // namespace
@@ -55,7 +65,8 @@ void UnplannedChanges::on_change(std::span<const evs::FlightRecord> records,
     if (record.what.event == evs::TraceEvent::member_joined) {
       unplanned |= dropped_.erase(member.node) != 0;
     } else if (record.what.event == evs::TraceEvent::member_departed &&
-               std::ranges::count(nodes, member.node) != 0 && !announced_leaving(records, member)) {
+               std::ranges::count(nodes, member.node) != 0 &&
+               left_by_failure(records, member.node)) {
       dropped_.insert(member.node);
       unplanned = true;
     }
