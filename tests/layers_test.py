@@ -118,7 +118,7 @@ DOORS = {
     "tools/lockctl/run": ["run", "acquire", "guard", "patience", "run_verb", "signals"],
     "tools/lockctl/setup": ["agent", "cluster_file", "corosync_file", "import", "keys", "local_node", "setup", "setup_verb"],
     "tools/lockctl/admin": ["agent_list", "agents", "bans",
-                            "cluster_nodes", "invite", "join", "key_rotation", "node_entries", "recover", "report",
+                            "cluster_nodes", "format", "invite", "join", "key_rotation", "node_entries", "recover", "report",
                             "tunnel"],
     "tools/lockctl/corosync": ["configure", "reload"],
     "tools/lockctl/top": ["top"],

@@ -1,7 +1,6 @@
 # The parts of lockctl that can be tested without a daemon. List one file per line, sorted.
 ringlock_library(lockctl_parts
   SOURCES
-    lockctl/admin/format.cc
     lockctl/admin/invitations.cc
     lockctl/admin/join_messages.cc
     lockctl/admin/join_token.cc
@@ -66,6 +65,7 @@ ringlock_program(lockctl
     lockctl/admin/agents.cc
     lockctl/admin/bans.cc
     lockctl/admin/cluster_nodes.cc
+    lockctl/admin/format.cc
     lockctl/admin/invite.cc
     lockctl/admin/join.cc
     lockctl/admin/join_connection.cc
