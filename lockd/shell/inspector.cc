@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <filesystem>
 #include <utility>
 
 #include "base/hash.h"
@@ -159,6 +160,11 @@ base::Result<Inspection, std::string> inspect_machine(const Config& config,
         inspection.obstacles.begin(),
         {StartObstacle::Kind::configuration, errors.substr(0, errors.find('\n'))});
   }
+  // The administrator will use these paths from another working directory.
+  for (StartObstacle& obstacle : inspection.obstacles) {
+    std::error_code ignored;
+    if (!obstacle.path.empty()) obstacle.path = std::filesystem::absolute(obstacle.path, ignored);
+  }
   return inspection;
 }
 
@@ -169,9 +175,9 @@ Inspection with_live_state(Inspection inspection, const Queries& queries) {
   std::ranges::copy_if(health.counters, std::back_inserter(inspection.counters), is_inspected);
   std::ranges::copy_if(status.counters, std::back_inserter(inspection.counters), is_inspected);
   // The counters of single paths go last, because the list may be cut.
-  std::ranges::stable_partition(inspection.counters, [](const auto& counter) {
-    return counter.name.find("_node_") == std::string::npos;
-  });
+  std::stable_partition(
+      inspection.counters.begin(), inspection.counters.end(),
+      [](const auto& counter) { return counter.name.find("_node_") == std::string::npos; });
   inspection.links = std::move(health.links);
   inspection.wall_clock_ms = static_cast<std::uint64_t>(base::read_wall_clock().count());
   return inspection;

@@ -195,7 +195,11 @@ class TestOneCluster:
 def test_the_remedies_for_files_lockspaces_and_failures_work(start_cluster, start_job):
     cluster = start_cluster(0, {"cluster": {"profile": "fast"}, "key_file": "it's $(a) key"})
     key = shutil.copy(cluster.path("key"), cluster.path("it's $(a) key"))
-    cluster.found([1])
+    cluster.write(1, [1])
+    cluster.init(1, "--fresh")
+    cluster.command = lambda _: [h.LOCKD, "--config", "1.toml"]  # The daemon then knows only relative paths.
+    cluster.spawn(1, cwd=cluster.folder)
+    cluster.await_service([1])
     doctor = cluster_doctor(cluster)
     os.chmod(key, 0o644)
     doctor.cure("protect_secret")

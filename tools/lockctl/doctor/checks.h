@@ -27,11 +27,6 @@ inline std::string listed(const Nodes& nodes) {
   return words;
 }
 
-inline std::optional<std::uint64_t> counter(const Counters& counters, std::string_view name) {
-  const auto found = std::ranges::find(counters, name, &protocol::Counter::name);
-  return found == counters.end() ? std::nullopt : std::optional(found->value);
-}
-
 // The highest cluster format of an earlier version. It is empty for this version and later ones.
 inline std::optional<std::uint32_t> format_of_old_version(std::string_view version) {
   constexpr std::pair<std::string_view, std::uint32_t> kFormats[] = {
@@ -64,7 +59,7 @@ class Checks {
   // Returns "node 3 (db3)", or "node 3" if it has no name.
   std::string named(protocol::NodeId node) const {
     const std::string name = seen_.members.names ? name_in(*seen_.members.names, node) : "";
-    return "node " + base::to_string(node) + (name.empty() ? "" : " (" + name + ")");
+    return "node " + id_and_name(node, name);
   }
 
   const Examination& seen_;

@@ -57,7 +57,7 @@ class LockChecks : public Checks {
   }
 
   void check_tokens() {
-    const std::uint64_t ahead = counter(status_.counters, "tokens_ahead_seconds").value_or(0);
+    const std::uint64_t ahead = find_counter(status_.counters, "tokens_ahead_seconds").value_or(0);
     if (ahead == 0) return;
     warn("tokens",
          "the fencing tokens are " + std::to_string(ahead) +

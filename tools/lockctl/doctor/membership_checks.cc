@@ -22,10 +22,10 @@ class MembershipChecks : public Checks {
  private:
   void check_other_cluster() {
     const std::string hears = " hears a second cluster with the same origin";
-    if (counter(status_.counters, "other_cluster_heard").value_or(0) != 0)
+    if (find_counter(status_.counters, "other_cluster_heard").value_or(0) != 0)
       return alarm("two_clusters", "this node" + hears, seen_.status.advice, status_.node);
     for (const InspectedNode& node : seen_.inspected) {
-      if (counter(node.facts.counters, "other_cluster_heard").value_or(0) != 0)
+      if (find_counter(node.facts.counters, "other_cluster_heard").value_or(0) != 0)
         alarm("two_clusters", named(node.id) + hears, "see \"Two clusters\" in operating.md",
               node.id);
     }
@@ -144,7 +144,7 @@ class MembershipChecks : public Checks {
   }
 
   bool is_format_held() const {
-    return counter(status_.counters, "format_held").value_or(0) != 0 ||
+    return find_counter(status_.counters, "format_held").value_or(0) != 0 ||
            std::ranges::any_of(seen_.inspected,
                                [](const auto& node) { return node.state.holds_format; });
   }

@@ -98,7 +98,7 @@ class NodeChecks : public Checks {
   }
 
   void check_unapplied_files(const InspectedNode& node) {
-    if (counter(node.facts.counters, "reload_failed")) {
+    if (find_counter(node.facts.counters, "reload_failed")) {
       warn("configuration", "the last reload on " + named(node.id) + " failed",
            {"correct the file that its log names, and run ", cure::reload_daemon({node.id}),
             " there"},
@@ -116,13 +116,14 @@ class NodeChecks : public Checks {
     const bool is_explained = std::ranges::any_of(node.facts.obstacles, [](const auto& one) {
       return one.kind == Kind::disk || one.kind == Kind::state_access;
     });
-    if (counter(counters, "disk_probe_failing") && !is_explained) {
+    if (find_counter(counters, "disk_probe_failing") && !is_explained) {
       warn("disk",
            "the last test write to the disk of " + named(node.id) +
                " failed, so lockd may be unable to restart",
            "free some space or repair that disk; the node's log has the cause", node.id);
     }
-    const std::chrono::microseconds sync(counter(counters, "disk_sync_microseconds").value_or(0));
+    const std::chrono::microseconds sync(
+        find_counter(counters, "disk_sync_microseconds").value_or(0));
     if (sync > node.facts.lease / 4) {
       warn("disk",
            "a write to the disk of " + named(node.id) + " takes " + format_duration(sync) +
@@ -163,7 +164,7 @@ class NodeChecks : public Checks {
   }
 
   void check_certificates(const InspectedNode& node) {
-    const auto expires = counter(node.facts.counters, "agent_certificate_expires");
+    const auto expires = find_counter(node.facts.counters, "agent_certificate_expires");
     if (!expires) return;
     const std::int64_t days = (static_cast<std::int64_t>(*expires) - seen_.now) / kSecondsPerDay;
     if (days >= kCertificateDaysMin) return;
@@ -191,7 +192,7 @@ class NodeChecks : public Checks {
   void check_distance(const std::vector<InspectedNode>& nodes) {
     std::uint64_t needed = 0;
     for (const InspectedNode& node : nodes)
-      needed = std::max(needed, counter(node.facts.counters, "lease_needed_ms").value_or(0));
+      needed = std::max(needed, find_counter(node.facts.counters, "lease_needed_ms").value_or(0));
     if (needed == 0) return;
     warn("distance",
          "the nodes are too far apart for the lease; if one fails, programs on the others can lose "
