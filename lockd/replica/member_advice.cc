@@ -189,8 +189,9 @@ std::string advice_on_members(Instant now, const Replica& replica,
 std::string advice_on_votes(const MemberSet& members, std::span<const ReplicaNode> listed) {
   for (const ReplicaNode& node : listed) {
     const Member* member = members.find(node.id);
-    // Before version 0.10.0, `lockctl join` wrote votes = 0 for every new node.
-    if (member == nullptr || member->votes == node.votes || node.votes == 0) continue;
+    if (member == nullptr || member->votes == node.votes) continue;
+    // Before version 0.10.0, `lockctl join` wrote votes = 0 for the new node, which is listed last.
+    if (node.votes == 0 && node.id == listed.back().id) continue;
     const std::string id = base::to_string(node.id);
     const std::string votes = std::to_string(node.votes);
     return "the configuration file says votes = " + votes + " for node " + id + ", which has " +
