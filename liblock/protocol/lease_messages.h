@@ -31,8 +31,8 @@ struct WantedLease {
   friend bool operator==(const WantedLease&, const WantedLease&) = default;
 };
 
-// The client has lost locks, or has stopped its work because it was about to. The daemon only
-// counts and logs them.
+// The client has lost locks, or has stopped its work because it was about to. The daemon
+// counts and logs them, and suspects a loss if the client then exits [safety rule 102].
 struct LocksLost {
   std::uint32_t count = 0;
   std::vector<RequestId> locks;  // The first of them.

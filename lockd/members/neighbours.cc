@@ -28,8 +28,8 @@ void Neighbours::meet(base::NodeId node) {
   if (found != heard_.end()) found->second.met = true;
 }
 
-void Neighbours::learn_format(base::NodeId node, Format reads) {
-  if (reads >= kFormatOfSets) {
+void Neighbours::learn_format(base::NodeId node, Format reads, Format in_use) {
+  if (reads >= std::max(in_use, kFormatOfSets)) {
     too_old_.erase(node);
   } else {
     too_old_.insert(node);

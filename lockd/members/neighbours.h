@@ -51,8 +51,9 @@ class Neighbours {
   void meet(base::NodeId node);
 
   // A member of the ring has stated the highest format that it reads. This replaces the format in
-  // its last notice, which it may have sent before an update.
-  void learn_format(base::NodeId node, Format reads);
+  // its last notice, which it may have sent before an update. A node that is too old for `in_use`
+  // stays outside until its next notice, because members of one ring send each other none.
+  void learn_format(base::NodeId node, Format reads, Format in_use);
 
   // Updates `nodes`, the nodes allowed in this node's ring, from better-informed neighbours. A
   // neighbour determines the members if it is in a later epoch of this cluster, or in a cluster

@@ -31,7 +31,8 @@ void RingMembers::begin_ring() {
 
 void RingMembers::on_exchanges() {
   for (const auto& [processor, told] : activation_.round()->exchanges()) {
-    neighbours_.learn_format(processor.node, told.sets ? told.sets->reads : kFormatOfLists);
+    neighbours_.learn_format(processor.node, told.sets ? told.sets->reads : kFormatOfLists,
+                             own_cluster().in_use);
   }
   find_ring_nodes();
 }

@@ -112,6 +112,17 @@ def test_a_node_whose_hold_comes_too_late_still_joins(site):
     await_newest(site)
 
 
+def test_a_node_that_goes_back_too_late_does_not_stop_the_others(site):
+    site.found(NODES)
+    site.kill(*NODES)
+    site.versions[1] = h.released("c52185b")
+    for node in NODES:
+        site.spawn(node)
+    site.await_service([2, 3])
+    h.wait_until(lambda: not site.is_here(1, by=2), "node 1 is outside the ring")
+    install(site, h.TODAY, 1)
+
+
 def test_a_daemon_whose_program_was_replaced_keeps_its_hold(site):
     site.found([1])
     site.stop(1)

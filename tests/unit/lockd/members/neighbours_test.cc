@@ -130,7 +130,7 @@ TEST_CASE_FIXTURE(
   neighbours.hear(now, other);
   CHECK(corrected({NodeId{1}, NodeId{2}, NodeId{3}}) == Nodes{NodeId{2}, NodeId{3}});
 
-  neighbours.learn_format(NodeId{2}, kFormatOfLists);
+  neighbours.learn_format(NodeId{2}, kFormatOfLists, own.in_use);
   CHECK(corrected({NodeId{2}, NodeId{3}}) == Nodes{NodeId{3}});
   neighbours.hear(now, notice_of(2, 1, {}));  // It was updated.
   CHECK(corrected({NodeId{2}, NodeId{3}}) == Nodes{NodeId{2}, NodeId{3}});
@@ -139,9 +139,22 @@ TEST_CASE_FIXTURE(
   CHECK(corrected({NodeId{2}, NodeId{3}}) == Nodes{NodeId{3}});
 }
 
+TEST_CASE_FIXTURE(Fixture, "a downgraded node stays outside even if it has sent no notice") {
+  own.in_use = kNewestFormat;
+  for (Format reads = kFormatOfLists; reads < kNewestFormat; ++reads) {
+    neighbours = {};
+    neighbours.learn_format(NodeId{2}, reads, own.in_use);
+    CHECK(corrected({NodeId{2}, NodeId{3}}) == Nodes{NodeId{3}});
+    Notice updated = notice_of(2, 1, {});
+    updated.reads = kNewestFormat;
+    neighbours.hear(now, updated);
+    CHECK(corrected({NodeId{2}, NodeId{3}}) == Nodes{NodeId{2}, NodeId{3}});
+  }
+}
+
 TEST_CASE_FIXTURE(Fixture, "a notice from before an update does not shut the updated node out") {
   neighbours.hear(now, notice_of(2, 1, {}));
-  neighbours.learn_format(NodeId{2}, kFormatOfShares);
+  neighbours.learn_format(NodeId{2}, kFormatOfShares, own.in_use);
   own.in_use = kFormatOfShares;
   CHECK(corrected({NodeId{2}, NodeId{3}}) == Nodes{NodeId{2}, NodeId{3}});
 }
