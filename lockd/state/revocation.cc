@@ -60,7 +60,9 @@ void State::revoke_session(const Session& session, const Revocation& author, Eff
     complete_failures_of(session.id, effects);
     note_loss(session, {base::FailureCause::revoked});
   }
-  if (session.attached()) note_unreported_grants(session);
+  // A session that became an orphan in an earlier format has no such note yet.
+  if (session.attached() || std::holds_alternative<Orphaned>(session.standing))
+    note_unreported_grants(session);
   if (session.dead()) {
     sessions_.kill_again(session.id, dlm::Ending::purged);
   } else if (session.leaves_orphans()) {

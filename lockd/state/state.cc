@@ -298,9 +298,11 @@ void State::set_membership(Membership membership) {
   follow_format();
 }
 
-// There are as many lockspaces as people use: each has a lock, and locks have a limit.
 void State::follow_format() {
+  // The format can fall after a void attempt, and the lower one cannot store these.
+  if (!has(feature::retention)) failures_ = {};
   dlm::Limits limits = limits_.locks;
+  // There are as many lockspaces as people use: each has a lock, and locks have a limit.
   if (has(feature::shares)) limits.lockspaces = limits.resources;
   limits.locks_per_session = locks_per_session();
   locks_.set_limits(limits);

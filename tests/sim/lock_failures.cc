@@ -33,8 +33,9 @@ void LockChecker::Impl::note_failures(const Applied& applied) {
   }
 }
 
+// The table takes no such notes before format 12, which a mark implies.
 void LockChecker::Impl::note_unreachable(Session& session) {
-  if (!session.unreachable) session.unreachable = frontier_;
+  if (!marks_.empty() && !session.unreachable) session.unreachable = frontier_;
 }
 
 void LockChecker::Impl::note_departures(const Activation& activation) {

@@ -119,12 +119,26 @@ TEST_CASE_FIXTURE(RetentionRig, "a mark that follows the failure retains no unre
   SUBCASE("it is revoked") {
     revoke(holder, held);
   }
+  SUBCASE("its node was cut off before the update, and it is revoked") {
+    use(feature::retention.format - 1, {});
+    cut_off();
+    mark({"disk"});
+    revoke(holder, held);
+  }
   mark({"disk"});
   unlock(root, first);
   cut_off();
   let_time_pass();
   CHECK(!is_free("held"));
   CHECK(is_free("granted too late"));
+}
+
+TEST_CASE_FIXTURE(RetentionRig, "a table forgets its suspects when the format falls") {
+  lock(holder, "a");
+  cut_off();
+  REQUIRE(!state.failures().suspects().empty());
+  use(feature::retention.format - 1, {});
+  CHECK(state.failures().suspects().empty());
 }
 
 TEST_CASE_FIXTURE(RetentionRig, "a revoked program leaves only the locks that it has heard of") {
