@@ -23,8 +23,14 @@ spec:
         # As a sidecar (Kubernetes 1.29 or later), the agent starts before the application and stops after it.
         - name: agent
           image: ringlock
+          imagePullPolicy: IfNotPresent
           command: [lockd-agent]
           restartPolicy: Always
+          env:
+            # The pod's name spreads the agents over the nodes, and appears in "lockctl ls".
+            - name: LOCKD_AGENT_INSTANCE
+              valueFrom:
+                fieldRef: {fieldPath: metadata.name}
           resources:
             requests: {cpu: 20m, memory: 16Mi}
           securityContext:
@@ -42,6 +48,7 @@ spec:
       containers:
         - name: application
           image: ringlock
+          imagePullPolicy: IfNotPresent
           # Only one replica at a time runs the command after "--".
           command: [lockctl, run, example, --, sleep, infinity]
           securityContext:

@@ -12,6 +12,20 @@ spec:
     - {name: ring, protocol: UDP, port: 5500}
     - {name: agents, protocol: TCP, port: 5600}
 ---
+# Applications take locks at http://ringlock-web:7081. Any pod can answer any request of a session.
+apiVersion: v1
+kind: Service
+metadata:
+  name: ringlock-web
+  labels:
+    app.kubernetes.io/name: ringlock
+spec:
+  selector:
+    app.kubernetes.io/name: ringlock
+  ports:
+    - {name: locks, port: 7081, targetPort: locks}
+    - {name: metrics, port: 7080, targetPort: metrics}
+---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -31,7 +45,11 @@ spec:
   replicas: 3
   # No pod becomes ready alone, so none may wait for the one before it.
   podManagementPolicy: Parallel
-  minReadySeconds: 5
+  # A rolling update of parallel pods would stop one while another is down, because it ignores the disruption budget.
+  # Run ./replace-pods after each change instead.
+  updateStrategy:
+    type: OnDelete
+    rollingUpdate: null  # This removes the default from an existing StatefulSet.
   selector:
     matchLabels:
       app.kubernetes.io/name: ringlock
@@ -39,6 +57,8 @@ spec:
     metadata:
       labels:
         app.kubernetes.io/name: ringlock
+      annotations:
+        kubectl.kubernetes.io/default-container: lockd
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -61,6 +81,7 @@ spec:
       containers:
         - name: lockd
           image: ringlock
+          imagePullPolicy: IfNotPresent
           command: [lockd, --auto-init]
           ports:
             - {name: ring, protocol: UDP, containerPort: 5500}
@@ -90,18 +111,56 @@ spec:
                 - sh
                 - -c
                 - |
-                  lockctl ready || exit
-                  case $(lockctl --json status) in
+                  lockctl ready && status=$(lockctl --json status) || exit
+                  case $status in
                     *'"voter":true'*) ;;
                     *) echo "this pod has no vote; run: lockctl members"; exit 1;;
                   esac
             periodSeconds: 2
             timeoutSeconds: 5
+          # Both containers keep serving until the Service has stopped sending new connections to this pod.
+          lifecycle:
+            preStop:
+              exec: {command: [sleep, "5"]}
           volumeMounts:
             - {name: config, mountPath: /etc/lockd, readOnly: true}
             - {name: state, mountPath: /var/lib/lockd}
             - {name: socket, mountPath: /run/lockd}
+        - name: web
+          image: ringlock
+          imagePullPolicy: IfNotPresent
+          command:
+            - lockd-web
+            - --listen=0.0.0.0:7080
+            - --token-file=/etc/lockd/metrics-token
+            - --lock-listen=0.0.0.0:7081
+            - --callers=/etc/lockd/callers
+          ports:
+            - {name: metrics, containerPort: 7080}
+            - {name: locks, containerPort: 7081}
+          resources:
+            requests: {cpu: 50m, memory: 64Mi}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          livenessProbe:
+            httpGet: {path: /health, port: locks}
+            periodSeconds: 10
+            timeoutSeconds: 5
+          readinessProbe:
+            httpGet: {path: /health, port: locks}
+            periodSeconds: 2
+            timeoutSeconds: 5
+          lifecycle:
+            preStop:
+              exec: {command: [sleep, "5"]}
+          volumeMounts:
+            - {name: web, mountPath: /etc/lockd, readOnly: true}
+            - {name: socket, mountPath: /run/lockd}
       volumes:
+        - name: web
+          secret: {secretName: ringlock-web, defaultMode: 0440}
         - name: config
           projected:
             defaultMode: 0440

@@ -1,4 +1,4 @@
-# docs/containers.md shows how to create the three secret files. A change to any generated file restarts its pods in turn.
+# docs/containers.md shows how to create the secrets. After you have applied a change, run ./replace-pods.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:
@@ -7,6 +7,7 @@ resources:
 images:
   - name: ringlock
     newName: localhost/ringlock  # Name the registry to which you have pushed the image.
+    newTag: 0.10.0  # Never reuse a tag, or a restart could change the version of a node.
 configMapGenerator:
   - name: ringlock
     files: [lockd.toml]

@@ -1,117 +1,89 @@
-"""A Kubernetes control plane on loopback, and a stand-in for the kubelet that runs its pods with podman."""
+"""A Kubernetes control plane in the test's network namespace. It has no kubelet, so it runs no pods by itself."""
 
-import base64
 import contextlib
 import json
 import os
 import secrets
+import subprocess
+from pathlib import Path
+from typing import Any, Callable, Iterator, TypeVar
 
 import harness as h
-from podman import CONFINED
+from local_cluster.waiting import poll
 
-SERVER = "https://127.0.0.1:6443"
+ADDRESS = "203.0.113.254"
+SERVER = f"https://{ADDRESS}:6443"
 ETCD = "http://127.0.0.1:2379"
-CONTROLLERS = "statefulset,deployment,replicaset,disruption,serviceaccount"
-NETWORK = "pods"
+SERVICES = "10.96.0.0/24"
+REMEDY = "install kubernetes-server, kubernetes-client, etcd and coredns from conda-forge"
+DEADLINE = 900  # Seconds. An emulated machine starts pods slowly.
+
+Object = dict[str, Any]
+Result = TypeVar("Result")
+
+
+def wait_until(condition: Callable[[], Result], what: str) -> Result:
+    """Polls less often than the harness does, because each call of kubectl is expensive."""
+    result = poll(condition, DEADLINE, interval=1)
+    h.check(result, f"this did not happen within {DEADLINE} s: {what}")
+    return result
 
 
 class Kubectl:
-    def __init__(self, config):
-        self.command = ["kubectl", f"--kubeconfig={config}", f"--cache-dir={config}.cache"]
+    """Runs kubectl in one namespace. Other programs do the same if they are given `environment`."""
 
-    def run(self, *arguments):
-        return h.run(*self.command, *arguments)
+    def __init__(self, folder: Path, namespace: str = "default") -> None:
+        self.folder, self.namespace, self.config = folder, namespace, folder / f"{namespace}.kubeconfig"
+        self.config.write_text(json.dumps({
+            "apiVersion": "v1", "kind": "Config", "current-context": "test",
+            "clusters": [{"name": "test", "cluster": {"server": SERVER, "certificate-authority": "apiserver.crt"}}],
+            "users": [{"name": "test", "user": {"token": (folder / "tokens").read_text().split(",")[0]}}],
+            "contexts": [{"name": "test", "context": {"cluster": "test", "user": "test", "namespace": namespace}}]}))
+        self.environment = {"PATH": f"{os.path.dirname(h.LOCKCTL)}:{os.environ['PATH']}", "HOME": str(folder),
+                            "KUBECONFIG": str(self.config)}
 
-    def __call__(self, *arguments):
-        return h.call(*self.command, *arguments)
+    def run(self, *arguments: str) -> subprocess.CompletedProcess[str]:
+        return h.run("kubectl", *arguments, env=self.environment, timeout=DEADLINE)
 
-    def get(self, *what):
+    def __call__(self, *arguments: str, **options: Any) -> str:
+        return h.call("kubectl", *arguments, env=self.environment, timeout=DEADLINE, **options)
+
+    def get(self, *what: str) -> Object:
         return json.loads(self("get", *what, "--output=json"))
+
+    def create(self, kind: str, name: str, **fields: object) -> None:
+        self("create", "--filename=-", input=json.dumps({"apiVersion": "v1", "kind": kind, "metadata": {"name": name}, **fields}))
 
 
 @contextlib.contextmanager
-def control_plane(folder):
-    """Starts etcd, the API server and the controllers. The ports are fixed, so call it inside own_namespace()."""
-    h.require_programs("etcd", "kube-apiserver", "kube-controller-manager", "kubectl", "openssl",
-                       remedy="install kubernetes-server, kubernetes-client and etcd from conda-forge")
-    token = secrets.token_hex()
-    key, config = folder / "accounts.key", folder / "kubeconfig"
+def running(folder: Path, *command: str) -> Iterator[h.Daemon]:
+    with h.Daemon(command, folder / f"{command[0]}.log", preferred=False, env={"PATH": os.environ["PATH"]}) as daemon:
+        try:
+            yield daemon
+        finally:
+            daemon.kill()
+
+
+@contextlib.contextmanager
+def control_plane(folder: Path) -> Iterator[Kubectl]:
+    """Starts etcd, the API server and the controllers. The addresses are fixed, so call it inside own_namespace()."""
+    h.require_programs("etcd", "kube-apiserver", "kube-controller-manager", "kubectl", "openssl", remedy=REMEDY)
+    h.call("ip", "address", "add", ADDRESS, "dev", "lo")
+    key = folder / "accounts.key"
     h.call("openssl", "genrsa", "-out", key, "2048")
-    (folder / "tokens").write_text(f"{token},admin,admin,system:masters\n")
-    config.write_text(json.dumps({
-        "apiVersion": "v1", "kind": "Config", "current-context": "test",
-        "clusters": [{"name": "test", "cluster": {"server": SERVER, "certificate-authority": f"{folder}/apiserver.crt"}}],
-        "users": [{"name": "test", "user": {"token": token}}],
-        "contexts": [{"name": "test", "context": {"cluster": "test", "user": "test"}}]}))
-    kubectl = Kubectl(config)
+    (folder / "tokens").write_text(f"{secrets.token_hex()},admin,admin,system:masters\n")
+    kubectl = Kubectl(folder)
     with contextlib.ExitStack() as stack:
-        def start(*command):
-            daemon = stack.enter_context(h.Daemon(command, folder / f"{command[0]}.log"))
-            stack.callback(daemon.kill)
-            return daemon
+        def start(*command: str) -> h.Daemon:
+            return stack.enter_context(running(folder, *command))
         start("etcd", f"--data-dir={folder}/etcd", f"--listen-client-urls={ETCD}", f"--advertise-client-urls={ETCD}")
-        server = start("kube-apiserver", f"--etcd-servers={ETCD}", f"--cert-dir={folder}", "--bind-address=127.0.0.1",
-                       "--advertise-address=127.0.0.1", "--endpoint-reconciler-type=none", f"--token-auth-file={folder}/tokens",
-                       "--service-cluster-ip-range=198.51.100.0/24", f"--service-account-issuer={SERVER}",
+        server = start("kube-apiserver", f"--etcd-servers={ETCD}", f"--cert-dir={folder}", f"--bind-address={ADDRESS}",
+                       f"--advertise-address={ADDRESS}", f"--token-auth-file={folder}/tokens",
+                       "--kubelet-preferred-address-types=InternalIP",
+                       f"--service-cluster-ip-range={SERVICES}", f"--service-account-issuer={SERVER}",
                        f"--service-account-key-file={key}", f"--service-account-signing-key-file={key}")
         server.await_log("Serving securely")
-        server.wait_until(lambda: kubectl.run("get", "--raw=/readyz").returncode == 0, "the API server is ready")
-        start("kube-controller-manager", f"--kubeconfig={config}", "--secure-port=0", "--leader-elect=false",
-              f"--controllers={CONTROLLERS}")
+        wait_until(lambda: kubectl.run("get", "--raw=/readyz").returncode == 0, "the API server is ready")
+        start("kube-controller-manager", f"--kubeconfig={kubectl.config}", "--secure-port=0", "--leader-elect=false",
+              "--node-monitor-grace-period=10m", f"--flex-volume-plugin-dir={folder}/plugins")
         yield kubectl
-
-
-class Kubelet:
-    """Runs the containers of pods with their commands, host names and volumes. It knows what the manifests use, no more."""
-
-    def __init__(self, kubectl, podman, folder):
-        self.kubectl, self.podman, self.folder = kubectl, podman, folder
-        podman("network", "create", NETWORK)
-
-    def files_of(self, source):
-        if "configMap" in source:
-            files = self.kubectl.get("configmap", source["configMap"]["name"])["data"]
-            return {name: text.encode() for name, text in files.items()}
-        secret = self.kubectl.get("secret", source["secret"].get("name") or source["secret"]["secretName"])
-        return {name: base64.b64decode(text) for name, text in secret["data"].items()}
-
-    def volume_path(self, pod, name):
-        return self.folder / pod["metadata"]["name"] / name
-
-    def make_volume(self, pod, volume):
-        path, group = self.volume_path(pod, volume["name"]), pod["spec"]["securityContext"]["fsGroup"]
-        if path.exists():
-            return
-        path.mkdir(parents=True)
-        os.chown(path, 0, group)
-        path.chmod(0o2775)
-        if mounted := volume.get("projected") or volume.get("secret"):
-            (path / "..1").mkdir()
-            (path / "..data").symlink_to("..1")
-            for source in mounted.get("sources", [volume]):
-                for name, content in self.files_of(source).items():
-                    (path / name).symlink_to(f"..data/{name}")
-                    (path / name).write_bytes(content)
-                    (path / name).chmod(mounted["defaultMode"])
-
-    def start(self, pod, container):
-        spec, name = pod["spec"], self.name(pod, container)
-        for volume in spec["volumes"]:
-            self.make_volume(pod, volume)
-        options = [f"--volume={self.volume_path(pod, mount['name'])}:{mount['mountPath']}"
-                   + (":ro" if mount.get("readOnly") else "") for mount in container["volumeMounts"]]
-        if "subdomain" in spec:
-            options += [f"--hostname={spec['hostname']}", f"--network-alias={spec['hostname']}.{spec['subdomain']}"]
-        self.podman("run", "--detach", *CONFINED, f"--name={name}", f"--network={NETWORK}", *options,
-                    f"--group-add={spec['securityContext']['fsGroup']}", container["image"], *container["command"])
-        self.podman.prefer(name)
-
-    @staticmethod
-    def name(pod, container):
-        return f"{pod['metadata']['name']}-{container['name']}"
-
-    def probe(self, pod, container, kind):
-        return self.podman.run("exec", self.name(pod, container), *container[kind]["exec"]["command"])
-
-    def await_probe(self, pod, container, kind):
-        h.wait_until(lambda: self.probe(pod, container, kind).returncode == 0, f"{self.name(pod, container)} passes its {kind}")

@@ -23,7 +23,8 @@ CONFINED = ["--read-only", "--read-only-tmpfs=false", "--cap-drop=ALL", "--secur
 class Podman:
     def __init__(self, folder):
         self.folder = folder
-        self.environment = {**os.environ, "CONTAINERS_CONF": f"{folder}/containers.conf",
+        # A build cannot turn cgroups off as the containers do, but it needs none in a chroot.
+        self.environment = {**os.environ, "BUILDAH_ISOLATION": "chroot", "CONTAINERS_CONF": f"{folder}/containers.conf",
                             "CONTAINERS_STORAGE_CONF": f"{folder}/storage.conf"}
         h.write_configuration(f"{folder}/storage.conf", {
             "storage": {"driver": "overlay", "graphroot": f"{folder}/storage", "runroot": "/run/containers"}})
@@ -37,6 +38,10 @@ class Podman:
 
     def __call__(self, *arguments, **options):
         return h.call("podman", *arguments, env=self.environment, **options)
+
+    def derive(self, tag: str, instruction: str, context: os.PathLike[str] | str) -> None:
+        """Builds an image that differs from ours by one instruction."""
+        self("build", "--pull-never", f"--tag={tag}", "--file=-", context, input=f"FROM {IMAGE}\n{instruction}\n")
 
     def inspect(self, container):
         return json.loads(self("inspect", "--type=container", container))[0]
@@ -86,7 +91,9 @@ def outer_name_server(folder):
 
 @contextlib.contextmanager
 def podman_with_image():
-    """Builds the image from the programs of the build. Only the base image is made outside, since it needs the network."""
+    """Loads the image from the archive RINGLOCK_IMAGE, or else builds it from the programs of the build.
+
+    Only the base image is made outside the namespaces, since it needs the network."""
     h.require_programs("podman", "crun", "mmdebstrap", "/usr/lib/podman/netavark", "/usr/lib/podman/aardvark-dns",
                        remedy="run tools/install-deps --containers")
     if not h.is_real_root():
@@ -98,6 +105,9 @@ def podman_with_image():
             h.call("mount", "-t", "tmpfs", "none", shared)
         h.call("mount", "-t", "cgroup2", "none", "/sys/fs/cgroup")  # crun refuses a mixture of both versions.
         podman = Podman(folder)
-        # A build cannot turn cgroups off as the containers do, but it needs none in a chroot.
-        h.call(f"{SCRIPTS}/build", h.BUILD, env={**podman.environment, "BUILDAH_ISOLATION": "chroot"}, timeout=BUILD_SECONDS)
+        if archive := os.environ.get("RINGLOCK_IMAGE"):
+            podman("load", f"--input={archive}")
+            podman("tag", IMAGE, f"{IMAGE}:{h.call(h.LOCKD, '--version').split()[1]}")
+        else:
+            h.call(f"{SCRIPTS}/build", h.BUILD, env=podman.environment, timeout=BUILD_SECONDS)
         yield podman
