@@ -456,11 +456,11 @@ RunOptions draw_storage(std::uint64_t seed) {
 RunOptions draw_updates(std::uint64_t seed) {
   base::Random random(seed ^ 0x75706461746573u);
   RunOptions o;
-  while (!o.updates || o.change_every == Duration(0))
-    o = RunOptions::from_seed(random.u64(), Workload::focused);
+  while (!o.updates || !o.from_last_format || o.nodes > 5)
+    o = RunOptions::from_seed(random.u64(), Workload::cluster);
   o.seed = seed;
   o.workload = Workload::updates;
-  o.format_held = o.from_last_format = true;
+  o.format_held = true;
   o.core = false;
   o.faulty_time += milliseconds(2000);
   return o;

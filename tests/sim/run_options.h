@@ -28,7 +28,7 @@ enum class Workload : std::uint8_t {
   http,      // As `focused`, `cluster` or `disaster`, with HTTP sessions beside the other clients.
   storage,   // As `http` or its basis, with retaining lockspaces and byte ranges.
   groups,    // As `focused` or `cluster`, with few locks and with members that share a state.
-  updates,   // As `focused`, with a held format, and nodes that are updated and set back.
+  updates,   // As `cluster`, with a held format, and nodes that are updated and set back.
 
   // These have a fault plan, and the product's default time-outs and lease.
   sick,     // A minority of the votes is half alive.
