@@ -295,10 +295,10 @@ enum lock_barrier_limit {
 typedef struct lock_barrier_use {
   size_t size; /* Set by the library. */
   enum lock_barrier_limit limit;
-  uint64_t most; /* The limit. */
-  uint64_t taken;
-  uint64_t own; /* The approximate share of the heaviest user, or 0 if unknown. */
-  uint32_t node;
+  uint64_t most;  /* The limit. */
+  uint64_t taken; /* The amount that is in use. */
+  uint64_t own;   /* The approximate share of the heaviest user, or 0 if unknown. */
+  uint32_t node;  /* `node` and `uid` identify the heaviest user. */
   uint32_t uid;
 } lock_barrier_use;
 

@@ -125,14 +125,14 @@ enum lock_evs_guarantee {
 /* One incarnation of a node. A restarted daemon has a new incarnation. */
 typedef struct lock_evs_processor {
   uint32_t node;
-  uint64_t incarnation;
+  uint64_t incarnation; /* It changes each time that the daemon starts. */
 } lock_evs_processor;
 
 /* The id of a configuration. It is never reused, even by another cluster. */
 typedef struct lock_evs_ring {
   uint64_t sequence;
-  uint32_t representative;
-  uint64_t nonce;
+  uint32_t representative; /* The ring's lowest node id. */
+  uint64_t nonce;          /* A random part of the ring's id. */
 } lock_evs_ring;
 
 /* A delivered message. Its pointers are valid only during the callback. */

@@ -92,12 +92,12 @@ typedef struct lock_client lock_client;
  *  - EX (exclusive) is compatible with NL.
  */
 enum lock_mode {
-  LOCK_MODE_NL = 0,
-  LOCK_MODE_CR = 1,
-  LOCK_MODE_CW = 2,
-  LOCK_MODE_PR = 3,
-  LOCK_MODE_PW = 4,
-  LOCK_MODE_EX = 5
+  LOCK_MODE_NL = 0, /* Null: it conflicts with no mode. */
+  LOCK_MODE_CR = 1, /* Concurrent read: it conflicts only with EX. */
+  LOCK_MODE_CW = 2, /* Concurrent write: it conflicts with PR, PW and EX. */
+  LOCK_MODE_PR = 3, /* Protected read, or shared: it conflicts with CW, PW and EX. */
+  LOCK_MODE_PW = 4, /* Protected write: it allows only NL and CR. */
+  LOCK_MODE_EX = 5  /* Exclusive: it allows only NL. */
 };
 
 enum lock_error {
@@ -242,8 +242,8 @@ LOCK_API int lock_dispatch(lock_client* client);
 /* A granted lock. The library fills it in, and you may copy it. */
 typedef struct lock_grant {
   uint64_t id; /* Identifies the lock within this client. */
-  /* The fencing token. It is unique and higher than the token of every earlier holder, even after a
-   * restart of the whole cluster. */
+  /* The fencing token. It is unique and higher than the token of every earlier holder in a
+   * conflicting mode, even after a restart of the whole cluster. */
   uint64_t token;
 } lock_grant;
 
@@ -308,8 +308,8 @@ LOCK_API int lock_is_held(lock_client* client, const lock_grant* grant);
  * not responding or has no quorum. Unless the daemon recovers, the lock is lost when
  * lock_valid_for_ns() reaches zero. Finish the current work, and do not start more. */
 typedef enum lock_health_state {
-  LOCK_HEALTH_LOST = 0, /* Lost, released, or never granted. */
-  LOCK_HEALTH_JEOPARDY = 1,
+  LOCK_HEALTH_LOST = 0,     /* Lost, released, or never granted. */
+  LOCK_HEALTH_JEOPARDY = 1, /* The lock is still held, but its renewal is overdue. */
   LOCK_HEALTH_HELD = 2
 } lock_health_state;
 

@@ -34,7 +34,7 @@ typedef struct lock_bytes {
 typedef struct lock_list_item {
   lock_bytes lockspace;
   lock_bytes name;
-  uint32_t granted;
+  uint32_t granted; /* The number of granted locks. */
   uint32_t waiting; /* Requests and conversions. A converting lock also counts as granted. */
   /* The strongest granted mode. `token`, `node` and `command` describe the first granted lock. */
   enum lock_mode mode;
@@ -44,7 +44,7 @@ typedef struct lock_list_item {
    * lease to expire. */
   int orphaned;
   lock_bytes command;
-  int stale;
+  int stale; /* Nonzero if the daemon has no quorum. */
 } lock_list_item;
 
 /* Return 0 to continue. Any other value stops the listing, which returns that value. */
@@ -67,13 +67,13 @@ typedef struct lock_show_item {
   enum lock_mode mode; /* The held mode, or else the requested mode. */
   uint64_t token;      /* 0 while the request is waiting. */
   uint64_t session;
-  uint64_t request;
+  uint64_t request; /* The number of the acquire request within its session. */
   uint32_t node;
-  int orphaned;
+  int orphaned; /* Its session is disconnected, and expires unless it resumes. */
   uint32_t pid; /* 0 if unknown. */
   uint32_t uid;
-  lock_bytes command;
-  int stale;
+  lock_bytes command;   /* The client's label. */
+  int stale;            /* Nonzero if the daemon has no quorum. */
   int waiting;          /* Nonzero if a request or a conversion is waiting. */
   enum lock_mode wants; /* The mode that it is waiting for. */
   uint32_t flags;       /* The flags of liblock/request.h, and enum lock_shown_flag. */
@@ -85,7 +85,7 @@ typedef struct lock_show_item {
   int orphan;        /* Its process has exited, and it can be adopted or dropped. */
   int has_value;     /* The resource's value block has been written or invalidated. */
   int value_invalid; /* The last holder that could write the value did not finish. */
-  unsigned char value[LOCK_VALUE_SIZE];
+  unsigned char value[LOCK_VALUE_SIZE]; /* The resource's value block. */
 } lock_show_item;
 
 typedef int lock_show_fn(const lock_show_item* item, void* arg);
@@ -125,20 +125,20 @@ typedef struct lock_counter {
 typedef struct lock_status_info {
   size_t size; /* sizeof(lock_status_info). */
   uint32_t node;
-  int primary; /* The node is in an active primary component and has the lock table. */
-  int voter;   /* 0 if the node has lost its voting record or cannot write it. */
-  uint64_t epoch;
+  int primary;    /* The node is in an active primary component and has the lock table. */
+  int voter;      /* 0 if the node has lost its voting record or cannot write it. */
+  uint64_t epoch; /* The number of the primary component. */
   uint64_t ring_sequence;
-  uint32_t ring_representative;
-  uint64_t ring_nonce;
-  uint32_t votes;
-  uint32_t quorum;
-  uint32_t votes_configured;
-  uint32_t holders; /* The number of members that have the complete table. */
-  uint64_t lease_ns;
+  uint32_t ring_representative; /* The ring's lowest node id. */
+  uint64_t ring_nonce;          /* A random part of the ring's id. */
+  uint32_t votes;               /* The votes that are present. */
+  uint32_t quorum;              /* The votes that a majority needs. */
+  uint32_t votes_configured;    /* The votes of all members. */
+  uint32_t holders;             /* The number of members that have the complete table. */
+  uint64_t lease_ns;            /* This node's lease. */
   uint64_t sessions;
   uint64_t resources;
-  uint64_t locks;
+  uint64_t locks; /* The number of locks, including waiting requests. */
   uint64_t waiting;
   uint64_t orphaned; /* The number of orphaned sessions. */
   lock_bytes cluster;
@@ -152,18 +152,18 @@ typedef struct lock_status_info {
 LOCK_API int lock_status(lock_client* client, lock_status_info* info);
 
 enum lock_member_state {
-  LOCK_MEMBER_ABSENT = 0,
-  LOCK_MEMBER_IN_RING = 1,
-  LOCK_MEMBER_LOADING = 2,
-  LOCK_MEMBER_ACTIVE = 3
+  LOCK_MEMBER_ABSENT = 0,  /* The node is not in the ring of the queried daemon. */
+  LOCK_MEMBER_IN_RING = 1, /* It is in that ring, but not yet active. */
+  LOCK_MEMBER_LOADING = 2, /* It is loading the lock table. */
+  LOCK_MEMBER_ACTIVE = 3   /* It has the lock table. */
 };
 
 typedef struct lock_member {
   uint32_t node;
   uint64_t incarnation; /* 0 if unknown. */
   uint32_t votes;
-  int witness;
-  int self; /* Nonzero for the queried daemon. */
+  int witness; /* Nonzero if the node votes but serves no programs. */
+  int self;    /* Nonzero for the queried daemon. */
   enum lock_member_state state;
   lock_bytes address;
 } lock_member;
@@ -175,10 +175,10 @@ LOCK_API int lock_members(lock_client* client, lock_member_fn* callback, void* a
 
 enum lock_ring_state {
   LOCK_RING_OPERATIONAL = 0, /* The ring is running. In other states a new one is forming. */
-  LOCK_RING_GATHER = 1,
-  LOCK_RING_COMMIT = 2,
-  LOCK_RING_RECOVERY = 3,
-  LOCK_RING_LEFT = 4
+  LOCK_RING_GATHER = 1,      /* The nodes are agreeing on the members. */
+  LOCK_RING_COMMIT = 2,      /* The members are confirming the new ring. */
+  LOCK_RING_RECOVERY = 3,    /* They are exchanging the messages of their old rings. */
+  LOCK_RING_LEFT = 4         /* This daemon has left, and is stopping. */
 };
 
 /* A configured node, as the queried daemon sees it. */
@@ -199,9 +199,9 @@ typedef struct lock_ring_peer {
 typedef struct lock_ring_info {
   size_t size; /* sizeof(lock_ring_info). */
   enum lock_ring_state state;
-  uint64_t ring_sequence; /* Identifies the most recently formed ring. */
-  uint32_t ring_representative;
-  uint64_t ring_nonce;
+  uint64_t ring_sequence;       /* Identifies the most recently formed ring. */
+  uint32_t ring_representative; /* The ring's lowest node id. */
+  uint64_t ring_nonce;          /* A random part of the ring's id. */
   uint64_t rotation_ns; /* The time between token visits, including pauses on an idle ring. */
   uint64_t rotation_average_ns;
   uint64_t rotation_longest_ns;
@@ -227,16 +227,16 @@ LOCK_API int lock_ring_status(lock_client* client, lock_ring_info* info);
 
 /* An entry in the ring log of the queried daemon. */
 typedef struct lock_ring_event {
-  uint64_t number;        /* Counts from 1 since the daemon started. */
-  uint64_t ago_ns;        /* The time from the first occurrence to the reply. */
-  uint64_t lasted_ns;     /* How long the event kept recurring. */
-  uint32_t times;         /* The number of occurrences. */
-  lock_bytes event;       /* The kind of event, as one word. */
-  uint64_t ring_sequence; /* The ring that it concerns. */
-  uint32_t ring_representative;
-  uint64_t ring_nonce;
-  uint32_t node;   /* The node that it concerns, or 0. */
-  lock_bytes text; /* Human-readable details, which may be empty. */
+  uint64_t number;              /* Counts from 1 since the daemon started. */
+  uint64_t ago_ns;              /* The time from the first occurrence to the reply. */
+  uint64_t lasted_ns;           /* How long the event kept recurring. */
+  uint32_t times;               /* The number of occurrences. */
+  lock_bytes event;             /* The kind of event, as one word. */
+  uint64_t ring_sequence;       /* The ring that it concerns. */
+  uint32_t ring_representative; /* The ring's lowest node id. */
+  uint64_t ring_nonce;          /* A random part of the ring's id. */
+  uint32_t node;                /* The node that it concerns, or 0. */
+  lock_bytes text;              /* Human-readable details, which may be empty. */
 } lock_ring_event;
 
 typedef int lock_ring_log_fn(const lock_ring_event* event, void* arg);
@@ -258,12 +258,12 @@ typedef struct lock_why_info {
   size_t size; /* sizeof(lock_why_info). */
   int changed; /* 0 if no such change is known. The other fields are then meaningless. */
   uint64_t ring_sequence;
-  uint32_t ring_representative;
-  uint64_t ring_nonce;
-  uint64_t ago_ns;       /* The time from the ring's formation to the reply. */
-  uint64_t took_ns;      /* How long the formation took, or 0 if unknown. */
-  lock_bytes trigger;    /* A description of what ended the previous ring. */
-  const uint32_t* nodes; /* The ids of the members. */
+  uint32_t ring_representative; /* The ring's lowest node id. */
+  uint64_t ring_nonce;          /* A random part of the ring's id. */
+  uint64_t ago_ns;              /* The time from the ring's formation to the reply. */
+  uint64_t took_ns;             /* How long the formation took, or 0 if unknown. */
+  lock_bytes trigger;           /* A description of what ended the previous ring. */
+  const uint32_t* nodes;        /* The ids of the members. */
   size_t nodes_len;
   const lock_why_member* changes; /* Members that left are listed first. */
   size_t changes_len;
@@ -294,10 +294,10 @@ typedef struct lock_lockspace_item {
   size_t members_len;
   const lock_lockspace_member* failed; /* Failures since the last recovered generation. */
   size_t failed_len;
-  uint32_t uid;
+  uint32_t uid; /* The owner of the lockspace. */
   uint32_t gid;
   unsigned permissions; /* Bits for owner, group and others, like a file mode. */
-  int stale;
+  int stale;            /* Nonzero if the daemon has no quorum. */
 } lock_lockspace_item;
 
 typedef int lock_lockspaces_fn(const lock_lockspace_item* item, void* arg);

@@ -56,45 +56,60 @@ extern "C" {
 #define LOCK_OWNER_NONE UINT64_MAX         /* No owner: its waits never count as a deadlock. */
 
 /* Request flags, with the same values as in libdlm where it has them. LOCK_FLAG_TRY (1) is defined
- * in lock.h. The letters show where a flag is allowed: R in a request, C in a conversion, A in
- * lock_acquire_all(), and L in a release. */
+ * in lock.h. Each description begins with the calls that accept the flag. */
 enum lock_request_flag {
-  /* RCAL: read or write the value block. A request reads it. A conversion writes it when going from
-   * PW to PW or lower, or from EX to any mode, reads it when going to a higher mode, and otherwise
-   * does neither. A release of PW or EX writes it. */
+  /* For requests, conversions, lock_acquire_all() and releases: read or write the value block. A
+   * request reads it. A conversion writes it when going from PW to PW or lower, or from EX to any
+   * mode, reads it when going to a higher mode, and otherwise does neither. A release of PW or EX
+   * writes it. */
   LOCK_FLAG_VALUE = 0x8,
-  /* C: queue behind waiting conversions. This is allowed only when converting to a higher mode. */
+  /* For conversions: queue behind waiting conversions. This is allowed only when converting to a
+     higher mode. */
   LOCK_FLAG_QUEUE_CONVERT = 0x10,
-  /* RCL: mark the value block as invalid where it would otherwise be written. */
+  /* For requests, conversions and releases: mark the value block as invalid where it would
+     otherwise be written. */
   LOCK_FLAG_INVALIDATE_VALUE = 0x20,
-  /* C, without TRY: resolve a deadlock between conversions by demoting this lock to NL instead of
-   * failing the conversion. */
+  /* For conversions without TRY: resolve a deadlock between conversions by demoting this lock to NL
+   * instead of failing the conversion. */
   LOCK_FLAG_DEMOTE_ON_DEADLOCK = 0x40,
-  /* RCA: keep the lock as an orphan after this process has exited or died. */
+  /* For requests, conversions and lock_acquire_all(): keep the lock as an orphan after this process
+     has exited or died. */
   LOCK_FLAG_PERSISTENT = 0x80,
-  /* RCA: ignore this lock as a waiter when searching for deadlocks. */
+  /* For requests, conversions and lock_acquire_all(): ignore this lock as a waiter when searching
+     for deadlocks. */
   LOCK_FLAG_NO_DEADLOCK_WAIT = 0x100,
-  /* RCA: ignore this lock as a blocker when searching for deadlocks. */
+  /* For requests, conversions and lock_acquire_all(): ignore this lock as a blocker when searching
+     for deadlocks. */
   LOCK_FLAG_NO_DEADLOCK_BLOCK = 0x200,
-  /* R, in mode NL and without TRY: grant the lock even if other requests are waiting. */
+  /* For requests in mode NL and without TRY: grant the lock even if other requests are waiting. */
   LOCK_FLAG_EXPEDITE = 0x400,
-  /* RC: notify the holders even if the request is a TRY that is refused. */
+  /* For requests and conversions: notify the holders even if the request is a TRY that is refused.
+   */
   LOCK_FLAG_TRY_NOTIFY = 0x800,
-  /* RC: wait at the head of the queue, in front of all other waiters. */
+  /* For requests and conversions: wait at the head of the queue, in front of all other waiters. */
   LOCK_FLAG_HEAD_OF_QUEUE = 0x1000,
-  /* RC: grant the lock as soon as it is compatible, even if others are waiting. */
+  /* For requests and conversions: grant the lock as soon as it is compatible, even if others are
+     waiting. */
   LOCK_FLAG_NO_ORDER = 0x2000,
-  LOCK_FLAG_ORPHAN = 0x4000, /* R: adopt an orphan that has exactly this mode. */
-  LOCK_FLAG_OR_PR = 0x8000,  /* RC: accept PR as an alternative mode. */
-  LOCK_FLAG_OR_CW = 0x10000, /* RC: accept CW as an alternative mode. */
-  LOCK_FLAG_FORCE = 0x20000, /* L: release even a waiting or converting lock. */
-  /* L: give up the lock as if it had been lost. A retaining lockspace keeps it in a failure with
-   * the cause LOCK_CAUSE_LOST (liblock/recovery.h), and any other lockspace frees it. */
+  /* For requests: adopt an orphan that has exactly this mode. */
+  LOCK_FLAG_ORPHAN = 0x4000,
+  /* For requests and conversions: accept PR as an alternative mode. */
+  LOCK_FLAG_OR_PR = 0x8000,
+  /* For requests and conversions: accept CW as an alternative mode. */
+  LOCK_FLAG_OR_CW = 0x10000,
+  /* For releases: release even a waiting or converting lock. */
+  LOCK_FLAG_FORCE = 0x20000,
+  /* For releases: give up the lock as if it had been lost. A retaining lockspace keeps it in a
+   * failure with the cause LOCK_CAUSE_LOST (liblock/recovery.h), and any other lockspace frees it.
+   */
   LOCK_FLAG_RETAIN = 0x400000,
-  /* R: make a recovery request, which a retaining lockspace grants even after a cold start. The
-   * user must be allowed to administer the lockspace. The lock is retained unless released. */
+  /* For requests: make a recovery request, which a retaining lockspace grants even after a cold
+   * start. The user must be allowed to administer the lockspace. The lock is retained unless
+   * released. */
   LOCK_FLAG_RECOVERY = 0x800000,
-  LOCK_FLAG_NOTIFY = 0x1000000 /* RCA: set by the library if `notify` is not NULL. */
+  /* For requests, conversions and lock_acquire_all(): set by the library if `notify` is not NULL.
+   */
+  LOCK_FLAG_NOTIFY = 0x1000000
 };
 
 /* The bits of lock_outcome.notes, which describe a grant. DEMOTED can also be set after a failed
@@ -308,12 +323,12 @@ typedef struct lock_deadlock_lock {
 } lock_deadlock_lock;
 
 typedef struct lock_deadlock_step {
-  size_t size; /* sizeof(lock_deadlock_step). Set it in the first element. */
-  lock_deadlock_lock waits;
-  enum lock_mode wants;
+  size_t size;              /* sizeof(lock_deadlock_step). Set it in the first element. */
+  lock_deadlock_lock waits; /* The lock whose request or conversion is waiting. */
+  enum lock_mode wants;     /* The mode that it is waiting for. */
   /* The lock that is held, or is ahead in the queue. Its owner is the waiter of the next step. */
   lock_deadlock_lock blocker;
-  enum lock_mode has;
+  enum lock_mode has; /* The mode of the blocker. */
   char lockspace[65];
   size_t name_len;
   char name[256]; /* NUL-terminated. */
