@@ -123,7 +123,7 @@ class Parser {
     add_keygen();
     add_keys();
     for (CLI::App* verb : app_.get_subcommands([](CLI::App*) { return true; })) {
-      verb->group("Commands");
+      verb->group(heading_of(verb->get_name()));
     }
   }
 

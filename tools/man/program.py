@@ -9,7 +9,7 @@ from typing import Iterable
 
 from page import Items, Page, Paragraph, blocks_of, bold, joined
 
-GROUPS = ("Arguments", "Positionals", "Options", "Commands", "Subcommands")
+GROUPS = ("Arguments", "Positionals", "Options", "Commands for [a-z, ]+", "Subcommands")
 EXIT_CODES = Paragraph("Exit codes:")
 ROW = re.compile(r"^  \S.*\n(?: {3,}\S.*\n)*", re.M)
 # Behind the option and its value CLI11 may say what goes with it; the texts say it better.
@@ -50,8 +50,9 @@ def help_of(program: str, *words: str) -> Help:
     groups = {name: list(rows(table)) for name, table in zip(parts[1::2], tables)}
     name = os.path.basename(program)
     found = Help(" ".join([name, *words]), about, usage.replace(program, name), footer, groups)
-    for command, _ in groups.get("Commands", []) + groups.get("Subcommands", []):
-        found.commands.append(help_of(program, *words, command))
+    for heading, table in groups.items():
+        if heading.startswith(("Commands", "Subcommands")):
+            found.commands += [help_of(program, *words, command) for command, _ in table]
     return found
 
 

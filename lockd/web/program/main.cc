@@ -96,11 +96,11 @@ void add_lock_options(CLI::App& app, Options& options) {
   app.add_option("--max-holders", options.locks.holders_max,
                  "Maximum number of concurrent requests that hold, wait or watch (default: 50000)")
       ->type_name("N")
-      ->check(CLI::Range(1, 1'000'000));
+      ->check(CLI::Range(1, 1'000'000).description(""));
   app.add_option("--caller-timeout", options.locks.caller_timeout_seconds,
                  "How long a caller's machine may leave TCP packets unacknowledged (default: 10)")
       ->type_name("SECONDS")
-      ->check(CLI::Range(2, 3600));
+      ->check(CLI::Range(2, 3600).description(""));
 }
 
 int serve(const Options& options, const web::HttpOptions& http, const web::Access& access,
@@ -143,7 +143,7 @@ int serve(const Options& options, const web::HttpOptions& http, const web::Acces
 }  // namespace
 
 int main(int argc, char** argv) {
-  CLI::App app{"Serves metrics, health checks, a JSON API and a live page for the local lockd."};
+  CLI::App app{"Serves the HTTP lock API, metrics, health checks and a live page for lockd."};
   app.footer(
       "Pages:\n"
       "  /                 the live page: locks, members and events\n"

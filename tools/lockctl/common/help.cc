@@ -1,5 +1,7 @@
 #include "tools/lockctl/common/help.h"
 
+#include <algorithm>
+#include <initializer_list>
 #include <string_view>
 
 namespace tools::lockctl {
@@ -62,6 +64,18 @@ std::string HelpFormatter::make_option(const CLI::Option* option, bool is_positi
 
 std::string help_of(const CLI::App& verb) {
   return verb.help(verb.get_parent() == nullptr ? "" : full_name(*verb.get_parent()));
+}
+
+const char* heading_of(const std::string& command) {
+  const auto is_among = [&](std::initializer_list<std::string_view> names) {
+    return std::ranges::count(names, std::string_view(command)) != 0;
+  };
+  if (is_among({"run", "elect", "leader", "lock", "convert", "unlock", "held", "barrier", "evs"}))
+    return "Commands for locks, barriers and groups";
+  if (is_among({"ls", "show", "status", "ready", "ring-log", "why", "deadlocks", "doctor", "top",
+                "watch"}))
+    return "Commands for inspection";
+  return is_among({"import", "corosync"}) ? "Commands for corosync" : "Commands for administration";
 }
 
 std::string full_name(const CLI::App& verb) {

@@ -22,4 +22,7 @@ std::string help_of(const CLI::App& verb);
 // For example, "lockctl evs send".
 std::string full_name(const CLI::App& verb);
 
+// The heading under which `lockctl --help` lists this command.
+const char* heading_of(const std::string& command);
+
 }  // namespace tools::lockctl
