@@ -3,6 +3,7 @@
 import os
 import re
 import shutil
+from pathlib import Path
 
 import pytest
 
@@ -32,6 +33,19 @@ def test_the_commands_of_the_readme_install_the_client(source, tmp_path, web):
         go(project, "mod", "vendor")
     shutil.rmtree(origin)
     assert "wrote the report" in go(project, "run", ".", RINGLOCK_URL=web.url, RINGLOCK_TOKEN=TOKENS["alice"])
+
+
+def test_the_first_example_of_the_main_readme_runs_as_printed(namespace, tmp_path):
+    require_go()
+    program, commands = re.search(r"```go\n(.*?)```.*?```sh\n(.*?)```", Path(h.ROOT, "README.md").read_text(), re.S).groups()
+    build, commands = commands.split("\n", 1)
+    assert build.startswith("tools/build ")  # The tests use an existing build.
+    (tmp_path / "build").symlink_to(h.BUILD)
+    (tmp_path / "report.go").write_text(program)
+    shutil.copytree(SOURCES / "go", tmp_path / "liblock/go")
+    ended = h.run("sh", "-c", commands, cwd=tmp_path, timeout=300,
+                  env=os.environ | {"GOCACHE": os.path.join(h.BUILD, "go-cache"), "CGO_ENABLED": "0"})
+    assert re.search(r"writing the report with token \d+", ended.stderr), ended.stderr
 
 
 @pytest.mark.parametrize("race", [False, pytest.param(True, marks=pytest.mark.long)], ids=["plain", "race"])
