@@ -12,12 +12,12 @@ namespace {
 TEST_CASE("a ring change is unplanned only if a fault has caused it") {
   using Event = evs::TraceEvent;
   using Why = evs::Reason;
-  using Step = std::pair<Event, Why>;
+  using RingStep = std::pair<Event, Why>;
   evs::FlightRecorder recorder;
   UnplannedChanges changes;
   std::vector<base::NodeId> nodes = {base::NodeId{1}, base::NodeId{2}};
   base::RingId ring;
-  const auto counted = [&](std::initializer_list<Step> steps) {
+  const auto counted = [&](std::initializer_list<RingStep> steps) {
     ++ring.sequence;
     for (const auto& [event, why] : steps)
       recorder.record({}, {event, ring, 0, 0, why, {base::NodeId{2}, {}}});
@@ -26,9 +26,9 @@ TEST_CASE("a ring change is unplanned only if a fault has caused it") {
     changes.update(recorder, nodes);
     return changes.count() - before;
   };
-  const Step departs{Event::member_departed, Why::none};
-  const Step returns{Event::member_joined, Why::started_again};
-  const Step rumour{Event::candidate_failed, Why::told};
+  const RingStep departs{Event::member_departed, Why::none};
+  const RingStep returns{Event::member_joined, Why::started_again};
+  const RingStep rumour{Event::candidate_failed, Why::told};
 
   CHECK(counted({{Event::enter_gather, Why::asked}}) == 0);
   CHECK(counted({{Event::enter_gather, Why::join_came}}) == 0);
