@@ -212,6 +212,9 @@ void LockChecker::somebody_failed() {
 void LockChecker::undisturbed(TrueTime at) {
   impl_->undisturbed(at);
 }
+void LockChecker::disk_is_slow_until(TrueTime at) {
+  impl_->disk_is_slow_until(at);
+}
 void LockChecker::settled(TrueTime at) {
   impl_->settled(at);
 }

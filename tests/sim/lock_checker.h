@@ -341,6 +341,9 @@ class LockChecker {
   // From here on nothing goes wrong that daemons and clients would not have to bear.
   void undisturbed(TrueTime at);
 
+  // A slow write ends at this time. If it reserves fencing tokens, all replies wait for it.
+  void disk_is_slow_until(TrueTime at);
+
   // For longer than any wait nothing went wrong, one epoch was active, and all clients could talk:
   // whoever waits now will wait for ever.
   void settled(TrueTime at);

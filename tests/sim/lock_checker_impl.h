@@ -145,6 +145,7 @@ class LockChecker::Impl {
   void lease_promised(SessionId id, TrueTime until);
   void somebody_failed() { somebody_failed_ = true; }
   void undisturbed(TrueTime at) { undisturbed_from_ = at; }
+  void disk_is_slow_until(TrueTime at) { slow_disk_until_ = std::max(slow_disk_until_, at); }
   void settled(TrueTime at);
   void installed(TrueTime at, const Processor& by, const evs::Configuration& configuration);
   void told(TrueTime at, const Processor& by, LockName name, bool lease_live);
@@ -487,6 +488,7 @@ class LockChecker::Impl {
   const TrueTime margin_;
   bool somebody_failed_ = false;
   std::optional<TrueTime> undisturbed_from_;
+  TrueTime slow_disk_until_{};
   std::unordered_map<LockName, Lock, LockHash> locks_;
   std::unordered_map<SessionId, Session> sessions_;
   std::unordered_map<std::string, std::size_t> resource_numbers_;

@@ -83,9 +83,10 @@ void LockChecker::Impl::check_need_to_retain(const Applied& applied, LockName na
   // An old library marks the value block of a lost lock, so such a release looks like a loss.
   if (!lock.current_library && (lock.release->flags & base::lock_flag::invalidate_value) != 0)
     return;
-  // After a resume, a daemon needs the margin and a few messages to trust an old library again.
+  // After a resume, a daemon needs the margin and a few round trips to trust an old library again.
   const bool undisturbed =
-      undisturbed_from_ && lock.ok_at > *undisturbed_from_ + std::chrono::seconds(1);
+      undisturbed_from_ &&
+      lock.ok_at > std::max(*undisturbed_from_, slow_disk_until_) + std::chrono::seconds(1);
   if (undisturbed || (lock.current_library && !session.ended))
     wrong("but its program has released it in time");
 }

@@ -155,6 +155,8 @@ void World::on_record_write(std::size_t node, std::uint64_t id) {
   if (slow && (options_.sluggish_disks || random_.chance(1, 3))) {
     coverage_.add("fault.slow_disk");
     takes = random_.between(milliseconds(5), milliseconds(1500));
+    say(node, "begins a slow write of " + std::to_string(takes / milliseconds(1)) + " ms");
+    lock_checker_.disk_is_slow_until(now_ + takes);
   }
   disks_idle_from_ = std::max(disks_idle_from_, now_ + takes);
   queue_.push(now_ + takes, Happening::record_written, node, id);
