@@ -190,6 +190,7 @@ class LockChecker::Impl {
     std::string machine;
     bool current_library = false;
     bool released_in_time = false;
+    bool fenced = false;  // Its machine has been powered off since the request.
 
     // As the order has it.
     bool granted = false;

@@ -1541,6 +1541,30 @@ TEST_CASE("RETAIN: a lost lock is in use until its own machine is fenced and its
   CHECK(history("2", true, true) == seen);
 }
 
+TEST_CASE("RETAIN: a machine can be fenced before the mark takes effect") {
+  const auto history = [](const std::string& fenced) {
+    Kinds k;
+    for (const SessionId session : {kA, kB})
+      k.checker().client_asks(
+          ms(10), lock(session, 1),
+          {.resource = "k", .mode = Mode::ex, .lockspace = "disk", .machine = "1"});
+    k.apply({granted(lock(kA, 1), "k", Mode::ex, 1)});
+    ok(13, lock(kA, 1), 1)(k.checker());
+    k.checker().machine_fenced(fenced);
+    k.checker().mark_in_effect(ms(20), {"disk"});
+    k.checker().client_lost(ms(900), lock(kA, 1));
+    Applied applied =
+        k.next({released(lock(kA, 1), Mode::ex, 1), granted(lock(kB, 1), "k", Mode::ex, 2)});
+    applied.at = ms(1000);
+    k.apply(applied);
+    deadline(1000, kB, 2000)(k.checker());
+    ok(1001, lock(kB, 1), 2)(k.checker());
+    return k.violations();
+  };
+  CHECK(history("1") == kNothing);
+  CHECK(history("2") == std::set<std::string>{"RETAIN"});
+}
+
 TEST_CASE("FREE: a lock that was released in time is not retained") {
   const auto history = [](std::int64_t released_at) {
     Kinds k;

@@ -12,7 +12,9 @@ void LockChecker::Impl::mark_in_effect(TrueTime at, const base::RetainingLockspa
       report("RETAIN",
              text(at) + "the mark of " + mark.name + " is in effect, but a lock is still cached");
     for (const LockName name : resource.believers) {
-      if (is_certainly_valid(at, name)) uses_.try_emplace(name);
+      if (!is_certainly_valid(at, name)) continue;
+      Use& use = uses_[name];
+      if (locks_.at(name).fenced) use.fenced = use.harmless = true;
     }
   }
 }
@@ -88,6 +90,7 @@ void LockChecker::Impl::end_uses_of(TrueTime at, SessionId id, bool died) {
 // ---- Administrators ----
 
 void LockChecker::Impl::machine_fenced(const std::string& machine) {
+  for (auto& [name, lock] : locks_) lock.fenced |= lock.machine == machine;
   for (auto& [name, use] : uses_) {
     if (locks_.at(name).machine == machine) use.fenced = use.harmless = true;
   }
