@@ -375,7 +375,6 @@ constexpr Mutant kMutants[] = {
     {"retention_skips_repair", "safety rule 105: locks are freed without a repair", "storage"},
     {"retention_skips_wait", "safety rule 103: recovery begins before the deadline", "storage"},
     {"format_hold_ignored", "safety rule 107: a held node advertises its newest format", "updates"},
-    {"format_hold_change_unannounced", "a confirmation begins no new ring", "updates"},
     {"state_first_offer_wins", "the first state that is offered after a merge continues", "groups"},
     {"state_resumes_at_once", "a state that is brought back does not wait for newer ones",
      "groups"},
@@ -415,6 +414,7 @@ constexpr Mutant kMutants[] = {
 // Not found by 6,000 random seeds, or not yet tried that long: their rules are tested by the unit
 // tests alone.
 constexpr Mutant kRareMutants[] = {
+    {"format_hold_change_unannounced", "safety rule 107: a confirmation begins no new ring"},
     {"http_poll_misses_loaded_table", "safety rule 99: a poll misses the events in a loaded table"},
     {"client_renews_late", "a client near its deadline does not repeat its keep-alive"},
     {"departures_in_void_format", "safety rule 92: departures use the format of a void attempt"},

@@ -466,6 +466,31 @@ TEST_CASE(
   CHECK(world.replica(3).table()->find_lock(session.id, lock)->token == *token);
 }
 
+TEST_CASE("one member holds the format until it confirms the update [safety rule 107]") {
+  World world(3);
+  for (const std::uint32_t node : {1U, 2U, 3U}) world[node].config.reads = kNewestFormat - 1;
+  world.start_all();
+  world.carry_changes();
+  for (const std::uint32_t node : {2U, 3U, 1U}) {
+    world.crash(node);
+    world[node].config.reads = kNewestFormat;
+    world.start(node);
+    world.replica(node).set_format_hold(node == 2);
+    world.install({1, 2, 3});
+    world.carry_changes();
+  }
+  world.install({1, 3});
+  world.install({2});
+  world.carry_changes();
+  world.install({1, 2, 3});
+  world.carry_changes();
+  CHECK(set_in_force(world, 1).format == kNewestFormat - 1);
+
+  world.replica(2).set_format_hold(false);
+  world.carry_changes();
+  CHECK(set_in_force(world, 1).format == kNewestFormat);
+}
+
 // Five nodes were updated. The power failed when the disks with a bit in `written` had the first
 // set.
 struct HalfUpdated : World {
