@@ -163,9 +163,9 @@ def words(text):
 def helps(program, *commands):
     """All help texts, without what CLI11 says of values: the pages leave it out."""
     text = run(program, *commands, "--help").replace(program, "")
-    table = re.search(r"^(?:Subc|C)ommands:\n((?:  .*\n)*)", text, re.M)
-    yield re.sub(r"Excludes:.*|(?<=[A-Z]):\S+| REQUIRED|^[A-Z][a-z ]*:", "", text, flags=re.M)
-    for command in re.findall(r"^  ([\w-]+)", table[1], re.M) if table else []:
+    tables = re.findall(r"^(?:Subc|C)ommands[a-z, ]*:\n((?:  .*\n)*)", text, re.M)
+    yield re.sub(r"Excludes:.*|(?<=[A-Z]):\S+| REQUIRED|^[A-Z][a-z, ]*:", "", text, flags=re.M)
+    for command in re.findall(r"^  ([\w-]+)", "".join(tables), re.M):
         yield from helps(program, *commands, command)
 
 

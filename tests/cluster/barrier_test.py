@@ -228,8 +228,10 @@ def test_barriers_are_listed(start_cluster):
         for name in ("jobs/a", "jobs/b", "other"):
             wait_for_arrivals(cluster, name, 1)
             wait_for_arrivals(cluster, name, 1, node=2)
-        listed = barriers(cluster)
-        check(listed == barriers(cluster, 2), "every daemon knows them")
+        listed, elsewhere = barriers(cluster), barriers(cluster, 2)
+        for one in (*listed.values(), *elsewhere.values()):  # The names of users depend on the machine.
+            one["owner"] = {key: one["owner"][key] for key in ("node", "uid")}
+        check(listed == elsewhere, "every daemon knows them")
         generations = {name: one["entering"].pop("generation") for name, one in listed.items()}
         check(len(set(generations.values())) == 3, generations)
         check(listed["jobs/a"] == {"lockspace": "default", "name": "jobs/a", "parties": 3, "unit": "sessions",
