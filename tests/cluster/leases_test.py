@@ -135,7 +135,8 @@ def test_a_job_that_is_stopped_before_its_deadline_counts_as_a_lost_lock(start_c
     cluster.kill(2)
     assert "the lock was lost" in next(line for line in job.stderr if "warning" not in line)
     cluster.await_log(1, "lock lost", "backup")
-    job.terminate()
+    if "freeze" in options:  # Otherwise lockctl is already exiting, and the signal could replace its exit code.
+        job.terminate()
     assert job.ended()[0] == LOST
     assert (cluster.counter(1, "locks_lost"), cluster.counter(1, "sessions_lost")) == (1, 1)
 
