@@ -7,10 +7,15 @@ namespace fuzz::tunnel {
 
 namespace {
 
-// A decoder skips the fields that a later version has appended.
+// A decoder skips the fields that a later version has appended, and leaves those empty that an
+// earlier version has omitted.
 void check_round_trip(auto decode, std::string_view bytes) {
-  if (const auto message = decode(bytes))
-    require(bytes.starts_with(lockd::encode(*message)), "a message has one encoding");
+  const auto message = decode(bytes);
+  if (!message) return;
+  const std::string encoded = lockd::encode(*message);
+  std::string padded(bytes);
+  padded.resize(encoded.size());
+  require(padded == encoded, "a message has one encoding");
 }
 
 }  // namespace
