@@ -9,7 +9,7 @@ import sys
 import tempfile
 
 ROOT = os.path.dirname(os.path.dirname(os.path.realpath(__file__)))
-LINTERS = ("clang-tidy", "flake8", "mypy")
+LINTERS = ("clang-tidy-22", "flake8", "mypy")
 SKIPPED = 77
 
 NULL = "inline int* nothing() { return 0; }\n"

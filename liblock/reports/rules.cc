@@ -24,6 +24,7 @@ const Column<NumberedRule> kRules[] = {
 
 std::vector<NumberedRule> numbered(const RuleList& list) {
   std::vector<NumberedRule> rules;
+  rules.reserve(list.rules.size());
   for (const base::AccessRule& rule : list.rules) rules.push_back({rule, rules.size() + 1});
   return rules;
 }

@@ -91,6 +91,7 @@ struct Peer : protocol::RingPeer {
 std::vector<Peer> peers_of(const FullStatus& full) {
   const protocol::RingStatus& ring = full.ring;
   std::vector<Peer> peers;
+  peers.reserve(ring.peers.size());
   for (const protocol::RingPeer& peer : ring.peers) {
     peers.push_back({peer, ring.highest - std::min(ring.highest, peer.acknowledged),
                      is_through_agent(full.status), name_in(full.names, peer.node)});

@@ -85,6 +85,7 @@ std::string advice_on_relatives(Instant now, const Replica& replica) {
           nodes_in_words({&other->notice.sender.node, 1});
   if (other->notice.founded.sequence == 0) {
     std::vector<base::NodeId> survivors;
+    survivors.reserve(other->notice.members.size());
     for (const Notice::Contact& contact : other->notice.members) survivors.push_back(contact.node);
     text += " is waiting to form a new cluster of " + nodes_in_words(survivors);
     text += replica.members().in_epoch

@@ -55,6 +55,7 @@ class Names {
 
   std::vector<Candidate> all() const {
     std::vector<Candidate> all;
+    all.reserve(names_.size());
     for (const auto& [name, help] : names_) all.push_back({name, help});
     if (left_out_ > 0) {
       all.back().help = std::to_string(left_out_) + " earlier names are not shown";

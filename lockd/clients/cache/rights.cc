@@ -238,6 +238,7 @@ void Rights::publish(Instant now, SessionId session) {
 void Rights::publish_all(Instant now) {
   while (!lent_.empty()) recall(now, lent_.begin()->second);
   std::vector<dlm::LockName> held;
+  held.reserve(held_.size());
   for (const auto& [name, right] : held_) held.push_back(name);
   for (const dlm::LockName& name : held) {
     const auto still = held_.find(name);

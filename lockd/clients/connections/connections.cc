@@ -164,6 +164,7 @@ void Connections::drop_speechless(Instant now) {
 void Connections::shut_down(Instant now) {
   shut_down_ = true;
   std::vector<ConnectionId> all;
+  all.reserve(connections_.size());
   for (const auto& [id, connection] : connections_) all.push_back(id);
   for (const ConnectionId id : all) {
     Connection* connection = find(id);

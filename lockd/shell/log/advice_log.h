@@ -55,6 +55,7 @@ inline void AdviceLog::attend(base::Instant now) {
   watch_quorum(now);
   if (watch_other_cluster(now)) return;
   std::vector<base::NodeId> nodes;
+  nodes.reserve(listed_.size());
   for (const ReplicaNode& node : listed_) nodes.push_back(node.id);
   std::string advice = advice_on_members(now, replica_, nodes);
   if (advice.empty()) advice = advice_on_probation(now, replica_);

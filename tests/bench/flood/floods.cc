@@ -15,6 +15,7 @@ std::vector<Flood> all_floods() {
   base::BarrierSettings settings;
   settings.parties = 2;
   std::vector<AcquirePart> parts;
+  parts.reserve(kPartsMax);
   for (std::size_t i = 0; i < kPartsMax; ++i)
     parts.push_back({"default", std::to_string(i), Mode::pr});
   std::vector<GroupKey> groups(kEvsGroupsMax);

@@ -20,6 +20,7 @@ inline void form(TestRing& ring, const std::vector<Number>& numbers) {
 // Starts all that are configured.
 inline void form(TestRing& ring) {
   std::vector<Number> numbers;
+  numbers.reserve(ring.config.nodes.size());
   for (const base::NodeId id : ring.config.nodes) numbers.push_back(base::value(id));
   form(ring, numbers);
 }

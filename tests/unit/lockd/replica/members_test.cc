@@ -27,6 +27,7 @@ const MemberSet& set_in_force(World& world, std::uint32_t node) {
 
 std::vector<std::uint32_t> members_of(const MemberSet& set) {
   std::vector<std::uint32_t> ids;
+  ids.reserve(set.members.size());
   for (const Member& member : set.members) ids.push_back(base::value(member.id));
   return ids;
 }
