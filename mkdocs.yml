@@ -67,3 +67,4 @@ nav:
       - Testing: docs/testing.md
       - Fuzzing: docs/fuzzing.md
       - Mutants: docs/mutants.md
+      - Rules and their tests: docs/rule-tests.md

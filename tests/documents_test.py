@@ -54,7 +54,7 @@ def read(*path):
 
 def rows(page, heading, columns):
     """The cells of the table's rows, the head left out."""
-    table = re.split("\n##+ ", page.split(f"### {heading}", 1)[1], maxsplit=1)[0]
+    table = re.split("\n##+ ", page.split(f"## {heading}\n", 1)[1], maxsplit=1)[0]
     lines = [line for line in table.splitlines() if line.startswith("|")]
     for line in lines[2:]:
         cells = [cell.strip() for cell in line.strip().removeprefix("|").removesuffix("|").split("|")]
@@ -127,11 +127,11 @@ def has_test(root, test):
 
 
 def wrong_of_locks(root):
-    """Of docs/safety.md: its table names tests and planted bugs."""
+    """Checks the table of safety rules in docs/rule-tests.md against docs/safety.md, the tests and the mutants."""
     page = read(root, "docs", "safety.md")
     planted = Mutants(root, "base", "evs", "lockd", "dlm", "liblock")
     traced = set()
-    for claim, tests, mutants in rows(page, "Each claim, and the test that would fail", 3):
+    for claim, tests, mutants in rows(read(root, "docs", "rule-tests.md"), "Safety", 3):
         traced.update(re.findall(r"^\d+", claim))
         if not names(tests):
             yield f"{claim}: no test"
@@ -141,7 +141,7 @@ def wrong_of_locks(root):
     stated = re.findall(r"^- \*\*(\d+)", rules, re.M)
     if stated != [str(number) for number in range(1, len(stated) + 1)]:
         yield f"the rules of docs/safety.md should be numbered from 1, they are {stated}"
-    yield from (f"rule {rule} of docs/safety.md is in no row" for rule in stated
+    yield from (f"rule {rule} of docs/safety.md has no row in docs/rule-tests.md" for rule in stated
                 if rule not in traced and rule not in FOR_PEOPLE)
 
 

@@ -1,4 +1,4 @@
-"""Derives from the sources, the scenarios and the tables in docs/ which tests must find each mutant."""
+"""Derives from the sources, the scenarios and docs/rule-tests.md which tests must find each mutant."""
 import functools
 import re
 from dataclasses import dataclass
@@ -12,10 +12,8 @@ from mutants.finders import DEFAULT_MIX, Finder
 SEEDS = 6000
 
 # A case in the mutant's row must find it, even if the simulator does too.
-MODEL_TABLES = [("testing.md", "Each rule of the lock table, and the test that would fail"),
-                ("testing.md", "Each rule of barriers, and the test that would fail")]
-TABLES = [("safety.md", "Each claim, and the test that would fail"), *MODEL_TABLES,
-          ("testing.md", "Other rules, and the test that would fail")]
+MODEL_TABLES = ["The lock table", "Barriers"]
+TABLES = ["Safety", *MODEL_TABLES, "Other rules"]
 
 # The simulator must find this sample of all layers in every run, so that a weakened checker does not pass CI.
 SIMULATOR_SAMPLE = {
@@ -79,10 +77,11 @@ def listed_workloads(source: str) -> dict[str, str]:
     return {mutant: workload or DEFAULT_MIX for mutant, workload in rows}
 
 
-def cases_in_tables(root: Path, tables: list[tuple[str, str]]) -> dict[str, list[Finder]]:
+def cases_in_tables(root: Path, tables: list[str]) -> dict[str, list[Finder]]:
     found: dict[str, list[Finder]] = {}
-    for page, heading in tables:
-        for _, tests, mutants in documents_test.rows(documents_test.read(root, "docs", page), heading, 3):
+    page = documents_test.read(root, "docs", "rule-tests.md")
+    for heading in tables:
+        for _, tests, mutants in documents_test.rows(page, heading, 3):
             cases = [Finder("case", test.split(": ", 1)[1]) for test in documents_test.names(tests) if ".cc: " in test]
             for mutant in documents_test.names(mutants):
                 found.setdefault(mutant, []).extend(cases)
