@@ -144,6 +144,14 @@ void Answers::answer(Instant now, SessionSlot& slot, const Reply& outcome, proto
   if (answer == protocol::Answer::granted) slot.loss.on_grant();
   reply.advice = advice;
   connections_.send(now, *slot.connection, reply);
+  if (const auto echo = slot.loss.echo_for_reminder(reply.note.echo);
+      echo && !MUTANT("loss_reply_postpones_proof")) {
+    protocol::State reminder;
+    reminder.primary = replica_.table() != nullptr;
+    reminder.generation = base::value(slot.generation);
+    reminder.note = {*echo, reply.note.remaining};  // It promises less than the reply.
+    tell(now, slot, reminder);
+  }
 }
 
 void Answers::welcome(Instant now, SessionSlot& slot, protocol::Welcome welcome) {

@@ -27,6 +27,7 @@ class LapseDetector {
   // The caller has another proof that the client has received this deadline.
   void learn(base::Instant deadline);
   const std::optional<base::Instant>& known() const { return known_; }
+  const std::optional<base::Instant>& last_keepalive() const { return keepalive_; }
 
  private:
   struct Reply {

@@ -47,6 +47,14 @@ void LossDetector::on_note(base::Instant now, const protocol::LeaseNote& note) {
   newest_deadline_ = later_readings(newest_deadline_, note.echo + note.remaining);
 }
 
+// The keep-alive follows a quarter of a lease after the echo. A third allows for a faster clock.
+std::optional<base::Instant> LossDetector::echo_for_reminder(base::Instant reply_echo) const {
+  if (is_current_ || !may_hold_ || doubt_ || !lapse_.known() ||
+      -base::elapsed_at_most(*lapse_.known(), reply_echo) > lease_ / 3)
+    return std::nullopt;
+  return lapse_.last_keepalive();
+}
+
 void LossDetector::on_current_library() {
   is_current_ = true;
   lapse_.learn(in_welcome_);

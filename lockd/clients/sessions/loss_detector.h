@@ -32,6 +32,10 @@ class LossDetector {
   void on_reply(base::RequestId request) { lapse_.on_reply(request); }
   void on_grant() { may_hold_ = true; }  // Call it after the note of that grant.
 
+  // A reply postpones the client's next keep-alive. If that would put an old library in doubt, this
+  // returns the echo for a further note, which restores the earlier time.
+  std::optional<base::Instant> echo_for_reminder(base::Instant reply_echo) const;
+
   // ---- What the client sends ----
 
   // The client has read the Welcome. An old library names the last request that it had made by

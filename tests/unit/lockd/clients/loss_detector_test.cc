@@ -74,6 +74,21 @@ TEST_CASE("loss: a client that renews in time is never suspected, even if its cl
   }
 }
 
+TEST_CASE("loss: a request between two keep-alives does not put an old library in doubt") {
+  for (Duration remaining = 850ms; remaining <= Conversation::kValid; remaining += 50ms) {
+    for (Duration pause = 0ms; pause < 400ms; pause += 30ms) {
+      Conversation client;
+      for (int i = 0; i < 3; ++i) client.keep_alive(400ms, remaining);
+      client.time += pause;
+      client.request();
+      const auto reminder = client.detector.echo_for_reminder(client.stamp());
+      if (remaining == Conversation::kValid) REQUIRE_FALSE(reminder);
+      client.keep_alive(reminder.value_or(client.stamp()).boot + 400ms - client.stamp().boot);
+      REQUIRE_FALSE(client.release_is_lost());
+    }
+  }
+}
+
 TEST_CASE("loss: an exit is judged by the deadline that the client has certainly read") {
   Conversation client;
   client.detector.on_current_library();
