@@ -251,6 +251,11 @@ void World::put_members_right() {
   for (std::size_t i = 0; i < machines_.size(); ++i) {
     Machine& machine = *machines_[i];
     if (!machine.running()) return;
+    if (waits_for_lost_cluster(i)) {
+      crash(i);
+      machine.new_disk(lockd::RecordRole::voter);
+      return restart(i);
+    }
     const bool old = machine.reads() < lockd::kNewestFormat;
     const auto& record = machine.disk().record();
     if (!old && !has_to_found_again(i) && record && record->role != lockd::RecordRole::removed &&

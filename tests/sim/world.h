@@ -143,6 +143,7 @@ class World : public MachineObserver, private base::MomentListener, private Prog
   void tell_notices();
   void say_notices();
   bool has_to_found_again(std::size_t node) const;
+  bool waits_for_lost_cluster(std::size_t node) const;
   void crash_for_disk();
   bool update_one();
   bool undo_or_confirm_update();
