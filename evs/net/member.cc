@@ -36,6 +36,14 @@ bool is_of_setup(Refusal why) {
          why == Refusal::wrong_version || why == Refusal::unproved;
 }
 
+// The other messages change neither the node's state nor its evidence, so they concern the listener
+// only if they deliver something or make room in the queue.
+bool can_change_ring(std::optional<MessageKind> kind) {
+  return kind != MessageKind::heartbeat && kind != MessageKind::packet &&
+         kind != MessageKind::acknowledgement && kind != MessageKind::token_receipt &&
+         kind != MessageKind::floor_wanted && kind != MessageKind::wake;
+}
+
 }  // namespace
 
 base::Result<std::unique_ptr<Member>, std::string> Member::create(uv_loop_t& loop,
@@ -263,10 +271,11 @@ void Member::receive(const Ear& ear) {
         listener_.on_notice(now_, (*opened)->sender(), (*opened)->plaintext);
         continue;
       }
+      const auto kind = kind_of((*opened)->plaintext);
+      const std::size_t room = node_.send_room();
       node_.handle_datagram(now_, (*opened)->sender(), (*opened)->plaintext);
-      // A heartbeat changes nothing that the listener could see.
-      if (kind_of((*opened)->plaintext) == MessageKind::heartbeat) continue;
-      unsettled_ = true;
+      unsettled_ = unsettled_ || can_change_ring(kind) || node_.events_waiting() > 0 ||
+                   node_.send_room() != room;
       transmit();  // A token does not wait for what came behind it.
     }
     if (node_.statistics().acknowledgements_sent != acknowledged) listener_.on_acknowledged();

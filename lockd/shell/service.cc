@@ -34,6 +34,9 @@ namespace lockd {
 
 namespace {
 
+// Housekeeping runs in the first turn after this time, and does not wake the loop itself.
+constexpr base::Duration kHousekeepingInterval = std::chrono::milliseconds(5);
+
 // Unguessable, from the operating system.
 Secret draw_secret() {
   Secret secret;
@@ -309,6 +312,7 @@ void Service::set_format_hold(bool held) {
 
 void Service::on_event(Instant now, evs::Event&& event) {
   if (ended_) return;
+  has_output_ = true;
   if (trace_ != nullptr) trace_->told(event);
   if (auto* delivery = std::get_if<evs::Delivery>(&event);
       delivery != nullptr && !delivery->payload.empty() &&
@@ -387,26 +391,50 @@ void Service::set_reading(ConnectionId connection, bool on) {
 
 void Service::on_writable(ConnectionId connection) {
   daemon_->handle_writable(connection);
+  has_output_ = true;
 }
 
 // ---- The loop ----
 
-// Runs last in each turn, before the loop waits.
+// Runs last in each turn, before the loop waits. Most turns only pass a datagram on, and those must
+// not touch the daemon: after a wake-up, each function that runs costs cache misses.
 void Service::before_waiting() {
   if (ended_) return;
   scheduler_.finish_turn();
   const Instant now = base::read_clocks();
+  if (now.boot >= std::min(due_, housekeeping_at_)) keep_house(now);
+  if (unsettled_ || has_output_ || agents_ != nullptr) serve(now);
+  if (ended_) return;
+  wake_by(now, scheduler_.has_backlog() ? now.boot : due_);
+  if (may_poll_) poll_for_input();
+}
+
+// Time-outs, and the observers that do not have to see every turn.
+void Service::keep_house(Instant now) {
+  housekeeping_at_ = now.boot + kHousekeepingInterval;
+  has_output_ = true;
   watch_clocks(now);
   if (const auto due = daemon_->next_timeout(); due && *due <= now.boot) {
     daemon_->handle_timeout(now);
     unsettled_ = true;
   }
+  relatives_->attend(now);
+  advice_->attend(now);
+  watch_disk(now);
+  probation_log_.attend(now, member_->node());
+  distance_.attend(now, member_->node(), config_.lease, config_.lease_margin);
+  shed_memory(now);
+}
+
+// Carries out what the daemon's inputs have caused.
+void Service::serve(Instant now) {
   if (unsettled_) pump(now);
   // A node that another one has ordered to end may be broken, so it does not wait for disks.
   if (is_waiting_to_stop() && (daemon_->may_stop(now) || daemon_->stop_order())) {
     begin_leaving(now);
     pump(now);
   }
+  has_output_ = false;
   write_trace();
   write_tree();
   if (agents_ != nullptr) agents_->set_serves(daemon_->clients().may_tell(now));
@@ -416,27 +444,24 @@ void Service::before_waiting() {
   if (daemon_->waits_for_readers()) pump(now);
   write_record();
   steward_->attend(now);
-  relatives_->attend(now);
   follow_members();
-  advice_->attend(now);
-  watch_disk(now);
-  probation_log_.attend(now, member_->node());
-  distance_.attend(now, member_->node(), config_.lease, config_.lease_margin);
   write_events();
-  shed_memory(now);
   obey();
   if (daemon_->failure() || (stage_ == Stage::leaving && daemon_->may_leave(now))) return end();
-
-  // Rounded up: the loop's clock is another one, so before_waiting() asks again.
-  const base::Duration due =
+  due_ =
       std::min(steward_->next_timeout(), daemon_->next_timeout().value_or(base::Duration::max()));
-  const auto left = scheduler_.has_backlog() || daemon_->has_bulk_output()
-                        ? base::Duration::zero()
-                        : std::max(base::Duration::zero(), due - now.boot);
+  if (daemon_->has_bulk_output()) due_ = now.boot;
+}
+
+// The delay is rounded up. The loop has another clock, so before_waiting() checks the time again.
+void Service::wake_by(Instant now, base::Duration due) {
+  if (timer_at_ && *timer_at_ <= due) return;
+  timer_at_ = due;
+  const auto left =
+      std::chrono::ceil<std::chrono::milliseconds>(std::max(due, now.boot) - now.boot);
   uv_timer_start(
-      timer_, [](uv_timer_t*) {},
-      static_cast<std::uint64_t>(std::chrono::ceil<std::chrono::milliseconds>(left).count()), 0);
-  if (may_poll_) poll_for_input();
+      timer_, [](uv_timer_t* timer) { static_cast<Service*>(timer->data)->timer_at_.reset(); },
+      static_cast<std::uint64_t>(left.count()), 0);
 }
 
 void Service::follow_members() {
@@ -484,6 +509,7 @@ void Service::watch_clocks(Instant now) {
 // What an input has made possible: outcomes for clients, messages for the ring.
 void Service::pump(Instant now) {
   unsettled_ = false;
+  has_output_ = true;
   const evs::Node& node = member_->node();
   daemon_->handle_evidence(
       now, node.state() == evs::NodeState::operational ? &node.evidence() : nullptr);

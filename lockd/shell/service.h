@@ -122,6 +122,9 @@ class Service : private evs::net::Member::Listener,
   base::Result<void, std::string> admit_agents(const Config& config);
   std::optional<Outgoing> poll_multicast(std::size_t room);
   void before_waiting();
+  void keep_house(Instant now);
+  void serve(Instant now);
+  void wake_by(Instant now, base::Duration due);
   void follow_members();
   void poll_for_input();
   void obey();
@@ -179,6 +182,10 @@ class Service : private evs::net::Member::Listener,
 
   // The daemon had an input that was not carried on yet.
   bool unsettled_ = true;
+  bool has_output_ = true;  // The daemon may have something for clients, the disk or the log.
+  base::Duration due_{};    // The next time-out of the daemon or the steward.
+  base::Duration housekeeping_at_{};
+  std::optional<base::Duration> timer_at_;
   Stage stage_ = Stage::serving;
   bool obeyed_ = false;  // An order to end.
   bool ended_ = false;
