@@ -7,7 +7,8 @@ ringlock_library(load_parts
   LINKS base)
 
 # Load for Ringlock, which tests/bench/locks_vs_peers and barriers_vs_zookeeper run; that for the others is below.
-ringlock_program(lock_load SOURCES lock_load/main.cc lock_load/ringlock_locks.cc LINKS load_parts liblock_static)
+# lock_load uses the shared library, so that a release can take its place.
+ringlock_program(lock_load SOURCES lock_load/main.cc lock_load/ringlock_locks.cc LINKS load_parts liblock)
 ringlock_program(barrier_load SOURCES barrier_load/main.cc barrier_load/ringlock_party.cc LINKS load_parts liblock_static)
 ringlock_program(held_locks SOURCES held_locks.cc LINKS load_parts liblock_static)
 ringlock_program(request_flood SOURCES flood/floods.cc flood/main.cc LINKS liblock_protocol)
@@ -55,6 +56,15 @@ function(ringlock_peer name)
   ringlock_program(${name} ${ARGN})
   add_dependencies(bench_peers ${name})
 endfunction()
+
+ringlock_peer(messages_only_node SOURCES messages_only/node.cc LINKS load_parts)
+ringlock_peer(lock_load_messages SOURCES lock_load/main.cc messages_only/client.cc LINKS load_parts)
+
+find_path(POSTGRES_INCLUDE_DIR postgresql/libpq-fe.h)
+find_library(POSTGRES_LIBRARY pq)
+if(POSTGRES_INCLUDE_DIR AND POSTGRES_LIBRARY)
+  ringlock_peer(lock_load_postgres SOURCES lock_load/main.cc peers/postgres_locks.cc LINKS load_parts ${POSTGRES_LIBRARY})
+endif()
 
 pkg_check_modules(openssl REQUIRED IMPORTED_TARGET libssl)
 add_library(peer_stream STATIC peers/stream.cc)

@@ -10,17 +10,19 @@ import subprocess
 import tempfile
 import unittest
 
-from harness import BUILD, PYTHON, check
+import pytest
+from harness import BUILD, PYTHON, Version, check
 
+import baseline
 import held_locks
-from nodes import wait_until
+from nodes import Failure, wait_until
 from peer_runs import Goal, at_most, best, first_after, judge, kind_of_files, longest, medians, parse
 
 HERE = os.path.dirname(os.path.realpath(__file__))
 
 
 def bench(script, *options, path=None):
-    environment = {**os.environ, "RINGLOCK_BUILD": BUILD, "PATH": path or os.environ["PATH"]}
+    environment = {**os.environ, "RINGLOCK_BUILD": path or BUILD, "PATH": path or os.environ["PATH"]}
     return subprocess.run([*PYTHON, os.path.join(HERE, script), "--built", *options], text=True, capture_output=True,
                           env=environment)
 
@@ -110,14 +112,14 @@ class Files(unittest.TestCase):
 
 # ---- tests/bench/locks_vs_peers ----
 
-POINTS = ["known_1", "fresh_64", "handover_16"]
+POINTS = ["known_1", "unawaited_64", "handover_16"]
 LOCKS = 2000
 
 
 def test_locks_vs_peers_asks_of_who_asks_wrongly():
     for options, words in ((["--rows", "nonsense"], "there is no nonsense"), (["--systems", "dlm"], "there is no dlm"),
                            (["--seconds", "60"], "--seconds is from"), (["--held", "many"], "--held"),
-                           (["--held", "3"], "--held")):
+                           (["--held", "3"], "--held"), (["--release", HERE], "or a folder with lockd")):
         told = bench("locks_vs_peers", *options)
         check(told.returncode == 2 and words in told.stderr, f"{options}: {told}")
     for program, *arguments in (("held_locks",), ("held_locks", "watch", "here", "soon"),
@@ -149,6 +151,12 @@ def test_locks_vs_peers_measures_cycles():
     # Of one client nobody takes over; of several that wait for the same lock each time another one.
     cycles, handovers = float(figures[2][1]), float(figures[2][2])
     check(float(figures[0][2]) == 0 and abs(handovers - cycles) < 0.1 * cycles + 20, f"hand-overs: {figures}")
+
+
+def test_locks_vs_peers_notices_if_the_library_of_a_release_is_not_used(tmp_path):
+    (tmp_path / "liblock.so.0.9.0").write_text("The loader ignores this file, and uses the current library.")
+    with pytest.raises(Failure, match="does not use the library"):
+        baseline.with_library(Version("damaged", str(tmp_path)), os.path.join(BUILD, "tests", "bench", "lock_load"))
 
 
 def test_locks_vs_peers_measures_held_locks():

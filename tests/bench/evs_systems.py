@@ -1,13 +1,16 @@
 """Systems with groups that are measured beside each other, each with a daemon in every namespace of a network."""
 
 import os
+import re
 import signal
 import tempfile
 
+from baseline import with_library
 from evs_crew import Crew, resident_megabytes
 from local_cluster.configuration import merged, new_cluster
 from local_cluster.daemon import Daemon
 from local_cluster.folder import ClusterFolder
+from local_cluster.programs import call
 
 
 class System:
@@ -58,11 +61,14 @@ class Ringlock(System):
 
     name = "ringlock"
 
-    def __init__(self, build, network, multicast=False, offload=True):
+    def __init__(self, build, network, multicast=False, offload=True, release=None):
         super().__init__(build, network)
         self.multicast = multicast
         self.offload = offload
         self.cluster = ClusterFolder(self.folder, build)
+        self.release = release
+        if release:
+            self.cluster.versions = dict.fromkeys(self.nodes, release)
 
     def prepare(self):
         settings = {"cluster": {"multicast": "239.192.0.1:5501" if self.multicast else None},
@@ -74,7 +80,8 @@ class Ringlock(System):
         return self.spawn(node, *self.cluster.command(node))
 
     def member(self, node, count):
-        return [os.path.join(self.build, "tools", "evs_load"), os.path.join(self.folder, f"{node}.sock"), str(count)]
+        program = os.path.join(self.build, "tests", "bench", "evs_load_shared")
+        return [*with_library(self.release, program), os.path.join(self.folder, f"{node}.sock"), str(count)]
 
 
 class RinglockByCpg(Ringlock):
@@ -94,6 +101,10 @@ class Corosync(System):
         super().__init__(build, network)
         self.realtime = realtime
         self.clear = clear
+
+    @staticmethod
+    def version() -> str:
+        return re.findall(r"\d+\.[\d.]+", call("corosync", "-v"))[0]
 
     @property
     def name(self):

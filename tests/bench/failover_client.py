@@ -14,6 +14,7 @@ from history import Refused, now
 
 WAIT_SECONDS = 60
 SESSION_SECONDS = 4  # Of ZooKeeper.
+ETCD_RETRY_SECONDS = 0.2
 
 
 def zookeeper_locks():
@@ -64,7 +65,23 @@ def zookeeper_locks():
     return Locks
 
 
-def locks_of(system):
+def retrying_etcd_locks() -> type:
+    """etcd takes 7 s to reject a request that was lost with its leader, so this client retries much sooner. Each attempt uses
+    a new name, because an abandoned one may hold its lock until its lease expires."""
+    import etcd
+
+    etcd.ANSWER_SECONDS = etcd.REVOKE_SECONDS = ETCD_RETRY_SECONDS
+
+    class Locks(etcd.Locks):
+        def acquire(self, name: str, mode: str, _seconds: float) -> etcd.Grant:
+            return super().acquire(f"{name}-{now()}", mode, ETCD_RETRY_SECONDS)
+
+    return Locks
+
+
+def locks_of(system, task):
+    if system == "etcd" and task == "cycle":
+        return retrying_etcd_locks()
     if system == "zookeeper":
         return zookeeper_locks()
     if system == "etcd":
@@ -91,7 +108,7 @@ def acquired(locks, name):
 
 
 def main(system, build, address, task):
-    locks = locks_of(system)(build, address)
+    locks = locks_of(system, task)(build, address)
     if task == "cycle":
         while True:
             grant = acquired(locks, "free")

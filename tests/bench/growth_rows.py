@@ -14,7 +14,7 @@ from peer_runs import Row, in_turns, load, medians, parse, running, spread
 NODES = (3, 5, 9, 16, 32)
 ETCD_NODES_MAX = 9
 LOADS = {"fresh_1": (1, "fresh"), "handover_16": (16, "one")}
-IDLE_SYSTEMS = ("ringlock", "etcd-tmpfs", "zookeeper-tmpfs", "redis", "redlock")
+IDLE_SYSTEMS = ("ringlock", "etcd-tmpfs", "zookeeper-tmpfs", "postgres", "redis", "redlock")
 IDLE_RUNS_PER_ROUND = 4  # One run takes ten locks, because the peers' sessions are not kept alive.
 
 

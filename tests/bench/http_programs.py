@@ -4,23 +4,15 @@ import os
 import shutil
 from pathlib import Path
 
+from etcd_build import BUILD_SECONDS, ETCD_MODULE, ETCD_VERSION, GO_VERSION, go
+
 import client_packages
 import harness as h
 
 LOADS = Path(__file__).resolve().parent / "http_load"
-ETCD_VERSION = "v3.7.4"
-ETCD_GO_VERSION = (1, 26)
-ETCD = Path(h.ROOT, "build-bench", "http", f"etcd-{ETCD_VERSION}", "etcd")
 NODE_PEERS = ("redlock@4.2.0", "ioredis@6.1.0")
-BUILD_SECONDS = 1800
 
 Command = list[str | Path]
-
-
-def go(folder: Path, *words: str | Path) -> None:
-    """It uses the user's caches, so that etcd's client is downloaded and compiled only once."""
-    h.call("go", *words, cwd=folder, timeout=BUILD_SECONDS,
-           env=os.environ | {"CGO_ENABLED": "0", "GOFLAGS": "-buildvcs=false -mod=mod"})
 
 
 def build_go(folder: Path, requirements: list[str], *names: str) -> Command:
@@ -40,13 +32,8 @@ def ringlock_load(folder: Path, *names: str) -> Command:
 
 
 def etcd_load(folder: Path) -> Command:
-    """It also builds the server as ETCD, because Debian 12 has only version 3.4."""
-    client_packages.require_version("go", "version", ETCD_GO_VERSION)
-    server = "go.etcd.io/etcd/server/v3"
-    command = build_go(folder, [f"-require={server}@{ETCD_VERSION}"], "etcd", "cycles")
-    if not ETCD.exists():
-        go(folder / "etcd", "build", "-o", ETCD, server)
-    return command
+    client_packages.require_version("go", "version", GO_VERSION[:2])
+    return build_go(folder, [f"-require={ETCD_MODULE}@{ETCD_VERSION}"], "etcd", "cycles")
 
 
 def node_load(folder: Path) -> Command:

@@ -10,6 +10,7 @@ import time
 from pathlib import Path
 
 import http_programs
+from etcd_build import ETCD_VERSION
 from http_programs import Command
 from http_servers import serving
 from lock_peers import SYSTEMS, System
@@ -50,7 +51,7 @@ class HttpRows:
     def go(self, folder: Path) -> None:
         loads = {"ringlock": http_programs.ringlock_load(folder, "ringlock", "cycles"),
                  "etcd-tmpfs": http_programs.etcd_load(folder)}
-        print(f"\ngo: beside etcd {http_programs.ETCD_VERSION}, with {h.call('go', 'env', 'GOVERSION').strip()}")
+        print(f"\ngo: beside etcd {ETCD_VERSION}, with {h.call('go', 'env', 'GOVERSION').strip()}")
         for transport in self.options.transports:
             self._compare("go", transport, loads)
 

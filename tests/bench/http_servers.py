@@ -7,7 +7,6 @@ import tempfile
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from http_programs import ETCD
 from lock_peers import CERTIFICATES, SYSTEMS, DirectEtcd, DirectRedis, DirectRinglock, TlsEtcd, TlsRedis, addresses
 from peer_runs import TMPFS
 
@@ -58,27 +57,7 @@ class TlsWebRinglock(WebRinglock):
         return options
 
 
-class CurrentEtcd(DirectEtcd):
-    def command(self, node: int) -> list[str]:
-        return [str(ETCD), *super().command(node)[1:]]
-
-    def __exit__(self, *error: object) -> None:
-        for node in self.processes:
-            self.kill(node)  # An orderly stop waits for seconds to transfer the leadership.
-        super().__exit__(*error)
-
-
-class CurrentTlsEtcd(TlsEtcd, CurrentEtcd):
-    def command(self, node: int) -> list[str]:
-        # With TLS, etcd uses its fast gRPC server only if HTTP has a port of its own.
-        return [*super().command(node), "--listen-client-http-urls", f"http://{self.address(node)}"]
-
-    def client_urls(self, node: int) -> str:
-        return f"https://127.0.0.1:{self.tls_ports[node]}"
-
-
-KINDS = {"ringlock": (WebRinglock, TlsWebRinglock), "etcd-tmpfs": (CurrentEtcd, CurrentTlsEtcd),
-         "redlock": (DirectRedis, TlsRedis)}
+KINDS = {"ringlock": (WebRinglock, TlsWebRinglock), "etcd-tmpfs": (DirectEtcd, TlsEtcd), "redlock": (DirectRedis, TlsRedis)}
 
 
 def restore_priority(pid: int) -> None:

@@ -3,14 +3,19 @@ directly. Some are reached by TLS with certificates on both sides, as an agent o
 
 import collections
 import os
+import re
 import shutil
 import socket
 import subprocess
 
 import ringlock_nodes
 from etcd import EtcdNodes
+from etcd_build import etcd_program
 from local_cluster.configuration import new_cluster
+from local_cluster.programs import Version, call
+from messages_only_nodes import AcknowledgingToAll, AcknowledgingToSender
 from nodes import Nodes, free_ports, wait_until
+from postgres_server import PostgresServer, postgres_program
 from redlock import RedisNodes
 from ringlock_nodes import Outside, RinglockNodes
 
@@ -74,7 +79,17 @@ class AgentRinglock(DirectRinglock):
         return self.address(ringlock_nodes.OUTSIDE)
 
 
-class DirectEtcd(EtcdNodes):
+class CurrentEtcd(EtcdNodes):
+    def command(self, node: int) -> list[str]:
+        return [etcd_program(self.build), *super().command(node)[1:]]
+
+    def __exit__(self, *error: object) -> None:
+        for node in self.processes:
+            self.kill(node)  # An orderly stop waits for seconds to transfer the leadership.
+        super().__exit__(*error)
+
+
+class DirectEtcd(CurrentEtcd):
     def prepare(self):
         pass
 
@@ -138,12 +153,14 @@ class TlsEtcd(DirectEtcd):
         self.tls_ports = dict(zip(self.ids, free_ports(len(self.ids), socket.SOCK_STREAM)))
 
     def client_urls(self, node: int) -> str:
-        return f"{super().client_urls(node)},https://127.0.0.1:{self.tls_ports[node]}"
+        return f"https://127.0.0.1:{self.tls_ports[node]}"
 
     def command(self, node: int) -> list[str]:
         own = os.path.join(self.certificates, "server")
         return [*super().command(node), "--cert-file", f"{own}.pem", "--key-file", f"{own}.key", "--client-cert-auth",
-                "--trusted-ca-file", os.path.join(self.certificates, "authority.pem")]
+                "--trusted-ca-file", os.path.join(self.certificates, "authority.pem"),
+                # With TLS, etcd uses its fast gRPC server only if HTTP has a port of its own.
+                "--listen-client-http-urls", f"http://{self.address(node)}"]
 
     def client_address(self, node: int) -> str:
         return f"127.0.0.1:{self.tls_ports[node]},{self.certificates}"
@@ -216,7 +233,19 @@ class ZooKeeperNodes(Nodes):
 # load: its load program, below tests/bench/ in the build. tmpfs: where its files are. leads: whether one of the servers leads;
 # the first client is there then, as others need longer. pauses: settings of the time between two tries, in ms. warm_up:
 # seconds of load before the first figure. needs: the program that has to be there. promise: what its users get.
-System = collections.namedtuple("System", "name load nodes servers tmpfs leads pauses warm_up needs promise")
+# release: the Version of Ringlock, unless it is the current one.
+System = collections.namedtuple("System", "name load nodes servers tmpfs leads pauses warm_up needs promise release",
+                                defaults=(None,))
+
+# The kinds of cycle that each load program supports. lock_load/main.cc describes them.
+CYCLE_KINDS = {
+    "lock_load": ("known", "fresh", "one", "unawaited", "hasty", "threads", "shared"),
+    "lock_load_messages": ("fresh", "unawaited"),
+    "lock_load_etcd": ("known", "fresh", "one"),
+    "lock_load_zookeeper": ("known", "fresh", "one"),
+    "lock_load_postgres": ("known", "fresh", "one"),
+    "lock_load_redis": ("known", "fresh", "one", "unawaited"),
+}
 
 NO_PAUSE = ((0, 0),)
 # Client libraries wait for some 200 ms when nothing is configured; the others are for whoever polls hard.
@@ -233,6 +262,10 @@ SYSTEMS = {system.name: system for system in (
            "the same with busy polling"),
     System("ringlock-alone", "lock_load", OrderedRinglock, 1, True, False, NO_PAUSE, 0, None,
            "one node without rights, which shows what the other two cost: when it fails there are no locks"),
+    System("messages-all", "lock_load_messages", AcknowledgingToAll, 3, True, False, NO_PAUSE, 0, None,
+           "the speed limit: three processes only pass the messages, and each acknowledges to every other"),
+    System("messages-sender", "lock_load_messages", AcknowledgingToSender, 3, True, False, NO_PAUSE, 0, None,
+           "the same, but they acknowledge only to the sender"),
     System("etcd-tmpfs", "lock_load_etcd", DirectEtcd, 3, True, True, NO_PAUSE, 0, "etcd",
            "safe when any one node of three fails; fencing by revision; turns in order by its lock service; each "
            "change is written and flushed by a majority, here into memory; not sealed"),
@@ -243,6 +276,9 @@ SYSTEMS = {system.name: system for system in (
            "change is written and flushed by a majority, here into memory; not sealed"),
     System("zookeeper-disk", "lock_load_zookeeper", ZooKeeperNodes, 3, False, True, NO_PAUSE, 10, "java",
            "the same, and it survives the loss of power of all nodes"),
+    System("postgres", "lock_load_postgres", PostgresServer, 1, True, False, NO_PAUSE, 0, "postgres",
+           "advisory locks in the memory of one server, which are not replicated; waiters are queued; no tokens; a lock "
+           "lasts as long as its connection; not encrypted"),
     System("redis", "lock_load_redis", DirectRedis, 1, True, False, REDIS_PAUSES, 0, "redis-server",
            "one server: when it fails there are no locks, and what it granted is forgotten; no tokens; no order; "
            "deadlines by its clock alone; saves nothing; not sealed"),
@@ -253,11 +289,21 @@ SYSTEMS = {system.name: system for system in (
 
 
 # With a relay between all of them, which can delay what it carries.
-FAR = {"ringlock-ordered": FarRinglock, "etcd-tmpfs": EtcdNodes, "redis": FarRedis, "redlock": FarRedis}
+FAR = {"ringlock-ordered": FarRinglock, "etcd-tmpfs": CurrentEtcd, "redis": FarRedis, "redlock": FarRedis}
 
 
 # Whose clients are on a machine outside the cluster, which they reach by TLS.
 OUTSIDE = {"ringlock": AgentRinglock, "etcd-tmpfs": TlsEtcd, "redis": TlsRedis}
+
+
+def released_system(release: Version) -> System:
+    class ReleasedRinglock(DirectRinglock):
+        def prepare(self) -> None:
+            self.cluster.versions = dict.fromkeys(self.ids, release)
+            super().prepare()
+
+    return SYSTEMS["ringlock"]._replace(name=release.name, nodes=ReleasedRinglock, release=release,
+                                        promise=f"Ringlock's daemon and library from {release.folder}")
 
 
 def far(system, servers):
@@ -273,9 +319,21 @@ def load_program(build, name):
     return os.path.join(build, "tests", "bench", name)
 
 
+def server_program(name: str, build: str) -> str:
+    return {"etcd": etcd_program(build), "postgres": postgres_program("postgres")}.get(name, name)
+
+
+def peer_version(system: System, build: str) -> str:
+    if system.nodes is ZooKeeperNodes:
+        text = call("java", "-cp", ZOOKEEPER_JAR, "org.apache.zookeeper.Version")
+    else:
+        text = call(server_program(system.needs, build), "--version")
+    return next(iter(re.findall(r"\d+\.[\d.]+", text)), "unknown")
+
+
 def why_missing(system, build):
     """In words, or None if it is there."""
-    if system.needs is not None and shutil.which(system.needs) is None:
+    if system.needs is not None and shutil.which(server_program(system.needs, build)) is None:
         return f"{system.needs} is not installed"
     if system.nodes is ZooKeeperNodes and not os.path.exists(ZOOKEEPER_JAR):
         return f"{ZOOKEEPER_JAR} is not there; Debian's package libzookeeper-java has it"

@@ -9,7 +9,8 @@ import subprocess
 import tempfile
 import time
 
-from lock_peers import addresses, load_program, why_missing
+from baseline import with_library
+from lock_peers import addresses, load_program, peer_version, why_missing
 from local_cluster.waiting import Failure
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
@@ -151,7 +152,8 @@ def present(systems, build):
             missing = f"{DISK} is no disk"
         if missing is None:
             there.append(system)
-            print(f"  {system.name:16} {system.promise}")
+            version = f"version {peer_version(system, build)}; " if system.needs else ""
+            print(f"  {system.name:16} {version}{system.promise}")
         else:
             print(f"  {system.name:16} NOT MEASURED: {missing}")
     return there
@@ -169,12 +171,12 @@ def running(system, build, delay_ms=0):
             yield where
 
 
-def load(build, program, *words):
+def load(build, program, *words, release=None):
     """The line that the load program says."""
-    command = [load_program(build, program), *map(str, words)]
+    command = [*with_library(release, load_program(build, program)), *map(str, words)]
     made = subprocess.run(command, capture_output=True, text=True, timeout=LOAD_SECONDS)
     if made.returncode != 0:
-        raise Failure(f"{' '.join(command[1:4])}: {made.stderr.strip()}")
+        raise Failure(f"{' '.join(map(str, words[:3]))}: {made.stderr.strip()}")
     return made.stdout
 
 

@@ -60,7 +60,7 @@ class Member:
         except (OSError, http.client.HTTPException, ValueError):
             self.close()
             raise Failed from None
-        if "error" in answer:
+        if "error" in answer or "code" in answer:  # Recent versions send only a code and a message.
             raise Failed(answer.get("code"))
         return answer.get("result", answer)
 

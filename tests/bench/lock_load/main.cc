@@ -1,13 +1,13 @@
 // lock_load: clients of a lock service for tests/bench/locks_vs_peers.
 //
-//   lock_load CLIENTS known|hasty|fresh|one|threads|shared|idle SECONDS PAUSE_US PAUSE_US
+//   lock_load CLIENTS known|hasty|fresh|unawaited|one|threads|shared|idle SECONDS PAUSE_US PAUSE_US
 //   ADDRESS...
 //
 // With `threads` each client is a thread with blocking calls, and with `shared` eight threads have
 // one connection. The pause, between its least and its most: before a client tries again whom
 // nobody tells of his turn, and with `one` before it asks again. What the line of the answer says
 // is in cycles.h. With `idle` a client pauses after each cycle, and the output is the time of each
-// acquisition in milliseconds.
+// acquisition in milliseconds. `unawaited` is like `fresh`, but no client waits for a release.
 #include <cstdio>
 
 #include "tests/bench/load/program.h"
@@ -21,15 +21,16 @@ constexpr std::size_t kClientsMost = 200;
 Names names_of(const std::string& word) {
   for (const char* known : {"known", "hasty", "threads", "shared"})
     if (word == known) return Names::known;
-  if (word == "fresh" || word == "idle") return Names::fresh;
+  if (word == "fresh" || word == "unawaited" || word == "idle") return Names::fresh;
   if (word == "one") return Names::one;
-  throw load::Usage(word + ": not known, hasty, fresh, one, threads, shared or idle");
+  throw load::Usage(word + ": not known, hasty, fresh, unawaited, one, threads, shared or idle");
 }
 
 void run(const std::vector<std::string>& words) {
   if (words.size() < 6)
     throw load::Usage(
-        "CLIENTS known|hasty|fresh|one|threads|shared|idle SECONDS PAUSE_US PAUSE_US ADDRESS...");
+        "CLIENTS known|hasty|fresh|unawaited|one|threads|shared|idle SECONDS PAUSE_US PAUSE_US "
+        "ADDRESS...");
   Cycles cycles;
   cycles.clients = load::count_of(words[0], 1, kClientsMost);
   cycles.names = names_of(words[1]);
@@ -38,7 +39,7 @@ void run(const std::vector<std::string>& words) {
   Client client;
   client.addresses = {words.begin() + 5, words.end()};
   client.contended = cycles.names == Names::one;
-  client.hasty = words[1] == "hasty";
+  client.hasty = words[1] == "hasty" || words[1] == "unawaited";
   cycles.threads = words[1] == "threads" || words[1] == "shared";
   if (words[1] == "shared") client.connections = (cycles.clients + 7) / 8;
   for (const auto& [word, limit] :

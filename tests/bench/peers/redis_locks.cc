@@ -62,9 +62,14 @@ class Redis {
   Redis& operator=(const Redis&) = delete;
 
   void ask(const Command& command, Answer answer) {
+    queue(command, std::move(answer));
+    if (!reading_) write();
+  }
+
+  // The command is sent in one packet with the next.
+  void queue(const Command& command, Answer answer) {
     out_.append(command.text(), command.size());
     awaited_.push_back(std::move(answer));
-    if (!reading_) write();
   }
 
  private:
@@ -112,6 +117,7 @@ class RedisLocks : public Locks {
         majority_(client.addresses.size() / 2 + 1),
         number_(client.number),
         retry_(client.retry),
+        pipelined_(client.hasty),
         random_(static_cast<std::minstd_rand::result_type>(number_ + 1)) {
     const Command load({"SCRIPT", "LOAD", kRelease});
     std::size_t loaded = 0;
@@ -132,6 +138,10 @@ class RedisLocks : public Locks {
   }
 
   void release(Done released) override {
+    if (pipelined_) {
+      queue_release();
+      return released();
+    }
     done_ = std::move(released);
     ++attempt_;
     good_ = bad_ = 0;
@@ -171,6 +181,16 @@ class RedisLocks : public Locks {
     loop_.call_at(load::now() + base::Duration(pause(random_)), [this] { try_it(); });
   }
 
+  // No request follows the last release of a run, so that lock may be left to expire.
+  void queue_release() {
+    const Command call({"EVALSHA", script_, "1", name_, value_});
+    for (const auto& server : servers_) {
+      server->queue(call, [](const redisReply& reply) {
+        if (reply.integer == 0) throw std::runtime_error("Redis has forgotten a lock");
+      });
+    }
+  }
+
   void give_back(const Redis::Answer& answer) {
     const Command call({"EVALSHA", script_, "1", name_, value_});
     for (const auto& server : servers_) server->ask(call, answer);
@@ -182,6 +202,7 @@ class RedisLocks : public Locks {
   std::string script_;  // As the servers call it.
   std::size_t number_;
   Pause retry_;
+  bool pipelined_;
   std::minstd_rand random_;
 
   std::string name_;
