@@ -146,12 +146,13 @@ Cell owner(const ListedBarrier& barrier) {
 }
 
 Cell entering(const ListedBarrier& barrier) {
-  const std::string late = barrier.detail.late == 0
-                               ? ""
-                               : "broken, " + std::to_string(barrier.detail.late) + " to be told";
+  const std::string late =
+      barrier.detail.late == 0
+          ? ""
+          : "broken, " + std::to_string(barrier.detail.late) + " not yet notified";
   if (!barrier.entering) return {late.empty() ? "-" : late, Json()};
   const auto& [generation, arrived, missing] = *barrier.entering;
-  return {std::to_string(arrived) + " there, " + std::to_string(missing) + " missing" +
+  return {std::to_string(arrived) + " arrived, " + std::to_string(missing) + " missing" +
               (late.empty() ? "" : "; before: " + late),
           Json{{"generation", value(generation)}, {"arrived", arrived}, {"missing", missing}}};
 }
@@ -174,7 +175,7 @@ const Column<ListedBarrier> kBarriers[] = {
      }},
     {"ON DEATH", "on_death", [](auto& v) { return cell::word(on_death(v.config.on_death)); }},
     {nullptr, "steps", [](auto& v) { return cell::count(v.config.two_steps ? 2 : 1); }},
-    {"PATIENCE", "patience_seconds", [](auto& v) { return patience(v.config.patience); }},
+    {"TIME-OUT", "patience_seconds", [](auto& v) { return patience(v.config.patience); }},
     {"KEPT", "kept", [](auto& v) { return cell::flag(!v.config.auto_delete); }},
     {"OWNER", "owner", [](auto& v) { return owner(v); }},
     {nullptr, "late", [](auto& v) { return cell::count(v.detail.late); }},

@@ -196,7 +196,7 @@ def test_without_a_daemon_or_a_quorum(cluster):
         fails(cluster.lockctl(1, "barrier", "b", "-p", "2", "--wait", "200ms"), 69, "majority")
         fails(cluster.lockctl(1, "barrier", "b", "--cancel"), 69, "majority")
         listed = cluster.lockctl(1, "ls", "--barriers")
-        check(listed.returncode == 0 and "no quorum" in listed.stdout and "1 there, 1 missing" in listed.stdout, listed)
+        check(listed.returncode == 0 and "no quorum" in listed.stdout and "1 arrived, 1 missing" in listed.stdout, listed)
         out, complaint = waits.end(69)
         check(out is None and "unknown whether" in complaint["error"], complaint)
 
@@ -244,7 +244,7 @@ def test_barriers_are_listed(start_cluster):
         lines = cluster.lockctl(1, "ls", "--barriers", "jobs/").stdout.splitlines()
         check(len(lines) == 3 and lines[0].split()[:2] == ["LOCKSPACE", "NAME"], lines)
         lines = cluster.lockctl(1, "ls", "--barriers", "--lockspace", "web").stdout.splitlines()
-        check(len(lines) == 2 and "jobs/b" in lines[1] and "1 there, 1 missing" in lines[1], lines)
+        check(len(lines) == 2 and "jobs/b" in lines[1] and "1 arrived, 1 missing" in lines[1], lines)
 
 
 def test_nodes_are_counted_once(start_cluster):

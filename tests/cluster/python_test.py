@@ -233,7 +233,7 @@ def test_ctrl_c(start_cluster):
             if "barrier" not in wait:
                 wait_until(lambda: waiting(cluster, "a") == 1, "it waits")
             else:
-                wait_until(lambda: "1 there" in cluster.lockctl(1, "ls", "--barriers").stdout, "it is there")
+                wait_until(lambda: "1 arrived" in cluster.lockctl(1, "ls", "--barriers").stdout, "it is there")
             waits.send_signal(signal.SIGINT)
             check(waits.stdout.readline() == "ended\n", f"{wait} ends: {waits.stderr.read() if waits.poll() else ''}")
             wait_until(lambda: waiting(cluster, "a") == 0, "nobody waits any more")
@@ -413,7 +413,7 @@ def test_errors_say_what_to_do():
         client = ringlock.Client(cluster.socket(1))
         waits = threading.Thread(target=lambda: raises(ringlock.LockError, client.barrier("alone", 2).wait))
         waits.start()
-        wait_until(lambda: "1 there" in cluster.lockctl(1, "ls", "--barriers").stdout, "it is there")
+        wait_until(lambda: "1 arrived" in cluster.lockctl(1, "ls", "--barriers").stdout, "it is there")
         client.close()
         waits.join()
         client.close()

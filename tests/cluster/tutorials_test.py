@@ -108,7 +108,7 @@ class Shell:
     "2  active  1  0.10.0  now  127.<203>.<12>.<145>:7002", "node 1 pid <7290> (lockctl lock, for <7100>: bash) and of 1 more.",
     "transitional <17>.2: nodes 2 3, left 1", "message <23>.<0> from node 1",
     "workers  1  <4711>  lockctl  1:<1234567890123456>/<7>",
-    "entered: lockctl <4711> on node 1", "uid <0> at node 1  1 there, 1 missing", "3 (this one)  <1234567890123456>",
+    "entered: lockctl <4711> on node 1", "uid <0> at node 1  1 arrived, 1 missing", "3 (this one)  <1234567890123456>",
     "journal/1 is mounted as incarnation 1, with token <4294967373>", "RESULT transactions=<10> replayed=1 wrong=0"])
 def test_masking_in_the_readme_and_tutorials(sample):
     """Changes each number in turn. Only a change between angle brackets may go unnoticed."""

@@ -166,11 +166,12 @@ TEST_CASE("barriers are a table, with who is there and who is missing") {
   BarrierList list{{waits, kept}, false};
   CHECK(
       text_of(list) ==
-      "NAME        PARTIES     ON DEATH  PATIENCE  KEPT  OWNER               ENTERING            "
+      "NAME        PARTIES     ON DEATH  TIME-OUT  KEPT  OWNER               ENTERING              "
       "INSIDE\n"
-      "loaded\\x0a  3 sessions  break     -         no    uid 1000 at node 2  1 there, 2 missing  "
+      "loaded\\x0a  3 sessions  break     -         no    uid 1000 at node 2  1 arrived, 2 missing "
+      " "
       "-\n"
-      "parts       all nodes   shrink    1m30s     yes   -                   -                   "
+      "parts       all nodes   shrink    1m30s     yes   -                   -                     "
       "1 at work, 2 left\n");
   list.stale = true;
   list.barriers[0].lockspace = "web";
@@ -196,9 +197,9 @@ TEST_CASE("barriers are a table, with who is there and who is missing") {
 TEST_CASE("barriers are listed with parties that have not heard of a break") {
   ListedBarrier one = barrier("loaded");
   one.detail.late = 3;
-  CHECK(text_of(BarrierList{{one}, false}).find("broken, 3 to be told") != std::string::npos);
+  CHECK(text_of(BarrierList{{one}, false}).find("broken, 3 not yet notified") != std::string::npos);
   one.entering = round_of(18, 1, 4);
-  CHECK(text_of(BarrierList{{one}, false}).find("4 missing; before: broken, 3 to be told") !=
+  CHECK(text_of(BarrierList{{one}, false}).find("4 missing; before: broken, 3 not yet notified") !=
         std::string::npos);
 }
 
