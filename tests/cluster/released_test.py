@@ -13,6 +13,7 @@ import subprocess
 import pytest
 
 import harness as h
+from fence_files import STALE, WRITE, enter_ranges
 from harness import TODAY, check, wait_until
 from judged_load import Load
 
@@ -21,14 +22,12 @@ SAMPLES = os.path.join(h.BUILD, "tests", "cluster", "released")
 # The last fencing token of each stored cluster.
 LAST_TOKEN = {"08ab684": 4294967302, "392f7d5": 3145730, "6117cbc": 3145730, "e05dc84": 3145730, "7cd6cbb": 3145730,
               "04d7fec": 3145730, "1a31d6f": 3145731, "2c4ce5e": 3145731, "129948a": 3145731, "f254080": 3145731,
-              "c52185b": 3145731}
+              "c52185b": 3145731, "ecfc839": 2251799817879555}
 
 # Whose records know the files that they lie in.
 KNOWS_COPIES = [commit for commit in LAST_TOKEN if commit != "08ab684"]
 
 FORMAT = 12  # To which today's daemons raise a cluster.
-
-STALE, WRITE = -19, 2  # LOCK_ERROR_STALE, LOCK_FENCE_WRITE
 
 
 @contextlib.contextmanager
@@ -73,6 +72,12 @@ def frames(data):
     return found
 
 
+def check_stored_retention(path):
+    retention = json.loads(TODAY.ask(path, "--json", "failures").stdout)
+    assert [(one["name"], one["dead_writers"], one["repair"]) for one in retention["lockspaces"]] == [("volumes", True, True)]
+    assert [(one["lockspace"], one["cause"]) for one in retention["failures"]] == [("volumes", "cold_start")]
+
+
 @pytest.mark.parametrize("commit, last", LAST_TOKEN.items())
 def test_a_stored_cluster_goes_on(commit, last):
     with stored_cluster(commit, [TODAY] * 3) as paths:
@@ -84,6 +89,8 @@ def test_a_stored_cluster_goes_on(commit, last):
         votes = {member["node"]: member["votes"] for member in members}
         # Those of the records; the files of all have one vote for each node.
         check(votes == {1: 1, 2: 1, 3: 2 if commit in KNOWS_COPIES else 1}, f"the members are as stored: {members}")
+        if commit in having("requests"):  # These clusters have run released/workload.py.
+            check_stored_retention(paths[0])
 
 
 @pytest.mark.parametrize("commit", having("client"))
@@ -149,6 +156,13 @@ def test_a_stored_fence_remembers(commit, tmp_path):
         assert enter_fence(h.released_file(commit, "liblock.so.0.*"), path, seen) == [0]
     library = os.path.join(h.BUILD, "liblock", "liblock.so")
     assert enter_fence(library, path, seen - 1, seen, seen + 1, seen) == [STALE, 0, 0, STALE]
+
+
+@pytest.mark.parametrize("commit", having("ranges.fence"))
+def test_a_stored_fence_remembers_the_token_of_each_range(commit, tmp_path):
+    path = shutil.copy(os.path.join(SAMPLES, commit, "ranges.fence"), tmp_path)
+    assert enter_ranges(path, (4095, 4096, 19), (8191, 8192, 9)) == [STALE, STALE]
+    assert enter_ranges(path, (0, 4096, 20), (4096, 8192, 10), (8192, 9000, 1)) == [0, 0, 0]
 
 
 @pytest.mark.parametrize("commit", h.RELEASES)
