@@ -62,8 +62,8 @@ class Cycler {
     ++round_;
     if (cycles_.names == Names::one) return "bench-contended-";
     if (cycles_.names == Names::known) return formatted("bench-%06llu%04llu", 0, number_, 0);
-    return formatted("%05llx%03llx%08llx", static_cast<unsigned>(getpid()) & 0xfffff, number_,
-                     round_);
+    static const unsigned process = static_cast<unsigned>(getpid()) & 0xfffff;
+    return formatted("%05llx%03llx%08llx", process, number_, round_);
   }
 
   void on_granted() {
