@@ -14,7 +14,7 @@ from .errors import BusyError
 from .held import ExceptionType, Held, leave_async
 from .holders import LockInfo
 from .library import liblock
-from .ranges import WHOLE, Part, Range, bounds_of, encode_part, split
+from .ranges import EncodedPart, Part, Range, bounds_of, encode_part
 from .session import Connectable, Session
 from .statements import Requester, caller, callers, current_task, current_thread, statement_of
 from .tickets import Steps
@@ -48,10 +48,12 @@ class Lock:
     def __init__(self, client: Connectable, name: str | bytes, shared: bool, lockspace: str, timeout: Timeout, slots: int = 0,
                  parts: typing.Sequence[Part] = (), range: Range | None = None) -> None:
         """With `parts`, it locks those, and `name` is the name of the first."""
-        encode_name(name)  # Only `parts` may contain pairs.
+        encoded = encode_name(name)  # Only `parts` may contain pairs.
         self._client, self.name, self._timeout, self._slots = client, name, seconds_of(timeout), slots
-        bounds = bounds_of(range)
-        self._names = {encode_part(one, bounds): one for one in parts or (name,)}
+        self._names: dict[EncodedPart, Part] = {encoded: name}
+        if parts or range is not None:
+            bounds = bounds_of(range)
+            self._names = {encode_part(one, bounds): one for one in parts or (name,)}
         self._lockspace, self._mode = encode_text(lockspace, "a lockspace"), library.SHARED if shared else library.EXCLUSIVE
         self._direct_entries: blocks.DirectEntries[Held] = blocks.DirectEntries()
 
@@ -66,10 +68,15 @@ class Lock:
 
     def _request(self, session: Session, held: Held, seconds: float, requester: Requester, deadline: float = 0) -> Steps[Held]:
         deadline = deadline or time.monotonic() + (seconds or self._client.answer_timeout)
-        parts = [library.Request(_REQUEST_SIZE, self._lockspace, name, len(name), self._mode, 0 if seconds else library.TRY,
-                                 requester.owner, slots=self._slots,
-                                 range=None if bounds == WHOLE else ctypes.pointer(library.Range(*bounds)))
-                 for name, bounds in map(split, self._names)]
+        parts, flags = [], 0 if seconds else library.TRY
+        for part in self._names:
+            name = part if isinstance(part, bytes) else part[0]
+            request = library.Request(_REQUEST_SIZE, self._lockspace, name, len(name), self._mode, flags, requester.owner)
+            if self._slots:
+                request.slots = self._slots
+            if isinstance(part, tuple):
+                request.range = ctypes.pointer(library.Range(*part[1]))
+            parts.append(request)
         requests = parts[0] if len(parts) == 1 else (library.Request * len(parts))(*parts)
         ticket = held._ticket
         waiter = requester.waiter if seconds else 0
