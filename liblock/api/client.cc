@@ -162,12 +162,32 @@ int Client::connect() {
 void Client::close() {
   if (!forked()) {
     Lock lock(mutex_);
+    await_releases(lock);
     wake();
     renewal_.stop(lock);
     machine_.close(read_clocks());
     while (auto bytes = machine_.poll_transmit()) link_.write(*bytes);
   }
   link_ = Link();
+}
+
+// Only this client can repeat a release that an outage has dropped.
+void Client::await_releases(Lock& lock) {
+  const auto confirmed = [this] {
+    return std::ranges::none_of(waiters_, [](const auto& one) { return one.second.delays_close; });
+  };
+  if (!confirmed()) wait(lock, after(options_.answer_timeout), confirmed);
+}
+
+bool Client::is_release_sent(const lock_grant& grant) {
+  const Lock lock(mutex_);
+  return may_confirm_later(grant);
+}
+
+// The machine sends at most protocol::kInFlightMax requests before it needs an answer.
+bool Client::may_confirm_later(const lock_grant& grant) const {
+  return machine_.settled() && machine_.primary() && !link_.awaited().writable &&
+         !hot_.is_hot(RequestId{grant.id});
 }
 
 // For calls that are made very often and never wait: one reading of the clocks serves all of it.

@@ -26,6 +26,7 @@
 #include "base/time.h"
 #include "liblock/api/deadlock_log.h"
 #include "liblock/api/due.h"
+#include "liblock/api/hot_locks.h"
 #include "liblock/api/link.h"
 #include "liblock/api/loss_alarm.h"
 #include "liblock/api/owner.h"
@@ -107,6 +108,8 @@ class Client {
   int release(const lock_grant& grant, LockFlags flags, const std::optional<ValueBlock>& value);
   int release_async(const lock_grant& grant, LockFlags flags,
                     const std::optional<ValueBlock>& value, Callback callback);
+  int release_nowait(const lock_grant& grant, LockFlags flags,
+                     const std::optional<ValueBlock>& value);
   int cancel(std::uint64_t id);
   int keep(const lock_grant& grant, std::uint32_t milliseconds, std::optional<Callback> callback);
 
@@ -128,6 +131,9 @@ class Client {
   // the adoptions before that error, and later ones are retained again.
   int adopt_each(const std::vector<LockRequest>& adoptions, std::vector<lock_grant>& grants);
   int release_each(const std::vector<lock_grant>& grants);
+
+  // Whether release_nowait() would return now, after it has begun to release this lock.
+  bool is_release_sent(const lock_grant& grant);
 
   // Keeps the session alive for this long. Returns false if it is stopped or interrupted.
   bool pause(Duration time, const int* stop);
@@ -207,6 +213,7 @@ class Client {
     bool thread = false;
     bool done = false;
     bool conversion = false;
+    bool delays_close = false;
     Callback callback;
     std::vector<lock_outcome> outcomes;  // Of each part one; before they are known, with their ids.
   };
@@ -259,6 +266,8 @@ class Client {
   void finish_turn();
   void pass_on();
   void set_signs();
+  bool may_confirm_later(const lock_grant& grant) const;
+  void await_releases(Lock& lock);
   int error_of(CallError error) const;
   int unavailable() const;
   int end_of_watch() const;
@@ -310,6 +319,9 @@ class Client {
   template <typename Asked>
   int refused(CallError error, const Asked& request);
   int refused(CallError error, RequestId acquire, const LockConversion& conversion);
+  std::optional<Granted> take_lent(Instant now, const LockRequest& request);
+  ClientMachine::Asked begin_acquire(const LockRequest& request);
+  bool await_hot_release(Lock& lock, const LockRequest& request);
   int untold();
   template <typename Outcome>
   int complete_at_once(RequestId operation, const Callback& callback, const Outcome& outcome);
@@ -322,6 +334,9 @@ class Client {
   int recheck(std::vector<lock_outcome>& outcomes);
   lock_outcome as_held(RequestId acquire, int error) const;
   void forget_notify(const std::vector<lock_outcome>& outcomes);
+  bool give_back_lent(const lock_grant& grant, LockFlags flags);
+  ClientMachine::Asked begin_release(const lock_grant& grant, LockFlags flags,
+                                     const std::optional<ValueBlock>& value);
   int wait_for_answer(Lock& lock, RequestId operation);
   int finish(Lock& lock, const base::Result<RequestId, CallError>& asked,
              const std::optional<Callback>& callback);
@@ -356,6 +371,7 @@ class Client {
   std::map<std::uint32_t, std::optional<protocol::Response>> answers_;
   std::deque<protocol::Response> news_;  // Of the watch.
   DeadlockLog deadlocks_;
+  HotLocks hot_;
   Listeners listeners_;
   Due due_;
   int dispatching_ = 0;  // Calls that tell what is due.

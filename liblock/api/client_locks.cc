@@ -32,19 +32,44 @@ int Client::refused(CallError error, const Asked& request) {
   return error_of(error);
 }
 
+std::optional<Granted> Client::take_lent(Instant now, const LockRequest& request) {
+  auto lent = machine_.take_lent(now, request, read_clocks);
+  if (lent) hot_.on_lent(now.boot, request.resource);
+  return lent;
+}
+
+ClientMachine::Asked Client::begin_acquire(const LockRequest& request) {
+  const Instant now = read_clocks();
+  auto asked = machine_.acquire(now, request);
+  if (asked && options_.under_rights && request.plain())
+    hot_.on_request(now.boot, request.resource, *asked);
+  return asked;
+}
+
+// A destructor in C++ never waits for its release, so the next request does. Returns whether there
+// was such a release and it has been confirmed.
+bool Client::await_hot_release(Lock& lock, const LockRequest& request) {
+  const auto release = hot_.release_before(request.resource);
+  if (!release || !waiters_.contains(*release)) return false;
+  return wait(lock, after(HotLocks::kPauseMax), [&] { return !waiters_.contains(*release); });
+}
+
 int Client::acquire(const LockRequest& request, const Waiting& how, Notify notify,
                     lock_outcome& outcome) {
   Call lock(*this);
   const bool at_once = answered_at_once(request.flags);
   if (const int error = may_wait(how, at_once); error != 0) return outcome.error = error;
   const Instant now = read_clocks();
-  if (const auto lent = machine_.take_lent(now, request, read_clocks)) {
+  auto lent = take_lent(now, request);
+  if (!lent && !at_once && !how.timeout && await_hot_release(lock, request))
+    lent = take_lent(read_clocks(), request);
+  if (lent) {
     if (how.id != nullptr) __atomic_store_n(how.id, base::value(lent->request), __ATOMIC_RELEASE);
     outcome = as_held(lent->request, 0);
     work_if_due(now);
     return 0;
   }
-  const auto asked = machine_.acquire(read_clocks(), request);
+  const auto asked = begin_acquire(request);
   if (!asked) return outcome.error = refused(asked.error(), request);
   if (notify.wanted()) notify_[*asked] = notify;
   std::vector<lock_outcome> outcomes;
@@ -73,11 +98,11 @@ int Client::acquire_async(const LockRequest& request, Notify notify, Callback ca
   Call lock(*this);
   if (due_.full()) return untold();
   if (const int error = keep_renewed(); error != 0) return error;
-  if (const auto lent = machine_.take_lent(read_clocks(), request, read_clocks)) {
+  if (const auto lent = take_lent(read_clocks(), request)) {
     if (id != nullptr) *id = base::value(lent->request);
     return complete_at_once(lent->request, callback, *lent);
   }
-  const auto asked = machine_.acquire(read_clocks(), request);
+  const auto asked = begin_acquire(request);
   if (!asked) return refused(asked.error(), request);
   if (notify.wanted()) notify_[*asked] = notify;
   await(*asked, 1);
@@ -306,27 +331,53 @@ lock_outcome Client::as_held(RequestId acquire, int error) const {
 
 // ---- Releases ----
 
+// The destructors of C++ guards pass FORCE. That flag matters only for a lock that waits or
+// converts, and the machine never gives back such a lock in this way.
+bool Client::give_back_lent(const lock_grant& grant, LockFlags flags) {
+  return (flags & ~base::lock_flag::force) == 0 &&
+         machine_.give_back_lent(read_clocks(), RequestId{grant.id});
+}
+
+ClientMachine::Asked Client::begin_release(const lock_grant& grant, LockFlags flags,
+                                           const std::optional<ValueBlock>& value) {
+  if ((flags & base::lock_flag::force) == 0) read_if_lost(grant);
+  const Instant now = read_clocks();
+  auto asked = machine_.release(now, RequestId{grant.id}, flags, value);
+  if (!asked) return asked;
+  notify_.erase(RequestId{grant.id});
+  hot_.on_release(now.boot, RequestId{grant.id}, *asked);
+  return asked;
+}
+
 int Client::release(const lock_grant& grant, LockFlags flags,
                     const std::optional<ValueBlock>& value) {
   Call lock(*this);
-  if (flags == 0 && machine_.give_back_lent(read_clocks(), RequestId{grant.id})) return 0;
-  if ((flags & base::lock_flag::force) == 0) read_if_lost(grant);
-  const auto asked = machine_.release(read_clocks(), RequestId{grant.id}, flags, value);
-  if (asked) notify_.erase(RequestId{grant.id});
-  return finish(lock, asked, std::nullopt);
+  if (give_back_lent(grant, flags)) return 0;
+  return finish(lock, begin_release(grant, flags, value), std::nullopt);
 }
 
 int Client::release_async(const lock_grant& grant, LockFlags flags,
                           const std::optional<ValueBlock>& value, Callback callback) {
   Call lock(*this);
   const RequestId acquire{grant.id};
-  if (flags == 0 && machine_.give_back_lent(read_clocks(), acquire)) {
+  if (give_back_lent(grant, flags))
     return complete_at_once(acquire, callback, Released{acquire, true, acquire});
-  }
-  if ((flags & base::lock_flag::force) == 0) read_if_lost(grant);
-  const auto asked = machine_.release(read_clocks(), RequestId{grant.id}, flags, value);
-  if (asked) notify_.erase(RequestId{grant.id});
-  return finish(lock, asked, callback);
+  return finish(lock, begin_release(grant, flags, value), callback);
+}
+
+int Client::release_nowait(const lock_grant& grant, LockFlags flags,
+                           const std::optional<ValueBlock>& value) {
+  Call lock(*this);
+  if (give_back_lent(grant, flags)) return 0;
+  const auto asked = begin_release(grant, flags, value);
+  if (!asked) return error_of(asked.error());
+  await(*asked, 1);
+  finish_turn();
+  Waiter& waiter = waiters_.at(*asked);
+  if (waiter.done || !may_confirm_later(grant)) return wait_for_answer(lock, *asked);
+  waiter.thread = false;
+  waiter.delays_close = true;
+  return 0;
 }
 
 // With a callback, it is told of the outcome; without one, this thread waits for it.

@@ -282,6 +282,12 @@ int lock_release_with_async(lock_client* client, const lock_grant* grant, unsign
   });
 }
 
+int lock_release_nowait(lock_client* client, const lock_grant* grant, unsigned flags,
+                        const void* value) {
+  return guarded(client,
+                 [&] { return client->client.release_nowait(*grant, flags, value_of(value)); });
+}
+
 int lock_keep(lock_client* client, const lock_grant* grant, unsigned duration_ms) {
   return guarded(client, [&] { return client->client.keep(*grant, duration_ms, std::nullopt); });
 }

@@ -93,6 +93,11 @@ std::uint64_t Acquisition::valid_for_ns() const {
   return least;
 }
 
+bool Acquisition::is_release_sent() const {
+  return ended_ && awaited() && release_error_ == 0 &&
+         awaited()->handle()->client.is_release_sent(released_);
+}
+
 std::uint64_t Acquisition::queued_request() const {
   return claim_->grants.empty() ? 0 : first_grant().id;
 }

@@ -26,6 +26,7 @@ class Acquisition : public Operation {
   bool is_granted() const { return token(0) != 0; }
   std::uint64_t token(std::size_t index) const;
   std::uint64_t valid_for_ns() const;
+  bool is_release_sent() const;
 
   // The sentence of lock_revocation() for any of the locks, or an empty string.
   std::string revocation() const;

@@ -132,6 +132,11 @@ int lock_ticket_end(lock_ticket ticket) {
   });
 }
 
+int lock_ticket_release_sent(lock_ticket lock) {
+  return number_from<Acquisition>(
+             lock, [](const Acquisition& one) { return one.is_release_sent(); }) != 0;
+}
+
 void lock_ticket_free(lock_ticket ticket) {
   with<Operation>(ticket, [&](const Operation& operation) {
     if (!operation.holds_lock()) registry().remove(ticket);

@@ -87,6 +87,17 @@ class Shell {
     }
     if (verb == "range") return text_of(locks_.at(number()).range());
     if (verb == "release") return to_string(locks_.at(number()).release().value());
+    if (verb == "release-nowait") {
+      ringlock::held& lock = locks_.at(number());
+      const ringlock::value_block value{static_cast<unsigned char>(number())};
+      return to_string(
+          (value[0] == 0 ? lock.release_nowait() : lock.release_nowait(value)).value());
+    }
+    if (verb == "scopes") {
+      const std::string name = word();
+      for (auto left = number(); left > 0; --left) client_.acquire(name);
+      return "done";
+    }
     if (verb == "abandon") return to_string(locks_.at(number()).abandon().value());
     if (verb == "destroy") return to_string(locks_.erase(number()));
     if (verb == "show") return show(word());

@@ -1,5 +1,6 @@
 foreach(name blocks decorators features fixture frameworks groups interruption lifetime members once outage
-             state storage wheel)
+             releases state storage wheel)
   ringlock_pytest(python_${name} ${name}_test.py)
 endforeach()
-set_tests_properties(python_groups python_once python_storage PROPERTIES FIXTURES_REQUIRED released)
+set_tests_properties(python_groups python_once python_releases python_storage
+  PROPERTIES FIXTURES_REQUIRED released)

@@ -146,7 +146,7 @@ PAGES = {
         "lock_acquire_with lock_acquire_with_async": "acquire a lock with options",
         "lock_acquire_all lock_acquire_all_async": "acquire several locks atomically",
         "lock_convert lock_convert_async": "change the mode or range of a lock",
-        "lock_release_with lock_release_with_async": "release a lock and write its value block",
+        "lock_release_with lock_release_with_async lock_release_nowait": "release a lock and write its value block",
         "lock_keep lock_keep_async": "keep a lock for a minimum time",
         "lock_drop_orphans lock_drop_orphans_async lock_drop_orphans_in": "release orphaned locks",
         "lock_deadlock lock_deadlock_text": "report the cycle of a deadlock",
@@ -208,7 +208,7 @@ PAGES = {
     },
     "ticket": {
         "lock_ticket_new lock_ticket_wait lock_ticket_obstacle lock_ticket_advice lock_ticket_read lock_ticket_end "
-        "lock_ticket_free": "follow an operation without callbacks",
+        "lock_ticket_release_sent lock_ticket_free": "follow an operation without callbacks",
         "lock_ticket_connect lock_ticket_lease_ms lock_ticket_close": "connect a language binding",
         "lock_ticket_acquire lock_ticket_share lock_ticket_keep lock_ticket_token lock_ticket_valid_for_ns "
         "lock_ticket_revocation":

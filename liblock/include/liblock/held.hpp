@@ -250,6 +250,12 @@ class held {
     return release(LOCK_FLAG_VALUE, value.data());
   }
 
+  // These work like release(), but do not wait for confirmation. See lock_release_nowait().
+  std::error_code release_nowait() noexcept { return release(0, nullptr, lock_release_nowait); }
+  std::error_code release_nowait(const value_block& value) noexcept {
+    return release(LOCK_FLAG_VALUE, value.data(), lock_release_nowait);
+  }
+
   // Gives up the lock, and leaves it to recovery if its lockspace retains locks. See
   // LOCK_FLAG_RETAIN.
   std::error_code abandon() noexcept {
@@ -257,10 +263,11 @@ class held {
   }
 
  private:
-  std::error_code release(unsigned flags, const void* value) noexcept {
+  std::error_code release(unsigned flags, const void* value,
+                          decltype(&lock_release_with) call = lock_release_with) noexcept {
     if (client_ == nullptr) return errc::not_held;
     forget();
-    const int error = lock_release_with(client_, &grant_, flags, value);
+    const int error = call(client_, &grant_, flags, value);
     if (error != 0) keep_revocation();
     client_ = nullptr;
     return code_of(error);

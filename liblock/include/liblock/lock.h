@@ -214,9 +214,9 @@ LOCK_API int lock_connect(const lock_options* options, lock_client** client);
  * open a new session and the cluster no longer allows lease_ms, its calls fail with INVALID. */
 LOCK_API uint64_t lock_lease_ms(lock_client* client);
 
-/* Closes the session without blocking. Its locks are released, at the latest when the daemon sees
- * the connection close. No other call on the client may be in progress. Pending callbacks are
- * discarded. `client` may be NULL. */
+/* Closes the session and releases its locks, at the latest when the daemon sees the connection
+ * close. The call blocks only while a lock_release_nowait() is unconfirmed. No other call on the
+ * client may be in progress. Pending callbacks are discarded. `client` may be NULL. */
 LOCK_API void lock_close(lock_client* client);
 
 /* Returns a file descriptor to poll. Call lock_dispatch() when it is readable or when

@@ -277,6 +277,15 @@ LOCK_API int lock_release_with(lock_client* client, const lock_grant* grant, uns
 LOCK_API int lock_release_with_async(lock_client* client, const lock_grant* grant, unsigned flags,
                                      const void* value, lock_done_fn* callback, void* arg);
 
+/* Releases a lock like lock_release_with(), but returns as soon as the release has been sent. Later
+ * requests of this client are ordered after it, while other clients may briefly find the lock busy.
+ * The call does wait for the confirmation if the daemon is known to be unavailable, or has not yet
+ * answered a keep-alive or 128 requests. It can also wait in a tight loop on one name, so that the
+ * lock becomes cached. lock_close() waits up to answer_timeout_ms for the remaining confirmations,
+ * so call it before the process exits. */
+LOCK_API int lock_release_nowait(lock_client* client, const lock_grant* grant, unsigned flags,
+                                 const void* value);
+
 /* Sets a minimum hold on an exclusive lock. If the lock is released or lost within duration_ms, or
  * its process exits, the cluster keeps the resource locked for the rest of that time. The hold
  * counts against the user's locks, cannot be ended early, and does not survive a restart of the

@@ -55,6 +55,10 @@ LOCK_API size_t lock_ticket_advice(lock_ticket ticket, char* text, size_t size);
  * the status. */
 LOCK_API int lock_ticket_end(lock_ticket ticket);
 
+/* Returns 1 if the release of a lock is pending, but lock_release_nowait() would not wait for it,
+ * and otherwise 0. The caller should still wait for the ticket before it closes the connection. */
+LOCK_API int lock_ticket_release_sent(lock_ticket lock);
+
 /* Ends the operation and forgets the ticket, with one exception: a granted lock stays held until
  * lock_ticket_end() or lock_ticket_close(). A connection stays open while an operation uses it. */
 LOCK_API void lock_ticket_free(lock_ticket ticket);

@@ -29,12 +29,16 @@ class Client(Connectable):
     In a forked child, or after pickling, it holds nothing and connects again when it is used."""
 
     def __init__(self, socket: str | os.PathLike[str] | None = None, *, name: str | None = None, rights: bool = True,
-                 lazy: bool = False, lease: float | datetime.timedelta | None = None) -> None:
+                 lazy: bool = False, lease: float | datetime.timedelta | None = None, wait_for_release: bool = True) -> None:
         """`socket` defaults to LOCKD_SOCKET or the system's socket. `name` is the label that `lockctl show` prints. Without
         `rights`, no lock is granted from the node's cache. A `lazy` client connects when it is first used.
 
         With a `lease`, the locks survive an outage of about that time minus three seconds, and others wait for that long if
-        this machine fails. Connecting raises LockError if the cluster cannot grant it."""
+        this machine fails. Connecting raises LockError if the cluster cannot grant it.
+
+        Without `wait_for_release`, a block ends as soon as its release has been sent, which saves a round trip. close() and
+        the exit of the interpreter then wait for the confirmations."""
+        self._waits_for_release = wait_for_release
         self._session = Session(None if socket is None else os.fsencode(socket), name.encode() if name else None, rights,
                                 lease_milliseconds(lease))
         if not lazy:

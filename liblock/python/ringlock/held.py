@@ -61,6 +61,7 @@ class Held:
     released = False
     _lost: LossEvent | None = None
     _was_lost = False
+    _must_confirm = False  # If this is set, the release is awaited even without `wait_for_release`.
 
     def __init__(self, client: Connectable, name: str | bytes) -> None:
         self.name = name
@@ -99,9 +100,11 @@ class Held:
 
     def release(self) -> None:
         """Releases the lock, and raises LostError if it had been lost. It does nothing the second time, or in a forked child."""
+        self._must_confirm = True
         self._leave(None)
 
     async def release_async(self) -> None:
+        self._must_confirm = True
         await leave_async([self], None)
 
     def _begin_release(self) -> int:
@@ -109,7 +112,13 @@ class Held:
         again, self.released = self.released, True
         status = self._end()
         self._was_lost |= status == library.LOST
-        return 0 if again else status
+        return 0 if again or (status == PENDING and self._confirm_later()) else status
+
+    def _confirm_later(self) -> bool:
+        client = self._client
+        if client._waits_for_release or self._must_confirm:
+            return False
+        return client._session.confirm_later(self._ticket, client.answer_timeout)
 
     def _confirm(self, status: int, raised: ExceptionType) -> Steps[None]:
         status = yield from self._ticket.outcome(status, self._client._answer_deadline())

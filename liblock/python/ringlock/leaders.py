@@ -63,6 +63,7 @@ class Election(Lock):
                                              f"this one has {size} bytes")
 
     def _take(self, held: Held, seconds: float, requester: Requester) -> Steps[Held]:
+        held._must_confirm = True  # The connection ends with the block.
         parent = self._client._session
         return self._request(Session(parent.socket, self.value.encode(), False, parent=parent), held, seconds, requester)
 

@@ -11,6 +11,7 @@ TRY = 0x1
 AGREED, SAFE = 2, 3
 SLOTS_MAX, PARTS_MAX, KEEP_SECONDS_MAX, MESSAGE_BYTES_MAX = 65535, 64, 86400, 1 << 20
 LEASE_SECONDS_MAX = 600
+UNANSWERED_MAX = 128
 ID_TEXT_BYTES = 96
 RANGE_END = (1 << 64) - 1
 
@@ -90,6 +91,7 @@ _FUNCTIONS: dict[str, tuple[object, tuple[object, ...]]] = {
     "lock_ticket_obstacle": (c_int, (_TICKET,)),
     "lock_ticket_advice": (c_size_t, (_TICKET, *_BYTES)),
     "lock_ticket_end": (c_int, (_TICKET,)),
+    "lock_ticket_release_sent": (c_int, (_TICKET,)),
     "lock_ticket_free": (None, (_TICKET,)),
     "lock_ticket_connect": (c_int, (_TICKET, _TICKET, POINTER(Options))),
     # A library without this function would ignore Options.lease_ms and Request.range, so the import must fail with it.

@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import atexit
+import collections
 import ctypes
 import functools
+import logging
 import os
 import time
 import typing
@@ -13,6 +16,7 @@ from . import library
 from .errors import LockError
 from .library import liblock
 from .tickets import Steps, Ticket
+from .waiting import run
 
 # A WeakSet would run Python code during garbage collection, and could swallow an exception from a signal handler.
 _sessions: dict[int, weakref.ref[Session]] = {}
@@ -30,6 +34,9 @@ class Session:
         self._connection = Ticket()
         self.client: int = parent.client if parent else self._connection.number
         self.closed = False
+        # These releases were not awaited. The library sends no more than this before the oldest has been confirmed.
+        self._releases: collections.deque[Ticket] = collections.deque(maxlen=library.UNANSWERED_MAX)
+        self._release_timeout, self._is_ending = 0.0, False
         self.last_path: bytes | None = None
         if not parent:
             _sessions[self.client] = weakref.ref(self, functools.partial(_sessions.pop, self.client))
@@ -71,13 +78,40 @@ class Session:
             self._connection.finalize()
         return status
 
+    def confirm_later(self, release: Ticket, timeout: float) -> bool:
+        """Leaves a pending release to await_releases(). Returns False if the caller has to wait for it."""
+        if not liblock.lock_ticket_release_sent(release.number):
+            return False
+        self._release_timeout = timeout
+        self._releases.append(release)
+        return not self._is_ending
+
+    def await_releases(self) -> None:
+        """Runs before the session ends, because only this client can repeat a release that an outage has dropped."""
+        self._is_ending = True
+        deadline = time.monotonic() + self._release_timeout
+        for release in self._releases.copy():
+            if (status := run(release.outcome(release.end(), deadline))) not in (0, library.NOT_HELD):
+                logging.getLogger("ringlock").warning("the release of a lock was not confirmed: %s", release.error(status))
+                break
+
     def disconnect(self) -> None:
         """Ends all operations and releases all locks. The next operation connects again."""
         liblock.lock_ticket_close(self.client)
 
     def close(self) -> None:
-        self.closed = True
-        self.disconnect()
+        try:
+            self.await_releases()
+        finally:
+            self.closed = True
+            self.disconnect()
+
+
+@atexit.register
+def _await_all_releases() -> None:
+    for reference in _sessions.copy().values():
+        if session := reference():
+            session.await_releases()
 
 
 def disconnect_all(socket: str) -> None:
@@ -91,6 +125,7 @@ class Connectable:
     """The part of a client that locks, barriers and groups use."""
 
     answer_timeout = 5.0  # How many seconds a call that has no time-out of its own waits for the daemon.
+    _waits_for_release = True
     _session: Session
 
     def _answer_deadline(self) -> float:

@@ -30,7 +30,7 @@ ringlock_test(liblock_group_test MUTABLE SOURCES group_member_test.cc LINKS libl
 ringlock_test(liblock_test
   SOURCES
     api_barriers_test.cc due_test.cc
-    deadlock_log_test.cc
+    deadlock_log_test.cc hot_locks_test.cc
     owner_test.cc
     api_cancellation_test.cc
     api_lockspaces_test.cc
