@@ -58,7 +58,7 @@ set_tests_properties(manual PROPERTIES SKIP_RETURN_CODE 77)
 get_property(mutable_tests GLOBAL PROPERTY RINGLOCK_MUTABLE_TESTS)
 if(NOT RINGLOCK_SANITIZE)
   add_test(NAME planted_bugs
-    COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/planted_bugs_test.py ${PROJECT_SOURCE_DIR}
+    COMMAND nice ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/planted_bugs_test.py ${PROJECT_SOURCE_DIR}
       ${mutable_tests})
   set(shipped)
   foreach(target lockd lockctl lockbench evs_load liblock)
