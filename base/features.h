@@ -152,6 +152,9 @@ inline constexpr Feature atomic_restore{2, 11, "atomic restores"};
 // The text of a session says which instance of an agent it belongs to (base/agents.h).
 inline constexpr Feature agent_instances{12, 1, "instance names of agents"};
 
+// Members with idle clients do without each other's acknowledgements (evs/fast/passive_members.h).
+inline constexpr Feature passive_members{12, 1, "passive members"};
+
 }  // namespace feature
 
 }  // namespace base

@@ -327,8 +327,8 @@ Type type_of(const CommitMessage&) {
 Type type_of(const PresenceMessage&) {
   return Type::presence;
 }
-Type type_of(const AcknowledgementMessage&) {
-  return Type::acknowledgement;
+Type type_of(const AcknowledgementMessage& m) {
+  return m.passive ? Type::passive_acknowledgement : Type::acknowledgement;
 }
 Type type_of(const FloorMessage&) {
   return Type::floor;
@@ -372,6 +372,8 @@ Message read_body(Type type, ByteReader& in) {
       return read_presence(in);
     case Type::acknowledgement:
       return read_acknowledgement(in);
+    case Type::passive_acknowledgement:
+      return AcknowledgementMessage{in.ring(), in.u64(), true};
     case Type::token_without_floor:
       return read_token_without_floor(in);
     case Type::floor:

@@ -34,6 +34,7 @@ enum class MessageKind : std::uint8_t {
   floor_wanted = 11,
   heartbeat = 12,
   stable = 13,
+  passive_acknowledgement = 14,
 };
 MessageKind kind_of(base::Bytes message);
 

@@ -105,6 +105,10 @@ struct Config {
   // the result. All members must be able to read that message. With 0, all acknowledge to all.
   std::size_t collect_from_members = 0;
 
+  // The application is not waiting for deliveries (docs/protocol.md, "Passive members"). All
+  // members must be able to read the message that says so.
+  bool passive = false;
+
   // Packets of a visit that may leave after the token instead of before it, so that the successor
   // works meanwhile; what a quiet ring sends always leaves before. All members should have the
   // same. 0: none does, which is the original protocol.

@@ -38,6 +38,10 @@ class Member {
   void set_votes(const Votes& votes) { config_.votes = votes; }
   void use_heartbeats(Instant now, bool use);
 
+  // operational.cc
+  void set_passive(bool passive);
+  bool is_behind() const;
+
   // regroup.cc
   void set_nodes(Instant now, const std::vector<base::NodeId>& nodes);
   void form_anew(Instant now);

@@ -92,6 +92,7 @@ struct PacketMessage {
 struct AcknowledgementMessage {
   RingId ring;
   Sequence received = 0;
+  bool passive = false;  // The sender can wait for the token to bring the other entries.
 };
 
 // Gives the floor to the member that `floor` names, straight and not by the token.

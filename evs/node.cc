@@ -49,6 +49,14 @@ void Node::set_datagram_bytes_max(std::size_t bytes) {
 void Node::let_floor_move(bool may) {
   impl_->let_floor_move(may);
 }
+void Node::set_passive(bool passive) {
+  impl_->set_passive(passive);
+}
+
+bool Node::is_behind() const {
+  return impl_->is_behind();
+}
+
 void Node::collect_acknowledgements_from(std::size_t members) {
   impl_->collect_acknowledgements_from(members);
 }

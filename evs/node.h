@@ -82,6 +82,13 @@ class Node {
   // See Config::collect_from_members. Members may be told at different times.
   void collect_acknowledgements_from(std::size_t members);
 
+  // See Config::passive. This is an input, so it can cause datagrams.
+  void set_passive(bool passive);
+
+  // Whether another member may have delivered a safe message that is late here because this member
+  // has been passive.
+  bool is_behind() const;
+
   // See Config::heartbeats and Config::votes. Members may be told at different times.
   void use_heartbeats(Instant now, bool use);
   void set_votes(const Votes& votes);

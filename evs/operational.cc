@@ -28,6 +28,17 @@ void Member::on_token(Instant now, base::NodeId from, TokenMessage token, Operat
     watch_progress(now, *ring_, state.progress, sequence);
 }
 
+void Member::set_passive(bool passive) {
+  config_.passive = passive;
+  if (auto* state = std::get_if<Operational>(&state_); state != nullptr && !passive)
+    state->ordering.on_active();
+}
+
+bool Member::is_behind() const {
+  const auto* state = std::get_if<Operational>(&state_);
+  return state != nullptr && state->ordering.is_behind();
+}
+
 // A member whose acknowledgement stands still while the ring moves on does not receive; the others
 // name it [Totem95 section 4, hole (a)].
 void Member::watch_progress(Instant now, const Ring& ring, std::vector<Progress>& progress_of,

@@ -17,6 +17,7 @@ struct Statistics {
   std::uint64_t packets_retransmitted = 0;
   std::uint64_t packets_duplicate = 0;
   std::uint64_t acknowledgements_sent = 0;
+  std::uint64_t acknowledgements_passive = 0;
   std::uint64_t messages_sent = 0;
   std::uint64_t messages_delivered = 0;
   std::uint64_t safe_delivered_regular = 0;

@@ -114,6 +114,13 @@ class Daemon {
   void set_lease_limit(base::Duration limit) { replica_.set_lease_limit(limit); }
   void set_format_hold(bool held) { replica_.set_format_hold(held); }
 
+  // Groups and watchers are always waiting for deliveries.
+  bool may_be_passive() const {
+    const State* table = replica_.table();
+    return table != nullptr && table->has(feature::passive_members) && instances_.size() == 0 &&
+           watchers_.size() == 0;
+  }
+
   // It changes only with Replica::member_set().
   RingPolicy ring_policy() const {
     return lockd::ring_policy(replica_.member_set(), config_.replica.nodes);

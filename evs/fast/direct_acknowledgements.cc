@@ -37,7 +37,7 @@ std::optional<DirectAcknowledgements::Answer> DirectAcknowledgements::answer() {
   if (!unasked && (asked_ <= own || received < asked_)) return std::nullopt;
   own = received;
   const MemberMask askers = std::exchange(askers_, 0);
-  return Answer{received, collects() && !unasked ? askers : all_of(ring_.size())};
+  return Answer{received, collects() && !unasked ? askers : all_of(ring_.size()), askers};
 }
 
 void DirectAcknowledgements::on_acknowledgement(Duration now, std::size_t member,

@@ -56,6 +56,7 @@ class DirectAcknowledgements {
   struct Answer {
     Sequence received = 0;
     MemberMask to = 0;
+    MemberMask askers = 0;
   };
 
   // Raises this member's entry if an answer is due, and returns it. Each request is answered once.
@@ -76,11 +77,11 @@ class DirectAcknowledgements {
   Duration own_time() const { return own_.usual; }
   Duration others_time() const { return others_.usual; }
 
- private:
   bool collects() const {
     return config_.collect_from_members != 0 && ring_.size() >= config_.collect_from_members;
   }
 
+ private:
   const Config& config_;
   Ring& ring_;
   Sequence asked_ = 0;

@@ -112,9 +112,8 @@ void FastOrdering::store(Instant now, base::NodeId from, PacketMessage packet) {
       from == ring_.members[packet.sender].node)
     acknowledgements_.on_asked(packet.sender, packet.sequence);
   if (const auto answer = acknowledgements_.answer()) {
-    ++statistics_.acknowledgements_sent;
-    outbox_.send_to_members(ring_, answer->to,
-                            encode(AcknowledgementMessage{ring_.id, answer->received}));
+    const bool passive = config_.passive && retention_.continues_burst(now.boot, packet.sender);
+    acknowledge((answer->to & ~passive_.on_sending(passive, answer->received)) | answer->askers);
   }
   sequencer_.on_packet(packet.sender);
   if (packet.asks) acknowledgements_.time_others(now.boot, packet.sequence);
@@ -123,6 +122,25 @@ void FastOrdering::store(Instant now, base::NodeId from, PacketMessage packet) {
   follow_sender(now, {packet.sender, packet.sequence, bytes, packet.safe});
   deliver();
   await_token(now);
+}
+
+void FastOrdering::acknowledge(MemberMask to) {
+  const AcknowledgementMessage message{ring_.id, ring_.acknowledged[ring_.self_index],
+                                       passive_.is_passive()};
+  ++statistics_.acknowledgements_sent;
+  if (message.passive) ++statistics_.acknowledgements_passive;
+  outbox_.send_to_members(ring_, to, encode(message));
+}
+
+void FastOrdering::on_active() {
+  if (!passive_.is_passive()) return;
+  passive_.on_sending(false, ring_.acknowledged[ring_.self_index]);
+  acknowledge(all_of(ring_.size()));
+}
+
+void FastOrdering::bring_up_to_date(std::size_t member) {
+  if (!acknowledgements_.collects()) return acknowledge(bit(member));
+  outbox_.send_to(ring_.members[member], encode(StableMessage{ring_.id, ring_.stable()}));
 }
 
 void FastOrdering::on_message(Instant now, base::NodeId from, const Message& message) {
@@ -158,6 +176,7 @@ void FastOrdering::on_acknowledgement(Instant now, base::NodeId from,
     return;
   }
   acknowledgements_.on_acknowledgement(now.boot, *member, message.received);
+  if (passive_.on_acknowledgement(*member, message.passive)) bring_up_to_date(*member);
   after_acknowledgement(now);
 }
 
@@ -170,7 +189,7 @@ void FastOrdering::on_stable(Instant now, base::NodeId from, const StableMessage
 
 void FastOrdering::announce_stable() {
   if (const auto stable = acknowledgements_.poll_announcement())
-    outbox_.send_to_ring(ring_, encode(StableMessage{ring_.id, *stable}));
+    outbox_.send_to_members(ring_, ~passive_.others(), encode(StableMessage{ring_.id, *stable}));
 }
 
 void FastOrdering::after_acknowledgement(Instant now) {

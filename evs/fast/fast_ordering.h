@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "evs/fast/direct_acknowledgements.h"
+#include "evs/fast/passive_members.h"
 #include "evs/fast/sequencer.h"
 #include "evs/fast/token_hold.h"
 #include "evs/fast/token_retention.h"
@@ -22,6 +23,10 @@ class FastOrdering final : public Ordering {
 
   // The application has queued a message. The plain protocol would just wait for the token.
   void on_queued(Instant now);
+
+  // Config::passive has been cleared.
+  void on_active();
+  bool is_behind() const { return ring_.delivered < passive_.last_passive(); }
 
   // Replaces the first visit if the members are far apart. The token waits briefly for the messages
   // with which the application answers the install, and the first packets are acknowledged
@@ -42,6 +47,8 @@ class FastOrdering final : public Ordering {
   void before_passing(Instant now, TokenMessage& token, bool has_numbered) override;
   void store(Instant now, base::NodeId from, PacketMessage packet) override;
 
+  void acknowledge(MemberMask to);
+  void bring_up_to_date(std::size_t member);
   void on_acknowledgement(Instant now, base::NodeId from, const AcknowledgementMessage& message);
   void on_stable(Instant now, base::NodeId from, const StableMessage& message);
   void after_acknowledgement(Instant now);
@@ -63,6 +70,7 @@ class FastOrdering final : public Ordering {
   void send(const std::optional<Sequencer::HandOver>& hand_over);
 
   DirectAcknowledgements acknowledgements_;
+  PassiveMembers passive_;
   TokenHold hold_;
   TokenRetention retention_;
   Sequencer sequencer_;

@@ -31,6 +31,12 @@ class TokenRetention {
   Duration time() const { return config_.token_retransmit / 2; }
 
   bool has_single_sender() const;
+
+  // Whether a packet that arrives now probably comes from a single sender that keeps the token.
+  bool continues_burst(Duration now, std::size_t sender) const {
+    return has_single_sender() && sender == last_sender_ && now - last_packet_at_ < time() / 2;
+  }
+
   bool last_sender_had_turn() const { return last_had_turn_; }
 
   // Returns whether another member may be keeping the token, which is worth one request for it.

@@ -38,10 +38,11 @@ bool is_of_setup(Refusal why) {
 
 // The other messages change neither the node's state nor its evidence, so they concern the listener
 // only if they deliver something or make room in the queue.
-bool can_change_ring(std::optional<MessageKind> kind) {
+bool can_change_ring(MessageKind kind) {
   return kind != MessageKind::heartbeat && kind != MessageKind::packet &&
-         kind != MessageKind::acknowledgement && kind != MessageKind::token_receipt &&
-         kind != MessageKind::floor_wanted && kind != MessageKind::wake;
+         kind != MessageKind::acknowledgement && kind != MessageKind::passive_acknowledgement &&
+         kind != MessageKind::token_receipt && kind != MessageKind::floor_wanted &&
+         kind != MessageKind::wake;
 }
 
 }  // namespace
@@ -179,6 +180,12 @@ void Member::form_anew() {
   node_.form_anew(now_);
   transmit();
   unsettled_ = true;
+  if (!in_turn_) wait();
+}
+
+void Member::set_passive(bool passive) {
+  node_.set_passive(passive);
+  transmit();
   if (!in_turn_) wait();
 }
 

@@ -96,8 +96,8 @@ class Member {
     // follow.
     virtual void on_acknowledged() {}
 
-    // The node has had an input, and every event of it has been handed over. Node::evidence() and
-    // send_room() may have changed.
+    // Every event of an input has been handed over, or the input may have changed Node::state(),
+    // evidence() or send_room().
     virtual void on_progress(Instant now) = 0;
   };
 
@@ -162,6 +162,9 @@ class Member {
 
   // See Node::let_floor_move().
   void let_floor_move(bool may) { node_.let_floor_move(may); }
+
+  // See Node::set_passive().
+  void set_passive(bool passive);
 
   // See Node::collect_acknowledgements_from().
   void collect_acknowledgements_from(std::size_t members) {

@@ -33,7 +33,8 @@ void Repeater::add(base::Duration now, RecordType type, NodeMask to, base::Bytes
   const MessageKind message = of_ring ? evs::kind_of(text) : MessageKind{0};
   // These only save others some work or waiting.
   if (message == MessageKind::token_receipt || message == MessageKind::wake ||
-      message == MessageKind::acknowledgement || message == MessageKind::stable) {
+      message == MessageKind::acknowledgement || message == MessageKind::passive_acknowledgement ||
+      message == MessageKind::stable) {
     return;
   }
   const auto kind =

@@ -57,6 +57,7 @@ constexpr Improvement kImprovements[] = {
     {base::feature::group_members, "feature", "Groups have member ids and state transfer."},
     {base::feature::agent_instances, "feature",
      "Lists show which pod behind an agent holds a lock."},
+    {base::feature::passive_members, "feature", "Nodes with idle clients wake up less often."},
 };
 
 struct UpdateState {

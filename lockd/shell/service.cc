@@ -249,6 +249,7 @@ base::Result<void, std::string> Service::open(const Config& config, evs::net::Ke
                      ancestry.value_or(Ancestry()));
 
   steward_.emplace(*member_, *daemon_, *addresses_, RINGLOCK_VERSION, log_);
+  passive_.emplace(member_->node().config());
   advice_.emplace(daemon_->replica(), settings.replica.nodes, log_);
   probe_.emplace(loop_, config.state_dir, log_, [this] { stop_loop_if_done(); });
   slow_disks_.emplace(daemon_->replica(), config.state_dir, settings.replica.disk_limit(), log_);
@@ -361,6 +362,7 @@ void Service::on_connect(ConnectionId connection, const Peer& peer) {
 }
 
 void Service::on_bytes(ConnectionId connection, base::Bytes bytes) {
+  note_client_traffic();
   scheduler_.receive(connection, bytes);
   if (daemon_->reads_much(connection)) clients_->read_much(connection);
   polling_.count_client();
@@ -394,18 +396,41 @@ void Service::on_writable(ConnectionId connection) {
   has_output_ = true;
 }
 
+// A query must see the grants that other nodes have reported, so input waits until this node has
+// delivered all that it acknowledged as a passive member.
+void Service::note_client_traffic() {
+  if (!passive_->on_traffic()) return;
+  member_->set_passive(false);
+  if (!member_->node().is_behind()) return;
+  scheduler_.set_paused(true);
+  clients_wait_until_ = base::read_clocks().boot + passive_->wait_max();
+}
+
+void Service::resume_clients() {
+  const Instant now = base::read_clocks();
+  if (member_->node().is_behind() && now.boot < *clients_wait_until_)
+    return wake_by(now, *clients_wait_until_);
+  clients_wait_until_.reset();
+  scheduler_.set_paused(false);
+}
+
 // ---- The loop ----
 
 // Runs last in each turn, before the loop waits. Most turns only pass a datagram on, and those must
 // not touch the daemon: after a wake-up, each function that runs costs cache misses.
 void Service::before_waiting() {
   if (ended_) return;
+  if (clients_wait_until_) resume_clients();
   scheduler_.finish_turn();
   const Instant now = base::read_clocks();
   if (now.boot >= std::min(due_, housekeeping_at_)) keep_house(now);
-  if (unsettled_ || has_output_ || agents_ != nullptr) serve(now);
-  if (ended_) return;
-  wake_by(now, scheduler_.has_backlog() ? now.boot : due_);
+  if (unsettled_ || has_output_) {
+    serve(now);
+    if (ended_) return;
+  } else if (agents_ != nullptr) {
+    flush();  // The links have output of their own.
+  }
+  wake_by(now, scheduler_.has_backlog() || daemon_->has_bulk_output() ? now.boot : due_);
   if (may_poll_) poll_for_input();
 }
 
@@ -418,6 +443,8 @@ void Service::keep_house(Instant now) {
     daemon_->handle_timeout(now);
     unsettled_ = true;
   }
+  member_->set_passive(
+      passive_->review(now.boot, daemon_->may_be_passive() && !clients_wait_until_));
   relatives_->attend(now);
   advice_->attend(now);
   watch_disk(now);
@@ -450,12 +477,12 @@ void Service::serve(Instant now) {
   if (daemon_->failure() || (stage_ == Stage::leaving && daemon_->may_leave(now))) return end();
   due_ =
       std::min(steward_->next_timeout(), daemon_->next_timeout().value_or(base::Duration::max()));
-  if (daemon_->has_bulk_output()) due_ = now.boot;
+  if (daemon_->has_bulk_output()) has_output_ = true;
 }
 
 // The delay is rounded up. The loop has another clock, so before_waiting() checks the time again.
 void Service::wake_by(Instant now, base::Duration due) {
-  if (timer_at_ && *timer_at_ <= due) return;
+  if (timer_at_ && now.boot < *timer_at_ && *timer_at_ <= due) return;
   timer_at_ = due;
   const auto left =
       std::chrono::ceil<std::chrono::milliseconds>(std::max(due, now.boot) - now.boot);
@@ -568,6 +595,7 @@ void Service::flush() {
     return output;
   };
   while (const auto output = next_output()) {
+    note_client_traffic();
     if (AgentListener::owns(output->connection)) {
       hand_over(*agents_, *output);
     } else {

@@ -34,6 +34,7 @@
 #include "lockd/shell/log/probation_log.h"
 #include "lockd/shell/log/refusal_log.h"
 #include "lockd/shell/ring/distance_watch.h"
+#include "lockd/shell/ring/passive_mode.h"
 #include "lockd/shell/ring/relative_notices.h"
 #include "lockd/shell/ring/ring_steward.h"
 
@@ -121,6 +122,8 @@ class Service : private evs::net::Member::Listener,
 
   base::Result<void, std::string> admit_agents(const Config& config);
   std::optional<Outgoing> poll_multicast(std::size_t room);
+  void note_client_traffic();
+  void resume_clients();
   void before_waiting();
   void keep_house(Instant now);
   void serve(Instant now);
@@ -158,6 +161,8 @@ class Service : private evs::net::Member::Listener,
   std::optional<RingLogFile> ring_log_;  // Reads what the member has recorded.
   std::unique_ptr<Daemon> daemon_;
   std::optional<RingSteward> steward_;
+  std::optional<PassiveMode> passive_;
+  std::optional<base::Duration> clients_wait_until_;
   std::optional<RelativeNotices> relatives_;
   std::optional<AdviceLog> advice_;
   std::optional<SlowDiskLog> slow_disks_;

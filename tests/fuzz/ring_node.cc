@@ -35,6 +35,7 @@ class World {
       config.floor_moves = true;
       config.collect_from_members = 3;
       config.heartbeats = true;
+      config.passive = i == 0;
       members_[i] =
           std::make_unique<evs::Node>(config, base::Incarnation{i + 10}, base::Random(i + 1), now_);
     }

@@ -29,6 +29,7 @@ NAMED_COUNTERS = [
     "ring.recoveries_with_obligation", "ring.obligations_outside_transitional",
     "ring.failures_forced", "ring.strangers_barred", "ring.acknowledgements_sent", "ring.safe_by_acknowledgement",
     "ring.floors_left", "ring.floors_handed_on", "ring.packets_solo", "ring.packets_in_turns",
+    "ring.acknowledgements_passive",
     "ring.packets_retransmitted", "ring.token_retransmissions", "ring.safe_delivered_regular",
     "seal.replays_refused", "seal.unproved_refused", "seal.forgeries_refused", "seal.as_offered",
     "replica.activations", "replica.activations_in_transition", "replica.cold_starts",

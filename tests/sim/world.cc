@@ -260,6 +260,7 @@ void World::count(const Machine& machine) {
   coverage_.add("ring.acknowledgements_sent", s.acknowledgements_sent);
   coverage_.add("ring.safe_by_acknowledgement", s.safe_by_acknowledgement);
   coverage_.add("ring.packets_solo", s.packets_solo);
+  coverage_.add("ring.acknowledgements_passive", s.acknowledgements_passive);
   coverage_.add("ring.packets_in_turns", s.packets_in_turns);
   coverage_.add("ring.floors_left", s.floors_left);
   coverage_.add("ring.floors_handed_on", s.floors_handed_on);

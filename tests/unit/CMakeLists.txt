@@ -30,7 +30,7 @@ ringlock_test(evs_test MUTABLE
   SOURCES
     evs/codec_test.cc evs/candidates_test.cc
     evs/readmission_test.cc
-    evs/acquaintances_test.cc evs/packets_test.cc evs/ring_acknowledgement_test.cc
+    evs/acquaintances_test.cc evs/packets_test.cc evs/passive_members_test.cc evs/ring_acknowledgement_test.cc
     evs/ring_faults_test.cc evs/ring_floor_test.cc evs/ring_flow_test.cc evs/ring_member_test.cc evs/ring_membership_test.cc evs/ring_recovery_test.cc
     evs/direct_acknowledgements_test.cc evs/ordering_test.cc evs/sequencer_test.cc evs/token_hold_test.cc evs/token_retention_test.cc
     evs/link_monitor_test.cc evs/sick_nodes_test.cc evs/stall_budget_test.cc evs/status_test.cc
@@ -174,6 +174,7 @@ ringlock_test(lockd_shell_test
     lockd/shell/unplanned_changes_test.cc
     lockd/shell/idle_memory_test.cc
     lockd/shell/busy_polling_test.cc
+    lockd/shell/passive_mode_test.cc
     lockd/shell/log/log_test.cc
     lockd/tls_test.cc
   LINKS lockd_agent_parts)

@@ -53,7 +53,7 @@ void ClientScheduler::remove(ConnectionId connection) {
 }
 
 void ClientScheduler::receive(ConnectionId connection, base::Bytes bytes) {
-  if (!has_backlog()) {
+  if (!paused_ && !has_backlog()) {
     const bool unlimited = MUTANT("clients_without_time_budget");
     bytes = bytes.subspan(
         serve(connection, bytes, unlimited ? base::Duration::max() : kTurnBudget - spent_));

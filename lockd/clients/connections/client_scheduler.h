@@ -58,8 +58,11 @@ class ClientScheduler {
   // Spends the rest of this turn's budget on waiting input, and begins the next turn.
   void finish_turn();
 
+  // While the scheduler is paused, it buffers all input.
+  void set_paused(bool paused) { paused_ = paused; }
+
   // The loop must not sleep while this is true.
-  bool has_backlog() const { return !root_.waiting.empty(); }
+  bool has_backlog() const { return !paused_ && !root_.waiting.empty(); }
 
   // The number of turns that have ended with a backlog.
   std::uint64_t full_turns() const { return full_turns_; }
@@ -99,6 +102,7 @@ class ClientScheduler {
   std::map<ConnectionId, Input> inputs_;
   base::Duration spent_{};  // In this turn.
   std::uint64_t full_turns_ = 0;
+  bool paused_ = false;
 };
 
 }  // namespace lockd

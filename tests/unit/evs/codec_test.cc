@@ -86,6 +86,7 @@ std::vector<Message> one_of_each() {
           FloorMessage{kRing, Floor{9, 2, 31, 5}},
           FloorWantedMessage{kRing},
           StableMessage{kRing, 77},
+          AcknowledgementMessage{kRing, 77, true},
           HeartbeatMessage{processor(5, 50),
                            3,
                            50'000,

@@ -110,6 +110,11 @@ void TestRing::form_anew(Number number) {
   drain(number);
 }
 
+void TestRing::set_passive(Number number, bool passive) {
+  node(number).set_passive(passive);
+  drain(number);
+}
+
 void TestRing::run_for(Duration duration) {
   const Duration end = now_.boot + duration;
   while (step(end)) {

@@ -90,6 +90,7 @@ class TestRing {
   void leave(Number number);
   void set_nodes(Number number, const std::vector<Number>& nodes);
   void form_anew(Number number);
+  void set_passive(Number number, bool passive);
 
   bool exists(Number number) const { return nodes_.count(number) != 0; }
   Instant now() const { return now_; }

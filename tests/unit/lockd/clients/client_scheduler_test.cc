@@ -72,6 +72,18 @@ TEST_CASE_FIXTURE(SchedulerRig, "an idle connection is served soon, but has save
   CHECK(served[flood].size() - before >= 40);
 }
 
+TEST_CASE_FIXTURE(SchedulerRig, "a paused scheduler buffers input, and lets the loop sleep") {
+  scheduler.set_paused(true);
+  const ConnectionId id = send({1000}, "\1\2");
+  scheduler.hang_up(id, HangUp::broken);
+  turns(1);
+  CHECK(served.empty());
+  CHECK_FALSE(scheduler.has_backlog());
+  scheduler.set_paused(false);
+  turns(1);
+  CHECK(served[id] == "\1\2.");
+}
+
 TEST_CASE_FIXTURE(SchedulerRig, "delayed input keeps its order, and a hang-up comes after it") {
   const ConnectionId id = send({1000}, "release");
   scheduler.receive(id, base::bytes_of(" and exit"));

@@ -1,0 +1,67 @@
+"""A query at a passive node sees the grants that another node has reported."""
+
+import itertools
+import struct
+import time
+
+import pytest
+
+import client_protocol as p
+import harness as h
+
+# With these time-outs, even a slow client sends a burst, and a node becomes passive after 0.8 s.
+TIMING = {"token_timeout_ms": 3000, "token_retransmit_ms": 100, "token_hold_ms": 100, "lease_ms": 300_000}
+BURST_SECONDS = 1
+SHOWN = 71
+
+
+class Burst:
+    """A client that takes lock after lock at the last node."""
+
+    def __init__(self, cluster, node):
+        self.connection = p.session(cluster, node)
+        self.requests = itertools.count(1)
+
+    def run(self):
+        """Returns the name and the token of the last lock."""
+        end = time.monotonic() + BURST_SECONDS
+        while True:
+            request = next(self.requests)
+            name = b"lock %d" % request
+            self.connection.send(p.acquire(request, name, acknowledged=request - 1))
+            _, answer, token, advice = self.connection.read_reply()
+            assert answer == p.GRANTED, advice
+            if time.monotonic() > end:
+                return name, token
+
+
+def passive_acknowledgements(cluster, node):
+    return cluster.counter(node, "ring_acknowledgements_passive")
+
+
+@pytest.mark.parametrize("nodes", [3, 5])
+def test_a_query_sees_the_last_grant_of_a_burst(nodes):
+    with h.Cluster(nodes, settings={"timing": TIMING}) as cluster, p.Connection(cluster.socket(1)) as reader:
+        reader.send(p.hello(p.QUERY))
+        reader.read_until(p.WELCOME)
+        burst = Burst(cluster, nodes)
+
+        def query_passive_node():
+            before = passive_acknowledgements(cluster, 1)
+            name, token = burst.run()
+            reader.send(p.frame(p.SHOW, struct.pack("<I", 1) + p.text(b"default") + p.text(name) + bytes(4)))
+            assert struct.pack("<Q", token) in reader.read_until(SHOWN)
+            return passive_acknowledgements(cluster, 1) > before
+
+        with burst.connection:
+            h.wait_until(query_passive_node, "node 1 is passive during a burst")
+
+
+def test_no_node_is_passive_beside_the_last_release():
+    with h.Cluster(settings={"timing": TIMING}) as cluster:
+        cluster.versions[2] = h.released("c52185b")
+        cluster.found((1, 2, 3), fresh=True)
+        burst = Burst(cluster, 3)
+        with burst.connection:
+            burst.run()
+        assert passive_acknowledgements(cluster, 1) == 0
