@@ -22,7 +22,7 @@ SAMPLES = os.path.join(h.BUILD, "tests", "cluster", "released")
 # The last fencing token of each stored cluster.
 LAST_TOKEN = {"08ab684": 4294967302, "392f7d5": 3145730, "6117cbc": 3145730, "e05dc84": 3145730, "7cd6cbb": 3145730,
               "04d7fec": 3145730, "1a31d6f": 3145731, "2c4ce5e": 3145731, "129948a": 3145731, "f254080": 3145731,
-              "c52185b": 3145731, "ecfc839": 2251799817879555}
+              "c52185b": 3145731, "889f911": 2251799817879555}
 
 # Whose records know the files that they lie in.
 KNOWS_COPIES = [commit for commit in LAST_TOKEN if commit != "08ab684"]

@@ -156,7 +156,7 @@ TEST_CASE("what older versions sent is understood, and so is the table") {
 // ---- The contents of tests/cluster/released/workload.py ----
 
 fs::path sample_of_format_12() {
-  return fs::path(RINGLOCK_SAMPLES) / "ecfc839";
+  return fs::path(RINGLOCK_SAMPLES) / "889f911";
 }
 
 template <typename Type, typename Variant>
