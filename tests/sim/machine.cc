@@ -232,11 +232,6 @@ bool Machine::may_leave(Duration true_time) const {
 void Machine::leave(Duration true_time) {
   const Instant now = clock_.at(true_time);
   life_->node.leave(now);
-  // Passive members must be safe whatever their clients do, so here they change by the clock.
-  if (options_.seed / 32 % 2 == 1 && !options_.plan) {
-    const auto period = static_cast<std::size_t>(now.boot / life_->node.config().token_retransmit);
-    life_->node.set_passive(period % (3 + index_) != 0);
-  }
   while (auto transmit = life_->node.poll_transmit()) {
     send(evs::net::RecordType::ring, machines_of(transmit->to, life_->node.config().nodes),
          transmit->datagram);
@@ -446,6 +441,11 @@ void Machine::drain(Instant now) {
     drain_into_daemon(now);
   } else {
     while (auto event = life_->node.poll_event()) observer_.on_event(index_, *event);
+  }
+  // Passive members must be safe whatever their clients do, so here they change by the clock.
+  if (options_.lone_sender && options_.seed / 32 % 2 == 1) {
+    const auto period = static_cast<std::size_t>(now.boot / life_->node.config().token_retransmit);
+    life_->node.set_passive(period % (3 + index_) != 0);
   }
   while (auto transmit = life_->node.poll_transmit()) {
     send(evs::net::RecordType::ring, machines_of(transmit->to, life_->node.config().nodes),
