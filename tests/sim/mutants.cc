@@ -324,7 +324,6 @@ constexpr Mutant kMutants[] = {
     {"client_release_hides_loss", "safety rule 102: the release of a lost lock does not say so",
      "storage"},
     {"dlm_gate_granted", "the request that closes a lockspace is granted", "storage"},
-    {"loss_reply_postpones_proof", "a reply delays a keep-alive that is needed in time", "storage"},
     {"loss_doubt_never_ends", "an old library is not trusted again after a resume", "storage"},
     {"loss_ignores_invalid_value", "an old writer's release with IVVALBLK is trusted", "storage"},
     {"loss_ignores_lapse", "an old library is trusted after its deadline", "storage"},

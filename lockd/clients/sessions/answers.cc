@@ -144,8 +144,7 @@ void Answers::answer(Instant now, SessionSlot& slot, const Reply& outcome, proto
   if (answer == protocol::Answer::granted) slot.loss.on_grant();
   reply.advice = advice;
   connections_.send(now, *slot.connection, reply);
-  if (const auto echo = slot.loss.echo_for_reminder(reply.note.echo);
-      echo && !MUTANT("loss_reply_postpones_proof")) {
+  if (const auto echo = slot.loss.echo_for_reminder(reply.note.echo)) {
     protocol::State reminder;
     reminder.primary = replica_.table() != nullptr;
     reminder.generation = base::value(slot.generation);

@@ -52,7 +52,7 @@ std::optional<base::Instant> LossDetector::echo_for_reminder(base::Instant reply
   if (is_current_ || !may_hold_ || doubt_ || !lapse_.known() ||
       -base::elapsed_at_most(*lapse_.known(), reply_echo) > lease_ / 3)
     return std::nullopt;
-  return lapse_.last_keepalive();
+  return MUTANT("loss_reply_postpones_proof") ? std::nullopt : lapse_.last_keepalive();
 }
 
 void LossDetector::on_current_library() {
