@@ -168,6 +168,8 @@ ringlock_library(lockd_shell
     shell/ring/ring_steward.cc
     shell/ring/unplanned_changes.cc
     shell/service.cc
+    shell/service_reload.cc
+    shell/service_start.cc
     shell/service_manager.cc
     shell/start_check.cc
     shell/tls/carrier.cc
