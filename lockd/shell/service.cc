@@ -121,14 +121,13 @@ void Service::note_client_traffic() {
   member_->set_passive(false);
   if (!member_->node().is_behind()) return;
   scheduler_.set_paused(true);
-  clients_wait_until_ = base::read_clocks().boot + passive_->wait_max();
+  passive_->begin_wait(base::read_clocks().boot);
 }
 
 void Service::resume_clients() {
   const Instant now = base::read_clocks();
-  if (member_->node().is_behind() && now.boot < *clients_wait_until_)
-    return wake_by(now, *clients_wait_until_);
-  clients_wait_until_.reset();
+  if (!passive_->try_end_wait(now.boot, member_->node().is_behind()))
+    return wake_by(now, *passive_->wait_deadline());
   scheduler_.set_paused(false);
 }
 
@@ -138,7 +137,7 @@ void Service::resume_clients() {
 // not touch the daemon: after a wake-up, each function that runs costs cache misses.
 void Service::before_waiting() {
   if (ended_) return;
-  if (clients_wait_until_) resume_clients();
+  if (passive_->wait_deadline()) resume_clients();
   scheduler_.finish_turn();
   const Instant now = base::read_clocks();
   if (now.boot >= std::min(due_, housekeeping_at_)) keep_house(now);
@@ -161,8 +160,7 @@ void Service::keep_house(Instant now) {
     daemon_->handle_timeout(now);
     unsettled_ = true;
   }
-  member_->set_passive(
-      passive_->review(now.boot, daemon_->may_be_passive() && !clients_wait_until_));
+  member_->set_passive(passive_->review(now.boot, daemon_->may_be_passive()));
   relatives_->attend(now);
   advice_->attend(now);
   watch_disk(now);

@@ -162,7 +162,6 @@ class Service : private evs::net::Member::Listener,
   std::unique_ptr<Daemon> daemon_;
   std::optional<RingSteward> steward_;
   std::optional<PassiveMode> passive_;
-  std::optional<base::Duration> clients_wait_until_;
   std::optional<RelativeNotices> relatives_;
   std::optional<AdviceLog> advice_;
   std::optional<SlowDiskLog> slow_disks_;

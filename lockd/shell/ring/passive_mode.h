@@ -2,6 +2,7 @@
 // to catch up (docs/protocol.md, "Passive members").
 #pragma once
 
+#include <optional>
 #include <utility>
 
 #include "base/time.h"
@@ -22,18 +23,26 @@ class PassiveMode {
 
   // Call this regularly. Returns whether the node is passive from now on.
   bool review(base::Duration now, bool allowed) {
-    if (std::exchange(had_traffic_, false) || !allowed) idle_since_ = now;
+    if (std::exchange(had_traffic_, false) || !allowed || wait_deadline_) idle_since_ = now;
     is_passive_ = now - idle_since_ >= idle_time_;
     return is_passive_;
   }
 
-  // Clients wait no longer than this, because a ring that has lost a member cannot catch up.
-  base::Duration wait_max() const { return wait_max_; }
+  // The clients' wait has a deadline, because a ring that has lost a member cannot catch up.
+  void begin_wait(base::Duration now) { wait_deadline_ = now + wait_max_; }
+  std::optional<base::Duration> wait_deadline() const { return wait_deadline_; }
+
+  // Returns whether the clients may continue.
+  bool try_end_wait(base::Duration now, bool is_behind) {
+    if (!is_behind || now >= wait_deadline_) wait_deadline_.reset();
+    return !wait_deadline_;
+  }
 
  private:
   base::Duration idle_time_;
   base::Duration wait_max_;
   base::Duration idle_since_{};
+  std::optional<base::Duration> wait_deadline_;
   bool had_traffic_ = true;
   bool is_passive_ = false;
 };
