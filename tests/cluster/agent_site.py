@@ -34,8 +34,8 @@ def write(path, text):
 class AgentSite(h.Cluster):
     """Nodes that let agents in, and the files of an agent."""
 
-    def __init__(self, lease_ms=LONG):
-        super().__init__(settings={"timing": {"lease_ms": lease_ms}})
+    def __init__(self, lease_ms=LONG, **timing):
+        super().__init__(settings={"timing": {"lease_ms": lease_ms, **timing}})
 
     def set_up(self):
         super().set_up()

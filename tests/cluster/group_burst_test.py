@@ -7,18 +7,17 @@ import struct
 
 import pytest
 
+import client_protocol as p
 import harness as h
 from agent_site import AgentSite
 
 RECEIVERS = 500
 GROUPS = struct.pack("<H32s", 1, b"burst")
-HELLO = struct.pack("<BHB34x", 1, 1, 3)
-JOIN = struct.pack("<BI", 11, 1) + GROUPS
-MULTICAST = struct.pack("<BB", 13, 2) + GROUPS
+JOIN = p.frame(11, struct.pack("<I", 1) + GROUPS)
 
 
-def frame(content):
-    return struct.pack("<I", len(content)) + content
+def multicast(payload):
+    return p.frame(13, b"\2" + GROUPS + payload)
 
 
 @contextlib.contextmanager
@@ -27,7 +26,7 @@ def instance(path, *requests):
     with socket.socket(socket.AF_UNIX) as connection:
         connection.settimeout(h.DEADLINE)
         connection.connect(path)
-        connection.sendall(b"".join(map(frame, (HELLO, *requests))))
+        connection.sendall(p.hello(p.INSTANCE) + b"".join(requests))
         with connection.makefile("rb") as replies:
             for _ in ("welcome", "configuration", *requests):
                 replies.read(struct.unpack("<I", replies.read(4))[0])
@@ -59,6 +58,6 @@ def test_a_burst_to_500_receivers_leaves_the_ring_unchanged(start_cluster, where
         ring = site.status(2)["ring"]["sequence"]
         for size, count in (1 << 20, 1), (1000, 500), (16, 5000):
             with instance(site.socket(2)) as sender:
-                sender.sendall(frame(MULTICAST + bytes(size)) * count + frame(MULTICAST + b"the end"))
+                sender.sendall(multicast(bytes(size)) * count + multicast(b"the end"))
                 receive_until(receivers, b"the end")
             assert site.status(2)["ring"]["sequence"] == ring

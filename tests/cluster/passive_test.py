@@ -8,10 +8,12 @@ import pytest
 
 import client_protocol as p
 import harness as h
+from agent_site import NAME, AgentSite
 
 # With these time-outs, even a slow client sends a burst, and a node becomes passive after 0.8 s.
 TIMING = {"token_timeout_ms": 3000, "token_retransmit_ms": 100, "token_hold_ms": 100, "lease_ms": 300_000}
 BURST_SECONDS = 1
+QUERIES = 4  # The token can bring a passive node up to date by chance.
 SHOWN = 71
 
 
@@ -39,12 +41,12 @@ def passive_acknowledgements(cluster, node):
     return cluster.counter(node, "ring_acknowledgements_passive")
 
 
-@pytest.mark.parametrize("nodes", [3, 5])
-def test_a_query_sees_the_last_grant_of_a_burst(nodes):
-    with h.Cluster(nodes, settings={"timing": TIMING}) as cluster, p.Connection(cluster.socket(1)) as reader:
+def check_queries(cluster, where, busy_node):
+    """Queries node 1, through the socket of `where`, after each of several bursts during which it was passive."""
+    burst = Burst(cluster, busy_node)
+    with burst.connection, p.Connection(cluster.socket(where)) as reader:
         reader.send(p.hello(p.QUERY))
         reader.read_until(p.WELCOME)
-        burst = Burst(cluster, nodes)
 
         def query_passive_node():
             before = passive_acknowledgements(cluster, 1)
@@ -53,8 +55,34 @@ def test_a_query_sees_the_last_grant_of_a_burst(nodes):
             assert struct.pack("<Q", token) in reader.read_until(SHOWN)
             return passive_acknowledgements(cluster, 1) > before
 
-        with burst.connection:
+        for _ in range(QUERIES):
             h.wait_until(query_passive_node, "node 1 is passive during a burst")
+
+
+@pytest.mark.parametrize("nodes", [3, 5])
+def test_a_query_sees_the_last_grant_of_a_burst(start_cluster, nodes):
+    check_queries(start_cluster(nodes, settings={"timing": TIMING}), 1, nodes)
+
+
+def test_a_query_behind_an_agent_sees_the_last_grant_of_a_burst(start_cluster):
+    site = start_cluster(kind=AgentSite, **TIMING)
+    site.ports = site.ports[:1]
+    site.write_agent("agent", NAME)
+    with site.agent():
+        check_queries(site, "agent", 3)
+
+
+@pytest.mark.parametrize("greeting", [lambda: p.hello(p.INSTANCE), lambda: p.hello(p.QUERY) + p.watch(events=1 << 10)],
+                         ids=["instance", "watcher"])
+def test_a_node_with_a_listener_stays_active(start_cluster, greeting):
+    cluster = start_cluster(3, settings={"timing": TIMING})
+    burst = Burst(cluster, 3)
+    with burst.connection, p.Connection(cluster.socket(1)) as listener:
+        listener.send(greeting())
+        assert listener.read()[0] != p.REFUSED
+        before = {node: passive_acknowledgements(cluster, node) for node in (1, 2)}
+        h.wait_until(lambda: burst.run() and passive_acknowledgements(cluster, 2) > before[2], "node 2 is passive")
+        assert passive_acknowledgements(cluster, 1) == before[1]
 
 
 def test_no_node_is_passive_beside_the_last_release():
