@@ -22,7 +22,7 @@ def set_up_with_the_released_packages(guests):
 @pytest.mark.parametrize("update", ["current", "newer"], ids=["from_release", "from_current"])
 def test_a_rolling_update_under_pacemaker_and_gfs2_fences_nobody(lab, update):
     if update == "current":
-        debs.released()  # This skips the test if those packages are missing.
+        debs.released(debs.RELEASED)  # This skips the test if those packages are missing.
     guests = lab.boot(3)
     steps.write_corosync_files(guests)
     (set_up_with_the_released_packages if update == "current" else steps.install_and_switch)(guests)
