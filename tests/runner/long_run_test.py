@@ -100,3 +100,14 @@ def test_the_real_parts_are_documented_and_name_existing_files():
         h.call("bash", "-n", "-c", part.run)
         for name in re.findall(r"(?<!build/)\b(?:tests|tools)/[\w./-]+", part.run):
             assert Path(h.ROOT, name).exists()
+
+
+@pytest.mark.parametrize("folder", ["adapters", "containers", "guests"])
+def test_the_tests_outside_ci_still_match_their_helpers(folder, pytestconfig, tmp_path):
+    """A helper that changes its name or parameters would otherwise break them unnoticed."""
+    h.require_programs("mypy")
+    ended = h.run("mypy", "--check-untyped-defs", "--ignore-missing-imports", "--no-site-packages", "--cache-dir", tmp_path,
+                  *Path(h.ROOT, "tests", folder).glob("*.py"), cwd=tmp_path,
+                  env=os.environ | {"MYPYPATH": ":".join(map(str, pytestconfig.getini("pythonpath")))})
+    assert ended.returncode in (0, 1) and "source files" in ended.stdout, ended
+    assert not re.findall(r".*(?:\[call-arg]|error: Module .*\[attr-defined])", ended.stdout)
