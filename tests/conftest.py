@@ -76,6 +76,7 @@ def pytest_configure(config):
         os.environ["PATH"] = os.pathsep.join([*os.get_exec_path(), "/usr/sbin"])
     harness.raise_descriptor_limit()
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # Tests then stop their daemons, as they do after Ctrl-C.
+    signal.signal(signal.SIGINT, signal.default_int_handler)  # A background job ignores it, and its children would too.
 
 
 def pytest_collection_modifyitems(config, items):
