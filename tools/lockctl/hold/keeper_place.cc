@@ -18,6 +18,7 @@
 #include <optional>
 #include <sstream>
 #include <system_error>
+#include <tuple>
 #include <utility>
 
 #include "liblock/reports/columns.h"
@@ -147,7 +148,7 @@ base::Result<KeeperPlace, Failure> KeeperPlace::take(const std::string& folder, 
     if (folder_fd >= 0) ::flock(folder_fd, LOCK_SH | LOCK_NB);
     // A full disk is no reason to do without a lock. The record is missing then, as in older
     // versions.
-    if (::ftruncate(fd, 0) != 0 || !write_all(fd, text)) ::ftruncate(fd, 0);
+    if (::ftruncate(fd, 0) != 0 || !write_all(fd, text)) std::ignore = ::ftruncate(fd, 0);
     return KeeperPlace(path, fd, folder_fd);
   }
 }
