@@ -25,7 +25,7 @@ int main(int argc, char** argv) {
     }
     agents.push_back(std::move(*agent));
     // Many full handshakes at once would keep this one thread from serving the other links.
-    while (!agents.back()->status().starts_with("linked")) uv_run(&loop, UV_RUN_ONCE);
+    while (!agents.back()->status().starts_with("connected")) uv_run(&loop, UV_RUN_ONCE);
   }
   return uv_run(&loop, UV_RUN_DEFAULT);
 }

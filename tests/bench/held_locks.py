@@ -10,7 +10,7 @@ import threading
 import time
 
 from evs_crew import resident_megabytes
-from lock_peers import DirectRinglock
+from lock_peers import OrderedRinglock
 from nodes import Failure, wait_until
 from peer_runs import first_after, longest
 
@@ -106,7 +106,8 @@ class Cluster:
     def __enter__(self):
         with contextlib.ExitStack() as opened:
             folder = opened.enter_context(tempfile.TemporaryDirectory(prefix="ringlock-held-", dir=self.scratch))
-            self.nodes = opened.enter_context(DirectRinglock(self.build, folder, NODES, "default", 1))
+            # A cached lock would hide the waits that the watcher measures.
+            self.nodes = opened.enter_context(OrderedRinglock(self.build, folder, NODES, "default", 1))
             self.open = opened.pop_all()
         return self
 
