@@ -526,6 +526,7 @@ RunOptions RunOptions::from_seed(std::uint64_t seed, std::optional<Workload> wor
   const bool focused =
       workload ? workload == Workload::focused || workload == Workload::disaster : drawn_focused;
   RunOptions o = focused ? draw_focused(seed, random) : draw(seed, random);
+  if (!workload && focused && seed % 43 == 7) add_rare_combination(o, random);
   // To draw again keeps the rules by which options go together.
   while (workload == Workload::members && !(o.change_every > Duration(0) && o.traffic.own)) {
     o = draw(seed, random);

@@ -70,6 +70,22 @@ void with_tiny_limits(RunOptions& o, Random& random) {
   o.purge_step = 1 + random.below(3);
 }
 
+void with_orphans_in_restarts(RunOptions& o, Random& random) {
+  o.traffic.orphans = o.farewells = o.quick_restarts = true;
+  o.client_fault_every = every(random, 50, 250);
+  o.crash_every = every(random, 300, 1000);
+}
+
+void with_many_holders(RunOptions& o, Random& random) {
+  o.many_holders = 40 + random.below(120);
+  if (random.chance(1, 2)) o.purge_step = 8 + random.below(56);
+}
+
+void with_quick_update(RunOptions& o, Random& random) {
+  with_member_changes(o, random);
+  o.updates = o.from_last_format = o.quick_restarts = true;
+}
+
 constexpr Trait kTraits[] = {
     {kFeature, "caching", "rights.granted_under", with_traffic<&Traffic::own>},
     {kFeature, "lending", "client.lent_grants", with_lending},
@@ -79,12 +95,7 @@ constexpr Trait kTraits[] = {
     {kFeature, "transactions", "client.transaction_grants", with_traffic<&Traffic::transactions>},
     {kFeature, "multiple_locks", "client.multiple_grants", with_traffic<&Traffic::several>},
     {kFeature, "persistent_locks", "client.persistent_grants", with_traffic<&Traffic::orphans>},
-    {kFeature, "orphans_in_restarts", "locks.orphans_returned",
-     [](RunOptions& o, Random& random) {
-       o.traffic.orphans = o.farewells = o.quick_restarts = true;
-       o.client_fault_every = every(random, 50, 250);
-       o.crash_every = every(random, 300, 1000);
-     }},
+    {kFeature, "orphans_in_restarts", "locks.orphans_returned", with_orphans_in_restarts},
     {kFeature, "grant_notes", "client.alternate_mode_grants",
      [](RunOptions& o, Random&) { o.traffic.modes = o.traffic.jumps = o.lost_results = true; }},
     {kFeature, "minimum_holds", "client.minimum_holds", with_traffic<&Traffic::holds>},
@@ -119,11 +130,7 @@ constexpr Trait kTraits[] = {
        if (random.chance(1, 2)) o.rule_change_every = every(random, 300, 1500);
      }},
     {kFeature, "tiny_limits", "limits.locks_refused", with_tiny_limits},
-    {kFeature, "many_holders", "client.ended_with_many",
-     [](RunOptions& o, Random& random) {
-       o.many_holders = 40 + random.below(120);
-       if (random.chance(1, 2)) o.purge_step = 8 + random.below(56);
-     }},
+    {kFeature, "many_holders", "client.ended_with_many", with_many_holders},
     {kFeature, "member_changes", "members.changed", with_member_changes},
     {kFeature, "updates", "members.updated", nullptr},
     {kFeature, "long_leases", "leases.long", nullptr},
@@ -214,6 +221,28 @@ void add_some(RunOptions& options, Random& random, Trait::Kind kind, std::size_t
 void add_traits(RunOptions& options, Random& random, std::size_t features, std::size_t faults) {
   add_some(options, random, kFeature, features);
   add_some(options, random, kFault, faults);
+}
+
+void add_rare_combination(RunOptions& options, Random& random) {
+  options.faulty_time = milliseconds(8000);
+  options.sealed = random.chance(1, 2);
+  switch (random.below(4)) {
+    case 0:
+      with_orphans_in_restarts(options, random);
+      with_quick_update(options, random);
+      break;
+    case 1:
+      with_orphans_in_restarts(options, random);
+      options.clocks = Clocks::astray;
+      break;
+    case 2:
+      with_many_holders(options, random);
+      with_quick_update(options, random);
+      break;
+    default:
+      with_lending(options, random);
+      options.liars = options.slow_disks = true;
+  }
 }
 
 TraitSet traits_met(const Coverage& coverage) {

@@ -17,6 +17,9 @@ namespace sim {
 void add_traits(RunOptions& options, base::Random& random, std::size_t features,
                 std::size_t faults);
 
+// Adds traits that would seldom occur together if each were drawn by itself.
+void add_rare_combination(RunOptions& options, base::Random& random);
+
 // One bit for each row of the table.
 using TraitSet = std::uint64_t;
 
