@@ -10,7 +10,7 @@ import threading
 import time
 
 from evs_crew import resident_megabytes
-from lock_peers import OrderedRinglock
+from lock_peers import DirectRinglock, OrderedRinglock
 from nodes import Failure, wait_until
 from peer_runs import first_after, longest
 
@@ -82,10 +82,11 @@ def resident(nodes):
 
 def measure(build, locks, scratch):
     """Held, of clusters of their own in folders below `scratch`."""
-    with Cluster(build, locks, scratch) as cluster:
+    # A cached lock would hide the waits that the watcher measures.
+    with Cluster(build, locks, scratch, OrderedRinglock) as cluster:
         cluster.fill()
         spared = cluster.without_the_holder()
-    with Cluster(build, locks, scratch) as cluster:
+    with Cluster(build, locks, scratch, OrderedRinglock) as cluster:
         cluster.fill()
         hit = cluster.with_the_holder()
     return Held(locks, spared["bytes_per_lock"], spared["take_seconds"], spared["load_seconds"], hit["expire_seconds"],
@@ -95,7 +96,8 @@ def measure(build, locks, scratch):
 class Cluster:
     """Three daemons, a program that holds locks, and one that watches. To be used as a context."""
 
-    def __init__(self, build, locks, scratch):
+    def __init__(self, build, locks, scratch, kind=DirectRinglock):
+        self.kind = kind
         self.build = build
         self.locks = locks
         self.scratch = scratch
@@ -106,8 +108,7 @@ class Cluster:
     def __enter__(self):
         with contextlib.ExitStack() as opened:
             folder = opened.enter_context(tempfile.TemporaryDirectory(prefix="ringlock-held-", dir=self.scratch))
-            # A cached lock would hide the waits that the watcher measures.
-            self.nodes = opened.enter_context(OrderedRinglock(self.build, folder, NODES, "default", 1))
+            self.nodes = opened.enter_context(self.kind(self.build, folder, NODES, "default", 1))
             self.open = opened.pop_all()
         return self
 
