@@ -53,11 +53,15 @@ def test_close_ends_waits_and_later_calls(other):
             call()
 
 
-@pytest.mark.parametrize("make", [ringlock.Client.lock, ringlock.Client.rlock, lambda of, name: of.elect(name, value="x")])
-def test_garbage_collection_keeps_an_acquired_lock(other, make):
-    token = make(ringlock.Client(), "a").acquire().token
-    gc.collect()
-    assert [holder.token for holder in other.lock("a").holders()] == [token]
+@pytest.mark.parametrize("call", ["lock('a')", "rlock('a')", "elect('a', value='x')"])
+def test_garbage_collection_keeps_an_acquired_lock(call):
+    """The lock can never be released. In this process, its client would reconnect to the daemons of later tests."""
+    run_program(f"""
+        import gc, ringlock
+        token = ringlock.Client().{call}.acquire().token
+        gc.collect()
+        assert [holder.token for holder in ringlock.lock("a").holders()] == [token]
+    """)
 
 
 def test_dropped_objects_close_their_descriptors():
