@@ -47,6 +47,12 @@ bool still_overlaps(const Store& store, const LockRecord& waiter, const LockReco
          (blocker.wait != kNoSlot && other.wanted.overlaps(wanted));
 }
 
+bool names_victim(const Deadlock& deadlock) {
+  return std::ranges::any_of(deadlock.steps, [&](const DeadlockStep& step) {
+    return step.waits == deadlock.victim || step.blocker == deadlock.victim;
+  });
+}
+
 // What a search has come by, under the numbers of the slots: found and added at once, however many
 // there are.
 template <typename Value>
@@ -135,6 +141,12 @@ class Table::DeadlockSearch {
     return looks_.left() ? Searched::none : Searched::unknown;
   }
 
+  // Looks only for a cycle that ends at this lock of the wait's owner.
+  bool find_cycle_to(Slot lock) {
+    target_ = lock;
+    return find_ring() == Searched::deadlock;
+  }
+
   // The ring that was found, from the first wait on.
   std::vector<DeadlockStep> steps(const Table& table) const {
     std::vector<DeadlockStep> steps;
@@ -179,7 +191,7 @@ class Table::DeadlockSearch {
       const auto [before, first_time] = reached_.add(at, from);
       if (first_time) {
         open_.push_back(at);
-      } else if (before->wait == kNoSlot && !found_) {
+      } else if (before->wait == kNoSlot && !found_ && target_ == kNoSlot) {
         found_ = from;
       }
     }
@@ -197,7 +209,7 @@ class Table::DeadlockSearch {
     const LockRecord& lock = store_.locks()[blocker];
     if (lock.owner == kNoSlot || lock.has(no_deadlock_block) || found_) return;
     if (lock.owner == owner_) {
-      found_ = From{wait, blocker};
+      if (target_ == kNoSlot || blocker == target_) found_ = From{wait, blocker};
       return;
     }
     if (!owners_.add(lock.owner, true).second) return;
@@ -304,6 +316,7 @@ class Table::DeadlockSearch {
   Looks looks_;
   Slot begin_;
   Slot owner_ = kNoSlot;
+  Slot target_ = kNoSlot;
   bool semaphores_ = false;  // One is among what was looked at.
   Marks<From> reached_;
   std::vector<Slot> open_;
@@ -335,7 +348,16 @@ bool Table::find_deadlock(Slot wait, Slot victim) {
   DeadlockSearch search(store_, wait, looks);
   if (search.run() != Searched::deadlock) return false;
   const RequestId request = store_.wait_of(store_.locks()[victim]).request;
-  deadlocks_.push_back({store_.name_of(store_.locks()[victim]), request, search.steps(*this)});
+  Deadlock deadlock{store_.name_of(store_.locks()[victim]), request, search.steps(*this)};
+
+  // The first cycle through a semaphore can be a harmless one that existed before the request. The
+  // search for a better report has its own budget, so that it cannot affect any decision.
+  if (wait != store_.locks()[victim].wait && !names_victim(deadlock)) {
+    std::size_t budget = kLooksForEnd;
+    DeadlockSearch again(store_, wait, Looks(store_, budget, true));
+    if (again.find_cycle_to(victim)) deadlock.steps = again.steps(*this);
+  }
+  deadlocks_.push_back(std::move(deadlock));
   return true;
 }
 

@@ -58,6 +58,20 @@ TEST_CASE("one holder of a slot who can go on is enough for those who wait for o
   CHECK(found[0].victim == lock(2, 2));
 }
 
+TEST_CASE("a deadlock report names its victim instead of a harmless cycle through a semaphore") {
+  Table table;
+  acquire(table, own(2, 1, "a", Mode::ex));
+  for (const std::uint64_t request : {1U, 2U}) {
+    Acquire permit = own(1, request, "a", Mode::ex);
+    permit.slots = 3;
+    acquire(table, permit);
+  }
+  CHECK(text(acquire(table, own(1, 3, "a", Mode::ex, head_of_queue))) == "refused 1/3: deadlock");
+  const std::vector<Deadlock> found = table.take_deadlocks();
+  REQUIRE(found.size() == 1);
+  CHECK(found[0].steps.back().blocker == lock(1, 3));
+}
+
 TEST_CASE("several that wait are taken back together") {
   Table table;
   acquire(table, want(lock(1, 1), "a", Mode::ex));
