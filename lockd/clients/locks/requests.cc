@@ -120,6 +120,11 @@ void Requests::take(Instant now, SessionSlot& slot, RequestId request, Command::
 void Requests::submit(Instant now, const SessionSlot& slot, RequestId request,
                       Command::Body& body) {
   if (old_libraries_.delays(now, slot.id, request, std::holds_alternative<Release>(body))) return;
+  submit_now(now, slot, request, body);
+}
+
+void Requests::submit_now(Instant now, const SessionSlot& slot, RequestId request,
+                          Command::Body& body) {
   const Request header{slot.id, slot.generation, request, slot.acknowledged};
   std::visit(
       [&](auto& one) {
@@ -382,7 +387,7 @@ void Requests::submit_delayed(Instant now) {
     SessionSlot& slot = *slots_.find(session);
     const auto found = slot.unanswered.find(request);
     if (found == slot.unanswered.end() || slot.phase != Phase::attached) continue;
-    submit(now, slot, request, found->second);
+    submit_now(now, slot, request, found->second);
   }
 }
 

@@ -114,6 +114,7 @@ class Requests {
   }
   void take(Instant now, SessionSlot& slot, RequestId request, Command::Body body);
   void submit(Instant now, const SessionSlot& slot, RequestId request, Command::Body& body);
+  void submit_now(Instant now, const SessionSlot& slot, RequestId request, Command::Body& body);
   bool is_vain_try(const SessionSlot& slot, RequestId request, base::LockFlags flags);
   bool is_old_gateway(ConnectionId id, const SessionSlot& slot);
   std::optional<std::string> retention_refusal(ConnectionId id, const SessionSlot& slot,

@@ -1,7 +1,6 @@
 #include "lockd/clients/sessions/old_libraries.h"
 
 #include <algorithm>
-#include <utility>
 
 #include "base/mutant.h"
 
@@ -58,7 +57,7 @@ bool OldLibraries::delays(base::Instant now, SessionId session, RequestId reques
   if (found == clients_.end() || !found->second.wait) return false;
   Client& client = found->second;
   if (client.delayed.empty() && (!is_release || client.wait->over(now))) return false;
-  client.delayed.insert(request);
+  client.delayed.try_emplace(request, *client.wait);
   wake_at(client.wait->due(now));
   return true;
 }
@@ -68,14 +67,11 @@ std::vector<OldLibraries::Delayed> OldLibraries::take_due(base::Instant now) {
   if (!due_ || now.boot < *due_) return due;
   due_.reset();
   for (auto& [session, client] : clients_) {
-    if (client.delayed.empty()) continue;
-    if (!client.wait->over(now)) {
-      wake_at(client.wait->due(now));
-      continue;
-    }
-    for (const RequestId request : std::exchange(client.delayed, {})) {
-      due.push_back({session, request});
-    }
+    auto next = client.delayed.begin();
+    for (; next != client.delayed.end() && next->second.over(now);
+         next = client.delayed.erase(next))
+      due.push_back({session, next->first});
+    if (next != client.delayed.end()) wake_at(next->second.due(now));
   }
   return due;
 }

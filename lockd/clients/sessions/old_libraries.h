@@ -5,7 +5,6 @@
 
 #include <map>
 #include <optional>
-#include <set>
 #include <vector>
 
 #include "base/minimum_wait.h"
@@ -51,8 +50,9 @@ class OldLibraries {
     std::optional<base::MinimumWait> wait;
 
     // Unanswered requests, so at most kInFlightMax. They are sorted, because a resume submits
-    // earlier requests again, and a release must not overtake its acquire.
-    std::set<RequestId> delayed;
+    // earlier requests again, and a release must not overtake its acquire. Each keeps the wait that
+    // applied when it arrived, so later messages cannot postpone it indefinitely.
+    std::map<RequestId, base::MinimumWait> delayed;
   };
 
   void extend_wait(base::Instant now, Client& client, base::Duration length);

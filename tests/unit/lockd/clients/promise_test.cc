@@ -255,6 +255,25 @@ TEST_CASE("an old library's release of a lost lock waits for the margin [safety 
   CHECK(promise.holder->answer(behind).value().answer == protocol::Answer::granted);
 }
 
+TEST_CASE("later requests of an old library do not postpone its delayed release") {
+  base::LockFlags flags = 0;
+  SUBCASE("they seem to be late") {}
+  SUBCASE("they invalidate value blocks") {
+    flags = base::lock_flag::invalidate_value;
+  }
+  Promise promise;
+  promise.hold(false);
+  promise.cluster.pass(promise.deadline - promise.cluster.now.boot);
+  promise.release(0);
+  const base::RequestId release = promise.holder->last_request;
+  for (int i = 0; i < 8; ++i) {
+    promise.cluster.pass(promise.cluster.config().lease_margin / 4);
+    promise.release(flags);
+  }
+  CHECK(promise.holder->answer(release).has_value());
+  CHECK_FALSE(promise.holder->answer(promise.holder->last_request).has_value());
+}
+
 TEST_CASE("an old library that keeps its lease is not delayed") {
   Promise promise;
   promise.hold(false);
