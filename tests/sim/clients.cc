@@ -225,8 +225,14 @@ void World::tidy_up() {
   for (std::size_t i = 0; options_.limits && i < clients_.size(); ++i) {
     if (clients_[i]->at_session_limit && !clients_[i]->at_rest()) kill_client(i);
   }
-  if (!administrator_ || !clients_[*administrator_]->wire().open()) return;
+  if (!administrator_) return;
   Client& root = *clients_[*administrator_];
+  // Orphans and their waiters can use up root's sessions on one node, so root tries the next one.
+  if (root.at_session_limit && !root.connection) {
+    do root.server = (root.server + 1) % serving();
+    while (!core_[root.server]);
+  }
+  if (!root.wire().open()) return;
   if (machines_[root.server]->daemon().replica().table()->counts().locks == 0) return;
   for (std::size_t node = 0; node < machines_.size(); ++node)
     root.drop_orphans(now_, node_id(node));
