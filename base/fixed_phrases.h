@@ -15,4 +15,7 @@ inline constexpr const char* kWitness = "this node is a witness";
 // whether the client would understand a message of its own.
 inline constexpr const char* kRevoked = "the lock was revoked";
 
+// Begins the advice of a node that cannot attempt another epoch. `lockctl recover` searches for it.
+inline constexpr const char* kRecordFull = "the voting record is full";
+
 }  // namespace base::fixed_phrase

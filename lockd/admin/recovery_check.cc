@@ -44,7 +44,7 @@ std::string RecoveryCheck::objection(const SurvivorView& view, base::Duration li
   std::uint32_t surviving = 0;
   std::uint32_t lost = 0;
   for (const auto& [node, count] : votes) (survivors.contains(node) ? surviving : lost) += count;
-  if (surviving > lost) {
+  if (surviving > lost && !(view.record_full && survivors.size() == 1)) {
     return "these nodes are a majority, so the cluster will resume once they are all running; "
            "leave out any that have lost their disks";
   }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <vector>
 
+#include "base/fixed_phrases.h"
 #include "lockd/members/member_change.h"
 
 namespace lockd {
@@ -174,6 +175,13 @@ std::string advice_on_members(Instant now, const Replica& replica,
   if (status.two_clusters) {
     return "a node in the ring belongs to another cluster with the same key and uuid. Stop it, and "
            "give it a key and a uuid of its own";
+  }
+  if (status.record_full) {
+    return std::string(base::fixed_phrase::kRecordFull) +
+           ", because the nodes failed repeatedly while they were becoming active. Start all "
+           "members. If that does not help, use lockctl recover as described in \"The voting "
+           "record "
+           "is full\" in operating.md";
   }
   if (own.in_use < kFormatOfSets && !status.sets_known) {
     std::string text = before_sets(status, missing);

@@ -128,6 +128,24 @@ void World::continue_recover() {
   }
 }
 
+// The administrator follows the manual if attempts in doubt have filled a record although all nodes
+// are present [safety rule 20]. Any other standstill remains a violation.
+bool World::recover_from_full_record() {
+  if (options_.disaster != Disaster::none || !survivors_.empty()) return false;
+  for (std::size_t node = 0; node < serving(); ++node) {
+    const Machine& machine = *machines_[node];
+    const lockd::ReplicaStatus status = machine.daemon().replica().status(machine.clock().at(now_));
+    if (!status.record_full || status.configuration.members.size() < machines_.size() ||
+        machine.disk().record()->attempts.size() < lockd::kRecordAttemptsMax)
+      continue;
+    coverage_.add("disaster.record_full");
+    carry_out_recover({node, machine.processor(), {{}, {node_id(node)}}, now_});
+    queue_.push(now_ + kDisasterStep, Happening::disaster, 0);
+    return true;
+  }
+  return false;
+}
+
 // The lost nodes grant locks until the last moment.
 void World::carry_out_recover(const RecoverCommand& command) {
   say(command.node, "recovers");

@@ -274,7 +274,7 @@ void World::put_members_right() {
     restart(i);
     return;
   }
-  if (confirm_update_on_one_node()) return;
+  if (confirm_update_on_one_node() || recover_from_full_record()) return;
   const auto at = where_members_can_change();
   if (!at) return;
   const lockd::MembersStatus status = machines_[*at]->daemon().replica().members();

@@ -170,6 +170,7 @@ class World : public MachineObserver, private base::MomentListener, private Prog
   void restore_snapshots();
   void begin_recover();
   void continue_recover();
+  bool recover_from_full_record();
   void carry_out_recover(const RecoverCommand& command);
   void note_notice(std::size_t from, std::size_t to);
   void switch_off(std::size_t node);

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <thread>
 
+#include "base/fixed_phrases.h"
 #include "tools/lockctl/admin/cluster_nodes.h"
 
 namespace tools::lockctl {
@@ -16,6 +17,8 @@ base::Result<lockd::SurvivorView, Failure> read_view(Query& query, const protoco
   const auto outsiders = query.outsiders(list->health);
   if (!outsiders) return base::error(outsiders.error());
   lockd::SurvivorView view{status.primary, {}, outsiders->nodes};
+  view.record_full =
+      list->cluster && list->cluster->waits.starts_with(base::fixed_phrase::kRecordFull);
   const bool knows_votes =
       list->cluster && list->cluster->version != 0 && status.state != "exchanging";
   for (const protocol::Member& member : list->members) {
