@@ -110,7 +110,7 @@ DOORS = {
     "lockd/shell/tls": ["authority", "carrier", "derived_key", "psk_tls", "tls", "tls_defaults"],
     "lockd/admin": ["agent_page", "files", "inspection", "operations", "recovery_check", "tunnels"],
     "lockd/shell": ["background", "client_server", "config", "config_table", "inventory", "log/log", "ring/name_resolver",
-                    "service_manager"],
+                    "service_manager", "signal_mask"],
     "tools/lockctl/ask": ["barrier_text", "changes", "evs_text", "leader", "lease_query", "reports", "revocable",
                           "settings"],
     "tools/lockctl/doctor": ["doctor"],

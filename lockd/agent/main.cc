@@ -17,6 +17,7 @@
 #include "lockd/shell/inventory.h"
 #include "lockd/shell/log/log.h"
 #include "lockd/shell/service_manager.h"
+#include "lockd/shell/signal_mask.h"
 #include "lockd/shell/tls/tls.h"
 
 namespace {
@@ -71,6 +72,7 @@ class Process {
     uv_signal_start(&terminate_, end, SIGTERM);
     uv_signal_start(&interrupt_, end, SIGINT);
     uv_signal_start(&hang_up_, reread, SIGHUP);
+    lockd::mask_control_signals(SIG_UNBLOCK);
     uv_timer_init(&loop, &alive_);
     alive_.data = this;
     if (!manager_.listens()) return;
@@ -124,6 +126,7 @@ int run(const std::string& path, const std::string& log_format) {
                                                          : lockd::LogFormat::text;
   const bool journal = format == lockd::LogFormat::text && lockd::is_journal(STDERR_FILENO);
   lockd::Log log(STDERR_FILENO, config->log_level, journal ? lockd::LogFormat::journal : format);
+  lockd::mask_control_signals(SIG_BLOCK);
   signal(SIGPIPE, SIG_IGN);
   if (getpid() == 1) signal(SIGCHLD, SIG_IGN);  // Process 1 of a container inherits its orphans.
   lockd::ClientServer::raise_descriptor_limit();

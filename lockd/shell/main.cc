@@ -30,6 +30,7 @@
 #include "lockd/shell/log/log.h"
 #include "lockd/shell/service.h"
 #include "lockd/shell/service_manager.h"
+#include "lockd/shell/signal_mask.h"
 #include "lockd/shell/socket_announcement.h"
 #include "lockd/shell/start_check.h"
 
@@ -188,15 +189,6 @@ int initialize(const Options& options) {
   return EX_OK;
 }
 
-// A signal that arrives before its handler is installed would leave the folder of --dev behind, and
-// the kernel drops it for process 1. So these hold it back until then.
-void mask_stop_signals(int how) {
-  sigset_t stop;
-  sigemptyset(&stop);
-  for (const int number : {SIGTERM, SIGINT, SIGHUP}) sigaddset(&stop, number);
-  pthread_sigmask(how, &stop, nullptr);
-}
-
 // What the daemon hears from outside, and what systemd hears of it.
 struct Signals {
   uv_signal_t terminate{};
@@ -230,7 +222,7 @@ struct Signals {
         SIGHUP);
     // The node of --dev has no files to read again, and ends with its terminal.
     if (stops_on_hang_up) uv_signal_start(&hang_up, stop, SIGHUP);
-    mask_stop_signals(SIG_UNBLOCK);
+    lockd::mask_control_signals(SIG_UNBLOCK);
     tell_manager(loop);
   }
 
@@ -266,6 +258,7 @@ struct Signals {
 
 int serve(const Config& config, const evs::net::Keyring& keys, lockd::RecordStore& record,
           lockd::Log& log, lockd::EvsTrace* trace, const std::string& dev_variables = {}) {
+  lockd::mask_control_signals(SIG_BLOCK);
   uv_loop_t loop;
   if (uv_loop_init(&loop) != 0) return fail(EX_OSERR, "cannot create an event loop");
   int code = EX_OK;
@@ -320,7 +313,7 @@ void prepare_process() {
 }
 
 int run_dev(const Options& options) {
-  mask_stop_signals(SIG_BLOCK);
+  lockd::mask_control_signals(SIG_BLOCK);  // An early signal would leave the folder behind.
   prepare_process();
   unsetenv("LISTEN_FDS");  // A socket from the service manager is that of a real node.
   const auto node = lockd::DevNode::create();
@@ -353,7 +346,7 @@ bool auto_init(const Config& config, const lockd::Log& log) {
 }
 
 int run(const Options& options) {
-  if (getpid() == 1) mask_stop_signals(SIG_BLOCK);
+  if (getpid() == 1) lockd::mask_control_signals(SIG_BLOCK);
   const auto config = load(options.config, false);
   if (!config) return EX_CONFIG;
   lockd::Log log(STDERR_FILENO, config->log_level, log_format(options, *config));

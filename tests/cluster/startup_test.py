@@ -1,0 +1,51 @@
+"""Signals and crashes while a daemon is starting."""
+
+import os
+import signal
+
+import pytest
+
+import harness as h
+from admin_site import succeed
+from agent_site import AgentSite
+
+
+@pytest.fixture(scope="module")
+def preloaded(tmp_path_factory):
+    """An environment with signal_after.c."""
+    library = str(tmp_path_factory.mktemp("preload") / "signal_after.so")
+    h.call("cc", "-shared", "-fPIC", "-o", library, os.path.join(h.ROOT, "tests", "cluster", "signal_after.c"))
+    return {**os.environ, "LD_PRELOAD": library, "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"}
+
+
+@pytest.mark.parametrize("program", ["lockd", "lockd-agent"])
+def test_signals_are_handled_as_soon_as_a_socket_is_open(preloaded, program):
+    with AgentSite() as site:
+        site.stop(3)
+        command = site.command(3) if program == "lockd" else [h.AGENT, "--config", site.path("agent.toml")]
+        for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
+            environment = {**preloaded, "SIGNAL_AFTER_LISTEN": f"{number:d}"}
+            with h.Daemon(command, site.path(f"{number.name}.log"), env=environment) as daemon:
+                if number == signal.SIGHUP:
+                    daemon.await_log("reloaded")
+                    daemon.terminate()
+                assert daemon.wait(h.DEADLINE) == 0
+
+
+def test_a_node_can_be_recovered_after_crashes_have_filled_its_voting_record(preloaded, admin_site):
+    site = admin_site(1)
+    token = site.token(1)
+    site.stop(1)
+    environment = {**preloaded, "SIGNAL_AFTER_SYNC": f"{signal.SIGKILL:d}"}
+
+    def finds_full_record():
+        with h.Daemon(site.command(1), site.path("crashes.log"), env=environment) as daemon:
+            h.wait_until(lambda: not daemon.is_running() or "record is full" in daemon.log(), "the daemon crashes or gives up")
+            return "record is full" in daemon.log()
+
+    h.wait_until(finds_full_record, "the voting record is full")
+    site.spawn(1)
+    h.wait_until(lambda: "lockctl recover" in site.lockctl(1, "ready").stderr, "lockctl names the remedy")
+    assert succeed("recover", 1, *site.on(1))["changed"]
+    site.start(1)
+    assert site.token(1) > token
