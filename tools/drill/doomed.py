@@ -9,6 +9,7 @@ MOMENTS, and its last output is the time just before its death. If the input end
 lock and exits.
 """
 
+import contextlib
 import fcntl
 import json
 import os
@@ -127,7 +128,8 @@ class Doomed:
         if connection is None:
             return 0
         count = bytearray(4)
-        fcntl.ioctl(connection, which, count)
+        with contextlib.suppress(OSError):  # The library's thread closes the socket when the daemon fails.
+            fcntl.ioctl(connection, which, count)
         return int.from_bytes(count, sys.byteorder)
 
 
