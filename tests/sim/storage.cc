@@ -167,9 +167,9 @@ OrderedRetention World::read_retention(const lockd::Command::Body* command,
 }
 
 void World::count_change(const lockd::State& state, const lockd::FailureChanged& change) {
-  constexpr const char* kKinds[] = {"created",        "extended",       "waited", "fenced",
-                                    "holder_stopped", "tokens_checked", "ended"};
-  std::string what = kKinds[static_cast<std::size_t>(change.kind)];
+  constexpr const char* kFailureEvents[] = {"created",        "extended",       "waited", "fenced",
+                                            "holder_stopped", "tokens_checked", "ended"};
+  std::string what = kFailureEvents[static_cast<std::size_t>(change.kind)];
   const lockd::Failure* failure = state.failures().find(change.failure);
   if (failure != nullptr && change.kind == lockd::FailureChanged::Kind::created)
     what = base::to_string(failure->cause);

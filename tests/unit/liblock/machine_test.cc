@@ -292,7 +292,7 @@ struct LentWire : Wire {
 
 TEST_CASE("a lock that is lent is taken and given back without a message") {
   LentWire wire(2);
-  for (const std::uint64_t token : {1001, 1002}) {
+  for (const std::uint64_t token : {1001U, 1002U}) {
     const auto held = wire.take();
     REQUIRE(held.has_value());
     CHECK(held->token == Token{token});
