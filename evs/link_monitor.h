@@ -28,6 +28,8 @@ class LinkMonitor {
   // Forgets the nodes that are no longer configured.
   void prune();
 
+  LinkGrade one_way_grade(Duration now, base::NodeId from, base::NodeId to) const;
+
   // The worse of both directions.
   LinkGrade grade(Duration now, base::NodeId one, base::NodeId other) const;
 
@@ -88,7 +90,6 @@ class LinkMonitor {
   const Peer* find(base::NodeId node) const;
   bool has_other_timeouts(const Peer& peer) const;
   LinkGrade inbound_grade(Duration now, const Peer& peer) const;
-  LinkGrade one_way_grade(Duration now, base::NodeId from, base::NodeId to) const;
 
   const Config& config_;
   std::map<base::NodeId, Peer> peers_;  // Configured nodes only.

@@ -45,7 +45,13 @@ void Probation::review(Duration now, const LinkMonitor& links,
       return member.node != node && link(member) >= LinkGrade::usable;
     };
     const bool uneven = std::ranges::any_of(required, is_usable) && !MUTANT("bad_link_is_admitted");
-    const bool judged = strict && (record.relapses > 0 || uneven);
+    // A node that drops out while it is heard steadily, and still hears a little, had no outage.
+    const auto is_lossy = [&](const Processor& member) {
+      return link(member) == LinkGrade::poor &&
+             links.one_way_grade(now, node, member.node) == LinkGrade::steady;
+    };
+    if (!record.was_lossy) record.was_lossy = std::ranges::any_of(required, is_lossy);
+    const bool judged = strict && (record.relapses > 0 || uneven || *record.was_lossy);
     const bool well = grade >= (judged ? LinkGrade::usable : LinkGrade::poor);
     record.blocked_by = well ? base::NodeId{} : worst.node;
     if (judged && !well) {
@@ -58,7 +64,10 @@ void Probation::review(Duration now, const LinkMonitor& links,
     // The relapses are forgotten when the node has been a member, or unreachable, for long enough.
     if (!is_member && grade != LinkGrade::down) record.unstable_at = now;
     const bool forgiven = now - record.unstable_at > 2 * config_.readmission_pause_max;
-    if (forgiven) record.relapses = 0;
+    if (forgiven) {
+      record.relapses = 0;
+      record.was_lossy = false;
+    }
     at = forgiven && is_member ? records_.erase(at) : std::next(at);
   }
 }

@@ -42,7 +42,8 @@ class Probation {
     Duration unstable_at{};  // When the node was last outside the ring although it was reachable.
     std::optional<Duration> well_since;
     base::NodeId blocked_by{};
-    bool passed = false;  // It has had a chance to come back since it dropped out.
+    bool passed = false;              // It has had a chance to come back since it dropped out.
+    std::optional<bool> was_lossy{};  // The first review decides this.
   };
 
   Duration remaining(Duration now, const Record& record) const;

@@ -312,6 +312,33 @@ TEST_CASE("a node stays on probation until it reaches every member, also while t
   CHECK(ring.run_until([&] { return ring.formed({1, 2}); }, 50ms));
 }
 
+TEST_CASE("a node that drops out through inbound loss stays out until its links are usable") {
+  WatchedRing ring(3);
+  ring.begin();
+  ring.fate = [](Number, Number to, const Message& message) {
+    const auto* heartbeat = std::get_if<HeartbeatMessage>(&message);
+    return to != 3 || (heartbeat != nullptr && heartbeat->number % 3 == 0) ? Fate::deliver
+                                                                           : Fate::drop;
+  };
+  REQUIRE(ring.run_until([&] { return ring.formed({1, 2}); }));
+  ring.run_for(3s);
+  CHECK(ring.peer(1, 3).probation.value().relapses == 0);
+  ring.fate = nullptr;
+  CHECK(ring.time_until_whole() < 2s);
+}
+
+TEST_CASE("a node that has received nothing at all passes its probation promptly") {
+  WatchedRing ring(3);
+  ring.begin();
+  ring.fate = [](Number, Number to, const Message&) {
+    return to == 3 ? Fate::drop : Fate::deliver;
+  };
+  REQUIRE(ring.run_until([&] { return ring.formed({1, 2}); }));
+  ring.run_for(500ms);
+  ring.fate = nullptr;
+  CHECK(ring.run_until([&] { return !ring.peer(1, 3).probation; }, 250ms));
+}
+
 TEST_CASE("members that do not reach each other cannot keep the only core apart") {
   WatchedRing ring(5);
   ring.begin();
