@@ -88,6 +88,13 @@ def pytest_collection_modifyitems(config, items):
         items.sort(key=lambda item: not {"namespace", "networks_if_possible"}.isdisjoint(item.fixturenames))
 
 
+def pytest_runtest_setup(item):
+    if mark := item.get_closest_marker("no_sanitizer"):
+        with open(os.path.join(harness.BUILD, "CMakeCache.txt"), encoding="utf-8") as cache:
+            if "RINGLOCK_SANITIZE:STRING=\n" not in cache.read():
+                pytest.skip(f"the sanitizer of this build {mark.args[0]}")
+
+
 def command_to_repeat(item):
     _, _, name = item.nodeid.partition("::")
     return shlex.join(["env", f"RINGLOCK_BUILD={harness.BUILD}", os.path.join(harness.ROOT, "tests", "pytest"),

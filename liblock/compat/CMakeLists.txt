@@ -5,6 +5,9 @@ if(RINGLOCK_DROP_INS)
   string(APPEND CMAKE_INSTALL_FULL_LIBDIR /${RINGLOCK_DROP_INS})
 endif()
 
+# tests/building/sanitized-suite copies these libraries to another build directory.
+set(CMAKE_BUILD_RPATH_USE_ORIGIN TRUE)
+
 function(install_pkgconfig pc_name pc_description pc_version pc_requires pc_libs)
   ringlock_install_pkgconfig(compat.pc.in ${pc_name})
 endfunction()

@@ -167,11 +167,8 @@ def test_locks_vs_peers_measures_held_locks():
     check(found.expire_seconds > found.waits["kill_holder"] / 1000, f"free before a new configuration: {found}")
 
 
+@pytest.mark.no_sanitizer("inflates the use of memory")
 def test_locks_vs_peers_memory_comes_back():
-    """Sanitizers have an allocator of their own, which keeps it."""
-    with open(os.path.join(BUILD, "CMakeCache.txt"), encoding="utf-8") as cache:
-        if "RINGLOCK_SANITIZE:STRING=\n" not in cache.read():
-            return
     with held_locks.Cluster(BUILD, 100_000, None) as cluster:
         holder = cluster.load("hold", cluster.nodes.address(held_locks.HOLDS), cluster.locks, held_locks.SESSIONS)
         holder.wait_for("held", held_locks.TAKE_SECONDS)

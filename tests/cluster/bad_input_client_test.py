@@ -306,6 +306,7 @@ def test_ids_of_others(start_cluster):
         check(reply_to(victim, wire.release(4, 1, token))[1] == wire.RELEASED, "the victim has its lock and its connection")
 
 
+@pytest.mark.no_sanitizer("inflates the use of memory")
 def test_halves_that_never_end(start_cluster):
     cluster = start_cluster(1)
     with Honest(cluster) as honest:
@@ -337,6 +338,7 @@ def test_halves_that_never_end(start_cluster):
         cluster.check_well()
 
 
+@pytest.mark.no_sanitizer("inflates the use of memory")
 def test_floods(start_cluster):
     """Of requests that nobody may have so many of, of questions, of connections, and of events for the deaf."""
     cluster = start_cluster(1)
@@ -378,6 +380,7 @@ def test_floods(start_cluster):
         cluster.check_well()
 
 
+@pytest.mark.no_sanitizer("inflates the use of memory")
 def test_all_connections():
     """As many as the daemon takes, by four users: those that it has are served all the same."""
     h.require_root("to be several users")

@@ -260,6 +260,7 @@ def test_who_can_not_be_ended_is_named():
 
 
 @pytest.mark.parametrize("name", ["without_cgroups", "with_cgroups"])  # Only these have a private /proc to unmount.
+@pytest.mark.no_sanitizer("needs /proc")
 def test_what_is_hidden_is_ended_by_the_cgroup_or_told(cluster, name):
     """The command takes /proc away, so that nobody finds what it has started."""
     way = command_for(cluster, name)

@@ -287,6 +287,7 @@ def test_in_a_container(start_cluster):
 
 @pytest.mark.logins
 @pytest.mark.usefixtures("containers")
+@pytest.mark.no_sanitizer("needs /proc")
 def test_without_proc(start_cluster):
     cluster = start_cluster(1, kind=ScriptCluster)
     hidden = "mount -t tmpfs none /proc && "

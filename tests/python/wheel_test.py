@@ -6,6 +6,8 @@ import pathlib
 import re
 import sys
 
+import pytest
+
 import harness as h
 
 PROGRAM = """
@@ -15,6 +17,7 @@ with ringlock.lock("a"):
 """
 
 
+@pytest.mark.no_sanitizer("cannot be linked into a wheel")
 def test_a_wheel_from_a_git_url_works_in_a_fresh_environment(ringlock_daemon, tmp_path):
     h.require_modules("pip", "setuptools", "wheel")
     checkout, venv = tmp_path / "checkout", tmp_path / "venv"

@@ -105,6 +105,7 @@ def test_a_command_in_the_reason_comes_first():
         "tools/install-deps --ci && ./tests/run on Debian 12")
 
 
+@pytest.mark.no_sanitizer("excludes the tests of mutants")
 def test_every_python_test_file_belongs_to_ctest_or_to_the_long_run():
     tests = Path(h.ROOT, "tests")
     lists = [*Path(h.BUILD, "tests").rglob("CTestTestfile.cmake"), tests / "long-run.toml", tests / "building/long-run"]

@@ -104,6 +104,7 @@ TEST_CASE("the first failures are kept and the last one is, in so many files") {
 
 TEST_CASE("a file has all that the recorder keeps, and is bounded by that") {
   Parts parts;
+  parts.nodes.clear();
   for (std::uint32_t node = 1; node <= 32; ++node)
     parts.nodes.push_back(NodeId{4000000000U + node});
   for (std::uint64_t i = 1; i <= 2 * evs::FlightRecorder::kRecordsMax; ++i)
