@@ -108,7 +108,10 @@ function(ringlock_script_test name script)
   set_tests_properties(${name} PROPERTIES TIMEOUT 600
     ENVIRONMENT "RINGLOCK_BUILD=${PROJECT_BINARY_DIR};PYTHONDONTWRITEBYTECODE=1")
 endfunction()
-ringlock_script_test(chaos tests/cluster/chaos --seconds 30)
+if(RINGLOCK_SANITIZE)
+  set(chaos_load --greedy-locks 1000)  # A sanitized daemon is too slow for the full load.
+endif()
+ringlock_script_test(chaos tests/cluster/chaos --seconds 30 ${chaos_load})
 ringlock_script_test(demo_partition tools/drill/partition.py --seconds 23
   --script ${PROJECT_SOURCE_DIR}/tools/drill/partition.script --report ${CMAKE_CURRENT_BINARY_DIR}/partition-report)
 set_tests_properties(chaos demo_partition PROPERTIES RUN_SERIAL TRUE)
