@@ -49,9 +49,10 @@ void SnapshotServer::write() {
       writer_.reset();
     }
   }
-  const std::size_t beyond = chunk.size() - std::min(chunk.size(), chunk_bytes_);
-  begun_.assign(chunk.end() - static_cast<std::ptrdiff_t>(beyond), chunk.end());
-  chunk.resize(chunk.size() - beyond);
+  const auto end =
+      chunk.begin() + static_cast<std::ptrdiff_t>(std::min(chunk.size(), chunk_bytes_));
+  begun_.assign(end, chunk.end());
+  chunk.erase(end, chunk.end());
   chunks_.push_back(std::move(chunk));
 }
 
