@@ -1,6 +1,7 @@
 #include "tests/bench/load/program.h"
 
 #include <sys/epoll.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -126,10 +127,11 @@ void Loop::turn(base::Duration most) {
     wait = std::clamp<base::Duration>(calls_.begin()->first - now(), base::Duration(0), wait);
   const timespec patience{wait / std::chrono::seconds(1), (wait % std::chrono::seconds(1)).count()};
   std::array<epoll_event, 256> events{};
-  const int count =
-      epoll_pwait2(epoll_, events.data(), static_cast<int>(events.size()), &patience, nullptr);
+  // glibc has a wrapper for this call only since version 2.35.
+  const long count =
+      ::syscall(SYS_epoll_pwait2, epoll_, events.data(), events.size(), &patience, nullptr, 0UL);
   if (count < 0 && errno != EINTR) throw std::runtime_error("can not wait");
-  for (int i = 0; i < count; ++i) {
+  for (long i = 0; i < count; ++i) {
     const auto reader = readers_.find(events.at(static_cast<std::size_t>(i)).data.fd);
     if (reader != readers_.end()) reader->second();
   }
