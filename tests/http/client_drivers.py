@@ -116,6 +116,8 @@ class Driver:
         """Waits until the lock is lost, and returns the latest deadline that the client had."""
         deadlines = [0]
         h.wait_until(lambda: deadlines.append(self.deadline()) or deadlines[-1] == 0, f"{self.name} loses its lock")
+        lost_by = now_ns() + MILLISECOND  # The drivers round down, so they already report 0 during the last millisecond.
+        h.wait_until(lambda: now_ns() > lost_by, f"{self.name} passes its deadline")
         return max(deadlines)
 
     def _held_until(self):
