@@ -9,6 +9,8 @@ list(TRANSFORM targets APPEND .cc OUTPUT_VARIABLE sources)
 ringlock_program(fuzz SOURCES ${sources} targets.cc LINKS lockd_agent_parts web_locks lockctl_parts relay_parts)
 list(JOIN targets ")TARGET(" table)
 target_compile_definitions(fuzz PRIVATE "FUZZ_TARGETS=TARGET(${table})")
+# The targets make calls that may be refused, and check the state afterwards instead of the results.
+target_compile_options(fuzz PRIVATE -Wno-unused-result)
 if(RINGLOCK_FUZZ)
   target_sources(fuzz PRIVATE libfuzzer.cc)
   target_link_options(fuzz PRIVATE -fsanitize=fuzzer)
