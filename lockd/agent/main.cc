@@ -11,6 +11,7 @@
 #include <memory>
 #include <string>
 
+#include "base/help_layout.h"
 #include "lockd/agent/agent.h"
 #include "lockd/agent/config.h"
 #include "lockd/shell/client_server.h"
@@ -171,6 +172,7 @@ int main(int argc, char** argv) {
       "The Ringlock agent for machines outside the cluster. It lets local programs use the "
       "cluster's locks as if lockd were running on this machine. To create its configuration, run "
       "\"lockctl setup agent NAME\" on a member of the cluster."};
+  app.formatter(std::make_shared<base::HelpLayout>());
   std::string config = kDefaultConfig;
   std::string checked;
   std::string listed;

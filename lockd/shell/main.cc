@@ -15,6 +15,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/help_layout.h"
 #include "lockd/members/member_change.h"
 #include "lockd/shell/admin/members_file.h"
 #include "lockd/shell/admin/node_secrets.h"
@@ -427,6 +428,7 @@ int main(int argc, char** argv) {
   CLI::App app{
       "The Ringlock daemon. One instance runs on each node, forms a ring with the other nodes, and "
       "serves local clients."};
+  app.formatter(std::make_shared<base::HelpLayout>());
   Options options;
   app.set_version_flag("--version", std::string("lockd ") + RINGLOCK_VERSION);
   auto* config =

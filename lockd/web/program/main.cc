@@ -8,9 +8,11 @@
 #include <CLI/CLI.hpp>
 #include <cstdio>
 #include <cstdlib>
+#include <memory>
 #include <string>
 #include <thread>
 
+#include "base/help_layout.h"
 #include "base/os/secret_file.h"
 #include "liblock/reports/failure.h"
 #include "lockd/web/locks/lock_service.h"
@@ -144,6 +146,7 @@ int serve(const Options& options, const web::HttpOptions& http, const web::Acces
 
 int main(int argc, char** argv) {
   CLI::App app{"Serves the HTTP lock API, metrics, health checks and a live page for lockd."};
+  app.formatter(std::make_shared<base::HelpLayout>());
   app.footer(
       "Pages:\n"
       "  /                 the live page: locks, members and events\n"

@@ -5,13 +5,14 @@
 #include <CLI/CLI.hpp>
 #include <string>
 
+#include "base/help_layout.h"
+
 namespace tools::lockctl {
 
 inline constexpr const char* kRangeTypeName = "START:END";
 
-class HelpFormatter : public CLI::Formatter {
+class HelpFormatter : public base::HelpLayout {
  public:
-  HelpFormatter() { label("Positionals", "Arguments"); }
   std::string make_usage(const CLI::App* app, std::string name) const override;
   std::string make_option(const CLI::Option* option, bool is_positional) const override;
 };
