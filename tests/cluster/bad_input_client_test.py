@@ -414,8 +414,8 @@ def test_all_connections():
         finally:
             for connection in connections:
                 connection.socket.close()
-        check(cluster.counter(1, "connections_refused") >= 50, "the refusals are counted")
         cluster.check_well()
+        check(cluster.counter(1, "connections_refused") >= 50, "the refusals are counted")
 
 
 def test_no_daemon():
