@@ -142,7 +142,9 @@ def check_only_recovery_is_granted(cluster, administering_node=1):
     await_stage(cluster, "repair")
     [failure] = failures(cluster)
     assert failure["cause"] == "cold_start"
-    cluster.await_log(1, "only recovery requests", str(failure["id"]))
+    # A node that joins after the cold start gets the failure in a snapshot, and does not log it.
+    h.wait_until(lambda: any(daemon.has_logged("only recovery requests", str(failure["id"]))
+                             for daemon in cluster.daemons.values()), "a node logs the closed lockspace")
     assert can_lock(cluster, "a", "--recovery") and not can_lock(cluster, "a")
     cluster.answer(administering_node, "failures", "recovered", str(failure["id"]))
     assert can_lock(cluster, "a")
@@ -159,6 +161,15 @@ def test_a_cold_start_closes_the_lockspace_and_a_witness_can_open_it(start_clust
     cluster.restart_with({})
     assert "witness" in cluster.lockctl(3, "run", "-n", "a", "--", "true").stderr
     check_only_recovery_is_granted(cluster, administering_node=3)
+
+
+def test_a_node_that_misses_the_cold_start_keeps_the_lockspace_closed(start_cluster):
+    cluster = start_cluster(3)
+    retain(cluster)
+    cluster.kill(*cluster.nodes)
+    cluster.start(2, 3)
+    cluster.start(1)
+    check_only_recovery_is_granted(cluster)
 
 
 @pytest.mark.long

@@ -78,10 +78,12 @@ class Daemon(subprocess.Popen[Any]):
             return result
         return wait_until(happened, what)
 
+    def has_logged(self, *parts: str) -> bool:
+        """Whether a line of the log contains all of these parts."""
+        return any(all(part in line for part in parts) for line in self.log().splitlines())
+
     def await_log(self, *parts: str) -> None:
-        """Waits for a line of the log that contains all of these parts."""
-        self.wait_until(lambda: any(all(part in line for part in parts) for line in self.log().splitlines()),
-                        f"{self.log_path} has a line with {parts}")
+        self.wait_until(lambda: self.has_logged(*parts), f"{self.log_path} has a line with {parts}")
 
     def stop(self, how: int = signal.SIGTERM) -> int:
         """Sends the signal, waits for the exit, and returns the exit code."""
