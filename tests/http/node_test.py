@@ -41,8 +41,10 @@ def test_a_program_that_computes_from_its_first_grant_keeps_the_lock(run, short_
     run("computeAfterFirstGrant", start_web(short_node), "--require", preload, computeMs=LEASE_MS + 500, **SESSION)
 
 
-def test_one_thread_renews_with_every_kind_of_tls_option(run, short_node, start_web, tmp_path):
-    run("tlsOptions", start_web(short_node, *tls_options(tmp_path)), computeMs=LEASE_MS, **SESSION)
+def test_one_thread_renews_with_every_kind_of_tls_option(run, start_cluster, start_web, tmp_path):
+    lease_ms = 3 * LEASE_MS  # Within the first lease, the thread must start and make a TLS handshake for each session.
+    node = start_cluster(1, {"timing": {"lease_ms": 2000, "lease_max_ms": lease_ms}})
+    run("tlsOptions", start_web(node, *tls_options(tmp_path)), computeMs=lease_ms, leaseMs=lease_ms)
 
 
 @BOTH
