@@ -101,7 +101,6 @@ class Parser {
     app_.name("lockctl");
     app_.formatter(std::make_shared<HelpFormatter>());
     app_.require_subcommand(1);
-    app_.fallthrough();
     app_.footer(kExitCodes);
     app_.add_flag("--version", version_, "Print the version");
     app_.add_option("--socket", options_.socket,

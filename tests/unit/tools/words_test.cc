@@ -136,6 +136,16 @@ TEST_CASE("setup has addresses, and a command of its own") {
   CHECK(has(error_of({"setup", "agent", "db7", "--days", "0"}), "--days"));
 }
 
+TEST_CASE("a command accepts the global options, but not the arguments of its parent") {
+  CHECK(has(error_of({"setup", "agent", "db7", "db8"}), "\"db8\" is an unexpected argument"));
+  CHECK(parse_words({"setup", "agent", "db7", "--json"})->json);
+  const std::string help = parse_words({"setup", "agent", "--help"}).error().text;
+  CHECK(
+      help.starts_with("Let a machine outside the cluster take locks\n"
+                       "Usage: lockctl setup agent [NAME] [OPTIONS]\n"));
+  CHECK_FALSE(has(help, "--alone"));
+}
+
 TEST_CASE("letters of one dash stand together, with the value of the last") {
   const RunOptions run = parsed<RunOptions>({"run", "-sw5", "job", "true"});
   CHECK(run.mode == base::LockMode::pr);

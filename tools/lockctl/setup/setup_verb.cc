@@ -1,7 +1,5 @@
-#include <algorithm>
-
-#include "tools/lockctl/common/words.h"
 #include "tools/lockctl/setup/setup_verb.h"
+#include "tools/lockctl/common/words.h"
 
 namespace tools::lockctl {
 namespace {
@@ -101,11 +99,9 @@ void SetupVerb::add_agent() {
                    "The directory of lockd.toml or of the agent's files (default: /etc/lockd)")
       ->type_name("DIR");
   agent_->add_flag("--no-start", agent_options_.no_start, "Do not start the agent")->needs(from);
-  // Of these it has some of its own. Newer versions of CLI11 also list the options of lockctl here.
-  const std::vector<CLI::Option*> global = verb_->get_parent()->get_options();
+  // "setup agent" defines its own options, so those of "setup" are a mistake.
   for (CLI::Option* option : verb_->get_options()) {
-    if (option != verb_->get_help_ptr() && std::ranges::count(global, option) == 0)
-      agent_->excludes(option);
+    if (option != verb_->get_help_ptr()) agent_->excludes(option);
   }
 }
 
