@@ -9,7 +9,7 @@ from typing import Iterable
 
 from page import Items, Page, Paragraph, blocks_of, bold, joined
 
-GROUPS = ("Arguments", "Positionals", "Options", "Commands for [a-z, ]+", "Subcommands")
+GROUPS = ("Arguments", "Options", "Commands for [a-z, ]+", "Subcommands")
 EXIT_CODES = Paragraph("Exit codes:")
 ROW = re.compile(r"^  \S.*\n(?: {3,}\S.*\n)*", re.M)
 # Behind the option and its value CLI11 may say what goes with it; the texts say it better.
@@ -65,7 +65,7 @@ def all_below(program: Help) -> Iterable[Help]:
 def add_command(page: Page, command: Help) -> None:
     page.subheading(command.usage)
     page.text(blocks_of(command.about))
-    for name in ("Arguments", "Positionals", "Options"):
+    for name in ("Arguments", "Options"):
         for tag, text in command.groups.get(name, []):
             if not tag.endswith("help\\fP"):  # Once is enough.
                 page.item([tag], [Paragraph(text)])
