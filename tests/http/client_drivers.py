@@ -75,6 +75,9 @@ class Driver:
 
     def signal(self, number):
         os.killpg(self.process.pid, number)
+        if number == signal.SIGSTOP:  # The other threads keep running until the one that receives the signal is scheduled.
+            h.wait_until(lambda: os.waitid(os.P_PID, self.process.pid, os.WSTOPPED | os.WNOHANG | os.WNOWAIT),
+                         f"the {self.name} driver has stopped")
 
     def send(self, *words):
         self.process.stdin.write(" ".join(urllib.parse.quote(str(word)) for word in words).encode() + b"\n")
