@@ -110,8 +110,9 @@ void LockChecker::Impl::check_failed(const Applied& applied) {
       returning.emplace_back(member.lockspace, member.node);
   }
   for (auto one = failed_members_.begin(); one != failed_members_.end();) {
-    auto& [member, failure] = *one;
-    const auto wrong = [&, &member = member](const std::string& what) {
+    const auto& member = one->first;
+    auto& failure = one->second;
+    const auto wrong = [&](const std::string& what) {
       report("SPACE", text(applied.at) + base::to_string(member.node) + " of lockspace " +
                           member.lockspace + " " + what + " by " + text(applied.place));
     };
