@@ -158,6 +158,11 @@ def test_a_client_that_says_nothing(start_cluster):
         cluster.check_well()
 
 
+def await_room_for_a_connection(cluster):
+    """A daemon at its limit refuses queries until it has noticed that its clients have left."""
+    cluster.daemons[1].wait_until(lambda: cluster.ask(1, "status"), "the daemon accepts connections again")
+
+
 def test_a_thousand_connections(start_cluster):
     cluster = start_cluster(1)
     with h.holder(cluster, 1, "precious"):
@@ -217,6 +222,7 @@ def test_a_thousand_connections(start_cluster):
         finally:
             for connection in connections:
                 connection.socket.close()
+        await_room_for_a_connection(cluster)
         cluster.check_well()
 
 
@@ -414,8 +420,9 @@ def test_all_connections():
         finally:
             for connection in connections:
                 connection.socket.close()
-        cluster.check_well()
+        await_room_for_a_connection(cluster)
         check(cluster.counter(1, "connections_refused") >= 50, "the refusals are counted")
+        cluster.check_well()
 
 
 def test_no_daemon():

@@ -199,11 +199,6 @@ class Cluster(ClusterFolder):
 
     def check_well(self) -> None:
         """Checks that all daemons are still running, and waits until they are in the primary component."""
-
-        def is_primary(node: int) -> bool:
-            check(self.is_running(node), f"node {node} has exited with {self.daemons[node].returncode}")
-            status = self.ask(node, "status")  # A daemon refuses queries until it has noticed that its clients have left.
-            return status is not None and bool(status["primary"])
-
         for node in self.nodes:
-            wait_until(lambda: is_primary(node), f"node {node} is in the primary component")
+            check(self.is_running(node), f"node {node} has exited with {self.daemons[node].returncode}")
+            wait_until(lambda: bool(self.status(node)["primary"]), f"node {node} is in the primary component")
