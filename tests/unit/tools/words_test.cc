@@ -138,8 +138,12 @@ TEST_CASE("setup has addresses, and a command of its own") {
 
 TEST_CASE("a command accepts the global options, but not the arguments of its parent") {
   CHECK(has(error_of({"setup", "agent", "db7", "db8"}), "\"db8\" is an unexpected argument"));
-  CHECK(parse_words({"setup", "agent", "db7", "--json"})->json);
-  const std::string help = parse_words({"setup", "agent", "--help"}).error().text;
+  const auto with_json = parse_words({"setup", "agent", "db7", "--json"});
+  REQUIRE(with_json.has_value());
+  CHECK(with_json->json);
+  const auto with_help = parse_words({"setup", "agent", "--help"});
+  REQUIRE_FALSE(with_help.has_value());
+  const std::string& help = with_help.error().text;
   CHECK(
       help.starts_with("Let a machine outside the cluster take locks\n"
                        "Usage: lockctl setup agent [NAME] [OPTIONS]\n"));
