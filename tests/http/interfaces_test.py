@@ -65,8 +65,13 @@ class Scene:
         self._kill_node(names)
 
     def cached_on_dead_node(self, names):
-        for name in names * 3:
-            self.client.lock(name).acquire().release()
+        def cycle_and_count_cached():
+            for name in names:
+                self.client.lock(name).acquire().release()
+            return self.site.counter(2, "rights")
+
+        # No fixed number of cycles is enough, because a lock leaves the cache if its holder is delayed.
+        h.wait_until(lambda: cycle_and_count_cached() == len(names), "node 2 has cached the locks")
         self._kill_node(names)
 
     def cold_start(self, names):
