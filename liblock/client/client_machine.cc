@@ -402,6 +402,7 @@ void ClientMachine::disable(protocol::Refusal refusal, const std::string& advice
   common_.disabled = true;
   connection_.hang_up();
   common_.tell(Disabled{refusal, advice});
+  locks_.lose_converting();
   Requests& requests = common_.requests;
   for (const RequestId id : requests.ids()) {
     if (requests.caller_of(id) != nullptr) {

@@ -320,6 +320,16 @@ void Locks::lose_grants() {
   lose(grants_.ids());
 }
 
+void Locks::lose_converting() {
+  if (MUTANT("client_rejected_keeps_mode")) return;
+  std::vector<RequestId> converting;
+  for (const RequestId acquire : grants_.ids()) {
+    const std::optional<RequestId> conversion = grants_.find(acquire)->conversion;
+    if (conversion && common_.requests.seen(*conversion)) converting.push_back(acquire);
+  }
+  lose(converting);
+}
+
 // Lost is final per grant: it leaves the table of grants, and the daemon is told to take the lock
 // back, in case that it still counts as ours [safety rule 13]. Whether a conversion has given it
 // another token meanwhile we do not know: then the token does not count. What its owner was writing

@@ -53,7 +53,11 @@ class Locks {
   // Marks all locks as lost, because the lease has expired.
   void lose_grants();
 
-  // These locks have reached their deadline. The list is sorted.
+  // Marks the locks as lost whose conversions were sent, because no result will arrive. The cluster
+  // may have converted or demoted them [safety rule 84].
+  void lose_converting();
+
+  // Marks these locks as lost. The list is sorted.
   void lose(const std::vector<RequestId>& acquires);
 
   // Waiting requests are repeated in the next session, unless they were abandoned.

@@ -282,6 +282,42 @@ TEST_CASE("a session that ends takes conversions along, and does not ask for the
   CHECK(wire.sent.empty());
 }
 
+TEST_CASE("a rejected client loses each lock whose conversion was sent [safety rule 84]") {
+  using protocol::Refusal;
+  for (const Refusal refusal : {Refusal::version, Refusal::not_permitted, Refusal::limit}) {
+    CAPTURE(static_cast<int>(refusal));
+    ClientConfig config;
+    config.lease = {15s, false};
+    Wire wire(config);
+    wire.open();
+    wire.say(protocol::LeaseGranted{15s, 13s, wire.note(15s)});
+    const RequestId lowered = wire.hold("lowered", 5, Mode::ex);
+    const RequestId queued = wire.hold("queued", 6, Mode::pr);
+    const RequestId abandoned = wire.hold("abandoned", 7, Mode::ex);
+    const RequestId unsent = wire.hold("unsent", 8, Mode::ex);
+    const RequestId untouched = wire.hold("untouched", 9, Mode::ex);
+    convert(wire, lowered, Mode::nl);
+    wire.reply(convert(wire, queued, Mode::ex, flag::demote_on_deadlock), Answer::queued);
+    wire.machine.forget_operation(wire.now, convert(wire, abandoned, Mode::nl));
+    wire.disconnect();
+    convert(wire, unsent, Mode::nl);
+    wire.reconnect();
+    if (refusal == Refusal::limit) wire.welcome(true);  // The lease is refused after the welcome.
+    wire.clear();
+    wire.say(protocol::Refused{refusal, "advice"});
+
+    std::vector<RequestId> lost;
+    for (const auto& event : wire.all_events<GrantLost>()) lost.push_back(event.request);
+    CHECK(lost == std::vector{lowered, queued, abandoned});
+    std::vector<Failure> failures;
+    for (const auto& event : wire.all_events<ConversionFailed>()) failures.push_back(event.failure);
+    CHECK(failures == std::vector{Failure::lost, Failure::lost, Failure::disabled});
+    CHECK(wire.machine.held() == 2);
+    CHECK(wire.machine.valid_for(wire.now, unsent) > 0s);
+    CHECK(wire.machine.valid_for(wire.now, untouched) > 0s);
+  }
+}
+
 TEST_CASE("a conversion that nobody waits for is taken back, and tells nobody how it ended") {
   Wire wire;
   wire.open();
