@@ -321,7 +321,7 @@ void Locks::lose_grants() {
 }
 
 void Locks::lose_converting() {
-  if (MUTANT("client_rejected_keeps_mode")) return;
+  if (MUTANT("client_refused_keeps_mode")) return;
   std::vector<RequestId> converting;
   for (const RequestId acquire : grants_.ids()) {
     const std::optional<RequestId> conversion = grants_.find(acquire)->conversion;

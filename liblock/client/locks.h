@@ -53,8 +53,8 @@ class Locks {
   // Marks all locks as lost, because the lease has expired.
   void lose_grants();
 
-  // Marks the locks as lost whose conversions were sent, because no result will arrive. The cluster
-  // may have converted or demoted them [safety rule 84].
+  // Marks a lock as lost if its conversion has been sent. No result will arrive, and the cluster
+  // may already have changed the mode [safety rule 84].
   void lose_converting();
 
   // Marks these locks as lost. The list is sorted.

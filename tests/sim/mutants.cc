@@ -423,7 +423,7 @@ constexpr Mutant kMutants[] = {
 constexpr Mutant kRareMutants[] = {
     {"format_hold_change_unannounced", "safety rule 107: a confirmation begins no new ring"},
     {"http_poll_misses_loaded_table", "safety rule 99: a poll misses the events in a loaded table"},
-    {"client_rejected_keeps_mode", "safety rule 84: an unanswered conversion counts as failed"},
+    {"client_refused_keeps_mode", "safety rule 84: an unanswered conversion counts as failed"},
     {"client_renews_late", "a client near its deadline does not repeat its keep-alive"},
     {"departures_in_void_format", "safety rule 92: departures use the format of a void attempt"},
     {"lease_exceeds_limit", "safety rule 87: the table stores a lease above the limit"},

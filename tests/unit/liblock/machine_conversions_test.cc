@@ -282,13 +282,11 @@ TEST_CASE("a session that ends takes conversions along, and does not ask for the
   CHECK(wire.sent.empty());
 }
 
-TEST_CASE("a rejected client loses each lock whose conversion was sent [safety rule 84]") {
+TEST_CASE("a refused client loses each lock whose conversion was sent [safety rule 84]") {
   using protocol::Refusal;
   for (const Refusal refusal : {Refusal::version, Refusal::not_permitted, Refusal::limit}) {
     CAPTURE(static_cast<int>(refusal));
-    ClientConfig config;
-    config.lease = {15s, false};
-    Wire wire(config);
+    Wire wire(with_lease(15s));
     wire.open();
     wire.say(protocol::LeaseGranted{15s, 13s, wire.note(15s)});
     const RequestId lowered = wire.hold("lowered", 5, Mode::ex);

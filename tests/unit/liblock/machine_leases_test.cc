@@ -6,12 +6,6 @@
 namespace liblock_test {
 namespace {
 
-ClientConfig with_lease(Duration length, bool or_less = false) {
-  ClientConfig config;
-  config.lease = {length, or_less};
-  return config;
-}
-
 TEST_CASE("a client asks for no lock until it has its lease") {
   Wire wire(with_lease(15s));
   wire.open();

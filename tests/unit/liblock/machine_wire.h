@@ -19,6 +19,12 @@ using protocol::Mode;
 
 inline constexpr Duration kLease = 2s;
 
+inline ClientConfig with_lease(Duration length, bool or_less = false) {
+  ClientConfig config;
+  config.lease = {length, or_less};
+  return config;
+}
+
 struct Wire {
   explicit Wire(ClientConfig config = {}) : machine(config) {}
 
