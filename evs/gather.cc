@@ -108,6 +108,7 @@ void Member::on_join(Instant now, const JoinMessage& join, Gather& state) {
 }
 
 void Member::on_join_timeout(Instant now, Gather& state) {
+  health_.on_join_repeated();
   const bool changed = health_.fail_silent_nodes(now.boot);
   send_join(now, state);
   if (!changed) return;

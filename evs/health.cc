@@ -30,12 +30,8 @@ std::optional<Processor> Health::on_heartbeat_timeout(Instant now,
 
   const NodeMask alive = config_.mask_of(candidates_.alive());
   if ((std::exchange(alive_at_heartbeat_, alive) & ~alive) != 0) stall_budget_.forgive();
-  std::vector<Processor> suspects;
-  if (stalled || stall_budget_.was_slow())
-    suspects = find_core(now.boot).suspects_of_stall(candidates_.alive());
-  if (!stalled)
-    std::erase_if(suspects,
-                  [&](const Processor& one) { return !links_.is_lossy(now.boot, one.node); });
+  const std::vector<Processor> suspects = suspects_of_delay(now.boot, stalled);
+  join_repeated_ = false;
   if (suspects.empty()) {
     stall_budget_.refill();
     return std::nullopt;
@@ -46,6 +42,25 @@ std::optional<Processor> Health::on_heartbeat_timeout(Instant now,
   if (sick.empty()) return std::nullopt;
   fail_for_bad_links(sick);
   return sick.front();
+}
+
+// A lost Join delays a new ring by less than the samples can see, but frequent ring changes add up.
+// Distant nodes repeat their Joins even if none is lost.
+void Health::on_join_repeated() {
+  join_repeated_ = !is_distant() && !MUTANT("lost_joins_are_free");
+}
+
+// Returns the nodes to charge for the last heartbeat interval. A delay that is shorter than a stall
+// counts only against a lossy node.
+std::vector<Processor> Health::suspects_of_delay(Duration now, bool stalled) const {
+  if (!stalled && !join_repeated_ && !stall_budget_.was_slow()) return {};
+  std::vector<Processor> suspects = find_core(now).suspects_of_stall(candidates_.alive());
+  if (stalled) return suspects;
+  std::erase_if(suspects, [&](const Processor& one) {
+    const bool usable = links_.grade(now, config_.self, one.node) >= LinkGrade::usable;
+    return !links_.is_lossy(now, one.node) || (usable && !join_repeated_);
+  });
+  return suspects;
 }
 
 // Some links lose only large datagrams. While the ring stalls, or another node could join it,

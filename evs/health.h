@@ -43,6 +43,7 @@ class Health {
   Deadline heartbeat_at() const { return heartbeat_at_; }
   void recheck(const StallBudget::Sample& sample) { stall_budget_.recheck(sample); }
   Deadline recheck_at() const { return stall_budget_.recheck_at(); }
+  void on_join_repeated();
 
   bool has_majority() const;
   bool protects_majority() const { return config_.uses_heartbeats() && has_majority(); }
@@ -72,6 +73,7 @@ class Health {
   const Probation& probation() const { return probation_; }
 
  private:
+  std::vector<Processor> suspects_of_delay(Duration now, bool stalled) const;
   std::vector<Processor> accused_by(const JoinMessage& join) const;
   std::vector<Processor> members_to_reach(Duration now) const;
   void send_heartbeat(Instant now, bool stalled);
@@ -91,6 +93,7 @@ class Health {
   Deadline heartbeat_at_;
   Deadline closed_until_;            // A distant ring that has just formed admits no node.
   NodeMask alive_at_heartbeat_ = 0;  // The candidates that had not failed then.
+  bool join_repeated_ = false;       // Each heartbeat resets this.
 };
 
 }  // namespace evs

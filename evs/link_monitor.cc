@@ -178,8 +178,7 @@ int LinkMonitor::loss_percent(Duration now, base::NodeId node) const {
 }
 
 bool LinkMonitor::is_lossy(Duration now, base::NodeId node) const {
-  return grade(now, config_.self, node) < LinkGrade::usable &&
-         loss_percent(now, node) >= kSlowingLossPercent && is_steady(now, config_.self) &&
+  return loss_percent(now, node) >= kSlowingLossPercent && is_steady(now, config_.self) &&
          !MUTANT("lossy_node_may_slow_the_ring");
 }
 

@@ -39,8 +39,8 @@ class LinkMonitor {
   // The share of heartbeats that the link with this node loses, in the worse direction.
   int loss_percent(Duration now, base::NodeId node) const;
 
-  // Whether this node is steady, while its link with the other one is not usable and loses a tenth
-  // of the heartbeats or more.
+  // Whether this node is steady, while its link with the other one loses a tenth of the heartbeats
+  // or more.
   bool is_lossy(Duration now, base::NodeId node) const;
 
   // Whether the node's last heartbeat came from this incarnation.

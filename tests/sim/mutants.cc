@@ -273,6 +273,7 @@ constexpr Mutant kMutants[] = {
     {"accuser_believed", "an accuser with worse links than the accused is believed", "onset"},
     {"spoilt_round_has_no_core", "a round that has lost a node of the core blames the others",
      "onset"},
+    {"lost_joins_are_free", "a lossy node stays while it delays every new ring", "sick"},
     {"lossy_node_may_slow_the_ring", "a lossy node stays while it delays every request", "staged"},
     {"news_of_a_restart_is_an_accusation",
      "a member fails because it is the first to hear of a restart", "staged"},

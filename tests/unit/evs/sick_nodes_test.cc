@@ -123,6 +123,38 @@ TEST_CASE("short stalls that recur cost a node its place") {
         0);
 }
 
+TEST_CASE("a lossy node is removed if it delays many ring changes") {
+  for (const bool inbound : {false, true}) {
+    for (const bool loses_joins : {false, true}) {
+      CAPTURE(inbound);
+      CAPTURE(loses_joins);
+      WatchedRing ring(3);
+      ring.begin();
+      ring.keep_together({1, 2});
+      Duration joins_lost_until{};
+      ring.fate = [&](Number from, Number to, const Message& message) {
+        if ((inbound ? to : from) != 3) return Fate::deliver;
+        if (const auto* heartbeat = std::get_if<HeartbeatMessage>(&message))
+          return heartbeat->number % 5 == 0 ? Fate::drop : Fate::deliver;
+        const bool is_join = std::holds_alternative<JoinMessage>(message);
+        return is_join && ring.now().boot < joins_lost_until ? Fate::drop : Fate::deliver;
+      };
+      const auto removed_after = [&](int changes) {
+        for (int i = 0; i < changes; ++i) {
+          if (loses_joins) joins_lost_until = ring.now().boot + 10ms;
+          ring.form_anew(1);
+          ring.run_for(310ms);
+        }
+        return ring.node(1).statistics().sick_nodes_removed > 0 ||
+               ring.node(2).statistics().sick_nodes_removed > 0;
+      };
+      ring.run_for(4s);
+      CHECK_FALSE(removed_after(5));
+      CHECK(removed_after(15) == loses_joins);
+    }
+  }
+}
+
 TEST_CASE("a node that loses only large datagrams is removed, and stays out") {
   for (const bool inbound : {false, true}) {
     WatchedRing ring(3);
@@ -163,6 +195,22 @@ TEST_CASE("a slow ring keeps a node that has missed some heartbeats") {
   for (int i = 0; i < 40; ++i) {
     ring.work_for(25ms, ring.all[static_cast<std::size_t>(i % 5)]);
     ring.run_for(300ms);
+  }
+  CHECK(ring.formed(ring.all));
+}
+
+TEST_CASE("a distant ring keeps a lossy node although its Joins are repeated") {
+  WatchedRing ring(3);
+  ring.delay = [](Number, Number, const Message&) -> Duration { return 20ms; };
+  ring.begin();
+  ring.keep_together(ring.all);
+  ring.fate = [](Number from, Number, const Message& message) {
+    const auto* heartbeat = std::get_if<HeartbeatMessage>(&message);
+    return from == 3 && heartbeat && heartbeat->number % 5 == 0 ? Fate::drop : Fate::deliver;
+  };
+  for (int i = 0; i < 30; ++i) {
+    ring.form_anew(1);
+    ring.run_for(1s);
   }
   CHECK(ring.formed(ring.all));
 }
