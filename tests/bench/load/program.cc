@@ -1,5 +1,6 @@
 #include "tests/bench/load/program.h"
 
+#include <poll.h>
 #include <sys/epoll.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -128,8 +129,13 @@ void Loop::turn(base::Duration most) {
   const timespec patience{wait / std::chrono::seconds(1), (wait % std::chrono::seconds(1)).count()};
   std::array<epoll_event, 256> events{};
   // glibc has a wrapper for this call only since version 2.35.
-  const long count =
+  long count =
       ::syscall(SYS_epoll_pwait2, epoll_, events.data(), events.size(), &patience, nullptr, 0UL);
+  if (count < 0 && errno == ENOSYS) {  // qemu-user lacks the call, and so does Linux before 5.11.
+    pollfd ready{epoll_, POLLIN, 0};
+    count = ::ppoll(&ready, 1, &patience, nullptr);
+    if (count > 0) count = ::epoll_wait(epoll_, events.data(), static_cast<int>(events.size()), 0);
+  }
   if (count < 0 && errno != EINTR) throw std::runtime_error("can not wait");
   for (long i = 0; i < count; ++i) {
     const auto reader = readers_.find(events.at(static_cast<std::size_t>(i)).data.fd);

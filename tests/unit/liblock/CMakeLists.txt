@@ -41,8 +41,10 @@ ringlock_test(liblock_test
     ${PROJECT_SOURCE_DIR}/liblock/api/defaults.cc
     ${PROJECT_SOURCE_DIR}/liblock/api/owner.cc
   LINKS liblock liblock_core barrier dlm base)
+string(JOIN " " example_command ${CMAKE_CROSSCOMPILING_EMULATOR} $<TARGET_FILE:liblock_example>)
 target_compile_definitions(liblock_test PRIVATE
-  LIBLOCK_EXAMPLE="$<TARGET_FILE:liblock_example>")
+  LIBLOCK_EXAMPLE="${example_command}"
+  $<$<BOOL:${CMAKE_CROSSCOMPILING_EMULATOR}>:RINGLOCK_EMULATED>)
 add_dependencies(liblock_test liblock_example)
 
 # FLAGS: a sanitized library needs a sanitized program.

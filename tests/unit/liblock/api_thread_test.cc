@@ -43,8 +43,8 @@ bool is_lost(int lost_fd) {
   return ::poll(&lost, 1, 60'000) == 1;
 }
 
-// The thread sanitizer has a thread of its own, so the library's is never the last one.
-#ifdef __SANITIZE_THREAD__
+// The thread sanitizer and qemu-user have their own threads, so the library's is never the last.
+#if defined(__SANITIZE_THREAD__) || defined(RINGLOCK_EMULATED)
 constexpr bool kHasOtherThreads = true;
 #else
 constexpr bool kHasOtherThreads = false;
@@ -111,10 +111,12 @@ TEST_CASE("a lock is held while the program makes no call, and its thread ends w
   const Client client = connected_as(daemon, 0, 0);
   const lock_grant grant = taken(client);
   CHECK(comes([&] { return library_threads().size() == 1; }));
+#ifndef RINGLOCK_EMULATED  // qemu-user renumbers some signals, and keeps others for itself.
   // All that can be blocked; 32 and 33 are the system's own.
   constexpr std::uint64_t kNeverBlocked = 1ull << (SIGKILL - 1) | 1ull << (SIGSTOP - 1);
   constexpr std::uint64_t kSystem = 1ull << 31 | 1ull << 32;
   CHECK((library_threads().at(0) | kSystem) == ~kNeverBlocked);
+#endif
   const std::uint64_t before = daemon.keepalives();
   REQUIRE(comes([&] { return daemon.keepalives() > before + 12; }));  // Three leases.
   CHECK(lock_is_held(client.get(), &grant) == 1);
