@@ -264,6 +264,13 @@ void Handle::release() {
   held_.clear();
 }
 
+// The next dispatch only sends a reminder. When the daemon answers it, it has written to the other
+// sockets too, so the loop serves them in the second turn. The callbacks run in the third.
+void Handle::yield_to_other_handles() {
+  constexpr std::uint64_t kTurns = 3;
+  if (is_exposed_ && !held_.empty()) held_.front().due_turn = turn_ + kTurns;
+}
+
 void Handle::run_next(Lock& lock) {
   const Event event = std::move(events_.front());
   events_.pop_front();
@@ -310,7 +317,14 @@ cs_error_t Handle::dispatch_all(Lock& lock) {
   // What callbacks make come waits for the next time, or this might never return.
   const std::size_t there = events_.size();
   if (there == 0 && machine_.end() && !finalized_) return error_of_end();
-  for (std::size_t i = 0; i < there && !events_.empty() && !finalized_; ++i) run_next(lock);
+  ++turn_;
+  for (std::size_t i = 0; i < there && !events_.empty() && !finalized_; ++i) {
+    if (events_.front().due_turn > turn_ && !machine_.end()) {
+      read();  // An edge-triggered loop needs a new reminder, so this takes the last one.
+      break;
+    }
+    run_next(lock);
+  }
   return finalized_ ? CS_ERR_BAD_HANDLE : leave(lock, CS_OK);
 }
 

@@ -93,6 +93,10 @@ class Handle {
   void hold() { holds_ = true; }
   void release();
 
+  // Makes the held callbacks wait until the program's poll loop has served its other handles. This
+  // affects only CS_DISPATCH_ALL.
+  void yield_to_other_handles();
+
   // Sends all of the machine's output.
   void send(Lock& lock);
 
@@ -172,6 +176,7 @@ class Handle {
   struct Event {
     std::function<void()> callback;
     std::size_t bytes = 0;
+    std::uint64_t due_turn = 0;
   };
 
   cs_error_t connect();
@@ -203,6 +208,7 @@ class Handle {
   bool holds_ = false;
   std::size_t event_bytes_ = 0;  // Of both.
   std::uint32_t reminder_ = 0;   // The question whose answer is left in the socket.
+  std::uint64_t turn_ = 0;       // This counts the calls of dispatch_all().
 };
 
 // The handles of one kind, by number. Numbers are never reused, so a finalized one stays invalid.

@@ -88,6 +88,7 @@ class RingHandle : public NodesHandle {
     changes_ = configuration.kind == protocol::EvsKind::transitional;
     if (changes_) hold();  // The quorum says which of the new nodes are witnesses.
     for (const base::Processor& one : configuration.left) gone_.insert(base::value(one.node));
+    holds_departure_ |= !configuration.left.empty();
   }
   void on(const protocol::EvsSettled&) {
     const NodeIds now = members();
@@ -107,16 +108,21 @@ class RingHandle : public NodesHandle {
   }
   void on(const protocol::VoteState& quorum) {
     const auto before = std::exchange(quorum_, quorum).value_or(protocol::VoteState{});
-    if (is_known()) release();
-    if (!tracks_) return;
-    if (before.expected != quorum.expected) tell_expected(quorum.expected);
-    if (before.ring != quorum.ring || before.quorate != quorum.quorate) tell_quorum(quorum.quorate);
+    if (tracks_ && before.expected != quorum.expected) tell_expected(quorum.expected);
+    if (tracks_ && (before.ring != quorum.ring || before.quorate != quorum.quorate))
+      tell_quorum(quorum.quorate);
+    if (!is_known()) return;
+    // dlm_controld must learn of a departure from libcpg first, and stop its lockspaces. Our report
+    // makes it close the kernel's connection to that node, and GFS2 crashes if it still uses that.
+    if (std::exchange(holds_departure_, false)) yield_to_other_handles();
+    release();
   }
   template <typename Other>
   void on(const Other&) {}
 
   bool tracks_ = false;
   bool changes_ = false;  // A ring change is in progress.
+  bool holds_departure_ = false;
   std::optional<protocol::VoteState> quorum_;
   NodeIds before_;                // The last reported members, or those of the first ring.
   std::set<std::uint32_t> gone_;  // Those of them that have left since, if only for a moment.

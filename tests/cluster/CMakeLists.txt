@@ -45,8 +45,8 @@ foreach(archive ${samples})
   file(ARCHIVE_EXTRACT INPUT ${archive} DESTINATION ${CMAKE_CURRENT_BINARY_DIR}/released)
 endforeach()
 
-foreach(name addresses agent_admin bad_input_client barrier commands corosync corosync_files corosync_keys corosync_quorum
-    cpu_quota ctdb evs evs_trace fencing_tokens format_hold job_limits join key_rotation
+foreach(name addresses agent_admin bad_input_client barrier commands corosync corosync_files corosync_keys corosync_order
+    corosync_quorum cpu_quota ctdb evs evs_trace fencing_tokens format_hold job_limits join key_rotation
     libcman libdlm links lock_commands lockctl lost_majority lvmlockd members members_guards promise python relay relay_tcp rules
     alerts names passive setup slow_disk startup)
   ringlock_pytest(${name} ${name}_test.py)

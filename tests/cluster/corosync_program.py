@@ -310,6 +310,20 @@ def watch(*handles):
                 return code
 
 
+def poll_loop(*handles, edge_triggered=False):
+    """Dispatches all events of each readable handle in the given order, as dlm_controld does. It ends like watch()."""
+    with select.epoll() as poller:
+        poller.register(0, select.EPOLLIN)
+        for handle in handles:
+            poller.register(handle.fd(), select.EPOLLIN | (select.EPOLLET if edge_triggered else 0))
+        while 0 not in (readable := dict(poller.poll())):
+            for handle in handles:
+                if handle.fd() in readable and (code := handle.dispatch(ALL)) != OK:
+                    return code
+    os.read(0, 1)
+    return None
+
+
 def next_request():
     """Nothing behind it is read: that may be the end of a watch()."""
     request = b""

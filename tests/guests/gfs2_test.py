@@ -1,6 +1,7 @@
 """GFS2 with the kernel's DLM and dlm_controld, which fences by itself."""
 
 import random
+import re
 import subprocess
 import time
 
@@ -8,6 +9,13 @@ import guest_cluster as steps
 import harness as h
 from guest import wait_until
 from guest_lab import on_all
+
+
+def check_lockspace_stopped_before_disconnecting(guest, failed):
+    """In the other order, a request for the failed node crashes GFS2."""
+    log = guest.do("dlm_tool dump")
+    before, found, _ = log.partition(f'del_configfs_node rmdir "/sys/kernel/config/dlm/cluster/comms/{failed.number}"')
+    assert found and re.findall(r'write "(\d)" to "/sys/kernel/dlm/shared/control"', before)[-1] == "0", log
 
 
 def test_the_demo(packages):
@@ -60,6 +68,8 @@ def test_a_cluster_moves_from_corosync_and_survives_short_faults_and_a_stutterin
         time.sleep(chance.uniform(0.05, 1))
         pause *= chance.uniform(1, 1.3)
     wait_until(lambda: lab.fenced, "the node is fenced")
+    for guest in healthy:
+        check_lockspace_stopped_before_disconnecting(guest, sick)
     confirmed += on_all(healthy, "touch /run/enough; append-numbers 3") + [writer.communicate()[0] for writer in writers]
     steps.await_members(healthy)
     print(f"The node was fenced when its pauses had grown to about {pause:.0f} s: {lab.fenced}")
