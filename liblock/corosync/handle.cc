@@ -318,8 +318,9 @@ cs_error_t Handle::dispatch_all(Lock& lock) {
   const std::size_t there = events_.size();
   if (there == 0 && machine_.end() && !finalized_) return error_of_end();
   ++turn_;
+  const bool may_yield = !is_expedited_.exchange(false) && !machine_.end();
   for (std::size_t i = 0; i < there && !events_.empty() && !finalized_; ++i) {
-    if (events_.front().due_turn > turn_ && !machine_.end()) {
+    if (may_yield && events_.front().due_turn > turn_) {
       read();  // An edge-triggered loop needs a new reminder, so this takes the last one.
       break;
     }

@@ -97,6 +97,9 @@ class Handle {
   // affects only CS_DISPATCH_ALL.
   void yield_to_other_handles();
 
+  // The next CS_DISPATCH_ALL does not yield. This needs no mutex.
+  void expedite_next_dispatch() { is_expedited_ = true; }
+
   // Sends all of the machine's output.
   void send(Lock& lock);
 
@@ -190,6 +193,7 @@ class Handle {
   liblock::Descriptor socket_;
   const uid_t user_ = ::geteuid();
   std::atomic<bool> is_exposed_ = false;
+  std::atomic<bool> is_expedited_ = false;
   std::string path_;  // Of the daemon's socket.
   std::unique_ptr<Handle> questions_;
   std::thread::id last_reader_;  // The last thread that has read or dispatched.

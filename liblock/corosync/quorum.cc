@@ -51,6 +51,10 @@ class Quorum : public RingHandle {
   void tell_nodes(NodeIds joined, NodeIds left) override;
   void tell_quorum(bool quorate) override;
 
+  // dlm_controld must learn of a departure from libcpg first, and stop its lockspaces. This report
+  // makes it close the kernel's connection to the node, and GFS2 crashes if it is still using that.
+  void before_reporting_departure() override { yield_to_other_handles(); }
+
   const Callbacks callbacks_;
 };
 

@@ -32,6 +32,7 @@ class RingHandle : public NodesHandle {
   RingHandle() : NodesHandle(protocol::HelloKind::evs) {}
 
   base::Result<bool, cs_error_t> is_quorate() {
+    expedite_next_dispatch();  // The callbacks must not lag behind this answer.
     if (knows(base::feature::vote_quorum))
       return info().map([](const auto& now) { return now.votes.quorate; });
     Lock lock(mutex_);
@@ -66,6 +67,7 @@ class RingHandle : public NodesHandle {
   virtual void tell_nodes(NodeIds joined, NodeIds left) = 0;
   virtual void tell_quorum(bool quorate) = 0;
   virtual void tell_expected(std::uint32_t) {}
+  virtual void before_reporting_departure() {}
 
   RingNumber ring_number() const {
     return {base::value(ring().ring.representative), ring().ring.sequence};
@@ -112,9 +114,7 @@ class RingHandle : public NodesHandle {
     if (tracks_ && (before.ring != quorum.ring || before.quorate != quorum.quorate))
       tell_quorum(quorum.quorate);
     if (!is_known()) return;
-    // dlm_controld must learn of a departure from libcpg first, and stop its lockspaces. Our report
-    // makes it close the kernel's connection to that node, and GFS2 crashes if it still uses that.
-    if (std::exchange(holds_departure_, false)) yield_to_other_handles();
+    if (std::exchange(holds_departure_, false)) before_reporting_departure();
     release();
   }
   template <typename Other>

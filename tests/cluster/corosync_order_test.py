@@ -1,4 +1,4 @@
-"""A program with one poll loop learns that a node has left from libcpg first, and then from the quorum libraries."""
+"""A program with one poll loop learns that a node has left from libcpg first, and then from libquorum."""
 
 import pytest
 
@@ -9,22 +9,21 @@ GROUPS = ("daemon", "lockspace")
 
 
 @pytest.mark.parametrize("edge_triggered", [False, True], ids=["level", "edge"])
-@pytest.mark.parametrize("library", ["quorum", "vote quorum"])
-def test_groups_report_a_departure_first(start_cluster, library, edge_triggered):
+def test_groups_report_a_departure_first(start_cluster, edge_triggered):
     cluster = start_cluster(3)
     with programs(cluster, 1, 2, 3) as (survivor, second, third):
-        survivor.ask("q = Quorum()" if library == "quorum" else "q = VoteQuorum()")
+        survivor.ask("q = Quorum()")
         for group in GROUPS:
             for program in (survivor, second, third):
                 program.ask(f"{group} = Cpg(totem=False)")
                 program.expect(f"{group}.enter('{group}')", OK)
             survivor.watch_until(group, done=lambda event: event[0] == "view" and len(event[1]) == 3)
-        survivor.expect("q.trackstart(2)" if library == "quorum" else "q.trackstart(U64(0), 2)", OK)
-        survivor.watch_until("q", done=lambda event: event[0] == library)
+        survivor.expect("q.trackstart(2)", OK)
+        survivor.watch_until("q", done=lambda event: event[0] == "quorum")
 
         # The first departure leaves a quorum, and the second does not.
         for node, program in ((3, third), (2, second)):
             cluster.kill(node)
             events = survivor.watch_until("q", *GROUPS, f"edge_triggered={edge_triggered}", loop="poll_loop",
-                                          done=lambda event: event[0] == library)
+                                          done=lambda event: event[0] == "quorum")
             assert [(event[0], event[2]) for event in events[:2]] == [("view", [[program.pid, NODEDOWN]])] * 2, events
