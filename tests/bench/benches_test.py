@@ -170,11 +170,12 @@ def test_locks_vs_peers_measures_held_locks():
 @pytest.mark.no_sanitizer("inflates the use of memory")
 def test_locks_vs_peers_memory_comes_back():
     with held_locks.Cluster(BUILD, 100_000, None) as cluster:
+        idle = max(held_locks.resident(cluster.nodes).values())  # This differs between distributions.
         holder = cluster.load("hold", cluster.nodes.address(held_locks.HOLDS), cluster.locks, held_locks.SESSIONS)
         holder.wait_for("held", held_locks.TAKE_SECONDS)
         holder.kill()
-        of_locks_alone = 150 * cluster.locks
-        wait_until(lambda: max(held_locks.resident(cluster.nodes).values()) < of_locks_alone, "the return of the memory")
+        limit = idle + 21 * cluster.locks  # A held lock takes about 150 bytes.
+        wait_until(lambda: max(held_locks.resident(cluster.nodes).values()) < limit, "the return of the memory")
 
 
 # ---- tests/bench/barriers_vs_zookeeper ----
