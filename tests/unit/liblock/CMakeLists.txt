@@ -42,10 +42,12 @@ ringlock_test(liblock_test
     ${PROJECT_SOURCE_DIR}/liblock/api/owner.cc
   LINKS liblock liblock_core barrier dlm base)
 string(JOIN " " example_command ${CMAKE_CROSSCOMPILING_EMULATOR} $<TARGET_FILE:liblock_example>)
-target_compile_definitions(liblock_test PRIVATE
-  LIBLOCK_EXAMPLE="${example_command}"
-  $<$<BOOL:${CMAKE_CROSSCOMPILING_EMULATOR}>:RINGLOCK_EMULATED>)
+target_compile_definitions(liblock_test PRIVATE LIBLOCK_EXAMPLE="${example_command}")
 add_dependencies(liblock_test liblock_example)
+
+if(CMAKE_CROSSCOMPILING_EMULATOR)
+  set_property(TARGET liblock_test liblock_machine_test APPEND PROPERTY COMPILE_DEFINITIONS RINGLOCK_EMULATED)
+endif()
 
 # FLAGS: a sanitized library needs a sanitized program.
 if(RINGLOCK_SANITIZE)

@@ -350,6 +350,7 @@ TEST_CASE("a lent lock that its daemon has taken back is released like any other
   CHECK(wire.take().has_value());
 }
 
+#ifndef RINGLOCK_EMULATED  // qemu-user ignores MADV_DONTFORK.
 TEST_CASE("a child of fork does not have the page of lent locks [safety rule 70]") {
   const int descriptor = base::make_shared_memory();
   const std::shared_ptr<void> page = base::map_shared_memory(descriptor);
@@ -363,6 +364,7 @@ TEST_CASE("a child of fork does not have the page of lent locks [safety rule 70]
   CHECK(status == 0);
   CHECK(is_mapped());
 }
+#endif
 
 TEST_CASE("a child of fork keeps what it has mapped where its parent has shared memory") {
   const int descriptor = base::make_shared_memory();
