@@ -28,10 +28,10 @@ def class_path(installed, tmp_path_factory):
 
 
 @pytest.fixture
-def start_case(class_path, stack):
+def start_case(class_path, stack, seed):
     """A function that runs a method of Cases.java."""
     def start(method: str, mode: str, *urls: str, lease_ms: int = 15_000, pool_threads: int = 1) -> Driver:
-        options = f"-Dlease={lease_ms}", f"-Djava.util.concurrent.ForkJoinPool.common.parallelism={pool_threads}"
+        options = f"-Dlease={lease_ms}", f"-Dseed={seed}", f"-Djava.util.concurrent.ForkJoinPool.common.parallelism={pool_threads}"
         return stack.enter_context(Driver(method, [*JAVA, *options, "-cp", class_path, "Cases", method, mode],
                                           RINGLOCK_URL=",".join(urls), RINGLOCK_TOKEN=TOKENS["alice"]))
     return start
@@ -53,6 +53,11 @@ def thread_names(pid: int) -> list[str]:
         with contextlib.suppress(OSError):
             names.append((task / "comm").read_text().strip())
     return names
+
+
+def await_no_threads_or_connections(pid: int) -> None:
+    h.wait_until(lambda: not any(name.startswith(("ringlock", "HttpClient")) for name in thread_names(pid)), "the threads end")
+    assert f"pid={pid}," not in h.call("ss", "--tcp", "--numeric", "--processes")
 
 
 @in_both_modes
@@ -106,13 +111,17 @@ def test_closing_ends_calls_threads_and_connections_but_frees_no_open_lock(mode,
     assert web.take("open", wait_ms=0).refusal == (409, "busy")
     assert case.ask() == "[ready]"
     web.hold("open", wait_ms=0)
+    await_no_threads_or_connections(case.process.pid)
+    assert web.release(taken)
 
-    def has_threads() -> bool:
-        case.ask()  # Before Java 21, this collects garbage.
-        return any(name.startswith(("ringlock", "HttpClient")) for name in thread_names(case.process.pid))
 
-    h.wait_until(lambda: not has_threads(), "the threads end")
-    assert f"pid={case.process.pid}," not in h.call("ss", "--tcp", "--numeric", "--processes")
+@in_both_modes
+def test_closing_at_any_stage_of_a_request_leaves_nothing_and_spares_other_clients(mode, start_case, web):
+    h.require_programs("ss")
+    taken = web.hold("taken")
+    case = start_case("closeDuringRequests", mode, web.url)
+    assert [case.read(), case.read()] == ["[ok]", "[ready]"]
+    await_no_threads_or_connections(case.process.pid)
     assert web.release(taken)
 
 

@@ -3,12 +3,15 @@ import java.time.Duration;
 import java.time.temporal.ChronoUnit;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Random;
 import java.util.Scanner;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ForkJoinPool;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.Semaphore;
+import java.util.concurrent.locks.LockSupport;
+import java.util.stream.Stream;
 import ringlock.Lock;
 import ringlock.Ringlock;
 import ringlock.RinglockException;
@@ -139,12 +142,23 @@ final class Cases {
     print(waiter.get(), candidate.get(), participant.get(), watcher.get(), later, open.validFor());
     awaitTest();
     closeAfterLoss(open);
-    while (true) {
-      awaitTest();
-      if (Runtime.version().feature() < 21) {
-        System.gc();
+    awaitTest();
+  }
+
+  static void closeDuringRequests() throws Exception {
+    var random = new Random(Long.getLong("seed"));
+    for (int i = 0; i < 100; i++) {
+      Ringlock other = builder.build();
+      var calls = Stream.generate(() -> inThread(() -> other.lock("taken"))).limit(4).toList();
+      LockSupport.parkNanos(random.nextInt(8_000_000));
+      other.close();
+      for (var call : calls) {
+        call.get();
       }
     }
+    print(outcome(() -> client.once("job", Duration.ZERO, lock -> {})));
+    client.close();
+    awaitTest();
   }
 
   static void ranges() throws Exception {

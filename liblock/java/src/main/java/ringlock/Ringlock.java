@@ -95,8 +95,7 @@ public final class Ringlock implements AutoCloseable {
 
   /**
    * Ends the client's sessions, connections and threads, and waits up to three seconds for that.
-   * Waiting and later calls fail with the code "closed". Before Java 21, idle connections and one
-   * thread of the JDK remain until a garbage collection.
+   * Waiting and later calls fail with the code "closed".
    *
    * <p>A lock that is still open is reported as lost. Since its work may still be running, it is
    * freed only when it is closed too, or after its deadline.

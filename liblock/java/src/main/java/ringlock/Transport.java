@@ -19,7 +19,7 @@ final class Transport {
           .connectTimeout(CONNECT_TIMEOUT)
           .executor(EventLoop.WORKERS);
   private final String token;
-  private HttpClient http;
+  private ClosableHttpClient http;
   private Long firstTlsRequest;
 
   Transport(String token, SSLContext context) {
@@ -30,15 +30,15 @@ final class Transport {
     if (context != null) {
       builder.sslContext(context);
     }
-    http = builder.build();
+    http = new ClosableHttpClient(builder);
   }
 
   /** Returns the HTTP client. A lock that is released after the shutdown needs a new one. */
   HttpClient http() {
     if (http == null) {
-      http = builder.build();
+      http = new ClosableHttpClient(builder);
     }
-    return http;
+    return http.client;
   }
 
   /** Returns the time to add to the time-out of a request that starts now. */
@@ -70,13 +70,9 @@ final class Transport {
   }
 
   void shutDown() {
-    try {
-      if (http != null) {
-        HttpClient.class.getMethod("shutdownNow").invoke(http);
-      }
-    } catch (ReflectiveOperationException e) {
-      // Before Java 21, an HttpClient ends only when the garbage collector finds it unused.
+    if (http != null) {
+      http.shutDown();
+      http = null;
     }
-    http = null;
   }
 }
