@@ -55,9 +55,9 @@ class Program:
         answer = self.ask(request)
         check(answer == result, f"{request}: {answer}, not {result}")
 
-    def watch_until(self, *handles, done, loop="watch"):
+    def watch_until(self, *handles, done):
         """Dispatches until an event is so, and answers all events since the last time."""
-        self.begin(f"{loop}({', '.join(handles)})")
+        self.begin(f"watch({', '.join(handles)})")
         while not any(done(event) for event in self.events):
             said = self.hear()
             check(said[0] != "=", f"it ended with {said}, after {self.events[-5:]}")

@@ -24,6 +24,6 @@ def test_groups_report_a_departure_first(start_cluster, edge_triggered):
         # The first departure leaves a quorum, and the second does not.
         for node, program in ((3, third), (2, second)):
             cluster.kill(node)
-            events = survivor.watch_until("q", *GROUPS, f"edge_triggered={edge_triggered}", loop="poll_loop",
+            events = survivor.watch_until("q", *GROUPS, "mode=ALL", f"edge_triggered={edge_triggered}",
                                           done=lambda event: event[0] == "quorum")
             assert [(event[0], event[2]) for event in events[:2]] == [("view", [[program.pid, NODEDOWN]])] * 2, events

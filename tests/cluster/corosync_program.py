@@ -298,27 +298,18 @@ def times_readable_during(handle, call):
     return int(count)
 
 
-def watch(*handles):
-    """Dispatches one event whenever a socket is readable, as Pacemaker does, until there is a line on standard input."""
-    while True:
-        readable = select.select([sys.stdin, *(handle.fd() for handle in handles)], [], [])[0]
-        if sys.stdin in readable:
-            os.read(0, 1)
-            return None
-        for handle in handles:
-            if handle.fd() in readable and (code := handle.dispatch(ONE)) != OK:
-                return code
+def watch(*handles, mode=ONE, edge_triggered=False):
+    """Dispatches each readable handle in the given order, until there is a line on standard input.
 
-
-def poll_loop(*handles, edge_triggered=False):
-    """Dispatches all events of each readable handle in the given order, as dlm_controld does. It ends like watch()."""
+    Pacemaker uses the mode ONE, and dlm_controld uses ALL.
+    """
     with select.epoll() as poller:
         poller.register(0, select.EPOLLIN)
         for handle in handles:
             poller.register(handle.fd(), select.EPOLLIN | (select.EPOLLET if edge_triggered else 0))
         while 0 not in (readable := dict(poller.poll())):
             for handle in handles:
-                if handle.fd() in readable and (code := handle.dispatch(ALL)) != OK:
+                if handle.fd() in readable and (code := handle.dispatch(mode)) != OK:
                     return code
     os.read(0, 1)
     return None
