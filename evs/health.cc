@@ -51,7 +51,8 @@ void Health::on_join_repeated() {
 }
 
 // Returns the nodes to charge for the last heartbeat interval. A delay that is shorter than a stall
-// counts only against a lossy node.
+// counts only against a lossy node. A slow sample can also come from load, so it spares a link that
+// is still usable. A repeated Join is direct evidence of a missing answer, and does not.
 std::vector<Processor> Health::suspects_of_delay(Duration now, bool stalled) const {
   if (!stalled && !join_repeated_ && !stall_budget_.was_slow()) return {};
   std::vector<Processor> suspects = find_core(now).suspects_of_stall(candidates_.alive());
