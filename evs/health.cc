@@ -221,6 +221,24 @@ bool Health::hears_members(Duration now, base::NodeId outsider,
   });
 }
 
+// Once such a node is in the ring, the member at the other end of its dead link may fail in its
+// place. A node without any usable link may only have started, and a member that this node cannot
+// reach either may have died.
+bool Health::has_dead_link_to_member(Duration now, base::NodeId outsider) const {
+  if (!protects_majority() || ring_->index_of(outsider) || MUTANT("outsiders_displace_member"))
+    return false;
+  bool usable = false;
+  bool dead = false;
+  for (const Processor& member : members_to_reach(now)) {
+    if (candidates_.has_failed(member)) continue;
+    if (links_.grade(now, self_.node, member.node) < LinkGrade::usable) continue;
+    const LinkGrade grade = links_.grade(now, outsider, member.node);
+    usable |= grade >= LinkGrade::usable;
+    dead |= grade == LinkGrade::down;
+  }
+  return usable && dead;
+}
+
 void Health::on_install(Duration now, const Ring& next) {
   readmission_.installed(now, next.id, candidates_.sets(), next.members);
   if (!config_.uses_heartbeats() || !config_.is_majority(config_.mask_of(next.members))) return;

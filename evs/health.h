@@ -61,6 +61,7 @@ class Health {
 
   bool on_probation(Duration now, base::NodeId node) const;
   bool ignores(Duration now, base::NodeId node) const;
+  bool has_dead_link_to_member(Duration now, base::NodeId outsider) const;
   bool hears_members(Duration now, base::NodeId outsider,
                      const std::vector<base::NodeId>& heard) const;
   void excuse(const Processor& leaving) { probation_.excuse(leaving); }

@@ -360,6 +360,33 @@ TEST_CASE("a node stays on probation until it reaches every member, also while t
   CHECK(ring.run_until([&] { return ring.formed({1, 2}); }, 50ms));
 }
 
+TEST_CASE("outside nodes do not displace a member of a healthy majority while its ring forms") {
+  const std::vector<Number> members = {1, 2, 3};
+  for (const Number unreachable : members) {
+    for (const Number receiver : members) {
+      if (receiver == unreachable) continue;
+      CAPTURE(unreachable);
+      CAPTURE(receiver);
+      WatchedRing ring(5);
+      for (const Number member : members) ring.start(member);
+      REQUIRE(ring.run_until([&] { return ring.formed(members); }));
+      ring.fate = [&](Number from, Number to, const Message&) {
+        const bool dead = std::min(from, to) == unreachable && std::max(from, to) > 3;
+        return dead ? Fate::drop : Fate::deliver;
+      };
+      ring.keep_together(members);
+      ring.start(4);
+      ring.start(5);
+      ring.run_for(4s);
+
+      ring.form_anew(receiver);
+      ring.inject_join(4, receiver, {});
+      ring.run_for(2s);
+      CHECK(ring.formed(members));
+    }
+  }
+}
+
 TEST_CASE("a node that drops out through inbound loss stays out until its links are usable") {
   WatchedRing ring(3);
   ring.begin();
