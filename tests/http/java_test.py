@@ -31,7 +31,8 @@ def class_path(installed, tmp_path_factory):
 def start_case(class_path, stack, seed):
     """A function that runs a method of Cases.java."""
     def start(method: str, mode: str, *urls: str, lease_ms: int = 15_000, pool_threads: int = 1) -> Driver:
-        options = f"-Dlease={lease_ms}", f"-Dseed={seed}", f"-Djava.util.concurrent.ForkJoinPool.common.parallelism={pool_threads}"
+        options = [f"-Dlease={lease_ms}", f"-Dseed={seed}",
+                   f"-Djava.util.concurrent.ForkJoinPool.common.parallelism={pool_threads}"]
         return stack.enter_context(Driver(method, [*JAVA, *options, "-cp", class_path, "Cases", method, mode],
                                           RINGLOCK_URL=",".join(urls), RINGLOCK_TOKEN=TOKENS["alice"]))
     return start
