@@ -35,17 +35,25 @@ def test_signals_are_handled_as_soon_as_a_socket_is_open(preloaded, program):
 def test_a_node_can_be_recovered_after_crashes_have_filled_its_voting_record(preloaded, admin_site):
     site = admin_site(1)
     token = site.token(1)
-    site.stop(1)
     environment = {**preloaded, "SIGNAL_AFTER_SYNC": f"{signal.SIGKILL:d}"}
 
-    def finds_full_record():
-        with h.Daemon(site.command(1), site.path("crashes.log"), env=environment) as daemon:
+    def finds_full_record(log):
+        with h.Daemon(site.command(1), site.path(log), env=environment) as daemon:
             h.wait_until(lambda: not daemon.is_running() or "record is full" in daemon.log(), "the daemon crashes or gives up")
             return "record is full" in daemon.log()
 
-    h.wait_until(finds_full_record, "the voting record is full")
-    site.spawn(1)
-    h.wait_until(lambda: "lockctl recover" in site.lockctl(1, "ready").stderr, "lockctl names the remedy")
-    assert succeed("recover", 1, *site.on(1))["changed"]
-    site.start(1)
-    assert site.token(1) > token
+    def fill_and_recover(log):
+        h.wait_until(lambda: finds_full_record(log), "the voting record is full")
+        site.spawn(1)
+        h.wait_until(lambda: "lockctl recover" in site.lockctl(1, "ready").stderr, "lockctl names the remedy")
+        assert succeed("recover", 1, *site.on(1))["changed"]
+
+    # The record of a recovered cluster can fill up too, both after and before its first epoch.
+    for logs in (["original.log"], ["recovered.log", "unfounded.log"]):
+        site.stop(1)
+        for log in logs:
+            fill_and_recover(log)
+        site.start(1)
+        assert not succeed("recover", 1, *site.on(1))["changed"]
+        previous, token = token, site.token(1)
+        assert token > previous

@@ -33,11 +33,11 @@ class Recovery {
   AdminResult run(const Progress& progress) {
     if (Step done = read_old_cluster(); !done) return base::error(done.error());
     if (Step done = choose_survivors(); !done) return base::error(done.error());
+    if (repeats_last_recovery()) {
+      if (survivors_.size() > 1 || !query_ || !has_full_record(*query_)) return already_recovered();
+      old_ = node_.cluster;  // The recovered cluster cannot resume either, so it gets a successor.
+    }
     const std::string uuid = uuid_text(check().successor_of(old_.uuid));
-    const bool all_survive = survivors_.size() == old_nodes_.size();
-    if (uuid == node_.cluster.uuid ||
-        (all_survive && old_.uuid == node_.cluster.uuid && old_.generation > 0))
-      return already_recovered();
     const base::Duration limit = assumed_lease_limit();
     const std::string assumption = "no lease is longer than " + format_duration(limit);
     progress("Assuming that " + assumption +
@@ -162,6 +162,12 @@ class Recovery {
     for (const ClusterNode& node : old_nodes_) check.votes[base::NodeId{node.id}] = node.votes;
     for (const ClusterNode& node : survivors_) check.survivors.insert(base::NodeId{node.id});
     return check;
+  }
+
+  bool repeats_last_recovery() const {
+    const bool all_survive = survivors_.size() == old_nodes_.size();
+    return uuid_text(check().successor_of(old_.uuid)) == node_.cluster.uuid ||
+           (all_survive && old_.uuid == node_.cluster.uuid && old_.generation > 0);
   }
 
   AdminReport already_recovered() {

@@ -41,6 +41,13 @@ base::Result<lockd::SurvivorView, Failure> read_view(Query& query, const protoco
 
 }  // namespace
 
+bool has_full_record(Query& query) {
+  const auto status = query.status();
+  if (!status) return false;
+  const auto view = read_view(query, *status);
+  return view && view->record_full;
+}
+
 base::Result<void, Failure> listen_for_lost_nodes(Query& query, const lockd::RecoveryCheck& check) {
   constexpr base::Duration kListenMin = std::chrono::seconds(5);
   constexpr std::chrono::milliseconds kInterval{100};
