@@ -28,12 +28,28 @@ lockd::SurvivorView view_of(const Machine& machine, Duration now) {
   return view;
 }
 
+bool has_full_record(const Machine& machine, Duration now, std::size_t nodes_present) {
+  if (!machine.running() || machine.disk().record()->attempts.size() < lockd::kRecordAttemptsMax)
+    return false;
+  const lockd::ReplicaStatus status = machine.daemon().replica().status(machine.clock().at(now));
+  return status.record_full && status.configuration.members.size() >= nodes_present;
+}
+
 }  // namespace
 
 void World::continue_disaster() {
   queue_.push(now_ + kDisasterStep, Happening::disaster, 0);
   switch_on();
   if (healed_ && survivors_.empty()) return;
+  // The record of a sole survivor can fill up before it has founded the new cluster. The manual's
+  // remedy is then to recover again [safety rule 20].
+  for (std::size_t node = 0; healed_ && survivors_.size() == 1 && node < serving(); ++node) {
+    const Machine& machine = *machines_[node];
+    if (survivors_.contains(node_id(node)) && has_full_record(machine, now_, 1) &&
+        machine.disk().record()->set == nullptr) {
+      return carry_out_recover({node, machine.processor(), {{}, survivors_}, now_});
+    }
+  }
   if (options_.disaster == Disaster::restore) {
     restore_snapshots();
   } else if (recover_) {
@@ -58,8 +74,10 @@ void World::switch_on() {
     if (!survivors_.empty() && !survivors_.contains(node_id(node))) {
       if (founder == machines_.end()) continue;
       machines_[node]->wipe((*founder)->cluster());
+      machines_[node]->epoch_offset = (*founder)->epoch_offset;
+    } else {
+      machines_[node]->epoch_offset += kEpochOffset;
     }
-    machines_[node]->epoch_offset += kEpochOffset;
     gone_[node] = false;
     restart(node);
   }
@@ -134,10 +152,7 @@ bool World::recover_from_full_record() {
   if (options_.disaster != Disaster::none || !survivors_.empty()) return false;
   for (std::size_t node = 0; node < serving(); ++node) {
     const Machine& machine = *machines_[node];
-    const lockd::ReplicaStatus status = machine.daemon().replica().status(machine.clock().at(now_));
-    if (!status.record_full || status.configuration.members.size() < machines_.size() ||
-        machine.disk().record()->attempts.size() < lockd::kRecordAttemptsMax)
-      continue;
+    if (!has_full_record(machine, now_, machines_.size())) continue;
     coverage_.add("disaster.record_full");
     carry_out_recover({node, machine.processor(), {{}, {node_id(node)}}, now_});
     queue_.push(now_ + kDisasterStep, Happening::disaster, 0);

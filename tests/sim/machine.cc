@@ -304,7 +304,8 @@ base::WallTime Machine::wall_time(Duration true_time) const {
 
 void Machine::recover(Duration true_time, const lockd::ClusterId& cluster) {
   cluster_ = cluster;
-  inherited_ = *disk_.record();
+  // As in record_to_inherit(), a cluster that was never founded passes on what it inherited.
+  if (disk_.record()->set != nullptr) inherited_ = *disk_.record();
   const lockd::Legacy legacy = lockd::recovered_legacy(
       inherited_, {kSlowTokenClock.ceiling(wall_time(true_time)), lease_limit()});
   new_disk(lockd::RecordRole::voter);
