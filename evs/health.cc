@@ -222,8 +222,8 @@ bool Health::hears_members(Duration now, base::NodeId outsider,
 }
 
 // Once such a node is in the ring, the member at the other end of its dead link may fail in its
-// place. A node without any usable link may only have started, and a member that this node cannot
-// reach either may have died.
+// place. An outsider with no usable link is exempt, because it may have just started. Members that
+// this node cannot reach are skipped, because they may have died.
 bool Health::has_dead_link_to_member(Duration now, base::NodeId outsider) const {
   if (!protects_majority() || ring_->index_of(outsider) || MUTANT("outsiders_displace_member"))
     return false;
