@@ -230,13 +230,14 @@ bool Health::has_dead_link_to_member(Duration now, base::NodeId outsider) const 
   bool usable = false;
   bool dead = false;
   for (const Processor& member : members_to_reach(now)) {
-    if (candidates_.has_failed(member)) continue;
-    if (links_.grade(now, self_.node, member.node) < LinkGrade::usable) continue;
+    const bool may_be_dead = candidates_.has_failed(member) ||
+                             links_.grade(now, self_.node, member.node) < LinkGrade::usable;
+    if (may_be_dead && !MUTANT("dead_member_keeps_outsider_out")) continue;
     const LinkGrade grade = links_.grade(now, outsider, member.node);
     usable |= grade >= LinkGrade::usable;
     dead |= grade == LinkGrade::down;
   }
-  return usable && dead;
+  return dead && (usable || MUTANT("starting_node_has_dead_links"));
 }
 
 void Health::on_install(Duration now, const Ring& next) {

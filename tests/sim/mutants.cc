@@ -451,6 +451,8 @@ constexpr Mutant kRareMutants[] = {
     {"distant_ring_admits_at_once", "a distant ring changes again before its leases are renewed"},
     {"distant_ring_starts_slowly", "the first messages of a distant ring wait for the token"},
     {"outsiders_displace_member", "a forming ring admits a node with a dead link to a member"},
+    {"dead_member_keeps_outsider_out", "a node is kept out because it cannot reach a dead member"},
+    {"starting_node_has_dead_links", "a node is kept out because it has only just started"},
     {"outsider_need_not_hear_all", "a majority stops for a node that cannot hear every member"},
     {"absent_newcomer_is_awaited", "a majority waits for an absent node that another one names"},
     {"outdated_attempt_proves_dead_link", "a node that wakes from a pause blames its successor"},

@@ -387,6 +387,38 @@ TEST_CASE("outside nodes do not displace a member of a healthy majority while it
   }
 }
 
+TEST_CASE("a forming ring admits a node whose only dead link leads to a dead member") {
+  WatchedRing ring(5);
+  const std::vector<Number> members = {1, 2, 3, 4};
+  for (const Number member : members) ring.start(member);
+  REQUIRE(ring.run_until([&] { return ring.formed(members); }));
+  ring.fate = [](Number from, Number to, const Message&) {
+    return std::min(from, to) == 4 ? Fate::drop : Fate::deliver;
+  };
+  ring.start(5);
+  ring.run_for(4s);
+  REQUIRE(ring.formed(members));
+
+  ring.keep_together({1, 2, 3, 5});
+  ring.stop(4);
+  REQUIRE(ring.run_until([&] { return ring.node(1).state() != NodeState::operational; }));
+  ring.inject_join(5, 1, {});
+  CHECK(ring.run_until([&] { return ring.formed({1, 2, 3, 5}); }));
+}
+
+TEST_CASE("a forming ring admits a node that has only just started") {
+  WatchedRing ring(3);
+  ring.start(1);
+  ring.start(2);
+  ring.run_for(4s);
+  ring.form_anew(1);
+  ring.start(3);
+  ring.inject_join(3, 1, {});
+  const RingId before = ring.node(1).regular().id;
+  REQUIRE(ring.run_until([&] { return ring.node(1).regular().id != before; }));
+  CHECK(numbers_of(ring.node(1).regular().members) == ring.all);
+}
+
 TEST_CASE("a node that drops out through inbound loss stays out until its links are usable") {
   WatchedRing ring(3);
   ring.begin();
