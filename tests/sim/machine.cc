@@ -209,11 +209,23 @@ void Machine::start(Duration true_time) {
 void Machine::crash() {
   observer_.on_life_ends(index_);
   seal_checker_.life_ended(life_->salt);
+  if (life_->daemon) wanted_at_crash_ = daemon().replica().members().wanted;
   life_.reset();
   paused = false;
   leaving_ = write_failed_ = false;
   if (writing_ && random_.chance(2, 3)) disk_.write_in_part(writing_->record, random_);
   writing_.reset();
+}
+
+std::vector<lockd::MemberSetPtr> Machine::pending_sets() const {
+  std::vector<lockd::MemberSetPtr> sets;
+  if (auto wanted = running() ? daemon().replica().members().wanted : wanted_at_crash_)
+    sets.push_back(std::move(wanted));
+  if (!writing_) return sets;
+  for (const lockd::Attempt& attempt : writing_->record.attempts) {
+    if (attempt.basis) sets.push_back(attempt.basis->set);
+  }
+  return sets;
 }
 
 void Machine::stop(Duration true_time) {

@@ -101,6 +101,10 @@ class Machine : private evs::TraceSink {
   // A person wants another member set.
   void change_members(Duration true_time, const lockd::MemberSet& set);
 
+  // Returns the sets that may still reach a disk because of this machine: those in its unfinished
+  // write, and the one that its table wants. A crashed daemon may have sent the latter to others.
+  std::vector<lockd::MemberSetPtr> pending_sets() const;
+
   void receive(Duration true_time, const base::Buffer& datagram);
   void handle_timeout(Duration true_time);
   void record_written(Duration true_time, std::uint64_t id);
@@ -180,6 +184,7 @@ class Machine : private evs::TraceSink {
   Duration lease_ = options_.lease;
   Duration lease_limit_ = options_.lease_limit;
   std::optional<lockd::RecordWrite> writing_;
+  lockd::MemberSetPtr wanted_at_crash_;
   std::unique_ptr<Life> life_;
   bool leaving_ = false;
   bool write_failed_ = false;  // The last attempt at the write under way.

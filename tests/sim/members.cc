@@ -92,6 +92,12 @@ void World::say_notices() {
                        " and lets in";
     for (const auto& contact : notice.members) text += " " + base::to_string(contact.node);
     say(node, text);
+    const auto& record = machines_[node]->disk().record();
+    if (!record) continue;
+    for (const lockd::Attempt& attempt : record->attempts) {
+      say(node, "has an attempt at epoch " + std::to_string(attempt.epoch.number) +
+                    (attempt.basis ? ", last change: " + attempt.basis->set->change : ""));
+    }
   }
 }
 
@@ -195,9 +201,9 @@ bool World::may_lose_disk(std::size_t node) const {
   for (const auto& machine : machines_) {
     const auto& record = machine->disk().record();
     if (!record || is_foreign(*record)) continue;
-    // A set that is wanted may be on its way to a disk.
-    const auto wanted = machine->running() ? machine->daemon().replica().members().wanted : nullptr;
-    if (wanted && !is_majority(*wanted, left)) return false;
+    for (const lockd::MemberSetPtr& set : machine->pending_sets()) {
+      if (!is_majority(*set, left)) return false;
+    }
     known = known || record->set != nullptr;
     if (record->set && !is_majority(*record->set, left)) return false;
     for (const lockd::Attempt& attempt : record->attempts) {
