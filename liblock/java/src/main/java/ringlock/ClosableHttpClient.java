@@ -15,7 +15,7 @@ final class ClosableHttpClient {
 
   ClosableHttpClient(HttpClient.Builder builder) {
     client = builder.build();
-    selector = findSelector(client);
+    selector = Runtime.version().feature() < 21 ? findSelector(client) : null;
   }
 
   void shutDown() {
