@@ -15,7 +15,9 @@ inline constexpr const char* kWitness = "this node is a witness";
 // whether the client would understand a message of its own.
 inline constexpr const char* kRevoked = "the lock was revoked";
 
-// Begins the advice of a node that cannot attempt another epoch. `lockctl recover` searches for it.
+// These begin the advice of a node that cannot attempt another epoch although it has enough votes.
+// `lockctl recover` searches for them.
 inline constexpr const char* kRecordFull = "the voting record is full";
+inline constexpr const char* kChangeInterrupted = "a membership change was interrupted";
 
 }  // namespace base::fixed_phrase

@@ -227,7 +227,7 @@ struct Outsider {
 struct Outsiders {
   std::uint32_t query = 0;
   std::vector<Outsider> nodes;  // Those that were heard in the last five seconds.
-  std::string advice;           // It is empty unless a majority works without this node.
+  std::string advice;           // It explains a missing quorum, and may be empty.
 
   static void fields(auto& io, auto& v) {
     io("query", v.query);

@@ -436,7 +436,7 @@ base::Result<MemberList, Failure> Query::members() {
 base::Result<protocol::Outsiders, Failure> Query::outsiders(const protocol::Health& health) {
   const auto count =
       std::ranges::find(health.counters, protocol::kOutsidersCounter, &protocol::Counter::name);
-  if (count == health.counters.end() || count->value == 0) return protocol::Outsiders{};
+  if (count == health.counters.end()) return protocol::Outsiders{};
   return ask<protocol::Outsiders>(protocol::OutsidersQuery{});
 }
 

@@ -44,7 +44,12 @@ std::string RecoveryCheck::objection(const SurvivorView& view, base::Duration li
   std::uint32_t surviving = 0;
   std::uint32_t lost = 0;
   for (const auto& [node, count] : votes) (survivors.contains(node) ? surviving : lost) += count;
-  if (surviving > lost && !(view.record_full && survivors.size() == 1)) {
+  if (surviving > lost && view.is_blocked && survivors.size() > 1) {
+    return "these nodes are a majority, but cannot resume; see \"lockctl status\". To recover, "
+           "stop "
+           "lockd on all nodes but one, and name only that node";
+  }
+  if (surviving > lost && !view.is_blocked) {
     return "these nodes are a majority, so the cluster will resume once they are all running; "
            "leave out any that have lost their disks";
   }

@@ -20,7 +20,7 @@ struct SurvivorView {
   bool has_majority = false;
   std::set<base::NodeId> voters_in_ring;  // Without nodes that have lost their disks.
   std::vector<liblock::protocol::Outsider> outsiders;
-  bool record_full = false;  // Even a majority cannot resume [safety rule 20].
+  bool is_blocked = false;  // Even a majority cannot resume [safety rules 20, 30].
 };
 
 struct RecoveryCheck {

@@ -183,7 +183,7 @@ class Electing {
     }
     if (!settled || united_.tried(*wanted)) return;
     if (wanted->after != before->id && !MUTANT("version_not_compared")) return;
-    if (!is_majority(*wanted, disks()) && !MUTANT("change_into_standstill")) return;
+    if (!is_majority(*wanted, united_.disks()) && !MUTANT("change_into_standstill")) return;
     basis_.set = wanted;
   }
 
@@ -263,14 +263,6 @@ class Electing {
     // No epoch of this uuid can have been active, so no long lease is running [safety rule 91].
     const bool is_first = (founds && united_.in_doubt().empty()) || MUTANT("new_uuid_never_waits");
     if (new_uuid && is_first) choice_.cold_lease = std::min(choice_.cold_lease, longest_of_nodes);
-  }
-
-  std::vector<Disk> disks() const {
-    std::vector<Disk> disks;
-    for (const auto& [processor, told] : exchanges_) {
-      if (writes(told)) disks.push_back(disk_of(processor, told));
-    }
-    return disks;
   }
 
   std::optional<base::Result<Choice, NoChoice>> finish() {

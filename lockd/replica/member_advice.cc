@@ -108,7 +108,7 @@ std::string advice_on_relatives(Instant now, const Replica& replica) {
 
 }  // namespace
 
-std::string advice_on_probation(Instant now, const Replica& replica) {
+std::string advice_on_quorum(Instant now, const Replica& replica) {
   const ReplicaStatus status = replica.status(now);
   if (!status.no_quorum) return "";
   const OwnCluster own = replica.own_cluster();
@@ -123,7 +123,12 @@ std::string advice_on_probation(Instant now, const Replica& replica) {
            " reports that the majority is working. This node is on probation, or its datagrams do "
            "not arrive. Run \"lockctl why\" there, and check this node's network and load";
   }
-  return "";
+  if (status.awaited_by_change.empty()) return "";
+  return std::string(base::fixed_phrase::kChangeInterrupted) +
+         ", so both the old and the new members need a majority. Start " +
+         nodes_in_words(status.awaited_by_change) +
+         ". If a machine or its disk is lost, see \"A membership change was interrupted\" in "
+         "operating.md";
 }
 
 std::string advice_on_other_cluster(Instant now, const Replica& replica) {

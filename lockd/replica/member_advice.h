@@ -13,8 +13,9 @@ namespace lockd {
 // Empty unless a node of a second cluster with the same uuid or ancestor was heard lately.
 std::string advice_on_other_cluster(Instant now, const Replica& replica);
 
-// Says that a majority works without this node. The text is empty if none is heard.
-std::string advice_on_probation(Instant now, const Replica& replica);
+// Explains a missing quorum if a majority works without this node, or if an interrupted membership
+// change needs more votes. Otherwise the text is empty.
+std::string advice_on_quorum(Instant now, const Replica& replica);
 
 // `listed` has the nodes in this node's configuration file. Returns an empty string if no action is
 // needed.

@@ -82,6 +82,9 @@ struct ReplicaStatus {
   std::size_t orphans = 0;
   bool lease_live = false;
   std::uint64_t tokens_ahead_seconds = 0;  // Of the wall clock [safety rule 78].
+
+  // The votes present would suffice, but an interrupted membership change waits for these nodes.
+  std::vector<base::NodeId> awaited_by_change;
 };
 
 // liblock::protocol::Leases documents these.

@@ -2,6 +2,7 @@
 #include "base/check.h"
 #include "base/mutant.h"
 #include "lockd/replica/impl.h"
+#include "lockd/replica/united.h"
 
 namespace lockd {
 
@@ -56,6 +57,8 @@ ReplicaStatus Replica::Impl::status(Instant now) const {
         activation_.round()->no_choice() == NoChoice::different_configuration;
     status.no_quorum =
         activation_.round()->no_choice() == NoChoice::no_quorum && !ring_.in_transition();
+    if (status.no_quorum && status.votes_present >= status.votes_needed)
+      status.awaited_by_change = United(activation_.round()->exchanges()).awaited_by_change();
     status.not_founded = activation_.round()->no_choice() == NoChoice::not_all_here;
     status.listens = status.not_founded && members_.listens_first();
     if (status.not_founded) status.votes_needed = config_.all_votes();

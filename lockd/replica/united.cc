@@ -87,6 +87,36 @@ std::optional<Epoch> United::latest() const {
   return best.number == 0 ? std::nullopt : std::optional(best);
 }
 
+std::vector<Disk> United::disks() const {
+  std::vector<Disk> disks;
+  for (const auto& [processor, told] : exchanges_) {
+    if (writes(told)) disks.push_back(disk_of(processor, told));
+  }
+  return disks;
+}
+
+std::vector<base::NodeId> United::awaited_by_change() const {
+  std::vector<MemberSetPtr> sets;
+  for (const Attempt& attempt : in_doubt_) {
+    if (attempt.basis && id_of(attempt.basis->set) != id_of(last_set_))
+      sets.push_back(attempt.basis->set);
+  }
+  if (sets.empty() || !is_member_set(last_set_)) return {};
+  sets.push_back(last_set_);
+
+  const std::vector<Disk> present = disks();
+  std::set<base::NodeId> awaited;
+  for (const MemberSetPtr& set : sets) {
+    if (is_majority(*set, present)) continue;
+    for (const Member& member : set->members) {
+      const Disk disk{member.id, member.store};
+      if (votes_of(*set, {&disk, 1}) > 0 && std::ranges::count(present, disk) == 0)
+        awaited.insert(member.id);
+    }
+  }
+  return {awaited.begin(), awaited.end()};
+}
+
 bool United::tried(const MemberSet& set) const {
   const auto is_it = [&](const auto& known) {
     return known.second.basis && id_of(known.second.basis->set) == set.id;

@@ -57,6 +57,13 @@ class United {
   // Whether any member has already attempted this set [safety rule 34].
   bool tried(const MemberSet& set) const;
 
+  // While a change is in doubt, returns the absent voters of each set that lacks its majority
+  // [safety rule 30]. A node with another disk is absent.
+  std::vector<base::NodeId> awaited_by_change() const;
+
+  // Returns the disks in the ring that can write.
+  std::vector<Disk> disks() const;
+
  private:
   void find_whether_sets_are_known();
   bool counts(const BasisPtr& basis) const { return basis != nullptr || !sets_known_; }

@@ -1,5 +1,6 @@
 // For LD_PRELOAD: the process receives the signal SIGNAL_AFTER_LISTEN after its first listen(), or
-// SIGNAL_AFTER_SYNC after the first fdatasync() of a background thread.
+// SIGNAL_AFTER_SYNC after the first fdatasync() of a background thread. If SIGNAL_IF_EXISTS names a
+// file, calls count only once it exists.
 #define _GNU_SOURCE
 #include <signal.h>
 #include <stdatomic.h>
@@ -10,6 +11,8 @@
 
 static void signal_once(const char* variable) {
   static atomic_flag sent = ATOMIC_FLAG_INIT;
+  const char* file = secure_getenv("SIGNAL_IF_EXISTS");
+  if (file != NULL && access(file, F_OK) != 0) return;
   const char* number = secure_getenv(variable);
   if (number != NULL && !atomic_flag_test_and_set(&sent))
     kill(getpid(), (int)strtol(number, NULL, 10));

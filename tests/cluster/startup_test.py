@@ -1,12 +1,13 @@
-"""Signals and crashes while a daemon is starting."""
+"""Signals and crashes while a daemon is starting or becoming active."""
 
 import os
 import signal
+from pathlib import Path
 
 import pytest
 
 import harness as h
-from admin_site import succeed
+from admin_site import REFUSED, fail, succeed
 from agent_site import AgentSite
 
 
@@ -57,3 +58,46 @@ def test_a_node_can_be_recovered_after_crashes_have_filled_its_voting_record(pre
         assert not succeed("recover", 1, *site.on(1))["changed"]
         previous, token = token, site.token(1)
         assert token > previous
+
+
+def interrupt_change(site, preloaded):
+    """Crashes the cluster while its last node is being given most of the votes, and restarts the other nodes."""
+    *others, last = range(1, site.count + 1)
+    trigger = Path(site.path("crash"))
+    site.stop(1)
+    site.environments[1] = {**preloaded, "SIGNAL_AFTER_SYNC": f"{signal.SIGKILL:d}", "SIGNAL_IF_EXISTS": str(trigger)}
+    site.start(1)
+    for node in others[1:]:
+        site.stop(node)  # It would know that the attempt has failed.
+    succeed("members", "set-votes", 1, 3, *site.at(1))  # No epoch begins without node 1.
+    trigger.touch()
+    site.lockctl(1, "members", "set-votes", str(last), "5")
+    h.wait_until(lambda: not site.is_running(1), "node 1 crashes after it has recorded the attempt")
+    trigger.unlink()
+    site.kill(last)
+    for node in others:
+        site.spawn(node)
+    for node in others:
+        h.wait_until(lambda node=node: f"Start node {last}." in site.lockctl(node, "status").stdout, "lockctl names the missing node")
+
+
+def test_an_interrupted_change_waits_for_the_new_majority(preloaded, admin_site):
+    site = admin_site(2)
+    token = site.token(1)
+    interrupt_change(site, preloaded)
+    site.start(2)
+    assert site.token(1) > token
+    assert "interrupted" not in site.lockctl(1, "status").stdout
+
+
+def test_the_old_majority_can_be_recovered_if_a_node_is_lost_during_a_change(preloaded, admin_site):
+    site = admin_site(3)
+    token = site.token(1)
+    interrupt_change(site, preloaded)
+    fail(REFUSED, "name only that node", "recover", 1, 2, *site.on(1))
+    fail(REFUSED, "node 2 is running", "recover", 1, *site.on(1))
+    site.stop(2)
+    h.wait_until(lambda: site.status(1)["votes"] == 3, "node 1 is alone")
+    assert succeed("recover", 1, *site.on(1))["changed"]
+    site.start(1)
+    assert site.token(1) > token

@@ -427,7 +427,8 @@ protocol::Health Queries::answer(Instant now, const protocol::HealthQuery& query
 }
 
 protocol::Outsiders Queries::answer(Instant now, const protocol::OutsidersQuery& query) const {
-  return {query.query, list_outsiders(now, replica_), advice_on_probation(now, replica_)};
+  return {query.query, list_outsiders(now, replica_),
+          advice_on_quorum(now, replica_).substr(0, protocol::kAdviceBytesMax)};
 }
 
 protocol::Meters Queries::answer(Instant now, const protocol::MetersQuery& query) const {

@@ -58,7 +58,7 @@ inline void AdviceLog::attend(base::Instant now) {
   nodes.reserve(listed_.size());
   for (const ReplicaNode& node : listed_) nodes.push_back(node.id);
   std::string advice = advice_on_members(now, replica_, nodes);
-  if (advice.empty()) advice = advice_on_probation(now, replica_);
+  if (advice.empty()) advice = advice_on_quorum(now, replica_);
   if (advice != advice_) {
     advice_ = std::move(advice);
     since_ = now.boot;

@@ -34,7 +34,7 @@ class Recovery {
     if (Step done = read_old_cluster(); !done) return base::error(done.error());
     if (Step done = choose_survivors(); !done) return base::error(done.error());
     if (repeats_last_recovery()) {
-      if (survivors_.size() > 1 || !query_ || !has_full_record(*query_)) return already_recovered();
+      if (survivors_.size() > 1 || !record_full_) return already_recovered();
       old_ = node_.cluster;  // The recovered cluster cannot resume either, so it gets a successor.
     }
     const std::string uuid = uuid_text(check().successor_of(old_.uuid));
@@ -83,6 +83,7 @@ class Recovery {
     auto query = Query::connect(node_.own.socket);
     const auto members = query ? query->members() : base::error(query.error());
     if (members) query_.emplace(std::move(*query));
+    record_full_ = members && has_full_record(*members);
     if (members && members->cluster && members->cluster->version != 0) {
       const auto status = query_->status();
       if (!status) return base::error(status.error());
@@ -225,6 +226,7 @@ class Recovery {
   std::vector<ClusterNode> old_nodes_;
   std::optional<Query> query_;  // It is empty if no daemon answers.
   bool runs_old_cluster_ = false;
+  bool record_full_ = false;
   std::vector<ClusterNode> survivors_;
 };
 

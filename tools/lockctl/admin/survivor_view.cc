@@ -17,8 +17,8 @@ base::Result<lockd::SurvivorView, Failure> read_view(Query& query, const protoco
   const auto outsiders = query.outsiders(list->health);
   if (!outsiders) return base::error(outsiders.error());
   lockd::SurvivorView view{status.primary, {}, outsiders->nodes};
-  view.record_full =
-      list->cluster && list->cluster->waits.starts_with(base::fixed_phrase::kRecordFull);
+  view.is_blocked = has_full_record(*list) ||
+                    outsiders->advice.starts_with(base::fixed_phrase::kChangeInterrupted);
   const bool knows_votes =
       list->cluster && list->cluster->version != 0 && status.state != "exchanging";
   for (const protocol::Member& member : list->members) {
@@ -41,11 +41,8 @@ base::Result<lockd::SurvivorView, Failure> read_view(Query& query, const protoco
 
 }  // namespace
 
-bool has_full_record(Query& query) {
-  const auto status = query.status();
-  if (!status) return false;
-  const auto view = read_view(query, *status);
-  return view && view->record_full;
+bool has_full_record(const MemberList& list) {
+  return list.cluster && list.cluster->waits.starts_with(base::fixed_phrase::kRecordFull);
 }
 
 base::Result<void, Failure> listen_for_lost_nodes(Query& query, const lockd::RecoveryCheck& check) {

@@ -8,7 +8,7 @@
 namespace tools::lockctl {
 
 // Whether the node's voting record has no room for another attempt [safety rule 20].
-bool has_full_record(Query& query);
+bool has_full_record(const MemberList& list);
 
 // Listens for five seconds or one lease, whichever is longer, and fails at the first objection.
 base::Result<void, Failure> listen_for_lost_nodes(Query& query, const lockd::RecoveryCheck& check);

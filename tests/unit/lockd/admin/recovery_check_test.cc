@@ -30,7 +30,7 @@ TEST_CASE("recover refuses while it hears a lost node or any majority [safety ru
   CHECK_FALSE(check.objection({}, 0s).empty());
 }
 
-TEST_CASE("a single survivor with a full voting record can recover although it is a majority") {
+TEST_CASE("a single survivor of a blocked cluster can recover although it is a majority") {
   using base::NodeId;
   RecoveryCheck check{{{NodeId{1}, 2}, {NodeId{2}, 1}}, {NodeId{1}}};
   CHECK_FALSE(check.objection({false, {NodeId{1}}, {}, false}, 0s).empty());

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "lockd/replica/round.h"
+#include "lockd/replica/united.h"
 #include "tests/unit/lockd/lives.h"
 
 namespace lockd {
@@ -177,6 +178,34 @@ TEST_CASE("as long as a change is in doubt it needs both majorities [safety rule
   CHECK_FALSE(scene.enough(*choice, {4, 5}));
   CHECK_FALSE(scene.enough(*choice, {1, 2}));
   CHECK(scene.enough(*choice, {1, 2, 4, 5}));
+}
+
+TEST_CASE("an interrupted change names absent voters exactly if it prevents a quorum") {
+  MemberSet without_first_vote = set_of(2, {1, 2, 3}, kThree->id);
+  without_first_vote.members[0].votes = 0;
+  for (const MemberSet& next :
+       {set_of(2, {1, 2, 3, 4}, kThree->id), set_of(2, {2, 3}, kThree->id), without_first_vote}) {
+    // Each of the four nodes is present, has lost its disk, or is absent.
+    for (unsigned states = 0; states < 3 * 3 * 3 * 3; ++states) {
+      CAPTURE(states);
+      Scene scene;
+      std::vector<base::NodeId> present;
+      for (unsigned node = 1, rest = states; node <= 4; ++node, rest /= 3) {
+        if (rest % 3 == 1) scene.fresh(node).sets->store = store(9);
+        if (rest % 3 != 0) continue;
+        scene.member(node, 7, kThree);
+        present.push_back(base::NodeId{node});
+      }
+      if (present.empty()) continue;
+      CHECK(United(scene.told).awaited_by_change().empty());
+
+      for (const base::NodeId node : present)
+        scene.at(base::value(node)).record->attempts = {attempt(8, shared(next), epoch(7), kThree)};
+      const auto awaited = United(scene.told).awaited_by_change();
+      CHECK(awaited.empty() == scene.choose().has_value());
+      CHECK(std::ranges::find_first_of(awaited, present) == awaited.end());
+    }
+  }
 }
 
 TEST_CASE("each set that may have been active has its say, not the last alone [safety rule 30]") {
