@@ -78,7 +78,7 @@ def interrupt_change(site, preloaded):
     for node in others:
         site.spawn(node)
     for node in others:
-        h.wait_until(lambda node=node: f"Start node {last}." in site.lockctl(node, "status").stdout, "lockctl names the missing node")
+        h.wait_until(lambda node=node: f"Start node {last}." in site.lockctl(node, "status").stdout, "lockctl names the node")
 
 
 def test_an_interrupted_change_waits_for_the_new_majority(preloaded, admin_site):
