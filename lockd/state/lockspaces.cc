@@ -280,12 +280,20 @@ void State::return_to_lockspaces(SessionId id, const Processor& before, Effects&
   }
 }
 
+// An orphan of the current ring was attached after every departure. If it has locks of a failed
+// member, it became a keeper when it resumed. Otherwise it must not delay the recovery, because a
+// daemon that has returned can produce such orphans without end [safety rule 85].
+std::optional<RingId> State::ring_of_later_orphans() const {
+  if (!has(feature::node_returns) || MUTANT("later_orphans_delay_recovery")) return std::nullopt;
+  return ring_;
+}
+
 // A member that failed is recovered when its locks are freed: those that its sessions have left,
 // and those of its keepers. Before kFormatOfShares it has none, and who was resumed is in nobody's
 // way.
 bool State::is_waited_for(const Processor& gone) {
   if (MUTANT("lockspace_recovered_too_early")) return false;
-  if (sessions_.left_any(gone)) return true;
+  if (sessions_.left_any(gone, ring_of_later_orphans())) return true;
   while (const std::optional<SessionId> keeper = lockspaces_.keeper_of(gone)) {
     const Session* session = sessions_.find(*keeper);
     if (session && !session->bequeathed() && locks_.count_of(*keeper) > 0) return true;
@@ -301,6 +309,8 @@ bool State::has_long_lease_in(const Processor& gone, const std::string& name) co
   const Lockspace& lockspace = *lockspaces_.find(name);
   return std::ranges::any_of(sessions_.left_with_chosen_lease(gone), [&](SessionId id) {
     ++work_.others;
+    const RingId* ring = sessions_.find(id)->ring_of_orphan();
+    if (ring != nullptr && *ring == ring_of_later_orphans()) return false;
     return lockspace.users.contains(id) || locks_.holds_in(id, base::bytes_of(name)) ||
            MUTANT("long_lease_delays_every_lockspace");
   });

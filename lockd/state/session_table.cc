@@ -169,6 +169,11 @@ const std::set<SessionId>& sessions_at(const std::map<Key, std::set<SessionId>>&
   return found == index.end() ? kNone : found->second;
 }
 
+std::optional<RingId> ring_of_mark(const Session& session) {
+  const RingId* ring = session.ring_of_orphan();
+  return ring != nullptr ? std::optional(*ring) : std::nullopt;
+}
+
 }  // namespace
 
 std::uint64_t reply_digest(SessionId session, const Reply& reply) {
@@ -290,6 +295,11 @@ const std::set<SessionId>& SessionTable::of_user(base::NodeId node, std::uint32_
 const std::set<SessionId>& SessionTable::failures_of_user(base::NodeId node,
                                                           std::uint32_t uid) const {
   return sessions_at(failures_per_user_, {node, uid});
+}
+
+bool SessionTable::left_any(const Processor& at, const std::optional<RingId>& except) const {
+  const auto rings = left_.find(at);
+  return rings != left_.end() && (!except || rings->second.size() > rings->second.count(except));
 }
 
 const std::set<SessionId>& SessionTable::left_with_chosen_lease(const Processor& at) const {
@@ -521,7 +531,7 @@ void SessionTable::enter(Session& session) {
   if (session.lease_state.chosen) {
     left_with_chosen_lease_[session.at].insert(session.id);
   } else {
-    ++left_[session.at];
+    ++left_[session.at][ring_of_mark(session)];
   }
 }
 
@@ -545,7 +555,9 @@ void SessionTable::withdraw(const Session& session) {
     return;
   }
   const auto at = left_.find(session.at);
-  if (--at->second == 0) left_.erase(at);
+  const auto count = at->second.find(ring_of_mark(session));
+  if (--count->second == 0) at->second.erase(count);
+  if (at->second.empty()) left_.erase(at);
 }
 
 }  // namespace lockd

@@ -273,8 +273,9 @@ class SessionTable {
   const std::set<SessionId>& failures_of_user(base::NodeId node, std::uint32_t uid) const;
 
   // Whether an orphan or a dead one is left that this daemon served last. Sessions that have chosen
-  // their lease do not count there, and are listed instead.
-  bool left_any(const Processor& at) const { return left_.count(at) != 0; }
+  // their lease do not count there, and are listed instead. Nor do the orphans of the ring
+  // `except`.
+  bool left_any(const Processor& at, const std::optional<RingId>& except = std::nullopt) const;
   const std::set<SessionId>& left_with_chosen_lease(const Processor& at) const;
 
   // The longest lease of any session, or zero.
@@ -356,7 +357,8 @@ class SessionTable {
   ByUser per_user_;
   ByUser failures_per_user_;
   std::size_t failures_ = 0;
-  std::map<Processor, std::size_t> left_;  // How many orphans and dead ones.
+  // Counts the orphans by the ring of their mark, and the dead sessions without a ring.
+  std::map<Processor, std::map<std::optional<RingId>, std::size_t>> left_;
   std::map<Processor, std::set<SessionId>> left_with_chosen_lease_;
   std::map<base::Duration, std::size_t> counts_by_lease_;
 };

@@ -54,6 +54,7 @@ void State::apply(Processor origin, const Command& command, Effects& effects) {
   if (const auto* publish = std::get_if<Publish>(&command.body)) {
     for (const Publish::Right& right : publish->rights) work_.rights += 2 + right.holds.size();
   }
+  ring_ = command.ring;
   barriers_.set_ring(command.ring);
   const Step step{origin, command.ring, effects, command.second};
   if (watched_) sessions_gone_.clear();
@@ -103,6 +104,7 @@ void State::apply_departures(const RingId& ring, std::span<const Departure> depa
   if (MUTANT("state_cold_flag_not_replicated")) cold_.reset();
   begin_step();
   if (has(feature::bounded_steps)) locks_.allow_looks(looks_of_command());
+  ring_ = ring;
   barriers_.set_ring(ring);
   if (MUTANT("departures_forgotten")) return;
   for (const Departure& departure : departures) {

@@ -457,6 +457,7 @@ class State {
   void return_to_lockspaces(SessionId id, const Processor& before, Effects& effects);
   bool is_waited_for(const Processor& gone);
   bool has_long_lease_in(const Processor& gone, const std::string& name) const;
+  std::optional<RingId> ring_of_later_orphans() const;
   void settle_lockspaces(Effects& effects);
 
   // Short absences of a daemon: node_returns.cc.
@@ -530,6 +531,7 @@ class State {
   // What the current command has changed in the lock table.
   dlm::Effects changes_;
   std::uint32_t second_ = 0;  // The wall clock of its sender.
+  RingId ring_;               // The ring that has ordered it.
 
   // Queries between two commands count into work_ too, so the result is kept apart.
   mutable CommandWork work_;

@@ -431,6 +431,7 @@ constexpr Mutant kRareMutants[] = {
     {"lease_promised_before_stored", "safety rule 87: a lease is promised before the table has it"},
     {"lockspace_ignores_long_leases",
      "SPACE: a slot is recovered while a long session holds locks"},
+    {"later_orphans_delay_recovery", "new sessions of a returned node delay its old slot"},
     {"long_lease_delays_every_lockspace", "a long session delays lockspaces that it does not use"},
     {"long_lease_has_short_margin", "safety rule 88: the margin does not grow with the lease"},
     {"promise_elsewhere_is_short",

@@ -17,6 +17,7 @@ struct LeaseBench : Bench {
 
   void activate(Format format, const std::vector<Departure>& departures = {},
                 base::Duration lease_max = 5s) {
+    leave_rings_of(departures);
     Activate message;
     message.departures = departures;
     message.lease_max = lease_max;
@@ -135,6 +136,74 @@ TEST_CASE("a long lease delays the recovery of only the lockspaces that it uses 
   bench.expire(backup);
   CHECK(is_recovered("default"));
   CHECK(is_recovered("joined"));
+}
+
+// Node 1 was cut off while two programs held locks, and has joined again in a new slot.
+struct ReturnedBench : LeaseBench {
+  explicit ReturnedBench(Format format) : LeaseBench(format) {
+    join(holder, "default");
+    acquire(holder, "old");
+    Client dead = client(kOne, 2, 0);
+    acquire(dead, "journal");
+    activate(format, {{kOne, now_ring}});
+    marks = state.orphans();
+    admin = client(kOne, 3, 0);
+    join(admin, "default");
+  }
+
+  void make_orphan(const Client& program, base::Duration lease, bool by_force) {
+    if (lease > 2s) raise(program, lease);
+    if (!by_force) apply(kOne, Detached{program.session, program.generation});
+    for (int joins = 0; by_force && joins < 2; ++joins) {
+      apply(kOne, LeaveLockspace{admin.request(admin.next++), true, "default"});
+    }
+    REQUIRE(state.find(program.session)->orphaned());
+    REQUIRE(reload());
+  }
+
+  void expire_old_sessions() {
+    for (const Mark& mark : marks) apply(kTwo, Expire{mark});
+    while (state.purge_pending()) apply(kTwo, Purge{});
+  }
+
+  bool is_recovered() const { return state.lockspaces().gone().empty(); }
+
+  Client holder = client(kOne, 1, 0);
+  Client admin;
+  std::vector<Mark> marks;
+};
+
+TEST_CASE("new sessions of a returned node do not delay its old slot [safety rule 85]") {
+  for (const Format format : {Format{11}, kNewestFormat}) {
+    for (const base::Duration lease : {2s, 15s}) {
+      for (const bool by_force : {false, true}) {
+        ReturnedBench bench(format);
+        Client program = bench.client(kOne, 4, 0);
+        bench.apply(kOne, JoinLockspace{program.request(program.next++), JoinLockspace::Kind::open,
+                                        0, "default"});
+        bench.acquire(program, "new");
+        bench.make_orphan(program, lease, by_force);
+        CHECK_FALSE(bench.is_recovered());
+        bench.expire_old_sessions();
+        CHECK(bench.is_recovered() == (format == kNewestFormat));
+      }
+    }
+  }
+}
+
+TEST_CASE("a resumed session that becomes an orphan again delays its old slot [safety rule 85]") {
+  for (const base::Duration lease : {2s, 15s}) {
+    for (const bool by_force : {false, true}) {
+      ReturnedBench bench(kNewestFormat);
+      bench.resume(kOne, bench.holder, 2);
+      bench.holder.generation = Generation{2};
+      bench.make_orphan(bench.holder, lease, by_force);
+      bench.expire_old_sessions();
+      CHECK_FALSE(bench.is_recovered());
+      bench.expire(bench.holder);
+      CHECK(bench.is_recovered());
+    }
+  }
 }
 
 TEST_CASE("a revocation survives a snapshot, and the table refuses every resume [safety rule 93]") {

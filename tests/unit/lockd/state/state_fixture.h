@@ -70,7 +70,13 @@ struct Bench {
     return effects;
   }
 
+  // A departure is always ordered in a later ring than the one that it names.
+  void leave_rings_of(const std::vector<Departure>& departures) {
+    while (std::ranges::count(departures, now_ring, &Departure::ring) > 0) ++now_ring.sequence;
+  }
+
   Effects depart(std::vector<Departure> departures) {
+    leave_rings_of(departures);
     Effects effects;
     state.apply_departures(now_ring, departures, effects);
     return effects;
