@@ -2,6 +2,7 @@
 
 #include <doctest/doctest.h>
 #include <fcntl.h>
+#include <pthread.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -116,6 +117,20 @@ TEST_CASE("the command's own exit code comes through, and the guard leaves in pe
   Guarded command("exit 42");
   CHECK(command.wait_for_command() == 42);
   CHECK(command->leave().left_alone);
+}
+
+// A command that stops its group at once can catch the leader before it has exited.
+TEST_CASE("a command starts even if the leader of its process group is stopped") {
+  static bool stop_children = false;
+  const auto in_child = [] {
+    if (stop_children) kill(getpid(), SIGSTOP);
+  };
+  REQUIRE(pthread_atfork(nullptr, nullptr, in_child) == 0);
+  stop_children = true;
+  Guard guard;
+  stop_children = false;
+  REQUIRE(guard.start({{"true"}, {}}, terms(60s, 1s)).has_value());
+  CHECK(guard.leave().left_alone);
 }
 
 TEST_CASE("a command that a signal ended answers 128 and the signal's number") {

@@ -57,7 +57,10 @@ Guard::Guard() {
   group_ = fork();
   if (group_ == 0) _exit(0);
   group_is_ours_ = group_ > 0;
-  if (group_is_ours_) setpgid(group_, group_);
+  if (!group_is_ours_) return;
+  setpgid(group_, group_);
+  // Otherwise a signal to the group could stop the leader before it exits, and block reap().
+  ::kill(group_, SIGKILL);
 }
 
 Guard::~Guard() {
