@@ -1,6 +1,7 @@
 // Sessions that choose their lease, and the limit that bounds it.
 #include <doctest/doctest.h>
 
+#include "liblock/client/busy_check.h"
 #include "tests/unit/has.h"
 #include "tests/unit/lockd/clients/lease_rig.h"
 
@@ -64,6 +65,26 @@ TEST_CASE("each session of a failed node is freed after its own lease [safety ru
   rig.check_rival_waits_for(usual, "usual");
   rig.check_rival_waits_for(middle, "middle");
   rig.check_rival_waits_for(longest, "longest");
+}
+
+TEST_CASE("the job of a failed node is not busy at any time until its lock is free") {
+  LeaseRig rig;
+  const Holder holder = rig.hold(0, "job");
+  const auto is_busy = [&] {
+    const auto page = rig.query<protocol::ShowPage>(2, protocol::Show{1, "default", "job"});
+    REQUIRE(page.locks.size() == 1);
+    REQUIRE_FALSE(page.stale);
+    return liblock::BusyCheck().is_busy(page);
+  };
+  CHECK(is_busy());
+  rig.cluster.kill(0);
+  rig.cluster.form_all();
+  CHECK_FALSE(is_busy());
+
+  rig.cluster.unheard = {1};  // This node would send the PURGE.
+  rig.cluster.pass(3s);
+  CHECK_FALSE(is_busy());
+  CHECK(rig.cluster.daemon(2).replica().table()->find(holder.welcome.session)->dead());
 }
 
 TEST_CASE("a daemon waits for the whole lease of a client that has gone quiet [safety rule 88]") {
