@@ -2,7 +2,6 @@
 
 import os
 import signal
-from pathlib import Path
 
 import pytest
 
@@ -63,17 +62,15 @@ def test_a_node_can_be_recovered_after_crashes_have_filled_its_voting_record(pre
 def interrupt_change(site, preloaded):
     """Crashes the cluster while its last node is being given most of the votes, and restarts the other nodes."""
     *others, last = range(1, site.count + 1)
-    trigger = Path(site.path("crash"))
     site.stop(1)
-    site.environments[1] = {**preloaded, "SIGNAL_AFTER_SYNC": f"{signal.SIGKILL:d}", "SIGNAL_IF_EXISTS": str(trigger)}
+    site.environments[1] = {**preloaded, "SIGNAL_AFTER_SYNC": f"{signal.SIGKILL:d}", "SYNCED_TEXT": "got 5 votes"}
     site.start(1)
     for node in others[1:]:
         site.stop(node)  # It would know that the attempt has failed.
     succeed("members", "set-votes", 1, 3, *site.at(1))  # No epoch begins without node 1.
-    trigger.touch()
     site.lockctl(1, "members", "set-votes", str(last), "5")
     h.wait_until(lambda: not site.is_running(1), "node 1 crashes after it has recorded the attempt")
-    trigger.unlink()
+    del site.environments[1]
     site.kill(last)
     for node in others:
         site.spawn(node)
