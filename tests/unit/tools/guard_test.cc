@@ -267,7 +267,7 @@ TEST_CASE("a frozen group that somebody continues goes on, and still ends with l
   const TemporaryFolder folder;
   Guarded command(stubborn_family(folder, note_time_in(folder)),
                   terms(3600s, 200ms, OnLost::freeze));
-  pid_in(folder / "grandchild");
+  REQUIRE(eventually([&] { return !contents(folder / "stamps").empty(); }));
   command->lose(base::read_clocks() + 3600s);
   REQUIRE(eventually([&] { return command.news().frozen; }));
   REQUIRE(command.news().pid_count == 1);
