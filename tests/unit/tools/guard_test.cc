@@ -129,6 +129,13 @@ TEST_CASE("a command starts even if the leader of its process group is stopped")
   stop_children = true;
   Guard guard;
   stop_children = false;
+  // A leader that was not killed is continued here, so that the test fails instead of hanging.
+  const auto leader = static_cast<id_t>(guard.group());
+  siginfo_t change{};
+  REQUIRE(waitid(P_PID, leader, &change, WEXITED | WSTOPPED | WNOWAIT) == 0);
+  kill(guard.group(), SIGCONT);
+  REQUIRE(waitid(P_PID, leader, &change, WEXITED | WNOWAIT) == 0);
+  CHECK(change.si_code == CLD_KILLED);
   REQUIRE(guard.start({{"true"}, {}}, terms(60s, 1s)).has_value());
   CHECK(guard.leave().left_alone);
 }
