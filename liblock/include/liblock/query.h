@@ -41,7 +41,7 @@ typedef struct lock_list_item {
   uint64_t token;
   uint32_t node;
   /* Nonzero if that holder has lost its daemon or connection, and the cluster is waiting for its
-   * lease to expire. */
+   * lease to expire. It is also nonzero while the locks of an ended session are being released. */
   int orphaned;
   lock_bytes command;
   int stale; /* Nonzero if the daemon has no quorum. */
@@ -69,7 +69,7 @@ typedef struct lock_show_item {
   uint64_t session;
   uint64_t request; /* The number of the acquire request within its session. */
   uint32_t node;
-  int orphaned; /* Its session is disconnected, and expires unless it resumes. */
+  int orphaned; /* Its session has ended, or is disconnected and expires unless it resumes. */
   uint32_t pid; /* 0 if unknown. */
   uint32_t uid;
   lock_bytes command;   /* The client's label. */

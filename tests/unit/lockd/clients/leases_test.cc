@@ -87,6 +87,27 @@ TEST_CASE("the job of a failed node is not busy at any time until its lock is fr
   CHECK(rig.cluster.daemon(2).replica().table()->find(holder.welcome.session)->dead());
 }
 
+TEST_CASE("list and show mark a holder as orphaned from its session's end until its lock is free") {
+  LeaseRig rig;
+  const Holder holder = rig.hold(0, "job");
+  const auto check_orphaned = [&](bool expected) {
+    const auto list = rig.query<protocol::ListPage>(2, protocol::List{1, "default", "job", 0});
+    REQUIRE(list.items.size() == 1);
+    CHECK(list.items[0].orphaned == expected);
+    const auto show = rig.query<protocol::ShowPage>(2, protocol::Show{1, "default", "job"});
+    REQUIRE(show.locks.size() == 1);
+    CHECK(show.locks[0].orphaned == expected);
+  };
+  check_orphaned(false);
+
+  rig.cluster.kill(0);
+  rig.cluster.form_all();
+  rig.cluster.unheard = {1};  // This node would send the PURGE.
+  rig.cluster.pass(3s);
+  check_orphaned(true);
+  CHECK(rig.cluster.daemon(2).replica().table()->find(holder.welcome.session)->dead());
+}
+
 TEST_CASE("a daemon waits for the whole lease of a client that has gone quiet [safety rule 88]") {
   LeaseRig rig;
   Holder holder = rig.hold(0, "a", 6s);
