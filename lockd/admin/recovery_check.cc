@@ -46,8 +46,7 @@ std::string RecoveryCheck::objection(const SurvivorView& view, base::Duration li
   for (const auto& [node, count] : votes) (survivors.contains(node) ? surviving : lost) += count;
   if (surviving > lost && view.is_blocked && survivors.size() > 1) {
     return "these nodes are a majority, but cannot resume; see \"lockctl status\". To recover, "
-           "stop "
-           "lockd on all nodes but one, and name only that node";
+           "stop lockd on all nodes but one, and name only that node";
   }
   if (surviving > lost && !view.is_blocked) {
     return "these nodes are a majority, so the cluster will resume once they are all running; "

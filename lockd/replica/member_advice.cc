@@ -185,8 +185,7 @@ std::string advice_on_members(Instant now, const Replica& replica,
     return std::string(base::fixed_phrase::kRecordFull) +
            ", because the nodes failed repeatedly while they were becoming active. Start all "
            "members. If that does not help, use lockctl recover as described in \"The voting "
-           "record "
-           "is full\" in operating.md";
+           "record is full\" in operating.md";
   }
   if (own.in_use < kFormatOfSets && !status.sets_known) {
     std::string text = before_sets(status, missing);

@@ -123,7 +123,7 @@ void State::on(const Step& step, const ConfirmFencing& confirm) {
 // sessions of a fenced agent stay attached until their leases run out.
 bool State::may_have_been_fenced(const Session& session) const {
   if (session.house() || session.is_failure() || locks_.count_of(session.id) == 0) return false;
-  return session.orphaned() || session.dead() || !session.agent().empty();
+  return session.has_lost_client() || !session.agent().empty();
 }
 
 void State::adopt_retained(const Step& step, const Acquire& acquire) {

@@ -169,7 +169,7 @@ const std::set<SessionId>& sessions_at(const std::map<Key, std::set<SessionId>>&
   return found == index.end() ? kNone : found->second;
 }
 
-std::optional<RingId> ring_of_mark(const Session& session) {
+std::optional<RingId> orphaned_in(const Session& session) {
   const RingId* ring = session.ring_of_orphan();
   return ring != nullptr ? std::optional(*ring) : std::nullopt;
 }
@@ -527,11 +527,11 @@ void SessionTable::enter(Session& session) {
   if (session.dead()) dead_.insert(session.id);
   if (session.bequeathed()) bequeathed_.insert(session.id);
   ++counts_by_lease_[session.lease_state.length];
-  if (!session.orphaned() && !session.dead()) return;
+  if (!session.has_lost_client()) return;
   if (session.lease_state.chosen) {
     left_with_chosen_lease_[session.at].insert(session.id);
   } else {
-    ++left_[session.at][ring_of_mark(session)];
+    ++left_[session.at][orphaned_in(session)];
   }
 }
 
@@ -555,7 +555,7 @@ void SessionTable::withdraw(const Session& session) {
     return;
   }
   const auto at = left_.find(session.at);
-  const auto count = at->second.find(ring_of_mark(session));
+  const auto count = at->second.find(orphaned_in(session));
   if (--count->second == 0) at->second.erase(count);
   if (at->second.empty()) left_.erase(at);
 }

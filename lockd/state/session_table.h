@@ -192,6 +192,7 @@ struct Session {
   bool unattached() const { return std::holds_alternative<Unattached>(standing); }
   bool orphaned() const { return ring_of_orphan() != nullptr; }
   bool dead() const { return std::holds_alternative<Dead>(standing); }
+  bool has_lost_client() const { return orphaned() || dead(); }
   bool bequeathed() const { return std::holds_alternative<Bequeathed>(standing); }
   bool awaits_node() const { return std::holds_alternative<AwaitsNode>(standing); }
   bool failed() const { return std::holds_alternative<Failed>(standing); }
@@ -272,9 +273,9 @@ class SessionTable {
   const std::set<SessionId>& of_user(base::NodeId node, std::uint32_t uid) const;
   const std::set<SessionId>& failures_of_user(base::NodeId node, std::uint32_t uid) const;
 
-  // Whether an orphan or a dead one is left that this daemon served last. Sessions that have chosen
-  // their lease do not count there, and are listed instead. Nor do the orphans of the ring
-  // `except`.
+  // Returns whether any orphaned or dead session remains that the daemon `at` served last. It
+  // ignores sessions that were orphaned in the ring `except`, and sessions that chose their lease,
+  // which the next function lists.
   bool left_any(const Processor& at, const std::optional<RingId>& except = std::nullopt) const;
   const std::set<SessionId>& left_with_chosen_lease(const Processor& at) const;
 

@@ -69,12 +69,6 @@ std::size_t count_waiters(const State& table, const dlm::ResourceView& resource)
   return waiters;
 }
 
-// A session that has expired keeps its locks until the next PURGE. It must not look like a running
-// program meanwhile, because clients would skip its job (liblock/client/busy_check.h).
-bool has_lost_its_client(const Session& session) {
-  return session.orphaned() || session.dead();
-}
-
 protocol::ShowLock shown(const State& table, const dlm::LockView& lock) {
   protocol::ShowLock shown;
   shown.granted = lock.granted;
@@ -93,7 +87,9 @@ protocol::ShowLock shown(const State& table, const dlm::LockView& lock) {
   shown.request = lock.lock.acquired_by;
   if (const Session* session = table.find(lock.lock.session)) {
     name_program(*session, shown);
-    shown.orphaned = has_lost_its_client(*session);
+    // A session that has ended keeps its locks until the next PURGE. It must not look like a
+    // running program meanwhile, because clients would skip its job (liblock/client/busy_check.h).
+    shown.orphaned = session->has_lost_client();
     if (is_gate(lock)) shown.command = "closed after a cold start; see lockctl failures";
   } else if (const MinimumHold* hold = table.minimum_holds().find(lock.lock.session)) {
     shown.node = hold->node;
@@ -152,7 +148,7 @@ protocol::ListItem Queries::item_of(const State& table, const dlm::ResourceView&
     if (detailed) item.range = lock.range;
     if (const Session* session = table.find(lock.lock.session)) {
       item.node = session->at.node;
-      item.orphaned = has_lost_its_client(*session);
+      item.orphaned = session->has_lost_client();
       item.command = session->is_failure()
                          ? "retained by failure " + std::to_string(base::value(session->id))
                          : session->program;
