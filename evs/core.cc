@@ -64,6 +64,20 @@ struct CliqueSearch {
     narrow(nodes & ~worst);
     narrow(nodes & ~lacked);
   }
+
+  void unlink(std::size_t i, std::size_t k) {
+    unlinked[i] |= NodeMask{1} << k;
+    unlinked[k] |= NodeMask{1} << i;
+  }
+
+  // Returns the best majority that contains the clique `required`, or 0 if there is none.
+  NodeMask extend(NodeMask required, NodeMask among) {
+    for (std::size_t i = 0; i < config.nodes.size(); ++i) {
+      if ((required >> i & 1) != 0) among &= ~unlinked[i];
+    }
+    narrow(required | (among & all_of(config.nodes.size())));
+    return best;
+  }
 };
 
 }  // namespace
@@ -73,6 +87,7 @@ Core::Core(const Config& config, const LinkMonitor& links, Duration now, NodeMas
     : config_(config), links_(links), now_(now) {
   if (!config.uses_heartbeats()) return;
   CliqueSearch search{config, ring};
+  CliqueSearch steady_search{config, ring};
   for (std::size_t i = 0; i < config.nodes.size(); ++i) {
     if (links.is_steady(now, config.nodes[i]) || MUTANT("all_are_steady")) {
       search.steady |= NodeMask{1} << i;
@@ -80,15 +95,15 @@ Core::Core(const Config& config, const LinkMonitor& links, Duration now, NodeMas
     for (std::size_t k = 0; k < i; ++k) {
       const LinkGrade grade = links.grade(now, config.nodes[i], config.nodes[k]);
       if (grade == LinkGrade::steady) search.steady_links[i] |= NodeMask{1} << k;
-      if (grade >= LinkGrade::usable) continue;
-      search.unlinked[i] |= NodeMask{1} << k;
-      search.unlinked[k] |= NodeMask{1} << i;
+      if (grade < LinkGrade::steady) steady_search.unlink(i, k);
+      if (grade < LinkGrade::usable) search.unlink(i, k);
     }
   }
   const NodeMask self = mask_of(config.nodes, config.self);
-  const NodeMask reachable = ~search.unlinked[static_cast<std::size_t>(std::countr_zero(self))];
-  search.narrow(self | (among & reachable & all_of(config.nodes.size())));
-  nodes_ = search.best;
+  // A lossy link is usable now and then, and nodes learn of that at different times. If it decided
+  // which end of another bad link is kept, they could disagree, and remove both ends.
+  if (!MUTANT("lossy_link_decides_core")) steady_majority_ = steady_search.extend(self, among);
+  nodes_ = search.extend(self | steady_majority_, among);
   const NodeMask steady = nodes_ & search.steady;
   trusted_ = (steady & self) != 0 && config.is_majority(steady) ? steady : nodes_;
 }
@@ -98,6 +113,15 @@ Core::Standing Core::standing(const Processor& processor) const {
   const bool current = processor.node == config_.self || links_.is_current(processor);
   if (!current || (nodes_ & node) == 0) return Standing::outside;
   return (trusted_ & node) != 0 ? Standing::trusted : Standing::unsteady;
+}
+
+bool Core::outranks(const Processor& one, const Processor& other) const {
+  const auto rank = [&](const Processor& processor) {
+    const Standing its = standing(processor);
+    const bool steady = (steady_majority_ & mask_of(config_.nodes, processor.node)) != 0;
+    return std::pair(its, its == Standing::trusted && steady);
+  };
+  return rank(one) > rank(other);
 }
 
 LinkGrade Core::worst_link(const Processor& processor) const {

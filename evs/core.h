@@ -16,7 +16,7 @@ class Core {
   // Searches among the nodes of `among`. Of several majorities it takes the one with the most
   // steady nodes, then the largest, then the one with the most steady links, then with the most
   // nodes of `ring`, then the lowest ids. The members of the best majority in the cluster therefore
-  // all choose that one.
+  // all choose that one. If some majorities have only steady links, the core contains the best one.
   Core(const Config& config, const LinkMonitor& links, Duration now, NodeMask among, NodeMask ring);
 
   bool exists() const { return nodes_ != 0; }
@@ -26,6 +26,9 @@ class Core {
   // Otherwise the whole core is.
   enum class Standing : std::uint8_t { outside, unsteady, trusted };
   Standing standing(const Processor& processor) const;
+
+  // Compares the standing. Among trusted nodes, those of the steady majority rank higher.
+  bool outranks(const Processor& one, const Processor& other) const;
 
   // The least healthy of the candidates that are not trusted. There are none
   // without a core, or while a trusted node may be the one that is failing.
@@ -44,6 +47,7 @@ class Core {
   Duration now_;
   NodeMask nodes_ = 0;
   NodeMask trusted_ = 0;
+  NodeMask steady_majority_ = 0;
 };
 
 }  // namespace evs

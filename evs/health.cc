@@ -173,9 +173,8 @@ bool Health::accuses_healthier_node(Duration now, const JoinMessage& join) const
     std::erase_if(accused, has_restarted);
   if (accused.empty() || MUTANT("accuser_believed")) return false;
   const Core core = find_core(now);
-  return std::ranges::any_of(accused, [&](const Processor& one) {
-    return core.standing(one) > core.standing(join.sender);
-  });
+  return std::ranges::any_of(accused,
+                             [&](const Processor& one) { return core.outranks(one, join.sender); });
 }
 
 // A node on probation must reach every member. But a ring can stand although its members are no

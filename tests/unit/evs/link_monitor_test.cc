@@ -3,7 +3,9 @@
 
 #include <doctest/doctest.h>
 
+#include <bit>
 #include <functional>
+#include <random>
 
 #include "evs/core.h"
 #include "tests/unit/evs/test_ring.h"
@@ -179,6 +181,57 @@ TEST_CASE("a healthy node at the end of a link that has just turned bad is no su
   other.lost = [](Number from, Number to) { return from == 5 || (from == 1 && to == 4); };
   other.beat(5);
   CHECK(other.suspects(3) == std::vector<Number>{5});
+}
+
+// Returns whether each of these nodes ranks the others among them above all remaining nodes.
+bool prefer_each_other(Mesh& mesh, NodeMask nodes) {
+  std::vector<Number> inside;
+  std::vector<Number> outside;
+  for (Number node = 1; node <= mesh.monitors.size(); ++node) {
+    ((nodes >> (node - 1) & 1) != 0 ? inside : outside).push_back(node);
+  }
+  for (const Number judge : inside) {
+    const Core core(mesh.configs[judge - 1], mesh.at(judge), mesh.now, ~0U, ~0U);
+    for (const Number one : inside) {
+      for (const Number other : outside) {
+        if (!core.outranks(processor(one), processor(other))) return false;
+      }
+    }
+  }
+  return true;
+}
+
+TEST_CASE("lossy links never change which healthy majority is preferred") {
+  constexpr Number kMeshNodes = 5;
+  for (unsigned graph = 0; graph < 1U << (kMeshNodes * (kMeshNodes - 1) / 2); ++graph) {
+    CAPTURE(graph);
+    const auto is_lossy = [&](Number from, Number to) {
+      const auto [low, high] = std::minmax(from, to);
+      return (graph >> ((high - 1) * (high - 2) / 2 + low - 1) & 1) != 0;
+    };
+    std::vector<NodeMask> healthy;
+    for (NodeMask nodes = 0; nodes < 1U << kMeshNodes; ++nodes) {
+      bool is_healthy = std::popcount(nodes) >= 3;
+      for (Number high = 2; high <= kMeshNodes; ++high) {
+        for (Number low = 1; low < high; ++low) {
+          const bool has_both = (nodes >> (low - 1) & nodes >> (high - 1) & 1) != 0;
+          if (has_both && is_lossy(low, high)) is_healthy = false;
+        }
+      }
+      if (is_healthy) healthy.push_back(nodes);
+    }
+    if (healthy.empty()) continue;
+
+    Mesh mesh(kMeshNodes);
+    std::mt19937 random(graph);
+    mesh.lost = [&](Number from, Number to) { return is_lossy(from, to) && random() % 3 == 0; };
+    mesh.beat(70);
+    for (int i = 0; i < 40; ++i) {
+      mesh.beat(1);
+      std::erase_if(healthy, [&](NodeMask nodes) { return !prefer_each_other(mesh, nodes); });
+    }
+    REQUIRE(healthy.size() == 1);
+  }
 }
 
 TEST_CASE("the search for the core finds a bare majority among 32 nodes") {

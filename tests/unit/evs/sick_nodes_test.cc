@@ -107,6 +107,25 @@ TEST_CASE("a member that accuses a healthier one fails in its place") {
   CHECK(ring.node(2).statistics().sick_nodes_removed == 1);
 }
 
+TEST_CASE("an accusation over a lossy link does not split the steady majority") {
+  for (const Number accuser : {2U, 3U}) {
+    CAPTURE(accuser);
+    WatchedRing ring(5);
+    ring.begin();
+    ring.fate = [&](Number from, Number to, const Message& message) {
+      const auto* heartbeat = std::get_if<HeartbeatMessage>(&message);
+      const bool lossy = (from == 2 && to == 1) || (from == 3 && (to == 1 || to == 4));
+      const bool lost = lossy && heartbeat != nullptr && heartbeat->number % 4 == 0;
+      return lost ? Fate::drop : Fate::deliver;
+    };
+    ring.run_for(4s);
+    ring.keep_together({1, 4, 5});
+    ring.inject_join(accuser, 5, {1});
+    ring.run_for(2s);
+    CHECK(ring.node(5).statistics().sick_nodes_removed >= 1);
+  }
+}
+
 TEST_CASE("short stalls that recur cost a node its place") {
   WatchedRing ring(3);
   ring.begin();
