@@ -173,8 +173,12 @@ bool Health::accuses_healthier_node(Duration now, const JoinMessage& join) const
     std::erase_if(accused, has_restarted);
   if (accused.empty() || MUTANT("accuser_believed")) return false;
   const Core core = find_core(now);
-  return std::ranges::any_of(accused,
-                             [&](const Processor& one) { return core.outranks(one, join.sender); });
+  return std::ranges::any_of(accused, [&](const Processor& one) {
+    // While links heal, an outside node can enter the steady majority before a member does.
+    if (!ring_->contains(one) && !MUTANT("steady_outsider_outranks_member"))
+      return core.standing(one) > core.standing(join.sender);
+    return core.outranks(one, join.sender);
+  });
 }
 
 // A node on probation must reach every member. But a ring can stand although its members are no

@@ -126,6 +126,25 @@ TEST_CASE("an accusation over a lossy link does not split the steady majority") 
   }
 }
 
+TEST_CASE("a trusted member may accuse an outside node of the steady majority") {
+  WatchedRing ring(5);
+  // Nodes 1 and 2 stay outside, because only their heartbeats arrive. Node 3 misses some of them.
+  ring.fate = [&](Number from, Number to, const Message& message) {
+    const auto* heartbeat = std::get_if<HeartbeatMessage>(&message);
+    if (heartbeat == nullptr) return (from < 3) != (to < 3) ? Fate::drop : Fate::deliver;
+    return from < 3 && to == 3 && heartbeat->number % 8 == 0 ? Fate::drop : Fate::deliver;
+  };
+  ring.start_all();
+  ring.run_for(5s);
+  REQUIRE(ring.formed({3, 4, 5}));
+  ring.inject_join(3, 5, {});
+  ring.inject_join(3, 5, {1, 2});
+  CHECK(ring.node(5).statistics().sick_nodes_removed == 0);
+  ring.keep_together({3, 4, 5});
+  ring.run_for(2s);
+  CHECK(ring.formed({3, 4, 5}));
+}
+
 TEST_CASE("short stalls that recur cost a node its place") {
   WatchedRing ring(3);
   ring.begin();
