@@ -216,7 +216,8 @@ void World::activated(const lockd::Epoch& epoch, const std::vector<base::Process
   note_lease_terms(told.epoch, activate);
   check_format_hold();
   lock_checker_.activated(now_, machines_[acting_]->processor(), configuration.kind, told);
-  say(acting_, "ACTIVATE epoch " + std::to_string(epoch.number) +
+  say(acting_, "ACTIVATE epoch " + std::to_string(epoch.number) + " in format " +
+                   std::to_string(activate.set ? activate.set->format : lockd::kFormatOfLists) +
                    (told.cold ? " cold"
                               : " with the table of epoch " + std::to_string(told.donor_epoch) +
                                     " at " + base::to_string(told.donor)));

@@ -151,7 +151,7 @@ RunResult World::run() {
                                whole_for_ < kSettledLooks / 2;
       if (traffic_ && !awaits_http && (!options_.plan || whole_for_ > 0)) wind_down();
       tidy_up();
-      restful = !(traffic_ && awaits_http) && at_rest() ? restful + 1 : 0;
+      restful = !(traffic_ && awaits_http) && !unrest() ? restful + 1 : 0;
       if (restful == 3) {
         rested = true;
         check_final_limit();
@@ -206,7 +206,8 @@ RunResult World::run() {
     found.push_back({"HM", *majority_checker_->violation()});
   }
   if (found.empty() && !rested) {
-    found.push_back({kRest, "healed and without traffic, the run did not come to rest"});
+    found.push_back({kRest, "healed and without traffic, the run did not come to rest: " +
+                                unrest().value_or("it was at rest too briefly")});
   }
   collect_coverage();
   return {std::move(found), now_, events_, std::move(coverage_)};
@@ -684,32 +685,40 @@ void World::act_in_groups() {
   after_machine(node);
 }
 
-bool World::at_rest() const {
-  if (!whole() || !members_right_ || format_rises()) return false;
-  const std::vector<std::size_t> resting = this->resting();
-  for (std::size_t i : resting) {
+std::optional<std::string> World::unrest() const {
+  if (!whole()) return "the nodes are not active in one ring";
+  if (!members_right_) return "the member set has not been restored";
+  if (format_rises()) return "the cluster format has not risen";
+  for (std::size_t i : resting()) {
     const auto& machine = machines_[i];
     const evs::NodeStatus order = machine->node().status(machine->clock().at(now_));
-    if (order.waiting_messages != 0) return false;
-    if (order.stable != order.highest || order.delivered != order.highest) return false;
+    if (order.waiting_messages != 0) return "a message has not been sent";
+    if (order.stable != order.highest || order.delivered != order.highest)
+      return "a message is not yet stable and delivered";
     if (!with_daemons()) continue;
     const lockd::ReplicaStatus status = machine->daemon().status(machine->clock().at(now_));
-    if (status.cold || status.orphans > 0) return false;
+    if (status.cold) return "the cold start has not ended";
+    if (status.orphans > 0) return "an orphaned session remains";
     const lockd::State& table = *machine->daemon().replica().table();
-    if (table.counts().locks > 0 || table.counts().outcomes > 0) return false;
-    if (!table.http_sessions().all().empty() || !table.failures().all().empty()) return false;
-    if (!table.barriers().open_steps().empty()) return false;
+    if (table.counts().locks > 0) return "a lock remains";
+    if (table.counts().outcomes > 0) return "an outcome remains";
+    if (!table.http_sessions().all().empty()) return "an HTTP session remains";
+    if (!table.failures().all().empty()) return "a failure has not been recovered";
+    if (!table.barriers().open_steps().empty()) return "a barrier step is open";
     const auto is_revoked = [](const auto& one) {
       return one.second.lease_state.revoked.has_value();
     };
-    if (std::ranges::any_of(table.sessions(), is_revoked)) return false;
+    if (std::ranges::any_of(table.sessions(), is_revoked)) return "a revoked session remains";
   }
-  for (const auto& client : clients_) {
-    if (core_[client->server] && !client->at_rest()) return false;
+  for (std::size_t i = 0; i < clients_.size(); ++i) {
+    if (core_[clients_[i]->server] && !clients_[i]->at_rest())
+      return "client " + std::to_string(i) + " has not finished";
   }
-  if (groups_ && !groups_->at_rest()) return false;
-  if (http_network_ && http_network_->has_late_requests()) return false;
-  return std::ranges::all_of(http_clients_, &HttpClient::at_rest);
+  if (groups_ && !groups_->at_rest()) return "a group member has not finished";
+  if (http_network_ && http_network_->has_late_requests()) return "an HTTP request is in transit";
+  if (!std::ranges::all_of(http_clients_, &HttpClient::at_rest))
+    return "an HTTP client has not finished";
+  return std::nullopt;
 }
 
 void World::schedule(Happening what, Duration mean) {

@@ -289,7 +289,7 @@ class World : public MachineObserver, private base::MomentListener, private Prog
   void act_in_groups();
   void multicast();
   bool whole() const;
-  bool at_rest() const;
+  std::optional<std::string> unrest() const;  // Says what keeps the run from being at rest.
   void look();
   void collect_coverage();
   void count(const Machine& machine);
