@@ -89,7 +89,9 @@ lockd::ReplicaConfig replica_config(std::size_t index, const RunOptions& options
   config.nodes = std::move(listed);
   config.lease = lease;
   config.lease_margin = options.lease_margin;
-  config.clock_drift_ppm = std::max<std::uint32_t>(options.drift_of(index), 1);
+  // Older formats do not share the drift, so each file has to cover all clocks [safety rule 81].
+  const std::uint32_t drift = options.updates ? options.drift_max() : options.drift_of(index);
+  config.clock_drift_ppm = std::max<std::uint32_t>(drift, 1);
   if (options.plan) return config;
   config.digest_interval = options.lone_sender ? 64 : 8;
   config.token_range = 64;
