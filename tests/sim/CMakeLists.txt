@@ -62,7 +62,7 @@ add_library(sim_groups STATIC
 target_link_libraries(sim_groups PUBLIC sim_group_checker liblock_core_mutable sim_plans PRIVATE ringlock_warnings)
 ringlock_compile_quickly(sim_group_checker sim_groups)
 
-# The choice of aimed faults, and the fault plans of the workloads sick, onset, staged, slow, links and outages.
+# The choice of aimed faults, and the fault plans of the workloads with unhealthy nodes.
 add_library(sim_plans STATIC
   aim.cc dead_link_plans.cc fault_plan.cc outage_plans.cc sick_plans.cc slow_plans.cc staged_plans.cc)
 target_link_libraries(sim_plans PUBLIC base PRIVATE ringlock_warnings)
@@ -114,6 +114,7 @@ add_test(NAME sim_groups COMMAND ${sim_test} groups ${onset_seeds})
 add_test(NAME sim_updates COMMAND ${sim_test} updates ${update_seeds})
 add_test(NAME sim_sick COMMAND ${sim_test} sick ${planned_seeds})
 add_test(NAME sim_onset COMMAND ${sim_test} onset ${onset_seeds})
+add_test(NAME sim_lossy COMMAND ${sim_test} lossy ${planned_seeds})
 add_test(NAME sim_outages COMMAND ${sim_test} outages ${onset_seeds})
 add_test(NAME sim_slow COMMAND ${sim_test} slow ${planned_seeds})
 add_test(NAME sim_staged COMMAND ${sim_test} staged ${staged_seeds})
@@ -129,4 +130,4 @@ if(NOT RINGLOCK_SANITIZE)
     WORKING_DIRECTORY ${PROJECT_SOURCE_DIR}/tests)
 endif()
 set_tests_properties(sim_seeds sim_members sim_barriers sim_http sim_sick sim_onset sim_outages sim_slow sim_staged
-  sim_storage sim_groups sim_updates PROPERTIES TIMEOUT 1200 PROCESSORS 2)
+  sim_storage sim_groups sim_updates sim_lossy PROPERTIES TIMEOUT 1200 PROCESSORS 2)

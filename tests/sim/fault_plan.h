@@ -95,6 +95,9 @@ FaultPlan draw_sick_plan(base::Random& random);
 // The same faults for a few seconds, with few requests and many changes of the member set.
 FaultPlan draw_onset_plan(base::Random& random);
 
+// Several links lose about half of their datagrams, so that they are usable now and then.
+FaultPlan draw_lossy_plan(base::Random& random);
+
 // Situations for which single rules exist, one for each number from 1 on. After the last one they
 // repeat (staged_plans.cc).
 FaultPlan draw_staged_plan(std::uint64_t number, base::Random& random);

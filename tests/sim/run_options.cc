@@ -242,6 +242,7 @@ RunOptions draw_planned(std::uint64_t seed, Workload workload, base::Random& ran
   o.workload = workload;
   o.plan = workload == Workload::sick      ? draw_sick_plan(random)
            : workload == Workload::onset   ? draw_onset_plan(random)
+           : workload == Workload::lossy   ? draw_lossy_plan(random)
            : workload == Workload::staged  ? draw_staged_plan(seed, random)
            : workload == Workload::slow    ? draw_slow_plan(random)
            : workload == Workload::outages ? draw_outage_plan(random)
@@ -505,7 +506,8 @@ const std::map<std::string, Workload>& workloads() {
       {"links", Workload::links},       {"staged", Workload::staged},
       {"disaster", Workload::disaster}, {"outages", Workload::outages},
       {"http", Workload::http},         {"storage", Workload::storage},
-      {"groups", Workload::groups},     {"updates", Workload::updates}};
+      {"groups", Workload::groups},     {"updates", Workload::updates},
+      {"lossy", Workload::lossy}};
   return by_name;
 }
 

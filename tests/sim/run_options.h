@@ -33,6 +33,7 @@ enum class Workload : std::uint8_t {
   // These have a fault plan, and the product's default time-outs and lease.
   sick,     // A minority of the votes is half alive.
   onset,    // The same for a few seconds: most splits happen when a fault begins or ends.
+  lossy,    // Several links lose about half of their datagrams.
   staged,   // Situations for which single rules exist.
   slow,     // All links are lossy or long, or all nodes are busy.
   links,    // Some links are dead; the seeds go through all such graphs.

@@ -1,9 +1,10 @@
-// The plans of the workloads `sick` and `onset`: a majority of the votes has a perfect network, and
-// the other nodes draw faults.
+// The plans of the workloads `sick`, `onset` and `lossy`: a majority of the votes has a perfect
+// network, and the other nodes draw faults.
 #include <algorithm>
 #include <bit>
 #include <chrono>
 #include <iterator>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -29,12 +30,21 @@ class SickPlanner {
         &SickPlanner::changing_faults, &SickPlanner::bad_links,       &SickPlanner::bad_links,
         &SickPlanner::lossy_pair,      &SickPlanner::stale_member};
     (this->*kPlans[random_.below(std::size(kPlans))])();
-    if (random_.chance(1, 4)) plan_.change_every = span(milliseconds(300), seconds(3));
-    return std::move(plan_);
+    return finish();
+  }
+
+  FaultPlan draw_lossy_links() {
+    break_links(2, loss_between(50, 62));
+    return finish();
   }
 
  private:
   using Fault = void (SickPlanner::*)(Episode&);
+
+  FaultPlan finish() {
+    if (random_.chance(1, 4)) plan_.change_every = span(milliseconds(300), seconds(3));
+    return std::move(plan_);
+  }
 
   // Each sick node keeps one fault. In half of these runs all have the same kind.
   void lasting_faults() {
@@ -53,14 +63,16 @@ class SickPlanner {
     }
   }
 
+  void bad_links() { break_links(1, std::nullopt); }
+
   // Either end of a bad link can be called sick, so any connected majority may keep the promise.
   // All links fail at once, and stay as they are: a later fault could hit the majority that the
   // cluster has chosen (docs/safety.md, "A healthy majority").
-  void bad_links() {
-    draw_cluster("bad_links", 1, length_);
+  void break_links(std::size_t sick_min, std::optional<std::uint32_t> loss) {
+    draw_cluster("bad_links", sick_min, length_);
     const bool from_start = random_.chance(1, 3);
     const bool one_way = random_.chance(1, 2);
-    const std::uint32_t percent = random_.chance(1, 4) ? loss_between(50, 99) : 100;
+    const std::uint32_t percent = loss ? *loss : random_.chance(1, 4) ? loss_between(50, 99) : 100;
     const Duration begin = from_start ? Duration(0) : onset();
     for (const std::size_t node : sick_) {
       const NodeSet out = some_peers(node) | only(any_of(healthy_));
@@ -238,6 +250,10 @@ class SickPlanner {
 
 FaultPlan draw_sick_plan(base::Random& random) {
   return SickPlanner(random, seconds(60)).draw();
+}
+
+FaultPlan draw_lossy_plan(base::Random& random) {
+  return SickPlanner(random, seconds(60)).draw_lossy_links();
 }
 
 FaultPlan draw_onset_plan(base::Random& random) {

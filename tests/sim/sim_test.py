@@ -4,7 +4,8 @@ the same seed, exit codes as documented, and planted bugs found by a judge.
 
 usage: sim_test.py PATH-OF-RINGLOCK-SIM seeds SEEDS | members SEEDS | barriers SEEDS | sick SEEDS | onset SEEDS
                                         | staged SEEDS | slow SEEDS | outages SEEDS | http SEEDS | links ROUNDS
-                                        | storage SEEDS | groups SEEDS | updates SEEDS | replay | usage | canaries | loss
+                                        | storage SEEDS | groups SEEDS | updates SEEDS | lossy SEEDS
+                                        | replay | usage | canaries | loss
 
 SEEDS is a count, or FIRST-LAST. In each of ROUNDS, every graph of dead links is run once.
 """
@@ -291,6 +292,8 @@ if __name__ == "__main__":
         seeds(program, sys.argv[3], BARRIER_COUNTERS, "--workload", "barriers")
     elif what in ("sick", "onset"):
         seeds(program, sys.argv[3], SICK_COUNTERS, "--workload", what)
+    elif what == "lossy":
+        seeds(program, sys.argv[3], ["plan.bad_links", "ring.sick_nodes_removed"], "--workload", "lossy")
     elif what == "slow":
         seeds(program, sys.argv[3], SLOW_COUNTERS, "--workload", "slow")
     elif what == "outages":
