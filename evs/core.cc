@@ -100,10 +100,10 @@ Core::Core(const Config& config, const LinkMonitor& links, Duration now, NodeMas
     }
   }
   const NodeMask self = mask_of(config.nodes, config.self);
-  // A lossy link is usable now and then, and nodes learn of that at different times. If it decided
-  // which end of another bad link is kept, they could disagree, and remove both ends.
-  if (!MUTANT("lossy_link_decides_core")) steady_majority_ = steady_search.extend(self, among);
-  nodes_ = search.extend(self | steady_majority_, among);
+  // A lossy link is usable now and then, and nodes learn of that at different times. Such a link
+  // must not decide which end of another bad link is kept, or the nodes could remove both ends.
+  steady_majority_ = steady_search.extend(self, among);
+  nodes_ = search.extend(MUTANT("lossy_link_decides_core") ? self : self | steady_majority_, among);
   const NodeMask steady = nodes_ & search.steady;
   trusted_ = (steady & self) != 0 && config.is_majority(steady) ? steady : nodes_;
 }
@@ -119,7 +119,8 @@ bool Core::outranks(const Processor& one, const Processor& other) const {
   const auto rank = [&](const Processor& processor) {
     const Standing its = standing(processor);
     const bool steady = (steady_majority_ & mask_of(config_.nodes, processor.node)) != 0;
-    return std::pair(its, its == Standing::trusted && steady);
+    return std::pair(its,
+                     its == Standing::trusted && steady && !MUTANT("trusted_nodes_rank_equal"));
   };
   return rank(one) > rank(other);
 }

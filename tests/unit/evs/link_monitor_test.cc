@@ -5,8 +5,8 @@
 
 #include <bit>
 #include <functional>
-#include <random>
 
+#include "base/random.h"
 #include "evs/core.h"
 #include "tests/unit/evs/test_ring.h"
 
@@ -223,8 +223,8 @@ TEST_CASE("lossy links never change which healthy majority is preferred") {
     if (healthy.empty()) continue;
 
     Mesh mesh(kMeshNodes);
-    std::mt19937 random(graph);
-    mesh.lost = [&](Number from, Number to) { return is_lossy(from, to) && random() % 3 == 0; };
+    base::Random random(graph);
+    mesh.lost = [&](Number from, Number to) { return is_lossy(from, to) && random.chance(1, 3); };
     mesh.beat(70);
     for (int i = 0; i < 40; ++i) {
       mesh.beat(1);
