@@ -18,7 +18,7 @@ void RingMembers::begin_ring() {
   record_removal();
   if (!began_) began_ = ring_.now();
   for (const Processor& member : ring_.regular().members) relatives_.forget(member.node);
-  told_to_listen_ = listens_first();
+  held_off_ = holds_off();
   advertised_format_ = format_to_advertise();
   find_ring_nodes();
   if (config_.reads < kFormatOfSets) return ring_.send(activation_.exchange());
@@ -108,8 +108,7 @@ SetsClaim RingMembers::sets_claim() const {
     claim.overruled = record->overruled;
     if (record->last_active.number == 0 && !epoch_.table) claim.wanted = config_.inherited;
   }
-  claim.holds_off = activation_.upgrade_backoff().is_waiting(ring_.now()) || listens_first() ||
-                    advertised_format_ == kFormatOfLists;
+  claim.holds_off = held_off_ || advertised_format_ == kFormatOfLists;
   if (epoch_.table) {
     claim.labelled = epoch_.table->attempt;
     if (const Membership* membership = epoch_.table->state.membership()) {
@@ -117,6 +116,11 @@ SetsClaim RingMembers::sets_claim() const {
     }
   }
   return claim;
+}
+
+// Whether this node postpones a founding, or the end of format 1, for a limited time.
+bool RingMembers::holds_off() const {
+  return activation_.upgrade_backoff().is_waiting(ring_.now()) || listens_first();
 }
 
 // A file that names this node alone may be older than its cluster, and the disk new: then the other
@@ -300,13 +304,13 @@ bool RingMembers::poll_new_ring() {
 }
 
 bool RingMembers::wants_another_ring() const {
-  if (told_to_listen_ && !listens_first()) return true;
+  if (held_off_ && !holds_off() && !MUTANT("postponed_founding_forgotten")) return true;
   if (yielded_) return epoch_.active.has_value();
   if (epoch_.serving()) {
     if (advertised_format_ != format_to_advertise() && !MUTANT("format_hold_change_unannounced"))
       return true;
     const Membership* membership = epoch_.table->state.membership();
-    if (membership == nullptr) return activation_.upgrade_backoff().is_over(ring_.now());
+    if (membership == nullptr) return false;
     return membership->wanted != nullptr && *epoch_.active->holders.begin() == self_;
   }
   // The first format has to go on without the disk that does not write.

@@ -53,6 +53,7 @@ class RingMembers : private ReplicaContext {
   void find_ring_nodes();
   void add_ring_nodes(std::set<base::NodeId>& nodes) const;
   bool is_removed() const;
+  bool holds_off() const;
   bool wants_another_ring() const;
   bool must_yield_to(const Notice& other) const;
 
@@ -77,7 +78,7 @@ class RingMembers : private ReplicaContext {
   std::vector<base::NodeId> ring_nodes_;  // The nodes allowed in this node's ring. Sorted.
   bool new_ring_asked_ = false;           // In this ring.
   std::optional<Instant> began_;          // Its first ring.
-  bool told_to_listen_ = false;           // In this ring.
+  bool held_off_ = false;                 // When this ring began.
 
   // The members whose records say that the epoch was active, and whether they are a majority of its
   // votes [safety rule 36].

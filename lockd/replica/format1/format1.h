@@ -35,7 +35,6 @@ class UpgradeBackoff {
   bool is_waiting(base::Instant now) const {
     return since_ && base::elapsed_at_least(*since_, now) < pause_;
   }
-  bool is_over(base::Instant now) const { return since_ && !is_waiting(now); }
 
  private:
   std::optional<base::Instant> since_;

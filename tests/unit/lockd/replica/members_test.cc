@@ -596,5 +596,80 @@ TEST_CASE("a disk that does not write keeps the first format, and stops nobody [
   CHECK(world.replica(1).members().in_force == nullptr);
 }
 
+// The nodes of a cluster in format 1 have been updated, and have just formed their first ring.
+struct JustUpdated : World {
+  JustUpdated() : World(3, [](ReplicaConfig& config) { config.hold_off = 3s; }) {
+    start_all();
+    for (const std::uint32_t node : {1U, 2U, 3U}) {
+      settle();
+      crash(node);
+      with_sets((*this)[node].config);
+      start(node);
+      install({1, 2, 3});
+    }
+  }
+
+  // This fails if the replicas never stop asking for new rings.
+  void run_with_ring_changes(Duration span) {
+    for (; span > 0s; span -= 100ms) {
+      run(100ms);
+      carry_changes();
+    }
+  }
+
+  bool is_upgraded() { return is_member_set((*this)[1].disk->set) && replica(1).members().done; }
+};
+
+TEST_CASE("an upgrade from format 1 is retried wherever a partition interrupted it") {
+  bool was_upgraded = false;
+  for (int turns = 0; !was_upgraded; ++turns) {
+    CAPTURE(turns);
+    REQUIRE(turns < 20);
+    JustUpdated world;
+    for (int i = 0; i < turns; ++i) world.turn();
+    was_upgraded = world.is_upgraded();
+
+    // Each node delivers its last messages alone, after the attempt has timed out.
+    world.order(1);
+    const World::Parting alone{.all = world[1].ring->stable};
+    world.pass(600ms);
+    for (auto& [id, host] : world.hosts()) host.replica->handle_timeout(world.now(host));
+    for (const std::uint32_t node : {1U, 2U, 3U}) world.install({node}, {{node, alone}});
+    world.install({1, 2, 3});
+    world.run_with_ring_changes(1s);
+    TestSession session = open(world, 2);
+    const RequestId request = acquire(world, 2, session, "a");
+    world.run_with_ring_changes(4s);
+    CHECK(world.is_upgraded());
+    CHECK(granted(world[2], session, request).has_value());
+  }
+}
+
+TEST_CASE("a postponed upgrade from format 1 does not keep changing the ring") {
+  JustUpdated world;
+  world[2].disk_stuck = true;
+  world.run_with_ring_changes(2s);
+  REQUIRE(phase(world, 1) == ReplicaPhase::active);
+
+  SUBCASE("the node with the stuck disk is switched off") {
+    world.crash(2);
+    world.install({1, 3});
+  }
+  SUBCASE("another node holds the format") {
+    world.replica(3).set_format_hold(true);
+  }
+  SUBCASE("the disk stays stuck") {}
+  world.run_with_ring_changes(5s);
+  CHECK(phase(world, 1) == ReplicaPhase::active);
+  CHECK_FALSE(world.is_upgraded());
+
+  world[2].disk_stuck = false;
+  if (!world[2].up) world.start(2);
+  world.replica(3).set_format_hold(false);
+  world.install({1, 2, 3});
+  world.run_with_ring_changes(7s);
+  CHECK(world.is_upgraded());
+}
+
 }  // namespace
 }  // namespace lockd::test
