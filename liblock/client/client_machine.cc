@@ -302,6 +302,16 @@ void ClientMachine::tell_jeopardy() {
   }
 }
 
+std::optional<Granted> ClientMachine::take_lent(Instant now, const LockRequest& request,
+                                                const std::function<Instant()>& read_clocks) {
+  return call(now, [&] {
+    auto granted = lent_.take(request, read_clocks);
+    // The clocks may have been read again, and no time-out is set for a deadline in the past.
+    if (!MUTANT("loss_during_call_unreported")) begin(common_.now);
+    return granted;
+  });
+}
+
 void ClientMachine::begin_call(Instant now) {
   begin(now);
   session_.calls().begin(now);

@@ -105,9 +105,7 @@ class ClientMachine {
   // Takes a lock that the daemon has lent to this client: at once, without a message or an event.
   // None: ask for it by acquire(). `read_clocks` is called after the lock was taken.
   std::optional<Granted> take_lent(Instant now, const LockRequest& request,
-                                   const std::function<Instant()>& read_clocks) {
-    return call(now, [&] { return lent_.take(request, read_clocks); });
-  }
+                                   const std::function<Instant()>& read_clocks);
 
   // Gives it back in the same way. False, and nothing has happened: release() it.
   bool give_back_lent(Instant now, RequestId acquire) {

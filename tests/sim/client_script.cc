@@ -335,6 +335,7 @@ std::optional<liblock::Granted> Client::take_lent(Duration& now, const liblock::
     return clock_now(now);
   });
   if (lent) counters.add("client.lent_grants");
+  if (lent && now != begun) take_events(now);  // Other locks may have expired during the pause.
   if (lent || now == begun) return lent;
   // The program never gets the lock that the call took, so the library has to release it.
   base::RequestId taken{};

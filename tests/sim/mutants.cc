@@ -423,6 +423,7 @@ constexpr Mutant kMutants[] = {
 // tests alone.
 constexpr Mutant kRareMutants[] = {
     {"postponed_founding_forgotten", "safety rule 46: a postponed upgrade is never retried"},
+    {"loss_during_call_unreported", "safety rule 69: a pause in a call hides the loss of a lock"},
     {"format_hold_change_unannounced", "safety rule 107: a confirmation begins no new ring"},
     {"http_poll_misses_loaded_table", "safety rule 99: a poll misses the events in a loaded table"},
     {"client_refused_keeps_mode", "safety rule 84: an unanswered conversion counts as failed"},

@@ -326,6 +326,24 @@ TEST_CASE("a lent lock that was recalled during a pause in the call is released 
   CHECK(release.token == Token{1001});
 }
 
+TEST_CASE("a lock that expires while another is taken from the cache is reported at once") {
+  for (const bool session_is_renewed : {false, true}) {
+    CAPTURE(session_is_renewed);
+    LentWire wire;
+    const auto first = wire.take();
+    REQUIRE(first.has_value());
+    wire.place().end();
+    wire.say(protocol::HoldSettled{first->request, false});
+    wire.pass(kLease / 2);
+    if (session_is_renewed) wire.hold("b", 5);
+    wire.lend(2);
+    wire.events.clear();
+
+    CHECK(wire.take(kLease * 3 / 4).has_value() == session_is_renewed);
+    CHECK(wire.only_event<GrantLost>().request == first->request);
+  }
+}
+
 TEST_CASE("a client at its limit of locks takes no lent lock [safety rule 68]") {
   LentWire wire;
   for (std::size_t i = 0; i < kWaitingMax; ++i) wire.acquire("b");
