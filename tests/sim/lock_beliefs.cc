@@ -172,9 +172,10 @@ void LockChecker::Impl::compare_told(TrueTime at, LockName name, const Told& tol
   };
   if (lock.read && !told.value) wrong("is told no value, but the order has read one");
   if (told.mode < Mode::pr || !told.value) return;
-  if (*told.value != resource.value) wrong("is told another value than the last that was written");
+  const auto last = lock.value_in_old_table.value_or(MarkedValue{resource.value, resource.marked});
+  if (*told.value != last.value) wrong("is told another value than the last that was written");
   const bool marked = (told.notes & base::grant_note::value_invalid) != 0;
-  if (lock.read && resource.marked && *resource.marked != marked) {
+  if (lock.read && last.marked && *last.marked != marked) {
     wrong(marked ? "is told of a mark that is none" : "is not told that the last writer was lost");
   }
 }

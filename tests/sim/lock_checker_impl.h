@@ -160,6 +160,11 @@ class LockChecker::Impl {
   std::vector<Violation> violations;
 
  private:
+  struct MarkedValue {
+    ValueBlock value{};
+    std::optional<bool> marked;
+  };
+
   struct Lock {
     // As its client sees it.
     bool asked = false;
@@ -214,6 +219,9 @@ class LockChecker::Impl {
     std::string lockspace;   // Known from its first grant on,
     OrderedPlace held_from;  // which was this command.
     SessionId closed_by{};   // It was asked for while this failure of a cold start existed.
+
+    // A paused client can read its grant after a cold start has replaced the table.
+    std::optional<MarkedValue> value_in_old_table;
   };
 
   // A program has got a lock in a retaining lockspace, and has not given it up in time.

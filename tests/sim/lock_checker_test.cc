@@ -964,6 +964,32 @@ TEST_CASE("LVB: who reads an old value, or no mark, is seen") {
   CHECK(read(block(0), false, true) == std::set<std::string>{"LVB"});
 }
 
+TEST_CASE("LVB: a grant that is read after a cold start has the value of the old table") {
+  for (const bool granted_late : {false, true}) {
+    CAPTURE(granted_late);
+    const auto reports = [&](const dlm::ValueBlock& value, dlm::GrantNotes notes) {
+      Kinds k;
+      k.asks(lock(kA, 1), "k", Mode::ex, kValue);
+      k.asks(lock(kC, 1), "k", Mode::nl);
+      k.asks(lock(kB, 1), "k", Mode::pr, kValue);
+      k.apply({with(granted(lock(kA, 1), "k", Mode::ex, 1), block(0)),
+               granted(lock(kC, 1), "k", Mode::nl, 2)});
+      k.checker().client_releases(ms(12), lock(kA, 1), kValue, block(7));
+      k.apply({released(lock(kA, 1), Mode::ex, 1)});
+      const Applied grant = k.next({with(granted(lock(kB, 1), "k", Mode::pr, 3), block(7))});
+      if (!granted_late) k.apply(grant);
+      installs(kQ2, ConfigurationKind::regular, kR3)(k.checker());
+      activates(kQ2, kEpoch3)(k.checker());
+      if (granted_late) k.apply(grant);
+      k.checker().client_granted(ms(20), lock(kB, 1), {Token{3}, Mode::pr, notes, value});
+      return k.violations().contains("LVB");
+    };
+    CHECK_FALSE(reports(block(7), 0));
+    CHECK(reports(block(0), 0));
+    CHECK(reports(block(7), base::grant_note::value_invalid));
+  }
+}
+
 TEST_CASE("LVB: a writer that was demoted before it was lost leaves no mark") {
   const auto reports = [](dlm::LockFlags flags, Mode last) {
     Kinds k;

@@ -115,14 +115,14 @@ void LockChecker::Impl::begin_empty() {
     resource.waiting.clear();
     resource.converting.clear();
     resource.rights.clear();
-    resource.value = {};
-    resource.marked.reset();
+    const MarkedValue old{std::exchange(resource.value, {}), std::exchange(resource.marked, {})};
     resource.granted_since_cold = false;
     for (std::size_t mode = 0; mode < kModes; ++mode) {
       for (const LockName name : resource.holders[mode]) {
         Lock& lock = locks_[name];
         lock.held = false;
         lock.gone = true;
+        lock.value_in_old_table = old;
         if (!lock.over) resource.ghosts[mode].push_back(name);
       }
       resource.holders[mode].clear();

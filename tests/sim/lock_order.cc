@@ -214,6 +214,11 @@ void LockChecker::Impl::apply_after_cold(const Applied& applied) {
     lock.granted_mode = effect.mode;
     lock.granted_range = effect.range;
     lock.token = effect.token;
+    lock.read = effect.value;
+    if (effect.value) {
+      const bool marked = (effect.notes & base::grant_note::value_invalid) != 0;
+      lock.value_in_old_table = MarkedValue{*effect.value, marked};
+    }
     resources_[lock.granted_on].ghosts[number(effect.mode)].push_back(effect.lock);
   }
 }
