@@ -5,6 +5,8 @@
 file(GLOB_RECURSE scripts ${TO}/cmake_install.cmake)
 foreach(script ${scripts})
   file(READ ${script} text)
+  # A script also names the manifests that it writes.
+  string(REPLACE "file(WRITE \"${TO}/" "" text "${text}")
   string(REPLACE "\"${TO}/" "\"@BUILD@/" text "${text}")
   string(REGEX MATCHALL "\"@BUILD@/[^\"$]+\"" paths "${text}")
   foreach(path ${paths})
