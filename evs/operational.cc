@@ -71,9 +71,17 @@ void Member::watch_progress(Instant now, const Ring& ring, std::vector<Progress>
 
 void Member::send_presence(Instant now, Operational& state) {
   state.presence_at.reset();
-  if (ring_->self_index != 0 || ring_->size() == config_.nodes.size()) return;
+  const bool is_representative = ring_->self_index == 0;
+  const bool seeks_core = config_.uses_heartbeats() && !health_.has_majority() &&
+                          !MUTANT("only_representative_sends_presence");
+  if ((!is_representative && !seeks_core) || ring_->size() == config_.nodes.size()) return;
   state.presence_at = now.boot + config_.presence_interval;
   NodeMask outside = all_of(config_.nodes.size());
+  if (!is_representative) {
+    // A representative that is not in this node's core may be unable to reach the rest of it.
+    outside = health_.find_core(now.boot).nodes();
+    if ((outside & config_.mask_of(ring_->members.front().node)) != 0) return;
+  }
   for (const Processor& member : ring_->members) outside &= ~config_.mask_of(member.node);
   // Whom I would not hear I do not call.
   for (base::NodeId node : config_.nodes) {

@@ -145,6 +145,32 @@ TEST_CASE("a trusted member may accuse an outside node of the steady majority") 
   CHECK(ring.formed({3, 4, 5}));
 }
 
+TEST_CASE("a healthy majority unites although no representative reaches another ring") {
+  // Each of the healthy nodes 4 to 7 begins in the ring of node 1, 2 or 3.
+  const std::vector<std::vector<Number>> splits = {
+      {1, 2, 3, 1, 1, 2, 2}, {1, 2, 3, 1, 2, 1, 2}, {1, 2, 3, 1, 2, 3, 3}, {1, 2, 3, 3, 3, 2, 1}};
+  for (std::size_t split = 0; split < splits.size(); ++split) {
+    for (const bool representatives_hear : {false, true}) {
+      CAPTURE(split);
+      CAPTURE(representatives_hear);
+      WatchedRing ring(7);
+      bool healed = false;
+      ring.fate = [&](Number from, Number to, const Message&) {
+        const bool together = splits[split][from - 1] == splits[split][to - 1];
+        const bool repaired = healed && from > 3 && (to > 3 || representatives_hear);
+        return together || repaired ? Fate::deliver : Fate::drop;
+      };
+      ring.start_all();
+      ring.run_for(2s);
+      healed = true;
+      ring.run_for(4s);
+      REQUIRE(ring.formed({4, 5, 6, 7}));
+      ring.keep_together({4, 5, 6, 7});
+      ring.run_for(4s);
+    }
+  }
+}
+
 TEST_CASE("short stalls that recur cost a node its place") {
   WatchedRing ring(3);
   ring.begin();
