@@ -90,12 +90,10 @@ void Member::screen_newcomers(Instant now, const Processor& sender,
     return config_.mask_of(node) == 0 ||
            (!vouched && !std::ranges::binary_search(heard(now), node));
   };
-  const auto is_unfit = [&](base::NodeId node) {
-    return health_.on_probation(now.boot, node) || health_.has_dead_link_to_member(now.boot, node);
-  };
   for (const Processor& candidate : candidates_.alive()) {
     if (std::ranges::binary_search(before, Candidate{candidate, false})) continue;
-    if (is_absent(candidate.node) || (!vouched && is_unfit(candidate.node)))
+    if (is_absent(candidate.node) ||
+        (!vouched && health_.refuses_in_gather(now.boot, candidate.node)))
       candidates_.fail(candidate);
   }
 }

@@ -1,6 +1,7 @@
 #include "evs/health.h"
 
 #include <algorithm>
+#include <bit>
 #include <utility>
 
 #include "base/mutant.h"
@@ -214,6 +215,14 @@ bool Health::ignores(Duration now, base::NodeId node) const {
          (!find_core(now).exists() || MUTANT("fragments_bar_each_other"));
 }
 
+// The members of another ring may join only together. If the wait after one failed merge made the
+// next one fail, they would take turns on probation for ever.
+bool Health::refuses_in_gather(Duration now, base::NodeId node) const {
+  const bool may_join_early =
+      probation_.waits_after_failed_merge(node) && !MUTANT("probations_alternate");
+  return (on_probation(now, node) && !may_join_early) || has_dead_link_to_member(now, node);
+}
+
 // A node that was away does not hear a member that was added meanwhile, and could never agree with
 // it.
 bool Health::hears_members(Duration now, base::NodeId outsider,
@@ -251,11 +260,19 @@ void Health::on_install(Duration now, const Ring& next) {
   const Duration rotation = links_.rotation(next.members);
   if (rotation >= kDistantRotation && !MUTANT("distant_ring_admits_at_once"))
     closed_until_ = now + kClosedRotations * rotation;
+  NodeMask refused = 0;  // The outside nodes that tried to join.
+  for (const auto& [processor, failed] : candidates_.sets()) {
+    if (failed && !ring_->index_of(processor.node) && !next.index_of(processor.node))
+      refused |= config_.mask_of(processor.node);
+  }
   for (const auto& [processor, failed] : candidates_.sets()) {
     if (!failed || config_.mask_of(processor.node) == 0 || processor.node == self_.node) continue;
     // A node that was away may name a life that ended long ago.
     if (next.index_of(processor.node) && !ring_->contains(processor)) continue;
-    probation_.dropped_out(now, processor, reporter_.recorder().why_failed(processor));
+    const bool merge_failed =
+        std::popcount(refused) > 1 && (refused & config_.mask_of(processor.node)) != 0;
+    probation_.dropped_out(now, processor, reporter_.recorder().why_failed(processor),
+                           merge_failed);
   }
 }
 

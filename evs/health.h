@@ -61,7 +61,7 @@ class Health {
 
   bool on_probation(Duration now, base::NodeId node) const;
   bool ignores(Duration now, base::NodeId node) const;
-  bool has_dead_link_to_member(Duration now, base::NodeId outsider) const;
+  bool refuses_in_gather(Duration now, base::NodeId node) const;
   bool hears_members(Duration now, base::NodeId outsider,
                      const std::vector<base::NodeId>& heard) const;
   void excuse(const Processor& leaving) { probation_.excuse(leaving); }
@@ -77,6 +77,7 @@ class Health {
   std::vector<Processor> suspects_of_delay(Duration now, bool stalled) const;
   std::vector<Processor> accused_by(const JoinMessage& join) const;
   std::vector<Processor> members_to_reach(Duration now) const;
+  bool has_dead_link_to_member(Duration now, base::NodeId outsider) const;
   void send_heartbeat(Instant now, bool stalled);
 
   const Config& config_;

@@ -10,7 +10,8 @@ void Probation::excuse(const Processor& processor) {
   excused_[processor.node] = processor.incarnation;
 }
 
-void Probation::dropped_out(Duration now, const Processor& processor, Reason reason) {
+void Probation::dropped_out(Duration now, const Processor& processor, Reason reason,
+                            bool merge_failed) {
   const auto excused = excused_.find(processor.node);
   if (excused != excused_.end() && excused->second == processor.incarnation) return;
   const auto [at, first] = records_.try_emplace(processor.node);
@@ -18,6 +19,7 @@ void Probation::dropped_out(Duration now, const Processor& processor, Reason rea
   if (!first && !record.passed) return;
   const std::uint32_t relapses = first || MUTANT("relapses_are_free") ? 0 : record.relapses + 1;
   record = {reason, relapses, now, now, std::nullopt, config_.self, false};
+  record.merge_failed = merge_failed;
 }
 
 void Probation::review(Duration now, const LinkMonitor& links,
@@ -88,6 +90,12 @@ bool Probation::holds(Duration now, base::NodeId node) const {
   if (found == records_.end() || config_.readmission_pause_max == Duration{}) return false;
   const Record& record = found->second;
   return record.blocked_by != base::NodeId{} || remaining(now, record) > Duration{};
+}
+
+bool Probation::waits_after_failed_merge(base::NodeId node) const {
+  const auto found = records_.find(node);
+  return found != records_.end() && found->second.merge_failed &&
+         found->second.blocked_by == base::NodeId{};
 }
 
 bool Probation::has_relapsed(base::NodeId node) const {

@@ -20,8 +20,9 @@ class Probation {
   // This incarnation has announced its departure, which therefore does not count as a fault.
   void excuse(const Processor& processor);
 
-  // A ring with a majority was installed without this incarnation.
-  void dropped_out(Duration now, const Processor& processor, Reason reason);
+  // A ring with a majority was installed without this incarnation. `merge_failed` says that it was
+  // one of several outside nodes that tried to join.
+  void dropped_out(Duration now, const Processor& processor, Reason reason, bool merge_failed);
 
   // To be called once in each heartbeat interval. A node needs good links with `required`, which
   // are some or all of the members of the ring.
@@ -30,6 +31,9 @@ class Probation {
 
   // Whether the ring must still ignore the node.
   bool holds(Duration now, base::NodeId node) const;
+
+  // Whether the node has good links and is waiting only because a merge failed.
+  bool waits_after_failed_merge(base::NodeId node) const;
 
   bool has_relapsed(base::NodeId node) const;
   std::optional<ProbationStatus> status(Duration now, base::NodeId node) const;
@@ -44,6 +48,7 @@ class Probation {
     base::NodeId blocked_by{};
     bool passed = false;              // It has had a chance to come back since it dropped out.
     std::optional<bool> was_lossy{};  // The first review decides this.
+    bool merge_failed = false;
   };
 
   Duration remaining(Duration now, const Record& record) const;

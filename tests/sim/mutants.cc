@@ -456,6 +456,7 @@ constexpr Mutant kRareMutants[] = {
     {"lossy_link_decides_core", "a link that is usable by chance splits a healthy majority"},
     {"trusted_nodes_rank_equal", "an accuser with a lossy link splits the steady majority"},
     {"only_representative_sends_presence", "isolated representatives keep a majority apart"},
+    {"probations_alternate", "two nodes that can only join together take turns on probation"},
     {"steady_outsider_outranks_member", "a trusted member fails for accusing an outside node"},
     {"outsiders_displace_member", "a forming ring admits a node with a dead link to a member"},
     {"dead_member_keeps_outsider_out", "a node is kept out because it cannot reach a dead member"},

@@ -538,6 +538,41 @@ TEST_CASE("a ring without a majority admits a node on probation at once") {
   CHECK(ring.run_until([&] { return ring.formed({1, 3}); }, 1s));
 }
 
+TEST_CASE("a ring with outdated votes merges although its probations end at different times") {
+  // Nodes 1 and 2 are on one side of a partition. Each side believes that it has the majority.
+  const auto same_side = [](Number one, Number other) { return (one > 2) == (other > 2); };
+  const std::vector<std::vector<Number>> histories = {
+      {1, 1, 1, 2, 2}, {2, 2, 2, 1, 1}, {1, 2, 1, 2, 1, 2, 1}, {2, 1, 2, 1, 2, 1, 2}};
+  for (const Number count : {3u, 4u, 5u}) {
+    for (std::size_t history = 0; history < histories.size(); ++history) {
+      CAPTURE(count);
+      CAPTURE(history);
+      WatchedRing ring(count);
+      ring.begin();
+      for (const Number sick : histories[history]) {
+        ring.drop_out(sick);
+        ring.go_on(sick);
+        ring.time_until_whole();
+        ring.run_for(100ms);
+      }
+      for (const Number node : ring.all) {
+        Votes votes;
+        for (const Number voter : ring.all)
+          votes[base::NodeId{voter}] = same_side(node, voter) ? 3 : 1;
+        ring.node(node).set_votes(votes);
+      }
+      ring.fate = [&](Number from, Number to, const Message&) {
+        return same_side(from, to) ? Fate::deliver : Fate::drop;
+      };
+      ring.run_for(2s);
+      REQUIRE(ring.formed({1, 2}));
+      ring.fate = nullptr;
+      ring.keep_together({ring.all.begin() + 2, ring.all.end()});
+      CHECK(ring.time_until_whole() < ring.config.readmission_pause_max + 2s);
+    }
+  }
+}
+
 TEST_CASE("a storm of Joins starts only a limited number of rounds") {
   WatchedRing ring(2);
   ring.fate = [](Number, Number, const Message& message) {
