@@ -1,8 +1,11 @@
-"""One session with more than 65,536 locks. RINGLOCK_MANY_LOCKS sets their number, and `-s` shows the measurements."""
+"""Programs with more than 65,536 locks. RINGLOCK_MANY_LOCKS sets the size of a large session, and `-s` shows measurements."""
 
 import contextlib
 import os
 import pathlib
+import select
+import signal
+import subprocess
 import time
 
 import pytest
@@ -38,6 +41,13 @@ def take_all(holder):
     for quarter in range(1, 5):
         with measured(f"quarter {quarter} of {LOCKS} locks", holder):
             assert int(holder("take", LOCKS // 4)) == quarter * LOCKS // 4
+
+
+def preempt(process):
+    """Pauses a process as briefly as a busy machine does."""
+    process.send_signal(signal.SIGSTOP)
+    time.sleep(0.01)
+    process.send_signal(signal.SIGCONT)
 
 
 def await_locks(cluster, count):
@@ -101,6 +111,20 @@ def test_every_lost_lock_is_reported(start_cluster, start_shell, library):
                          "the last lock is restored as a null lock")
         await_locks(cluster, LOCKS if library == "libdlm" else 0)
     assert int(holder("take 1")) == LOCKS + 1
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("sessions", (64, 256))
+def test_many_busy_sessions_keep_their_locks(cluster, sessions):
+    command = [pathlib.Path(h.BUILD, "tests/bench/held_locks"), "hold", cluster.socket(2), "300000", str(sessions)]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as holder:
+        try:
+            deadline = time.monotonic() + 600
+            while not select.select([holder.stdout], [], [], 0.05)[0] and time.monotonic() < deadline:
+                preempt(cluster.daemons[2])
+            assert holder.communicate("?", h.DEADLINE)[0].splitlines() == ["held", "lost 0"]
+        finally:
+            holder.kill()
 
 
 @pytest.mark.long

@@ -1,6 +1,7 @@
 #include "lockd/clients/connections/client_scheduler.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "base/mutant.h"
@@ -20,13 +21,26 @@ void ClientScheduler::Share::dequeue() {
   if (parent->waiting.empty()) parent->dequeue();
 }
 
+void ClientScheduler::Share::requeue(base::Duration new_used) {
+  used = new_used;
+  parent->waiting.erase(*place);
+  place = parent->waiting.emplace(used, this);
+}
+
 void ClientScheduler::Share::charge(base::Duration time) {
   if (parent == nullptr) return;
   parent->virtual_time = used;
-  used += time;
-  parent->waiting.erase(*place);
-  place = parent->waiting.emplace(used, this);
+  requeue(used + time);
+  parent->limit_catch_up();
   parent->charge(time);
+}
+
+// It checks all children, because more may be waiting now than when one of them was charged.
+void ClientScheduler::Share::limit_catch_up() {
+  const auto others = std::max<std::ptrdiff_t>(std::ssize(waiting) - 1, 1);
+  const base::Duration limit =
+      virtual_time + (MUTANT("pause_multiplied_by_clients") ? kCatchUpMax : kCatchUpMax / others);
+  while (waiting.rbegin()->first > limit) waiting.rbegin()->second->requeue(limit);
 }
 
 void ClientScheduler::add(ConnectionId connection, const Peer& peer) {
@@ -106,7 +120,7 @@ void ClientScheduler::serve_slice() {
   } else {
     input.served += serve(connection, base::Bytes(input.bytes).subspan(input.served), kSlice);
   }
-  share->charge(std::min(spent_ - before, kChargeMax));
+  share->charge(spent_ - before);
 
   if (ends) return remove(connection);
   if (input.served < input.bytes.size() || input.hang_up) return;

@@ -21,8 +21,10 @@ class ClientScheduler {
   static constexpr base::Duration kTurnBudget = std::chrono::milliseconds(1);
   static constexpr base::Duration kSlice = std::chrono::microseconds(100);
 
-  // A slice counts for at most this long, because the whole process may have been paused.
-  static constexpr base::Duration kChargeMax = std::chrono::milliseconds(20);
+  // After a long slice, the other waiting shares together get at most this much time to catch up.
+  // The slice may have been long only because the process was preempted, and a limit for each of
+  // the others would multiply that pause by their number.
+  static constexpr base::Duration kCatchUpMax = std::chrono::milliseconds(20);
 
   // A connection is no longer read while this much of its input is buffered.
   static constexpr std::size_t kBufferedBytesMax = 4096;
@@ -83,7 +85,9 @@ class ClientScheduler {
 
     void enqueue();
     void dequeue();
+    void requeue(base::Duration new_used);
     void charge(base::Duration time);
+    void limit_catch_up();
   };
 
   struct Input {

@@ -4,6 +4,7 @@
 
 #include <map>
 #include <string>
+#include <utility>
 
 namespace lockd {
 namespace {
@@ -13,6 +14,7 @@ struct SchedulerRig : ClientScheduler::Driver {
   base::Instant read_clocks() override { return {time, time}; }
   std::size_t serve_request(base::Instant, ConnectionId id, base::Bytes bytes) override {
     time += std::chrono::microseconds(10) * std::to_integer<int>(bytes[0]);
+    time += std::exchange(preemption[id], {});
     served[id] += std::to_integer<char>(bytes[0]);
     return 1;
   }
@@ -37,6 +39,7 @@ struct SchedulerRig : ClientScheduler::Driver {
   std::uint64_t last = 0;
   std::map<ConnectionId, std::string> served;
   std::map<ConnectionId, bool> paused;
+  std::map<ConnectionId, base::Duration> preemption;  // It happens during the next request.
 };
 
 TEST_CASE_FIXTURE(SchedulerRig, "a turn exceeds its budget by at most one request") {
@@ -70,6 +73,40 @@ TEST_CASE_FIXTURE(SchedulerRig, "an idle connection is served soon, but has save
   turns(1);
   CHECK(served[late].size() >= 40);
   CHECK(served[flood].size() - before >= 40);
+}
+
+TEST_CASE("the wait after a preemption is not multiplied by the number of busy clients") {
+  Peer (*peer)(std::uint32_t) = [](std::uint32_t) { return Peer{1000}; };
+  SUBCASE("connections of one user") {}
+  SUBCASE("local users") {
+    peer = [](std::uint32_t number) { return Peer{1000 + number}; };
+  }
+  SUBCASE("users behind an agent") {
+    peer = [](std::uint32_t number) { return peer_behind("agent", number, 1); };
+  }
+  for (const std::uint32_t others : {1U, 30U, 300U}) {
+    for (const bool others_come_later : {false, true}) {
+      CAPTURE(others);
+      CAPTURE(others_come_later);
+      SchedulerRig rig;
+      const auto start_others = [&] {
+        for (std::uint32_t i = 1; i <= others; ++i) rig.send(peer(i), rig.cheap.substr(0, 5000));
+      };
+      const ConnectionId id = rig.send(peer(0), rig.cheap);
+      const auto wait_for_slice = [&] {
+        const base::Duration start = rig.time;
+        for (rig.served[id].clear(); rig.served[id].empty();) rig.turns(1);
+        return rig.time - start;
+      };
+
+      if (!others_come_later) start_others();
+      rig.preemption[id] = std::chrono::milliseconds(100);
+      wait_for_slice();
+      if (others_come_later) start_others();
+      CHECK(wait_for_slice() <= ClientScheduler::kCatchUpMax + others * ClientScheduler::kSlice +
+                                    2 * ClientScheduler::kTurnBudget);
+    }
+  }
 }
 
 TEST_CASE_FIXTURE(SchedulerRig, "a paused scheduler buffers input, and lets the loop sleep") {
