@@ -218,7 +218,7 @@ def test_disk_fails(start_cluster):
     cluster.init(1, "--fresh")
     cluster.spawn(1, preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_FSIZE, (150_000, 150_000)))  # Its record is smaller.
     cluster.wait_for_ring([1])
-    check(evs_judge.judge_files([cluster.trace(1)], rest=[1])[0] == [], "a trace of one")
+    wait_until(lambda: evs_judge.judge_files([cluster.trace(1)], rest=[1])[0] == [], "the trace of the start is complete")
     for _ in range(8):
         ended = cluster.lockctl(1, "evs", "send", "chat", input="message\n" * 500)
         check(ended.returncode == 0, f"evs send: {ended}")
