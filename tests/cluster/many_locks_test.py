@@ -4,7 +4,6 @@ import contextlib
 import os
 import pathlib
 import select
-import signal
 import subprocess
 import time
 
@@ -43,11 +42,11 @@ def take_all(holder):
             assert int(holder("take", LOCKS // 4)) == quarter * LOCKS // 4
 
 
-def preempt(process):
-    """Pauses a process as briefly as a busy machine does."""
-    process.send_signal(signal.SIGSTOP)
+def preempt(cluster, node):
+    """Pauses a daemon as briefly as a busy machine does."""
+    cluster.pause(node)
     time.sleep(0.01)
-    process.send_signal(signal.SIGCONT)
+    cluster.resume(node)
 
 
 def await_locks(cluster, count):
@@ -121,7 +120,7 @@ def test_many_busy_sessions_keep_their_locks(cluster, sessions):
         try:
             deadline = time.monotonic() + 600
             while not select.select([holder.stdout], [], [], 0.05)[0] and time.monotonic() < deadline:
-                preempt(cluster.daemons[2])
+                preempt(cluster, 2)
             assert holder.communicate("?", h.DEADLINE)[0].splitlines() == ["held", "lost 0"]
         finally:
             holder.kill()
