@@ -658,6 +658,7 @@ constexpr Mutant kRareMutants[] = {
     {"result_dropped_after_resume",
      "safety rule 84: a reply from before a resume counts as received"},
     {"clients_without_time_budget", "the daemon serves all input before it returns to the ring"},
+    {"clients_starved_by_ring", "waiting requests get 1 ms per turn, however long the ring takes"},
     {"pause_multiplied_by_clients", "a preemption delays a connection once for each busy client"},
     {"time_shared_by_connection", "a user with many connections gets most of the daemon's time"},
     {"tray_overtakes", "groups: a message is added to a tray although something was said since"},

@@ -87,9 +87,18 @@ void ClientScheduler::hang_up(ConnectionId connection, HangUp how) {
 }
 
 void ClientScheduler::finish_turn() {
-  while (has_backlog() && spent_ < kTurnBudget) serve_slice();
-  if (has_backlog()) ++full_turns_;
+  const base::Duration budget = turn_budget();
+  while (has_backlog() && spent_ < budget) serve_slice();
   spent_ = {};
+  busy_since_.reset();
+  if (!has_backlog()) return;
+  ++full_turns_;
+  busy_since_ = driver_.read_clocks().raw;
+}
+
+base::Duration ClientScheduler::turn_budget() const {
+  if (!busy_since_ || MUTANT("clients_starved_by_ring")) return kTurnBudget;
+  return std::clamp(driver_.read_clocks().raw - *busy_since_, kTurnBudget, kTurnBudgetMax);
 }
 
 std::size_t ClientScheduler::serve(ConnectionId connection, base::Bytes bytes,

@@ -21,6 +21,11 @@ class ClientScheduler {
   static constexpr base::Duration kTurnBudget = std::chrono::milliseconds(1);
   static constexpr base::Duration kSlice = std::chrono::microseconds(100);
 
+  // While input is waiting, the budget grows to the time that the loop needs for its other work, up
+  // to this limit. Otherwise a busy ring would leave so little time for requests that they would
+  // pile up here, with the keep-alives behind them.
+  static constexpr base::Duration kTurnBudgetMax = std::chrono::milliseconds(10);
+
   // After a long slice, the other waiting shares together get at most this much time to catch up.
   // The slice may have been long only because the process was preempted, and a limit for each of
   // the others would multiply that pause by their number.
@@ -100,11 +105,14 @@ class ClientScheduler {
 
   std::size_t serve(ConnectionId connection, base::Bytes bytes, base::Duration limit);
   void serve_slice();
+  base::Duration turn_budget() const;
 
   Driver& driver_;
   Share root_;
   std::map<ConnectionId, Input> inputs_;
   base::Duration spent_{};  // In this turn.
+  // The start of this turn, if it began with a backlog. The loop has then not slept since.
+  std::optional<base::Duration> busy_since_;
   std::uint64_t full_turns_ = 0;
   bool paused_ = false;
 };

@@ -51,6 +51,35 @@ TEST_CASE_FIXTURE(SchedulerRig, "a turn exceeds its budget by at most one reques
   }
 }
 
+TEST_CASE_FIXTURE(SchedulerRig, "waiting requests get as much time as the rest of the turn") {
+  send({1000}, cheap);
+  turns(1);
+  for (const auto& [rest, budget] : {std::pair{7, 7}, {0, 1}, {500, 10}, {2, 2}}) {
+    CAPTURE(rest);
+    time += std::chrono::milliseconds(rest);
+    const base::Duration start = time;
+    turns(1);
+    CHECK(time - start == std::chrono::milliseconds(budget));
+  }
+}
+
+TEST_CASE_FIXTURE(SchedulerRig, "time in which the loop may sleep does not raise the budget") {
+  send({1000}, cheap);
+  turns(1);
+  SUBCASE("the backlog has ended") {}
+  SUBCASE("the scheduler is paused") {
+    scheduler.set_paused(true);
+    turns(1);
+  }
+  while (scheduler.has_backlog()) turns(1);
+  time += std::chrono::seconds(1);
+  const base::Duration start = time;
+  scheduler.set_paused(false);
+  send({1000}, cheap);
+  turns(1);
+  CHECK(time - start == ClientScheduler::kTurnBudget);
+}
+
 TEST_CASE_FIXTURE(SchedulerRig, "users and agents get equal time, whatever their connections") {
   for (std::uint32_t i = 0; i < 100; ++i) {
     send({1000}, costly);
