@@ -33,6 +33,9 @@ namespace {
 
 constexpr std::size_t kUnderWay = 64;
 
+// The clients have no threads, so their leases are renewed only when the loop runs.
+constexpr base::Duration kSendingTimeMax = std::chrono::milliseconds(100);
+
 void say(const std::string& line) {
   std::puts(line.c_str());
   std::fflush(stdout);
@@ -157,9 +160,11 @@ void hold(const std::string& socket, std::size_t locks, std::size_t sessions, st
     return std::all_of(holders.begin(), holders.end(),
                        [](const auto& holder) { return holder->has_all(); });
   };
-  while (!all()) {
-    for (const auto& holder : holders) holder->ask();
-    loop.turn(std::chrono::seconds(1));
+  for (std::size_t next = 0; !all();) {
+    const base::Duration deadline = load::now() + kSendingTimeMax;
+    std::size_t left = sessions;
+    for (; left > 0 && load::now() < deadline; --left) holders[next++ % sessions]->ask();
+    loop.turn(std::chrono::seconds(left > 0 ? 0 : 1));
   }
   say("held");
   bool ended = false;
