@@ -124,7 +124,8 @@ TEST_CASE("the wait after a preemption is not multiplied by the number of busy c
       const ConnectionId id = rig.send(peer(0), rig.cheap);
       const auto wait_for_slice = [&] {
         const base::Duration start = rig.time;
-        for (rig.served[id].clear(); rig.served[id].empty();) rig.turns(1);
+        for (rig.served[id].clear(); rig.served[id].empty(); rig.turns(1))
+          REQUIRE(rig.scheduler.has_backlog());
         return rig.time - start;
       };
 
