@@ -306,8 +306,8 @@ def test_leaders(cluster):
         check(client.leader("web") is None and next(changes) is None, "nobody leads")
         first = stack.enter_context(candidate(cluster, 1, "one:80"))
         token = int(first.stdout.readline())
-        leader = client.leader("web")
-        check(leader == next(changes) and leader[:4] == ("one:80", 1, first.pid, token), f"{leader}")
+        leader = next(changes)  # This node can apply the grant a moment after the candidate's node.
+        check(leader == client.leader("web") and leader[:4] == ("one:80", 1, first.pid, token), f"{leader}")
         check(abs(leader.since.timestamp() - time.time()) < h.DEADLINE, f"{leader}")
         second = stack.enter_context(candidate(cluster, 2, "two:80"))
         wait_until(lambda: waiting(cluster, "web") == 1, "another candidate")
