@@ -55,7 +55,8 @@ TEST_CASE_FIXTURE(SchedulerRig, "waiting requests get as much time as the rest o
   send({1000}, cheap);
   turns(1);
   for (const auto& [rest, budget] : {std::pair{7, 7}, {0, 1}, {500, 10}, {2, 2}}) {
-    CAPTURE(rest);
+    const int rest_ms = rest;  // Clang 14 cannot capture a structured binding.
+    CAPTURE(rest_ms);
     time += std::chrono::milliseconds(rest);
     const base::Duration start = time;
     turns(1);
