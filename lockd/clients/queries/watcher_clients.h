@@ -29,6 +29,8 @@ class WatcherClients {
   void on_written(ConnectionId id);
 
  private:
+  class Recipient;
+
   void tell(ConnectionId id, const liblock::protocol::Response& event);
 
   Replica& replica_;
@@ -46,6 +48,7 @@ inline void WatcherClients::on(Instant now, ConnectionId id, const protocol::Wat
     return connections_.refuse(now, id, protocol::Refusal::malformed,
                                "only a lock client can watch, and only after it has sent Hello");
   }
+  tell();  // Earlier events do not belong to the new stream.
   if (watch.events == 0) return watchers_.end(id);
   const State* table = replica_.last_table();
   const auto begun = watchers_.begin(id, connection.wire.peer().uid, watch, table);
@@ -77,16 +80,35 @@ struct MayHear {
   }
 };
 
+class WatcherClients::Recipient final : public Watchers::Recipient {
+ public:
+  Recipient(WatcherClients& clients, ConnectionId id, const Connection& connection)
+      : clients_(clients),
+        id_(id),
+        connection_(connection),
+        reader_(clients.access_, connection.wire.peer()) {}
+
+  bool may_hear(const protocol::Response& event) const override {
+    return clients_.access_.empty() || std::visit(MayHear{reader_}, event);
+  }
+  std::size_t unread() const override { return connection_.wire.unwritten_bytes(); }
+  void send(const protocol::Response& event) override { clients_.tell(id_, event); }
+
+ private:
+  WatcherClients& clients_;
+  ConnectionId id_;
+  const Connection& connection_;
+  Reader reader_;
+};
+
 inline void WatcherClients::tell() {
-  while (const auto news = watchers_.poll()) {
-    for (const ConnectionId id : news->to) {
-      const Connection* connection = connections_.find(id);
-      if (connection == nullptr) continue;
-      const Reader reader(access_, connection->wire.peer());
-      if (!std::visit(MayHear{reader}, news->event)) continue;
-      const std::size_t unread = connection->wire.unwritten_bytes();
-      for (const auto& message : watchers_.take(id, unread, news->event)) tell(id, message);
-    }
+  const std::vector<Watchers::News> news = watchers_.take_news();
+  if (news.empty()) return;
+  for (const ConnectionId id : watchers_.interested_in(news)) {
+    const Connection* connection = connections_.find(id);
+    if (connection == nullptr) continue;
+    Recipient recipient(*this, id, *connection);
+    watchers_.tell(id, news, recipient);
   }
 }
 

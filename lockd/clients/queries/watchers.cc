@@ -43,6 +43,13 @@ struct Fits {
   }
 };
 
+bool wants(const protocol::Watch& wish, const Watchers::News& news) {
+  if (!news.kind) return true;
+  if ((wish.events & protocol::bit_of(*news.kind)) == 0) return false;
+  if (wish.lockspace.empty() && wish.resource.empty()) return true;
+  return std::visit(Fits{wish}, news.event) || MUTANT("watch_filter_ignored");
+}
+
 protocol::Answer reason_of(dlm::Status why) {
   switch (why) {
     case dlm::Status::timed_out:
@@ -114,12 +121,18 @@ std::vector<base::NodeId> nodes_of(const std::vector<base::Processor>& processor
   return nodes;
 }
 
-void set_query(protocol::Response& event, std::uint32_t query) {
+protocol::Response as_requested(const protocol::Watch& wish, protocol::Response event) {
   std::visit(
       [&](auto& one) {
-        if constexpr (requires { one.query; }) one.query = query;
+        if constexpr (requires { one.query; }) one.query = wish.query;
       },
       event);
+  auto* lock = std::get_if<protocol::LockWatched>(&event);
+  if (lock != nullptr && !wish.detailed) {
+    lock->range = {};
+    lock->retained = false;
+  }
+  return event;
 }
 
 }  // namespace
@@ -167,17 +180,14 @@ bool Watchers::wanted(WatchedEvent event) const {
 }
 
 void Watchers::offer(WatchedEvent kind, protocol::Response event) {
-  std::vector<ConnectionId> to;
-  for (const auto& [id, watcher] : watchers_) {
-    if ((watcher.wish.events & protocol::bit_of(kind)) == 0) continue;
-    if (std::visit(Fits{watcher.wish}, event) || MUTANT("watch_filter_ignored")) to.push_back(id);
-  }
-  if (!to.empty()) push(std::move(to), std::move(event));
+  News news{kind, std::move(event)};
+  const auto is_interested = [&](const auto& watcher) { return wants(watcher.second.wish, news); };
+  if (std::ranges::any_of(watchers_, is_interested)) push(std::move(news));
 }
 
-void Watchers::push(std::vector<ConnectionId> to, protocol::Response event) {
+void Watchers::push(News news) {
   if (pending_.size() < config_.pending_max) {
-    pending_.push_back({std::move(to), std::move(event)});
+    pending_.push_back(std::move(news));
     overflown_ = false;
   } else if (!overflown_) {
     overflown_ = true;
@@ -187,44 +197,37 @@ void Watchers::push(std::vector<ConnectionId> to, protocol::Response event) {
 
 // Beyond the limit, once.
 void Watchers::resync() {
-  std::vector<ConnectionId> all;
-  for (const auto& [id, watcher] : watchers_) all.push_back(id);
-  pending_.push_back({std::move(all), protocol::WatchGap{0, true, 0}});
+  pending_.push_back({std::nullopt, protocol::WatchGap{0, true, 0}});
 }
 
-std::optional<Watchers::News> Watchers::poll() {
-  if (pending_.empty()) return std::nullopt;
-  News news = std::move(pending_.front());
-  pending_.pop_front();
-  return news;
+std::vector<ConnectionId> Watchers::interested_in(std::span<const News> news) const {
+  std::vector<ConnectionId> interested;
+  for (const auto& entry : watchers_) {
+    const auto is_wanted = [&](const News& one) { return wants(entry.second.wish, one); };
+    if (std::ranges::any_of(news, is_wanted)) interested.push_back(entry.first);
+  }
+  return interested;
 }
 
-std::vector<protocol::Response> Watchers::take(ConnectionId connection, std::size_t unread,
-                                               const protocol::Response& event) {
-  const auto found = watchers_.find(connection);
-  if (found == watchers_.end()) return {};
-  Watcher& watcher = found->second;
-  std::vector<protocol::Response> messages;
-  if (auto gap = take_gap(connection, unread)) messages.push_back(std::move(*gap));
-  const bool behind = watcher.lost > 0 || watcher.resync;
-  if ((behind || unread > config_.unread_max) && !MUTANT("watch_never_drops")) {
-    if (std::holds_alternative<protocol::WatchGap>(event)) {
-      watcher.resync = true;
-    } else {
+void Watchers::tell(ConnectionId connection, std::span<const News> news, Recipient& recipient) {
+  Watcher& watcher = watchers_.at(connection);
+  if (const auto gap = take_gap(connection, recipient.unread())) recipient.send(*gap);
+  for (const News& one : news) {
+    if (!wants(watcher.wish, one) || !recipient.may_hear(one.event)) continue;
+    const bool behind =
+        watcher.lost > 0 || watcher.resync || recipient.unread() > config_.unread_max;
+    if (!behind || MUTANT("watch_never_drops")) {
+      recipient.send(as_requested(watcher.wish, one.event));
+      ++statistics_.told;
+      continue;
+    }
+    if (one.kind) {
       ++watcher.lost;
+    } else {
+      watcher.resync = true;
     }
     ++statistics_.lost;
-    return messages;
   }
-  messages.push_back(event);
-  set_query(messages.back(), watcher.wish.query);
-  auto* lock = std::get_if<protocol::LockWatched>(&messages.back());
-  if (lock != nullptr && !watcher.wish.detailed) {
-    lock->range = {};
-    lock->retained = false;
-  }
-  ++statistics_.told;
-  return messages;
 }
 
 std::optional<protocol::Response> Watchers::take_gap(ConnectionId connection, std::size_t unread) {

@@ -7,10 +7,10 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <deque>
 #include <functional>
 #include <map>
 #include <optional>
+#include <span>
 #include <string>
 #include <tuple>
 #include <utility>
@@ -70,17 +70,27 @@ class Watchers final : public TableWatcher {
   liblock::protocol::QuorumWatched quorum(Instant now,
                                           const liblock::protocol::Status& status) const;
 
-  // Who is to be told something, and what, but for the number of his query.
+  // An event without the number of a query. One without a kind goes to every watcher.
   struct News {
-    std::vector<ConnectionId> to;
+    std::optional<liblock::protocol::WatchedEvent> kind;
     liblock::protocol::Response event;
   };
-  std::optional<News> poll();
+  std::vector<News> take_news() { return std::exchange(pending_, {}); }
+  std::vector<ConnectionId> interested_in(std::span<const News> news) const;
 
-  // What one of them is sent, while `unread` bytes wait for him: nothing if that is too much, first
-  // what he has missed if he missed something.
-  std::vector<liblock::protocol::Response> take(ConnectionId connection, std::size_t unread,
-                                                const liblock::protocol::Response& event);
+  // The connection of a watcher.
+  class Recipient {
+   public:
+    virtual ~Recipient() = default;
+    virtual bool may_hear(const liblock::protocol::Response& event) const = 0;
+    virtual std::size_t unread() const = 0;
+    virtual void send(const liblock::protocol::Response& event) = 0;
+  };
+
+  // Sends a watcher the events that it wants and may see. If it has too much unread, they are only
+  // counted. That must be cheap, because the end of a few sessions can cause thousands of events
+  // for each watcher, and the ring waits meanwhile.
+  void tell(ConnectionId connection, std::span<const News> news, Recipient& recipient);
 
   // He has read: what he has missed, if that can be said now.
   std::optional<liblock::protocol::Response> take_gap(ConnectionId connection, std::size_t unread);
@@ -107,7 +117,7 @@ class Watchers final : public TableWatcher {
 
   bool wanted(liblock::protocol::WatchedEvent event) const;
   void offer(liblock::protocol::WatchedEvent kind, liblock::protocol::Response event);
-  void push(std::vector<ConnectionId> to, liblock::protocol::Response event);
+  void push(News news);
   void resync();
 
   std::uint32_t second(Instant now) const;
@@ -126,7 +136,7 @@ class Watchers final : public TableWatcher {
   std::map<ConnectionId, Watcher> watchers_;
   std::uint64_t lockspaces_digest_ = 0;
   std::map<std::string, Known> lockspaces_;
-  std::deque<News> pending_;
+  std::vector<News> pending_;
   bool overflown_ = false;  // Something was left out since the last that was kept.
   WatchersStatistics statistics_;
 };

@@ -65,6 +65,20 @@ Client& watch(Cluster& cluster, std::size_t node, const protocol::Watch& wish) {
 
 using Words = std::vector<std::string>;
 
+struct Recipient final : Watchers::Recipient {
+  bool may_hear(const protocol::Response&) const override { return allowed; }
+  std::size_t unread() const override {
+    ++looks;
+    return backlog;
+  }
+  void send(const protocol::Response& event) override { told.push_back(word_of(event)); }
+
+  bool allowed = true;
+  std::size_t backlog = 0;
+  mutable int looks = 0;
+  Words told;
+};
+
 base::RequestId acquire(Cluster& cluster, Client& client, const std::string& lockspace,
                         const std::string& name, protocol::Mode mode, base::LockFlags flags = 0,
                         std::uint64_t owner = 0) {
@@ -301,17 +315,39 @@ TEST_CASE("more at one moment than is kept begins the stream anew, once") {
   for (const bool again : {false, true}) {
     CAPTURE(again);
     for (int i = 0; i < 5; ++i) watchers.on_quorum({}, {});
-    Words told;
-    while (const auto news = watchers.poll()) {
-      CHECK(news->to == std::vector<ConnectionId>{id});
-      for (const auto& event : watchers.take(id, 0, news->event)) told.push_back(word_of(event));
-    }
-    CHECK(told == Words{"not primary", "not primary", "resync"});
+    Recipient recipient;
+    watchers.tell(id, watchers.take_news(), recipient);
+    CHECK(recipient.told == Words{"not primary", "not primary", "resync"});
     for (int i = 0; i < 5; ++i) watchers.on_quorum({}, {});
     watchers.end(id);
-    CHECK_FALSE(watchers.poll().has_value());
+    CHECK(watchers.take_news().empty());
     REQUIRE(watchers.begin(id, 1000, all(), nullptr));
   }
+}
+
+TEST_CASE("the events of a slow watcher are counted without a look at its connection") {
+  Cluster cluster(1);
+  const Queries queries({}, {}, cluster.daemon(0).replica());
+  const WatchersConfig config;
+  Watchers watchers(config, queries);
+  const ConnectionId id{1};
+  REQUIRE(watchers.begin(id, 1000, all(), nullptr));
+  for (int i = 0; i < 1000; ++i) watchers.on_quorum({}, {});
+  const auto news = watchers.take_news();
+
+  Recipient recipient;
+  recipient.backlog = config.unread_max + 1;
+  watchers.tell(id, news, recipient);
+  CHECK(recipient.told.empty());
+  CHECK(recipient.looks <= 2);
+
+  // The count does not reveal hidden events.
+  recipient.allowed = false;
+  watchers.tell(id, news, recipient);
+  recipient.allowed = true;
+  recipient.backlog = 0;
+  watchers.tell(id, std::span(news).first(1), recipient);
+  CHECK(recipient.told == Words{"lost 1000", "not primary"});
 }
 
 TEST_CASE("a connection has one stream: another watch takes its place, none ends it") {
