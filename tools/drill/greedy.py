@@ -30,10 +30,13 @@ from users import GREEDY, becoming
 WANTED = "wanted"
 SPACE = "greedy"
 POLL_MS = 100
+RENEW_NS = 250_000_000
 NODES = 2
 DESCRIPTORS = 16384  # A connection of liblock has four.
-# All nodes of a drill share the processors of one machine: what he takes of those is not what is tried.
-PRIORITY = ("nice", "-n", "10")
+# The test is about the daemons' quotas, not about the processors that all its processes share. Hundreds of keep-alive
+# threads would starve the other clients even at a low priority, so one thread serves all sessions. It can fall behind, and
+# therefore asks for the longest lease.
+OPTIONS = {"no_thread": 1, "preferred_lease_ms": 600_000}
 
 
 class Greedy:
@@ -50,6 +53,7 @@ class Greedy:
         self.poller = select.poll()
         self.by_descriptor: dict[int, ctypes.c_void_p] = {}
         self.answered = 0
+        self.renewed = now()
         self.held: set[int] = set()
         self.operations: dict[int, int] = {}  # Of the requests for what all want.
         self.best: tuple[ctypes.c_void_p, typing.Any] | None = None  # That, when it is held.
@@ -73,7 +77,7 @@ class Greedy:
     def connect(self, query_only: bool = False) -> ctypes.c_void_p | None:
         """None: there is no more for this user."""
         while True:
-            error, client = self.requests.connect(self.address, SPACE, query_only)
+            error, client = self.requests.connect(self.address, SPACE, query_only, **OPTIONS)
             if error == 0:
                 return client
             if error == LIMIT:
@@ -102,6 +106,7 @@ class Greedy:
         if self.requests.ask(self.session_of(owner), f"{self.recorder.name} {lock}", f"{SPACE} {lock % self.lockspaces}",
                              number, owner + 1) != 0:
             self.answered += 1
+        self.renew()
 
     def take_locks(self) -> None:
         for lock in range(self.locks):
@@ -145,7 +150,15 @@ class Greedy:
         valid = int(self.library.lock_valid_for_ns(client, ctypes.byref(grant)))
         return before + valid if valid > 0 else 0
 
+    def renew(self) -> None:
+        """Without its threads, the library sends keep-alives only when it is called."""
+        if now() >= self.renewed + RENEW_NS:
+            for client in self.sessions:
+                self.library.lock_dispatch(client)
+            self.renewed = now()
+
     def dispatch(self) -> None:
+        self.renew()
         for descriptor, _ in self.poller.poll(POLL_MS):
             self.library.lock_dispatch(self.by_descriptor[descriptor])
         if self.best is not None:
@@ -175,7 +188,7 @@ class GreedyUser:
             self.started += 1
             name = f"{node}.greedy.{self.started}"
             self.processes[name] = subprocess.Popen(
-                [*PRIORITY, "prlimit", f"--nofile={DESCRIPTORS}:{DESCRIPTORS}", *becoming(GREEDY), *PYTHON,
+                ["prlimit", f"--nofile={DESCRIPTORS}:{DESCRIPTORS}", *becoming(GREEDY), *PYTHON,
                  os.path.realpath(__file__), name, self.history, self.build, self.nodes.address(node),
                  *map(str, dataclasses.astuple(self.greed))],
                 stdout=subprocess.PIPE)
@@ -196,10 +209,11 @@ class GreedyUser:
 
     def kill(self) -> dict[str, int]:
         """His programs, each with an instant before its death."""
-        before = {name: now() for name in self.processes}
-        for process in self.processes.values():
+        before = {}
+        # They die one after the other, because all daemons release their locks on the same few processors.
+        for name, process in self.processes.items():
+            before[name] = now()
             process.kill()
-        for process in self.processes.values():
             process.communicate()
         self.processes, self.told = {}, {}
         return before

@@ -13,7 +13,6 @@ from local_cluster.waiting import Failure, check, poll
 
 START_SECONDS = 60
 END_SECONDS = 10
-NICENESS = -20  # A daemon must outweigh the hundreds of client threads that can wake up together.
 FIRST_PORT = 16384
 PORTS_OF_PROCESS = 64
 LINES_TOLD = 20
@@ -83,7 +82,7 @@ class Nodes:
         """Between the addresses at which the daemons themselves listen for each other, {id: "HOST:PORT"}."""
         self.relay = Relay(self.build, os.path.join(self.folder, "relay.sock"), own, self.seed, self.tcp, listen)
         if self.preferred:
-            prefer(self.relay.process.pid, niceness=NICENESS)
+            prefer(self.relay.process.pid)
 
     def environment(self, _node):
         return None  # As it is.
@@ -133,7 +132,7 @@ class Nodes:
         self.processes[node] = Daemon(self.command(node), os.path.join(self.folder, f"{node}.log"), preferred=False,
                                       env=self.environment(node), start_new_session=False)
         if self.preferred:
-            prefer(self.processes[node].pid, niceness=NICENESS)
+            prefer(self.processes[node].pid)
 
     def kill(self, node):
         self.paused.discard(node)

@@ -140,9 +140,9 @@ class Requests:
         self.on_outcome = OUTCOME_FN(lambda _, outcome, number: on_outcome(
             number or 0, outcome.contents.error, outcome.contents.grant))
 
-    def connect(self, address: str, command: str, query_only: bool = False) -> tuple[int, ctypes.c_void_p]:
-        """The error or 0, and the client."""
-        options = Options(ctypes.sizeof(Options), address.encode(), command.encode(), 0, int(query_only), 0)
+    def connect(self, address: str, command: str, query_only: bool = False, **fields: int) -> tuple[int, ctypes.c_void_p]:
+        """Returns the error or 0, and the client. `fields` are further fields of lock_options."""
+        options = Options(ctypes.sizeof(Options), address.encode(), command.encode(), 0, int(query_only), 0, **fields)
         client = ctypes.c_void_p()
         return self.library.lock_connect(ctypes.byref(options), ctypes.byref(client)), client
 

@@ -15,13 +15,13 @@ STOP_SECONDS = 10
 LOG_LINES = 25
 
 
-def prefer(pid: int, session_niceness: int = SESSION_NICENESS, niceness: int = NICENESS) -> None:
+def prefer(pid: int, session_niceness: int = SESSION_NICENESS) -> None:
     """Raises the priority of a process, and of its session if it leads one, provided that this user may do so.
 
     A cluster removes a daemon that gets no processor time, so on a busy machine daemons must run before other work.
     Where the kernel schedules by session (autogroup), only the priority of the session has that effect."""
     with contextlib.suppress(OSError):
-        os.setpriority(os.PRIO_PROCESS, pid, niceness)
+        os.setpriority(os.PRIO_PROCESS, pid, NICENESS)
         if os.getsid(pid) == pid:
             with open(f"/proc/{pid}/autogroup", "w", encoding="ascii") as file:
                 file.write(str(session_niceness))
