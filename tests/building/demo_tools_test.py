@@ -3,12 +3,14 @@
 import json
 import os
 import subprocess
+import sys
 
 import pytest
 
 import harness as h
 
 CLUSTER = os.path.join(h.ROOT, "tools", "cluster")
+DEMO = os.path.join(h.ROOT, "tools", "demos", "demo.py")
 LOCKBENCH = os.path.join(h.BUILD, "tools", "lockbench")
 
 
@@ -126,3 +128,28 @@ def test_lockbench_reports_the_memory_of_held_locks():
 def test_lockbench_refuses_a_missing_daemon_and_too_many_nodes(tmp_path):
     assert h.run(LOCKBENCH, "--socket", tmp_path / "none").returncode == 69
     assert h.run(LOCKBENCH, "--nodes", "33").returncode == 64
+
+
+# The programs of node 3 wait until the others have begun, and then until they have ended.
+LATE_CLIENT = """#!/bin/sh
+case $1 in
+  */3.sock)
+    until grep -q '[1-9]' "$2"; do sleep 0.05; done
+    flock "$2.running" true
+    exec "$0.real" "$@";;
+  *) exec flock --shared --no-fork "$2.running" "$0.real" "$@";;
+esac
+"""
+
+
+def test_the_demo_succeeds_if_the_programs_of_the_killed_node_start_late(tmp_path):
+    (tmp_path / "tools").mkdir()
+    for path in ("lockd", "tools/lockctl"):
+        (tmp_path / path).symlink_to(os.path.join(h.BUILD, path))
+    client = tmp_path / "tools/demo_client"
+    client.with_suffix(".real").symlink_to(os.path.join(h.BUILD, "tools", "demo_client"))
+    client.write_text(LATE_CLIENT)
+    client.chmod(0o755)
+    ended = subprocess.run([sys.executable, DEMO], capture_output=True, text=True, check=False,
+                           env={**os.environ, "RINGLOCK_BUILD": str(tmp_path)})
+    assert ended.returncode == 0, ended.stdout + ended.stderr

@@ -154,13 +154,15 @@ class Demonstration:
         with open(os.path.join(self.folder, "shared"), "w", encoding="ascii") as file:
             file.write(f"{0:020} {0:020}\n")
         self.clients = [Client(self.folder, number, 1 + number // CLIENTS_OF_NODE)
-                        for number in range(NODES * CLIENTS_OF_NODE)]
-        tell(f"{len(self.clients)} programs, {CLIENTS_OF_NODE} on each node, increment a counter in a shared file {LOOPS} times "
-             f"each; the expected total is {self.expected}")
+                        for number in range(1, NODES * CLIENTS_OF_NODE)]
+        tell(f"{NODES * CLIENTS_OF_NODE} programs, {CLIENTS_OF_NODE} on each node, increment a counter in a shared file "
+             f"{LOOPS} times each; the expected total is {self.expected}")
 
         holder = next(client for client in self.clients if client.lingers)
         self.wait_until(holder.holding.is_set, f"{holder.name()} to acquire the lock")
-        self.wait_until(lambda: queue(self.folder, VICTIM)[1], "a queue")
+        # This program starts only now, so that a surviving node has work left even if all others have finished.
+        self.clients.append(Client(self.folder, 0, 1))
+        self.wait_until(lambda: 1 in queue(self.folder, VICTIM)[1], "a queue")
         holders, waiters = queue(self.folder, VICTIM)
         tell(f"{holder.name()} holds the lock; {len(waiters)} programs are waiting for it on nodes "
              + ", ".join(map(str, waiters)))
