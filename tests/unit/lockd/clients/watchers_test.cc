@@ -315,8 +315,11 @@ TEST_CASE("more at one moment than is kept begins the stream anew, once") {
   for (const bool again : {false, true}) {
     CAPTURE(again);
     for (int i = 0; i < 5; ++i) watchers.on_quorum({}, {});
+    const auto news = watchers.take_news();
+    for (const auto& one : news)
+      CHECK(watchers.interested_in({&one, 1}) == std::vector<ConnectionId>{id});
     Recipient recipient;
-    watchers.tell(id, watchers.take_news(), recipient);
+    watchers.tell(id, news, recipient);
     CHECK(recipient.told == Words{"not primary", "not primary", "resync"});
     for (int i = 0; i < 5; ++i) watchers.on_quorum({}, {});
     watchers.end(id);
