@@ -2,9 +2,11 @@
 becomes of locks when one of them dies, also while programs on all machines work under one lock."""
 
 import contextlib
+import errno
 import json
 import os
 import signal
+import socket
 import struct
 import subprocess
 import sys
@@ -299,3 +301,14 @@ def test_instances_of_one_agent_spread_over_the_nodes_and_are_named_in_their_loc
                 assert command == f"{NAME}/{instance[-60:]}: {value}"
                 assert site.lockctl(1, "leader", pod).stdout.split()[0] == value
         assert all(site.status(node)["counters"]["agents"] for node in NODES)
+
+
+def test_the_site_keeps_the_port_of_a_stopped_node():
+    with AgentSite() as site, socket.socket() as other, socket.socket() as client:
+        address = ("127.0.0.1", site.ports[0])
+        site.stop(1)
+        with pytest.raises(OSError, match=os.strerror(errno.EADDRINUSE)):
+            other.bind(address)
+        assert client.connect_ex(address) == errno.ECONNREFUSED
+        site.start(1)
+        socket.create_connection(address).close()
