@@ -33,11 +33,6 @@ constexpr std::string_view kAgentSeparator = ": ";
 // name of the instance. That name is unverified, and serves only for display.
 constexpr char kInstanceSeparator = '/';
 
-inline std::string label_of_session(std::uint32_t uid, const std::string& text) {
-  const std::size_t at = uid < kFirstUidOfAgents ? std::string::npos : text.find(kAgentSeparator);
-  return at == std::string::npos ? text : text.substr(at + kAgentSeparator.size());
-}
-
 // Bans share a record with the members and the rules.
 constexpr std::size_t kAgentBansMax = 128;
 constexpr std::size_t kAgentBansBytesMax = 2048;

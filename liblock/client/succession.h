@@ -6,7 +6,7 @@
 #include <optional>
 #include <string>
 
-#include "base/agents.h"
+#include "base/session_text.h"
 #include "liblock/protocol/messages.h"
 
 namespace liblock {

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/callers.h"
+#include "base/session_text.h"
 #include "liblock/reports/name.h"
 
 namespace liblock::reports {
@@ -20,9 +21,9 @@ std::string Identity::user_text() const {
 void Identity::add_to(Json& object) const {
   if (!node_name.empty()) object["node_name"] = text(node_name);
   if (!agent.empty()) {
-    const std::size_t end = agent.find(base::kInstanceSeparator);
-    object["agent"] = text(agent.substr(0, end));
-    if (end != std::string::npos) object["agent_instance"] = text(agent.substr(end + 1));
+    const base::AgentAndInstance parts = base::parse_owner(agent);
+    object["agent"] = text(std::string(parts.agent));
+    if (parts.instance) object["agent_instance"] = text(std::string(*parts.instance));
   }
   if (!caller.empty()) object["caller"] = text(caller);
   if (!user.empty()) object[user_unverified ? "unverified_user" : "user"] = text(user);
@@ -33,12 +34,11 @@ Identity Directory::identify(protocol::NodeId node, std::uint32_t uid,
   Identity identity{name_in(nodes_, node)};
   // The daemon writes the prefix of such a session, so a program's label cannot imitate it.
   if (uid >= base::kFirstUidOfAgents) {
-    const std::size_t end = command.find(base::kAgentSeparator);
-    const std::string owner = end == std::string::npos ? "" : command.substr(0, end);
-    if (owner.starts_with(base::kCallerPrefix)) {
-      identity.caller = owner.substr(base::kCallerPrefix.size());
+    const base::SessionText parts = base::parse_remote_session_text(command);
+    if (parts.caller) {
+      identity.caller = *parts.caller;
     } else {
-      identity.agent = owner;
+      identity.agent = parts.owner;
     }
   } else if (find_user_ != nullptr && node != protocol::NodeId{}) {
     if (users_.size() == kUsersMax) users_.clear();

@@ -5,6 +5,7 @@
 #include <sstream>
 
 #include "base/callers.h"
+#include "base/session_text.h"
 #include "liblock/reports/duration.h"
 #include "liblock/reports/name.h"
 #include "liblock/reports/range.h"
@@ -67,11 +68,9 @@ Cell last_renewal(const ShownLock& lock) {
   return {ago.text + " ago", ago.json};
 }
 
-// The text of an HTTP session has the form "caller:NAME: LABEL".
 Cell http_caller(const ShownLock& lock) {
-  const std::string owner = lock.command.substr(0, lock.command.find(base::kAgentSeparator));
-  if (!lock.http || !owner.starts_with(base::kCallerPrefix)) return {};
-  return cell::name(owner.substr(base::kCallerPrefix.size()));
+  const auto caller = base::parse_remote_session_text(lock.command).caller;
+  return lock.http && caller ? cell::name(std::string(*caller)) : Cell{};
 }
 
 Cell http_label(const ShownLock& lock) {

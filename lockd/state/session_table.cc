@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/mutant.h"
+#include "base/session_text.h"
 #include "dlm/slots.h"
 #include "liblock/protocol/messages.h"
 #include "lockd/state/lease_terms.h"
@@ -231,10 +232,7 @@ std::optional<Mark> Session::mark() const {
 }
 
 std::string_view Session::agent() const {
-  if (uid < kFirstUidOfAgents) return {};
-  return std::string_view(program).substr(
-      0, std::min({program.find(base::kAgentSeparator), program.find(base::kInstanceSeparator),
-                   base::kAgentNameBytesMax}));
+  return base::parse_session_text(uid, program).agent;
 }
 
 bool Session::is_in(std::uint32_t group) const {

@@ -1,4 +1,5 @@
 #include "lockd/clients/queries/retention_queries.h"
+#include "base/session_text.h"
 
 #include <cstddef>
 #include <string>
