@@ -410,7 +410,7 @@ void Clients::on(Instant now, const Unsearched& unsearched) {
 
 bool Clients::is_for_house(SessionId id) const {
   const Session* session = replica_.table()->find(id);
-  return session != nullptr && session->house();
+  return session != nullptr && session->kind() == SessionKind::cache;
 }
 
 // ---- Time ----

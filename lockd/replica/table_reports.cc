@@ -78,7 +78,7 @@ void TableReports::report_failure(SessionId id) {
 void TableReports::report_expiry(SessionId id) {
   const State& table = epoch_.table->state;
   const Session* session = table.find(id);
-  if (session == nullptr || session->house()) return;
+  if (session == nullptr || session->kind() == SessionKind::cache) return;
   if (const std::size_t orphans = table.locks().orphans_of(id); orphans > 0) {
     const dlm::ResourceName one = table.locks_of(id, 1).front().on;
     const bool some_retained = std::ranges::any_of(table.retaining(), [&](const auto& mark) {

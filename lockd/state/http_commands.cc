@@ -58,7 +58,7 @@ void State::on(const Step& step, const OpenHttp& open) {
   const SessionId id = session.id = SessionId{base::value(locks_.draw_token())};
   session.secret.bits = open.secret;
   session.at = session.opened_by = Processor{step.origin.node, kNoDaemon};
-  session.number = OpenNumber{1};  // The number 0 would make it a daemon's own session.
+  session.number = kNumberOfHttpSessions;
   session.standing = Unattached{};
   session.uid = session.gid = open.uid;
   session.program = std::string(base::kCallerPrefix) + open.caller +
@@ -200,8 +200,7 @@ void State::settle_http(const Session& session, const dlm::Effect& change, Effec
 // Each open HTTP session has its details, and its unfinished requests are exactly its locks.
 bool State::has_consistent_http_sessions() const {
   for (const auto& [id, session] : sessions_.sessions()) {
-    if (session.unattached() && (http_.find(id) == nullptr || session.at.incarnation != kNoDaemon))
-      return false;
+    if (session.unattached() && (http_.find(id) == nullptr || session.has_daemon())) return false;
   }
   for (const auto& [id, http] : http_.all()) {
     const Session* session = sessions_.find(id);

@@ -292,7 +292,7 @@ void State::settle(std::size_t first, Effects& effects) {
   for (std::size_t i = first; i < changes_.size(); ++i) {
     const dlm::Effect change = changes_[i];
     const Session* session = sessions_.find(change.lock.session);
-    if (!session || session->is_failure()) continue;
+    if (!session || session->kind() == SessionKind::failure) continue;
     const bool converted =
         change.kind == dlm::Effect::Kind::granted && change.request != change.lock.acquired_by;
     if (converted) note_conversion(*session);

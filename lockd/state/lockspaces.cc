@@ -239,8 +239,9 @@ void State::keep_earlier_lives(const Processor& gone) {
   for (const std::set<SessionId>* left : {&sessions_.orphans(), &sessions_.dead()}) {
     for (const SessionId id : *left) {
       ++work_.others;
-      const Processor& at = sessions_.find(id)->at;
-      if (at.node != gone.node || at == gone || at.incarnation == kNoDaemon) continue;
+      const Session& session = *sessions_.find(id);
+      const Processor& at = session.at;
+      if (at.node != gone.node || at == gone || !session.has_daemon()) continue;
       std::set<std::string> locked;
       for (const std::string& name : names) {
         if (locks_.holds_in(id, base::bytes_of(name))) locked.insert(name);

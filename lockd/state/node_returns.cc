@@ -68,7 +68,7 @@ void State::return_lockspaces(const Step& step) {
     for (const SessionId id : *left) {
       ++work_.others;
       const Session& session = *sessions_.find(id);
-      if (session.house() || !session.has_daemon()) continue;
+      if (session.kind() != SessionKind::program) continue;
       if (session.at.node == step.origin.node) unresumed.push_back(id);
     }
   }
@@ -107,8 +107,8 @@ bool State::is_returning(const Lockspace& lockspace, const Processor& daemon) co
 
 // If its node is present, the program has exited or given up, and its persistent locks remain.
 dlm::Ending State::ending_at_expiry(const Session& session) const {
-  const bool only_program_failed =
-      !session.ended() && !session.house() && boots_.successor_of(session.at).has_value();
+  const bool only_program_failed = !session.ended() && session.kind() != SessionKind::cache &&
+                                   boots_.successor_of(session.at).has_value();
   return only_program_failed && !MUTANT("exit_during_restart_leaves_no_orphan")
              ? dlm::Ending::closed
              : dlm::Ending::node_gone;

@@ -122,7 +122,7 @@ void State::on(const Step& step, const ConfirmFencing& confirm) {
 // A daemon that orders commands has not been fenced, and neither have its local programs. But the
 // sessions of a fenced agent stay attached until their leases run out.
 bool State::may_have_been_fenced(const Session& session) const {
-  if (session.house() || session.is_failure() || locks_.count_of(session.id) == 0) return false;
+  if (!session.is_of_client() || locks_.count_of(session.id) == 0) return false;
   return session.has_lost_client() || !session.agent().empty();
 }
 

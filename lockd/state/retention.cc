@@ -62,7 +62,9 @@ bool State::has_cached_locks_in(const std::string& lockspace) const {
 
 // A lockspace can be marked while the session is an orphan, so this does not depend on the marks.
 void State::note_unreported_grants(const Session& session) {
-  if (!has(feature::retention) || session.house() || locks_.count_of(session.id) == 0) return;
+  if (!has(feature::retention) || session.kind() == SessionKind::cache ||
+      locks_.count_of(session.id) == 0)
+    return;
   Suspect suspect = failures_.suspect(session.id);
   if (!suspect.unreported_from) suspect.unreported_from = Token{locks_.next_token()};
   failures_.put(session.id, suspect);
@@ -84,7 +86,9 @@ void State::note_request(SessionId id) {
 }
 
 void State::note_loss(const Session& session, Loss loss) {
-  if (!has(feature::retention) || session.house() || locks_.count_of(session.id) == 0) return;
+  if (!has(feature::retention) || session.kind() == SessionKind::cache ||
+      locks_.count_of(session.id) == 0)
+    return;
   if (session.lease_state.revoked) loss.cause = FailureCause::revoked;
   Suspect suspect = failures_.suspect(session.id);
   suspect.loss = loss;
@@ -122,7 +126,7 @@ void State::forget_stops_of_former_members() {
 // ---- From holders to failures ----
 
 dlm::Retainer State::retainer_at_end(const Session* holder, Effects& effects) {
-  if (holder == nullptr || holder->house() || holder->is_failure()) return {};
+  if (holder == nullptr || !holder->is_of_client()) return {};
   return retainer_of(*holder, failures_.suspect(holder->id), effects);
 }
 
@@ -187,8 +191,9 @@ bool State::has_consistent_failures() const {
   std::size_t failed = 0;
   for (const auto& [id, session] : sessions_.sessions()) {
     if (session.failed() != (failures_.find(id) != nullptr)) return false;
-    if (session.failed() != (session.is_failure() && !session.dead())) return false;
-    if (session.is_failure() && (session.has_daemon() || session.leaves_orphans())) return false;
+    const bool is_failure = session.kind() == SessionKind::failure;
+    if (session.failed() != (is_failure && !session.dead())) return false;
+    if (is_failure && (session.has_daemon() || session.leaves_orphans())) return false;
     failed += session.failed() ? 1 : 0;
   }
   return failed == failures_.all().size() &&

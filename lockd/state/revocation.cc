@@ -26,8 +26,16 @@ Status State::revoke_grant(const Step& step, const Revoke& revoke) {
   if (lock->token != revoke.token && !MUTANT("revoke_ignores_token")) return Status::not_found;
   const Session* holder = sessions_.find(revoke.holder);
   if (holder != nullptr) {
-    if (holder->house() && !MUTANT("revoke_hits_daemon")) return Status::not_permitted;
-    if (holder->is_failure()) return Status::not_permitted;
+    switch (holder->kind()) {
+      case SessionKind::program:
+      case SessionKind::http:
+        break;
+      case SessionKind::cache:
+        if (!MUTANT("revoke_hits_daemon")) return Status::not_permitted;
+        break;
+      case SessionKind::failure:
+        return Status::not_permitted;
+    }
     if (holder->lease_state.revoked) return Status::done;
     if (!revoke.force && locks_.count_of(holder->id) > 1) return Status::in_use;
   }

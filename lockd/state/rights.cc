@@ -12,6 +12,7 @@ std::optional<SessionId> State::house_of(const Processor& daemon) {
   Session house;
   house.id = SessionId{base::value(locks_.draw_token())};
   house.at = house.opened_by = daemon;
+  house.number = kNumberOfCaches;
   house.generation = kFirstGeneration;
   house.program = "lockd";
   house.lease_state = first_lease_state(daemon.node);
@@ -21,7 +22,9 @@ std::optional<SessionId> State::house_of(const Processor& daemon) {
 
 void State::on(const Step& step, const Publish& publish) {
   const Session* house = sessions_.find(publish.house);
-  if (!house || !house->house() || house->ended() || house->opened_by != step.origin) return;
+  if (!house || house->kind() != SessionKind::cache || house->ended() ||
+      house->opened_by != step.origin)
+    return;
   for (const Publish::Right& right : publish.rights) {
     std::vector<dlm::Hold> holds;
     for (const Publish::Hold& hold : right.holds) {

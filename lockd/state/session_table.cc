@@ -231,6 +231,18 @@ std::optional<Mark> Session::mark() const {
   return Mark{id, generation, *ring};
 }
 
+bool Session::is_of_client() const {
+  switch (kind()) {
+    case SessionKind::program:
+    case SessionKind::http:
+      return true;
+    case SessionKind::cache:
+    case SessionKind::failure:
+      break;
+  }
+  return false;
+}
+
 std::string_view Session::agent() const {
   return base::parse_session_text(uid, program).agent;
 }
@@ -515,12 +527,19 @@ void SessionTable::edit(SessionId id, Change change) {
 void SessionTable::enter(Session& session) {
   session.digest = digest_of_life(session);
   digest_ += digest_of(session);
-  if (session.house()) {
-    houses_.insert(session.id);
-  } else {
-    by_user(session)[{session.at.node, session.uid}].insert(session.id);
+  switch (session.kind()) {
+    case SessionKind::program:
+    case SessionKind::http:
+      per_user_[{session.at.node, session.uid}].insert(session.id);
+      break;
+    case SessionKind::cache:
+      houses_.insert(session.id);
+      break;
+    case SessionKind::failure:
+      failures_per_user_[{session.at.node, session.uid}].insert(session.id);
+      ++failures_;
+      break;
   }
-  if (session.is_failure()) ++failures_;
   if (session.orphaned()) orphans_.insert(session.id);
   if (session.dead()) dead_.insert(session.id);
   if (session.bequeathed()) bequeathed_.insert(session.id);
@@ -535,12 +554,24 @@ void SessionTable::enter(Session& session) {
 
 void SessionTable::withdraw(const Session& session) {
   digest_ -= digest_of(session);
-  if (houses_.erase(session.id) == 0) {
-    auto user = by_user(session).find({session.at.node, session.uid});
+  const auto erase_from = [&](ByUser& index) {
+    auto user = index.find({session.at.node, session.uid});
     user->second.erase(session.id);
-    if (user->second.empty()) by_user(session).erase(user);
+    if (user->second.empty()) index.erase(user);
+  };
+  switch (session.kind()) {
+    case SessionKind::program:
+    case SessionKind::http:
+      erase_from(per_user_);
+      break;
+    case SessionKind::cache:
+      houses_.erase(session.id);
+      break;
+    case SessionKind::failure:
+      erase_from(failures_per_user_);
+      --failures_;
+      break;
   }
-  if (session.is_failure()) --failures_;
   bequeathed_.erase(session.id);
   const auto lease = counts_by_lease_.find(session.lease_state.length);
   if (--lease->second == 0) counts_by_lease_.erase(lease);

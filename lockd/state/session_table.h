@@ -138,7 +138,10 @@ struct Failed {
   friend bool operator==(const Failed&, const Failed&) = default;
 };
 
-// This number identifies a failure even while its last locks are being freed.
+// No OPEN creates the sessions of these kinds. Their numbers identify them even while their last
+// locks are being freed. An HTTP session differs from a program's first session by kNoDaemon.
+constexpr OpenNumber kNumberOfCaches{0};
+constexpr OpenNumber kNumberOfHttpSessions{1};
 constexpr OpenNumber kNumberOfFailures{~std::uint64_t{0}};
 
 using Standing = std::variant<Attached, Orphaned, Dead, Bequeathed, BequeathedOrphan, AwaitsNode,
@@ -155,6 +158,14 @@ struct LeaseState {
   base::Duration length{0};  // S in docs/safety.md.
   bool chosen = false;       // The program has asked for more than its node's lease.
   std::optional<Revocation> revoked{};
+};
+
+// The kind of a session never changes, whatever its standing.
+enum class SessionKind : std::uint8_t {
+  program,  // A program on a node or behind an agent has opened it.
+  cache,    // It is a daemon's own, and its locks are those that are cached at that node.
+  http,     // An HTTP client has opened it [safety rule 95].
+  failure,  // It owns retained locks [safety rule 101].
 };
 
 struct Session {
@@ -196,8 +207,16 @@ struct Session {
   bool bequeathed() const { return std::holds_alternative<Bequeathed>(standing); }
   bool awaits_node() const { return std::holds_alternative<AwaitsNode>(standing); }
   bool failed() const { return std::holds_alternative<Failed>(standing); }
-  bool is_failure() const { return number == kNumberOfFailures; }
   bool has_daemon() const { return at.incarnation != kNoDaemon; }
+
+  SessionKind kind() const {
+    if (number == kNumberOfCaches) return SessionKind::cache;
+    if (number == kNumberOfFailures) return SessionKind::failure;
+    return has_daemon() ? SessionKind::program : SessionKind::http;
+  }
+
+  // Whether a client has opened it, and may rely on its locks.
+  bool is_of_client() const;
 
   // The name of its agent or HTTP caller. It is empty for a program that runs on a node.
   std::string_view agent() const;
@@ -218,9 +237,6 @@ struct Session {
 
   // The name of its wait, if it has one.
   std::optional<Mark> mark() const;
-
-  // A daemon's own, which no OPEN made: its locks are the rights that its node keeps.
-  bool house() const { return number == OpenNumber{0}; }
 
   bool is_in(std::uint32_t group) const;
 
@@ -337,9 +353,6 @@ class SessionTable {
   template <typename Change>
   void edit(SessionId id, Change change);
 
-  ByUser& by_user(const Session& session) {
-    return session.is_failure() ? failures_per_user_ : per_user_;
-  }
   void forget_replies(Session& session);
   void enter(Session& session);
   void withdraw(const Session& session);

@@ -120,12 +120,12 @@ void State::apply_departures(const RingId& ring, std::span<const Departure> depa
       const Session& session = *sessions_.find(id);
       effects.push_back(BecameOrphan{departure.processor, *session.mark()});
       note_unreported_grants(session);
-      if (session.house()) {
+      if (session.kind() == SessionKind::cache) {
         work_.rights += locks_.count_of(id);
         strand_rights(id, effects);
       }
       if (MUTANT("state_departure_frees_at_once") ||
-          (MUTANT("right_freed_at_departure") && session.house())) {
+          (MUTANT("right_freed_at_departure") && session.kind() == SessionKind::cache)) {
         end_session(session, SessionEnded::Reason::expired, dlm::Ending::node_gone, effects);
       }
     }
@@ -190,7 +190,7 @@ void State::on(const Step& step, const Resume& resume) {
 
 Resumed::Outcome State::resume_session(const Step& step, const Resume& resume) {
   const Session* session = sessions_.find(resume.session);
-  if (!session || session->ended() || session->house() || session->unattached())
+  if (!session || session->ended() || session->kind() != SessionKind::program)
     return Resumed::Outcome::lost;
   if (resume.secret != session->secret) return Resumed::Outcome::wrong_secret;
   if (resume.instance != session->instance && !MUTANT("state_resume_without_proof")) {
@@ -404,7 +404,7 @@ std::vector<SessionId> State::attached_to(const Processor& at) const {
   std::vector<SessionId> found = sessions_.served_by(at);
   std::erase_if(found, [&](SessionId id) {
     const Session& session = *sessions_.find(id);
-    return !session.attached() || session.house();
+    return !session.attached() || session.kind() == SessionKind::cache;
   });
   return found;
 }

@@ -13,7 +13,7 @@ std::set<std::string> taken_by_programs(const lockd::State& table) {
   constexpr std::size_t kAll = std::numeric_limits<std::uint32_t>::max();
   std::set<std::string> taken;
   for (const auto& [id, session] : table.sessions()) {
-    if (session.house() || session.is_failure()) continue;
+    if (!session.is_of_client()) continue;
     const bool runs = session.attached() || session.unattached();
     for (const dlm::LockView& lock : table.locks_of(id, kAll)) {
       if (lock.granted && lock.mode != dlm::Mode::nl && (runs || lock.orphan))

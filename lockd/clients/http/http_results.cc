@@ -70,8 +70,11 @@ bool is_job_taken(const State& table, const HttpOperation& once) {
   const auto look = [&](const dlm::LockView& lock) {
     if (table.minimum_holds().find(lock.lock.session) != nullptr) taken = true;
     const Session* holder = table.find(lock.lock.session);
-    if (holder == nullptr || holder->house() || !lock.granted || lock.mode == dlm::Mode::nl) return;
-    if (holder->is_failure()) return;  // Nobody runs the job under a retained lock.
+    if (holder == nullptr || holder->kind() == SessionKind::cache || !lock.granted ||
+        lock.mode == dlm::Mode::nl)
+      return;
+    if (holder->kind() == SessionKind::failure)
+      return;  // Nobody runs the job under a retained lock.
     if (lock.orphan || !holder->has_lost_client()) taken = true;
   };
   // Null locks can be numerous, so this looks at the oldest and newest holders, and at the head of

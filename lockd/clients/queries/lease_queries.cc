@@ -57,7 +57,7 @@ protocol::Ages answer(const Replica& replica, std::int32_t clock_set,
   const auto look_at_lock = [&](const dlm::LockView& lock) {
     ++visits;
     const Session* session = table->find(lock.lock.session);
-    if (lock.since == 0 || session == nullptr || session->is_failure()) return;
+    if (lock.since == 0 || session == nullptr || session->kind() == SessionKind::failure) return;
     const std::uint32_t since = lock.since + static_cast<std::uint32_t>(clock_set);
     if (lock.waiting) {
       keep_earlier(ages.waiting_since, since);

@@ -149,10 +149,10 @@ protocol::ListItem Queries::item_of(const State& table, const dlm::ResourceView&
     if (const Session* session = table.find(lock.lock.session)) {
       item.node = session->at.node;
       item.orphaned = session->has_lost_client();
-      item.command = session->is_failure()
-                         ? "retained by failure " + std::to_string(base::value(session->id))
-                         : session->program;
-      item.retained = detailed && session->is_failure();
+      const bool retained = session->kind() == SessionKind::failure;
+      item.command = retained ? "retained by failure " + std::to_string(base::value(session->id))
+                              : session->program;
+      item.retained = detailed && retained;
     } else if (const MinimumHold* hold = table.minimum_holds().find(lock.lock.session)) {
       item.node = hold->node;
       item.command = kMinimumHold;

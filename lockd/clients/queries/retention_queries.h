@@ -14,9 +14,9 @@ namespace lockd {
 // (liblock/client/holders.h).
 void name_program(const Session& session, auto& lock) {
   lock.node = session.at.node;
-  lock.pid = session.is_failure() ? 0 : session.pid;
+  lock.pid = session.kind() == SessionKind::failure ? 0 : session.pid;
   lock.uid = session.uid;
-  lock.command = session.is_failure() ? "lockd" : session.program;
+  lock.command = session.kind() == SessionKind::failure ? "lockd" : session.program;
 }
 
 // `clock_set` is the number of seconds by which the wall clock was set since the start.

@@ -99,12 +99,12 @@ const Session* find_session(const State& state, SessionId id) {
 // A right is no lock of anybody.
 bool is_house(const State& state, SessionId id) {
   const Session* session = find_session(state, id);
-  return session != nullptr && session->house();
+  return session != nullptr && session->kind() == SessionKind::cache;
 }
 
 bool is_of_failure(const State& state, SessionId id) {
   const Session* session = find_session(state, id);
-  return session != nullptr && session->is_failure();
+  return session != nullptr && session->kind() == SessionKind::failure;
 }
 
 template <typename Event>

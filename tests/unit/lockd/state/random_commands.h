@@ -40,7 +40,8 @@ class RandomCommands {
   Sent next(const State& state) {
     std::vector<const Session*> clients;
     for (const auto& [id, session] : state.sessions()) {
-      if (session.attached() && !session.house()) clients.push_back(&session);
+      if (session.attached() && session.kind() != lockd::SessionKind::cache)
+        clients.push_back(&session);
     }
     if (clients.empty() || random_.chance(1, 20)) {
       const auto uid = static_cast<std::uint32_t>(random_.below(3));
