@@ -13,27 +13,27 @@ ringlock_library(lockd_state MUTABLE
     record/record.cc
     record/set_codec.cc
     record/set_record.cc
+    state/barrier_rules.cc
     state/barrier_uses.cc
-    state/barriers.cc
     state/command.cc
     state/failures.cc
-    state/hold_commands.cc
-    state/http_commands.cc
+    state/hold_rules.cc
+    state/http_rules.cc
     state/http_sessions.cc
     state/image_loader.cc
     state/image_writer.cc
+    state/lease_rules.cc
     state/lease_terms.cc
-    state/leases.cc
     state/limit_advice.cc
     state/locks.cc
+    state/lockspace_rules.cc
     state/lockspace_table.cc
-    state/lockspaces.cc
     state/minimum_holds.cc
     state/node_boots.cc
-    state/node_returns.cc
-    state/recovery.cc
-    state/retention.cc
-    state/revocation.cc
+    state/node_return_rules.cc
+    state/recovery_rules.cc
+    state/retention_rules.cc
+    state/revocation_rules.cc
     state/rights.cc
     state/session_table.cc
     state/state.cc

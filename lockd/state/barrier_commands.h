@@ -1,5 +1,5 @@
 // The ordered commands on barriers (lockd/state/command.h). What each does is docs/barriers.md;
-// they become requests to the barrier table in lockd/state/barriers.cc.
+// they become requests to the barrier table in lockd/state/barrier_rules.cc.
 #pragma once
 
 #include <cstddef>

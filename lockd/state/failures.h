@@ -1,6 +1,6 @@
 // The replicated records behind retained locks [safety rules 101 to 106]. Each failure is also a
-// session, which owns the locks and describes the holder's process. retention.cc and recovery.cc
-// have the rules.
+// session, which owns the locks and describes the holder's process. retention_rules.cc and
+// recovery_rules.cc have the rules.
 #pragma once
 
 #include <cstddef>

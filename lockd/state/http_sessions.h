@@ -1,5 +1,5 @@
 // What the table knows about an HTTP session beyond its entry in the session table: its client, its
-// lock requests and their events. lockd/state/http_commands.cc has the rules that change them.
+// lock requests and their events. lockd/state/http_rules.cc has the rules that change them.
 #pragma once
 
 #include <cstddef>
