@@ -16,6 +16,7 @@ ringlock_library(lockd_state MUTABLE
     state/barrier_rules.cc
     state/barrier_uses.cc
     state/command.cc
+    state/consistency.cc
     state/failures.cc
     state/hold_rules.cc
     state/http_rules.cc
@@ -37,6 +38,7 @@ ringlock_library(lockd_state MUTABLE
     state/rights.cc
     state/session_table.cc
     state/state.cc
+    state/state_queries.cc
     state/stored_results.cc
     state/users.cc
   LINKS base dlm barrier liblock_protocol)

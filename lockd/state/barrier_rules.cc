@@ -177,8 +177,8 @@ void State::on(const Step& step, const BarrierWithdraw& withdraw) {
   switch (outcome.front().kind) {
     case barrier::Effect::Kind::done:
       // That is the answer to the arrival, too.
-      if (sessions_.find(withdraw.request.session)->reply(withdraw.arrival))
-        sessions_.remember(withdraw.request.session, {withdraw.arrival, Status::cancelled});
+      revise_reply(*sessions_.find(withdraw.request.session),
+                   {withdraw.arrival, Status::cancelled});
       return answer(step, withdraw.request, Status::cancelled);
     case barrier::Effect::Kind::ended:
       return answer(step, withdraw.request, Status::too_late);

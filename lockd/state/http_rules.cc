@@ -32,16 +32,6 @@ dlm::Acquire acquire_of(SessionId session, const HttpOperation& lock) {
 
 }  // namespace
 
-const Session* State::find_http(const HttpCredentials& credentials) const {
-  const Session* session = sessions_.find(credentials.key.session);
-  if (session == nullptr || !session->unattached()) return nullptr;
-  const bool has_secret = base::same_secret(session->secret.bits, credentials.key.secret) ||
-                          MUTANT("http_secret_ignored");
-  const bool is_caller =
-      http_.find(session->id)->caller == credentials.caller || MUTANT("http_caller_ignored");
-  return has_secret && is_caller ? session : nullptr;
-}
-
 // ---- The life of a session ----
 
 void State::on(const Step& step, const OpenHttp& open) {
@@ -55,7 +45,6 @@ void State::on(const Step& step, const OpenHttp& open) {
   if (!lets_open(step.origin.node, open.uid)) return refuse(Status::full);
 
   Session session;
-  const SessionId id = session.id = SessionId{base::value(locks_.draw_token())};
   session.secret.bits = open.secret;
   session.at = session.opened_by = Processor{step.origin.node, kNoDaemon};
   session.number = kNumberOfHttpSessions;
@@ -64,7 +53,7 @@ void State::on(const Step& step, const OpenHttp& open) {
   session.program = std::string(base::kCallerPrefix) + open.caller +
                     std::string(base::kAgentSeparator) + open.label;
   session.lease_state.length = std::max(lease, terms_->lease_of(step.origin.node));
-  sessions_.add(std::move(session));
+  const SessionId id = add_session(std::move(session));
   http_.add(id, {open.caller, open.address});
   renew_http(step, id);
   step.effects.emplace_back(HttpChanged{{}, id});
@@ -94,9 +83,7 @@ void State::on(const Step& step, const CloseHttp& close) {
   step.effects.emplace_back(HttpApplied{step.origin, close.ticket,
                                         session != nullptr ? Status::done : Status::session_lost});
   if (session == nullptr) return;
-  note_close(*session, close.lost ? Close::Cause::lost : Close::Cause::orderly);
-  end_session(*session, SessionEnded::Reason::closed, dlm::Ending::closed, step.effects);
-  free_some(session->id, limits_.purge_step, step.effects);
+  close_session(*session, close.lost ? Close::Cause::lost : Close::Cause::orderly, step.effects);
 }
 
 // ---- Its requests [safety rule 98] ----
@@ -195,25 +182,6 @@ void State::settle_http(const Session& session, const dlm::Effect& change, Effec
   if (change.kind != Kind::granted && change.kind != Kind::blocks) return;
   if (!MUTANT("http_event_forgotten")) http_.add_event(session.id, lock);
   effects.emplace_back(HttpChanged{{}, session.id});
-}
-
-// Each open HTTP session has its details, and its unfinished requests are exactly its locks.
-bool State::has_consistent_http_sessions() const {
-  for (const auto& [id, session] : sessions_.sessions()) {
-    if (session.unattached() && (http_.find(id) == nullptr || session.has_daemon())) return false;
-  }
-  for (const auto& [id, http] : http_.all()) {
-    const Session* session = sessions_.find(id);
-    if (session != nullptr && session->dead()) continue;
-    if (session == nullptr || !session->unattached()) return false;
-    std::size_t live = 0;
-    for (const auto& [lock, request] : http.requests) {
-      if (request.ended.has_value() == find_lock(id, lock).has_value()) return false;
-      live += request.ended ? 0 : 1;
-    }
-    if (live != locks_.count_of(id)) return false;
-  }
-  return true;
 }
 
 }  // namespace lockd

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "lockd/state/consistency.h"
 #include "lockd/state/image.h"
 
 namespace lockd {
@@ -78,7 +79,7 @@ std::optional<State> State::Loader::finish() {
   if (!locks) return std::nullopt;
   state_.locks_ = std::move(*locks);
   state_.follow_format();
-  if (!state_.consistent()) return std::nullopt;
+  if (!is_consistent(state_)) return std::nullopt;
   return std::move(state_);
 }
 
@@ -90,30 +91,6 @@ std::optional<State> State::deserialize(base::Bytes bytes, const StateLimits& li
     bytes = bytes.subspan(piece.size());
   }
   return loader.finish();
-}
-
-bool State::consistent() const {
-  std::size_t owners = locks_.count_of(kNobody) > 0 ? 1 : 0;
-  for (const auto& [id, session] : sessions_.sessions()) {
-    if (base::value(id) >= locks_.next_token()) return false;
-    if (session.awaits_node() && !has(feature::node_returns)) return false;
-    if (locks_.count_of(id) > 0) ++owners;
-  }
-  for (const auto& [id, hold] : holds_.all()) {
-    if (base::value(id) >= locks_.next_token() || sessions_.find(id) != nullptr) return false;
-    if (locks_.count_of(id) > 0) ++owners;
-  }
-  for (const auto& [name, lockspace] : lockspaces_.all()) {
-    for (const SessionId user : lockspace.users) {
-      if (!sessions_.find(user)) return false;
-    }
-  }
-  for (const SessionId id : barriers_.sessions()) {
-    const Session* session = sessions_.find(id);
-    if (!session || session->ended()) return false;
-  }
-  if (barriers_.next_generation() > locks_.next_token()) return false;
-  return owners == locks_.sessions() && has_consistent_http_sessions() && has_consistent_failures();
 }
 
 }  // namespace lockd

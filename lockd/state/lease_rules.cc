@@ -27,21 +27,6 @@ void State::drop_lease_terms() {
   for (const auto& [id, session] : sessions_.sessions()) sessions_.set_lease_state(id, {});
 }
 
-base::Duration State::longest_lease() const {
-  if (!terms_) return longest_lease_;
-  const base::Duration of_sessions =
-      MUTANT("record_forgets_long_sessions") ? base::Duration::zero() : sessions_.longest_lease();
-  return std::max({longest_lease_, terms_->limit, of_sessions});
-}
-
-base::Duration State::lease_of(const Session& session) const {
-  return terms_ ? session.lease_state.length : longest_lease_;
-}
-
-base::Duration State::lease_at(base::NodeId node) const {
-  return terms_ ? terms_->lease_of(node) : longest_lease_;
-}
-
 LeaseState State::first_lease_state(base::NodeId node) const {
   return terms_ ? LeaseState{terms_->lease_of(node)} : LeaseState{};
 }

@@ -89,6 +89,36 @@ Reply end_of_wait(const dlm::Effect& change) {
   return reply;
 }
 
+// While the table is cold: lets nobody hold what is asked for and not there. False if there is no
+// room.
+bool reserve(dlm::Table& locks, const dlm::ResourceName& name) {
+  const RequestId unique{base::value(locks.draw_token())};
+  dlm::Effects effects;
+  locks.acquire(dlm::Acquire{{kNobody, unique}, name, dlm::Mode::ex, no_queue, {}, 0}, effects);
+  return effects.front().kind == dlm::Effect::Kind::granted;
+}
+
+void tell_unsearched(dlm::Table& locks, const SessionTable& sessions, Effects& effects) {
+  for (const dlm::Wait& wait : locks.take_unsearched()) {
+    if (const Session* session = sessions.find(wait.lock.session)) {
+      effects.push_back(Unsearched{session->at, session->id, session->generation, wait});
+    }
+  }
+}
+
+#ifdef RINGLOCK_MUTABLE
+void plant_time_out(const State& state, const StateCore::Step& step, const TimeOut& time_out,
+                    const Session* session) {
+  if (!session || !session->attached()) return;
+  const std::optional<dlm::LockView> lock = state.find_lock(time_out.session, time_out.lock);
+  const Reply reply{time_out.waiting, Status::timed_out, {}, {}};
+  if (lock && lock->waiting && !lock->granted) {
+    step.effects.push_back(
+        Settled{session->at, session->id, session->generation, time_out.lock, reply});
+  }
+}
+#endif
+
 }  // namespace
 
 void State::on(const Step& step, const Acquire& acquire) {
@@ -119,20 +149,20 @@ void State::on(const Step& step, const Acquire& acquire) {
     }
     locks_.adopt({lock, *orphan, flags}, changes_);
     note_conversion(session);
-    return answer_with_changes(step, acquire.request);
+    return answer_with_changes(step, acquire.request, 1);
   }
   const Status status = acquire_new(
       session, {lock, name, acquire.mode, acquire.flags, acquire.owner, acquire.patience,
                 acquire.slots, acquire.range, acquire.recovery ? base::lock_flag::recovery : 0});
   if (changes_.empty()) return answer(step, acquire.request, status);
-  answer_with_changes(step, acquire.request);
+  answer_with_changes(step, acquire.request, 1);
 }
 
 std::optional<Status> State::hold_back(const Session& session, const dlm::ResourceName& name,
                                        dlm::LockFlags flags, bool recovers) {
   if (cold_ && !locks_.find(name)) {
     if (flags & no_queue) return Status::busy;
-    if (!reserve(name)) return Status::too_many_locks;
+    if (!reserve(locks_, name)) return Status::too_many_locks;
   }
   if (recovers || failures_.all().empty()) return std::nullopt;
   if (find_retaining(name.lockspace) != nullptr && !lets_fail(session))
@@ -198,7 +228,7 @@ void State::on(const Step& step, const Convert& convert) {
                   convert.flags, convert.value, convert.patience, convert.range},
                  changes_);
   if (const Session* session = sessions_.find(convert.request.session)) note_conversion(*session);
-  answer_with_changes(step, convert.request);
+  answer_with_changes(step, convert.request, 1);
 }
 
 void State::on(const Step& step, const Release& release) {
@@ -208,7 +238,7 @@ void State::on(const Step& step, const Release& release) {
   if ((release.flags & base::lock_flag::keep) != 0 && has(feature::rights)) {
     request.flags &= ~(base::lock_flag::keep | base::lock_flag::busy);
     if (!is_in_retaining_lockspace(request.lock) || MUTANT("retention_lock_cached"))
-      request.keeper = house_of(step.origin);
+      request.keeper = ensure_house(step.origin);
     request.busy = (release.flags & base::lock_flag::busy) != 0;
   }
   const Session& session = *sessions_.find(release.request.session);
@@ -217,7 +247,7 @@ void State::on(const Step& step, const Release& release) {
   locks_.release(request, changes_, retainer_at_release(session, request, lost, step.effects));
   // What it still waited for ends with it.
   const dlm::Effect outcome = changes_.front();
-  answer_with_changes(step, release.request);
+  answer_with_changes(step, release.request, 1);
   if (outcome.request != RequestId{} && outcome.status == dlm::Status::ok) {
     settle_one(session, outcome, step.effects);
   }
@@ -240,12 +270,12 @@ void State::on(const Step& step, const Cancel& cancel) {
     changes_.front().mode = held->mode;
     changes_.front().token = held->token;
   }
-  answer_with_changes(step, cancel.request);
+  answer_with_changes(step, cancel.request, 1);
 }
 
 void State::on(const Step& step, const TimeOut& time_out) {
   const Session* session = living(time_out.session, time_out.generation);
-  MUTATE("state_time_out_told_only", return plant_time_out(step, time_out, session));
+  MUTATE("state_time_out_told_only", return plant_time_out(*this, step, time_out, session));
   if (!session || !session->attached() || session->at != step.origin) return;
   locks_.cancel({time_out.session, time_out.lock}, dlm::Status::timed_out, changes_,
                 time_out.waiting);
@@ -277,8 +307,12 @@ void State::answer_with_changes(const Step& step, const Request& request, std::s
   settle(outcomes, step.effects);
 }
 
+void State::revise_reply(const Session& session, const Reply& reply) {
+  if (session.reply(reply.request)) sessions_.remember(session.id, reply);
+}
+
 void State::store_result(const Session& session, RequestId lock, const Reply& result) {
-  if (session.reply(result.request)) sessions_.remember(session.id, result);
+  revise_reply(session, result);
   // The usual result costs nothing, because the lock itself shows all of it.
   const bool plain_grant = result.status == Status::granted && result.request == lock &&
                            result.notes == 0 && !result.value;
@@ -288,7 +322,7 @@ void State::store_result(const Session& session, RequestId lock, const Reply& re
 
 void State::settle(std::size_t first, Effects& effects) {
   tell_deadlocks(effects);
-  tell_unsearched(effects);
+  tell_unsearched(locks_, sessions_, effects);
   for (std::size_t i = first; i < changes_.size(); ++i) {
     const dlm::Effect change = changes_[i];
     const Session* session = sessions_.find(change.lock.session);
@@ -309,7 +343,7 @@ void State::settle(std::size_t first, Effects& effects) {
       locks_.release({change.lock, change.token, 0, std::nullopt}, changes_);
       // A snapshot has neither of these, so they must not be left for the next command.
       tell_deadlocks(effects);
-      tell_unsearched(effects);
+      tell_unsearched(locks_, sessions_, effects);
     }
   }
 }
@@ -356,25 +390,10 @@ void State::tell_deadlocks(Effects& effects) {
   }
 }
 
-void State::tell_unsearched(Effects& effects) {
-  for (const dlm::Wait& wait : locks_.take_unsearched()) {
-    if (const Session* session = sessions_.find(wait.lock.session)) {
-      effects.push_back(Unsearched{session->at, session->id, session->generation, wait});
-    }
-  }
-}
-
 std::optional<Status> State::refusal(const Session& session, const std::string& lockspace) const {
   const Lockspace* joined = lockspaces_.find(lockspace);
   if (!joined || joined->lets(session.uid, session.is_in(joined->gid))) return std::nullopt;
   return Status::not_permitted;
-}
-
-bool State::reserve(const dlm::ResourceName& name) {
-  const RequestId unique{base::value(locks_.draw_token())};
-  dlm::Effects effects;
-  locks_.acquire(dlm::Acquire{{kNobody, unique}, name, dlm::Mode::ex, no_queue, {}, 0}, effects);
-  return effects.front().kind == dlm::Effect::Kind::granted;
 }
 
 base::Result<dlm::LockName, Status> State::find_orphan(base::NodeId node, std::uint32_t uid,
@@ -388,17 +407,5 @@ base::Result<dlm::LockName, Status> State::find_orphan(base::NodeId node, std::u
   if (found.lock) return *found.lock;
   return base::error(found.other_mode ? Status::busy : Status::not_found);
 }
-
-#ifdef RINGLOCK_MUTABLE
-void State::plant_time_out(const Step& step, const TimeOut& time_out, const Session* session) {
-  if (!session || !session->attached()) return;
-  const std::optional<dlm::LockView> lock = find_lock(time_out.session, time_out.lock);
-  const Reply reply{time_out.waiting, Status::timed_out, {}, {}};
-  if (lock && lock->waiting && !lock->granted) {
-    step.effects.push_back(
-        Settled{session->at, session->id, session->generation, time_out.lock, reply});
-  }
-}
-#endif
 
 }  // namespace lockd

@@ -60,12 +60,6 @@ void State::on(const Step& step, const DropOrphans& drop) {
   on(step, Purge{});
 }
 
-void State::drop_all(const Session& session, Effects& effects) {
-  if (!session.awaits_node()) return sessions_.kill(session.id, dlm::Ending::purged);
-  // The effect stops the timers that wait for the node.
-  end_session(session, SessionEnded::Reason::closed, dlm::Ending::purged, effects);
-}
-
 // One that is left nothing has ended for good. The number of changes, at least 1.
 std::size_t State::drop_some(std::size_t budget, Effects& effects) {
   const auto [id, lockspace] = *drops_.begin();
@@ -174,23 +168,6 @@ void State::on(const Step& step, const SetPermissions& change) {
     return answer(step, change.request, Status::not_permitted);
   lockspaces_.set_permissions(change.lockspace, change.permissions);
   answer(step, change.request, Status::done);
-}
-
-// The session ends at once, but its program may rely on its locks until their deadline. So they
-// wait like those of an orphan [safety rule 72].
-void State::evict(const Step& step, const Session& session) {
-  if (!has(feature::eviction) || locks_.count_of(session.id) == 0 ||
-      MUTANT("forced_leave_frees_at_once")) {
-    return end_session(session, SessionEnded::Reason::closed, dlm::Ending::purged, step.effects);
-  }
-  const bool waited = session.orphaned();
-  step.effects.push_back(
-      SessionEnded{session.at, session.id, session.generation, SessionEnded::Reason::closed});
-  end_at_barriers(session, step.effects);
-  results_.remove(session.id);
-  sessions_.evict(session.id, step.ring);
-  complete_failures_of(session.id, step.effects);
-  if (!waited) step.effects.push_back(BecameOrphan{session.at, *session.mark()});
 }
 
 // 0 if nobody has joined it.

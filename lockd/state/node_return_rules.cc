@@ -30,7 +30,7 @@ void State::await_return(const Departure& departure, Effects& effects) {
   // gives it time to return even if it has no clients.
   const auto has_joined = [&](const auto& one) { return one.second.member(daemon.node); };
   if (std::ranges::any_of(lockspaces_.all(), has_joined) && !MUTANT("idle_member_dropped_at_once"))
-    house_of(daemon);
+    ensure_house(daemon);
 }
 
 void State::on(const Step& step, const NodePresent& present) {
@@ -112,12 +112,6 @@ dlm::Ending State::ending_at_expiry(const Session& session) const {
   return only_program_failed && !MUTANT("exit_during_restart_leaves_no_orphan")
              ? dlm::Ending::closed
              : dlm::Ending::node_gone;
-}
-
-// An agent moves to another node when its node restarts, and must still find its own orphans.
-bool State::is_on_machine_of(const Session& owner, base::NodeId node, std::uint32_t uid) const {
-  return owner.at.node == node ||
-         (has(feature::node_returns) && uid >= kFirstUidOfAgents && owner.uid == uid);
 }
 
 }  // namespace lockd

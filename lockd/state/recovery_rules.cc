@@ -25,15 +25,6 @@ bool ran_on(const Session& session, const ConfirmFencing& machine) {
 
 }  // namespace
 
-FailureStage State::stage_of(SessionId id) const {
-  // A repair must see all locks, so it waits until PURGE has moved the last one.
-  const Failure& failure = *failures_.find(id);
-  const bool incomplete = failure.holder == kNobody ? cold_.has_value() : failure.open;
-  if (sessions_.find(id)->mark() || incomplete) return FailureStage::lease;
-  return failure.harmless || MUTANT("retention_needs_no_fencing") ? FailureStage::repair
-                                                                  : FailureStage::fencing;
-}
-
 void State::end_wait_of_failure(SessionId id, Effects& effects) {
   sessions_.end_wait_of_failure(id);
   effects.emplace_back(FailureChanged{{}, id, FailureChanged::Kind::waited});
@@ -138,7 +129,7 @@ void State::adopt_retained(const Step& step, const Acquire& acquire) {
     return answer(step, acquire.request, Status::busy);
   locks_.adopt({{acquire.request.session, acquire.request.id}, lock->lock, acquire.flags},
                changes_);
-  answer_with_changes(step, acquire.request);
+  answer_with_changes(step, acquire.request, 1);
   if (locks_.count_of(id) == 0) end_failure(id, acquire.request.session, step.effects);
 }
 
@@ -150,11 +141,6 @@ void State::close_retaining_lockspaces() {
   nobody.program = "cold start";
   for (const base::RetainingLockspace& mark : retaining())
     add_failure(nobody, {kNobody, mark.name, base::FailureCause::cold_start, 0, true}, false);
-}
-
-std::optional<SessionId> State::cold_failure_of(base::Bytes lockspace) const {
-  if (failures_.all().empty()) return std::nullopt;
-  return failures_.find_open(kNobody, base::text_of(lockspace));
 }
 
 // The request is named after a hash of the resource, so that it can be found without a search of

@@ -31,33 +31,6 @@ bool must_retain(const dlm::LockView& lock, const base::RetainingLockspace& mark
 
 }  // namespace
 
-std::span<const base::RetainingLockspace> State::retaining() const {
-  if (!membership_) return {};
-  return membership_->in_force->settings.retaining;
-}
-
-const base::RetainingLockspace* State::find_retaining(base::Bytes lockspace) const {
-  for (const base::RetainingLockspace& mark : retaining()) {
-    if (std::ranges::equal(base::bytes_of(mark.name), lockspace)) return &mark;
-  }
-  return nullptr;
-}
-
-bool State::is_in_retaining_lockspace(dlm::LockName name) const {
-  if (retaining().empty()) return false;
-  const auto lock = locks_.find(name);
-  return lock && find_retaining(lock->on.lockspace) != nullptr;
-}
-
-bool State::has_cached_locks_in(const std::string& lockspace) const {
-  // The holders from before a cold start are just as unknown.
-  if (cold_ && !cold_failure_of(base::bytes_of(lockspace))) return true;
-  return !MUTANT("retention_in_effect_at_once") &&
-         std::ranges::any_of(sessions_.houses(), [&](SessionId house) {
-           return locks_.holds_in(house, base::bytes_of(lockspace));
-         });
-}
-
 // ---- What is known about holders ----
 
 // A lockspace can be marked while the session is an orphan, so this does not depend on the marks.
@@ -172,7 +145,6 @@ dlm::Retainer State::retainer_of(const Session& holder, const Suspect& suspect, 
 
 SessionId State::add_failure(const Session& holder, const Failure& failure, bool waits) {
   Session session;
-  const SessionId id = session.id = SessionId{base::value(locks_.draw_token())};
   session.at = session.opened_by = Processor{holder.at.node, kNoDaemon};
   session.number = kNumberOfFailures;
   session.standing = Failed{waits};
@@ -181,24 +153,9 @@ SessionId State::add_failure(const Session& holder, const Failure& failure, bool
   session.pid = holder.pid;
   session.program = holder.program;
   if (waits) session.lease_state.length = holder.lease_state.length;
-  sessions_.add(std::move(session));
+  const SessionId id = add_session(std::move(session));
   failures_.put(id, failure);
   return id;
-}
-
-// Each failure is a session, and only its own kind of session can stand as failed.
-bool State::has_consistent_failures() const {
-  std::size_t failed = 0;
-  for (const auto& [id, session] : sessions_.sessions()) {
-    if (session.failed() != (failures_.find(id) != nullptr)) return false;
-    const bool is_failure = session.kind() == SessionKind::failure;
-    if (session.failed() != (is_failure && !session.dead())) return false;
-    if (is_failure && (session.has_daemon() || session.leaves_orphans())) return false;
-    failed += session.failed() ? 1 : 0;
-  }
-  return failed == failures_.all().size() &&
-         std::ranges::all_of(failures_.suspects(),
-                             [&](const auto& one) { return sessions_.find(one.first) != nullptr; });
 }
 
 }  // namespace lockd

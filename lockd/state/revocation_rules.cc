@@ -100,10 +100,4 @@ void State::end_holds_on(const dlm::ResourceName& name, Effects& effects) {
   }
 }
 
-// The daemon that asked forgets the session. If it was the one to serve it, nobody would end it.
-Resumed::Outcome State::refuse_revoked(const Step& step, const Session& session) {
-  on(step, Detached{session.id, session.generation});
-  return Resumed::Outcome::revoked;
-}
-
 }  // namespace lockd

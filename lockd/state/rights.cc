@@ -1,23 +1,23 @@
 // The part of lockd/state/state.h that tracks which locks are cached at each node
 // [safety rules 62 to 66]. It applies from kFormatOfRights on.
+#include <utility>
+
 #include "base/mutant.h"
 #include "lockd/state/state.h"
 
 namespace lockd {
 
 // In front of its first right.
-std::optional<SessionId> State::house_of(const Processor& daemon) {
+std::optional<SessionId> State::ensure_house(const Processor& daemon) {
   if (const auto known = sessions_.house_of(daemon)) return known;
   if (sessions_.houses().size() >= kHousesMax) return std::nullopt;
   Session house;
-  house.id = SessionId{base::value(locks_.draw_token())};
   house.at = house.opened_by = daemon;
   house.number = kNumberOfCaches;
   house.generation = kFirstGeneration;
   house.program = "lockd";
   house.lease_state = first_lease_state(daemon.node);
-  sessions_.add(house);
-  return house.id;
+  return add_session(std::move(house));
 }
 
 void State::on(const Step& step, const Publish& publish) {

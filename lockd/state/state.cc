@@ -20,6 +20,41 @@ bool hits(const Mark& mark, const Session& session) {
   return session.mark() == mark;
 }
 
+// Those for whom this processor speaks, or would.
+std::vector<SessionId> left_at(const SessionTable& sessions, const Processor& at) {
+  std::vector<SessionId> found = sessions.served_by(at);
+  std::erase_if(found, [&](SessionId id) { return sessions.orphans().count(id) != 0; });
+  return found;
+}
+
+std::size_t looks_of_command(const State& state) {
+  const std::size_t looks = state.limits().looks;
+  return state.has(feature::rights) ? std::min(looks, kLooksForCommand) : looks;
+}
+
+// Returns the reply to a request that is not to be executed now.
+std::optional<Reply> reply_instead(SessionTable& sessions, StoredResults& results,
+                                   const SessionLimits& limits, const Processor& origin,
+                                   const Request& request) {
+  const auto refusal = [&](Status status) { return Reply{request.id, status, {}, {}}; };
+  const Session* session = sessions.find(request.session);
+  if (!session || session->ended()) return refusal(Status::session_lost);
+  if (!MUTANT("state_old_generation_accepted")) {
+    if (request.generation != session->generation) return refusal(Status::stale_generation);
+    if (!session->attached() || session->at != origin) return refusal(Status::not_attached);
+  }
+  results.acknowledge(*session, request.acknowledged);
+  sessions.acknowledge(session->id, request.acknowledged);
+  if (request.id <= session->acknowledged && !MUTANT("state_acknowledged_executed")) {
+    return refusal(Status::already_answered);
+  }
+  const Reply* known = session->reply(request.id);
+  if (known && !MUTANT("state_retry_executed_again")) return *known;
+  const std::uint64_t ahead = base::value(request.id) - base::value(session->acknowledged);
+  if (ahead > limits.unacknowledged_max) return refusal(Status::too_many_requests);
+  return std::nullopt;
+}
+
 }  // namespace
 
 std::uint64_t StateLimits::fingerprint() const {
@@ -50,7 +85,7 @@ void State::apply(Processor origin, const Command& command, Effects& effects) {
   begin_step();
   second_ = command.second;
   locks_.set_second(second_);
-  if (has(feature::shares)) locks_.allow_looks(looks_of_command());
+  if (has(feature::shares)) locks_.allow_looks(looks_of_command(*this));
   if (const auto* publish = std::get_if<Publish>(&command.body)) {
     for (const Publish::Right& right : publish->rights) work_.rights += 2 + right.holds.size();
   }
@@ -81,12 +116,8 @@ void State::end_step() {
   last_work_ = work_;
 }
 
-std::size_t State::looks_of_command() const {
-  return has(feature::rights) ? std::min(limits_.looks, kLooksForCommand) : limits_.looks;
-}
-
 std::uint64_t State::work_bound() const {
-  return has(feature::bounded_steps) ? last_work_.bound(limits_.purge_step, looks_of_command())
+  return has(feature::bounded_steps) ? last_work_.bound(limits_.purge_step, looks_of_command(*this))
                                      : last_work_.bound();
 }
 
@@ -103,13 +134,13 @@ void State::apply_departures(const RingId& ring, std::span<const Departure> depa
                              Effects& effects) {
   if (MUTANT("state_cold_flag_not_replicated")) cold_.reset();
   begin_step();
-  if (has(feature::bounded_steps)) locks_.allow_looks(looks_of_command());
+  if (has(feature::bounded_steps)) locks_.allow_looks(looks_of_command(*this));
   ring_ = ring;
   barriers_.set_ring(ring);
   if (MUTANT("departures_forgotten")) return;
   for (const Departure& departure : departures) {
     if (has(feature::node_returns)) await_return(departure, effects);
-    for (SessionId id : left_at(departure.processor)) {
+    for (SessionId id : left_at(sessions_, departure.processor)) {
       ++work_.others;
       // What a dead one has not given up yet stays with nobody any more.
       if (sessions_.find(id)->dead()) {
@@ -163,7 +194,6 @@ Opened State::open_session(const Step& step, const Open& open) {
   if (!lets_open(step.origin.node, open.uid)) return opened;
 
   Session session;
-  session.id = SessionId{base::value(locks_.draw_token())};
   session.secret = open.secret;
   session.instance = open.instance;
   session.at = step.origin;
@@ -177,10 +207,15 @@ Opened State::open_session(const Step& step, const Open& open) {
   if (has(feature::shares)) session.groups = open.groups;
   session.lease_state = first_lease_state(step.origin.node);
   opened.outcome = Opened::Outcome::opened;
-  opened.session = session.id;
   opened.generation = session.generation;
-  sessions_.add(std::move(session));
+  opened.session = add_session(std::move(session));
   return opened;
+}
+
+SessionId State::add_session(Session session) {
+  const SessionId id = session.id = SessionId{base::value(locks_.draw_token())};
+  sessions_.add(std::move(session));
+  return id;
 }
 
 void State::on(const Step& step, const Resume& resume) {
@@ -196,8 +231,11 @@ Resumed::Outcome State::resume_session(const Step& step, const Resume& resume) {
   if (resume.instance != session->instance && !MUTANT("state_resume_without_proof")) {
     return Resumed::Outcome::another_process;
   }
-  if (session->lease_state.revoked && !MUTANT("revoked_session_resumes"))
-    return refuse_revoked(step, *session);
+  if (session->lease_state.revoked && !MUTANT("revoked_session_resumes")) {
+    // The daemon that asked forgets the session. If it served the session, nobody would end it.
+    on(step, Detached{session->id, session->generation});
+    return Resumed::Outcome::revoked;
+  }
   if (resume.generation <= session->generation) {
     bool again = resume.generation == session->generation && session->attached() &&
                  session->at == step.origin;
@@ -236,9 +274,7 @@ void State::on(const Step& step, const Close& close) {
   }
   const Session* session = living(close.session, close.generation);
   if (!session || session->at != step.origin) return;
-  note_close(*session, close.cause);
-  end_session(*session, SessionEnded::Reason::closed, dlm::Ending::closed, step.effects);
-  free_some(close.session, limits_.purge_step, step.effects);
+  close_session(*session, close.cause, step.effects);
 }
 
 void State::on(const Step& step, const Expire& expire) {
@@ -259,6 +295,35 @@ void State::end_session(const Session& session, SessionEnded::Reason reason, dlm
   const bool leaves_nothing =
       session.lease_state.revoked && !MUTANT("revoked_session_leaves_orphans");
   sessions_.kill(session.id, leaves_nothing ? dlm::Ending::purged : how);
+}
+
+void State::close_session(const Session& session, Close::Cause cause, Effects& effects) {
+  note_close(session, cause);
+  end_session(session, SessionEnded::Reason::closed, dlm::Ending::closed, effects);
+  free_some(session.id, limits_.purge_step, effects);
+}
+
+// The session ends at once, but its program may rely on its locks until their deadline. So they
+// wait like those of an orphan [safety rule 72].
+void State::evict(const Step& step, const Session& session) {
+  if (!has(feature::eviction) || locks_.count_of(session.id) == 0 ||
+      MUTANT("forced_leave_frees_at_once")) {
+    return end_session(session, SessionEnded::Reason::closed, dlm::Ending::purged, step.effects);
+  }
+  const bool waited = session.orphaned();
+  step.effects.push_back(
+      SessionEnded{session.at, session.id, session.generation, SessionEnded::Reason::closed});
+  end_at_barriers(session, step.effects);
+  results_.remove(session.id);
+  sessions_.evict(session.id, step.ring);
+  complete_failures_of(session.id, step.effects);
+  if (!waited) step.effects.push_back(BecameOrphan{session.at, *session.mark()});
+}
+
+void State::drop_all(const Session& session, Effects& effects) {
+  if (!session.awaits_node()) return sessions_.kill(session.id, dlm::Ending::purged);
+  // The effect stops the timers that wait for the node.
+  end_session(session, SessionEnded::Reason::closed, dlm::Ending::purged, effects);
 }
 
 void State::on(const Step& step, const Purge&) {
@@ -325,33 +390,14 @@ const Session* State::living(SessionId id, Generation generation) const {
 }
 
 bool State::admit(const Step& step, const Request& request) {
-  std::optional<Reply> instead = reply_instead(step, request);
+  std::optional<Reply> instead =
+      reply_instead(sessions_, results_, limits_.sessions, step.origin, request);
   if (!instead) {
     note_request(request.session);
     return true;
   }
   step.effects.push_back(Replied{step.origin, request.session, request.generation, *instead});
   return false;
-}
-
-std::optional<Reply> State::reply_instead(const Step& step, const Request& request) {
-  const auto refusal = [&](Status status) { return Reply{request.id, status, {}, {}}; };
-  const Session* session = sessions_.find(request.session);
-  if (!session || session->ended()) return refusal(Status::session_lost);
-  if (!MUTANT("state_old_generation_accepted")) {
-    if (request.generation != session->generation) return refusal(Status::stale_generation);
-    if (!session->attached() || session->at != step.origin) return refusal(Status::not_attached);
-  }
-  results_.acknowledge(*session, request.acknowledged);
-  sessions_.acknowledge(session->id, request.acknowledged);
-  if (request.id <= session->acknowledged && !MUTANT("state_acknowledged_executed")) {
-    return refusal(Status::already_answered);
-  }
-  const Reply* known = session->reply(request.id);
-  if (known && !MUTANT("state_retry_executed_again")) return *known;
-  const std::uint64_t ahead = base::value(request.id) - base::value(session->acknowledged);
-  if (ahead > limits_.sessions.unacknowledged_max) return refusal(Status::too_many_requests);
-  return std::nullopt;
 }
 
 std::size_t State::free_some(SessionId id, std::size_t budget, Effects& effects) {
@@ -391,13 +437,6 @@ std::size_t State::free_some(SessionId id, std::size_t budget, Effects& effects)
 const Session* State::find_opened(const Processor& by, OpenNumber number) const {
   const Session* session = sessions_.find_opened(by, number);
   return session && !session->ended() ? session : nullptr;
-}
-
-// Those for whom this processor speaks, or would.
-std::vector<SessionId> State::left_at(const Processor& at) const {
-  std::vector<SessionId> found = sessions_.served_by(at);
-  std::erase_if(found, [&](SessionId id) { return sessions_.orphans().count(id) != 0; });
-  return found;
 }
 
 std::vector<SessionId> State::attached_to(const Processor& at) const {

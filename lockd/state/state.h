@@ -33,6 +33,7 @@
 #include "lockd/state/minimum_holds.h"
 #include "lockd/state/node_boots.h"
 #include "lockd/state/session_table.h"
+#include "lockd/state/state_core.h"
 #include "lockd/state/stored_results.h"
 #include "lockd/state/work.h"
 
@@ -95,7 +96,7 @@ struct SeenDeadlock {
   std::map<SessionId, Session> parties;  // Without their replies.
 };
 
-class State {
+class State final : private StateCore {
  public:
   explicit State(const StateLimits& limits = {});
 
@@ -120,7 +121,7 @@ class State {
 
   // At an ACTIVATE with a donor: no token below `base` is drawn any more, and the longest lease
   // ever promised is at least that.
-  void raise_token_base(std::uint64_t base) { locks_.raise_token_base(base); }
+  void raise_token_base(std::uint64_t base) override { locks_.raise_token_base(base); }
   void raise_longest_lease(base::Duration at_least);
 
   // At each ACTIVATE with feature::session_leases, after its departures. The first call gives every
@@ -214,6 +215,20 @@ class State {
   // has as many as kUsersOfAgent.
   std::size_t sessions_per_user(std::uint32_t uid = 0) const;
 
+  // Whether the user has room for so many more locks, and for one more session.
+  bool lets_lock(const Session& session, std::size_t more) const;
+  bool lets_open(base::NodeId node, std::uint32_t uid) const;
+
+  // Who is not to be granted what, whoever holds it.
+  std::optional<Status> refusal(const Session& session, const std::string& lockspace) const;
+
+  // Whether a process of this node and user runs on the machine that the session ran on.
+  bool is_on_machine_of(const Session& owner, base::NodeId node, std::uint32_t uid) const;
+
+  const SessionTable& session_table() const { return sessions_; }
+
+  const NodeBoots& boots() const { return boots_; }
+
   const LockspaceTable& lockspaces() const { return lockspaces_; }
 
   const barrier::Table& barriers() const { return barriers_; }
@@ -280,18 +295,25 @@ class State {
   static std::optional<State> deserialize(base::Bytes bytes, const StateLimits& limits = {});
 
  private:
-  // The command that is being applied.
-  struct Step {
-    Processor origin;
-    RingId ring;
-    Effects& effects;
-    std::uint32_t second = 0;
-  };
+  // The operations of StateCore, which documents them.
+  bool admit(const Step& step, const Request& request) override;
+  void answer(const Step& step, const Request& request, Status status) override;
+  void answer_with_changes(const Step& step, const Request& request, std::size_t outcomes) override;
+  void revise_reply(const Session& session, const Reply& reply) override;
+  SessionId add_session(Session session) override;
+  std::optional<SessionId> ensure_house(const Processor& daemon) override;
+  void end_session(const Session& session, SessionEnded::Reason reason, dlm::Ending how,
+                   Effects& effects) override;
+  void close_session(const Session& session, Close::Cause cause, Effects& effects) override;
+  void evict(const Step& step, const Session& session) override;
+  void drop_all(const Session& session, Effects& effects) override;
+  Status acquire_new(const Session& session, dlm::Acquire acquire) override;
+  void settle(std::size_t first, Effects& effects) override;
+  void on(const Step& step, const Purge& purge) override;
 
   // These enclose each command, and the departures of an ACTIVATE.
   void begin_step();
   void end_step();
-  std::size_t looks_of_command() const;
   bool has_locks_to_free() const;
 
   // Sessions: state.cc.
@@ -300,22 +322,14 @@ class State {
   void on(const Step& step, const Detached& detached);
   void on(const Step& step, const Close& close);
   void on(const Step& step, const Expire& expire);
-  void on(const Step& step, const Purge& purge);
   void on(const Step& step, const ColdEnd& end);
   void on(const Step& step, const ChangeMembers& change);
 
-  std::vector<SessionId> left_at(const Processor& at) const;
   Opened open_session(const Step& step, const Open& open);
   Resumed::Outcome resume_session(const Step& step, const Resume& resume);
-  void end_session(const Session& session, SessionEnded::Reason reason, dlm::Ending how,
-                   Effects& effects);
 
   // The session, unless it has ended or has another generation.
   const Session* living(SessionId id, Generation generation) const;
-
-  // True if the request is to be executed now; otherwise it has been answered.
-  bool admit(const Step& step, const Request& request);
-  std::optional<Reply> reply_instead(const Step& step, const Request& request);
 
   // Frees locks of an ended session, which is forgotten with the last, or those that nobody holds.
   // The number of changes, at least 1.
@@ -328,9 +342,6 @@ class State {
   void on(const Step& step, const Release& release);
   void on(const Step& step, const Cancel& cancel);
   void on(const Step& step, const TimeOut& time_out);
-#ifdef RINGLOCK_MUTABLE
-  void plant_time_out(const Step& step, const TimeOut& time_out, const Session* session);
-#endif
   void on(const Step& step, const EndDeadlock& end);
 
   // Minimum holds: hold_commands.cc.
@@ -350,7 +361,6 @@ class State {
   Status revoke_grant(const Step& step, const Revoke& revoke);
   void revoke_session(const Session& session, const Revocation& author, Effects& effects);
   void end_holds_on(const dlm::ResourceName& name, Effects& effects);
-  Resumed::Outcome refuse_revoked(const Step& step, const Session& session);
 
   // HTTP sessions: http_commands.cc.
   void on(const Step& step, const OpenHttp& open);
@@ -364,7 +374,6 @@ class State {
   Status release_http(const Session& session, RequestId lock, bool lost, Effects& effects);
   void end_http_request(const Session& session, RequestId lock, Status why, Effects& effects);
   void settle_http(const Session& session, const dlm::Effect& change, Effects& effects);
-  bool has_consistent_http_sessions() const;
 
   // Which locks are retained: retention.cc.
   void on(const Step& step, const NodeStopping& stopping);
@@ -380,7 +389,6 @@ class State {
                                     Effects& effects);
   dlm::Retainer retainer_of(const Session& holder, const Suspect& suspect, Effects& effects);
   SessionId add_failure(const Session& holder, const Failure& failure, bool waits);
-  bool has_consistent_failures() const;
 
   // How failures end: recovery.cc.
   void on(const Step& step, const Recover& recover);
@@ -398,12 +406,7 @@ class State {
 
   // Rights of nodes: rights.cc.
   void on(const Step& step, const Publish& publish);
-  std::optional<SessionId> house_of(const Processor& daemon);
   void strand_rights(SessionId house, Effects& effects);
-
-  // Asks the lock table for a new lock. If a limit or a cold start prevents that, changes_ stays
-  // empty.
-  Status acquire_new(const Session& session, dlm::Acquire acquire);
 
   // After a cold start, makes sure that a request for this resource will wait. Returns the refusal
   // if the request cannot wait, or if its user has too many failures.
@@ -412,32 +415,12 @@ class State {
 
   // Remembers and tells the reply.
   void answer(const Step& step, const Request& request, const Reply& reply);
-  void answer(const Step& step, const Request& request, Status status);
-
-  // The first of changes_ are the outcomes of the request and of those numbered after it: answers
-  // them, and settles the rest.
-  void answer_with_changes(const Step& step, const Request& request, std::size_t outcomes = 1);
 
   // Records how a queued request for `lock` has ended, so that a retry gets the same result.
   void store_result(const Session& session, RequestId lock, const Reply& result);
 
-  // Tells what changes_ from `first` on mean for others than who sent the command. What a dead
-  // session is granted goes on to the next in the queue at once.
-  void settle(std::size_t first, Effects& effects);
   void settle_one(const Session& session, const dlm::Effect& change, Effects& effects);
   void tell_deadlocks(Effects& effects);
-  void tell_unsearched(Effects& effects);
-
-  // Who is not to be granted what, whoever holds it.
-  std::optional<Status> refusal(const Session& session, const std::string& lockspace) const;
-
-  // Whether the user has room for so many more locks, and for one more session.
-  bool lets_lock(const Session& session, std::size_t more) const;
-  bool lets_open(base::NodeId node, std::uint32_t uid) const;
-
-  // While the table is cold: lets nobody hold what is asked for and not there. False if there is no
-  // room.
-  bool reserve(const dlm::ResourceName& name);
 
   // Lockspaces and what is left behind: lockspaces.cc.
   void on(const Step& step, const DropOrphans& drop);
@@ -446,8 +429,6 @@ class State {
   void on(const Step& step, const SetPermissions& change);
   Status join(const Step& step, const Session& session, const JoinLockspace& join);
   Status leave(const Step& step, const Session& session, const LeaveLockspace& leave);
-  void evict(const Step& step, const Session& session);
-  void drop_all(const Session& session, Effects& effects);
   std::size_t drop_some(std::size_t budget, Effects& effects);
   std::uint64_t generation_of(const std::string& name) const;
   void tell_lockspace(const std::string& name, Effects& effects);
@@ -466,7 +447,6 @@ class State {
   void return_orphans(const Step& step);
   void return_lockspaces(const Step& step);
   dlm::Ending ending_at_expiry(const Session& session) const;
-  bool is_on_machine_of(const Session& owner, base::NodeId node, std::uint32_t uid) const;
 
   // Gives a node that has returned new slots, just before its old ones are reported as recovered.
   void rejoin_lockspaces(const Processor& gone, const std::vector<std::string>& names,
@@ -503,9 +483,6 @@ class State {
   void follow_format();
 
   void write_head(base::Buffer& out) const;
-
-  // For a snapshot: no lock without its session, no session from the future.
-  bool consistent() const;
 
   StateLimits limits_;
   dlm::Table locks_;
