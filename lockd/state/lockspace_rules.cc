@@ -5,6 +5,7 @@
 #include <set>
 
 #include "base/mutant.h"
+#include "lockd/state/rules.h"
 #include "lockd/state/state.h"
 
 namespace lockd {
@@ -83,10 +84,10 @@ void State::on(const Step& step, const JoinLockspace& wanted) {
   answer(step, wanted.request, status);
   if (status != Status::done) return;
   if (generation_of(wanted.lockspace) != before) {
-    change_barrier_members(wanted.lockspace, {}, step.effects);
+    Rules(*this).barriers().change_members(wanted.lockspace, {}, step.effects);
     return tell_lockspace(wanted.lockspace, step.effects);
   }
-  add_barrier_member(wanted.lockspace, id, step.effects);
+  Rules(*this).barriers().add_member(wanted.lockspace, id, step.effects);
   step.effects.push_back(
       LockspaceChanged{step.origin, id, wanted.request.generation, wanted.lockspace});
 }
@@ -120,7 +121,7 @@ void State::on(const Step& step, const LeaveLockspace& wanted) {
   const Status status = leave(step, *sessions_.find(wanted.request.session), wanted);
   answer(step, wanted.request, status);
   if (status != Status::done) return;
-  change_barrier_members(wanted.lockspace, {}, step.effects);
+  Rules(*this).barriers().change_members(wanted.lockspace, {}, step.effects);
   if (generation_of(wanted.lockspace) != before) tell_lockspace(wanted.lockspace, step.effects);
   on(step, Purge{});
 }
@@ -191,7 +192,7 @@ void State::tell_lockspace(const std::string& name, Effects& effects) {
 
 void State::tell_members(const std::string& name, Effects& effects) {
   tell_lockspace(name, effects);
-  change_barrier_members(name, {}, effects);
+  Rules(*this).barriers().change_members(name, {}, effects);
 }
 
 void State::depart_from_lockspaces(const std::vector<Processor>& failed, Effects& effects) {
@@ -203,7 +204,7 @@ void State::depart_from_lockspaces(const std::vector<Processor>& failed, Effects
   }
   for (const std::string& name : changed) {
     tell_lockspace(name, effects);
-    change_barrier_members(name, failed, effects);
+    Rules(*this).barriers().change_members(name, failed, effects);
   }
   settle_lockspaces(effects);
 }
@@ -304,7 +305,7 @@ void State::settle_lockspaces(Effects& effects) {
     for (const std::string& name : lockspaces_.settle(processor, names)) {
       tell_lockspace(name, effects);
       // The last one takes the lockspace with it, and whoever still used it is in none.
-      if (!lockspaces_.find(name)) change_barrier_members(name, {}, effects);
+      if (!lockspaces_.find(name)) Rules(*this).barriers().change_members(name, {}, effects);
     }
   }
 }

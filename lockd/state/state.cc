@@ -7,6 +7,7 @@
 #include "base/mutant.h"
 #include "dlm/slots.h"
 #include "lockd/state/image.h"
+#include "lockd/state/rules.h"
 
 namespace lockd {
 namespace {
@@ -93,7 +94,7 @@ void State::apply(Processor origin, const Command& command, Effects& effects) {
   barriers_.set_ring(command.ring);
   const Step step{origin, command.ring, effects, command.second};
   if (watched_) sessions_gone_.clear();
-  std::visit([&](const auto& body) { on(step, body); }, command.body);
+  std::visit([&](const auto& body) { Rules(*this).apply(step, body); }, command.body);
   if (lockspaces_.has_keepers()) settle_lockspaces(effects);
   if (watched_) locks_gone_ = locks_.take_gone();
   end_step();
@@ -289,7 +290,7 @@ void State::end_session(const Session& session, SessionEnded::Reason reason, dlm
                         Effects& effects) {
   effects.push_back(SessionEnded{session.at, session.id, session.generation, reason});
   if (session.unattached()) effects.emplace_back(HttpChanged{{}, session.id});
-  end_at_barriers(session, effects);
+  Rules(*this).barriers().remove_session(session, effects);
   results_.remove(session.id);
   complete_failures_of(session.id, effects);
   const bool leaves_nothing =
@@ -313,7 +314,7 @@ void State::evict(const Step& step, const Session& session) {
   const bool waited = session.orphaned();
   step.effects.push_back(
       SessionEnded{session.at, session.id, session.generation, SessionEnded::Reason::closed});
-  end_at_barriers(session, step.effects);
+  Rules(*this).barriers().remove_session(session, step.effects);
   results_.remove(session.id);
   sessions_.evict(session.id, step.ring);
   complete_failures_of(session.id, step.effects);

@@ -295,6 +295,9 @@ class State final : private StateCore {
   static std::optional<State> deserialize(base::Bytes bytes, const StateLimits& limits = {});
 
  private:
+  // All rules but those of sessions and locks: lockd/state/rules.h.
+  class Rules;
+
   // The operations of StateCore, which documents them.
   bool admit(const Step& step, const Request& request) override;
   void answer(const Step& step, const Request& request, Status status) override;
@@ -454,30 +457,6 @@ class State final : private StateCore {
 
   // Whether the node is back, and only waits for the recovery of its old slot.
   bool is_returning(const Lockspace& lockspace, const Processor& daemon) const;
-
-  // Barriers: barriers.cc.
-  void on(const Step& step, const BarrierCreate& create);
-  void on(const Step& step, const BarrierChange& change);
-  void on(const Step& step, const BarrierArrive& arrive);
-  void on(const Step& step, const BarrierLeave& leave);
-  void on(const Step& step, const BarrierWithdraw& withdraw);
-  void on(const Step& step, const BarrierCancel& cancel);
-  void on(const Step& step, const BarrierDelete& removal);
-  void on(const Step& step, const BarrierAcknowledge& acknowledge);
-  void on(const Step& step, const BarrierTimeOut& time_out);
-  bool admit(const Step& step, const Request& request, const barrier::Name& name);
-  bool lets_arrive(const Session& session, std::size_t places, std::size_t bytes) const;
-  barrier::Create creation_of(const Request& request, const barrier::Name& name,
-                              const BarrierSettings& settings) const;
-  barrier::Membership members_of(const std::string& lockspace) const;
-  void change_barrier_members(const std::string& lockspace, std::vector<Processor> failed,
-                              Effects& effects);
-  void add_barrier_member(const std::string& lockspace, SessionId session, Effects& effects);
-  void end_at_barriers(const Session& session, Effects& effects);
-
-  // The first of them is the answer to the request.
-  void answer(const Step& step, const Request& request, const barrier::Effects& outcome);
-  void tell_barriers(std::span<const barrier::Effect> told, Effects& effects);
 
   void set_membership(Membership membership);
   void follow_format();

@@ -1,0 +1,38 @@
+// Creates the rule classes of State, and so decides which tables each of them may change. They own
+// no data and refer to one State, which can be copied and moved. They must therefore never be
+// stored, but are created for each call.
+#pragma once
+
+#include "lockd/state/barrier_rules.h"
+#include "lockd/state/state_context.h"
+
+namespace lockd {
+
+template <typename Part, typename Body>
+concept Applies = requires(Part part, const StateCore::Step& step, const Body& body) {
+  part.on(step, body);
+};
+
+class State::Rules {
+ public:
+  explicit Rules(State& state) : state_(state) {}
+
+  BarrierRules barriers() const { return {context(), state_.barriers_}; }
+
+  // Passes a command to the class that has an on() for it.
+  template <typename Body>
+  void apply(const Step& step, const Body& body) const {
+    if constexpr (Applies<BarrierRules, Body>) {
+      barriers().on(step, body);
+    } else {
+      state_.on(step, body);
+    }
+  }
+
+ private:
+  StateContext context() const { return {state_, state_, state_.work_}; }
+
+  State& state_;
+};
+
+}  // namespace lockd
