@@ -6,6 +6,7 @@
 
 #include "base/mutant.h"
 #include "dlm/slots.h"
+#include "lockd/state/rules.h"
 #include "lockd/state/state.h"
 
 namespace lockd {
@@ -155,7 +156,8 @@ Status State::release_http(const Session& session, RequestId lock, bool lost, Ef
   if (known == nullptr && MUTANT("http_early_release_forgotten")) return Status::released;
   end_http_request(session, lock, Status::released, effects);
   const dlm::Release release{{session.id, lock}, {}, base::lock_flag::force, {}};
-  locks_.release(release, changes_, retainer_at_release(session, release, lost, effects));
+  locks_.release(release, changes_,
+                 Rules(*this).retention().retainer_at_release(session, release, lost, effects));
   settle(1, effects);
   return Status::released;
 }

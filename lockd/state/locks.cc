@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/mutant.h"
+#include "lockd/state/rules.h"
 #include "lockd/state/state.h"
 
 namespace lockd {
@@ -134,7 +135,7 @@ void State::on(const Step& step, const Acquire& acquire) {
   }
   if (acquire.grown() && acquire.slots == 0 && (acquire.flags & adopt_orphan) != 0)
     return answer(step, acquire.request, Status::invalid);
-  if (acquire.adopts) return adopt_retained(step, acquire);
+  if (acquire.adopts) return Rules(*this).recovery().adopt_retained(step, acquire);
   if (acquire.flags & adopt_orphan) {
     const auto orphan = find_orphan(step.origin.node, session.uid, name, acquire.mode);
     if (!orphan) return answer(step, acquire.request, orphan.error());
@@ -148,7 +149,7 @@ void State::on(const Step& step, const Acquire& acquire) {
       flags &= ~base::lock_flag::any_user;
     }
     locks_.adopt({lock, *orphan, flags}, changes_);
-    note_conversion(session);
+    Rules(*this).retention().note_conversion(session);
     return answer_with_changes(step, acquire.request, 1);
   }
   const Status status = acquire_new(
@@ -170,7 +171,8 @@ std::optional<Status> State::hold_back(const Session& session, const dlm::Resour
   const std::optional<SessionId> closed_by = cold_failure_of(name.lockspace);
   if (!closed_by) return std::nullopt;
   if (flags & no_queue) return Status::busy;
-  return put_gate(*closed_by, name) ? std::nullopt : std::optional(Status::too_many_locks);
+  return Rules(*this).recovery().put_gate(*closed_by, name) ? std::nullopt
+                                                            : std::optional(Status::too_many_locks);
 }
 
 Status State::acquire_new(const Session& session, dlm::Acquire acquire) {
@@ -227,7 +229,8 @@ void State::on(const Step& step, const Convert& convert) {
   locks_.convert({lock_of(convert.request, convert.lock), convert.request.id, convert.mode,
                   convert.flags, convert.value, convert.patience, convert.range},
                  changes_);
-  if (const Session* session = sessions_.find(convert.request.session)) note_conversion(*session);
+  if (const Session* session = sessions_.find(convert.request.session))
+    Rules(*this).retention().note_conversion(*session);
   answer_with_changes(step, convert.request, 1);
 }
 
@@ -244,7 +247,9 @@ void State::on(const Step& step, const Release& release) {
   const Session& session = *sessions_.find(release.request.session);
   const bool lost = (release.flags & base::lock_flag::lost) != 0;
   if (has(feature::retention)) request.flags &= ~base::lock_flag::lost;
-  locks_.release(request, changes_, retainer_at_release(session, request, lost, step.effects));
+  locks_.release(
+      request, changes_,
+      Rules(*this).retention().retainer_at_release(session, request, lost, step.effects));
   // What it still waited for ends with it.
   const dlm::Effect outcome = changes_.front();
   answer_with_changes(step, release.request, 1);
@@ -329,7 +334,7 @@ void State::settle(std::size_t first, Effects& effects) {
     if (!session || session->kind() == SessionKind::failure) continue;
     const bool converted =
         change.kind == dlm::Effect::Kind::granted && change.request != change.lock.acquired_by;
-    if (converted) note_conversion(*session);
+    if (converted) Rules(*this).retention().note_conversion(*session);
     if (session->unattached()) {
       settle_http(*session, change, effects);
     } else if (!session->ended()) {

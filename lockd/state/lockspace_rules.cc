@@ -148,7 +148,7 @@ Status State::leave(const Step& step, const Session& session, const LeaveLockspa
     for (const SessionId id : here) {
       const Session& user = *sessions_.find(id);
       if (user.bequeathed()) {
-        note_loss(user, {base::FailureCause::evicted});
+        Rules(*this).retention().note_loss(user, {base::FailureCause::evicted});
         end_session(user, SessionEnded::Reason::closed, dlm::Ending::purged, step.effects);
       } else if (wanted.force && !MUTANT("lockspace_force_ends_nobody")) {
         evict(step, user);

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "base/mutant.h"
+#include "lockd/state/rules.h"
 #include "lockd/state/state.h"
 
 namespace lockd {
@@ -34,7 +35,7 @@ void State::await_return(const Departure& departure, Effects& effects) {
 }
 
 void State::on(const Step& step, const NodePresent& present) {
-  failures_.set_stopped(step.origin.node, false);
+  Rules(*this).retention().note_return(step.origin.node);
   if (!has(feature::node_returns) || !boots_.arrive(step.origin, present.boot)) return;
   if (!MUTANT("orphans_lost_in_restart")) return_orphans(step);
   if (!MUTANT("lockspaces_lost_in_restart")) return_lockspaces(step);
@@ -53,8 +54,7 @@ void State::return_orphans(const Step& step) {
     sessions_.move_closed(id, step.origin,
                           finished ? Standing(Bequeathed{}) : Dead{dlm::Ending::closed});
     if (finished) {
-      failures_.remove_suspect(id);
-      complete_failures_of(id, step.effects);
+      Rules(*this).recovery().forget_holder(id, step.effects);
     }
     step.effects.emplace_back(OrphansReturned{{}, id});
   }

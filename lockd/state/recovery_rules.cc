@@ -1,4 +1,5 @@
-// The part of lockd/state/state.h that ends failures [safety rules 103 to 106].
+#include "lockd/state/recovery_rules.h"
+
 #include <algorithm>
 #include <optional>
 #include <string>
@@ -6,7 +7,6 @@
 
 #include "base/mutant.h"
 #include "dlm/slots.h"
-#include "lockd/state/state.h"
 
 namespace lockd {
 namespace {
@@ -25,21 +25,21 @@ bool ran_on(const Session& session, const ConfirmFencing& machine) {
 
 }  // namespace
 
-void State::end_wait_of_failure(SessionId id, Effects& effects) {
+void RecoveryRules::end_wait_of_failure(SessionId id, Effects& effects) {
   sessions_.end_wait_of_failure(id);
   effects.emplace_back(FailureChanged{{}, id, FailureChanged::Kind::waited});
   advance_failure(id, false, effects);
 }
 
-void State::declare_harmless(const Step& step, SessionId by, SessionId id,
-                             FailureChanged::Kind proof) {
+void RecoveryRules::declare_harmless(const Step& step, SessionId by, SessionId id,
+                                     FailureChanged::Kind proof) {
   if (failures_.find(id)->harmless) return;
   step.effects.emplace_back(FailureChanged{{}, id, proof, by});
   advance_failure(id, true, step.effects);
 }
 
 // The locks of an ended holder were all lost at once, so the rest of them can still join.
-void State::advance_failure(SessionId id, bool harmless, Effects& effects) {
+void RecoveryRules::advance_failure(SessionId id, bool harmless, Effects& effects) {
   Failure failure = *failures_.find(id);
   failure.harmless = failure.harmless || harmless;
   const Session* holder = sessions_.find(failure.holder);
@@ -49,46 +49,53 @@ void State::advance_failure(SessionId id, bool harmless, Effects& effects) {
   end_failure_if_done(id, effects);
 }
 
-void State::complete_failures_of(SessionId holder, Effects& effects) {
+void RecoveryRules::complete_failures_of(SessionId holder, Effects& effects) {
   for (const SessionId id : failures_.close_all_of(holder)) end_failure_if_done(id, effects);
 }
 
-void State::end_failure_if_done(SessionId id, Effects& effects) {
-  const auto* mark = find_retaining(base::bytes_of(failures_.find(id)->lockspace));
+void RecoveryRules::forget_holder(SessionId holder, Effects& effects) {
+  failures_.remove_suspect(holder);
+  complete_failures_of(holder, effects);
+}
+
+void RecoveryRules::end_failure_if_done(SessionId id, Effects& effects) {
+  const auto* mark = state_.find_retaining(base::bytes_of(failures_.find(id)->lockspace));
   const bool needs_repair = mark != nullptr && mark->repair && !MUTANT("retention_skips_repair");
-  if (stage_of(id) == FailureStage::repair && !needs_repair) end_failure(id, kNobody, effects);
+  if (state_.stage_of(id) == FailureStage::repair && !needs_repair)
+    end_failure(id, kNobody, effects);
 }
 
 // PURGE frees what is left.
-void State::end_failure(SessionId id, SessionId by, Effects& effects) {
+void RecoveryRules::end_failure(SessionId id, SessionId by, Effects& effects) {
   effects.emplace_back(FailureChanged{{}, id, FailureChanged::Kind::ended, by});
   failures_.remove(id);
   sessions_.kill(id, dlm::Ending::purged);
 }
 
-void State::on(const Step& step, const Recover& recover) {
-  if (!has(feature::retention) || !admit(step, recover.request)) return;
+void RecoveryRules::on(const Step& step, const Recover& recover) {
+  if (!has(feature::retention) || !core_.admit(step, recover.request)) return;
   const SessionId by = recover.request.session;
   const Failure* failure = failures_.find(recover.failure);
   if (failure == nullptr || failure->lockspace != recover.lockspace)
-    return answer(step, recover.request, Status::not_found);
+    return core_.answer(step, recover.request, Status::not_found);
   if (recover.step != Recover::Step::finish) {
     declare_harmless(step, by, recover.failure,
                      recover.step == Recover::Step::tokens_checked
                          ? FailureChanged::Kind::tokens_checked
                          : FailureChanged::Kind::holder_stopped);
-  } else if (stage_of(recover.failure) == FailureStage::repair) {
+  } else if (state_.stage_of(recover.failure) == FailureStage::repair) {
     end_failure(recover.failure, by, step.effects);
   } else {
-    return answer(step, recover.request, Status::busy);
+    return core_.answer(step, recover.request, Status::busy);
   }
-  answer(step, recover.request, Status::done);
-  on(step, Purge{});
+  core_.answer(step, recover.request, Status::done);
+  core_.on(step, Purge{});
 }
 
-void State::on(const Step& step, const ConfirmFencing& confirm) {
-  if (!has(feature::retention) || !admit(step, confirm.request)) return;
-  if (confirm.ticket > locks_.next_token()) return answer(step, confirm.request, Status::invalid);
+void RecoveryRules::on(const Step& step, const ConfirmFencing& confirm) {
+  if (!has(feature::retention) || !core_.admit(step, confirm.request)) return;
+  if (confirm.ticket > locks_.next_token())
+    return core_.answer(step, confirm.request, Status::invalid);
   bool covers_any = false;
   for (const auto& [id, session] : sessions_.sessions()) {
     ++work_.others;
@@ -106,53 +113,45 @@ void State::on(const Step& step, const ConfirmFencing& confirm) {
       failures_.put(id, suspect);
     }
   }
-  answer(step, confirm.request, covers_any ? Status::done : Status::not_found);
-  on(step, Purge{});
+  core_.answer(step, confirm.request, covers_any ? Status::done : Status::not_found);
+  core_.on(step, Purge{});
 }
 
 // A daemon that orders commands has not been fenced, and neither have its local programs. But the
 // sessions of a fenced agent stay attached until their leases run out.
-bool State::may_have_been_fenced(const Session& session) const {
+bool RecoveryRules::may_have_been_fenced(const Session& session) const {
   if (!session.is_of_client() || locks_.count_of(session.id) == 0) return false;
   return session.has_lost_client() || !session.agent().empty();
 }
 
-void State::adopt_retained(const Step& step, const Acquire& acquire) {
+void RecoveryRules::adopt_retained(const Step& step, const Acquire& acquire) {
   const SessionId id = acquire.adopts->failure;
-  const auto lock = find_lock(id, acquire.adopts->lock);
+  const auto lock = state_.find_lock(id, acquire.adopts->lock);
   const Failure* failure = failures_.find(id);
   const bool matches = failure != nullptr && failure->lockspace == acquire.lockspace && lock &&
                        lock->granted && base::text_of(lock->on.resource) == acquire.resource &&
                        lock->mode == acquire.mode && lock->range == acquire.range;
-  if (!matches) return answer(step, acquire.request, Status::not_found);
-  if (stage_of(id) != FailureStage::repair && !MUTANT("retention_adopted_early"))
-    return answer(step, acquire.request, Status::busy);
+  if (!matches) return core_.answer(step, acquire.request, Status::not_found);
+  if (state_.stage_of(id) != FailureStage::repair && !MUTANT("retention_adopted_early"))
+    return core_.answer(step, acquire.request, Status::busy);
   locks_.adopt({{acquire.request.session, acquire.request.id}, lock->lock, acquire.flags},
                changes_);
-  answer_with_changes(step, acquire.request, 1);
+  core_.answer_with_changes(step, acquire.request, 1);
   if (locks_.count_of(id) == 0) end_failure(id, acquire.request.session, step.effects);
 }
 
 // ---- After a cold start [safety rule 106] ----
 
-void State::close_retaining_lockspaces() {
-  if (MUTANT("retention_open_after_cold_start")) return;
-  Session nobody;
-  nobody.program = "cold start";
-  for (const base::RetainingLockspace& mark : retaining())
-    add_failure(nobody, {kNobody, mark.name, base::FailureCause::cold_start, 0, true}, false);
-}
-
 // The request is named after a hash of the resource, so that it can be found without a search of
 // the queue. None is removed before the failure ends, which makes linear probing correct.
-bool State::put_gate(SessionId failure, const dlm::ResourceName& name) {
+bool RecoveryRules::put_gate(SessionId failure, const dlm::ResourceName& name) {
   dlm::Acquire gate{{failure, RequestId{dlm::hash_bytes(base::value(failure), name.resource)}},
                     name};
   while (const auto other = locks_.find(gate.lock)) {
     if (std::ranges::equal(other->on.resource, name.resource)) return true;
     gate.lock.acquired_by = base::part_of(gate.lock.acquired_by, 1);
   }
-  if (locks_.count_of(failure) >= limits_.locks.locks / kTablePartOfGates) return false;
+  if (locks_.count_of(failure) >= state_.limits().locks.locks / kTablePartOfGates) return false;
   gate.retention = base::lock_flag::gate;
   dlm::Effects effects;
   locks_.acquire(gate, effects);

@@ -1,11 +1,11 @@
-// The part of lockd/state/state.h that decides which locks are retained [safety rules 100 to 103].
+#include "lockd/state/retention_rules.h"
+
 #include <algorithm>
 #include <set>
 #include <string>
 #include <utility>
 
 #include "base/mutant.h"
-#include "lockd/state/state.h"
 
 namespace lockd {
 namespace {
@@ -34,33 +34,37 @@ bool must_retain(const dlm::LockView& lock, const base::RetainingLockspace& mark
 // ---- What is known about holders ----
 
 // A lockspace can be marked while the session is an orphan, so this does not depend on the marks.
-void State::note_unreported_grants(const Session& session) {
+void RetentionRules::note_unreported_grants(const Session& session) {
   if (!has(feature::retention) || session.kind() == SessionKind::cache ||
-      locks_.count_of(session.id) == 0)
+      state_.locks().count_of(session.id) == 0)
     return;
   Suspect suspect = failures_.suspect(session.id);
-  if (!suspect.unreported_from) suspect.unreported_from = Token{locks_.next_token()};
+  if (!suspect.unreported_from) suspect.unreported_from = Token{state_.locks().next_token()};
   failures_.put(session.id, suspect);
 }
 
 // A lock keeps no trace of its earlier grants. So after a conversion or an adoption, its new token
 // must not make it look as if it had never protected anything.
-void State::note_conversion(const Session& session) {
+void RetentionRules::note_conversion(const Session& session) {
   Suspect suspect = failures_.suspect(session.id);
   if (!suspect.unreported_from || MUTANT("retention_frees_converted_lock")) return;
-  suspect.unreported_from = Token{locks_.next_token()};
+  suspect.unreported_from = Token{state_.locks().next_token()};
   failures_.put(session.id, suspect);
 }
 
 // A program that sends a request has not been fenced.
-void State::note_request(SessionId id) {
+void RetentionRules::note_request(SessionId id) {
   Suspect suspect = failures_.suspect(id);
   if (std::exchange(suspect.fenced, false)) failures_.put(id, suspect);
 }
 
-void State::note_loss(const Session& session, Loss loss) {
+void RetentionRules::note_resume(SessionId id) {
+  if (!MUTANT("retention_resume_keeps_suspicion")) failures_.remove_suspect(id);
+}
+
+void RetentionRules::note_loss(const Session& session, Loss loss) {
   if (!has(feature::retention) || session.kind() == SessionKind::cache ||
-      locks_.count_of(session.id) == 0)
+      state_.locks().count_of(session.id) == 0)
     return;
   if (session.lease_state.revoked) loss.cause = FailureCause::revoked;
   Suspect suspect = failures_.suspect(session.id);
@@ -68,7 +72,7 @@ void State::note_loss(const Session& session, Loss loss) {
   failures_.put(session.id, suspect);
 }
 
-void State::note_close(const Session& session, Close::Cause cause) {
+void RetentionRules::note_close(const Session& session, Close::Cause cause) {
   if (cause == Close::Cause::lost || session.lease_state.revoked) {
     if (!MUTANT("retention_frees_at_close")) note_loss(session, {FailureCause::lost});
   } else if (cause == Close::Cause::exited) {
@@ -76,7 +80,7 @@ void State::note_close(const Session& session, Close::Cause cause) {
   }
 }
 
-void State::note_expiry(const Session& session) {
+void RetentionRules::note_expiry(const Session& session) {
   if (MUTANT("retention_frees_at_expiry")) return;
   FailureCause cause = FailureCause::lost;
   if (session.agent().empty() && failures_.stopped().contains(session.at.node))
@@ -85,31 +89,36 @@ void State::note_expiry(const Session& session) {
   note_loss(session, {cause, true});
 }
 
-void State::on(const Step& step, const NodeStopping& /*stopping*/) {
-  if (has(feature::retention) && membership_->in_force->find(step.origin.node) != nullptr)
+void RetentionRules::on(const Step& step, const NodeStopping& /*stopping*/) {
+  if (has(feature::retention) && state_.membership()->in_force->find(step.origin.node) != nullptr)
     failures_.set_stopped(step.origin.node, true);
 }
 
-void State::forget_stops_of_former_members() {
+void RetentionRules::note_return(base::NodeId node) {
+  failures_.set_stopped(node, false);
+}
+
+void RetentionRules::forget_stops_of_former_members() {
   for (const base::NodeId node : std::set(failures_.stopped())) {
-    if (membership_->in_force->find(node) == nullptr) failures_.set_stopped(node, false);
+    if (state_.membership()->in_force->find(node) == nullptr) failures_.set_stopped(node, false);
   }
 }
 
 // ---- From holders to failures ----
 
-dlm::Retainer State::retainer_at_end(const Session* holder, Effects& effects) {
+dlm::Retainer RetentionRules::retainer_at_end(const Session* holder, Effects& effects) {
   if (holder == nullptr || !holder->is_of_client()) return {};
   return retainer_of(*holder, failures_.suspect(holder->id), effects);
 }
 
-dlm::Retainer State::retainer_at_release(const Session& holder, const dlm::Release& release,
-                                         bool lost, Effects& effects) {
-  if (!is_in_retaining_lockspace(release.lock)) return {};
+dlm::Retainer RetentionRules::retainer_at_release(const Session& holder,
+                                                  const dlm::Release& release, bool lost,
+                                                  Effects& effects) {
+  if (!state_.is_in_retaining_lockspace(release.lock)) return {};
   Suspect suspect = failures_.suspect(holder.id);
 
   // A program that withdraws its adoption does not know the token, and has repaired nothing.
-  const dlm::LockView lock = *locks_.find(release.lock);
+  const dlm::LockView lock = *state_.locks().find(release.lock);
   const bool withdrawn =
       (lock.flags & base::lock_flag::recovery) != 0 && lock.token != release.token;
   if ((lost || withdrawn) && !MUTANT("retention_frees_at_release"))
@@ -119,10 +128,13 @@ dlm::Retainer State::retainer_at_release(const Session& holder, const dlm::Relea
   return suspect.loss ? retainer_of(holder, suspect, effects) : dlm::Retainer();
 }
 
-dlm::Retainer State::retainer_of(const Session& holder, const Suspect& suspect, Effects& effects) {
-  if (retaining().empty()) return {};
-  return [this, &holder, suspect, &effects](const dlm::LockView& lock) -> std::optional<SessionId> {
-    const base::RetainingLockspace* mark = find_retaining(lock.on.lockspace);
+dlm::Retainer RetentionRules::retainer_of(const Session& holder, const Suspect& suspect,
+                                          Effects& effects) {
+  if (state_.retaining().empty()) return {};
+  // The retainer outlives this object, so it takes a copy.
+  return [*this, &holder, suspect,
+          &effects](const dlm::LockView& lock) mutable -> std::optional<SessionId> {
+    const base::RetainingLockspace* mark = state_.find_retaining(lock.on.lockspace);
     if (mark == nullptr || !must_retain(lock, *mark, suspect)) return std::nullopt;
     const Loss loss = suspect.loss.value_or(Loss{FailureCause::died});
     if (suspect.fenced && loss.expired && !mark->repair) return std::nullopt;
@@ -143,7 +155,7 @@ dlm::Retainer State::retainer_of(const Session& holder, const Suspect& suspect, 
   };
 }
 
-SessionId State::add_failure(const Session& holder, const Failure& failure, bool waits) {
+SessionId RetentionRules::add_failure(const Session& holder, const Failure& failure, bool waits) {
   Session session;
   session.at = session.opened_by = Processor{holder.at.node, kNoDaemon};
   session.number = kNumberOfFailures;
@@ -153,9 +165,19 @@ SessionId State::add_failure(const Session& holder, const Failure& failure, bool
   session.pid = holder.pid;
   session.program = holder.program;
   if (waits) session.lease_state.length = holder.lease_state.length;
-  const SessionId id = add_session(std::move(session));
+  const SessionId id = core_.add_session(std::move(session));
   failures_.put(id, failure);
   return id;
+}
+
+// ---- After a cold start [safety rule 106] ----
+
+void RetentionRules::close_retaining_lockspaces() {
+  if (MUTANT("retention_open_after_cold_start")) return;
+  Session nobody;
+  nobody.program = "cold start";
+  for (const base::RetainingLockspace& mark : state_.retaining())
+    add_failure(nobody, {kNobody, mark.name, base::FailureCause::cold_start, 0, true}, false);
 }
 
 }  // namespace lockd

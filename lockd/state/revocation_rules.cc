@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "base/mutant.h"
+#include "lockd/state/rules.h"
 #include "lockd/state/state.h"
 
 namespace lockd {
@@ -65,12 +66,12 @@ void State::revoke_session(const Session& session, const Revocation& author, Eff
   sessions_.set_lease_state(session.id,
                             {session.lease_state.length, session.lease_state.chosen, author});
   if (session.leaves_orphans()) {
-    complete_failures_of(session.id, effects);
-    note_loss(session, {base::FailureCause::revoked});
+    Rules(*this).recovery().complete_failures_of(session.id, effects);
+    Rules(*this).retention().note_loss(session, {base::FailureCause::revoked});
   }
   // A session that became an orphan in an earlier format has no such note yet.
   if (session.attached() || std::holds_alternative<Orphaned>(session.standing))
-    note_unreported_grants(session);
+    Rules(*this).retention().note_unreported_grants(session);
   if (session.dead()) {
     sessions_.kill_again(session.id, dlm::Ending::purged);
   } else if (session.leaves_orphans()) {

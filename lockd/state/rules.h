@@ -4,6 +4,8 @@
 #pragma once
 
 #include "lockd/state/barrier_rules.h"
+#include "lockd/state/recovery_rules.h"
+#include "lockd/state/retention_rules.h"
 #include "lockd/state/state_context.h"
 
 namespace lockd {
@@ -18,12 +20,22 @@ class State::Rules {
   explicit Rules(State& state) : state_(state) {}
 
   BarrierRules barriers() const { return {context(), state_.barriers_}; }
+  RetentionRules retention() const {
+    return {context(), state_.failures_, state_.sessions_, state_.second_};
+  }
+  RecoveryRules recovery() const {
+    return {context(), state_.failures_, state_.sessions_, state_.locks_, state_.changes_};
+  }
 
   // Passes a command to the class that has an on() for it.
   template <typename Body>
   void apply(const Step& step, const Body& body) const {
     if constexpr (Applies<BarrierRules, Body>) {
       barriers().on(step, body);
+    } else if constexpr (Applies<RetentionRules, Body>) {
+      retention().on(step, body);
+    } else if constexpr (Applies<RecoveryRules, Body>) {
+      recovery().on(step, body);
     } else {
       state_.on(step, body);
     }

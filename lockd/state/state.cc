@@ -151,7 +151,7 @@ void State::apply_departures(const RingId& ring, std::span<const Departure> depa
       sessions_.orphan(id, departure.ring);
       const Session& session = *sessions_.find(id);
       effects.push_back(BecameOrphan{departure.processor, *session.mark()});
-      note_unreported_grants(session);
+      Rules(*this).retention().note_unreported_grants(session);
       if (session.kind() == SessionKind::cache) {
         work_.rights += locks_.count_of(id);
         strand_rights(id, effects);
@@ -249,7 +249,7 @@ Resumed::Outcome State::resume_session(const Step& step, const Resume& resume) {
       MUTANT("state_resume_keeps_generation") ? session->generation : resume.generation;
   const Processor before = session->at;
   sessions_.attach(session->id, step.origin, generation);
-  if (!MUTANT("retention_resume_keeps_suspicion")) failures_.remove_suspect(session->id);
+  Rules(*this).retention().note_resume(session->id);
   raise_to_node_lease(*session);
   results_.on_resume(*session);
   return_to_lockspaces(session->id, before, step.effects);
@@ -262,7 +262,7 @@ void State::on(const Step& step, const Detached& detached) {
   if (!session || !session->attached() || session->at != step.origin) return;
   sessions_.orphan(session->id, step.ring);
   step.effects.push_back(BecameOrphan{session->at, *session->mark()});
-  note_unreported_grants(*session);
+  Rules(*this).retention().note_unreported_grants(*session);
   if (MUTANT("state_detached_frees_at_once")) on(step, Expire{*session->mark()});
 }
 
@@ -281,8 +281,9 @@ void State::on(const Step& step, const Close& close) {
 void State::on(const Step& step, const Expire& expire) {
   const Session* session = sessions_.find(expire.mark.session);
   if (!session || !hits(expire.mark, *session)) return;
-  if (session->failed()) return end_wait_of_failure(session->id, step.effects);
-  note_expiry(*session);
+  if (session->failed())
+    return Rules(*this).recovery().end_wait_of_failure(session->id, step.effects);
+  Rules(*this).retention().note_expiry(*session);
   end_session(*session, SessionEnded::Reason::expired, ending_at_expiry(*session), step.effects);
 }
 
@@ -292,14 +293,14 @@ void State::end_session(const Session& session, SessionEnded::Reason reason, dlm
   if (session.unattached()) effects.emplace_back(HttpChanged{{}, session.id});
   Rules(*this).barriers().remove_session(session, effects);
   results_.remove(session.id);
-  complete_failures_of(session.id, effects);
+  Rules(*this).recovery().complete_failures_of(session.id, effects);
   const bool leaves_nothing =
       session.lease_state.revoked && !MUTANT("revoked_session_leaves_orphans");
   sessions_.kill(session.id, leaves_nothing ? dlm::Ending::purged : how);
 }
 
 void State::close_session(const Session& session, Close::Cause cause, Effects& effects) {
-  note_close(session, cause);
+  Rules(*this).retention().note_close(session, cause);
   end_session(session, SessionEnded::Reason::closed, dlm::Ending::closed, effects);
   free_some(session.id, limits_.purge_step, effects);
 }
@@ -317,7 +318,7 @@ void State::evict(const Step& step, const Session& session) {
   Rules(*this).barriers().remove_session(session, step.effects);
   results_.remove(session.id);
   sessions_.evict(session.id, step.ring);
-  complete_failures_of(session.id, step.effects);
+  Rules(*this).recovery().complete_failures_of(session.id, step.effects);
   if (!waited) step.effects.push_back(BecameOrphan{session.at, *session.mark()});
 }
 
@@ -349,8 +350,8 @@ void State::begin_membership(const MemberSet& set,
   const bool is_new_table = !membership_;
   membership.begin(set, reads);
   set_membership(std::move(membership));
-  if (is_new_table) close_retaining_lockspaces();
-  forget_stops_of_former_members();
+  if (is_new_table) Rules(*this).retention().close_retaining_lockspaces();
+  Rules(*this).retention().forget_stops_of_former_members();
 }
 
 void State::on(const Step&, const ChangeMembers& change) {
@@ -394,7 +395,7 @@ bool State::admit(const Step& step, const Request& request) {
   std::optional<Reply> instead =
       reply_instead(sessions_, results_, limits_.sessions, step.origin, request);
   if (!instead) {
-    note_request(request.session);
+    Rules(*this).retention().note_request(request.session);
     return true;
   }
   step.effects.push_back(Replied{step.origin, request.session, request.generation, *instead});
@@ -407,8 +408,8 @@ std::size_t State::free_some(SessionId id, std::size_t budget, Effects& effects)
   const dlm::Ending how =
       id == kNobody ? dlm::Ending::purged : std::get<Dead>(session->standing).how;
   const std::size_t orphans_before = locks_.orphans_of(id);
-  const bool all =
-      locks_.release_some(id, how, budget, changes_, retainer_at_end(session, effects));
+  const bool all = locks_.release_some(id, how, budget, changes_,
+                                       Rules(*this).retention().retainer_at_end(session, effects));
   const std::size_t used = changes_.size() - before;
   std::size_t without_effect =
       how == dlm::Ending::closed ? locks_.orphans_of(id) - orphans_before : 0;
@@ -419,8 +420,7 @@ std::size_t State::free_some(SessionId id, std::size_t budget, Effects& effects)
   }
   settle(before, effects);
   if (all && id != kNobody) {
-    failures_.remove_suspect(id);
-    complete_failures_of(id, effects);
+    Rules(*this).recovery().forget_holder(id, effects);
     if (locks_.count_of(id) > 0) {
       sessions_.bequeath(id);
     } else {

@@ -378,35 +378,6 @@ class State final : private StateCore {
   void end_http_request(const Session& session, RequestId lock, Status why, Effects& effects);
   void settle_http(const Session& session, const dlm::Effect& change, Effects& effects);
 
-  // Which locks are retained: retention.cc.
-  void on(const Step& step, const NodeStopping& stopping);
-  void forget_stops_of_former_members();
-  void note_unreported_grants(const Session& session);
-  void note_conversion(const Session& session);
-  void note_request(SessionId id);
-  void note_loss(const Session& session, Loss loss);
-  void note_close(const Session& session, Close::Cause cause);
-  void note_expiry(const Session& session);
-  dlm::Retainer retainer_at_end(const Session* holder, Effects& effects);
-  dlm::Retainer retainer_at_release(const Session& holder, const dlm::Release& release, bool lost,
-                                    Effects& effects);
-  dlm::Retainer retainer_of(const Session& holder, const Suspect& suspect, Effects& effects);
-  SessionId add_failure(const Session& holder, const Failure& failure, bool waits);
-
-  // How failures end: recovery.cc.
-  void on(const Step& step, const Recover& recover);
-  void on(const Step& step, const ConfirmFencing& confirm);
-  bool may_have_been_fenced(const Session& session) const;
-  void end_wait_of_failure(SessionId id, Effects& effects);
-  void declare_harmless(const Step& step, SessionId by, SessionId id, FailureChanged::Kind proof);
-  void advance_failure(SessionId id, bool harmless, Effects& effects);
-  void complete_failures_of(SessionId holder, Effects& effects);
-  void end_failure_if_done(SessionId id, Effects& effects);
-  void end_failure(SessionId id, SessionId by, Effects& effects);
-  void adopt_retained(const Step& step, const Acquire& acquire);
-  void close_retaining_lockspaces();
-  bool put_gate(SessionId failure, const dlm::ResourceName& name);  // It is false at a limit.
-
   // Rights of nodes: rights.cc.
   void on(const Step& step, const Publish& publish);
   void strand_rights(SessionId house, Effects& effects);

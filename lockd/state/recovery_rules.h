@@ -1,0 +1,50 @@
+// Advances failures through their stages, and ends them [safety rules 103 to 106]. RetentionRules
+// creates them.
+#pragma once
+
+#include "lockd/state/state_context.h"
+
+namespace lockd {
+
+class RecoveryRules : private StateContext {
+ public:
+  RecoveryRules(const StateContext& context, Failures& failures, SessionTable& sessions,
+                dlm::Table& locks, dlm::Effects& changes)
+      : StateContext(context),
+        failures_(failures),
+        sessions_(sessions),
+        locks_(locks),
+        changes_(changes) {}
+
+  void on(const Step& step, const Recover& recover);
+  void on(const Step& step, const ConfirmFencing& confirm);
+
+  // Executes an admitted request that adopts a retained lock.
+  void adopt_retained(const Step& step, const Acquire& acquire);
+
+  // The EXPIRE of the failure's mark has been ordered.
+  void end_wait_of_failure(SessionId id, Effects& effects);
+
+  // Locks that this holder leaves from now on belong to new failures.
+  void complete_failures_of(SessionId holder, Effects& effects);
+
+  // Does the same for a holder that has no more locks to lose, and drops what is known about it.
+  void forget_holder(SessionId holder, Effects& effects);
+
+  // Makes requests for the resource wait until the failure has ended. It returns false at a limit.
+  bool put_gate(SessionId failure, const dlm::ResourceName& name);
+
+ private:
+  bool may_have_been_fenced(const Session& session) const;
+  void declare_harmless(const Step& step, SessionId by, SessionId id, FailureChanged::Kind proof);
+  void advance_failure(SessionId id, bool harmless, Effects& effects);
+  void end_failure_if_done(SessionId id, Effects& effects);
+  void end_failure(SessionId id, SessionId by, Effects& effects);
+
+  Failures& failures_;
+  SessionTable& sessions_;
+  dlm::Table& locks_;
+  dlm::Effects& changes_;
+};
+
+}  // namespace lockd
