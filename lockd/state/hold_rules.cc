@@ -1,9 +1,10 @@
-// The commands of lockd/state/state.h that begin and end minimum holds.
+#include "lockd/state/hold_rules.h"
+
 #include <string>
+#include <vector>
 
 #include "base/mutant.h"
 #include "lockd/state/shares.h"
-#include "lockd/state/state.h"
 
 namespace lockd {
 namespace {
@@ -11,23 +12,27 @@ namespace {
 // The id of a hold is its own session id, and this is that session's only request.
 constexpr RequestId kRequestOfHold{1};
 
+// One command looks for minimum holds among this many requests at the head of a queue.
+constexpr std::size_t kHoldsEndedMax = 64;
+
 }  // namespace
 
-void State::on(const Step& step, const KeepLock& keep) {
-  if (!has(feature::minimum_holds) || !admit(step, keep.request)) return;
-  answer(step, keep.request, begin_hold(*sessions_.find(keep.request.session), keep, step.effects));
-  settle(0, step.effects);
+void HoldRules::on(const Step& step, const KeepLock& keep) {
+  if (!has(feature::minimum_holds) || !core_.admit(step, keep.request)) return;
+  core_.answer(step, keep.request,
+               begin_hold(*state_.find(keep.request.session), keep, step.effects));
+  core_.settle(0, step.effects);
 }
 
-Status State::begin_hold(const Session& session, const liblock::operations::KeepLock& keep,
-                         Effects& effects) {
-  const auto lock = find_lock(session.id, keep.lock);
+Status HoldRules::begin_hold(const Session& session, const liblock::operations::KeepLock& keep,
+                             Effects& effects) {
+  const auto lock = state_.find_lock(session.id, keep.lock);
   if (!lock || !lock->granted || session.lease_state.revoked) return Status::no_such_lock;
   if (lock->mode != dlm::Mode::ex || lock->slots != 0 || !lock->range.whole() ||
       !keep.has_valid_time())
     return Status::invalid;
   const auto own = [&] { return holds_.count_of(session.at.node, session.uid); };
-  if (!lets_lock(session, 1) ||
+  if (!state_.lets_lock(session, 1) ||
       !lets_take(MinimumHolds::kHoldsMax, holds_.all().size(), 1, session.uid == 0, own)) {
     return Status::too_many_locks;
   }
@@ -45,7 +50,7 @@ Status State::begin_hold(const Session& session, const liblock::operations::Keep
   return Status::done;
 }
 
-void State::on(const Step& step, const HoldTick& tick) {
+void HoldRules::on(const Step& step, const HoldTick& tick) {
   const MinimumHold* known = holds_.find(tick.hold);
   if (known == nullptr || known->milliseconds_left != tick.milliseconds_left) return;
   step.effects.emplace_back(HoldChanged{{}, tick.hold});
@@ -53,11 +58,28 @@ void State::on(const Step& step, const HoldTick& tick) {
   hold.milliseconds_left -= hold.interval_milliseconds();
   if (hold.milliseconds_left > 0) return holds_.add(tick.hold, hold);
   release_hold(tick.hold);
-  settle(0, step.effects);
+  core_.settle(0, step.effects);
 }
 
-void State::release_hold(SessionId id) {
-  const auto lock = find_lock(id, kRequestOfHold);
+void HoldRules::end_holds_on(const dlm::ResourceName& name, Effects& effects) {
+  work_.hold_search = 2 * kHoldsEndedMax;
+  std::vector<SessionId> ended;
+  locks_.visit_locks(name, locks_.find(name)->holders, kHoldsEndedMax,
+                     [&](const dlm::LockView& lock) {
+                       if (holds_.find(lock.lock.session) != nullptr)
+                         ended.insert(ended.begin(), lock.lock.session);
+                     });
+  for (const SessionId id : ended) end_hold(id, effects);
+}
+
+void HoldRules::end_hold(SessionId id, Effects& effects) {
+  holds_.remove(id);
+  effects.emplace_back(HoldChanged{{}, id});
+  release_hold(id);
+}
+
+void HoldRules::release_hold(SessionId id) {
+  const auto lock = state_.find_lock(id, kRequestOfHold);
   if (lock) locks_.release({lock->lock, lock->token, base::lock_flag::force, {}}, changes_);
 }
 

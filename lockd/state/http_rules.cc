@@ -143,7 +143,8 @@ Status State::keep_http(const Session& session, const HttpOperation& operation, 
   const HttpRequest* known = http_.find(session.id)->find(operation.lock);
   if (known == nullptr) return Status::no_such_lock;
   if (known->kept && !MUTANT("http_keep_repeated")) return Status::done;
-  const Status status = begin_hold(session, {operation.lock, operation.at_least_ms}, effects);
+  const Status status =
+      Rules(*this).holds().begin_hold(session, {operation.lock, operation.at_least_ms}, effects);
   HttpRequest request = *known;
   request.kept = status == Status::done;
   http_.put(session.id, operation.lock, request);

@@ -1,38 +1,34 @@
-// The part of lockd/state/state.h that keeps the lease of each session [safety rules 87, 92].
+#include "lockd/state/lease_rules.h"
+
 #include <algorithm>
 
 #include "base/mutant.h"
-#include "lockd/state/state.h"
 
 namespace lockd {
 
-void State::raise_longest_lease(base::Duration at_least) {
-  longest_lease_ = std::max(longest_lease_, at_least);
-}
-
-void State::set_lease_terms(const LeaseTerms& terms) {
+void LeaseRules::set_terms(const LeaseTerms& terms) {
   if (!terms_) {
     for (const auto& [id, session] : sessions_.sessions()) {
       const bool forgets = MUTANT("upgrade_forgets_longest_lease");
       sessions_.set_lease_state(id, {forgets ? terms.lease_of(session.at.node) : longest_lease_});
     }
-    if (!cold_) longest_lease_ = base::Duration::zero();
+    if (!state_.cold()) longest_lease_ = base::Duration::zero();
   }
   terms_ = terms;
 }
 
-void State::drop_lease_terms() {
-  longest_lease_ = longest_lease();
+void LeaseRules::drop_terms() {
+  longest_lease_ = state_.longest_lease();
   terms_.reset();
   for (const auto& [id, session] : sessions_.sessions()) sessions_.set_lease_state(id, {});
 }
 
-LeaseState State::first_lease_state(base::NodeId node) const {
+LeaseState LeaseRules::first_lease_state(base::NodeId node) const {
   return terms_ ? LeaseState{terms_->lease_of(node)} : LeaseState{};
 }
 
 // The lease never falls, because the client may still rely on what its previous node promised.
-void State::raise_to_node_lease(const Session& session) {
+void LeaseRules::raise_to_node_lease(const Session& session) {
   LeaseState lease_state = session.lease_state;
   const base::Duration of_node = first_lease_state(session.at.node).length;
   if (MUTANT("resume_keeps_short_lease")) return;
@@ -42,8 +38,8 @@ void State::raise_to_node_lease(const Session& session) {
 }
 
 // An orphan's lease must not change, because its wait has begun.
-void State::on(const Step& step, const RaiseLease& raise) {
-  const Session* session = living(raise.session, raise.generation);
+void LeaseRules::on(const Step& step, const RaiseLease& raise) {
+  const Session* session = sessions_.living(raise.session, raise.generation);
   if (!terms_ || session == nullptr || !session->attached() || session->at != step.origin) return;
   const base::Duration lease = raise.or_less ? std::min(raise.lease, terms_->limit) : raise.lease;
   const bool allowed = lease <= terms_->limit || MUTANT("lease_exceeds_limit");

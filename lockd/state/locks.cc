@@ -279,7 +279,7 @@ void State::on(const Step& step, const Cancel& cancel) {
 }
 
 void State::on(const Step& step, const TimeOut& time_out) {
-  const Session* session = living(time_out.session, time_out.generation);
+  const Session* session = sessions_.living(time_out.session, time_out.generation);
   MUTATE("state_time_out_told_only", return plant_time_out(*this, step, time_out, session));
   if (!session || !session->attached() || session->at != step.origin) return;
   locks_.cancel({time_out.session, time_out.lock}, dlm::Status::timed_out, changes_,
@@ -288,7 +288,7 @@ void State::on(const Step& step, const TimeOut& time_out) {
 }
 
 void State::on(const Step& step, const EndDeadlock& end) {
-  const Session* session = living(end.session, end.generation);
+  const Session* session = sessions_.living(end.session, end.generation);
   if (!session || !session->attached() || session->at != step.origin) return;
   if (!has(feature::shares)) return;
   locks_.end_deadlock({{end.session, end.lock}, end.waiting}, end.ring, changes_);

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "base/mutant.h"
+#include "lockd/state/rules.h"
 #include "lockd/state/state.h"
 
 namespace lockd {
@@ -16,7 +17,7 @@ std::optional<SessionId> State::ensure_house(const Processor& daemon) {
   house.number = kNumberOfCaches;
   house.generation = kFirstGeneration;
   house.program = "lockd";
-  house.lease_state = first_lease_state(daemon.node);
+  house.lease_state = Rules(*this).leases().first_lease_state(daemon.node);
   return add_session(std::move(house));
 }
 
@@ -30,8 +31,8 @@ void State::on(const Step& step, const Publish& publish) {
     for (const Publish::Hold& hold : right.holds) {
       // A client that has resumed its session may have released the lock there already. If the
       // table gave it the lock now, nobody would release it again.
-      const bool absent =
-          living(hold.session, hold.generation) == nullptr && !MUTANT("publish_follows_resumed");
+      const bool absent = sessions_.living(hold.session, hold.generation) == nullptr &&
+                          !MUTANT("publish_follows_resumed");
       holds.push_back({{hold.session, hold.lock}, hold.token, hold.mode, hold.owner, absent});
     }
     locks_.publish({publish.house, right.right}, holds, changes_, has(feature::cached_locks));

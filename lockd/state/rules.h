@@ -4,8 +4,11 @@
 #pragma once
 
 #include "lockd/state/barrier_rules.h"
+#include "lockd/state/hold_rules.h"
+#include "lockd/state/lease_rules.h"
 #include "lockd/state/recovery_rules.h"
 #include "lockd/state/retention_rules.h"
+#include "lockd/state/revocation_rules.h"
 #include "lockd/state/state_context.h"
 
 namespace lockd {
@@ -26,6 +29,13 @@ class State::Rules {
   RecoveryRules recovery() const {
     return {context(), state_.failures_, state_.sessions_, state_.locks_, state_.changes_};
   }
+  HoldRules holds() const { return {context(), state_.holds_, state_.locks_, state_.changes_}; }
+  LeaseRules leases() const {
+    return {context(), state_.terms_, state_.longest_lease_, state_.sessions_};
+  }
+  RevocationRules revocation() const {
+    return {context(), state_.sessions_, holds(), retention(), recovery()};
+  }
 
   // Passes a command to the class that has an on() for it.
   template <typename Body>
@@ -36,6 +46,12 @@ class State::Rules {
       retention().on(step, body);
     } else if constexpr (Applies<RecoveryRules, Body>) {
       recovery().on(step, body);
+    } else if constexpr (Applies<HoldRules, Body>) {
+      holds().on(step, body);
+    } else if constexpr (Applies<LeaseRules, Body>) {
+      leases().on(step, body);
+    } else if constexpr (Applies<RevocationRules, Body>) {
+      revocation().on(step, body);
     } else {
       state_.on(step, body);
     }

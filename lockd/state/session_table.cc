@@ -261,6 +261,11 @@ const Session* SessionTable::find(SessionId id) const {
   return at == sessions_.end() ? nullptr : &at->second;
 }
 
+const Session* SessionTable::living(SessionId id, Generation generation) const {
+  const Session* session = find(id);
+  return session && !session->ended() && session->generation == generation ? session : nullptr;
+}
+
 const Session* SessionTable::find_opened(const Processor& by, OpenNumber number) const {
   const auto end = opened_.upper_bound({by, number, SessionId{~std::uint64_t{0}}});
   if (end == opened_.begin()) return nullptr;

@@ -267,6 +267,9 @@ class SessionTable {
   const Session* find_opened(const Processor& by, OpenNumber number) const;
   OpenNumber highest_open(const Processor& by) const;
 
+  // The session, unless it has ended or has another generation.
+  const Session* living(SessionId id, Generation generation) const;
+
   // In the order of ids.
   const std::map<SessionId, Session>& sessions() const { return sessions_; }
   const std::set<SessionId>& orphans() const { return orphans_; }

@@ -175,6 +175,18 @@ void State::start_cold(RingId ring, std::uint64_t token_base, base::Duration lon
   raise_longest_lease(longest_lease);
 }
 
+void State::raise_longest_lease(base::Duration at_least) {
+  longest_lease_ = std::max(longest_lease_, at_least);
+}
+
+void State::set_lease_terms(const LeaseTerms& terms) {
+  Rules(*this).leases().set_terms(terms);
+}
+
+void State::drop_lease_terms() {
+  Rules(*this).leases().drop_terms();
+}
+
 void State::on(const Step& step, const Open& open) {
   step.effects.push_back(open_session(step, open));
 }
@@ -206,7 +218,7 @@ Opened State::open_session(const Step& step, const Open& open) {
   session.pid = open.pid;
   session.program = open.program;
   if (has(feature::shares)) session.groups = open.groups;
-  session.lease_state = first_lease_state(step.origin.node);
+  session.lease_state = Rules(*this).leases().first_lease_state(step.origin.node);
   opened.outcome = Opened::Outcome::opened;
   opened.generation = session.generation;
   opened.session = add_session(std::move(session));
@@ -250,7 +262,7 @@ Resumed::Outcome State::resume_session(const Step& step, const Resume& resume) {
   const Processor before = session->at;
   sessions_.attach(session->id, step.origin, generation);
   Rules(*this).retention().note_resume(session->id);
-  raise_to_node_lease(*session);
+  Rules(*this).leases().raise_to_node_lease(*session);
   results_.on_resume(*session);
   return_to_lockspaces(session->id, before, step.effects);
   settle_lockspaces(step.effects);
@@ -258,7 +270,7 @@ Resumed::Outcome State::resume_session(const Step& step, const Resume& resume) {
 }
 
 void State::on(const Step& step, const Detached& detached) {
-  const Session* session = living(detached.session, detached.generation);
+  const Session* session = sessions_.living(detached.session, detached.generation);
   if (!session || !session->attached() || session->at != step.origin) return;
   sessions_.orphan(session->id, step.ring);
   step.effects.push_back(BecameOrphan{session->at, *session->mark()});
@@ -273,7 +285,7 @@ void State::on(const Step& step, const Close& close) {
         SessionEnded{step.origin, close.session, close.generation, SessionEnded::Reason::closed});
     return;
   }
-  const Session* session = living(close.session, close.generation);
+  const Session* session = sessions_.living(close.session, close.generation);
   if (!session || session->at != step.origin) return;
   close_session(*session, close.cause, step.effects);
 }
@@ -384,11 +396,6 @@ void State::on(const Step& step, const ColdEnd& end) {
   cold_.reset();
   if (terms_) longest_lease_ = base::Duration::zero();
   free_some(kNobody, limits_.purge_step, step.effects);
-}
-
-const Session* State::living(SessionId id, Generation generation) const {
-  const Session* session = sessions_.find(id);
-  return session && !session->ended() && session->generation == generation ? session : nullptr;
 }
 
 bool State::admit(const Step& step, const Request& request) {

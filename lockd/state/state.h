@@ -331,9 +331,6 @@ class State final : private StateCore {
   Opened open_session(const Step& step, const Open& open);
   Resumed::Outcome resume_session(const Step& step, const Resume& resume);
 
-  // The session, unless it has ended or has another generation.
-  const Session* living(SessionId id, Generation generation) const;
-
   // Frees locks of an ended session, which is forgotten with the last, or those that nobody holds.
   // The number of changes, at least 1.
   std::size_t free_some(SessionId id, std::size_t budget, Effects& effects);
@@ -346,24 +343,6 @@ class State final : private StateCore {
   void on(const Step& step, const Cancel& cancel);
   void on(const Step& step, const TimeOut& time_out);
   void on(const Step& step, const EndDeadlock& end);
-
-  // Minimum holds: hold_commands.cc.
-  void on(const Step& step, const KeepLock& keep);
-  void on(const Step& step, const HoldTick& tick);
-  Status begin_hold(const Session& session, const liblock::operations::KeepLock& keep,
-                    Effects& effects);
-  void release_hold(SessionId id);
-
-  // Leases: leases.cc.
-  void on(const Step& step, const RaiseLease& raise);
-  LeaseState first_lease_state(base::NodeId node) const;
-  void raise_to_node_lease(const Session& session);
-
-  // Revocation: revocation.cc.
-  void on(const Step& step, const Revoke& revoke);
-  Status revoke_grant(const Step& step, const Revoke& revoke);
-  void revoke_session(const Session& session, const Revocation& author, Effects& effects);
-  void end_holds_on(const dlm::ResourceName& name, Effects& effects);
 
   // HTTP sessions: http_commands.cc.
   void on(const Step& step, const OpenHttp& open);
