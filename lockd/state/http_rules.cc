@@ -1,4 +1,5 @@
-// The part of lockd/state/state.h that serves HTTP sessions [safety rules 95 to 99].
+#include "lockd/state/http_rules.h"
+
 #include <algorithm>
 #include <chrono>
 #include <string>
@@ -6,8 +7,6 @@
 
 #include "base/mutant.h"
 #include "dlm/slots.h"
-#include "lockd/state/rules.h"
-#include "lockd/state/state.h"
 
 namespace lockd {
 namespace {
@@ -35,15 +34,16 @@ dlm::Acquire acquire_of(SessionId session, const HttpOperation& lock) {
 
 // ---- The life of a session ----
 
-void State::on(const Step& step, const OpenHttp& open) {
+void HttpRules::on(const Step& step, const OpenHttp& open) {
   const auto refuse = [&](Status status) {
     step.effects.emplace_back(HttpApplied{step.origin, open.ticket, status});
   };
-  if (!has(feature::http_sessions) || !terms_) return refuse(Status::invalid);
+  const LeaseTerms* terms = state_.lease_terms();
+  if (!has(feature::http_sessions) || terms == nullptr) return refuse(Status::invalid);
   base::Duration lease = std::chrono::milliseconds(open.lease_ms);
-  if (open.or_less) lease = std::min(lease, terms_->limit);
-  if (lease > terms_->limit && !MUTANT("http_lease_exceeds_limit")) return refuse(Status::invalid);
-  if (!lets_open(step.origin.node, open.uid)) return refuse(Status::full);
+  if (open.or_less) lease = std::min(lease, terms->limit);
+  if (lease > terms->limit && !MUTANT("http_lease_exceeds_limit")) return refuse(Status::invalid);
+  if (!state_.lets_open(step.origin.node, open.uid)) return refuse(Status::full);
 
   Session session;
   session.secret.bits = open.secret;
@@ -53,64 +53,65 @@ void State::on(const Step& step, const OpenHttp& open) {
   session.uid = session.gid = open.uid;
   session.program = std::string(base::kCallerPrefix) + open.caller +
                     std::string(base::kAgentSeparator) + open.label;
-  session.lease_state.length = std::max(lease, terms_->lease_of(step.origin.node));
-  const SessionId id = add_session(std::move(session));
+  session.lease_state.length = std::max(lease, terms->lease_of(step.origin.node));
+  const SessionId id = core_.add_session(std::move(session));
   http_.add(id, {open.caller, open.address});
-  renew_http(step, id);
+  renew_session(step, id);
   step.effects.emplace_back(HttpChanged{{}, id});
   step.effects.emplace_back(HttpApplied{step.origin, open.ticket, Status::done, id});
 }
 
-void State::on(const Step& step, const RenewHttp& renew) {
+void HttpRules::on(const Step& step, const RenewHttp& renew) {
   for (const auto& [ticket, credentials] : renew.renewals) {
-    const Session* session = find_http(credentials);
+    const Session* session = state_.find_http(credentials);
     const bool renews = session != nullptr &&
                         (!session->lease_state.revoked || MUTANT("http_revoked_session_renewed"));
-    if (renews) renew_http(step, session->id);
+    if (renews) renew_session(step, session->id);
     step.effects.emplace_back(
         HttpApplied{step.origin, ticket, renews ? Status::done : Status::session_lost});
   }
 }
 
 // An EXPIRE that is on its way misses the new mark [safety rule 96].
-void State::renew_http(const Step& step, SessionId id) {
+void HttpRules::renew_session(const Step& step, SessionId id) {
   if (!MUTANT("http_renewal_keeps_mark")) sessions_.raise_generation(id);
   http_.set_renewed(id, step.second);
   step.effects.emplace_back(HttpRenewed{{}, *sessions_.find(id)->mark()});
 }
 
-void State::on(const Step& step, const CloseHttp& close) {
-  const Session* session = find_http(close.credentials);
+void HttpRules::on(const Step& step, const CloseHttp& close) {
+  const Session* session = state_.find_http(close.credentials);
   step.effects.emplace_back(HttpApplied{step.origin, close.ticket,
                                         session != nullptr ? Status::done : Status::session_lost});
   if (session == nullptr) return;
-  close_session(*session, close.lost ? Close::Cause::lost : Close::Cause::orderly, step.effects);
+  core_.close_session(*session, close.lost ? Close::Cause::lost : Close::Cause::orderly,
+                      step.effects);
 }
 
 // ---- Its requests [safety rule 98] ----
 
-void State::on(const Step& step, const OperateHttp& command) {
-  const Session* session = find_http(command.credentials);
+void HttpRules::on(const Step& step, const OperateHttp& command) {
+  const Session* session = state_.find_http(command.credentials);
   const Status status =
-      session != nullptr ? operate_http(*session, command, step.effects) : Status::session_lost;
+      session != nullptr ? operate(*session, command, step.effects) : Status::session_lost;
   step.effects.emplace_back(HttpApplied{step.origin, command.ticket, status});
 }
 
-Status State::operate_http(const Session& session, const OperateHttp& command, Effects& effects) {
+Status HttpRules::operate(const Session& session, const OperateHttp& command, Effects& effects) {
   const HttpOperation& operation = command.operation;
   http_.erase_ended(session.id, session.acknowledged, command.acknowledged);
   sessions_.acknowledge(session.id, command.acknowledged);
   const std::uint64_t ahead = base::value(operation.lock) - base::value(session.acknowledged);
-  if (operation.lock > session.acknowledged && ahead > limits_.sessions.unacknowledged_max)
+  if (operation.lock > session.acknowledged && ahead > state_.limits().sessions.unacknowledged_max)
     return Status::too_many_requests;
   if (operation.kind == HttpOperation::Kind::release)
-    return release_http(session, operation.lock, command.lost, effects);
+    return release_lock(session, operation.lock, command.lost, effects);
   if (session.lease_state.revoked) return Status::session_lost;
-  if (operation.kind == HttpOperation::Kind::keep) return keep_http(session, operation, effects);
-  return lock_http(session, command, effects);
+  if (operation.kind == HttpOperation::Kind::keep) return keep_lock(session, operation, effects);
+  return take_lock(session, command, effects);
 }
 
-Status State::lock_http(const Session& session, const OperateHttp& command, Effects& effects) {
+Status HttpRules::take_lock(const Session& session, const OperateHttp& command, Effects& effects) {
   const HttpOperation& operation = command.operation;
   const HttpSession& http = *http_.find(session.id);
   const std::uint64_t arguments = hash_of_arguments(operation);
@@ -128,42 +129,44 @@ Status State::lock_http(const Session& session, const OperateHttp& command, Effe
 
   const dlm::Acquire acquire = acquire_of(session.id, operation);
   const std::optional<Status> refused =
-      command.denied ? Status::not_permitted : refusal(session, operation.lockspace);
-  const Status status = refused ? *refused : acquire_new(session, acquire);
+      command.denied ? Status::not_permitted : state_.refusal(session, operation.lockspace);
+  const Status status = refused ? *refused : core_.acquire_new(session, acquire);
   const bool is_live = status == Status::granted || status == Status::queued;
   if (is_live || !MUTANT("http_refusal_forgotten")) {
     http_.put(session.id, operation.lock,
               {arguments, is_live ? std::nullopt : std::optional(status)});
   }
-  settle(1, effects);
+  core_.settle(1, effects);
   return status;
 }
 
-Status State::keep_http(const Session& session, const HttpOperation& operation, Effects& effects) {
+Status HttpRules::keep_lock(const Session& session, const HttpOperation& operation,
+                            Effects& effects) {
   const HttpRequest* known = http_.find(session.id)->find(operation.lock);
   if (known == nullptr) return Status::no_such_lock;
   if (known->kept && !MUTANT("http_keep_repeated")) return Status::done;
   const Status status =
-      Rules(*this).holds().begin_hold(session, {operation.lock, operation.at_least_ms}, effects);
+      hold_rules_.begin_hold(session, {operation.lock, operation.at_least_ms}, effects);
   HttpRequest request = *known;
   request.kept = status == Status::done;
   http_.put(session.id, operation.lock, request);
-  settle(0, effects);
+  core_.settle(0, effects);
   return status;
 }
 
-Status State::release_http(const Session& session, RequestId lock, bool lost, Effects& effects) {
+Status HttpRules::release_lock(const Session& session, RequestId lock, bool lost,
+                               Effects& effects) {
   const HttpRequest* known = http_.find(session.id)->find(lock);
   if (known == nullptr && MUTANT("http_early_release_forgotten")) return Status::released;
-  end_http_request(session, lock, Status::released, effects);
+  end_request(session, lock, Status::released, effects);
   const dlm::Release release{{session.id, lock}, {}, base::lock_flag::force, {}};
   locks_.release(release, changes_,
-                 Rules(*this).retention().retainer_at_release(session, release, lost, effects));
-  settle(1, effects);
+                 retention_rules_.retainer_at_release(session, release, lost, effects));
+  core_.settle(1, effects);
   return Status::released;
 }
 
-void State::end_http_request(const Session& session, RequestId lock, Status why, Effects& effects) {
+void HttpRules::end_request(const Session& session, RequestId lock, Status why, Effects& effects) {
   effects.emplace_back(HttpChanged{{}, session.id});
   if (lock <= session.acknowledged) return http_.erase(session.id, lock);
   const HttpSession& http = *http_.find(session.id);
@@ -178,10 +181,10 @@ void State::end_http_request(const Session& session, RequestId lock, Status why,
 
 // A request has no time-out and no owner. So it leaves the queue without a grant only if it is a
 // try that has waited for a cached lock [safety rule 99].
-void State::settle_http(const Session& session, const dlm::Effect& change, Effects& effects) {
+void HttpRules::record_change(const Session& session, const dlm::Effect& change, Effects& effects) {
   using Kind = dlm::Effect::Kind;
   const RequestId lock = change.lock.acquired_by;
-  if (change.kind == Kind::cancelled) return end_http_request(session, lock, Status::busy, effects);
+  if (change.kind == Kind::cancelled) return end_request(session, lock, Status::busy, effects);
   if (change.kind != Kind::granted && change.kind != Kind::blocks) return;
   if (!MUTANT("http_event_forgotten")) http_.add_event(session.id, lock);
   effects.emplace_back(HttpChanged{{}, session.id});

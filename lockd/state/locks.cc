@@ -336,7 +336,7 @@ void State::settle(std::size_t first, Effects& effects) {
         change.kind == dlm::Effect::Kind::granted && change.request != change.lock.acquired_by;
     if (converted) Rules(*this).retention().note_conversion(*session);
     if (session->unattached()) {
-      settle_http(*session, change, effects);
+      Rules(*this).http().record_change(*session, change, effects);
     } else if (!session->ended()) {
       settle_one(*session, change, effects);
     } else if (change.kind == dlm::Effect::Kind::granted && !MUTANT("state_purge_forgets_waiter")) {

@@ -5,6 +5,7 @@
 
 #include "lockd/state/barrier_rules.h"
 #include "lockd/state/hold_rules.h"
+#include "lockd/state/http_rules.h"
 #include "lockd/state/lease_rules.h"
 #include "lockd/state/recovery_rules.h"
 #include "lockd/state/retention_rules.h"
@@ -36,6 +37,10 @@ class State::Rules {
   RevocationRules revocation() const {
     return {context(), state_.sessions_, holds(), retention(), recovery()};
   }
+  HttpRules http() const {
+    return {context(),       state_.http_, state_.sessions_, state_.locks_,
+            state_.changes_, holds(),      retention()};
+  }
 
   // Passes a command to the class that has an on() for it.
   template <typename Body>
@@ -52,6 +57,8 @@ class State::Rules {
       leases().on(step, body);
     } else if constexpr (Applies<RevocationRules, Body>) {
       revocation().on(step, body);
+    } else if constexpr (Applies<HttpRules, Body>) {
+      http().on(step, body);
     } else {
       state_.on(step, body);
     }

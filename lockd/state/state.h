@@ -344,19 +344,6 @@ class State final : private StateCore {
   void on(const Step& step, const TimeOut& time_out);
   void on(const Step& step, const EndDeadlock& end);
 
-  // HTTP sessions: http_commands.cc.
-  void on(const Step& step, const OpenHttp& open);
-  void on(const Step& step, const RenewHttp& renew);
-  void on(const Step& step, const CloseHttp& close);
-  void on(const Step& step, const OperateHttp& command);
-  void renew_http(const Step& step, SessionId id);
-  Status operate_http(const Session& session, const OperateHttp& command, Effects& effects);
-  Status lock_http(const Session& session, const OperateHttp& command, Effects& effects);
-  Status keep_http(const Session& session, const HttpOperation& operation, Effects& effects);
-  Status release_http(const Session& session, RequestId lock, bool lost, Effects& effects);
-  void end_http_request(const Session& session, RequestId lock, Status why, Effects& effects);
-  void settle_http(const Session& session, const dlm::Effect& change, Effects& effects);
-
   // Rights of nodes: rights.cc.
   void on(const Step& step, const Publish& publish);
   void strand_rights(SessionId house, Effects& effects);
