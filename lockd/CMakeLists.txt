@@ -32,6 +32,7 @@ ringlock_library(lockd_state MUTABLE
     state/minimum_holds.cc
     state/node_boots.cc
     state/node_return_rules.cc
+    state/orphan_rules.cc
     state/recovery_rules.cc
     state/retention_rules.cc
     state/revocation_rules.cc

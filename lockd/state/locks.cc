@@ -1,4 +1,4 @@
-// The second part of lockd/state/state.h: what requests do to locks, and who is to hear of it.
+// The part of lockd/state/state.h that executes requests for locks, and reports their outcomes.
 #include <algorithm>
 #include <utility>
 

@@ -7,6 +7,9 @@
 #include "lockd/state/hold_rules.h"
 #include "lockd/state/http_rules.h"
 #include "lockd/state/lease_rules.h"
+#include "lockd/state/lockspace_rules.h"
+#include "lockd/state/node_return_rules.h"
+#include "lockd/state/orphan_rules.h"
 #include "lockd/state/recovery_rules.h"
 #include "lockd/state/retention_rules.h"
 #include "lockd/state/revocation_rules.h"
@@ -41,6 +44,14 @@ class State::Rules {
     return {context(),       state_.http_, state_.sessions_, state_.locks_,
             state_.changes_, holds(),      retention()};
   }
+  OrphanRules orphans() const { return {context(), state_.drops_, state_.locks_, state_.changes_}; }
+  LockspaceRules lockspaces() const {
+    return {context(), state_.lockspaces_, state_.ring_, barriers(), retention()};
+  }
+  NodeReturnRules node_returns() const {
+    return {context(),    state_.boots_, state_.sessions_, state_.lockspaces_,
+            lockspaces(), retention(),   recovery()};
+  }
 
   // Passes a command to the class that has an on() for it.
   template <typename Body>
@@ -59,6 +70,12 @@ class State::Rules {
       revocation().on(step, body);
     } else if constexpr (Applies<HttpRules, Body>) {
       http().on(step, body);
+    } else if constexpr (Applies<OrphanRules, Body>) {
+      orphans().on(step, body);
+    } else if constexpr (Applies<LockspaceRules, Body>) {
+      lockspaces().on(step, body);
+    } else if constexpr (Applies<NodeReturnRules, Body>) {
+      node_returns().on(step, body);
     } else {
       state_.on(step, body);
     }

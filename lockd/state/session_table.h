@@ -239,6 +239,7 @@ struct Session {
   std::optional<Mark> mark() const;
 
   bool is_in(std::uint32_t group) const;
+  bool may_speak_for(std::uint32_t user) const { return uid == user || uid == 0; }
 
   // What is remembered of a request, if it is.
   const Reply* reply(RequestId request) const;

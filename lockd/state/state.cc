@@ -95,7 +95,7 @@ void State::apply(Processor origin, const Command& command, Effects& effects) {
   const Step step{origin, command.ring, effects, command.second};
   if (watched_) sessions_gone_.clear();
   std::visit([&](const auto& body) { Rules(*this).apply(step, body); }, command.body);
-  if (lockspaces_.has_keepers()) settle_lockspaces(effects);
+  if (lockspaces_.has_keepers()) Rules(*this).lockspaces().recover_members(effects);
   if (watched_) locks_gone_ = locks_.take_gone();
   end_step();
 }
@@ -140,7 +140,7 @@ void State::apply_departures(const RingId& ring, std::span<const Departure> depa
   barriers_.set_ring(ring);
   if (MUTANT("departures_forgotten")) return;
   for (const Departure& departure : departures) {
-    if (has(feature::node_returns)) await_return(departure, effects);
+    if (has(feature::node_returns)) Rules(*this).node_returns().await_return(departure, effects);
     for (SessionId id : left_at(sessions_, departure.processor)) {
       ++work_.others;
       // What a dead one has not given up yet stays with nobody any more.
@@ -164,7 +164,7 @@ void State::apply_departures(const RingId& ring, std::span<const Departure> depa
   }
   std::vector<Processor> failed;
   for (const Departure& departure : departures) failed.push_back(departure.processor);
-  depart_from_lockspaces(failed, effects);
+  Rules(*this).lockspaces().depart(failed, effects);
   end_step();
 }
 
@@ -264,8 +264,8 @@ Resumed::Outcome State::resume_session(const Step& step, const Resume& resume) {
   Rules(*this).retention().note_resume(session->id);
   Rules(*this).leases().raise_to_node_lease(*session);
   results_.on_resume(*session);
-  return_to_lockspaces(session->id, before, step.effects);
-  settle_lockspaces(step.effects);
+  Rules(*this).lockspaces().note_resume(session->id, before, step.effects);
+  Rules(*this).lockspaces().recover_members(step.effects);
   return Resumed::Outcome::resumed;
 }
 
@@ -296,7 +296,8 @@ void State::on(const Step& step, const Expire& expire) {
   if (session->failed())
     return Rules(*this).recovery().end_wait_of_failure(session->id, step.effects);
   Rules(*this).retention().note_expiry(*session);
-  end_session(*session, SessionEnded::Reason::expired, ending_at_expiry(*session), step.effects);
+  end_session(*session, SessionEnded::Reason::expired,
+              Rules(*this).node_returns().ending_at_expiry(*session), step.effects);
 }
 
 void State::end_session(const Session& session, SessionEnded::Reason reason, dlm::Ending how,
@@ -348,7 +349,7 @@ void State::on(const Step& step, const Purge&) {
   }
   std::size_t budget = limits_.purge_step;
   while (budget > 0 && !drops_.empty()) {
-    budget -= std::min(budget, drop_some(budget, step.effects));
+    budget -= std::min(budget, Rules(*this).orphans().drop_some(budget, step.effects));
   }
   while (budget > 0 && has_locks_to_free()) {
     const SessionId next = sessions_.dead().empty() ? kNobody : *sessions_.dead().begin();
@@ -436,7 +437,7 @@ std::size_t State::free_some(SessionId id, std::size_t budget, Effects& effects)
       http_.remove(id);
       sessions_.remove(id);
     }
-    settle_lockspaces(effects);
+    Rules(*this).lockspaces().recover_members(effects);
   }
   const bool counts_all = has(feature::bounded_steps) && !MUTANT("purge_counts_effects_only");
   return std::max<std::size_t>(used + (counts_all ? without_effect : 0), 1);

@@ -1,8 +1,8 @@
-// The replicated state machine of lockd: lock tables, sessions with their reply caches, fencing
-// tokens, orphan marks, the cold flag and the purge cursor. Every replica applies the same commands
-// in the same order and has the same state; nothing here reads a clock, a local limit or a random
-// number. It decides what a command does, never when one is sent, applied or told: that is
-// lockd/replica/replica.h (docs/safety.md).
+// The replicated state machine of lockd: it owns the tables, applies the commands on sessions and
+// locks, and passes all others to the classes of lockd/state/rules.h. Every replica applies the
+// same commands in the same order and has the same state; nothing here reads a clock, a local limit
+// or a random number. It decides what a command does, never when one is sent, applied or told: that
+// is lockd/replica/replica.h (docs/safety.md).
 #pragma once
 
 #include <cstddef>
@@ -95,6 +95,9 @@ struct SeenDeadlock {
   dlm::Deadlock deadlock;
   std::map<SessionId, Session> parties;  // Without their replies.
 };
+
+// What these ended sessions have left in these lockspaces is being freed.
+using PendingDrops = std::set<std::pair<SessionId, std::string>>;
 
 class State final : private StateCore {
  public:
@@ -362,39 +365,6 @@ class State final : private StateCore {
   void settle_one(const Session& session, const dlm::Effect& change, Effects& effects);
   void tell_deadlocks(Effects& effects);
 
-  // Lockspaces and what is left behind: lockspaces.cc.
-  void on(const Step& step, const DropOrphans& drop);
-  void on(const Step& step, const JoinLockspace& join);
-  void on(const Step& step, const LeaveLockspace& leave);
-  void on(const Step& step, const SetPermissions& change);
-  Status join(const Step& step, const Session& session, const JoinLockspace& join);
-  Status leave(const Step& step, const Session& session, const LeaveLockspace& leave);
-  std::size_t drop_some(std::size_t budget, Effects& effects);
-  std::uint64_t generation_of(const std::string& name) const;
-  void tell_lockspace(const std::string& name, Effects& effects);
-  void tell_members(const std::string& name, Effects& effects);
-  void depart_from_lockspaces(const std::vector<Processor>& failed, Effects& effects);
-  void keep_earlier_lives(const Processor& gone);
-  void return_to_lockspaces(SessionId id, const Processor& before, Effects& effects);
-  bool is_waited_for(const Processor& gone);
-  bool has_long_lease_in(const Processor& gone, const std::string& name) const;
-  std::optional<RingId> ring_of_later_orphans() const;
-  void settle_lockspaces(Effects& effects);
-
-  // Short absences of a daemon: node_returns.cc.
-  void await_return(const Departure& departure, Effects& effects);
-  void on(const Step& step, const NodePresent& present);
-  void return_orphans(const Step& step);
-  void return_lockspaces(const Step& step);
-  dlm::Ending ending_at_expiry(const Session& session) const;
-
-  // Gives a node that has returned new slots, just before its old ones are reported as recovered.
-  void rejoin_lockspaces(const Processor& gone, const std::vector<std::string>& names,
-                         Effects& effects);
-
-  // Whether the node is back, and only waits for the recovery of its old slot.
-  bool is_returning(const Lockspace& lockspace, const Processor& daemon) const;
-
   void set_membership(Membership membership);
   void follow_format();
 
@@ -410,10 +380,8 @@ class State final : private StateCore {
   HttpSessions http_;
   NodeBoots boots_;
   Failures failures_;
+  PendingDrops drops_;
   std::optional<RingId> cold_;
-
-  // What ended sessions have left in these lockspaces is being freed.
-  std::set<std::pair<SessionId, std::string>> drops_;
 
   // With lease terms it covers only an unfinished cold start, because each session has its own.
   base::Duration longest_lease_{0};
