@@ -14,7 +14,8 @@ from etcd_build import etcd_program
 from local_cluster.configuration import new_cluster
 from local_cluster.programs import Version, call
 from messages_only_nodes import AcknowledgingToAll, AcknowledgingToSender
-from nodes import Nodes, free_ports, wait_until
+from local_cluster.addresses import reserve_ports
+from nodes import Nodes, wait_until
 from postgres_server import PostgresServer, postgres_program
 from redlock import RedisNodes
 from ringlock_nodes import Outside, RinglockNodes
@@ -29,7 +30,7 @@ class DirectRinglock(RinglockNodes):
     settings = {}
 
     def listen(self):
-        return {node: f"127.0.0.1:{port}" for node, port in zip(self.ids, free_ports(len(self.ids)))}
+        return {node: f"127.0.0.1:{port}" for node, port in zip(self.ids, reserve_ports(len(self.ids)))}
 
     def prepare(self):
         own = self.listen()
@@ -123,7 +124,7 @@ class FarRedis(DirectRedis):
         self.client = 1
         if len(own) == 1:
             self.client = 2
-            own[self.client] = f"127.0.0.1:{free_ports(1, socket.SOCK_STREAM)[0]}"  # Nobody asks there.
+            own[self.client] = f"127.0.0.1:{reserve_ports(1)[0]}"  # Nobody asks there.
         self.start_relay(own)
 
     def address(self, node):
@@ -150,7 +151,7 @@ class TlsEtcd(DirectEtcd):
     def prepare(self) -> None:
         super().prepare()
         self.certificates = make_certificates(self.folder)
-        self.tls_ports = dict(zip(self.ids, free_ports(len(self.ids), socket.SOCK_STREAM)))
+        self.tls_ports = dict(zip(self.ids, reserve_ports(len(self.ids))))
 
     def client_urls(self, node: int) -> str:
         return f"https://127.0.0.1:{self.tls_ports[node]}"
@@ -170,7 +171,7 @@ class TlsRedis(DirectRedis):
     def prepare(self) -> None:
         super().prepare()
         self.certificates = make_certificates(self.folder)
-        self.tls_ports = dict(zip(self.ids, free_ports(len(self.ids), socket.SOCK_STREAM)))
+        self.tls_ports = dict(zip(self.ids, reserve_ports(len(self.ids))))
 
     def command(self, node: int) -> list[str]:
         own = os.path.join(self.certificates, "server")
@@ -189,7 +190,7 @@ class ZooKeeperNodes(Nodes):
 
     def __init__(self, build, folder, count, _profile, seed):
         super().__init__(build, folder, count, seed)
-        ports = free_ports(3 * count, socket.SOCK_STREAM)
+        ports = reserve_ports(3 * count)
         self.client_ports, self.quorum_ports, self.election_ports = (
             dict(zip(self.ids, ports[at:at + count])) for at in (0, count, 2 * count))
 

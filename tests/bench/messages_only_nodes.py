@@ -3,7 +3,8 @@
 import os
 import socket
 
-from nodes import Nodes, free_ports
+from local_cluster.addresses import reserve_ports
+from nodes import Nodes
 
 
 class AcknowledgingToAll(Nodes):
@@ -13,7 +14,7 @@ class AcknowledgingToAll(Nodes):
         super().__init__(build, folder, count, seed)
 
     def prepare(self) -> None:
-        self.ports = dict(zip(self.ids, map(str, free_ports(len(self.ids)))))
+        self.ports = dict(zip(self.ids, map(str, reserve_ports(len(self.ids)))))
 
     def command(self, node: int) -> list[str]:
         return [os.path.join(self.build, "tests", "bench", "messages_only_node"), self.recipients, self.address(node),

@@ -2,11 +2,11 @@
 
 import os
 import secrets
-import socket
 from pathlib import Path
 
 from local_cluster.programs import call, run
-from nodes import Nodes, free_ports
+from local_cluster.addresses import reserve_ports
+from nodes import Nodes
 
 NOBODY = 65534
 
@@ -20,7 +20,7 @@ def postgres_program(name: str) -> str:
 class PostgresServer(Nodes):
     def __init__(self, build: str, folder: str, count: int, _profile: str, seed: int) -> None:
         super().__init__(build, folder, count, seed)
-        self.port, = free_ports(1, socket.SOCK_STREAM)
+        self.port, = reserve_ports(1)
         self.data, self.passfile = Path(folder, "data"), Path(folder, "pgpass")
         self.as_owner: list[str] = []
 

@@ -14,11 +14,11 @@ import base64
 import http.client
 import json
 import os
-import socket
 import threading
 
 import history
-from nodes import Nodes, free_ports
+from local_cluster.addresses import reserve_ports
+from nodes import Nodes
 from history import Refused
 
 
@@ -195,7 +195,7 @@ class EtcdNodes(Nodes):
 
     def __init__(self, build, folder, count, _profile, seed):
         super().__init__(build, folder, count, seed)
-        ports = free_ports(2 * count, socket.SOCK_STREAM)
+        ports = reserve_ports(2 * count)
         self.peer_ports = dict(zip(self.ids, ports[:count]))
         self.client_ports = dict(zip(self.ids, ports[count:]))
 

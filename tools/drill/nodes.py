@@ -1,10 +1,8 @@
 """The nodes of a drill: daemons as children of this process, with the fault relay between them. What the daemons are, a
 class of each system says (ringlock_nodes.py, etcd.py, redlock.py)."""
 
-import itertools
 import os
 import signal
-import socket
 import subprocess
 
 from local_cluster.daemon import Daemon, end_of_log, prefer
@@ -13,41 +11,11 @@ from local_cluster.waiting import Failure, check, poll
 
 START_SECONDS = 60
 END_SECONDS = 10
-FIRST_PORT = 16384
-PORTS_OF_PROCESS = 64
 LINES_TOLD = 20
 
 
 def wait_until(condition, what, seconds=START_SECONDS):
     check(poll(condition, seconds), f"timed out after {seconds} s waiting for {what}")
-
-
-def ports_to_try():
-    """Below those that the kernel hands out, where another program's connection could take one before its owner listens.
-    Processes begin at different ones."""
-    with open("/proc/sys/net/ipv4/ip_local_port_range", encoding="ascii") as file:
-        end = int(file.read().split()[0])
-    if end <= FIRST_PORT + PORTS_OF_PROCESS:
-        raise Failure(f"the kernel's ephemeral ports start at {end}, but the chaos test needs ports from {FIRST_PORT} upwards")
-    for number in itertools.count(os.getpid() * PORTS_OF_PROCESS):
-        yield FIRST_PORT + number % (end - FIRST_PORT)
-
-
-tries = ports_to_try()
-
-
-def is_free(port, kind):
-    with socket.socket(socket.AF_INET, kind) as probe:
-        try:
-            probe.bind(("127.0.0.1", port))
-        except OSError:
-            return False
-    return True
-
-
-def free_ports(count, kind=socket.SOCK_DGRAM):
-    """Ports of 127.0.0.1 that were free a moment ago, others with each call."""
-    return list(itertools.islice((port for port in tries if is_free(port, kind)), count))
 
 
 class Nodes:

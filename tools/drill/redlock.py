@@ -16,7 +16,8 @@ import socket
 import time
 
 import history
-from nodes import Nodes, free_ports
+from local_cluster.addresses import reserve_ports
+from nodes import Nodes
 from history import Refused
 
 
@@ -109,7 +110,7 @@ class RedisNodes(Nodes):
 
     def __init__(self, build, folder, count, _profile, seed):
         super().__init__(build, folder, count, seed)
-        self.ports = dict(zip(self.ids, free_ports(count, socket.SOCK_STREAM)))
+        self.ports = dict(zip(self.ids, reserve_ports(count)))
 
     def own_address(self, node):
         return f"127.0.0.1:{self.ports[node]}"

@@ -18,7 +18,8 @@ from local_cluster.configuration import as_toml
 from local_cluster.daemon import Daemon
 from local_cluster.folder import ClusterFolder
 from local_cluster.programs import run
-from nodes import END_SECONDS, Nodes, free_ports
+from local_cluster.addresses import reserve_ports
+from nodes import END_SECONDS, Nodes
 
 OUT = -1  # In place of votes.
 ASK_SECONDS = 2
@@ -70,7 +71,7 @@ class RinglockNodes(Nodes):  # type: ignore[misc]  # Older files have no types.
             own = {node: self.interfaces.address(node) for node in self.ids}
             self.start_relay(own, self.interfaces.relay)
         else:
-            own = {node: f"127.0.0.1:{port}" for node, port in zip(self.ids, free_ports(len(self.ids)))}
+            own = {node: f"127.0.0.1:{port}" for node, port in zip(self.ids, reserve_ports(len(self.ids)))}
             self.start_relay(own)
         return own
 
@@ -194,7 +195,7 @@ class Outside:
         self.nodes = nodes
         self.agent: Daemon | None = None
         self.folder = os.path.join(nodes.folder, NAME)
-        ports = free_ports(len(hosts), socket.SOCK_STREAM) if len(set(hosts.values())) == 1 else [PORT] * len(hosts)
+        ports = reserve_ports(len(hosts)) if len(set(hosts.values())) == 1 else [PORT] * len(hosts)
         addresses = {node: f"{host}:{port}" for (node, host), port in zip(hosts.items(), ports)}
         self.forwarders = {node: Forwarder(address) for node, address in addresses.items()} if nodes.forwarded else {}
         dialled = [forwarder.address for forwarder in self.forwarders.values()] or [*addresses.values()]

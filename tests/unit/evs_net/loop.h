@@ -4,15 +4,18 @@
 #include <arpa/inet.h>
 #include <doctest/doctest.h>
 #include <sys/socket.h>
+#include <sys/un.h>
 #include <unistd.h>
 #include <uv.h>
 
+#include <cerrno>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <string>
 #include <vector>
 
+#include "evs/net/address.h"
 #include "evs/net/close.h"
 
 // Ends every wait of these tests that would not end.
@@ -41,40 +44,40 @@ struct Loop {
   uv_loop_t loop;
 };
 
-// Addresses that members of a ring can be given in a test.
+// The error with which binding a UDP socket to this address fails, or 0.
+inline int bind_error(const std::string& text) {
+  const auto address = evs::net::Address::parse(text).value();
+  const int fd = socket(address.get()->sa_family, SOCK_DGRAM, 0);
+  const int error = bind(fd, address.get(), address.size()) == 0 ? 0 : errno;
+  close(fd);
+  return error;
+}
 
-// UDP ports of loopback that were free a moment ago. None on a machine without IPv6, if that is
-// asked for.
+// Keeps other tests from choosing this port until the process exits. The claim is the one that
+// tools/local_cluster/addresses.py describes.
+inline bool claim_port(int port) {
+  const std::string name = "ringlock-port-" + std::to_string(port);
+  sockaddr_un address{};
+  address.sun_family = AF_UNIX;
+  name.copy(&address.sun_path[1], name.size());
+  const auto size = static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + 1 + name.size());
+  const int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+  if (bind(fd, reinterpret_cast<sockaddr*>(&address), size) == 0) return true;
+  close(fd);
+  return false;
+}
+
+// Loopback addresses whose ports are reserved for this process. The result is empty if IPv6 is
+// requested and the machine has none.
 inline std::vector<std::string> free_addresses(std::size_t count, bool ipv6 = false) {
   std::vector<std::string> addresses;
-  std::vector<int> sockets;
-  for (std::size_t i = 0; i < count; ++i) {
-    const int fd = socket(ipv6 ? AF_INET6 : AF_INET, SOCK_DGRAM, 0);
-    sockaddr_storage any{};
-    socklen_t size = sizeof any;
-    std::string host = "127.0.0.1";
-    if (ipv6) {
-      auto& in6 = reinterpret_cast<sockaddr_in6&>(any);
-      in6.sin6_family = AF_INET6;
-      in6.sin6_addr = in6addr_loopback;
-      host = "[::1]";
-    } else {
-      auto& in4 = reinterpret_cast<sockaddr_in&>(any);
-      in4.sin_family = AF_INET;
-      in4.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    }
-    const bool bound = bind(fd, reinterpret_cast<sockaddr*>(&any), size) == 0;
-    if (!bound && ipv6) {
-      close(fd);
-      return {};
-    }
-    REQUIRE(bound);
-    REQUIRE(getsockname(fd, reinterpret_cast<sockaddr*>(&any), &size) == 0);
-    const auto port = ntohs(ipv6 ? reinterpret_cast<sockaddr_in6&>(any).sin6_port
-                                 : reinterpret_cast<sockaddr_in&>(any).sin_port);
-    addresses.push_back(host + ":" + std::to_string(port));
-    sockets.push_back(fd);
+  for (int port = 16384; port < 32768 && addresses.size() < count; ++port) {
+    if (!claim_port(port)) continue;
+    const std::string address = (ipv6 ? "[::1]:" : "127.0.0.1:") + std::to_string(port);
+    const int error = bind_error(address);
+    if (ipv6 && error != 0 && error != EADDRINUSE) return {};
+    if (error == 0) addresses.push_back(address);
   }
-  for (int fd : sockets) close(fd);
+  REQUIRE(addresses.size() == count);
   return addresses;
 }
