@@ -6,6 +6,7 @@ from typing import Callable, TypeVar
 
 DEADLINE = 120  # Seconds for one event. It is generous, because the machine may be busy.
 POLL_SECONDS = 0.02
+POLL_SECONDS_MAX = 0.2
 
 Result = TypeVar("Result")
 
@@ -21,19 +22,21 @@ def check(condition: object, what: object) -> None:
         raise Failure(what)
 
 
-def poll(condition: Callable[[], Result], seconds: float, interval: float = POLL_SECONDS) -> Result:
-    """Calls `condition` until it returns a true value or the time is up, and returns its last value."""
+def poll(condition: Callable[[], Result], seconds: float, interval: float = POLL_SECONDS, interval_max: float = 0) -> Result:
+    """Calls `condition` until it returns a true value or the time is up, and returns its last value.
+
+    Up to `interval_max`, the interval grows to a tenth of the time that has passed."""
     __tracebackhide__ = True
-    end = time.monotonic() + seconds
-    while not (result := condition()) and time.monotonic() < end:
-        time.sleep(interval)
+    start = time.monotonic()
+    while not (result := condition()) and (waited := time.monotonic() - start) < seconds:
+        time.sleep(max(interval, min(waited / 10, interval_max)))
     return result
 
 
 def wait_until(condition: Callable[[], Result], what: str, seconds: float = DEADLINE) -> Result:
     """Calls `condition` until it returns a true value, and returns that value. `what` describes the event."""
     __tracebackhide__ = True
-    result = poll(condition, seconds)
+    result = poll(condition, seconds, interval_max=POLL_SECONDS_MAX)  # Many conditions start a program.
     check(result, f"this did not happen within {seconds} s: {what}")
     return result
 
