@@ -8,6 +8,7 @@ import signal
 import pytest
 
 import harness
+from harness import stalls, timing
 from runner import skips
 
 SKIPS = pytest.StashKey()
@@ -67,16 +68,21 @@ def cluster(start_cluster):
 
 def pytest_addoption(parser):
     parser.addoption("--seed", type=int, default=1, help="the seed of tests that choose at random (default: 1)")
+    parser.addoption("--stall", type=float, default=0, metavar="SECONDS",
+                     help="now and then, stop the processes of tests without the mark `timed` for up to this long")
     parser.addoption("--skip-all", metavar="REASON", help="skip every test, and give this reason")
 
 
 def pytest_configure(config):
+    if config.option.stall and os.geteuid() != 0:
+        raise pytest.UsageError("--stall traces other processes, so run it as root")
     config.stash[SKIPS] = []
     if "/usr/sbin" not in os.get_exec_path():  # It has nft, which an ordinary user can run in a namespace.
         os.environ["PATH"] = os.pathsep.join([*os.get_exec_path(), "/usr/sbin"])
     harness.raise_descriptor_limit()
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # Tests then stop their daemons, as they do after Ctrl-C.
     signal.signal(signal.SIGINT, signal.default_int_handler)  # A background job ignores it, and its children would too.
+    signal.signal(signal.SIGQUIT, signal.SIG_DFL)  # The same holds here, and `lockctl lock` recognises such jobs by it.
 
 
 def pytest_collection_modifyitems(config, items):
@@ -86,6 +92,17 @@ def pytest_collection_modifyitems(config, items):
     # Only root can return from a namespace to the machine's own network and users, so these tests run last.
     if not harness.is_real_root():
         items.sort(key=lambda item: not {"namespace", "networks_if_possible"}.isdisjoint(item.fixturenames))
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_runtest_protocol(item):
+    """Applies the rules for time to a case and its fixtures."""
+    timing.is_timed = item.get_closest_marker("timed") is not None
+    options = item.config.option
+    with contextlib.ExitStack() as stack:
+        if options.stall and not timing.is_timed:
+            stack.enter_context(stalls.stalling(f"{options.seed} {item.name}", options.stall))
+        yield
 
 
 def pytest_runtest_setup(item):
@@ -98,7 +115,8 @@ def pytest_runtest_setup(item):
 def command_to_repeat(item):
     _, _, name = item.nodeid.partition("::")
     return shlex.join(["env", f"RINGLOCK_BUILD={harness.BUILD}", os.path.join(harness.ROOT, "tests", "pytest"),
-                       f"{item.path}::{name}", f"--seed={item.config.getoption('seed')}"])
+                       f"{item.path}::{name}", f"--seed={item.config.getoption('seed')}",
+                       *([f"--stall={item.config.option.stall}"] if item.config.option.stall else [])])
 
 
 def note_skip(config, report):

@@ -11,6 +11,8 @@ import harness as h
 from client_packages import BUILD_SECONDS, JAVA, SOURCES, VERSION, require_version
 from lock_api import TOKENS
 
+pytestmark = pytest.mark.timed
+
 LEASE_MS = 8000
 FAILS_ON_PURPOSE = {"shouldTimeout"}  # The provider's README gives the reason.
 

@@ -13,6 +13,8 @@ import harness as h
 from client_packages import BUILD_SECONDS, SOURCES
 from local_cluster.configuration import LONG_LEASES
 
+pytestmark = pytest.mark.timed
+
 # The suite imports these other drivers, but does not connect with them.
 CURRENT = "tooz[etcd3gw,ipc,memcached,redis]==9.2.0"
 OLDEST = ("tooz==6.0.1", "oslo.utils<8", "oslo.serialization<5.6")

@@ -15,6 +15,8 @@ import harness as h
 from client_packages import BUILD_SECONDS, SOURCES, require_version
 from lock_api import TOKENS, await_queue
 
+pytestmark = pytest.mark.timed
+
 ADAPTER = SOURCES / "adapters/tusd"
 DATA = random.Random(1).randbytes(200_000)
 PART = 50_000

@@ -9,7 +9,7 @@ from pathlib import Path
 from local_cluster.programs import ROOT, Version, call
 from local_cluster.waiting import check
 
-COMMITS = ("7cd6cbb", "c52185b")
+COMMITS = ("7cd6cbb", "c52185b", "734578d")
 LIBRARY = "liblock.so.*"
 
 

@@ -47,6 +47,7 @@ def up(tmp_path_factory):
         cluster_tool("down", folder)
 
 
+@pytest.mark.short
 def test_one_cluster_goes_down_and_another_keeps_running(up):
     other, folder = up(1), up(3)
     take_a_lock(folder)
@@ -59,6 +60,7 @@ def test_one_cluster_goes_down_and_another_keeps_running(up):
     assert cluster_tool("status", folder).returncode == 1
 
 
+@pytest.mark.timed
 def test_a_node_is_killed_once_and_started_once(up):
     folder = up(3)
     before = pid(folder, 2)
@@ -108,6 +110,7 @@ def test_up_shows_why_a_daemon_did_not_start(tmp_path):
     assert ended.returncode == 1 and "no luck" in ended.stderr
 
 
+@pytest.mark.timed
 def test_lockbench_reports_every_figure():
     clusters = json.loads(h.call(LOCKBENCH, "--nodes", "1,3", "--clients", "1,4", "--seconds", "0.3", "--json"))["clusters"]
     assert [cluster["nodes"] for cluster in clusters] == [1, 3]
@@ -120,6 +123,7 @@ def test_lockbench_reports_every_figure():
             assert 0 < cycles["acquire"]["p50_ms"] <= cycles["acquire"]["p99_ms"] <= cycles["acquire"]["max_ms"]
 
 
+@pytest.mark.timed
 def test_lockbench_reports_the_memory_of_held_locks():
     hold = json.loads(h.call(LOCKBENCH, "--hold", "2000", "--nodes", "3", "--json"))["hold"][0]
     assert hold["locks"] == 2000 and hold["resident_bytes_after"] > 0
@@ -142,6 +146,7 @@ esac
 """
 
 
+@pytest.mark.timed
 def test_the_demo_succeeds_if_the_programs_of_the_killed_node_start_late(tmp_path):
     (tmp_path / "tools").mkdir()
     for path in ("lockd", "tools/lockctl"):

@@ -4,7 +4,6 @@ RINGLOCK_OTHER_BUILD names the second build folder. tests/building/long-run make
 
 import json
 import os
-import socket
 
 import pytest
 
@@ -13,7 +12,7 @@ import harness as h
 OTHER = os.environ.get("RINGLOCK_OTHER_BUILD")
 BUILDS = {1: h.BUILD, 2: OTHER}
 
-pytestmark = pytest.mark.skipif(not OTHER, reason="RINGLOCK_OTHER_BUILD is not set")
+pytestmark = [pytest.mark.timed, pytest.mark.skipif(not OTHER, reason="RINGLOCK_OTHER_BUILD is not set")]
 
 
 class Mixed(h.Cluster):
@@ -47,8 +46,7 @@ def test_each_build_changes_the_key_of_both(start_cluster):
 def test_an_agent_takes_a_lock(start_cluster, node, agent, signer):
     """The numbers say which build is the node, which is the agent, and which makes the keys and certificates."""
     cluster = start_cluster(2, kind=Mixed)
-    with socket.create_server((cluster.endpoint(node)[0], 0)) as probe:
-        address = "%s:%d" % probe.getsockname()
+    address = f"{cluster.endpoint(node)[0]}:{h.reserve_ports(1)[0]}"
     os.link(cluster.config(node), cluster.path("lockd.toml"))
     h.call(os.path.join(BUILDS[signer], "tools", "lockctl"), "setup", "agent", "db7", "--folder", cluster.folder,
            "--node", address, "--file", cluster.path("agent.toml"))

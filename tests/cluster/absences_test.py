@@ -9,6 +9,8 @@ import harness as h
 from libdlm_shell import ALTMODE, ALTPR, CONVDEADLK, CONVERT, DEMOTED, EX, NL, NOQUEUE, ORPHAN, PERSISTENT, PR, libdlm
 from promise_contests import OUTSIDE, PromiseCluster
 
+pytestmark = pytest.mark.timed
+
 LAST_RELEASE = "c52185b"
 LONG = {"lease_ms": 8000, "margin_ms": 800}
 

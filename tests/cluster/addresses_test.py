@@ -25,6 +25,7 @@ class NamedCluster(harness.Cluster):
         return f"node{node}.test.", 7000
 
 
+@pytest.mark.timed
 def test_a_node_with_a_new_address_returns_under_its_old_name(set_hosts, networks, start_cluster):
     def publish(last_octets):
         set_hosts((networks.address(octet), f"node{node}.test.") for node, octet in enumerate(last_octets, 1))
@@ -90,6 +91,7 @@ class AgentCluster(harness.Cluster):
         return agent
 
 
+@pytest.mark.timed
 def test_an_agent_tries_every_address_of_a_name(set_hosts, start_cluster):
     set_hosts((f"127.0.1.{node}", "locks.test") for node in (1, 2, 3))
     cluster = start_cluster(kind=AgentCluster)

@@ -2,9 +2,11 @@
 
 import json
 import os
+import shutil
 import socket
 
 import harness as h
+from harness import timing
 
 PORT = 5500
 USAGE, UNAVAILABLE, REFUSED, PERMISSION, CONFIG = 64, 69, 75, 77, 78
@@ -42,6 +44,10 @@ class AdminSite(h.Cluster):
         self.configure(1, {name: table for name, table in self.settings.items() if name != "cluster"})
         for node, token in succeed(*words, "--invite").get("tokens", {}).items():
             succeed("join", token, *self.on(node))
+        if not timing.is_timed:  # A new cluster would wait for one lease, which is long in these tests.
+            for node in nodes:
+                shutil.rmtree(self.state(node))
+                self.init(node, "--fresh")
         self.start(*nodes)
 
     def tear_down(self):

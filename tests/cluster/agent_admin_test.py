@@ -43,6 +43,7 @@ def test_the_first_agent_opens_all_members_without_a_restart(admin_site):
         fail(REFUSED, "only root", *words, *site.at("db7"))
 
 
+@pytest.mark.timed
 def test_a_port_that_is_taken_does_not_keep_the_node_from_starting(admin_site):
     site = admin_site(1)
     with socket.create_server((site.endpoint(1)[0], 5600)):

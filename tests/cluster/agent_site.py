@@ -3,7 +3,6 @@
 import contextlib
 import json
 import os
-import socket
 
 import harness as h
 from harness import AGENT, LOCKCTL, check, wait_until
@@ -31,18 +30,8 @@ def write(path, text):
         file.write(text)
 
 
-def reserve_port():
-    """While the returned socket is open, the kernel gives its port to no other test. A daemon can still listen there."""
-    reservation = socket.socket()
-    reservation.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-    reservation.bind(("127.0.0.1", 0))
-    return reservation
-
-
 class AgentSite(h.Cluster):
     """Nodes that let agents in, and the files of an agent."""
-
-    reservations = ()
 
     def __init__(self, lease_ms=LONG, **timing):
         super().__init__(settings={"timing": {"lease_ms": lease_ms, **timing}})
@@ -51,11 +40,6 @@ class AgentSite(h.Cluster):
         super().set_up()
         self.sign()
         self.listen()
-
-    def tear_down(self):
-        super().tear_down()
-        for reservation in self.reservations:
-            reservation.close()
 
     def sign(self):
         openssl(self.folder, "req", "-x509", *NEW_KEY, "-days", "20", "-subj", "/OU=authority/CN=demo", "-keyout", "ca.key",
@@ -69,8 +53,7 @@ class AgentSite(h.Cluster):
                 "-days", "20", "-out", f"{name}.pem")
 
     def listen(self):
-        self.reservations = [reserve_port() for _ in NODES]
-        self.ports = [reservation.getsockname()[1] for reservation in self.reservations]
+        self.ports = h.reserve_ports(len(NODES))
         for node in NODES:
             self.write(node, NODES)
             self.configure(node, {"agents": {"listen": f"127.0.0.1:{self.ports[node - 1]}", "authority": "agents.pem"}})

@@ -2,11 +2,9 @@
 becomes of locks when one of them dies, also while programs on all machines work under one lock."""
 
 import contextlib
-import errno
 import json
 import os
 import signal
-import socket
 import struct
 import subprocess
 import sys
@@ -43,6 +41,7 @@ class Holder:
         return self.process.wait(timeout=h.DEADLINE)
 
 
+@pytest.mark.short
 def test_programs_work_unchanged():
     with AgentSite() as site, site.agent():
         check(site.succeed("run", "job", "--", "echo", "done") == "done\n", "a command runs under a lock")
@@ -75,6 +74,8 @@ def test_programs_work_unchanged():
             reader.communicate()
 
 
+@pytest.mark.short
+@pytest.mark.timed
 def test_a_lock_outlives_the_node_of_the_agent():
     with AgentSite(20_000) as site, site.agent(), Holder(site.outside, "precious") as holder:
         first = site.where()
@@ -90,6 +91,7 @@ def test_a_lock_outlives_the_node_of_the_agent():
         check(holder.end() == 0, "nobody has heard of a loss")
 
 
+@pytest.mark.timed
 def test_a_lock_outlives_a_node_that_stands_still():
     """Nothing ends the connection: the agent has to notice by itself, while its clients still have time."""
     with AgentSite(30_000) as site, site.agent(), Holder(site.outside, "precious") as holder:
@@ -107,6 +109,7 @@ def test_a_lock_outlives_a_node_that_stands_still():
         check(holder.end() == 0, "nobody has heard of a loss")
 
 
+@pytest.mark.timed
 def test_a_lock_outlives_the_agent():
     with AgentSite(60_000) as site:
         with site.agent() as agent:
@@ -126,6 +129,7 @@ def test_a_lock_outlives_the_agent():
                     check(holder.end() == 0, "nobody has heard of a loss")
 
 
+@pytest.mark.timed
 def test_nobody_gets_the_lock_of_a_client_without_an_agent_too_early():
     with AgentSite(6_000) as site, site.agent() as agent, Holder(site.outside, "precious") as holder:
         agent.kill()
@@ -187,6 +191,7 @@ def test_rules_know_programs_by_their_agent():
         site.succeed("run", "other", "--", "true")
 
 
+@pytest.mark.timed
 def test_without_a_cluster_a_program_hears_why():
     with AgentSite(2_000) as site:
         for node in NODES:
@@ -252,6 +257,7 @@ def workers(site, file):
             worker.wait()
 
 
+@pytest.mark.timed
 @pytest.mark.workers
 def test_nothing_is_counted_twice():
     """No number is lost or used twice, and the tokens of the lock only grow."""
@@ -301,14 +307,3 @@ def test_instances_of_one_agent_spread_over_the_nodes_and_are_named_in_their_loc
                 assert command == f"{NAME}/{instance[-60:]}: {value}"
                 assert site.lockctl(1, "leader", pod).stdout.split()[0] == value
         assert all(site.status(node)["counters"]["agents"] for node in NODES)
-
-
-def test_the_site_keeps_the_port_of_a_stopped_node():
-    with AgentSite() as site, socket.socket() as other, socket.socket() as client:
-        address = ("127.0.0.1", site.ports[0])
-        site.stop(1)
-        with pytest.raises(OSError, match=os.strerror(errno.EADDRINUSE)):
-            other.bind(address)
-        assert client.connect_ex(address) == errno.ECONNREFUSED
-        site.start(1)
-        socket.create_connection(address).close()

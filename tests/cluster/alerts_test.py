@@ -4,9 +4,13 @@ import json
 import os
 from collections.abc import Callable
 
+import pytest
+
 import harness as h
 from admin_site import AdminSite
 from web_server import Web
+
+pytestmark = pytest.mark.timed
 
 RULES = os.path.join(h.ROOT, "lockd", "web", "monitoring", "alerts.yml")
 Samples = dict[str, float]

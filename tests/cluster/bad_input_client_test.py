@@ -34,6 +34,7 @@ def check_hangs_up(connection):
         pass
 
 
+@pytest.mark.timed
 def test_garbage(start_cluster):
     cluster = start_cluster(1)
     with h.holder(cluster, 1, "precious"):
@@ -126,6 +127,7 @@ def test_release_of_what_is_not_held(start_cluster):
         check(reply_to(client, wire.release(5, 2, token))[1] == wire.NOT_HELD, "released already")
 
 
+@pytest.mark.timed
 def test_a_client_that_stops_reading(start_cluster):
     cluster = start_cluster(1)
     with h.holder(cluster, 1, "precious"), wire.session(cluster, 1) as reader:
@@ -163,6 +165,7 @@ def await_room_for_a_connection(cluster):
     cluster.daemons[1].wait_until(lambda: cluster.ask(1, "status"), "the daemon accepts connections again")
 
 
+@pytest.mark.timed
 def test_a_thousand_connections(start_cluster):
     cluster = start_cluster(1)
     with h.holder(cluster, 1, "precious"):
@@ -273,6 +276,7 @@ def send_what_goes(connection, data):
     return True
 
 
+@pytest.mark.timed
 def test_ids_of_others(start_cluster):
     """A session's locks are its own, whoever knows their numbers and tokens; and its secret is not enough."""
     cluster = start_cluster(1)
@@ -312,6 +316,7 @@ def test_ids_of_others(start_cluster):
         check(reply_to(victim, wire.release(4, 1, token))[1] == wire.RELEASED, "the victim has its lock and its connection")
 
 
+@pytest.mark.timed
 @pytest.mark.no_sanitizer("inflates the use of memory")
 def test_halves_that_never_end(start_cluster):
     cluster = start_cluster(1)
@@ -344,6 +349,7 @@ def test_halves_that_never_end(start_cluster):
         cluster.check_well()
 
 
+@pytest.mark.timed
 @pytest.mark.no_sanitizer("inflates the use of memory")
 def test_floods(start_cluster):
     """Of requests that nobody may have so many of, of questions, of connections, and of events for the deaf."""
@@ -386,6 +392,7 @@ def test_floods(start_cluster):
         cluster.check_well()
 
 
+@pytest.mark.timed
 @pytest.mark.no_sanitizer("inflates the use of memory")
 def test_all_connections():
     """As many as the daemon takes, by four users: those that it has are served all the same."""

@@ -165,8 +165,10 @@ def test_another_node_s_record():
 
 def test_addresses_in_use():
     with Node() as node, socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as taken:
-        taken.bind(("127.3.2.1", 7001))
-        node.refused(EX_UNAVAILABLE, "127.3.2.1:7001", "in use")
+        taken.bind(("127.0.0.1", 0))
+        address = "%s:%d" % taken.getsockname()
+        node.write(GOOD.replace("127.3.2.1:7001", address))
+        node.refused(EX_UNAVAILABLE, address, "in use")
     with Node() as node:
         node.write(GOOD.replace("127.3.2.1:7001", "192.0.2.77:7001"))
         node.refused(EX_UNAVAILABLE, "192.0.2.77:7001")
@@ -203,6 +205,7 @@ def test_a_socket_path_that_is_something_else():
             check(file.read() == "precious", "it is not touched")
 
 
+@pytest.mark.timed
 def test_a_corrupt_record(cluster):
     """The node goes on without a vote, and says so; the others, and all locks, are not concerned."""
     with h.holder(cluster, 1, "precious"):
@@ -253,6 +256,7 @@ def test_the_sealing_of_this_test():
     check(record.endswith("267221bd4f" + "85e62610b1c00604d3e486991fe7ab19"), f"text and tag: {record}")
 
 
+@pytest.mark.timed
 @pytest.mark.datagram
 def test_without_a_valid_seal(cluster):
     with h.holder(cluster, 1, "precious"):
@@ -285,6 +289,7 @@ def bad_texts():
     return texts + [b"", RANDOM.randbytes(8000)]
 
 
+@pytest.mark.timed
 @pytest.mark.datagram
 def test_of_lives_that_prove_nothing(cluster):
     """Recordings are like that: their seal is valid, and nobody is there who could answer a challenge."""
@@ -300,6 +305,7 @@ def test_of_lives_that_prove_nothing(cluster):
         cluster.check_well()
 
 
+@pytest.mark.timed
 @pytest.mark.datagram
 def test_of_a_node_that_has_the_key(cluster):
     """Node 3 is ours: it answers challenges, is taken for alive, and then says what is no message."""
@@ -340,6 +346,7 @@ def test_of_a_node_that_has_the_key(cluster):
         cluster.check_well()
 
 
+@pytest.mark.timed
 @pytest.mark.datagram
 @pytest.mark.parametrize("own_key", [False, True], ids=["our key", "its own key"])
 def test_a_daemon_of_another_cluster(cluster, start_cluster, own_key):

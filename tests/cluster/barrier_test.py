@@ -6,6 +6,8 @@ import os
 import signal
 import subprocess
 
+import pytest
+
 import harness as h
 from harness import DEADLINE, LOCKCTL, check, run, wait_until
 
@@ -79,6 +81,7 @@ def fails(ended, code, why):
     check(ended.returncode == code and why in ended.stderr and ended.stdout == "", f"it fails with {code}: {ended}")
 
 
+@pytest.mark.short
 def test_three_jobs_go_on_together(cluster):
     generations = []
     for round_ in range(3):
@@ -102,6 +105,7 @@ def test_three_jobs_go_on_together(cluster):
         early.end(0)
 
 
+@pytest.mark.timed
 def test_who_waits_too_long(start_cluster):
     cluster = start_cluster(2)
     # It takes its arrival back: one that comes in its place is not counted on top of it.
@@ -157,6 +161,7 @@ def test_a_death_is_told_to_the_others(cluster):
             told_the_same([stays.outcome(), comes.outcome()])
 
 
+@pytest.mark.timed
 def test_the_death_of_a_daemon_is_told(cluster):
     with Jobs(cluster, [1, 2, 3], "b", "-p", "4") as jobs:
         wait_for_arrivals(cluster, "b", 3)
@@ -167,6 +172,7 @@ def test_the_death_of_a_daemon_is_told(cluster):
         check("unknown whether" in jobs[2].end(69)[1]["error"], "it says so")
 
 
+@pytest.mark.timed
 def test_a_restart_of_a_daemon_is_waited_for(start_cluster):
     cluster = start_cluster(3, {"timing": {"lease_ms": LONG_LEASE}})
     with Jobs(cluster, [1, 3], "b", "-p", "3", "--wait", f"{DEADLINE}s") as early:
@@ -187,6 +193,7 @@ def test_a_restart_of_a_daemon_is_waited_for(start_cluster):
         told_the_same([told, away.outcome()])
 
 
+@pytest.mark.timed
 def test_without_a_daemon_or_a_quorum(cluster):
     fails(run(LOCKCTL, "--socket", cluster.path("none.sock"), "barrier", "b", "-p", "1"), 69, "Start lockd")
     with Job(cluster, 1, "b", "-p", "2") as waits:
@@ -247,6 +254,7 @@ def test_barriers_are_listed(start_cluster):
         check(len(lines) == 2 and "jobs/b" in lines[1] and "1 arrived, 1 missing" in lines[1], lines)
 
 
+@pytest.mark.timed
 def test_nodes_are_counted_once(start_cluster):
     cluster = start_cluster(2)
     with Job(cluster, 1, "b", "-p", "2", "--nodes") as first:

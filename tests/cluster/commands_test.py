@@ -120,6 +120,8 @@ def lose(cluster, path, process, name="a"):
     return [int(pid) for pid in alive], code
 
 
+@pytest.mark.short
+@pytest.mark.timed
 @pytest.mark.parametrize("name", WAYS)
 def test_all_that_it_started_ends_with_the_lock(cluster, name):
     way = command_for(cluster, name)
@@ -147,6 +149,7 @@ def test_all_that_it_started_ends_with_the_lock(cluster, name):
             check("terminated in time" in process.stderr.read(), "it says so")
 
 
+@pytest.mark.timed
 @pytest.mark.parametrize("name", WAYS)
 def test_hundreds_end_in_time(cluster, name):
     """In sessions of their own, and none of them wants to."""
@@ -171,6 +174,7 @@ time.sleep(1000)"""
         cluster.start(3)
 
 
+@pytest.mark.timed
 def test_threads_hide_no_process(cluster):
     """The main thread has exited, so the process looks like a zombie. Another thread has started a child."""
     program = """
@@ -189,6 +193,7 @@ ctypes.CDLL(None).pthread_exit(None)"""
             assert lose(cluster, path, process) == ([], LOST)
 
 
+@pytest.mark.timed
 def test_a_killed_process_that_is_slow_to_exit_is_no_survivor(cluster):
     """A tracer holds the process at the start of its exit, as a lack of processor time would."""
     ptrace, seize, detach, trace_exit = ctypes.CDLL(None).ptrace, 0x4206, 17, 0x40
@@ -206,6 +211,7 @@ def test_a_killed_process_that_is_slow_to_exit_is_no_survivor(cluster):
         assert process.wait(h.DEADLINE) == LOST
 
 
+@pytest.mark.timed
 @pytest.mark.parametrize("name", WAYS)
 def test_whoever_of_us_is_killed_or_stopped(cluster, name):
     """The daemon that the command has started is dead before the next has the lock."""
@@ -220,6 +226,7 @@ def test_whoever_of_us_is_killed_or_stopped(cluster, name):
                 check(after.stdout == "alive\n", f"{name}: {whom} {number}: {after}")
 
 
+@pytest.mark.timed
 def test_an_interactive_shell_takes_its_jobs_along(cluster):
     with Terminal({"LOCKD_SOCKET": cluster.socket(3), "L": LOCKCTL}) as terminal:
         with noted(cluster) as path:
@@ -234,6 +241,7 @@ def test_an_interactive_shell_takes_its_jobs_along(cluster):
             terminal.read_until("code-79")
 
 
+@pytest.mark.timed
 def test_who_can_not_be_ended_is_named():
     """Without root's rights, what became another user's process can not be killed."""
     h.require_root("to be somebody who may change to another user only")
@@ -259,6 +267,7 @@ def test_who_can_not_be_ended_is_named():
             cluster.start(3)
 
 
+@pytest.mark.timed
 @pytest.mark.parametrize("name", ["without_cgroups", "with_cgroups"])  # Only these have a private /proc to unmount.
 @pytest.mark.no_sanitizer("needs /proc")
 def test_what_is_hidden_is_ended_by_the_cgroup_or_told(cluster, name):
@@ -301,6 +310,7 @@ def test_what_it_leaves_behind_lives_on(start_cluster, name):
             check(all(map(is_running, numbers(path))), f"{name}: they live on")
 
 
+@pytest.mark.short
 def test_the_lock_is_held_until_all_end(start_cluster):
     cluster = start_cluster(1)
     with noted(cluster) as path:
@@ -378,6 +388,7 @@ def suspend(*pids):
         wait_until(lambda p=pid: state(p) == "T", "it is stopped")
 
 
+@pytest.mark.timed
 def test_a_job_dies_when_lockctl_and_its_guard_are_both_killed(job):
     for wrapper in ([], ["timeout", "1000"]):
         job.start(before_shell=wrapper)
@@ -390,6 +401,7 @@ def test_a_job_dies_when_lockctl_and_its_guard_are_both_killed(job):
         assert title == "lock-guard"
 
 
+@pytest.mark.timed
 def test_a_slow_guard_keeps_the_lock_after_a_reconnect(job):
     job.start()
     job.reconnect()
@@ -408,6 +420,7 @@ def test_a_slow_guard_keeps_the_lock_after_a_reconnect(job):
     job.check_ends_before_next_holder()
 
 
+@pytest.mark.timed
 def test_an_interrupted_job_keeps_the_lock_until_its_worker_exits(job):
     for whom, number, wrapper in (("lockctl", signal.SIGTERM, []), ("lockctl", signal.SIGTERM, ["setsid"]),
                                   ("lockctl", signal.SIGHUP, []), ("shell", signal.SIGKILL, []), ("shell", signal.SIGUSR1, [])):
@@ -420,6 +433,7 @@ def test_an_interrupted_job_keeps_the_lock_until_its_worker_exits(job):
         assert (job.process.wait(h.DEADLINE), job.process.stdout.read()) == (128 + number, "")
 
 
+@pytest.mark.timed
 @pytest.mark.parametrize("job", ["run"], indirect=True)
 def test_the_worker_of_an_interrupted_job_is_killed_in_the_end(job):
     job.start()
@@ -455,6 +469,7 @@ def state(pid):
         return file.read().rsplit(")", 1)[1].split()[0]
 
 
+@pytest.mark.timed
 def test_signals_do_what_they_would_do_by_way_of_env(start_cluster):
     cluster = start_cluster(1)
     under_lock = [LOCKCTL, "--socket", cluster.socket(1), "run", "a", "--"]
@@ -485,6 +500,7 @@ def test_signals_do_what_they_would_do_by_way_of_env(start_cluster):
             check(results == [128 + ended_by] * 2, f"{number!r}, alone: {alone}: {results}")
 
 
+@pytest.mark.timed
 def test_signals_are_not_lost_nor_changed(start_cluster):
     cluster = start_cluster(1)
     with running(cluster, 1, "a", "--", sys.executable, "-c", RECORDER) as process:
@@ -502,6 +518,7 @@ def test_signals_are_not_lost_nor_changed(start_cluster):
         check(process.wait(timeout=h.DEADLINE) == 5, "its own exit code")
 
 
+@pytest.mark.timed
 def test_an_ignored_signal_is_the_commands_affair(start_cluster):
     """As after nohup: the command may handle it all the same."""
     cluster = start_cluster(1)
@@ -517,6 +534,7 @@ def test_an_ignored_signal_is_the_commands_affair(start_cluster):
         check(ignored & 1 and ignored >> (signal.SIGCHLD - 1) & 1, "the command ignores what we did")
 
 
+@pytest.mark.timed
 def test_a_key_sends_its_signal_once(start_cluster):
     cluster = start_cluster(1)
     with Terminal({"LOCKD_SOCKET": cluster.socket(1), "L": LOCKCTL}) as terminal:
@@ -547,6 +565,7 @@ def test_a_label_hides_the_command_line(start_cluster):
         check("nightly" in ended.stdout and "hunter2" not in ended.stdout, f"{ended}")
 
 
+@pytest.mark.timed
 def test_quiet_says_nothing_but_errors():
     with Cluster(1) as cluster:
         with h.holder(cluster, 1, "busy"):
@@ -567,6 +586,7 @@ def test_quiet_says_nothing_but_errors():
     check(ended.returncode == 69 and "/nonexistent/socket" in ended.stderr, f"{ended}")
 
 
+@pytest.mark.timed
 def test_a_short_job_that_all_start_together_runs_once(cluster):
     with noted(cluster, "ran") as path:
         command = ["-n", "--hold-at-least", "3s", "job", "--", "sh", "-c", f"echo $$ >> {path}; exit 4"]

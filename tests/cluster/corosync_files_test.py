@@ -78,6 +78,7 @@ def imported(tmp_path, text):
     return tomllib.loads(checked.stdout), {key: one["why"] for one in report["different"] for key in one["keys"]}
 
 
+@pytest.mark.short
 @pytest.mark.parametrize("token, consensus, kept", [(None, None, 3000), (20, None, 20), (10000, None, 10000), (1000, 9000, 1000),
                                                     (5000, 1, 5000), (90000, 900000, 60000)])
 def test_import_keeps_the_token_time_out_and_the_inequality(tmp_path, token, consensus, kept):
@@ -103,6 +104,7 @@ def test_import_explains_the_witness_and_the_uuid(tmp_path):
     assert "Let arbiter vote as a witness" in advice["quorum.device"] and "uuid" in advice["totem.cluster_uuid"]
 
 
+@pytest.mark.timed
 def test_a_pause_that_corosync_survives_changes_nothing(switched):
     switched.create((1, 2, 3), token=None)
     with programs(switched, 1) as (one,):

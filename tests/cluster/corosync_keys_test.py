@@ -1,5 +1,7 @@
 """Key tracking, statistics and link status of libcmap and libcfg, over real daemons."""
 
+import pytest
+
 import harness as h
 from corosync_driver import programs, tool
 from corosync_program import ADDED, BAD_HANDLE, DELETED, INVALID, MODIFIED, OK
@@ -34,6 +36,7 @@ def test_changes_of_the_members_are_reported(cluster):
         assert [DELETED, "nodelist.node.2.nodeid", 3, None] in changes_until(one, "nodelist.node.2.quorum_votes", None)
 
 
+@pytest.mark.timed
 def test_a_broken_link_shows_in_the_tools_and_the_statistics(networks, start_cluster):
     cluster = start_cluster(networks=networks, settings={"network": {"second_link": True}})
     cluster.entry = lambda node, _: h.node_entry(node, *(f"{networks.address(node, link)}:7000" for link in (1, 2)))

@@ -5,6 +5,8 @@ import pytest
 from corosync_driver import programs
 from corosync_program import NODEDOWN, OK
 
+pytestmark = pytest.mark.timed
+
 GROUPS = ("daemon", "lockspace")
 
 

@@ -1,5 +1,7 @@
 """two_node, wait_for_all, expected votes and witnesses over real daemons. None of them may change who grants locks."""
 
+import pytest
+
 import harness as h
 from corosync_driver import programs, tool
 from corosync_program import ACCESS, NOT_EXIST, NOT_SUPPORTED, OK
@@ -26,6 +28,7 @@ def await_quorum(cluster, node, votes, quorate):
     h.wait_until(is_so, f"node {node} expects {votes} votes, and quorate is {quorate}")
 
 
+@pytest.mark.timed
 def test_one_of_two_nodes_keeps_quorum_but_grants_no_locks(start_cluster):
     cluster = start_cluster(2, settings={"corosync": {"two_node": True}})
     with programs(cluster, 1) as (one,):
@@ -83,6 +86,7 @@ def test_an_ordinary_user_cannot_change_the_quorum(start_cluster):
         one.expect("(VoteQuorum().setexpected(3), Cmap().set_uint8(b'quorum.cancel_wait_for_all', 1))", [ACCESS, ACCESS])
 
 
+@pytest.mark.short
 def test_a_witness_appears_only_as_the_quorum_device(start_cluster):
     cluster = start_cluster(settings={"corosync": {"two_node": True}})
     cluster.entry = lambda node, _: h.node_entry(node, cluster.address(node), witness=node == 3)

@@ -5,6 +5,8 @@ import signal
 import socket
 import subprocess
 
+import pytest
+
 import harness as h
 from corosync_driver import environment, programs
 from corosync_program import (ACCESS, BAD_HANDLE, BUSY, EXIST, INVALID, JOIN, LEAVE, LIBRARY, NODEDOWN, NO_RESOURCES, NOT_EXIST,
@@ -30,6 +32,7 @@ def is_text(text):
     return lambda event: event[0] == "deliver" and event[3] == text
 
 
+@pytest.mark.timed
 def test_callbacks_come_in_the_order_of_the_ring(cluster):
     with programs(cluster, 1, 2, 3) as (one, two, three):
         for each in (one, two, three):
@@ -132,6 +135,7 @@ def test_the_socket_is_readable_as_long_as_events_wait(start_cluster):
         check([event[3] for event in one.events if event[0] == "deliver"] == ["a", "b", "c"], f"{one.events}")
 
 
+@pytest.mark.short
 def test_names_and_messages_of_all_sizes(start_cluster):
     cluster = start_cluster(2)
     with programs(cluster, 1, 2) as (one, two):
@@ -166,6 +170,7 @@ def test_names_and_messages_of_all_sizes(start_cluster):
         check(len([event for event in heard if event[3:] == [[100_000, 100_000]]]) == 200, "nothing is lost")
 
 
+@pytest.mark.timed
 def test_votes_are_those_of_the_members(cluster):
     with programs(cluster, 1) as (one,):
         one.ask("v = VoteQuorum()")
@@ -196,6 +201,7 @@ def test_corosync_quorumtool_shows_changed_votes(cluster):
         check(shown.returncode == 0 and expected <= set(lines), f"{shown}")
 
 
+@pytest.mark.short
 def test_a_node_keeps_the_keys_that_programs_write(start_cluster):
     cluster = start_cluster(1)
     with programs(cluster, 1, 1) as (one, other):
@@ -248,6 +254,7 @@ def test_a_program_ends_daemons(cluster):
         one.expect("f.try_shutdown(0)", LIBRARY)
 
 
+@pytest.mark.timed
 def test_an_inherited_socket_keeps_its_maker(start_cluster):
     """Pacemaker trusts nobody but root there, and lockd may run as another user."""
     cluster = start_cluster(1)
@@ -284,6 +291,7 @@ def test_more_than_128_mib_wait_for_a_member_that_does_not_dispatch(start_cluste
         busy.expect("watch(c)", LIBRARY)
 
 
+@pytest.mark.timed
 def test_a_user_has_1024_handles_and_all_calls_fail_without_the_daemon(start_cluster):
     cluster = start_cluster(1)
     with programs(cluster, 1) as (one,):

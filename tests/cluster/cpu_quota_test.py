@@ -2,8 +2,12 @@
 
 import os
 
+import pytest
+
 from harness import Cluster
 from sick_faults import limited
+
+pytestmark = pytest.mark.timed
 
 
 def test_a_daemon_under_a_cpu_quota_does_not_poll():

@@ -231,6 +231,7 @@ def nodes(cluster):
                     h.print_log(os.path.join(node.base, name))
 
 
+@pytest.mark.timed
 def test_the_lock_moves_when_the_leader_fails(cluster, nodes):
     """The faults share one CTDB cluster, because it takes long to start."""
     ctdbd_dies(cluster, nodes)

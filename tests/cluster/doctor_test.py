@@ -80,6 +80,7 @@ class TestOneCluster:
         h.call(*site.inside(3), "umount", "--lazy", site.state(3))
         assert not doctor.says("could not restart") and check_config(site, 3).returncode == 0
 
+    @pytest.mark.short
     def test_a_node_that_admits_no_agents_is_found(self, shared_site):
         site, doctor = shared_site, cluster_doctor(shared_site)
         succeed("agents", "enable", *site.on(1))
@@ -154,10 +155,10 @@ class TestOneCluster:
         site, doctor = shared_site, cluster_doctor(shared_site)
         with site.restoring(3, "lockd.toml"):
             site.stop(3)
-            site.configure(3, {"timing": {"token_timeout_ms": 330}})
+            site.configure(3, {"timing": {"token_timeout_ms": 11000}})
             site.environments[3] = site.late_clock()
             site.start(3)
-            assert doctor.says("token_timeout_ms is 300 on nodes 1 and 2, but 330 on node 3")
+            assert doctor.says("token_timeout_ms is 10000 on nodes 1 and 2, but 11000 on node 3")
             assert [finding["node"] for finding in doctor.says("s behind this machine")] == [3]
         site.stop(3)
         del site.environments[3]
@@ -192,6 +193,7 @@ class TestOneCluster:
         h.wait_until(lambda: not doctor.unchecked(), "the node answers again")
 
 
+@pytest.mark.timed
 def test_the_remedies_for_files_lockspaces_and_failures_work(start_cluster, start_job):
     cluster = start_cluster(0, {"cluster": {"profile": "fast"}, "key_file": "it's $(a) key"})
     key = shutil.copy(cluster.path("key"), cluster.path("it's $(a) key"))
@@ -244,6 +246,7 @@ def test_a_held_format_is_intended_and_a_later_downgrade_is_named(start_cluster)
     h.wait_until(lambda: not diagnosis(cluster, 1)[1], "the node is back")
 
 
+@pytest.mark.timed
 def test_the_doctor_follows_a_cluster_that_falls_apart(cluster):
     h.wait_until(lambda: not diagnosis(cluster, 1)[1], "all is well")
     cluster.stop(3)
@@ -264,6 +267,7 @@ def test_the_doctor_follows_a_cluster_that_falls_apart(cluster):
     assert diagnosis(cluster, 1) == (2, {"daemon"})
 
 
+@pytest.mark.timed
 def test_the_doctor_and_the_log_name_the_lease_that_distant_nodes_need(start_cluster):
     cluster = start_cluster(3, relayed=True, settings={"timing": {"token_timeout_ms": 300, "lease_ms": 2000}})
     cluster.relay.ask("set * * delay_ms=48")
@@ -282,6 +286,7 @@ def test_the_status_counts_the_votes_of_a_cluster_that_is_not_founded_yet(start_
     h.wait_until(lambda: (cluster.ask(1, "status") or {}).get("votes") == 2, "two votes are here")
 
 
+@pytest.mark.timed
 def test_settings_outlive_their_cluster(cluster, start_cluster, tmp_path):
     changes = [("rules", "add", "deny", "agent:web3", "lock", "billing/*"), ("members", "set-sessions", "1000"),
                ("members", "set-name", "1", "db1"), ("members", "set-name", "3", "db3")]

@@ -13,6 +13,8 @@ import pytest
 import harness as h
 from agent_site import AgentSite
 
+pytestmark = pytest.mark.timed
+
 CASES = re.findall(r"CASE\((\w+)\),", pathlib.Path(__file__).with_name("evs_members.cc").read_text(encoding="utf-8"))
 OLD_DAEMON = "an_old_daemon_has_no_members"
 AGENT = "an_agent_moves"

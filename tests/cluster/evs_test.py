@@ -10,6 +10,8 @@ import subprocess
 import threading
 import time
 
+import pytest
+
 import harness as h
 from harness import LOCKCTL, Cluster, check, wait_until
 
@@ -90,6 +92,7 @@ def send(cluster, node, *messages, groups=("chat",), guarantee="agreed"):
     check(ended.returncode == 0, f"evs send: {ended}")
 
 
+@pytest.mark.short
 def test_one_order_everywhere(cluster):
     with joined(cluster, 1, 2, 3) as joiners:
         for joiner in joiners:
@@ -117,6 +120,7 @@ def test_one_order_everywhere(cluster):
             check(own == [f"{node} says {number}" for number in range(300)], "not as it was sent")
 
 
+@pytest.mark.timed
 def test_configurations_are_told_and_groups_need_no_quorum(cluster):
     with joined(cluster, 1) as (one,):
         first = one.events[0]
@@ -156,6 +160,7 @@ def test_only_who_joined_and_once(start_cluster):
         check(both.messages()[-1]["groups"] == ["a", "b", "c"], "the groups of a message")
 
 
+@pytest.mark.timed
 def test_long_messages_and_slow_readers(start_cluster):
     cluster = start_cluster(2)
     with joined(cluster, 1, 2) as (slow, quick):
@@ -179,6 +184,7 @@ def test_long_messages_and_slow_readers(start_cluster):
         cluster.check_well()
 
 
+@pytest.mark.timed
 def test_ends_and_exit_codes():
     with Cluster(1) as cluster:
         with joined(cluster, 1) as (joiner,):
@@ -203,6 +209,7 @@ def test_ends_and_exit_codes():
         check(ended.returncode == 69 and "/nonexistent/socket" in ended.stderr, f"69 no daemon: {ended}")
 
 
+@pytest.mark.short
 def test_programs(start_cluster):
     """The library's own interfaces."""
     cluster = start_cluster(2)
@@ -213,6 +220,7 @@ def test_programs(start_cluster):
     cluster.check_well()
 
 
+@pytest.mark.timed
 def test_a_program_of_old_sees_changes_as_it_always_did(start_cluster):
     cluster = start_cluster(2)
     watch = subprocess.Popen([os.path.join(h.BUILD, "tests", "cluster", "evs_compat"), "watch"], text=True,
@@ -234,6 +242,7 @@ def test_a_program_of_old_sees_changes_as_it_always_did(start_cluster):
         watch.stdout.close()
 
 
+@pytest.mark.timed
 def test_programs_in_a_group_see_each_other(cluster):
     with joined(cluster, 1, 2, groups=("--views", "workers")) as (one, two):
         def who(event):

@@ -11,9 +11,13 @@ import random
 import resource
 import signal
 
+import pytest
+
 import harness as h
 import evs_judge
 from harness import Background, check, wait_until
+
+pytestmark = pytest.mark.timed
 
 NODES = (1, 2, 3, 4, 5)
 FAULTS = 10

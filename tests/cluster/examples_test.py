@@ -6,11 +6,12 @@ import os
 import queue
 import re
 import shutil
-import socket
 import subprocess
 import tempfile
 import threading
 import time
+
+import pytest
 
 import harness as h
 from harness import LOCKCTL, ROOT, check, wait_until
@@ -54,17 +55,6 @@ def build_chat(tree, folder, cxx, flags):
     return os.path.join(made, "chat")
 
 
-def free_addresses(count):
-    sockets = [socket.socket(socket.AF_INET, socket.SOCK_DGRAM) for _ in range(count)]
-    try:
-        for one in sockets:
-            one.bind(("127.0.0.1", 0))
-        return [f"127.0.0.1:{one.getsockname()[1]}" for one in sockets]
-    finally:
-        for one in sockets:
-            one.close()
-
-
 class Chat:
     def __init__(self, program, key, node, addresses):
         ring = [f"{i}={address}" for i, address in zip(NODES, addresses)]
@@ -101,7 +91,7 @@ def talk(program, folder):
     key = os.path.join(folder, "key")
     with open(os.open(key, os.O_CREAT | os.O_WRONLY, 0o600), "wb") as file:
         file.write(os.urandom(32))
-    addresses = free_addresses(len(NODES))
+    addresses = [f"127.0.0.1:{port}" for port in h.reserve_ports(len(NODES))]
     chats = []
     try:
         for node in NODES:
@@ -239,6 +229,7 @@ def ends_when_it_is_lost(cluster):
             holder.kill()
 
 
+@pytest.mark.timed
 def test_long_job(cluster):
     """It computes for several leases without a call of the library, and holds its lock while somebody on another node waits for
     it; and it ends when the lock is lost."""

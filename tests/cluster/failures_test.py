@@ -94,6 +94,7 @@ def next_event(watch: subprocess.Popen[str], *keys: str) -> list[Any]:
 
 # ---- Failures ----
 
+@pytest.mark.timed
 def test_every_report_names_a_command_that_ends_the_wait(node: ScriptCluster, start_job: StartJob) -> None:
     retain(node)
     names = ("doctor", "list", "revoke", "alert", "why", "show", "run", "try", "wait")
@@ -136,6 +137,7 @@ def test_every_report_names_a_command_that_ends_the_wait(node: ScriptCluster, st
     assert "No failures." in says(node, "failures")
 
 
+@pytest.mark.timed
 def test_a_repair_adopts_the_lock_and_frees_it_only_if_it_succeeds(node: ScriptCluster, start_job: StartJob) -> None:
     retain(node, "--repair")
     part = ("--range", "10:20", *SHORT)
@@ -158,6 +160,7 @@ def test_a_repair_adopts_the_lock_and_frees_it_only_if_it_succeeds(node: ScriptC
     second.started()
 
 
+@pytest.mark.timed
 def test_a_killed_command_or_script_is_a_dead_writer(node: ScriptCluster) -> None:
     retain(node, "--dead-writers", "--repair")
     assert run(node, 1, "failed", "--", "false").returncode == 1
@@ -169,6 +172,7 @@ def test_a_killed_command_or_script_is_a_dead_writer(node: ScriptCluster) -> Non
         node.wait_for_free(name)
 
 
+@pytest.mark.timed
 def test_a_job_that_is_stopped_before_its_deadline_leaves_its_lock(node: ScriptCluster, start_job: StartJob) -> None:
     retain(node)
     frozen = start_job(node.socket(1), "b", *SHORT, "--on-lost", "freeze")
@@ -190,6 +194,7 @@ def test_a_job_that_is_stopped_before_its_deadline_leaves_its_lock(node: ScriptC
         assert failure["cause"] == "lost" and not failure["harmless"]
 
 
+@pytest.mark.timed
 def test_fencing_covers_one_machine_and_only_older_holders(start_cluster: StartCluster, start_job: StartJob) -> None:
     site = start_cluster(kind=LeaseSite)
     retain(site)
@@ -224,6 +229,7 @@ def test_fencing_covers_one_machine_and_only_older_holders(start_cluster: StartC
     assert json.loads(says(site, "export"))["retaining_lockspaces"][0]["name"] == "default"
 
 
+@pytest.mark.timed
 def test_the_gate_of_a_cold_start_is_no_request(start_cluster: StartCluster, start_job: StartJob) -> None:
     node = start_cluster(1, {"timing": {"lease_max_ms": 2000}}, kind=ScriptCluster)
     retain(node)
@@ -248,6 +254,7 @@ def test_the_gate_of_a_cold_start_is_no_request(start_cluster: StartCluster, sta
     job.started()
 
 
+@pytest.mark.timed
 @pytest.mark.long
 def test_the_page_and_the_metrics_show_a_failure(node: ScriptCluster, start_job: StartJob) -> None:
     browser.require()
@@ -268,6 +275,7 @@ def test_the_page_and_the_metrics_show_a_failure(node: ScriptCluster, start_job:
         page.wait_for("return document.querySelector('.failures').hidden", "the failure has ended")
 
 
+@pytest.mark.timed
 def test_long_lists_are_complete(node: ScriptCluster) -> None:
     retain(node, "--dead-writers", "--repair")
     environment = {**os.environ, "LD_LIBRARY_PATH": os.path.join(h.BUILD, "liblock")}
@@ -295,6 +303,7 @@ def test_an_ordinary_user_can_only_look(node: ScriptCluster, start_job: StartJob
     fails(node.lockctl(1, "lockspace", "retain", "other", user=65534), BUSY, "only root")
 
 
+@pytest.mark.short
 def test_a_restore_adds_marks_and_weakens_none(node: ScriptCluster) -> None:
     retain(node, "--dead-writers")
     says(node, "lockspace", "retain", "other", "--repair")

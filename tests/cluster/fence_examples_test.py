@@ -13,6 +13,8 @@ import pytest
 from harness import BUILD, DEADLINE, ROOT, call, check
 from toolchain import CXX, FLAGS
 
+pytestmark = pytest.mark.timed
+
 ROUNDS = 5     # Of killing.
 TOLD_MIN = 20  # Writes of each round that were told before the kill.
 

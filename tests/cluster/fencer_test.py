@@ -52,6 +52,8 @@ def await_free(cluster, name, node=1):
     assert cluster.lockctl(node, "run", name, "--lockspace", "disks", "--", "true").returncode == 0
 
 
+@pytest.mark.short
+@pytest.mark.timed
 def test_only_a_crashed_node_is_fenced(rig, start_cluster):
     cluster = retaining(start_cluster(kind=AgentSite, lease_ms=2000))
     rig.configure(dummies=(1, 2, 3))
@@ -77,6 +79,7 @@ def test_only_a_crashed_node_is_fenced(rig, start_cluster):
     assert retained(cluster, survivor).keys() == {"remote", "stopped"}
 
 
+@pytest.mark.timed
 def test_an_agent_that_hangs_or_fails_frees_nothing_and_holds_up_no_other_node(rig, start_cluster):
     cluster = retaining(start_cluster(5, FAST))
     rig.configure(controlled=(4, 5))
@@ -103,6 +106,7 @@ def test_an_agent_that_hangs_or_fails_frees_nothing_and_holds_up_no_other_node(r
     assert "hunter2" not in service.log()
 
 
+@pytest.mark.timed
 def test_services_take_turns_even_if_the_node_of_one_fails(rig, start_cluster):
     cluster = retaining(start_cluster(5))
     rig.configure(controlled=(5,))
@@ -118,6 +122,7 @@ def test_services_take_turns_even_if_the_node_of_one_fails(rig, start_cluster):
     await_free(cluster, "five")
 
 
+@pytest.mark.timed
 def test_a_node_that_returns_at_the_last_moment_is_spared(rig, start_cluster):
     cluster = retaining(start_cluster(3, FAST))
     rig.configure(dummies=(3,))
@@ -133,6 +138,7 @@ def test_a_node_that_returns_at_the_last_moment_is_spared(rig, start_cluster):
     assert rig.power(3).read_text() == "on"
 
 
+@pytest.mark.timed
 def test_a_late_confirmation_is_repeated_and_does_not_cover_a_later_failure(rig, start_cluster):
     cluster = retaining(start_cluster(3, FAST))
     rig.configure(controlled=(3,))

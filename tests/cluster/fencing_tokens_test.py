@@ -2,7 +2,11 @@
 
 import shutil
 
+import pytest
+
 from admin_site import USAGE, fail, succeed
+
+pytestmark = pytest.mark.timed
 
 
 def test_tokens_increase_after_all_nodes_are_restored(admin_site):

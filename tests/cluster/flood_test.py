@@ -12,6 +12,7 @@ from flood_site import USER, FloodSite
 TURNS = 2500  # Each takes at least a millisecond, so together they outlast a lease.
 
 
+@pytest.mark.timed
 @pytest.mark.parametrize("behind_agent", [False, True])
 def test_a_flood_of_queries_is_slowed_down(start_cluster, behind_agent):
     h.require_root("to act as another user")

@@ -48,6 +48,7 @@ def await_newest(site):
     site.await_service(NODES)
 
 
+@pytest.mark.timed
 @pytest.mark.parametrize("commit", FORMATS)
 def test_all_nodes_go_forward_and_back_and_forward(site, commit):
     old = found(site, commit)
@@ -76,6 +77,7 @@ def test_all_nodes_go_forward_and_back_and_forward(site, commit):
     assert site.status(2)["update"] == {"held": False, "pending": []}
 
 
+@pytest.mark.timed
 def test_a_hold_during_the_update_outlasts_an_absence_and_a_cold_start(site):
     old = found(site)
     fail(REFUSED, "touch", "format", "hold", *at(site, 1))
@@ -112,6 +114,7 @@ def test_a_node_whose_hold_comes_too_late_still_joins(site):
     await_newest(site)
 
 
+@pytest.mark.timed
 def test_a_node_that_goes_back_too_late_does_not_stop_the_others(site):
     site.found(NODES)
     site.kill(*NODES)
@@ -123,6 +126,7 @@ def test_a_node_that_goes_back_too_late_does_not_stop_the_others(site):
     install(site, h.TODAY, 1)
 
 
+@pytest.mark.timed
 def test_a_daemon_whose_program_was_replaced_keeps_its_hold(site):
     site.found([1])
     site.stop(1)

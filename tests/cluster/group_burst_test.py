@@ -11,6 +11,8 @@ import client_protocol as p
 import harness as h
 from agent_site import AgentSite
 
+pytestmark = pytest.mark.timed
+
 RECEIVERS = 500
 GROUPS = struct.pack("<H32s", 1, b"burst")
 JOIN = p.frame(11, struct.pack("<I", 1) + GROUPS)

@@ -7,6 +7,8 @@ import pytest
 import harness as h
 from demo_groups import EXAMPLE, compare, main
 
+pytestmark = pytest.mark.timed
+
 
 def result_of(output):
     word, *fields = output.splitlines()[-1].split()

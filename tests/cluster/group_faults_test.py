@@ -9,6 +9,8 @@ import harness as h
 from agent_site import AgentSite
 from group_site import LARGE, Loaded, Members, await_progress, common_log, names_of, ringlock, traffic
 
+pytestmark = pytest.mark.timed
+
 Message, View = ringlock.MemberMessage, ringlock.MemberView
 VERSION_ERROR = -12
 

@@ -8,6 +8,7 @@ import pytest
 
 import harness as h
 from group_site import GROUP, LARGE, MIB, Loaded, Members, await_progress, common_log, names_of, ringlock, traffic
+from harness.timing import LONG_TIMEOUTS
 
 Message, View = ringlock.MemberMessage, ringlock.MemberView
 NOBODY = 65534
@@ -16,7 +17,7 @@ TIMEOUT = 2
 
 @pytest.fixture(scope="module")
 def steady_cluster():
-    with h.Cluster(3, {"timing": {"token_timeout_ms": 1500, "lease_ms": 30000}}) as cluster:
+    with h.Cluster(3, {"timing": LONG_TIMEOUTS}) as cluster:
         yield cluster
 
 
@@ -78,12 +79,14 @@ def test_members_agree_on_each_view(members):
     assert [(one.id, one.sides, one.epoch) for one in views[1:]] == [(one.id, one.sides, one.epoch) for one in b.all(View)]
 
 
+@pytest.mark.short
 def test_only_safe_messages_are_confirmed(members):
     a = members.enter(1, "a")
     assert a.write("safe").confirmed
     assert not a.first(Message, number=a.member.send(b"agreed")).confirmed
 
 
+@pytest.mark.short
 @pytest.mark.parametrize("node", [1, 2])
 def test_direct_messages_reach_one_member_in_the_order_of_the_group(members, node):
     sender, recipient, neighbour = members.enter(1, "a"), members.enter(node, "b"), members.enter(node, "c")
@@ -101,6 +104,8 @@ def test_direct_messages_reach_one_member_in_the_order_of_the_group(members, nod
 
 # ---- State transfer ----
 
+@pytest.mark.short
+@pytest.mark.timed
 def test_a_joiner_receives_the_state_of_its_view_and_exactly_the_later_messages(members):
     a, b = members.enter(1, "a", log=["initial"], padding=LARGE), members.enter(2, "b")
     loading = threading.Event()
@@ -133,6 +138,7 @@ def test_members_that_start_together_choose_one_state(members):
 
 # ---- Bad input ----
 
+@pytest.mark.timed
 @pytest.mark.parametrize("hangs", [False, pytest.param(True, marks=pytest.mark.long)])
 def test_a_donor_whose_save_fails_is_notified_and_replaced(members, hangs):
     options = {"transfer_timeout": TIMEOUT} if hangs else {}
@@ -171,6 +177,7 @@ def test_a_load_that_fails_ends_only_the_joiner(members):
     common_log(a, b)
 
 
+@pytest.mark.timed
 @pytest.mark.long
 def test_a_load_that_hangs_ends_only_the_joiner(members):
     a, b = members.enter(1, "a", padding=LARGE), members.enter(2, "b")
@@ -195,6 +202,7 @@ def test_a_joiner_that_cannot_keep_up_ends(members):
     assert "messages" in str(error) and b.events == [error]
 
 
+@pytest.mark.timed
 @pytest.mark.long
 def test_a_joiner_ends_if_the_only_donor_leaves_halfway(members):
     a = members.enter(1, "a", padding=4 * LARGE)
@@ -216,6 +224,7 @@ def test_a_message_to_a_member_that_has_left_gives_an_error(members):
 
 # ---- Size ----
 
+@pytest.mark.timed
 @pytest.mark.long
 @pytest.mark.parametrize("groups", [1, 50])
 def test_an_ordinary_user_has_500_members_on_a_node(members, groups):

@@ -24,6 +24,7 @@ def node(start_cluster):
 
 # ---- Commands that cannot start ----
 
+@pytest.mark.short
 def test_only_a_command_that_starts_leaves_a_minimum_hold(node, tmp_path):
     scripts = {"unexecutable": ("#!/bin/sh\n", 126), "no-interpreter": ("#!/no/such/shell\n", 127), "dos": ("#!/bin/sh\r\n", 127),
                "good": ("#! /bin/sh -e\nexit 3", 3), "bare": ("exit 3", 3)}
@@ -113,6 +114,7 @@ def test_a_background_process_waits_for_a_job_that_has_exited(node):
 
 # ---- Outages at the start ----
 
+@pytest.mark.timed
 @pytest.mark.parametrize("option, stopped, how, reason", [
     ("", [1], signal.SIGTERM, "lockd"), ("-n", [1], signal.SIGKILL, "lockd"), ("-n", [2, 3], signal.SIGTERM, "a quorum")])
 def test_a_job_waits_for_a_restart(cluster, option, stopped, how, reason):
@@ -136,6 +138,7 @@ def test_a_job_does_not_outwait_the_hold_of_another_machine(node):
 
 # ---- --max-time ----
 
+@pytest.mark.timed
 def test_max_time_stops_only_a_job_that_exceeds_it(node):
     assert run(node, 1, "a", "--max-time", "1h", "--", "sh", "-c", "exit 3").returncode == 3
     for options, script in (([], "sleep 1000"), ([], "kill -STOP $$"), (["--until-all-end"], "setsid sleep 1000 &")):
@@ -147,6 +150,7 @@ def test_max_time_stops_only_a_job_that_exceeds_it(node):
         assert run(node, 1, "a", f"--max-time={wrong}", "--", "true").returncode == USAGE
 
 
+@pytest.mark.timed
 def test_a_hung_job_is_killed_before_its_lock_is_released(node):
     with running(node, 1, "a", "--max-time", "100ms", "--", "sh", "-c", "setsid sleep 1000 & echo $!; wait",
                  before=["env", "--ignore-signal=TERM"]) as hung:

@@ -42,6 +42,7 @@ def openssl_client(address, identity, secret):
             client.kill()
 
 
+@pytest.mark.short
 def test_a_cluster_grows_and_its_port_is_open_only_while_a_token_is_outstanding(admin_site):
     site = admin_site(3, settings={"limits": {"connections": 777}})
     h.wait_until(lambda: not any(is_listening(site.endpoint(node)) for node in site.nodes), "the port is closed")
@@ -128,6 +129,7 @@ def test_only_the_whole_token_of_the_right_kind_gets_secrets_and_only_once(admin
         assert sorted("key" in receive() for receive, _ in (first, second)) == [False, True]
 
 
+@pytest.mark.timed
 def test_a_flood_stops_neither_the_cluster_nor_a_machine_with_a_token(admin_site, seed):
     site = admin_site(1)
     token = site.invite(1)

@@ -20,6 +20,8 @@ from toolchain import CXX, FLAGS
 
 from journal_crew import RETAIN, Crew, result
 
+pytestmark = pytest.mark.timed
+
 PROGRAM = os.environ.get("RINGLOCK_JOURNAL_RECOVERY") or os.path.join(h.BUILD, "tests", "cluster", "journal_recovery")
 NODES = (1, 2, 3)
 LATER = 20  # A stop is at this transaction, so that there were some before.

@@ -43,6 +43,8 @@ def stuck_rotation(site):
             command.kill()
 
 
+@pytest.mark.short
+@pytest.mark.timed
 def test_all_members_get_a_new_key_and_a_node_with_the_old_one_has_a_way_back(admin_site):
     site = admin_site(3)
     old = site.read(3, "key")
@@ -75,6 +77,7 @@ def test_nothing_changes_unless_every_member_is_ready(admin_site):
     assert key_files(site) == before
 
 
+@pytest.mark.timed
 def test_a_second_change_is_refused_while_one_is_running(admin_site):
     site = admin_site(3)
     with stuck_rotation(site) as first:
@@ -95,6 +98,7 @@ def test_a_change_stops_if_a_node_has_joined_meanwhile(admin_site):
     assert not any("use 2" in text for text in key_files(site))
 
 
+@pytest.mark.timed
 @pytest.mark.parametrize("victim", ["node", "command"])
 def test_an_interrupted_change_is_finished_by_the_next_one(admin_site, victim):
     site = admin_site(3)
@@ -109,6 +113,7 @@ def test_an_interrupted_change_is_finished_by_the_next_one(admin_site, victim):
     check_one_key_everywhere(site)
 
 
+@pytest.mark.timed
 def test_a_change_begins_from_any_mix_of_keys_in_use(admin_site):
     site = admin_site(3)
     site.kill(1, 2, 3)
@@ -121,6 +126,7 @@ def test_a_change_begins_from_any_mix_of_keys_in_use(admin_site):
     check_one_key_everywhere(site)
 
 
+@pytest.mark.timed
 def test_a_key_file_that_a_crash_has_torn_is_completed_at_the_start(admin_site):
     site = admin_site(2)
     site.kill(2)

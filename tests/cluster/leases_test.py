@@ -13,6 +13,8 @@ from lease_jobs import (BUSY, CONFIG, LAST_RELEASE, LONGEST, LOST, UNAVAILABLE, 
                         holders, lease_of)
 from lockctl_users import ScriptCluster, run
 
+pytestmark = pytest.mark.timed
+
 
 def drop_packets(*matches):
     """Drops the packets that these nft expressions match, until deliver_packets()."""
@@ -143,6 +145,7 @@ def test_a_job_that_is_stopped_before_its_deadline_counts_as_a_lost_lock(start_c
 
 # ---- Options ----
 
+@pytest.mark.short
 def test_each_command_gets_its_lease(start_cluster, start_job):
     cluster = start_cluster(1, {"timing": {"lease_ms": 10_000, "lease_max_ms": 60_000}}, kind=ScriptCluster)
     for number, (verb, options, lease) in enumerate([

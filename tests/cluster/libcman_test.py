@@ -142,6 +142,7 @@ def test_the_calls(start_cluster):
         node.call("finish")
 
 
+@pytest.mark.short
 def test_nodes_go_on_together(cluster):
     with Nodes(cluster, 3) as nodes:
         for flags in (0, AUTODELETE):
@@ -245,6 +246,7 @@ def test_who_registers_late_misses_nothing(cluster):
             check([node.result() for node in (a, b, c)] == ["0", "0", "0"], "all of them")
 
 
+@pytest.mark.timed
 def test_a_time_out_is_told_to_all(cluster):
     with Nodes(cluster, 3) as (a, b, c):
         for node in (a, b, c):
@@ -275,6 +277,7 @@ def test_a_time_out_is_told_to_all(cluster):
         check((a.result(), c.result()) == ("0", "0"), "three")
 
 
+@pytest.mark.timed
 def test_a_death_is_told_to_all(cluster):
     with Nodes(cluster, 3) as (a, b, c):
         wait_for_members(cluster, 3)
@@ -343,6 +346,7 @@ def test_signals_and_operators(start_cluster):
         check(ended.returncode == 0 and a.result() == "ECONNRESET", ended)
 
 
+@pytest.mark.timed
 def test_an_idle_program_stays_arrived(start_cluster):
     cluster = start_cluster(2)
     with Nodes(cluster, 2) as (a, b):
@@ -358,6 +362,7 @@ def test_an_idle_program_stays_arrived(start_cluster):
         a.call("wait", "b")
 
 
+@pytest.mark.timed
 def test_without_a_daemon(cluster):
     with Nodes(cluster, 1) as (a,):
         a.call("register", "b", 0, 2)
@@ -370,6 +375,7 @@ def test_without_a_daemon(cluster):
             late.call("init", gives="ECONNREFUSED")
 
 
+@pytest.mark.timed
 def test_a_restart_of_lockd_is_survived(start_cluster):
     cluster = start_cluster(3, {"timing": {"lease_ms": 60_000}})
     with Nodes(cluster, 3) as (a, b, c):

@@ -80,7 +80,8 @@ def holds(process):
     check(process.stdout.readline() == "held\n", "it has the lock")
 
 
-@pytest.mark.parametrize("program", ["ours", "ours_lt", "debian", "debian_lt"], indirect=True)
+@pytest.mark.parametrize("program", [pytest.param("ours", marks=pytest.mark.short), "ours_lt", "debian", "debian_lt"],
+                         indirect=True)
 def test_alone(cluster, program):
     h.call(program, "alone", env=environment(cluster, 1))
 
@@ -137,6 +138,7 @@ def test_cached(cluster, program):
         check(process.stdout.readline() == "read\n" and process.wait(timeout=h.DEADLINE) == 0, "it reads the other's value")
 
 
+@pytest.mark.timed
 def test_idle(cluster, program):
     """A program that is busy elsewhere keeps its locks: several leases pass."""
     with running(cluster, 1, program, "hold", "idle", EX, "0") as process:
@@ -147,6 +149,7 @@ def test_idle(cluster, program):
         check(refused.returncode == 1, "and has its lock")
 
 
+@pytest.mark.timed
 def test_lost(cluster, program):
     """Without lockd for longer than a lease."""
     with running(cluster, 3, program, "hold", "lost", EX, "0") as ends, \

@@ -18,6 +18,7 @@ def start_shell():
         yield start
 
 
+@pytest.mark.short
 def test_ranges_behind_an_agent_and_on_a_node(start_cluster, start_shell):
     site = start_cluster(kind=AgentSite)
     with site.agent():
@@ -49,6 +50,7 @@ def test_ranges_behind_an_agent_and_on_a_node(start_cluster, start_shell):
         assert one("lock cached 0:1") == "none"
 
 
+@pytest.mark.timed
 def test_ranges_survive_a_restart_and_a_short_partition(start_cluster, start_shell):
     cluster = start_cluster(3, {"timing": {"lease_ms": LONG}}, relayed=True)
     holder, waiter = start_shell(cluster.socket(3)), start_shell(cluster.socket(1))
@@ -70,6 +72,7 @@ def test_ranges_survive_a_restart_and_a_short_partition(start_cluster, start_she
         assert waiter("lock kept 19:20") == "none"
 
 
+@pytest.mark.timed
 def test_a_waiting_request_keeps_its_range_through_a_cold_start(start_cluster, start_shell):
     cluster = start_cluster(1)
     holder, waiter = start_shell(cluster.socket(1)), start_shell(cluster.socket(1))

@@ -7,6 +7,8 @@ import pytest
 import harness as h
 from library_shell import BUSY, INVALID, LOST, NOT_FOUND, RECOVERY, WAIT_MS, refused, started_shells
 
+pytestmark = pytest.mark.timed
+
 LEASE, FENCING, REPAIR = range(3)
 CAUSE_LOST, CAUSE_DIED = 0, 4
 SHORT_LEASE = {"timing": {"lease_ms": 1000, "token_timeout_ms": 140}}
@@ -29,6 +31,7 @@ def await_failure(shell, stage, cause):
     return failure
 
 
+@pytest.mark.short
 def test_one_of_several_racers_gets_all_locks_and_only_a_commit_frees_them(start_cluster, start_shell):
     cluster = start_cluster(1, SHORT_LEASE)
     writer, other, *racers = (start_shell(cluster.socket(1)) for _ in range(5))

@@ -5,8 +5,12 @@ It needs network namespaces."""
 import pathlib
 import signal
 
+import pytest
+
 import harness as h
 from harness import LOCKD, Background, check, wait_until
+
+pytestmark = pytest.mark.timed
 
 NODES = (1, 2, 3)
 NETWORKS = {1: "192.0.2.", 2: "198.51.100."}

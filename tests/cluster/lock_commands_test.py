@@ -7,6 +7,8 @@ import os
 import signal
 import subprocess
 
+import pytest
+
 import harness as h
 from harness import LOCKCTL, check, wait_until
 from lockctl_users import ScriptCluster, fails, succeeds, waiting
@@ -35,6 +37,7 @@ def test_a_lock_outlives_its_command(start_cluster):
         succeeds(cluster.of("b", 2, "lock", "jobs", "-n"))
 
 
+@pytest.mark.short
 def test_modes_and_values(start_cluster):
     cluster = start_cluster(1, kind=ScriptCluster)
     told = json.loads(succeeds(cluster.of("a", 1, "lock", "jobs", "--json", "--mode", "PW", "--read-value")))
@@ -93,6 +96,7 @@ def test_who_waits_is_told_why(start_cluster):
         check(cluster.lockctl(1, *wrong).returncode == 64, f"usage: {wrong}")
 
 
+@pytest.mark.short
 def test_a_deadlock_is_told(start_cluster):
     cluster = start_cluster(2, kind=ScriptCluster)
     check(cluster.lockctl(1, "deadlocks").stdout == "No deadlocks.\n", "none yet")
@@ -139,6 +143,7 @@ def test_a_lock_ends_with_its_shell(start_cluster):
     succeeds(cluster.of("night", 1, "unlock", "jobs"))
 
 
+@pytest.mark.timed
 def test_a_lock_that_nobody_was_told_of_is_given_back(start_cluster):
     cluster = start_cluster(1, kind=ScriptCluster)
     with open("/dev/full", "w", encoding="ascii") as full:
@@ -165,6 +170,7 @@ def test_one_of_many_commands_takes_it(start_cluster):
         check(codes == [0] + 7 * [79], codes)
 
 
+@pytest.mark.timed
 def test_a_lost_lock_is_told(start_cluster):
     cluster = start_cluster(1, kind=ScriptCluster)
     succeeds(cluster.of("a", 1, "lock", "jobs"))

@@ -32,6 +32,8 @@ def last_stamp(stamps):
         return float(file.read().rsplit("\n", 1)[0].rsplit("\n", 1)[-1])
 
 
+@pytest.mark.short
+@pytest.mark.timed
 def test_exit_codes():
     with Cluster(1) as cluster:
         for code in (0, 1, 42, 255):
@@ -65,6 +67,7 @@ def test_names(start_cluster):
         check(cluster.lockctl(1, "run", good, "--", "true").returncode == 0, good)
 
 
+@pytest.mark.short
 def test_passes_through(start_cluster):
     cluster = start_cluster(1)
     ended = run(cluster, 1, "a", "--", "sh", "-c", "cat; echo $LOCK_NAME $LOCK_MODE; pwd; echo e >&2",
@@ -79,6 +82,7 @@ def test_passes_through(start_cluster):
         check(report["exit_code"] == 0 and not report["lost"] and report["token"] > tokens[-1], f"{report}")
 
 
+@pytest.mark.short
 def test_shared_and_exclusive(cluster):
     with running(cluster, 1, "-s", "a", "--", "sh", "-c", "echo in; cat") as first:
         check(line(first) == "in", "the first shares")
@@ -86,6 +90,7 @@ def test_shared_and_exclusive(cluster):
         check(run(cluster, 3, "-x", "-n", "a", "--", "true").returncode == 75, "nobody is alone")
 
 
+@pytest.mark.timed
 def test_the_queue_is_seen(cluster):
     with h.holder(cluster, 1, "a"), running(cluster, 2, "a", "--", "echo", "second") as second:
         wait_until(lambda: len(waiters(cluster, 1, "a")) == 1, "the second waits")
@@ -131,6 +136,8 @@ def test_a_killed_lockctl_takes_its_command_along(start_cluster):
         wait_until(lambda: not any(map(is_running, family)), "the whole group is dead")
 
 
+@pytest.mark.short
+@pytest.mark.timed
 def test_a_lost_lock_ends_its_command_in_time(cluster):
     for how in ("kill", "stop"):
         stamps = cluster.path("stamps." + how)
@@ -157,6 +164,7 @@ def test_a_lost_lock_ends_its_command_in_time(cluster):
             cluster.start(3)
 
 
+@pytest.mark.timed
 def test_a_frozen_command_writes_nothing_when_the_next_has_the_lock(cluster):
     stamps = cluster.path("stamps")
     with running(cluster, 3, "--on-lost", "freeze", "a", "--", *stubborn(stamps)) as process:
@@ -180,10 +188,12 @@ def guard_of(process):
         return next(int(pid) for pid in file.read().split() if os.getpgid(int(pid)) == int(pid))
 
 
+@pytest.mark.timed
 def test_a_freezer_stops_what_left_the_group():
     frozen_and_ended(lambda process: process.send_signal(signal.SIGTERM))
 
 
+@pytest.mark.timed
 def test_a_frozen_command_ends_though_its_guard_was_killed():
     frozen_and_ended(lambda process: os.kill(guard_of(process), signal.SIGKILL))
 
@@ -213,6 +223,7 @@ def frozen_and_ended(end):
                     os.kill(escaped, signal.SIGKILL)
 
 
+@pytest.mark.timed
 def test_a_grace_to_clean_up(cluster):
     script = f"trap 'echo cleaned; exit 5' TERM; echo up; {WAIT}"
     with running(cluster, 3, "--grace", "800ms", "a", "--", "sh", "-c", script) as process:
@@ -222,6 +233,7 @@ def test_a_grace_to_clean_up(cluster):
         check(line(process) == "cleaned", "it had time to clean up")
 
 
+@pytest.mark.timed
 def test_without_a_quorum(cluster):
     with running(cluster, 1, "known", "--", "sh", "-c", "echo held; cat") as holder:
         check(line(holder) == "held", "a lock is held before the quorum is lost")
@@ -239,6 +251,7 @@ def test_without_a_quorum(cluster):
             check(line(process) == "done", "--wait waits until there is a quorum again")
 
 
+@pytest.mark.timed
 def test_waiting_outlives_a_daemon(cluster):
     with h.holder(cluster, 1, "a"), running(cluster, 3, "--wait", "100s", "a", "--", "echo", "done") as process:
         wait_until(lambda: waiters(cluster, 1, "a"), "it waits")
@@ -248,6 +261,7 @@ def test_waiting_outlives_a_daemon(cluster):
         check(process.poll() is None, "and has not given up")
 
 
+@pytest.mark.timed
 def test_a_session_goes_on_at_another_daemon(start_cluster):
     cluster = start_cluster(3, {"timing": {"lease_ms": 20_000}})
     both = f"{cluster.socket(1)}:{cluster.socket(2)}"
@@ -276,6 +290,7 @@ def test_a_session_goes_on_at_another_daemon(start_cluster):
             holder.kill()
 
 
+@pytest.mark.timed
 @pytest.mark.parametrize("ahead", [1_000_000, -1000])
 def test_another_time_namespace(ahead):
     """The clocks of a container may be far from those of its machine."""

@@ -38,6 +38,7 @@ def test_libdlm_leaves_the_default_lockspace_open(cluster, operation):
     assert joined(cluster) == ["default"] and user_can_lock(cluster)
 
 
+@pytest.mark.timed
 def test_libdlm_leaves_it_open_when_it_rejoins_after_a_cold_start(cluster):
     with libdlm(cluster, 1) as creator:
         assert creator("create", "default")
@@ -59,6 +60,7 @@ def test_lockctl_undoes_what_an_old_libdlm_did(cluster, remedy):
     assert "lockspace" not in cluster.lockctl(1, "doctor").stdout
 
 
+@pytest.mark.timed
 def test_new_permissions_apply_to_a_lock_that_is_cached_in_the_client(start_cluster):
     cluster = start_cluster(kind=PromiseCluster, lease_ms=8000, margin_ms=800)
     admit_users(cluster)
@@ -84,6 +86,7 @@ def test_a_mistake_changes_nothing(cluster):
     assert cluster.answer(1, "lockspace", "leave", "--force", "volume")["changed"] and joined(cluster) == []
 
 
+@pytest.mark.timed
 def test_chmod_asks_for_an_update_beside_the_last_release(start_cluster):
     cluster = start_cluster(kind=PromiseCluster, versions={3: h.released("c52185b")}, lease_ms=8000, margin_ms=800)
     for node, advice in [(1, "update lockd on all nodes"), (3, "install a newer version")]:

@@ -6,10 +6,14 @@ import pathlib
 import shutil
 import time
 
+import pytest
+
 import harness as h
 from admin_site import REFUSED, USAGE, fail, succeed
 from sick_faults import dropping
 from web_server import Web
+
+pytestmark = pytest.mark.timed
 
 
 def lose(site, *nodes):
@@ -49,6 +53,7 @@ def await_alarm(site, *nodes):
         assert findings(site, node)["two_clusters"]["severity"] == "critical"
 
 
+@pytest.mark.short
 def test_the_survivors_begin_with_the_newest_settings_once_all_have_agreed(admin_site):
     site = admin_site(5)
     fail(REFUSED, "has a majority", "recover", 1, 2, *site.on(1))

@@ -17,6 +17,8 @@ import pytest
 import harness as h
 from harness import BUILD, check, wait_until
 
+pytestmark = pytest.mark.timed
+
 LIBRARIES = ":".join(os.path.join(BUILD, "liblock", folder) for folder in ("compat", ""))
 SECONDS = 60  # For a command of LVM.
 

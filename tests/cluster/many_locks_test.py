@@ -14,6 +14,8 @@ from agent_site import LONG
 from lease_jobs import found_with_old_nodes
 from library_shell import started_shells
 
+pytestmark = pytest.mark.timed
+
 OLD_LIMIT = 65_536
 LOCKS = int(os.environ.get("RINGLOCK_MANY_LOCKS", "66000"))
 LIBRARIES = (pytest.param("liblock", marks=pytest.mark.long), "libdlm")  # libdlm uses liblock.

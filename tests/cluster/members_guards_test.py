@@ -7,6 +7,8 @@ import os
 import re
 import shutil
 
+import pytest
+
 import harness as h
 from harness import check, wait_until
 from judged_load import Load
@@ -23,6 +25,7 @@ def votes(cluster, by, node):
     return next(member for member in cluster.members(by)["members"] if member["node"] == node)["votes_with_its_disk"]
 
 
+@pytest.mark.timed
 def test_a_restored_record_does_not_vote(site):
     site.found([1, 2, 3])
     with Load(site) as load:
@@ -51,6 +54,7 @@ def test_a_restored_record_does_not_vote(site):
                 wait_until(lambda: votes(site, 1, 3), "node 3 votes again")
 
 
+@pytest.mark.timed
 def test_a_backup_restored_into_the_same_files_does_not_vote(site):
     site.found([1, 2, 3])
     backup = site.path("backup")
@@ -72,6 +76,7 @@ def test_a_backup_restored_into_the_same_files_does_not_vote(site):
         site.replace(3, by=1)
 
 
+@pytest.mark.timed
 def test_the_file_of_one_node_differs(site):
     site.found([1, 2, 3])
     with Load(site) as load:
@@ -96,6 +101,7 @@ def test_the_file_of_one_node_differs(site):
             site.await_service([3])
 
 
+@pytest.mark.timed
 def test_another_machine_has_the_id_of_a_member(site):
     site.found([1, 2, 3])
     with Load(site) as load:
@@ -111,6 +117,7 @@ def test_another_machine_has_the_id_of_a_member(site):
         check([member["state"] for member in site.members(1)["members"]] == ["active"] * 3, "the others are together")
 
 
+@pytest.mark.timed
 def test_the_founder_comes_back_without_its_disk(site):
     """Its file names it alone, as it was when the cluster was founded. It must not found another one."""
     site.found([1])
@@ -148,6 +155,7 @@ def founder_founds_again(cluster, *how):
         await_word(cluster, node, "two clusters have the same uuid", "status")
 
 
+@pytest.mark.timed
 def test_a_cluster_founded_by_accident_stops_granting(site):
     founder_founds_again(site)
     await_word(site, 1, "This node has stopped granting locks", "status")
@@ -161,6 +169,7 @@ def test_a_cluster_founded_by_accident_stops_granting(site):
     wait_until(lambda: "two clusters" not in site.lockctl(2, "status").stdout, "the warning ends")
 
 
+@pytest.mark.timed
 def test_a_cluster_founded_on_purpose_never_yields(site):
     founder_founds_again(site, "--new-cluster")
     wait_until(lambda: {node["node"] for node in site.members(1)["asking"]} == {2, 3}, "node 1 hears both")
@@ -170,6 +179,7 @@ def test_a_cluster_founded_on_purpose_never_yields(site):
     check(site.grants(1), "node 1 still grants locks")
 
 
+@pytest.mark.timed
 def test_a_node_of_another_cluster_stays_outside(site):
     """It has the same key and the same name, as if its configuration had been copied, and was founded by itself."""
     site.found([1, 2, 3])
@@ -194,6 +204,7 @@ def test_a_node_of_another_cluster_stays_outside(site):
         site.await_service([4])
 
 
+@pytest.mark.timed
 def test_a_removed_node_comes_back_with_its_old_record(site):
     site.found([1, 2, 3, 4])
     site.stop(4)
@@ -248,6 +259,7 @@ def test_names_belong_to_the_cluster(site):
     check(names(1)[1] == "db1" and "db1" in site.lockctl(1, "status").stdout, "the name stays")
 
 
+@pytest.mark.timed
 def test_changes_that_can_not_be(site):
     site.found([1, 2, 3, 4, 5])
     version = site.members(1)["members_version"]

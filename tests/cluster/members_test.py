@@ -9,6 +9,8 @@ import harness as h
 from harness import check
 from judged_load import Load
 
+pytestmark = pytest.mark.timed
+
 
 def test_one_grows_to_five_and_shrinks_to_three(site):
     site.found([1])
@@ -47,6 +49,7 @@ def test_a_change_under_way_outlasts_a_lost_majority(site):
     site.await_service([4])
 
 
+@pytest.mark.short
 def test_each_disk_is_replaced_in_turn(site):
     site.found([1, 2, 3])
     with Load(site) as load:

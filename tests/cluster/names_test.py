@@ -144,6 +144,7 @@ def test_a_mixed_cluster_says_why_it_refuses_a_minimum_hold(start_cluster: Calla
     assert ended.returncode == 64 and "minimum hold" in ended.stderr and "255 bytes" not in ended.stderr, ended
 
 
+@pytest.mark.timed
 def test_ready_explains_a_cold_start(start_cluster: Callable[..., h.Cluster]) -> None:
     cluster = start_cluster(1, {"timing": {"lease_ms": LONG}})
     cluster.kill(1)

@@ -20,6 +20,8 @@ from demo_pacemaker import NODES
 from harmless_node import MACHINE, REFUSED, WITHOUT_HARMFUL, HarmlessNode
 from interfaces import Interfaces
 
+pytestmark = pytest.mark.timed
+
 DEMOS = os.path.join(h.ROOT, "tools", "demos")
 SECONDS = 500  # For a demonstration; it takes 20 where nobody else uses the machine.
 GUARD = [sys.executable, os.path.join(DEMOS, "harmless_node.py")]

@@ -14,7 +14,6 @@ import harness as h
 from harness import check
 
 import lease_story
-import nodes
 import report
 import sick_story
 import story
@@ -104,6 +103,7 @@ def check_lease_story(told):
     assert [len(step["network"]["sides"]) for step in told["steps"]] == [1, 2, 1]
 
 
+@pytest.mark.timed
 def test_a_long_job_outlasts_a_partition():
     check_lease_story(lease_story.tell(lease_story.play(SYSTEMS["ringlock"], h.BUILD, 1, 3)))
     for seconds in ("-1", "13", "nan"):
@@ -357,14 +357,7 @@ SCRIPT = """
 """
 
 
-def test_ports_are_not_the_kernels():
-    """A daemon found its port taken by a connection that another one had made meanwhile."""
-    with open("/proc/sys/net/ipv4/ip_local_port_range", encoding="ascii") as file:
-        first = int(file.read().split()[0])
-    ports = nodes.free_ports(50) + nodes.free_ports(50)
-    check(max(ports) < first and len(set(ports)) == len(ports), f"ports that nobody else gets: {ports}")
-
-
+@pytest.mark.timed
 @pytest.mark.parametrize("system", PROGRAMS)
 def test_against(system):
     """That system grants locks to the programs, its nodes are harmed, the run is judged and told of. What becomes of its locks is

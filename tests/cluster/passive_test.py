@@ -10,6 +10,8 @@ import client_protocol as p
 import harness as h
 from agent_site import NAME, AgentSite
 
+pytestmark = pytest.mark.timed
+
 # With these time-outs, even a slow client sends a burst, and a node becomes passive after 0.8 s.
 TIMING = {"token_timeout_ms": 3000, "token_retransmit_ms": 100, "token_hold_ms": 100, "lease_ms": 300_000}
 BURST_SECONDS = 1

@@ -112,6 +112,7 @@ def test_the_founders_can_be_corrected_until_the_cluster_exists(admin_site: NewS
     fail(CONFIG, "already set up", *founding(site, 1))
 
 
+@pytest.mark.timed
 def test_a_machine_is_replaced_despite_mistakes(admin_site: NewSite) -> None:
     site = admin_site(3)
     for node, name in ((1, "db1"), (2, "db2"), (3, socket.gethostname())):
@@ -168,6 +169,7 @@ def test_an_interrupted_setup_is_finished(admin_site: NewSite, interrupted: Inte
         fail(73, "already exists", *copying)
 
 
+@pytest.mark.timed
 @pytest.mark.long
 def test_an_interrupted_correction_is_finished(admin_site: NewSite, interrupted: Interruptions) -> None:
     site = admin_site(0)
@@ -191,6 +193,7 @@ def test_an_interrupted_correction_is_finished(admin_site: NewSite, interrupted:
     site.start(1, 2)
 
 
+@pytest.mark.timed
 @pytest.mark.long
 def test_an_interrupted_join_is_finished_with_a_new_token(admin_site: NewSite, interrupted: Interruptions) -> None:
     site = admin_site(1)
@@ -211,6 +214,7 @@ def test_an_interrupted_join_is_finished_with_a_new_token(admin_site: NewSite, i
         h.call(h.AGENT, "--check-config", site.file("db7", "agent.toml"))
 
 
+@pytest.mark.timed
 @pytest.mark.long
 def test_an_interrupted_replacement_keeps_the_settings(admin_site: NewSite, interrupted: Interruptions) -> None:
     site = admin_site(3)
@@ -227,6 +231,7 @@ def test_an_interrupted_replacement_keeps_the_settings(admin_site: NewSite, inte
         site.await_votes(3)
 
 
+@pytest.mark.timed
 @pytest.mark.long
 def test_an_interrupted_change_of_the_members_is_finished(admin_site: NewSite, interrupted: Interruptions) -> None:
     site = admin_site(3)
@@ -239,6 +244,7 @@ def test_an_interrupted_change_of_the_members_is_finished(admin_site: NewSite, i
         assert succeed(*change.split(), *site.at(1))["members_version"] == version + 1
 
 
+@pytest.mark.timed
 @pytest.mark.long
 @pytest.mark.parametrize("secret", ["key", "state/agents.pem"])
 def test_an_interrupted_change_of_a_secret_is_finished(admin_site: NewSite, interrupted: Interruptions, secret: str) -> None:
@@ -252,6 +258,7 @@ def test_an_interrupted_change_of_a_secret_is_finished(admin_site: NewSite, inte
         assert site.read(1, secret) == site.read(2, secret) != before
 
 
+@pytest.mark.timed
 @pytest.mark.long
 def test_an_interrupted_recovery_is_finished(admin_site: NewSite, interrupted: Interruptions,
                                              monkeypatch: pytest.MonkeyPatch) -> None:
@@ -282,6 +289,7 @@ def changed_since_export(site: h.Cluster) -> tuple[dict[str, Any], dict[str, Any
     return {**current, "rules": [], "names": names, "banned_agents": ["db7"], "sessions_per_user": 99}, current
 
 
+@pytest.mark.timed
 def test_a_restore_applies_completely_or_not_at_all(cluster: h.Cluster, interrupted: Interruptions) -> None:
     wanted, current = changed_since_export(cluster)
     mark = {"name": "data", "dead_writers": False, "repair": True}

@@ -20,6 +20,8 @@ from promise_contests import NODES, OLD_COMMIT, TODAY, Contest, PromiseCluster, 
 from ringlock_locks import LIMIT, MODES, Grant, Request
 from ringlock_nodes import OUTSIDE
 
+pytestmark = pytest.mark.timed
+
 # Where a lock must be kept, the lease leaves a busy machine time to recover. Where the test waits for its end, it is short.
 LONG = {"lease_ms": 8000, "margin_ms": 800}
 SHORT = {"lease_ms": 2500, "margin_ms": 500}
@@ -217,7 +219,7 @@ def python_client(cluster, node, lease, library=TODAY):
 
 def test_nothing_old_shortens_a_lease():
     """Node 3 has an old daemon, and so node 1 has an old cluster format."""
-    with PromiseCluster(**SHORT, versions={3: h.released(h.RELEASES[-1])}) as cluster:
+    with PromiseCluster(**SHORT, versions={3: h.released("c52185b")}) as cluster:
         for node in (1, 3):
             # An old daemon reports its lease together with an allowance for clock drift.
             assert re.match(r"the lease is 250\d ms\n", long_job(cluster, node, 0, 1).stdout)
@@ -225,7 +227,7 @@ def test_nothing_old_shortens_a_lease():
             for refused in (long_job(cluster, node, 0, 3), python_client(cluster, node, 3)):
                 assert (refused.returncode, refused.stdout) == (1, "") and "update lockd on all nodes" in refused.stderr
 
-        refused = python_client(cluster, 1, 3, library=h.RELEASES[-1])
+        refused = python_client(cluster, 1, 3, library="c52185b")
         assert "ImportError" in refused.stderr and "Install the package liblock0" in refused.stderr
 
 
@@ -278,7 +280,7 @@ def acquire_batch(program, first):
 
 def test_a_lent_lock_counts_against_the_limit_of_a_session():
     """Sessions have that limit only while a node runs an older release."""
-    with PromiseCluster(**LONG, versions={2: h.released(h.RELEASES[-1])}) as cluster:
+    with PromiseCluster(**LONG, versions={2: h.released("c52185b")}) as cluster:
         program = cluster.program(1)
         cluster.warm_up(program, "hot")
         for first in range(0, SESSION_LOCKS_MAX, BATCH):

@@ -47,6 +47,7 @@ def program(cluster, node, *lines):
                             stderr=subprocess.PIPE, text=True)
 
 
+@pytest.mark.timed
 def test_one_after_the_other(cluster):
     with ringlock.Client(cluster.socket(1)) as client, ringlock.Client(cluster.socket(2)) as other:
         with client.lock("a") as held:
@@ -102,6 +103,7 @@ def test_one_object_for_many_threads(start_cluster):
             check(isinstance(raises(ringlock.LockError, lock.acquire), ringlock.DeadlockError), "it waits for itself")
 
 
+@pytest.mark.timed
 def test_a_lock_is_lost(cluster):
     with ringlock.Client(cluster.socket(1)) as client:
         lock = client.lock("a")
@@ -130,6 +132,7 @@ def test_a_lease_that_makes_no_sense_is_refused_before_connecting():
             ringlock.Client(lazy=True, lease=lease)
 
 
+@pytest.mark.timed
 def test_a_client_gets_the_lease_that_it_asks_for(leasing):
     for socket in map(leasing.socket, (1, OUTSIDE)):
         for lease, granted in ((None, None), (0, 2), (1e-9, 2), (3, 3), (3.0001, 3.001), (4.03, 4.03),
@@ -148,6 +151,7 @@ def test_a_client_gets_the_lease_that_it_asks_for(leasing):
                         wait_until(lambda: held.valid_for > 2, f"{lock} is valid for longer than the node's lease")
 
 
+@pytest.mark.timed
 def test_a_long_lease_outlasts_the_default_one(start_cluster):
     cluster = start_cluster(2000, 200, lease_max_ms=300_000, kind=PromiseCluster)
     for node in (1, OUTSIDE):
@@ -165,6 +169,7 @@ def test_a_long_lease_outlasts_the_default_one(start_cluster):
             kept.release()
 
 
+@pytest.mark.timed
 @pytest.mark.parametrize("node", [1, OUTSIDE])
 def test_the_holder_of_a_revoked_lock_is_told_so(leasing, node):
     with ringlock.Client(leasing.socket(node), lease=3) as client:
@@ -181,6 +186,7 @@ def test_the_holder_of_a_revoked_lock_is_told_so(leasing, node):
             assert again.revocation is None and client.lease == 3
 
 
+@pytest.mark.timed
 def test_a_holder_that_wakes_after_its_revocation_is_told_so(leasing):
     program = """import os, ringlock, signal, sys
 try:
@@ -291,6 +297,7 @@ def candidate(cluster, node, value):
         process.communicate()
 
 
+@pytest.mark.timed
 def test_leaders_does_not_keep_a_leader_that_it_cannot_confirm(cluster):
     with ringlock.Client(cluster.socket(3)) as client, candidate(cluster, 1, "one:80") as leader:
         leader.stdout.readline()
@@ -349,6 +356,7 @@ def test_leaders(cluster):
         check((ends.returncode, said, wrong) == (0, "None\n", ""), f"{ends.returncode} {said} {wrong}")
 
 
+@pytest.mark.timed
 def test_taken_again(cluster):
     with ringlock.Client(cluster.socket(1)) as client, ringlock.Client(cluster.socket(2)) as other:
         with client.rlock("a") as outer:

@@ -32,6 +32,7 @@ def test_disks_are_full_for_a_while(site):
         wait_until(lambda n=node: "record written after retrying" in site.log(n), "the log says so")
 
 
+@pytest.mark.timed
 def test_it_is_told_whether_locks_are_granted(site):
     for node in (1, 2, 3):
         site.write(node, [1, 2, 3])
@@ -75,6 +76,7 @@ def tells(cluster, node, others, advice):
     return any(cluster.address(other) in line for other in others for line in lines)
 
 
+@pytest.mark.timed
 def test_large_datagrams_get_lost(site):
     """A network carries less than the nodes were told to send. All say where, and what to do; and that helps, without a
     restart, and without a lock that is lost."""
@@ -157,6 +159,7 @@ def end_cleanly(cluster, node):
     os.kill(cluster.pid(node), signal.SIGTERM)
 
 
+@pytest.mark.timed
 @pytest.mark.why
 def test_a_daemon_that_is_killed(cluster):
     before = incarnation(cluster, 3)
@@ -194,6 +197,7 @@ def test_a_daemon_that_ends(cluster):
           "whoever heard it first says so")
 
 
+@pytest.mark.timed
 @pytest.mark.why
 def test_a_daemon_that_stands_still(cluster):
     stopped = cluster.pid(2)
@@ -210,6 +214,7 @@ def test_a_daemon_that_stands_still(cluster):
         check(text.startswith("it is back (boot ") and "it was disconnected or stalled" in text, text)
 
 
+@pytest.mark.timed
 @pytest.mark.why
 def test_a_daemon_with_a_bad_network(start_cluster):
     cluster = start_cluster(3, relayed=True)
@@ -250,6 +255,7 @@ def test_a_daemon_with_a_bad_network(start_cluster):
     wait_until(log_is_balanced, "the log has one line for each beginning and each end")
 
 
+@pytest.mark.timed
 @pytest.mark.why
 def test_a_daemon_that_is_new(cluster):
     """The third one starts for the first time when the others are a ring already."""
@@ -265,6 +271,7 @@ def test_a_daemon_that_is_new(cluster):
         check(text == f"its daemon started (boot {boot}) and had not yet joined another node", text)
 
 
+@pytest.mark.timed
 @pytest.mark.why
 def test_the_log(start_cluster):
     """What `why` is made of; numbered, in order."""

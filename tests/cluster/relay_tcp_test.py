@@ -7,6 +7,8 @@ import struct
 import tempfile
 import time
 
+import pytest
+
 import harness as h
 from harness import check, wait_until
 
@@ -25,8 +27,7 @@ class Link:
         self.server = self.stack.enter_context(socket.create_server(("127.0.0.1", 0), backlog=512))
         self.server.settimeout(h.DEADLINE)
         self.port = self.server.getsockname()[1]
-        with socket.create_server(("127.0.0.1", 0)) as free:
-            nobody = free.getsockname()[1]  # Node 1 does not listen.
+        nobody, = h.reserve_ports(1)  # Node 1 does not listen.
         self.relay = Relay(h.BUILD, os.path.join(self.folder, "relay.sock"),
                            {1: f"127.0.0.1:{nobody}", 2: f"127.0.0.1:{self.port}"}, tcp=True)
         self.stack.callback(self.relay.end)
@@ -121,6 +122,7 @@ def test_carries_and_ends():
         check(is_reset(lambda: link.connect(link.relay.links[2, 1])), "a connection to nobody is reset")
 
 
+@pytest.mark.timed
 def test_a_cut_stops_one_way():
     with Link() as link:
         one, two = link.pair()
@@ -170,6 +172,7 @@ def test_ends_stand_behind_a_cut_too():
         check(is_reset(one), "now it does")
 
 
+@pytest.mark.timed
 def test_what_stands_is_bounded():
     with Link() as link:
         one, two = link.pair()
@@ -219,6 +222,7 @@ def test_there_is_always_room_after_a_cut():
         arrives(pairs[0][1], b"well")
 
 
+@pytest.mark.timed
 def test_late_is_late():
     with Link() as link:
         one, two = link.pair()

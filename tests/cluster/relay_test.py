@@ -32,6 +32,7 @@ def arrives(receiver, text):
     check(receiver.recv(100) == text, f"{text} arrives")
 
 
+@pytest.mark.timed
 def test_carries_and_cuts():
     with tempfile.TemporaryDirectory() as folder, \
             socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as one, \
@@ -127,6 +128,7 @@ class Traffic(Background):
             self.wrong.append(error)
 
 
+@pytest.mark.timed
 @pytest.mark.parametrize("loss", [10, 30])
 def test_stays_whole_at_percent_loss(start_cluster, loss):
     cluster = start_cluster(3, relayed=True)
@@ -150,6 +152,7 @@ def test_stays_whole_at_percent_loss(start_cluster, loss):
           f"a lock, tokens lost for good: {sum(losses)}", flush=True)
 
 
+@pytest.mark.timed
 def test_storm(start_cluster):
     """99 of 100 datagrams are lost. The times are a tenth of the profile's, so that the test does not take minutes."""
     settings = {"cluster": {"profile": "storm"}, "timing": {"token_timeout_ms": 2000, "lease_ms": 8000}}
@@ -165,6 +168,8 @@ def test_storm(start_cluster):
     check(before == after, f"the ring stays whole: {before} {after}")
 
 
+@pytest.mark.short
+@pytest.mark.timed
 def test_partition_and_heal(start_cluster):
     cluster = start_cluster(3, relayed=True)
     together(cluster)

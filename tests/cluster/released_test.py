@@ -27,6 +27,9 @@ LAST_TOKEN = {"08ab684": 4294967302, "392f7d5": 3145730, "6117cbc": 3145730, "e0
 # Whose records know the files that they lie in.
 KNOWS_COPIES = [commit for commit in LAST_TOKEN if commit != "08ab684"]
 
+# Releases whose format was recorded at an earlier commit.
+SAMPLE_OF = {"734578d": "889f911"}
+
 FORMAT = 12  # To which today's daemons raise a cluster.
 
 
@@ -78,6 +81,8 @@ def check_stored_retention(path):
     assert [(one["lockspace"], one["cause"]) for one in retention["failures"]] == [("volumes", "cold_start")]
 
 
+@pytest.mark.short
+@pytest.mark.timed
 @pytest.mark.parametrize("commit, last", LAST_TOKEN.items())
 def test_a_stored_cluster_goes_on(commit, last):
     with stored_cluster(commit, [TODAY] * 3) as paths:
@@ -93,6 +98,8 @@ def test_a_stored_cluster_goes_on(commit, last):
             check_stored_retention(paths[0])
 
 
+@pytest.mark.short
+@pytest.mark.timed
 @pytest.mark.parametrize("commit", having("client"))
 def test_what_an_older_client_says_is_understood(commit):
     """`lockctl run jobs -- true` of then: HELLO, ACQUIRE, RELEASE, CLOSE."""
@@ -126,7 +133,7 @@ def enter_fence(library_path, path, *tokens):
     return codes
 
 
-@pytest.mark.parametrize("commit", h.RELEASES)
+@pytest.mark.parametrize("commit", h.RELEASES[:3])  # Later releases have ranges.
 def test_a_released_library_refuses_a_fence_only_once_it_has_ranges(commit, tmp_path):
     path, seen = tmp_path / "jobs.fence", 4294967300
     shutil.copy(os.path.join(SAMPLES, h.RELEASES[0], "jobs.fence"), path)
@@ -158,6 +165,7 @@ def test_a_stored_fence_remembers(commit, tmp_path):
     assert enter_fence(library, path, seen - 1, seen, seen + 1, seen) == [STALE, 0, 0, STALE]
 
 
+@pytest.mark.short
 @pytest.mark.parametrize("commit", having("ranges.fence"))
 def test_a_stored_fence_remembers_the_token_of_each_range(commit, tmp_path):
     path = shutil.copy(os.path.join(SAMPLES, commit, "ranges.fence"), tmp_path)
@@ -165,16 +173,17 @@ def test_a_stored_fence_remembers_the_token_of_each_range(commit, tmp_path):
     assert enter_ranges(path, (0, 4096, 20), (4096, 8192, 10), (8192, 9000, 1)) == [0, 0, 0]
 
 
+@pytest.mark.timed
 @pytest.mark.parametrize("commit", h.RELEASES)
 def test_old_and_new_work_in_one_ring(commit):
-    old = h.released(commit)
+    old, sample = h.released(commit), SAMPLE_OF.get(commit, commit)
     for versions in ([old, old, TODAY], [old, TODAY, TODAY], [TODAY] * 3):
         names = ", ".join(version.name for version in versions)
-        with stored_cluster(commit, versions) as paths:
+        with stored_cluster(sample, versions) as paths:
             take = ["run", "--wait", "20s", "jobs", "--", "sh", "-c", "echo $LOCK_TOKEN"]
             tokens = [int(version.ask(path, *take).stdout)
                       for version in (old, TODAY) for path in paths]
-            check(tokens == sorted(set(tokens)) and tokens[0] > LAST_TOKEN[commit], f"{names}: {tokens}")
+            check(tokens == sorted(set(tokens)) and tokens[0] > LAST_TOKEN[sample], f"{names}: {tokens}")
             for holds, waits in ((old, TODAY), (TODAY, old)):
                 command = [holds.lockctl, "--socket", paths[0], "run", "jobs", "--", "sh", "-c", "echo up; cat"]
                 with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
@@ -188,12 +197,12 @@ def test_old_and_new_work_in_one_ring(commit):
 # ---- Updates; the judge of tools/drill finds nothing ----
 
 WITHOUT_MEMBER_SETS = ["08ab684"]  # Versions whose members are a list in a file.
-FORMAT_OF = {"7cd6cbb": 5, "c52185b": 11}  # Later versions, with the highest format that each can read.
+FORMAT_OF = {"7cd6cbb": 5, "c52185b": 11, "734578d": 12}  # Later versions, with the highest format that each can read.
 
 
 def test_every_release_has_samples_and_an_update_test():
     assert set(h.RELEASES) == {*WITHOUT_MEMBER_SETS, *FORMAT_OF}
-    assert set(h.RELEASES) <= set(having("1.record"))
+    assert {SAMPLE_OF.get(commit, commit) for commit in h.RELEASES} <= set(having("1.record"))
 
 
 def restart(cluster, load, node, version):
@@ -210,6 +219,7 @@ def await_format(cluster, node, least=2):
                f"the format rises to {least} by itself")
 
 
+@pytest.mark.timed
 @pytest.mark.update
 @pytest.mark.parametrize("commit", WITHOUT_MEMBER_SETS)
 def test_node_by_node_and_one_back(site, commit):
@@ -236,6 +246,7 @@ def test_node_by_node_and_one_back(site, commit):
         restart(site, load, 2, TODAY)
 
 
+@pytest.mark.timed
 @pytest.mark.update
 @pytest.mark.parametrize("commit", FORMAT_OF)
 def test_the_format_rises_with_the_last_update(site, commit):
@@ -250,11 +261,12 @@ def test_the_format_rises_with_the_last_update(site, commit):
             check(site.members(1)["format"] == before, f"the format stays {before} while a node is old")
         restart(site, load, 3, TODAY)
         for node in (1, 2, 3):
-            await_format(site, node, before + 1)
+            await_format(site, node, min(before + 1, FORMAT))
             load.await_grant(node)
         restart(site, load, 1, TODAY)  # It loads a table of the new format.
 
 
+@pytest.mark.timed
 @pytest.mark.update
 @pytest.mark.parametrize("commit", WITHOUT_MEMBER_SETS)
 def test_one_machine_is_dead_for_good(site, commit):
@@ -276,6 +288,7 @@ def test_one_machine_is_dead_for_good(site, commit):
         load.add(3)
 
 
+@pytest.mark.timed
 @pytest.mark.update
 @pytest.mark.parametrize("commit", WITHOUT_MEMBER_SETS)
 def test_the_power_fails_in_the_step_to_member_sets(site, commit):

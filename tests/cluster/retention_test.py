@@ -26,6 +26,7 @@ def hold(start_cluster):
         yield lambda *arguments, **options: stack.enter_context(dlm_holder(*arguments, **options))
 
 
+@pytest.mark.timed
 def test_only_a_release_or_an_exit_in_time_frees_a_lock(start_cluster, start_job, hold):
     site = start_cluster(2000, kind=AgentSite)
     retain(site, "--dead-writers", "--repair")
@@ -61,6 +62,7 @@ def test_only_a_release_or_an_exit_in_time_frees_a_lock(start_cluster, start_job
     assert (counters["failures"], counters["locks_retained"]) == (7, 7)
 
 
+@pytest.mark.timed
 def test_a_node_that_is_cut_off_keeps_its_locks_until_it_is_fenced(start_cluster, hold):
     cluster = start_cluster(3, relayed=True)
     retain(cluster)
@@ -91,6 +93,7 @@ def test_a_node_that_is_cut_off_keeps_its_locks_until_it_is_fenced(start_cluster
     cluster.await_log(2, "failure ended")
 
 
+@pytest.mark.timed
 def test_no_library_frees_a_lost_lock_by_its_own_release_close_or_abort(start_cluster, start_job, hold, monkeypatch):
     """The sessions on a single node outlive its pause, so only the daemon's judgement retains their locks."""
     node = start_cluster(1)
@@ -109,6 +112,7 @@ def test_no_library_frees_a_lost_lock_by_its_own_release_close_or_abort(start_cl
     assert all(program.process.poll() is None for program in ignoring)
 
 
+@pytest.mark.timed
 @pytest.mark.parametrize("fault", ["restart", "partition"])
 def test_a_holder_that_has_survived_a_fault_frees_its_lock(start_cluster, start_job, hold, fault):
     cluster = start_cluster(3, {"timing": {"lease_ms": 60_000, "lease_margin_ms": 200}}, relayed=True)
@@ -155,6 +159,7 @@ class WithWitness(h.Cluster):
         return h.merged(super().entry(node, seen_by), {"witness": node == 3})
 
 
+@pytest.mark.timed
 def test_a_cold_start_closes_the_lockspace_and_a_witness_can_open_it(start_cluster):
     cluster = start_cluster(3, kind=WithWitness)
     retain(cluster)
@@ -163,6 +168,7 @@ def test_a_cold_start_closes_the_lockspace_and_a_witness_can_open_it(start_clust
     check_only_recovery_is_granted(cluster, administering_node=3)
 
 
+@pytest.mark.timed
 def test_a_node_that_misses_the_cold_start_keeps_the_lockspace_closed(start_cluster):
     cluster = start_cluster(3)
     retain(cluster)
@@ -172,6 +178,7 @@ def test_a_node_that_misses_the_cold_start_keeps_the_lockspace_closed(start_clus
     check_only_recovery_is_granted(cluster)
 
 
+@pytest.mark.timed
 @pytest.mark.long
 def test_the_mark_survives_the_loss_of_the_majority(admin_site):
     site = admin_site(3)

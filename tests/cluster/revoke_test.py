@@ -34,6 +34,7 @@ def revoke(cluster, node, name, token, *options):
     return cluster.answer(node, "revoke", name, "--token", str(token), *options)
 
 
+@pytest.mark.timed
 def test_a_running_job_is_terminated_and_a_late_revoke_spares_the_next(start_cluster, start_job):
     site = start_cluster(kind=LeaseSite)
     with site.agent():
@@ -54,6 +55,7 @@ def test_a_running_job_is_terminated_and_a_late_revoke_spares_the_next(start_clu
     fails(site.lockctl(2, "revoke", "a"), LOST, "no program holds a")
 
 
+@pytest.mark.timed
 def test_a_holder_that_cannot_be_notified_keeps_its_lock_until_its_deadline(start_cluster, start_job):
     cluster = start_cluster(3, LONGEST, relayed=True, kind=ScriptCluster)
     lease = ("--lease", "8s")
@@ -82,6 +84,7 @@ def test_a_holder_that_cannot_be_notified_keeps_its_lock_until_its_deadline(star
     fails(cluster.of("script", 1, "held", "kept"), LOST, "never taken")
 
 
+@pytest.mark.short
 def test_a_script_learns_of_the_revocation_and_can_release_its_lock(node):
     token = int(node.of("script", 1, "lock", "a", *LONG).stdout)
     revoke(node, 1, "a", token, "--wait", "0")
@@ -92,6 +95,7 @@ def test_a_script_learns_of_the_revocation_and_can_release_its_lock(node):
     node.wait_for_free("a")
 
 
+@pytest.mark.timed
 def test_a_program_with_other_locks_needs_force(start_cluster):
     node = start_cluster(1, {"timing": {"lease_ms": 4000}})
     environment = {**os.environ, "LD_LIBRARY_PATH": os.path.join(h.BUILD, "liblock")}
@@ -167,6 +171,7 @@ def test_an_ordinary_user_is_refused(node, start_job):
     job.finish()
 
 
+@pytest.mark.timed
 def test_a_node_without_a_quorum_refuses(start_cluster):
     cluster = start_cluster(2)
     cluster.kill(2)
@@ -174,6 +179,7 @@ def test_a_node_without_a_quorum_refuses(start_cluster):
     fails(cluster.lockctl(1, "revoke", "a", "--token", "1"), UNAVAILABLE, "no quorum")
 
 
+@pytest.mark.timed
 def test_an_old_cluster_refuses_and_an_old_holder_is_revoked(start_cluster, start_job):
     cluster = start_cluster(0, {"timing": {"lease_ms": 4000}})
     found_with_old_nodes(cluster, [3])

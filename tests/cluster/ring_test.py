@@ -2,7 +2,6 @@
 
 import os
 import queue
-import socket
 import subprocess
 import threading
 
@@ -63,16 +62,6 @@ class Member:
         return dict(pair.split("=") for pair in self.lines[-1].split()[1:])
 
 
-def free_ports(count):
-    sockets = [socket.socket(socket.AF_INET, socket.SOCK_DGRAM) for _ in range(count)]
-    for s in sockets:
-        s.bind(("127.0.0.1", 0))
-    ports = [s.getsockname()[1] for s in sockets]
-    for s in sockets:
-        s.close()
-    return ports
-
-
 @pytest.fixture
 def key(tmp_path):
     path = tmp_path / "key"
@@ -94,7 +83,7 @@ def members():
 
 def test_on_loopback(key, members):
     ids = [1, 2, 3]
-    addresses = [f"{i}=127.0.0.1:{port}" for i, port in zip(ids, free_ports(3))]
+    addresses = [f"{i}=127.0.0.1:{port}" for i, port in zip(ids, h.reserve_ports(3))]
 
     def start(i):
         members[i] = Member([PROGRAM, key, str(i)] + addresses)

@@ -64,6 +64,7 @@ def test_the_log_says_who_changed_a_rule_and_whose_request_was_denied(site):
     site.await_log(3, "request denied", f"uid={ALICE}", "web/a")
 
 
+@pytest.mark.short
 def test_people_change_rules(site):
     check("no rules" in site.lockctl(1, "rules").stdout, "at first there are none")
     tried = site.lockctl(1, "rules", "add", "deny", "everyone", "lock", "*", "--dry-run")
@@ -85,6 +86,7 @@ def test_people_change_rules(site):
     check([rule["who"] for rule in site.rules(2)] == [f"user:{ALICE}"], "the other rule stays")
 
 
+@pytest.mark.timed
 def test_rules_hold_for_all_that_has_a_name(site):
     site.change("add", "deny", f"user:{ALICE}", "everything", "web/*")
     rule = f"rule 1 denies it: deny user:{ALICE} everything web/*"

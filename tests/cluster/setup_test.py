@@ -9,6 +9,8 @@ import subprocess
 import tempfile
 import time
 
+import pytest
+
 import harness as h
 from harness import AGENT, check
 
@@ -40,6 +42,7 @@ def free_host():
     return f"127.{os.getpid() % 250 + 1}.{os.getpid() // 250 % 250 + 1}"
 
 
+@pytest.mark.short
 def test_alone():
     with tempfile.TemporaryDirectory(prefix="ringlock-") as parent:
         folder = os.path.join(parent, "node")

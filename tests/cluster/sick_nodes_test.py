@@ -9,6 +9,8 @@ from harness import BUILD, Unavailable
 from sick_cases import CASES
 from sick_runs import run_all
 
+pytestmark = pytest.mark.timed
+
 SECONDS = 10
 JOBS = 3
 SELECTION = (

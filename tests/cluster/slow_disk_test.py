@@ -13,6 +13,8 @@ from judged_load import LEASE
 from member_site import Site
 from web_server import Web
 
+pytestmark = pytest.mark.timed
+
 SHIM = os.path.join(h.ROOT, "tests", "cluster", "slow_sync.c")
 
 

@@ -32,6 +32,7 @@ def test_signals_are_handled_as_soon_as_a_socket_is_open(preloaded, program):
                 assert daemon.wait(h.DEADLINE) == 0
 
 
+@pytest.mark.timed
 def test_a_node_can_be_recovered_after_crashes_have_filled_its_voting_record(preloaded, admin_site):
     site = admin_site(1)
     token = site.token(1)
@@ -78,6 +79,7 @@ def interrupt_change(site, preloaded):
         h.wait_until(lambda node=node: f"Start node {last}." in site.lockctl(node, "status").stdout, "lockctl names the node")
 
 
+@pytest.mark.timed
 def test_an_interrupted_change_waits_for_the_new_majority(preloaded, admin_site):
     site = admin_site(2)
     token = site.token(1)
@@ -87,6 +89,7 @@ def test_an_interrupted_change_waits_for_the_new_majority(preloaded, admin_site)
     assert "interrupted" not in site.lockctl(1, "status").stdout
 
 
+@pytest.mark.timed
 def test_the_old_majority_can_be_recovered_if_a_node_is_lost_during_a_change(preloaded, admin_site):
     site = admin_site(3)
     token = site.token(1)

@@ -23,6 +23,7 @@ def works(cluster):
         check(cluster.lockctl(node, "run", "x", "--", "true").returncode == 0, f"a lock at node {node}")
 
 
+@pytest.mark.timed
 def test_by_multicast(cluster):
     port = cluster.endpoint(1)[1] + 500
     cluster.restart_with({"cluster": {"multicast": f"239.255.77.2:{port}"}})
@@ -32,6 +33,7 @@ def test_by_multicast(cluster):
         check(cluster.counter(node, "datagrams_refused_forged") == 0, "and nothing else")
 
 
+@pytest.mark.timed
 def test_with_aes_256_gcm(cluster):
     cluster.restart_with({"cluster": {"cipher": "aes-256-gcm"}})
     works(cluster)
@@ -43,6 +45,7 @@ def test_with_aes_256_gcm(cluster):
     wait_until(lambda: cluster.counter(1, "datagrams_refused_wrong_cipher") == refused + 1, "it is told apart")
 
 
+@pytest.mark.timed
 def test_with_a_node_that_names_the_usual_cipher(cluster):
     """The others go on to understand it, and it understands them, whatever they use with each other."""
     with h.holder(cluster, 1, "held"):
@@ -92,6 +95,7 @@ def used(cluster, node):
     return {seen["node"]: seen["key"] for seen in json.loads(answer.stdout)["nodes"]}
 
 
+@pytest.mark.timed
 @pytest.mark.keys
 def test_a_change_of_keys(cluster):
     own_files(cluster)

@@ -133,6 +133,7 @@ def test_the_tutorial_on_groups_prints_the_whole_store_in_under_60_lines():
     assert len(store.splitlines()) < 60
 
 
+@pytest.mark.timed
 @pytest.mark.parametrize("page", PAGES.values(), ids=PAGES)
 def test_commands(page):
     with open(os.path.join(ROOT, page), encoding="utf-8") as file:

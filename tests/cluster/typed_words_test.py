@@ -85,6 +85,7 @@ def stays_alive(sessions, until):
         time.sleep(0.05)
 
 
+@pytest.mark.timed
 def test_a_full_daemon_is_waited_for(start_cluster):
     cluster = start_cluster(1)
     with full(cluster) as sessions:
@@ -118,6 +119,7 @@ def test_a_full_daemon_is_waited_for(start_cluster):
             sessions.append(wire.session(cluster, 1))
 
 
+@pytest.mark.timed
 def test_a_time_out_without_a_quorum_says_so(cluster):
     cluster.kill(2, 3)
     # From the first moment on, when the daemon itself does not know it yet.
@@ -301,6 +303,7 @@ def test_all_names_have_what_is_completed_in_common(start_cluster):
         check(len(some) < 400 and "job" in some, f"what was typed, as not all were looked at: {some[-3:]}")
 
 
+@pytest.mark.timed
 @pytest.mark.completion
 def test_no_shell_waits_for_a_daemon(start_cluster):
     cluster = start_cluster(1)

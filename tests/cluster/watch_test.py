@@ -68,6 +68,8 @@ def run(cluster, node, name, *options):
     return cluster.lockctl(node, "run", *options, name, "--", "true")
 
 
+@pytest.mark.short
+@pytest.mark.timed
 def test_what_happens_to_a_lock(cluster):
     with Watcher(cluster, 2) as watcher:
         quorum = watcher.next()
@@ -122,6 +124,7 @@ def test_filters(start_cluster):
         check(told(few, 1) == [("granted", "default", "other")] and few.process.wait(h.DEADLINE) == 0, "so many events")
 
 
+@pytest.mark.timed
 def test_what_happens_to_daemons(cluster):
     with Watcher(cluster, 1) as watcher:
         with contextlib.suppress(AssertionError), h.holder(cluster, 3, "jobs"):
@@ -143,6 +146,7 @@ def test_what_happens_to_daemons(cluster):
         watcher.until("granted", name="again")
 
 
+@pytest.mark.timed
 def test_without_a_majority(cluster):
     with Watcher(cluster, 1, "--type", "quorum") as watcher:
         check(watcher.next()["primary"], "well")
@@ -155,6 +159,7 @@ def test_without_a_majority(cluster):
             check(not other.until("quorum")[0]["primary"], "a new one hears that at once")
 
 
+@pytest.mark.timed
 def test_a_watcher_that_does_not_read(start_cluster):
     cluster = start_cluster(1)
     with h.holder(cluster, 1, "precious"), Watcher(cluster, 1, "--type", "granted") as reader:
@@ -203,6 +208,7 @@ def test_exit_codes(start_cluster):
         check(full.returncode == 69 and "watchers" in full.stderr, f"one too many: {full}")
 
 
+@pytest.mark.timed
 def test_lockspaces(cluster):
     with contextlib.ExitStack() as stack:
         def ask(node, *options):
@@ -287,6 +293,8 @@ class LeaderWatcher:
         self.process.stdout.close()
 
 
+@pytest.mark.short
+@pytest.mark.timed
 @pytest.mark.elect
 def test_the_next_one_leads(cluster):
     with contextlib.ExitStack() as stack:
@@ -337,6 +345,7 @@ def test_text_stays_text(start_cluster):
         check(refused.returncode == 64 and "1 to 64 bytes" in refused.stderr and refused.stdout == "", f"{refused}")
 
 
+@pytest.mark.timed
 @pytest.mark.elect
 def test_readers_wait(start_cluster):
     cluster = start_cluster(1)
@@ -353,6 +362,7 @@ def test_readers_wait(start_cluster):
         check(shared.returncode == 1, f"{options}: {shared}")
 
 
+@pytest.mark.timed
 @pytest.mark.elect
 def test_a_leader_without_a_majority(cluster):
     with candidate(cluster, 1, "web", "one:80") as leader:

@@ -59,6 +59,8 @@ def test_promtool_accepts_the_metrics():
         h.call("promtool", "check", "metrics", input=web.get("metrics")[1])
 
 
+@pytest.mark.short
+@pytest.mark.timed
 def test_what_it_tells():
     with cluster_with_locks() as cluster, Web(cluster.socket(1)) as web:
         text = web.get("metrics")[1]
@@ -99,6 +101,7 @@ def revoke_while_it_hangs(cluster, job):
     cluster.answer(1, "revoke", job.name, "--token", str(job.token), "--wait", "0")
 
 
+@pytest.mark.timed
 def test_leases_and_revocations_are_shown_everywhere(start_cluster, start_job):
     cluster = start_cluster(3, LONGEST)
     hung = start_job(cluster.socket(2), "hung", "--lease", "10m")
@@ -167,6 +170,7 @@ def test_leases_and_ages_in_a_crowded_table(start_cluster):
         h.wait_until(lambda: ages() == (0, 0), "no lock is left")
 
 
+@pytest.mark.timed
 def test_lost_locks_are_counted(start_cluster, start_job):
     cluster = start_cluster(3, LONGEST)
     with Web(cluster.socket(1)) as first, Web(cluster.socket(2)) as second:
@@ -305,6 +309,7 @@ def test_certificates(start_cluster):
     check(refused.returncode == 78 and "contains no certificate" in refused.stderr, f"{refused}")
 
 
+@pytest.mark.short
 def test_the_same_in_a_terminal():
     with cluster_with_locks() as cluster:
         printed = cluster.lockctl(1, "top", stdin=subprocess.DEVNULL)
@@ -334,6 +339,7 @@ def test_the_same_in_a_terminal():
         os.close(ours)
 
 
+@pytest.mark.timed
 def test_the_live_page():
     browser.require()
     with cluster_with_locks() as cluster, Web(cluster.socket(1)) as web, browser.Browser() as page:
@@ -371,6 +377,7 @@ def test_the_live_page():
         page.wait_for("return document.querySelector('h1').innerText === 'Locks are being granted'", "all is well again")
 
 
+@pytest.mark.timed
 def test_the_live_page_shows_leases(start_cluster, start_job):
     browser.require()
     cluster = start_cluster(1, LONGEST)
@@ -472,6 +479,7 @@ def test_rules():
     check(ended.returncode == 0, f"{ended.stdout}{ended.stderr}")
 
 
+@pytest.mark.timed
 @pytest.mark.monitoring
 @pytest.mark.usefixtures("prometheus_installed")
 def test_dashboard_and_alert(start_job):

@@ -7,6 +7,8 @@ import pytest
 import harness as h
 from pods import PORT, Pods, full_name, host_name
 
+pytestmark = pytest.mark.timed
+
 
 @pytest.fixture
 def pods(networks, start_cluster):
@@ -20,6 +22,7 @@ def founded(pods):
     return pods
 
 
+@pytest.mark.short
 def test_pods_start_before_any_name_resolves_and_found_a_cluster_only_together(pods):
     for node in (1, 2):
         pods.spawn(node)

@@ -43,6 +43,7 @@ def lockctl(path, *arguments, **options):
     return h.run(h.LOCKCTL, *arguments, env={**os.environ, "LOCKD_SOCKET": path}, **options)
 
 
+@pytest.mark.short
 @pytest.mark.parametrize("how", [signal.SIGTERM, signal.SIGINT, signal.SIGHUP])
 def test_it_grants_at_once_and_leaves_nothing_behind(start_dev, folder, how):
     node = start_dev()
@@ -78,6 +79,7 @@ def test_it_needs_no_root_and_keeps_other_users_out(start_dev, folder):
     assert h.run(*command, user=NOBODY - 1, group=NOBODY).returncode == 77
 
 
+@pytest.mark.timed
 def test_it_neither_joins_nor_takes_anything_from_a_real_node(start_cluster, start_dev, folder):
     cluster = start_cluster(1)
     cluster.stop(1)

@@ -6,7 +6,7 @@ import os
 from local_cluster.programs import BUILD, Version
 from local_cluster.requirements import Unavailable
 
-RELEASES = ("08ab684", "7cd6cbb", "c52185b")
+RELEASES = ("08ab684", "7cd6cbb", "c52185b", "734578d")
 FOLDER = os.environ.get("RINGLOCK_RELEASED") or os.path.join(BUILD, "released")
 
 

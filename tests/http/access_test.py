@@ -31,6 +31,7 @@ def test_writing_is_off_until_it_is_configured(node, web):
             assert Response(url, "POST", "/v1/locks", {"name": "a"}).raw.status == 405
 
 
+@pytest.mark.short
 def test_the_read_token_does_not_write(node, start_web):
     write(node.path("token"), "the-token-for-reading")
     web = start_web(node, "--token-file", node.path("token"))

@@ -89,6 +89,7 @@ def test_the_server_follows_the_description(method, path, web, node, start_web):
         assert status_of(body) in ((200, 409, 422) if is_valid else (400,)), body
 
 
+@pytest.mark.short
 def test_only_the_holder_can_release_and_may_repeat_it(web):
     held = web.hold("a")
     assert not web.release(held, headers=BOB)
@@ -123,6 +124,7 @@ def test_only_a_holder_that_asks_is_notified(web):
     assert waiter.first["event"] == "granted"
 
 
+@pytest.mark.timed
 @pytest.mark.parametrize("kind", [{}, {"path": "leader/campaign", "value": "v"}])
 def test_a_closed_stream_frees_nothing_and_ends_the_renewals(web, kind):
     held = web.hold("a", **kind)
@@ -133,6 +135,7 @@ def test_a_closed_stream_frees_nothing_and_ends_the_renewals(web, kind):
     web.hold("a", wait_ms=0)
 
 
+@pytest.mark.timed
 def test_a_lock_survives_a_restart_of_its_node(start_cluster, start_web):
     cluster = start_cluster(3, {"timing": {"lease_ms": 300_000}})
     web = start_web(cluster)
@@ -146,6 +149,7 @@ def test_a_lock_survives_a_restart_of_its_node(start_cluster, start_web):
     assert waiter.first["event"] == "granted"
 
 
+@pytest.mark.timed
 def test_an_outage_ends_holds_waits_and_watches(start_cluster, start_web):
     cluster = start_cluster(1)
     web = start_web(cluster)
@@ -157,6 +161,7 @@ def test_an_outage_ends_holds_waits_and_watches(start_cluster, start_web):
     assert [held.next_event(), watch.next_event()["error"]] == [{"event": "lost"}, "unavailable"]
 
 
+@pytest.mark.timed
 def test_a_job_is_not_skipped_after_a_cold_start(start_cluster, start_web):
     cluster = start_cluster(1)
     web = start_web(cluster)
@@ -167,6 +172,7 @@ def test_a_job_is_not_skipped_after_a_cold_start(start_cluster, start_web):
     assert response.first.get("event") == "granted"
 
 
+@pytest.mark.short
 def test_barriers(web, node):
     def await_arrivals(count):
         h.wait_until(lambda: any(one["entering"] and one["entering"]["arrived"] == count
@@ -194,6 +200,7 @@ def test_lockctl_sees_the_same_leader(web, node):
     web.release(held)
 
 
+@pytest.mark.timed
 def test_a_revocation_ends_the_locks_of_one_caller(start_cluster, start_web):
     cluster = start_cluster(1, {"timing": {"lease_ms": 4000}})
     web = start_web(cluster)

@@ -143,6 +143,7 @@ def test_connections_to_a_server_that_was_left_are_closed(start_clients, node, w
         assert connections(client) <= 4 + (len(useless) if client.name == "java-sessions" else 0), client.name
 
 
+@pytest.mark.timed
 def test_one_renewal_covers_all_locks(start_driver, start_cluster, start_web, start_proxy):
     web, count = start_web(start_cluster(1, STEADY)), 1500  # This exceeds the window of request numbers.
 

@@ -144,6 +144,7 @@ def test_node_refuses_a_generator_as_work(client, web):
     web.hold("a", wait_ms=0)
 
 
+@pytest.mark.timed
 def test_waiters_and_watchers_leave_a_frozen_server(start_clients, node, web, start_web):
     second = start_web(node)
     held = second.hold("a")
@@ -169,6 +170,7 @@ def hold_all(clients, url, session_url=None):
     return tokens
 
 
+@pytest.mark.timed
 @pytest.mark.parametrize("fault", [*FAULTS, "stop web", "break connection", "break silently", "kill client"])
 def test_no_grant_comes_before_a_deadline_and_the_margin(fault, clients, start_cluster, start_web, start_proxy, stack):
     site = start_cluster(kind=WebSite).serve(start_web, stack)
@@ -200,6 +202,7 @@ def test_no_grant_comes_before_a_deadline_and_the_margin(fault, clients, start_c
         h.wait_until(lambda: client.take(client.name).isdigit(), f"{client.name} works again")
 
 
+@pytest.mark.timed
 def test_a_loss_is_signalled_without_any_message(clients, start_cluster, start_web):
     web = start_web(start_cluster(1, TIMING))
     hold_all(clients, web.url)
@@ -209,6 +212,7 @@ def test_a_loss_is_signalled_without_any_message(clients, start_cluster, start_w
     assert [client.read() for client in clients] == ["ok"] * len(clients)
 
 
+@pytest.mark.timed
 def test_a_pause_frees_no_lock_of_a_stream(start_driver, start_cluster, start_web):
     clients = [start_driver(name) for name in (*STREAMS, "curl")]
     web = start_web(start_cluster(1, TIMING), "--caller-timeout", "2")
@@ -224,6 +228,7 @@ def test_a_pause_frees_no_lock_of_a_stream(start_driver, start_cluster, start_we
         assert client.ask("release") == "ok", "the server confirms that there was no gap"
 
 
+@pytest.mark.timed
 def test_a_grant_after_a_long_wait_is_valid_and_stays_so(clients, start_cluster, start_web):
     cluster = start_cluster(1, TIMING)
     web = start_web(cluster)
@@ -241,6 +246,7 @@ def test_a_grant_after_a_long_wait_is_valid_and_stays_so(clients, start_cluster,
     assert all(client.deadline() for client in clients)
 
 
+@pytest.mark.timed
 @pytest.mark.parametrize("client", STREAMS, indirect=True)
 def test_a_deadline_counts_from_before_the_request(client, node, web, start_proxy):
     proxy = start_proxy(web)
@@ -258,6 +264,7 @@ def test_a_deadline_counts_from_before_the_request(client, node, web, start_prox
     assert client.deadline() <= promised + MILLISECOND
 
 
+@pytest.mark.timed
 def test_a_sessions_deadline_counts_from_before_the_open_or_the_renewal(start_driver, start_cluster, start_web, start_proxy):
     lease_ms = 2 * LEASE_MS
     web = start_web(start_cluster(1, {"timing": {"lease_ms": lease_ms, "lease_margin_ms": MARGIN_MS}}))
@@ -275,6 +282,7 @@ def test_a_sessions_deadline_counts_from_before_the_open_or_the_renewal(start_dr
     in_parallel(observe, [start_driver(name) for name in SESSIONS])
 
 
+@pytest.mark.timed
 def test_a_vanished_machine_loses_its_locks(all_installed, networks, start_cluster, start_web, start_driver):
     h.call("ip", "address", "add", f"{networks.address(100)}/24", "dev", "net1")
     networks.add_host(1)

@@ -10,10 +10,14 @@ import random
 import sys
 import threading
 
+import pytest
+
 import harness as h
 from client_drivers import LIBRARIES, RELEASED, SESSIONS, STREAMS, Driver, now_ns
 from client_packages import DRIVERS, SOURCES
 from http_faults import FAULTS, MARGIN_MS, SESSION_MS, WebSite
+
+pytestmark = pytest.mark.timed
 
 
 class Worker:

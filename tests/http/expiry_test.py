@@ -27,6 +27,7 @@ def signal_all(clients, number):
         client.signal(number)
 
 
+@pytest.mark.timed
 def test_each_client_chooses_how_long_a_pause_it_survives(start_clients, start_cluster, start_web):
     cluster = start_cluster(1, h.merged(TIMING, NEW_CLUSTER))
     web = start_web(cluster)
@@ -45,6 +46,7 @@ def test_each_client_chooses_how_long_a_pause_it_survives(start_clients, start_c
     expect_all(tolerant, "ok", "release")
 
 
+@pytest.mark.timed
 def test_a_frozen_waiter_does_not_keep_the_lock_and_asks_again_when_it_wakes(start_clients, start_cluster, start_web):
     cluster = start_cluster(1, TIMING)
     web = start_web(cluster)
@@ -60,6 +62,7 @@ def test_a_frozen_waiter_does_not_keep_the_lock_and_asks_again_when_it_wakes(sta
         assert int(client.read()) > token, f"{client.name} ignores the grant to its expired session"
 
 
+@pytest.mark.timed
 def test_a_program_that_only_computes_keeps_its_lock(start_clients, start_cluster, start_web):
     clients = start_clients(SESSIONS, start_web(start_cluster(1, TIMING)).url)
     take_all(clients)
@@ -68,6 +71,7 @@ def test_a_program_that_only_computes_keeps_its_lock(start_clients, start_cluste
     expect_all(clients, "ok", "release")
 
 
+@pytest.mark.timed
 def test_show_names_each_client_and_revoke_ends_only_that_one(start_clients, start_cluster, start_web):
     cluster = start_cluster(1, STEADY)
     web = start_web(cluster)
@@ -98,6 +102,7 @@ def test_show_names_each_client_and_revoke_ends_only_that_one(start_clients, sta
     expect_all(others, 2, "many-release")
 
 
+@pytest.mark.timed
 def test_a_cold_start_waits_for_the_sessions_and_forgets_minimum_holds(start_clients, start_cluster, start_web):
     cluster = start_cluster(3, TIMING)
     web = start_web(cluster)
@@ -126,6 +131,7 @@ def released_build(tmp_path):
     return tmp_path
 
 
+@pytest.mark.timed
 @pytest.mark.parametrize("obstacle", ["low limit", "released server", "released node"])
 def test_without_sessions_the_default_is_streams_and_an_explicit_lease_is_refused(obstacle, request, start_clients,
                                                                                   start_cluster, start_web):
@@ -144,6 +150,7 @@ def test_without_sessions_the_default_is_streams_and_an_explicit_lease_is_refuse
     expect_all(clients, "ok", "release")
 
 
+@pytest.mark.timed
 def test_a_session_passes_over_a_released_server(released_build, start_clients, start_cluster, start_web):
     cluster = start_cluster(1, STEADY)
     webs = start_web(cluster), start_web(cluster, build=released_build), start_web(cluster)
@@ -154,6 +161,7 @@ def test_a_session_passes_over_a_released_server(released_build, start_clients, 
     expect_all(clients, "ok", "release")
 
 
+@pytest.mark.timed
 def test_a_client_can_keep_streams_where_sessions_are_available(start_clients, node, web):
     clients = start_clients(VARIANTS + RELEASED, web.url)
     take_all(clients)

@@ -14,6 +14,7 @@ from http_faults import NEW_CLUSTER, STEADY, WebSite
 from lock_api import await_queue
 
 
+@pytest.mark.timed
 def test_calls_with_a_time_limit_avoid_a_silent_server(start_clients, node, web, start_web):
     clients = start_clients(VARIANTS, web.url, start_web(node).url)
     take_all(clients)
@@ -26,6 +27,7 @@ def test_calls_with_a_time_limit_avoid_a_silent_server(start_clients, node, web,
     in_parallel(call, clients)
 
 
+@pytest.mark.timed
 def test_a_short_wait_at_a_silent_server_ends_before_a_long_wait_elsewhere(start_clients, node, web, start_web):
     clients, other = start_clients(VARIANTS, web.url), start_web(node)
     take_all(clients)
@@ -92,6 +94,7 @@ def test_the_error_says_why_no_server_was_usable(start_clients, start_refuser, c
         assert re.search(r"\b502\b", capfd.readouterr().err), client.name
 
 
+@pytest.mark.timed
 def test_a_renewal_on_a_dead_connection_is_repeated_on_another(start_driver, start_cluster, start_web, start_proxy):
     web = start_web(start_cluster(1, STEADY))
 
@@ -123,6 +126,7 @@ def test_a_waiter_receives_bytes_and_keeps_its_place(start_driver, node, web, st
     last.close()
 
 
+@pytest.mark.timed
 @pytest.mark.parametrize("fault", ["kill web", "freeze web", "kill node", "kill agent"])
 def test_holders_keep_their_locks_and_waiters_their_places(fault, start_clients, start_cluster, start_web, stack):
     site = start_cluster(NEW_CLUSTER, kind=WebSite).serve(start_web, stack)
@@ -141,6 +145,7 @@ def test_holders_keep_their_locks_and_waiters_their_places(fault, start_clients,
             assert all(new > old for old, new in zip(previous, tokens))
 
 
+@pytest.mark.timed
 def test_a_session_moves_to_a_server_beside_an_agent(start_clients, start_cluster, start_web, stack):
     site = start_cluster(NEW_CLUSTER, kind=WebSite).serve(start_web, stack)
     clients = start_clients(LIBRARIES, site.web.url, site.outside_web.url)

@@ -48,6 +48,7 @@ def test_the_first_example_of_the_main_readme_runs_as_printed(namespace, tmp_pat
     assert re.search(r"writing the report with token \d+", ended.stderr), ended.stderr
 
 
+@pytest.mark.timed
 @pytest.mark.parametrize("race", [False, pytest.param(True, marks=pytest.mark.long)], ids=["plain", "race"])
 def test_the_go_tests_pass_against_a_server(race, tmp_path, start_cluster, start_web):
     require_go()

@@ -24,6 +24,7 @@ def dev(tmp_path):
         yield daemon
 
 
+@pytest.mark.short
 @pytest.mark.parametrize("language", LIBRARIES)
 def test_the_example_runs_and_exits(language, installed, dev):
     assert re.fullmatch(r"wrote the report with token \d+\n", h.call(*installed(language)[1], env=os.environ | dev.variables))
@@ -31,6 +32,7 @@ def test_the_example_runs_and_exits(language, installed, dev):
     assert ended.returncode != 0 and "set RINGLOCK_URL" in ended.stderr
 
 
+@pytest.mark.timed
 @pytest.mark.parametrize("language", LIBRARIES)
 def test_the_example_runs_and_exits_with_streams(language, installed, start_cluster, start_web):
     web = start_web(start_cluster(1, TIMING))  # Its limit is too low for the default lease.

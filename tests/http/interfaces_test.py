@@ -15,6 +15,8 @@ import harness as h
 from agent_site import AgentSite
 from client_drivers import VARIANTS
 
+pytestmark = pytest.mark.timed
+
 LEASE_MS = 4000
 NOBODY = 65534
 

@@ -61,6 +61,7 @@ def await_no_threads_or_connections(pid: int) -> None:
     assert f"pid={pid}," not in h.call("ss", "--tcp", "--numeric", "--processes")
 
 
+@pytest.mark.timed
 @in_both_modes
 def test_only_the_librarys_interrupt_ends_with_the_outermost_lost_block(mode, start_case, start_cluster, start_web):
     web = start_web(start_cluster(1, TIMING))
@@ -71,6 +72,7 @@ def test_only_the_librarys_interrupt_ends_with_the_outermost_lost_block(mode, st
     assert foreign.ask() == "[true]"
 
 
+@pytest.mark.timed
 def test_a_job_on_a_stream_runs_after_a_pause_that_follows_its_grant(start_case, start_cluster, start_web, start_proxy):
     web = start_web(start_cluster(1, TIMING))
     proxy = start_proxy(web)

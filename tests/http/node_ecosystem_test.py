@@ -9,7 +9,7 @@ import harness as h
 from client_packages import BUILD_SECONDS, GENERATED, ROOT, SOURCES, require_version
 from lock_api import TOKENS, tls_options
 
-pytestmark = pytest.mark.long
+pytestmark = [pytest.mark.timed, pytest.mark.long]
 
 TOOLS = ("jest@30.5.2", "esbuild@0.28.2", "typescript@5.9.3", "@types/node@18.19.130")
 LEASE_MS = 3000

@@ -35,18 +35,21 @@ def run(installed, tmp_path):
     return run_scenario
 
 
+@pytest.mark.timed
 def test_a_program_that_computes_from_its_first_grant_keeps_the_lock(run, short_node, start_web, tmp_path):
     preload = tmp_path / "preload.cjs"
     preload.write_text('require("assert")(require("worker_threads").isMainThread);')
     run("computeAfterFirstGrant", start_web(short_node), "--require", preload, computeMs=LEASE_MS + 500, **SESSION)
 
 
+@pytest.mark.timed
 def test_one_thread_renews_with_every_kind_of_tls_option(run, start_cluster, start_web, tmp_path):
     lease_ms = 3 * LEASE_MS  # Within the first lease, the thread must start and make a TLS handshake for each session.
     node = start_cluster(1, {"timing": {"lease_ms": 2000, "lease_max_ms": lease_ms}})
     run("tlsOptions", start_web(node, *tls_options(tmp_path)), computeMs=lease_ms, leaseMs=lease_ms)
 
 
+@pytest.mark.timed
 @BOTH
 def test_jobs_that_block_each_other_all_run(run, short_node, start_web, options):
     run("computingJobs", start_web(short_node), computeMs=1800, **options)
@@ -63,6 +66,7 @@ def test_a_burst_with_tls_shares_one_connection(run, node, start_web, tmp_path):
     run("burst", start_web(node, *tls_options(tmp_path)), **SESSION)
 
 
+@pytest.mark.timed
 def test_a_burst_of_streams_spreads_its_handshakes_and_leaves_a_silent_server(run, node, start_web, tmp_path):
     options = tls_options(tmp_path)
     silent, web = (start_web(node, *options) for _ in range(2))
@@ -111,6 +115,7 @@ def has_sent(proxy, text):
     return any(text in data for _, data in proxy.requests)
 
 
+@pytest.mark.timed
 def test_an_idle_session_is_closed_and_replaced(start_driver, short_node, start_web, start_proxy):
     client, proxy = start_driver("node", DRIVER_LEASE_MS=LEASE_MS), start_proxy(start_web(short_node))
     client.connect(proxy.url)

@@ -13,6 +13,8 @@ from http_faults import STEADY
 from load_balancers import BALANCERS, CLIENT_HOST, PORT, STREAM_PORT, BalancedSite
 from lock_api import Response, await_queue
 
+pytestmark = pytest.mark.timed
+
 ROUTES = ("direct", *BALANCERS)
 DEFAULT_MARGIN_MS = 200
 

@@ -12,6 +12,7 @@ from lock_api import Session, lock, release
 from retention_site import SPACE, causes, fate, retain
 
 
+@pytest.mark.timed
 def test_a_caller_that_vanishes_or_stops_renewing_leaves_its_lock(start_cluster, start_web):
     cluster = start_cluster(1)
     retain(cluster)
@@ -54,6 +55,7 @@ def test_the_released_server_is_refused(node, start_web, tmp_path):
     assert causes(node, "earlier") == {"earlier": "lost"}
 
 
+@pytest.mark.timed
 @pytest.mark.long
 def test_our_clients_report_their_losses(start_driver, start_cluster, start_web, start_proxy):
     cluster = start_cluster(1, TIMING)

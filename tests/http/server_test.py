@@ -112,6 +112,7 @@ def polls_end_without_an_event(web):
     assert [poll.first, repeat.first] == [{"events": []}, {"lock": 2, "state": "waiting"}]
 
 
+@pytest.mark.timed
 def test_no_connection_stays_silent_for_long(web, node, tls_web, client, stack):
     checks = [unfinished_handshakes_sleep_and_are_closed(tls_web, client("client"), stack),
               only_waiters_that_ask_get_heartbeats(web, node), polls_end_without_an_event(web)]
@@ -212,6 +213,7 @@ def test_the_large_body_of_an_unknown_caller_is_not_kept(web):
 
 # ---- Health and metrics ----
 
+@pytest.mark.timed
 def test_a_server_is_ready_only_with_a_daemon_and_a_quorum(start_cluster, start_web):
     site = start_cluster(kind=AgentSite)
     web, beside_agent = start_web(site), start_web(site, socket=site.outside)

@@ -37,6 +37,7 @@ def await_sessions(cluster, web):
 
 # ---- Sessions ----
 
+@pytest.mark.timed
 @pytest.mark.parametrize("limit, default", [(60_000, 15_000), (5000, 5000)])
 def test_the_lease_lies_between_that_of_the_node_and_the_limit(start_cluster, start_web, limit, default):
     web = start_web(start_cluster(1, {"timing": {"lease_ms": 3000, "lease_max_ms": limit}}))
@@ -58,6 +59,7 @@ def test_a_silent_session_expires_and_a_renewed_one_does_not(start_cluster, star
     assert poll.refusal == silent.send("PUT").refusal == GONE
 
 
+@pytest.mark.short
 def test_closing_releases_everything(web, alice, bob):
     alice.operate(lock(1, "a"), lock(2, "b"), lock(3, "b"))
     poll = alice.send("GET", "/events?after=99")
@@ -128,6 +130,7 @@ def test_a_revocation_ends_one_session_which_can_still_release(web, node, alice)
 
 # ---- Operations ----
 
+@pytest.mark.short
 def test_a_batch_is_executed_in_order(alice):
     results = alice.operate(lock(1, "a"))
     results += alice.operate(lock(2, "a", "try"), release(1), lock(3, "a", "try"), lock(4, "a"))
@@ -313,6 +316,7 @@ def test_any_server_serves_a_session_also_beside_an_agent(start_cluster, start_w
             assert third.insist("DELETE").first == {}
 
 
+@pytest.mark.timed
 @pytest.mark.parametrize("fault", ["crash", "partition"])
 def test_holders_and_waiters_outlast_their_node(start_cluster, start_web, fault):
     cluster = start_cluster(3, LONG_SESSIONS, relayed=fault == "partition")
@@ -341,6 +345,7 @@ def test_holders_and_waiters_outlast_their_node(start_cluster, start_web, fault)
     assert last.outcomes(lock(1, "a")) == ["waiting"]
 
 
+@pytest.mark.timed
 def test_a_cold_start_ends_sessions_and_skips_no_job(start_cluster, start_web):
     cluster = start_cluster(1, {"timing": {"lease_max_ms": 4000}})
     web = start_web(cluster)

@@ -17,6 +17,7 @@ from python_steps import await_waiters, examples_of, run_program
 pytestmark = pytest.mark.usefixtures("other")
 
 
+@pytest.mark.short
 def test_a_decorator_holds_the_lock_for_each_call(other):
     lock, observer = ringlock.lock("a"), other.lock("a")
     assert lock(observer.locked)() and asyncio.run(lock(observer.locked_async)()) and not lock.locked()
@@ -25,6 +26,7 @@ def test_a_decorator_holds_the_lock_for_each_call(other):
         lock(lambda: (yield))
 
 
+@pytest.mark.short
 def test_holders_and_waiters(other):
     lock = ringlock.Client(name="reader").lock("a", shared=True)
     with ThreadPoolExecutor(1) as pool, lock as held:
@@ -41,6 +43,7 @@ def test_locked_sees_a_cached_lock(other):
         assert other.lock("a").locked()
 
 
+@pytest.mark.short
 def test_several_locks_are_taken_together_or_not_at_all(other):
     both = ringlock.lock_all(["a", "b", "a"])
     with other.lock("b"):
@@ -53,6 +56,7 @@ def test_several_locks_are_taken_together_or_not_at_all(other):
     assert not both.locked()
 
 
+@pytest.mark.short
 def test_threads_and_tasks_meet_at_a_barrier():
     barrier = ringlock.barrier("b", 4)
 
@@ -65,6 +69,7 @@ def test_threads_and_tasks_meet_at_a_barrier():
         assert {len(result) for result in results} == {4}
 
 
+@pytest.mark.short
 def test_a_group_has_messages_and_views():
     with ringlock.group("chat", member="first") as group:
         me = ringlock.Member(1, os.getpid(), "first")
@@ -138,6 +143,7 @@ def test_bad_arguments(call, error, message):
     assert not ringlock.lock("a").locked()
 
 
+@pytest.mark.timed
 def test_the_reference_names_everything_and_its_examples_run():
     page = pathlib.Path(h.ROOT, "docs", "reference", "python.md").read_text()
     assert [name for name in ringlock.__all__ if not re.search(rf"`{name}\b", page)] == []

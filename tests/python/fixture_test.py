@@ -45,6 +45,7 @@ def test_a_lazy_client_a_fork_server_and_its_workers_reach_the_daemon_of_each_te
     assert "2 passed" in output, output
 
 
+@pytest.mark.timed
 @pytest.mark.parametrize("block", ["contextlib.nullcontext()", "ringlock_daemon.paused()"])
 def test_the_daemon_stops_if_pytest_exits_without_cleaning_up(tmp_path, block):
     pid, socket, link = run_tests(tmp_path, KILLED.format(block=block)).split()

@@ -87,6 +87,7 @@ def post(path):
         return response.status
 
 
+@pytest.mark.timed
 @pytest.mark.parametrize("modules, command", [
     ("fastapi uvloop", "uvicorn --no-access-log --loop uvloop --uds {}.sock fastapi_app:app"),
     ("fastapi", "uvicorn --no-access-log --loop asyncio --uds {}.sock fastapi_threads:app"),
@@ -119,6 +120,7 @@ def test_a_django_command_runs_once(application):
     assert [command.wait(h.DEADLINE) for command in commands] == [0, 0, 0] and len(application.lines("reports")) == 1
 
 
+@pytest.mark.timed
 def test_celery(application):
     h.require_modules("celery", "redis")
     h.require_programs("redis-server")

@@ -48,6 +48,7 @@ def test_two_containers_have_the_same_process_id(other):
         assert sorted(member.pid for member in view.members) == [1, 1, os.getpid()]
 
 
+@pytest.mark.timed
 def test_a_safe_message_that_the_others_lack_is_marked(start_cluster):
     cluster = start_cluster(3, relayed=True, settings={"cluster": {"profile": "fast"}})
     with ringlock.Client(cluster.socket(1)) as near, ringlock.Client(cluster.socket(3)) as far:
@@ -73,6 +74,7 @@ def test_a_safe_message_that_the_others_lack_is_marked(start_cluster):
         h.wait_until(lambda: majority.quorate, "the majority has a quorum")
 
 
+@pytest.mark.timed
 def test_a_hung_daemon_and_unsent_messages_are_reported(ringlock_daemon, other):
     def receives(group):
         with pytest.raises(ringlock.UnavailableError):

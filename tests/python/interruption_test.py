@@ -133,6 +133,7 @@ def test_an_exception_at_every_instruction(other, scenario, kind):
     interrupt_everywhere(scenario, LOCKS[kind], is_free)
 
 
+@pytest.mark.timed
 def test_an_exception_at_every_instruction_of_a_wait_that_times_out(other):
     with other.lock("busy"):
         interrupt_everywhere(failing, lambda _: ringlock.lock("busy", timeout=0.002), lambda lock: not lock.waiters())

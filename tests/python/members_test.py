@@ -59,6 +59,7 @@ def test_a_sender_of_direct_messages_need_not_receive(other):
         assert received.result() == [*range(40)]
 
 
+@pytest.mark.timed
 def test_a_member_rejoins_and_learns_what_became_of_its_messages(start_cluster):
     cluster = start_cluster(1, settings={"cluster": {"profile": "fast"}})
     with ringlock.Client(cluster.socket(1)) as client, client.member("g") as plain, client.member("g", rejoin=True) as member:

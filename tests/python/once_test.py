@@ -19,6 +19,7 @@ def labels(cluster, node, name):
         return [holder.label for holder in client.lock(name).holders()]
 
 
+@pytest.mark.short
 @pytest.mark.parametrize("fails", [False, True])
 def test_a_job_runs_once_in_every_form(other, fails):
     runs, once = [], ringlock.once("job", at_least=HOUR)
@@ -56,6 +57,7 @@ def test_many_jobs_at_once(other):
     assert asyncio.run(main()).count(1) == 200
 
 
+@pytest.mark.timed
 def test_the_hold_outlives_its_process_and_node_but_not_a_cold_start(cluster):
     program = "import os, sys, ringlock; ringlock.Client(sys.argv[1]).once('job', 3600)(os.kill)(os.getpid(), 9)"
     assert h.run(sys.executable, "-c", program, cluster.socket(1)).returncode == -signal.SIGKILL

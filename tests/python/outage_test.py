@@ -13,6 +13,7 @@ OUTAGES = {"killed": lambda cluster: cluster.kill(1), "frozen": lambda cluster: 
            "no majority": lambda cluster: cluster.kill(2, 3)}
 
 
+@pytest.mark.timed
 @pytest.mark.parametrize("outage", OUTAGES)
 def test_every_call_reports_an_outage(cluster, outage):
     with ringlock.Client(cluster.socket(1), rights=False) as client, ThreadPoolExecutor(10) as pool:
@@ -30,6 +31,7 @@ def test_every_call_reports_an_outage(cluster, outage):
             client.lock("free").acquire(h.DEADLINE).release()
 
 
+@pytest.mark.timed
 def test_a_first_call_names_the_missing_quorum(cluster):
     cluster.kill(2, 3)
     h.wait_until(lambda: not cluster.status(1)["primary"], "the node has no quorum")
@@ -40,6 +42,7 @@ def test_a_first_call_names_the_missing_quorum(cluster):
         assert raised.value.code == ringlock.library.NOT_QUORATE
 
 
+@pytest.mark.timed
 def test_an_outage_is_reported_if_the_library_gives_up_just_after_the_deadline(ringlock_daemon, monkeypatch):
     liblock = ringlock.library.liblock
     obstacle = liblock.lock_ticket_obstacle
@@ -54,6 +57,7 @@ def test_an_outage_is_reported_if_the_library_gives_up_just_after_the_deadline(r
         client.leader("web")
 
 
+@pytest.mark.timed
 def test_a_queued_request_reports_a_daemon_that_freezes(ringlock_daemon, other):
     other.lock("a").acquire()
     with ThreadPoolExecutor(1) as pool:
@@ -81,6 +85,8 @@ def test_a_failed_release_is_raised_unless_the_block_has_failed(ringlock_daemon,
         asyncio.run(client.lock("a")(work_async)()) if in_task else client.lock("a")(work)()
 
 
+@pytest.mark.short
+@pytest.mark.timed
 def test_a_task_awaits_a_loss(ringlock_daemon):
     async def main():
         async with ringlock.lock("a") as held:
@@ -94,6 +100,7 @@ def test_a_task_awaits_a_loss(ringlock_daemon):
         asyncio.run(main())
 
 
+@pytest.mark.timed
 def test_a_grant_that_expires_before_its_task_runs_is_not_handed_out(ringlock_daemon, other):
     async def main():
         with other.lock("a"):

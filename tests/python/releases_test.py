@@ -16,6 +16,8 @@ from agent_site import LONG, AgentSite
 from library_shell import LOST, WAIT_MS, started_shells
 from ringlock.library import UNANSWERED_MAX
 
+pytestmark = pytest.mark.timed
+
 HOLDER = """
 import os, sys, ringlock
 client = ringlock.Client(sys.argv[1], wait_for_release=False)
@@ -48,7 +50,7 @@ def site():
 def socket(request, site, monkeypatch):
     if request.param != "old daemon":
         return site.socket(1) if request.param == "node" else site.outside
-    monkeypatch.setenv("RINGLOCK_LOCKD", h.released_file(h.RELEASES[-1], "lockd"))
+    monkeypatch.setenv("RINGLOCK_LOCKD", h.released_file("c52185b", "lockd"))
     return request.getfixturevalue("other")._session.socket.decode()
 
 
@@ -233,7 +235,7 @@ def test_a_program_can_end_at_once(site):
 
 def test_a_program_can_end_at_once_beside_old_daemons(start_cluster):
     cluster = start_cluster(settings={"timing": {"lease_ms": LONG}})
-    cluster.versions.update(dict.fromkeys((1, 2), h.released(h.RELEASES[-1])))
+    cluster.versions.update(dict.fromkeys((1, 2), h.released("c52185b")))
     cluster.found((1, 2))
     check_endings(cluster, cluster.socket(1), "old", paused(cluster), ENDINGS)
 

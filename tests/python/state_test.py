@@ -62,6 +62,7 @@ def join(load, **options):
     return ringlock.member("g", save=unused, load=load, **options)
 
 
+@pytest.mark.short
 @pytest.mark.parametrize("state, dump, parse", [
     (b"", lambda state, file: file.write(state), lambda file: file.read()),
     ({"é": [1]}, lambda state, file: json.dump(state, io.TextIOWrapper(file)), json.load),
@@ -175,6 +176,7 @@ def test_a_failed_load_raises_its_own_exception_and_ends_the_member(start_donor,
         assert joiner.view is None
 
 
+@pytest.mark.timed
 def test_a_load_that_hangs_ends_the_member(start_donor):
     donor = start_donor(write_block)
     with join(lambda _: receive_until(donor, MemberView, lambda view: view.left), transfer_timeout=0.3) as joiner:
@@ -217,6 +219,7 @@ def test_a_cancelled_receive_lets_the_load_finish_beside_the_event_loop(other, i
     asyncio.run(asyncio.wait_for(main(), h.DEADLINE))
 
 
+@pytest.mark.timed
 def test_no_event_overtakes_the_save_of_a_cancelled_receive(other):
     async def main():
         started, resumed = asyncio.Event(), asyncio.Event()
@@ -269,6 +272,7 @@ def test_greenlets_transfer_a_state(other, patch):
         """) == "7000000\n"
 
 
+@pytest.mark.timed
 def test_the_highest_rank_continues_and_the_loser_is_notified_first(start_cluster):
     cluster = start_cluster(2, relayed=True, settings={"cluster": {"profile": "fast"}})
     cluster.relay.ask("partition 1 2")

@@ -103,7 +103,7 @@ def test_a_bad_range_is_refused(create):
 
 
 def test_an_old_daemon_refuses_a_range(monkeypatch, request):
-    monkeypatch.setenv("RINGLOCK_LOCKD", h.released_file(h.RELEASES[-1], "lockd"))
+    monkeypatch.setenv("RINGLOCK_LOCKD", h.released_file("c52185b", "lockd"))
     other = request.getfixturevalue("other")
     with pytest.raises(ringlock.LockError, match="range"):
         ringlock.lock("disk", range=(0, 10)).acquire()
@@ -111,6 +111,7 @@ def test_an_old_daemon_refuses_a_range(monkeypatch, request):
         assert [info.range for info in other.lock("disk").holders()] == [None]
 
 
+@pytest.mark.timed
 def test_a_lost_lock_is_retained_however_the_program_gives_it_up():
     with h.Cluster(1) as cluster:
         def take(name):

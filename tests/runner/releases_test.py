@@ -5,7 +5,7 @@ import tarfile
 
 import pytest
 
-COMMITS = ["08ab684", "7cd6cbb", "c52185b"]
+COMMITS = ["08ab684", "7cd6cbb", "c52185b", "734578d"]
 BUILD = r"""#!/bin/sh
 echo $1 >>built
 mkdir -p $2/$1/packages
@@ -44,7 +44,7 @@ def test_each_release_is_built_once_and_a_failed_build_is_not_kept(project, prov
     (project.root / "fault").unlink()
     provide(COMMITS)
     provide([])
-    assert origins(project) == ["built"] * 3
+    assert origins(project) == ["built"] * len(COMMITS)
 
 
 def test_an_archive_is_used_only_if_its_programs_run(project, provide):
@@ -55,7 +55,7 @@ def test_an_archive_is_used_only_if_its_programs_run(project, provide):
         with tarfile.open(project.root / f"archives/{commit}.tar.xz", "w:xz", preset=0) as archive:
             archive.add(project.root / commit, commit)
     provide(COMMITS[1:])
-    assert origins(project) == ["archive", "built", "built"]
+    assert origins(project) == ["archive", "built", "built", "built"]
 
 
 def test_a_missing_commit_is_a_skip(project, provide):
