@@ -18,9 +18,7 @@ function(ringlock_library name)
   cmake_parse_arguments(ARG "MUTABLE" "" "SOURCES;LINKS" ${ARGN})
   add_library(${name} STATIC ${ARG_SOURCES})
   target_link_libraries(${name} PUBLIC ${ARG_LINKS} PRIVATE ringlock_warnings)
-  if(ARG_MUTABLE AND RINGLOCK_SANITIZE)
-    add_library(${name}_mutable ALIAS ${name})
-  elseif(ARG_MUTABLE)
+  if(ARG_MUTABLE AND NOT RINGLOCK_SANITIZE)
     ringlock_mutable_links(mutable_links ${ARG_LINKS})
     add_library(${name}_mutable STATIC EXCLUDE_FROM_ALL ${ARG_SOURCES})
     target_compile_definitions(${name}_mutable PUBLIC RINGLOCK_MUTABLE)
@@ -29,13 +27,17 @@ function(ringlock_library name)
 endfunction()
 
 # ringlock_program(name SOURCES... LINKS...): a program at build/<folder>/<name>.
+# MUTABLE links the variants with planted bugs, if the build has them.
 function(ringlock_program name)
-  cmake_parse_arguments(ARG "" "" "SOURCES;LINKS" ${ARGN})
+  cmake_parse_arguments(ARG "MUTABLE" "" "SOURCES;LINKS" ${ARGN})
+  if(ARG_MUTABLE)
+    ringlock_mutable_links(ARG_LINKS ${ARG_LINKS})
+  endif()
   add_executable(${name} ${ARG_SOURCES})
   target_link_libraries(${name} PRIVATE ${ARG_LINKS} ringlock_warnings)
 endfunction()
 
-# ringlock_compile_quickly(TARGET...) is for code that takes longer to compile than to run.
+# ringlock_compile_quickly(TARGET...) is for code that takes longer to compile than to run. It includes mutable variants.
 # GCC finishes sooner with -Og than with -O0, because it emits fewer functions, but it then warns about values that are
 # in fact initialised. For clang, -Og means -O1.
 function(ringlock_compile_quickly)
@@ -43,7 +45,8 @@ function(ringlock_compile_quickly)
   if(CMAKE_CXX_COMPILER_ID STREQUAL GNU AND NOT CMAKE_BUILD_TYPE STREQUAL Debug)
     set(options -Og -Wno-maybe-uninitialized)
   endif()
-  foreach(target ${ARGN})
+  ringlock_mutable_links(variants ${ARGN})
+  foreach(target ${ARGN} ${variants})
     target_compile_options(${target} PRIVATE ${options})
   endforeach()
 endfunction()
@@ -51,18 +54,16 @@ endfunction()
 # Builds all of the following; CTest knows them by the label unit.
 add_custom_target(unit_tests)
 
-# ringlock_test(name SOURCES... LINKS...): a doctest program, known to CTest under the same name.
-# MUTABLE links the variants with planted bugs: the environment's RINGLOCK_MUTANT switches one in.
+# ringlock_test(name SOURCES... LINKS...): a doctest program, known to CTest under the same name. It belongs to the short run.
+# MUTABLE adds the program <name>_mutable, in which the environment's RINGLOCK_MUTANT switches a planted bug in.
 # What holds no tests, such as a fake, is compiled by itself: it may need the CHECK of base/check.h, which doctest hides.
 function(ringlock_test name)
   cmake_parse_arguments(ARG "MUTABLE" "" "SOURCES;LINKS" ${ARGN})
+  ringlock_program(${name} SOURCES ${ARG_SOURCES} LINKS ${ARG_LINKS} doctest_main)
   if(ARG_MUTABLE AND NOT RINGLOCK_SANITIZE)
-    ringlock_mutable_links(ARG_LINKS ${ARG_LINKS})
-    list(APPEND ARG_LINKS mutant_of_environment)
-    set_property(GLOBAL APPEND PROPERTY RINGLOCK_MUTABLE_TESTS $<TARGET_FILE:${name}>)
+    ringlock_program(${name}_mutable MUTABLE SOURCES ${ARG_SOURCES} LINKS ${ARG_LINKS} mutant_of_environment doctest_main)
+    set_property(GLOBAL APPEND PROPERTY RINGLOCK_MUTABLE_TESTS $<TARGET_FILE:${name}_mutable>)
   endif()
-  add_executable(${name} ${ARG_SOURCES})
-  target_link_libraries(${name} PRIVATE ${ARG_LINKS} doctest_main ringlock_warnings)
   ringlock_compile_quickly(${name})
   foreach(source ${ARG_SOURCES})
     if(NOT source MATCHES "_test\\.cc$")
@@ -70,6 +71,6 @@ function(ringlock_test name)
     endif()
   endforeach()
   add_test(NAME ${name} COMMAND ${name})
-  set_tests_properties(${name} PROPERTIES LABELS unit)
+  set_tests_properties(${name} PROPERTIES LABELS "unit;short")
   add_dependencies(unit_tests ${name})
 endfunction()

@@ -9,6 +9,7 @@ target_link_libraries(mutant_of_environment PRIVATE ringlock_warnings)
 
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 include(${PROJECT_SOURCE_DIR}/cmake/pytest.cmake)
+include(${PROJECT_SOURCE_DIR}/cmake/test-sizes.cmake)
 
 # Stands in for a test that this build cannot have, so that ./tests/run reports it.
 function(ringlock_skipped_test name reason)
@@ -74,4 +75,14 @@ else()
   ringlock_skipped_test(sim_links "the sanitizer of this build makes the test too slow")
 endif()
 
-include(quick.cmake)
+# The rest of the short run, beside the unit tests, the scenarios and the simulator.
+set_tests_properties(layers jumbo_files readme_names references file_names rule_table PROPERTIES LABELS short)
+ringlock_short_pytests(building cluster containers http python)
+add_custom_target(short_tests)
+add_dependencies(short_tests installed unit_tests ringlock-scenario-plain ringlock-sim-plain
+  relay demo_client evs_api evs_compat evs_members library_shell http_c_driver)
+
+ringlock_full_test(new_compiler tests/building/new-compiler)
+ringlock_full_test(sanitized_bad_input .ci/sanitize bad-input)
+# The long run checks the daemons with the thread sanitizer.
+ringlock_full_test(sanitized_threads sh -c "tools/build tsan liblock_test && build-tsan/tests/unit/liblock/liblock_test")

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Checks that a test finds each mutant in the sources. See docs/mutants.md.
 
-  planted_bugs_test.py ROOT PROGRAM...               the test in CI; the programs are the unit tests with mutants
+  planted_bugs_test.py ROOT PROGRAM...               the test in the suite; the programs are the unit tests with mutants
   planted_bugs_test.py --all BUILD_DIR               the long run: the simulator must find every mutant that it lists
   planted_bugs_test.py --refresh [--all] BUILD_DIR   searches until that run passes, and stores what it finds
 """
@@ -22,7 +22,7 @@ from mutants.search import Search
 SCRIPT = Path(__file__).resolve()
 
 # The limits on searches, in processor seconds.
-CI_SECONDS = 60  # For all mutants together.
+SUITE_SECONDS = 60  # For all mutants together.
 MUTANT_SECONDS = 900
 SPARE_SEED_SECONDS = 2  # For a seed that only the long run needs.
 
@@ -47,7 +47,7 @@ def build_directory(program: Path) -> Path:
 def find(catalogue: Catalogue, search: Search, long_run: bool, refresh: bool) -> tuple[list[Requirement], int]:
     """Returns the unmet requirements, and how many others are left to the long run."""
     unmet = search.replay(catalogue.for_every_run())
-    unmet = search.search(unmet, MUTANT_SECONDS, math.inf if long_run or refresh else CI_SECONDS)
+    unmet = search.search(unmet, MUTANT_SECONDS, math.inf if long_run or refresh else SUITE_SECONDS)
     left = search.replay(catalogue.for_long_run())
     if long_run:
         return unmet + search.search(left, MUTANT_SECONDS), 0

@@ -14,7 +14,7 @@ from machine import DoesNotBoot, cgroup_root
 
 
 def pytest_configure(config):
-    config.addinivalue_line("markers", "long_run: too slow for CI, or it needs an idle machine; CTest does not run it")
+    config.addinivalue_line("markers", "long_run: too slow for the suite, or it needs an idle machine; CTest does not run it")
 
 
 @pytest.fixture(scope="session")

@@ -6,20 +6,19 @@ ringlock_test(lock_model_test
   LINKS lock_model)
 
 # The comparison: as a library, since it is to run fast, for a test and for long random runs.
-add_library(table_pair STATIC EXCLUDE_FROM_ALL
-  deadlock_judge.cc range_history.cc range_model.cc table_command.cc table_history.cc table_pair.cc)
-target_link_libraries(table_pair PUBLIC lock_model dlm_mutable PRIVATE ringlock_warnings)
+ringlock_library(table_pair MUTABLE
+  SOURCES deadlock_judge.cc range_history.cc range_model.cc table_command.cc table_history.cc table_pair.cc
+  LINKS lock_model dlm)
 ringlock_test(table_vs_model_test MUTABLE
   SOURCES ranges_vs_model_test.cc several_locks_test.cc table_vs_model_test.cc
   LINKS table_pair)
-ringlock_program(table_vs_model SOURCES table_vs_model.cc LINKS table_pair mutant_of_environment)
+ringlock_program(table_vs_model MUTABLE SOURCES table_vs_model.cc LINKS table_pair mutant_of_environment)
 
 # Barriers: their model, which needs the standard library only, and the comparison.
 add_library(barrier_model STATIC EXCLUDE_FROM_ALL barrier_model.cc)
 target_link_libraries(barrier_model PRIVATE ringlock_warnings)
-add_library(barrier_pair STATIC EXCLUDE_FROM_ALL barrier_history.cc barrier_pair.cc)
-target_link_libraries(barrier_pair PUBLIC barrier_model barrier_mutable PRIVATE ringlock_warnings)
+ringlock_library(barrier_pair MUTABLE SOURCES barrier_history.cc barrier_pair.cc LINKS barrier_model barrier)
 ringlock_test(barrier_vs_model_test MUTABLE
   SOURCES barrier_vs_model_test.cc
   LINKS barrier_pair)
-ringlock_program(barrier_vs_model SOURCES barrier_vs_model.cc LINKS barrier_pair mutant_of_environment)
+ringlock_program(barrier_vs_model MUTABLE SOURCES barrier_vs_model.cc LINKS barrier_pair mutant_of_environment)

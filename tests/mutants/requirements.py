@@ -15,7 +15,7 @@ SEEDS = 6000
 MODEL_TABLES = ["The lock table", "Barriers"]
 TABLES = ["Safety", *MODEL_TABLES, "Other rules"]
 
-# The simulator must find this sample of all layers in every run, so that a weakened checker does not pass CI.
+# The simulator must find this sample of all layers in every run, so that a weakened checker is noticed.
 SIMULATOR_SAMPLE = {
     "safe_when_received_here", "before_gap_only_from_deliver", "gap_ignored", "seal_no_replay_window",
     "barrier_released_early", "state_barrier_death_untold", "gateway_end_frees_locks", "announced_before_all_answered",

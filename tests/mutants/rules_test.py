@@ -43,7 +43,7 @@ class Rules(unittest.TestCase):
         self.assertIn(str(MISS), self.path.read_text())
 
     def test_only_a_stored_seed_counts_once_the_budget_is_spent(self):
-        with mock.patch.object(planted_bugs_test, "CI_SECONDS", 0):
+        with mock.patch.object(planted_bugs_test, "SUITE_SECONDS", 0):
             self.expect(0, "^RESULT.*found=1", [HIT], [MISS, HIT])
             self.expect(1, "NOT FOUND.*--refresh.*found=0", [MISS], [MISS, HIT])
 

@@ -9,7 +9,7 @@ import pytest
 import harness as h
 
 COPIED = ("tests/run", "tests/pytest", "tests/pytest.ini", "tests/conftest.py", "tests/cluster/released/programs",
-          "tools/build", "cmake/pytest.cmake", "CMakePresets.json", ".gitignore",
+          "tools/build", "cmake/pytest.cmake", "cmake/test-sizes.cmake", "CMakePresets.json", ".gitignore",
           *(f"tests/runner/{name}.py" for name in ("__init__", "skips", "summary", "long_run")))
 
 

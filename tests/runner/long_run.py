@@ -1,4 +1,4 @@
-"""Runs the tests that are too slow for CI. A part that has passed with the same sources is not run again."""
+"""Runs the tests that are too slow for `./tests/run full`. A part that has passed with the same sources is not run again."""
 
 import argparse
 import contextlib

@@ -10,14 +10,14 @@ ALLOWED = Path(__file__).resolve().parents[1] / "allowed-skips.toml"
 REFUSAL = f"RINGLOCK_REQUIRE_ALL=1 allows only the skips in tests/{ALLOWED.name}."
 EXIT_CODE = 77  # CTest reports this exit code as a skip.
 
-# The first pattern that matches a reason gives the command.
+# The first pattern that matches a reason gives the command. RUN stands for the run that has skipped the case.
 COMMANDS = (
     (r"; run ((?:sudo )?\./tests/run.*)", r"\1"),
-    (r"; run ((?:tools/install-deps|git) .*?)( on Debian \d+)?$", r"\1 && ./tests/run\2"),
-    (r"tests/cluster/released/programs", "./tests/run in a clone with the whole Git history"),
-    (r"has no packages", "tools/install-deps --package && ./tests/run"),
-    (r"; install |could not import", "tools/install-deps --ci && ./tests/run"),
-    (r"\broot\b|this user|we may write|namespaces|loop device", "sudo ./tests/run"),
+    (r"; run ((?:tools/install-deps|git) .*?)( on Debian \d+)?$", r"\1 && RUN\2"),
+    (r"tests/cluster/released/programs", "RUN in a clone with the whole Git history"),
+    (r"has no packages", "tools/install-deps --package && RUN"),
+    (r"; install |could not import", "tools/install-deps --ci && RUN"),
+    (r"\broot\b|this user|we may write|namespaces|loop device", "sudo RUN"),
     (r"this build", "./tests/run release"),
 )
 
@@ -35,11 +35,11 @@ class Skip:
         """The line with which a test reports this skip."""
         return " ".join(f"Skipped [{self.case}]: {self.reason}".split())
 
-    def command(self) -> str:
+    def command(self, run: str) -> str:
         for pattern, command in COMMANDS:
             if found := re.search(pattern, self.reason):
-                return found.expand(command)
-        return "./tests/run on a machine without this limitation"
+                return found.expand(command.replace("RUN", run))
+        return f"{run} on a machine without this limitation"
 
     def is_failure(self) -> bool:
         if not all_are_required():

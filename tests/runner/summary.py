@@ -1,9 +1,12 @@
-"""Runs CTest with the given arguments, and ends with a summary of the cases that were skipped."""
+"""Runs CTest with the given arguments, and ends with a summary of the time taken and the cases that were skipped."""
 
 import re
+import resource
 import subprocess
 import sys
 import tempfile
+import textwrap
+import time
 from collections import defaultdict
 from collections.abc import Iterator
 from pathlib import Path
@@ -13,6 +16,9 @@ from . import skips
 from .skips import Skip
 
 OUTPUT_BYTES_MAX = 16 << 20  # CTest keeps this much of the end of each test's output.
+SLOWEST_SHOWN = 10
+LONG_RUN = "`./tests/run long --list` shows the tests that take hours."
+FULL_RUN = "`./tests/run full` adds faults, earlier releases, packages, real consumers, mutants and sanitizers."
 
 
 def doctest_skips(test: str, output: str) -> Iterator[Skip]:
@@ -34,10 +40,10 @@ def skips_of(result: ElementTree.Element) -> list[Skip]:
     return found
 
 
-def print_skips(skipped: list[tuple[str, Skip]]) -> None:
+def print_skips(skipped: list[tuple[str, Skip]], run: str) -> None:
     groups: defaultdict[str, defaultdict[str, list[str]]] = defaultdict(lambda: defaultdict(list))
     for test, skip in skipped:
-        groups[skip.command()][re.sub(r"; (run|install|see) .*", "", skip.reason)].append(test)
+        groups[skip.command(run)][re.sub(r"; (run|install|see) .*", "", skip.reason)].append(test)
     print(f"\nSkipped cases: {len(skipped)}")
     for command, reasons in sorted(groups.items()):
         print(f"  To run these too: {command}")
@@ -45,7 +51,16 @@ def print_skips(skipped: list[tuple[str, Skip]]) -> None:
             print(f"  {len(tests):5}  {reason} ({', '.join(sorted(set(tests)))})")
 
 
+def print_times(results: list[ElementTree.Element], seconds: float) -> None:
+    used = resource.getrusage(resource.RUSAGE_CHILDREN)
+    times = sorted(((float(result.get("time", 0)), result.attrib["name"]) for result in results), reverse=True)
+    slowest = ", ".join(f"{name} ({taken:.0f} s)" for taken, name in times[:SLOWEST_SHOWN])
+    print(f"\nThe tests took {seconds:.0f} s, and used {used.ru_utime + used.ru_stime:.0f} s of processor time.")
+    print(textwrap.fill(f"The slowest were {slowest}.", 100))
+
+
 def main(arguments: list[str]) -> int:
+    start = time.monotonic()
     with tempfile.TemporaryDirectory(prefix="ringlock-ctest.") as folder:
         if "--output-junit" not in arguments[:-1]:
             arguments = ["--output-junit", f"{folder}/report.xml", *arguments]
@@ -57,8 +72,10 @@ def main(arguments: list[str]) -> int:
     if not results:  # An option such as -N runs nothing.
         return status
     skipped = [(result.attrib["name"], skip) for result in results for skip in skips_of(result)]
-    print_skips(skipped)
-    print("The long run is separate: `./tests/run long --list` shows its parts, and `sudo ./tests/run long` runs them.")
+    print_times(results, time.monotonic() - start)
+    is_short = "Short" in arguments
+    print_skips(skipped, "./tests/run" if is_short else "./tests/run full")
+    print(FULL_RUN if is_short else LONG_RUN)
     if refused := sorted({test for test, skip in skipped if skip.is_failure()}):
         print(f"FAILED: {skips.REFUSAL} These tests skipped others: {', '.join(refused)}")
     return status or int(bool(refused))

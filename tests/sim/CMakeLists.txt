@@ -1,8 +1,9 @@
 # Checks of sealing, and the fake cryptography of the simulator.
-add_library(sim_seal_checker STATIC seal_checker.cc)
-target_link_libraries(sim_seal_checker PUBLIC evs_net_mutable PRIVATE ringlock_warnings)
+ringlock_library(sim_seal_checker MUTABLE SOURCES seal_checker.cc LINKS evs_net)
 ringlock_test(seal_checker_test SOURCES seal_checker_test.cc LINKS sim_seal_checker)
 if(NOT RINGLOCK_SANITIZE)
+  ringlock_program(seal_checker_test_mutable MUTABLE SOURCES seal_checker_test.cc LINKS sim_seal_checker doctest_main)
+  ringlock_compile_quickly(seal_checker_test_mutable)
   set(seal_mutants
     seal_replay_window_before_authentication
     seal_no_replay_window
@@ -14,7 +15,7 @@ if(NOT RINGLOCK_SANITIZE)
     seal_offered_to_strangers)
 endif()
 foreach(mutant ${seal_mutants})
-  add_test(NAME seal_checker_finds_${mutant} COMMAND seal_checker_test)
+  add_test(NAME seal_checker_finds_${mutant} COMMAND seal_checker_test_mutable)
   set_tests_properties(seal_checker_finds_${mutant} PROPERTIES ENVIRONMENT SEAL_MUTANT=${mutant})
 endforeach()
 
@@ -46,8 +47,9 @@ target_link_libraries(sim_lease_checker PUBLIC base PRIVATE ringlock_warnings)
 ringlock_test(lease_checker_test SOURCES lease_checker_test.cc LINKS sim_lease_checker)
 
 # HTTP clients and servers around the product's gateway, and their checker.
-add_library(sim_http STATIC http_checker.cc http_client.cc http_client_script.cc http_network.cc http_server.cc)
-target_link_libraries(sim_http PUBLIC web_gateway_mutable sim_lease_checker sim_lock_checker PRIVATE ringlock_warnings)
+ringlock_library(sim_http MUTABLE
+  SOURCES http_checker.cc http_client.cc http_client_script.cc http_network.cc http_server.cc
+  LINKS web_gateway sim_lease_checker sim_lock_checker)
 ringlock_compile_quickly(sim_http)
 
 # The checkers of a group's streams and states.
@@ -56,10 +58,11 @@ target_link_libraries(sim_group_checker PUBLIC base PRIVATE ringlock_warnings)
 ringlock_test(group_checker_test SOURCES group_checker_test.cc LINKS sim_group_checker liblock_group)
 
 # Programs around the product's group members.
-add_library(sim_groups STATIC
-  group_end_checker.cc group_old_program.cc group_play.cc group_process.cc group_program.cc group_program_script.cc
-  group_trace.cc)
-target_link_libraries(sim_groups PUBLIC sim_group_checker liblock_core_mutable sim_plans PRIVATE ringlock_warnings)
+ringlock_library(sim_groups MUTABLE
+  SOURCES
+    group_end_checker.cc group_old_program.cc group_play.cc group_process.cc group_program.cc group_program_script.cc
+    group_trace.cc
+  LINKS sim_group_checker liblock_core sim_plans)
 ringlock_compile_quickly(sim_group_checker sim_groups)
 
 # The choice of aimed faults, and the fault plans of the workloads with unhealthy nodes.
@@ -75,30 +78,46 @@ target_compile_definitions(sim_mutants PRIVATE RINGLOCK_MUTABLE)
 # The clocks that leases of the simulated world rest upon.
 ringlock_test(virtual_clock_test SOURCES virtual_clock_test.cc LINKS base)
 
-# The simulated world and its program. It links the mutable variants: planted bugs are switched in by name.
-add_library(sim_world STATIC
-  agents.cc aimed_faults.cc barrier_script.cc client.cc client_hoard.cc client_probe.cc client_script.cc
-  client_timeouts.cc clients.cc disk.cc faults.cc files.cc lasting_partition.cc liars.cc lossy_ring.cc machine.cc
-  format_holds.cc members.cc network.cc observe.cc process_checker.cc process_play.cc read_barriers.cc run_options.cc
-  sick_nodes.cc traits.cc users.cc wire_tap.cc world.cc bans.cc disasters.cc leases.cc revocations.cc http.cc
-  client_ranges.cc client_recovery.cc storage.cc programs.cc)
-target_link_libraries(sim_world
-  PUBLIC lockd_core_mutable liblock_core_mutable sim_mutants sim_barrier_checker sim_evs_checker sim_lock_checker sim_seal_checker
-    sim_lease_checker sim_majority_checker sim_plans sim_http sim_groups lockd_recovery_mutable
-  PRIVATE ringlock_warnings)
+# The simulated world and its programs.
+ringlock_library(sim_world MUTABLE
+  SOURCES
+    agents.cc aimed_faults.cc barrier_script.cc client.cc client_hoard.cc client_probe.cc client_script.cc
+    client_timeouts.cc clients.cc disk.cc faults.cc files.cc lasting_partition.cc liars.cc lossy_ring.cc machine.cc
+    format_holds.cc members.cc network.cc observe.cc process_checker.cc process_play.cc read_barriers.cc run_options.cc
+    sick_nodes.cc traits.cc users.cc wire_tap.cc world.cc bans.cc disasters.cc leases.cc revocations.cc http.cc
+    client_ranges.cc client_recovery.cc storage.cc programs.cc
+  LINKS
+    lockd_core liblock_core sim_mutants sim_barrier_checker sim_evs_checker sim_lock_checker sim_seal_checker
+    sim_lease_checker sim_majority_checker sim_plans sim_http sim_groups lockd_recovery)
 
-ringlock_program(ringlock-sim SOURCES runner.cc sim_main.cc LINKS sim_world)
+# ringlock-sim links the mutable variants, so it can switch planted bugs in and aim faults at rare moments.
+# ringlock-sim-plain links the ordinary cores, which the short run has compiled anyway.
+ringlock_program(ringlock-sim MUTABLE SOURCES runner.cc sim_main.cc LINKS sim_world)
+ringlock_program(ringlock-sim-plain SOURCES runner.cc sim_main.cc LINKS sim_world)
+ringlock_compile_quickly(ringlock-sim ringlock-sim-plain)
 
-# The simulator as a test. Under sanitizers a seed costs many times more.
+# The simulator as a test. In each run, the workloads http, storage, groups and updates get at least a third of its time,
+# because they cover the newest code and have no share of the default mix.
+ringlock_short_test(sim_seeds $<TARGET_FILE:ringlock-sim-plain> --seeds 1-200)
+set(short_workloads http storage groups updates members barriers sick onset lossy outages slow staged links)
+set(short_seeds     60   70      100    30      20      20       1    5     1     10      1    16     20)
+foreach(workload count IN ZIP_LISTS short_workloads short_seeds)
+  ringlock_short_test(sim_${workload} $<TARGET_FILE:ringlock-sim-plain> --workload ${workload} --seeds 1-${count})
+endforeach()
+
+# Under sanitizers a seed costs many times more.
 set(seeds 2000)
 set(workload_seeds 400)
+set(newest_seeds 800)
 set(planned_seeds 6)
 set(onset_seeds 100)
-set(update_seeds 40)
+set(update_seeds 400)
 set(staged_seeds 16)
 if(RINGLOCK_SANITIZE)
   set(seeds 100)
   set(workload_seeds 40)
+  set(newest_seeds 40)
+  set(update_seeds 40)
   set(planned_seeds 1)
   set(onset_seeds 10)
   set(staged_seeds 4)
@@ -108,9 +127,9 @@ set(sim_test nice ${CMAKE_CURRENT_SOURCE_DIR}/sim_test.py $<TARGET_FILE:ringlock
 add_test(NAME sim_seeds COMMAND ${sim_test} seeds ${seeds})
 add_test(NAME sim_members COMMAND ${sim_test} members ${workload_seeds})
 add_test(NAME sim_barriers COMMAND ${sim_test} barriers ${workload_seeds})
-add_test(NAME sim_http COMMAND ${sim_test} http ${onset_seeds})
-add_test(NAME sim_storage COMMAND ${sim_test} storage ${onset_seeds})
-add_test(NAME sim_groups COMMAND ${sim_test} groups ${onset_seeds})
+add_test(NAME sim_http COMMAND ${sim_test} http ${newest_seeds})
+add_test(NAME sim_storage COMMAND ${sim_test} storage ${newest_seeds})
+add_test(NAME sim_groups COMMAND ${sim_test} groups ${newest_seeds})
 add_test(NAME sim_updates COMMAND ${sim_test} updates ${update_seeds})
 add_test(NAME sim_sick COMMAND ${sim_test} sick ${planned_seeds})
 add_test(NAME sim_onset COMMAND ${sim_test} onset ${onset_seeds})
@@ -126,7 +145,7 @@ if(NOT RINGLOCK_SANITIZE)
   set_tests_properties(sim_links PROPERTIES PROCESSORS 2)
   add_test(NAME sim_canaries COMMAND ${sim_test} canaries)
   add_test(NAME planted_bugs_rules
-    COMMAND ${Python3_EXECUTABLE} -B -m mutants.rules_test ${PROJECT_BINARY_DIR} $<TARGET_FILE:table_vs_model_test>
+    COMMAND ${Python3_EXECUTABLE} -B -m mutants.rules_test ${PROJECT_BINARY_DIR} $<TARGET_FILE:table_vs_model_test_mutable>
     WORKING_DIRECTORY ${PROJECT_SOURCE_DIR}/tests)
 endif()
 set_tests_properties(sim_seeds sim_members sim_barriers sim_http sim_sick sim_onset sim_outages sim_slow sim_staged

@@ -1,5 +1,6 @@
 // ringlock-sim: replays one seed, runs many, or runs with a planted bug. See docs/testing.md.
 #include <CLI/CLI.hpp>
+#include <cerrno>
 #include <cstdio>
 #include <iostream>
 #include <string>
@@ -14,6 +15,9 @@ namespace {
 constexpr int kClean = 0;
 constexpr int kViolation = 1;
 constexpr int kUsage = 2;
+
+// Only the mutable cores report rare moments, so a seed repeats only in the program that ran it.
+const char* const kProgram = program_invocation_short_name;
 
 void print_coverage(const sim::Coverage& coverage) {
   for (const auto& [name, times] : coverage.counts()) {
@@ -49,7 +53,7 @@ int run_many(sim::SeedRange range, const sim::RunnerOptions& options, const std:
   if (summary.failed) {
     std::printf("seed %llu: %s\n", static_cast<unsigned long long>(*summary.failed),
                 summary.what.c_str());
-    std::string command = "ringlock-sim --seed " + std::to_string(*summary.failed) + " --trace";
+    std::string command = kProgram + (" --seed " + std::to_string(*summary.failed)) + " --trace";
     if (options.workload) command += " --workload " + sim::to_string(*options.workload);
     if (!mutant.empty()) command += " --mutant " + mutant;
     std::printf("repeat with: %s\n", command.c_str());
@@ -164,6 +168,11 @@ int main(int argc, char** argv) {
   }
   if (!workload_name.empty()) options.workload = sim::workloads().at(workload_name);
   if (!mutant.empty()) {
+#ifndef RINGLOCK_MUTABLE
+    std::fprintf(stderr, "%s has no mutants. Use ringlock-sim, built without a sanitizer.\n",
+                 kProgram);
+    return kUsage;
+#endif
     bool known = false;
     for (const sim::Mutant& m : sim::mutants()) {
       if (m.name != mutant) continue;

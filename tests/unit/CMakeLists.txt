@@ -2,13 +2,10 @@
 add_subdirectory(liblock)
 
 # Several test programs share these fixtures.
-ringlock_library(test_ring SOURCES evs/test_ring.cc LINKS evs_mutable)
+ringlock_library(test_ring MUTABLE SOURCES evs/test_ring.cc LINKS evs)
 ringlock_library(test_cluster MUTABLE SOURCES lockd/test_cluster.cc LINKS lockd_core)
-ringlock_library(ideal_evs SOURCES lockd/replica/ideal_evs.cc LINKS lockd_core_mutable doctest_main)
+ringlock_library(ideal_evs MUTABLE SOURCES lockd/replica/ideal_evs.cc LINKS lockd_core doctest_main)
 ringlock_compile_quickly(test_cluster ideal_evs)
-if(NOT RINGLOCK_SANITIZE)
-  ringlock_compile_quickly(test_cluster_mutable)
-endif()
 
 ringlock_test(barrier_test MUTABLE
   SOURCES
