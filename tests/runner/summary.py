@@ -1,12 +1,11 @@
 """Runs CTest with the given arguments, and ends with a summary of the time taken and the cases that were skipped."""
 
+import os
 import re
-import resource
 import subprocess
 import sys
 import tempfile
 import textwrap
-import time
 from collections import defaultdict
 from collections.abc import Iterator
 from pathlib import Path
@@ -51,16 +50,17 @@ def print_skips(skipped: list[tuple[str, Skip]], run: str) -> None:
             print(f"  {len(tests):5}  {reason} ({', '.join(sorted(set(tests)))})")
 
 
-def print_times(results: list[ElementTree.Element], seconds: float) -> None:
-    used = resource.getrusage(resource.RUSAGE_CHILDREN)
+def print_times(results: list[ElementTree.Element], start: os.times_result) -> None:
+    end = os.times()
+    used = end.children_user + end.children_system - start.children_user - start.children_system
     times = sorted(((float(result.get("time", 0)), result.attrib["name"]) for result in results), reverse=True)
     slowest = ", ".join(f"{name} ({taken:.0f} s)" for taken, name in times[:SLOWEST_SHOWN])
-    print(f"\nThe tests took {seconds:.0f} s, and used {used.ru_utime + used.ru_stime:.0f} s of processor time.")
+    print(f"\nThe tests took {end.elapsed - start.elapsed:.0f} s, and used {used:.0f} s of processor time.")
     print(textwrap.fill(f"The slowest were {slowest}.", 100))
 
 
 def main(arguments: list[str]) -> int:
-    start = time.monotonic()
+    start = os.times()  # The build has already run as a child of this process.
     with tempfile.TemporaryDirectory(prefix="ringlock-ctest.") as folder:
         if "--output-junit" not in arguments[:-1]:
             arguments = ["--output-junit", f"{folder}/report.xml", *arguments]
@@ -72,7 +72,7 @@ def main(arguments: list[str]) -> int:
     if not results:  # An option such as -N runs nothing.
         return status
     skipped = [(result.attrib["name"], skip) for result in results for skip in skips_of(result)]
-    print_times(results, time.monotonic() - start)
+    print_times(results, start)
     is_short = "Short" in arguments
     print_skips(skipped, "./tests/run" if is_short else "./tests/run full")
     print(FULL_RUN if is_short else LONG_RUN)
