@@ -276,6 +276,7 @@ def test_an_inherited_socket_keeps_its_maker(start_cluster):
         check(daemon.returncode == 0 and os.path.exists(cluster.socket(1)), said)
 
 
+@pytest.mark.timed
 def test_more_than_128_mib_wait_for_a_member_that_does_not_dispatch(start_cluster):
     """The sender does not dispatch either, as when Proxmox sends its database from within a callback."""
     cluster = start_cluster(1)

@@ -14,6 +14,7 @@ from harness import LOCKCTL, check, wait_until
 from lockctl_users import ScriptCluster, fails, succeeds, waiting
 
 
+@pytest.mark.timed
 def test_a_lock_outlives_its_command(start_cluster):
     cluster = start_cluster(2, kind=ScriptCluster)
     token = int(succeeds(cluster.of("a", 1, "lock", "jobs")))

@@ -107,6 +107,7 @@ def connections(client):
     return len(files & {f"socket:[{line.split()[9]}]" for line in lines})
 
 
+@pytest.mark.timed
 @pytest.mark.parametrize("language", LIBRARIES)
 def test_a_burst_over_tls_succeeds_on_four_connections(language, start_driver, start_cluster, start_web, tmp_path):
     cluster, options, count = start_cluster(1, NEW_CLUSTER), tls_options(tmp_path), 300

@@ -49,6 +49,7 @@ def test_the_lease_lies_between_that_of_the_node_and_the_limit(start_cluster, st
     assert refused.refusal == UNSUPPORTED and "lease_max_ms" in refused.first["message"]
 
 
+@pytest.mark.timed
 def test_a_silent_session_expires_and_a_renewed_one_does_not(start_cluster, start_web):
     web = start_web(start_cluster(1, {"timing": {"lease_max_ms": 3000}}))
     renewed, silent = Session(web), Session(web)

@@ -43,6 +43,7 @@ def test_a_job_runs_once_in_every_form(other, fails):
     assert runs == [1]
 
 
+@pytest.mark.timed
 def test_a_job_that_outlasts_the_time_keeps_its_lock(other):
     with ringlock.once("job", at_least=0.01) as held:
         h.wait_until(lambda: not other.lock("job").waiters(), "the minimum hold ends")
