@@ -45,6 +45,7 @@ class AdminSite(h.Cluster):
         for node, token in succeed(*words, "--invite").get("tokens", {}).items():
             succeed("join", token, *self.on(node))
         if not timing.is_timed:  # A new cluster would wait for one lease, which is long in these tests.
+            h.wait_until(lambda: not is_listening(self.endpoint(1)), "the process that has served the tokens exits")
             for node in nodes:
                 shutil.rmtree(self.state(node))
                 self.init(node, "--fresh")
