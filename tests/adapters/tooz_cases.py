@@ -11,6 +11,8 @@ from tooz import coordination
 import harness as h
 from local_cluster.configuration import LONG_LEASES
 
+pytestmark = pytest.mark.timed
+
 WORKER = """
 import os, pathlib, sys
 from tooz import coordination

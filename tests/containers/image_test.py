@@ -13,6 +13,8 @@ import pytest
 import harness as h
 from podman import CONFINED, IMAGE, SCRIPTS
 
+pytestmark = pytest.mark.timed
+
 NODES = (1, 2, 3)
 
 

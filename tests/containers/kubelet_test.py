@@ -17,6 +17,8 @@ from kubernetes import DEADLINE, Kubectl, Object, control_plane, wait_until
 from podman import IMAGE, Podman, podman_with_image
 from worker import collect_programs, worker
 
+pytestmark = pytest.mark.timed
+
 # On a busy host, an emulated machine can stall for more than ten seconds while it starts a pod.
 TIMING = {"token_timeout_ms": 5000, "token_retransmit_ms": 250, "persist_timeout_ms": 5000, "lease_ms": 30000}
 HOLDER = """

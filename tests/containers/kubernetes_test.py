@@ -13,6 +13,8 @@ import harness as h
 from installation import MANIFESTS, PODS, Installation, documented
 from kubernetes import Kubectl, control_plane
 
+pytestmark = pytest.mark.timed
+
 numbers = itertools.count()
 
 

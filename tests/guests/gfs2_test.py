@@ -5,10 +5,14 @@ import re
 import subprocess
 import time
 
+import pytest
+
 import guest_cluster as steps
 import harness as h
 from guest import wait_until
 from guest_lab import on_all
+
+pytestmark = pytest.mark.timed
 
 
 def check_lockspace_stopped_before_disconnecting(guest, failed):

@@ -3,11 +3,15 @@
 import re
 from pathlib import Path
 
+import pytest
+
 import guest_bmc as bmc
 import harness as h
 from guest import wait_until
 from guest_cluster import TOKEN_MS
 from guest_lab import on_all
+
+pytestmark = pytest.mark.timed
 
 TIMING = f"[timing]\ntoken_timeout_ms = {TOKEN_MS}\nconsensus_timeout_ms = 6000\nlease_ms = 20000\n"
 ACTIVATE = "lvchange --activate ey vg1/data"

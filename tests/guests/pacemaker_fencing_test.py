@@ -8,6 +8,8 @@ from guest import wait_until
 from guest_lab import on_all
 from pacemaker_steps import FENCING, GFS2, SERVICE, await_mounted, start_pacemaker
 
+pytestmark = pytest.mark.timed
+
 
 def set_up_with_the_released_packages(guests):
     """That version switches a machine when it is installed, and does not read corosync.conf."""

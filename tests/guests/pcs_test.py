@@ -1,8 +1,12 @@
 """pcs creates and changes a cluster of switched machines, without any command of Ringlock."""
 
+import pytest
+
 import guest_cluster as steps
 from guest_lab import on_all
 from pacemaker_steps import await_online
+
+pytestmark = pytest.mark.timed
 
 
 def test_pcs_sets_up_grows_stops_starts_and_shrinks_a_cluster(lab):

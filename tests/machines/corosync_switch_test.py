@@ -1,7 +1,11 @@
 """Only an explicit step switches a machine from corosync to Ringlock."""
 
+import pytest
+
 from corosync_steps import SET_UP, boot_with_corosync, check_uses_corosync, check_uses_ringlock, write_files
 from lab import await_line, install
+
+pytestmark = pytest.mark.timed
 
 
 def test_installing_and_upgrading_do_not_affect_corosync(lab):

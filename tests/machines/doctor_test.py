@@ -6,7 +6,7 @@ import harness as h
 from doctor_site import Doctor
 from lab import CONFIG, LONG_LEASE_MS, Lab, holding
 
-pytestmark = pytest.mark.long_run
+pytestmark = [pytest.mark.timed, pytest.mark.long_run]
 
 
 def doctor_of(lab: Lab) -> Doctor:

@@ -10,7 +10,7 @@ import pytest
 import harness as h
 from lab import CONFIG, LONG_LEASE_MS, holding, install, install_command, set_up_agent, while_running
 
-pytestmark = pytest.mark.usefixtures("previous")
+pytestmark = [pytest.mark.timed, pytest.mark.usefixtures("previous")]
 
 OLD_VERSION, OLD_FORMAT = "0.9.0", 11
 HOLD = "/var/lib/lockd/format-hold"

@@ -2,8 +2,12 @@
 
 import re
 
+import pytest
+
 import pages
 from lab import LONG_LEASE_MS
+
+pytestmark = pytest.mark.timed
 
 # It talks to systemd like a program for Type=notify, and fails if it cannot.
 REPORTS = """#!/usr/bin/python3

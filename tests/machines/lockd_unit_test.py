@@ -8,6 +8,8 @@ import pytest
 import harness as h
 from lab import CONFIG, LONG_LEASE_MS, holding, install, install_command, set_up_agent
 
+pytestmark = pytest.mark.timed
+
 AGENT_CONFIG = "/etc/lockd/agent.toml"
 
 

@@ -9,6 +9,8 @@ import pages
 from corosync_steps import write_files
 from lab import CONFIG, boot_without_packages, files_of_ringlock, offer
 
+pytestmark = pytest.mark.timed
+
 OPERATING = "docs/operating.md"
 SCRAPE = """python3 -c 'import urllib.request as r
 r.urlopen(r.Request("http://127.0.0.2:7080/metrics", headers={"Authorization": "Bearer secret"}))'"""

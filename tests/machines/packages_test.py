@@ -3,8 +3,12 @@
 import re
 from pathlib import Path
 
+import pytest
+
 import debs
 import harness as h
+
+pytestmark = pytest.mark.timed
 
 
 def test_all_packages_are_built_with_the_version_of_the_programs(packages):

@@ -14,6 +14,8 @@ import pages
 from judged_load import Load
 from lab import LONG_LEASE_MS, boot_without_packages, holding, install
 
+pytestmark = pytest.mark.timed
+
 
 def follow(lab, heading):
     """Types the first block of a section, which is the procedure itself."""

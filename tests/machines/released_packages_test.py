@@ -8,7 +8,7 @@ import harness as h
 from corosync_steps import SET_UP, boot_with_corosync, check_uses_corosync, check_uses_ringlock
 from lab import LONG_LEASE_MS, files_of_ringlock, holding, install
 
-pytestmark = pytest.mark.usefixtures("released")
+pytestmark = [pytest.mark.timed, pytest.mark.usefixtures("released")]
 
 
 @pytest.mark.parametrize("lease_ms", [LONG_LEASE_MS, pytest.param(None, marks=pytest.mark.long_run, id="default")])

@@ -8,6 +8,8 @@ import pytest
 import harness as h
 from lab import LONG_LEASE_MS, await_line, holding, install_command, while_running
 
+pytestmark = pytest.mark.timed
+
 # systemd runs this before it sends SIGTERM. It notes who has the lock table, and waits while the gate is closed.
 BEFORE_STOP = """#!/bin/sh
 lockctl status | grep -o 'table is held by .*' >>/share/restarts
