@@ -86,7 +86,6 @@ def test_an_ordinary_user_cannot_change_the_quorum(start_cluster):
         one.expect("(VoteQuorum().setexpected(3), Cmap().set_uint8(b'quorum.cancel_wait_for_all', 1))", [ACCESS, ACCESS])
 
 
-@pytest.mark.short
 def test_a_witness_appears_only_as_the_quorum_device(start_cluster):
     cluster = start_cluster(settings={"corosync": {"two_node": True}})
     cluster.entry = lambda node, _: h.node_entry(node, cluster.address(node), witness=node == 3)

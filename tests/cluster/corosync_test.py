@@ -170,6 +170,7 @@ def test_names_and_messages_of_all_sizes(start_cluster):
         check(len([event for event in heard if event[3:] == [[100_000, 100_000]]]) == 200, "nothing is lost")
 
 
+@pytest.mark.short
 @pytest.mark.timed
 def test_votes_are_those_of_the_members(cluster):
     with programs(cluster, 1) as (one,):

@@ -52,7 +52,6 @@ def await_free(cluster, name, node=1):
     assert cluster.lockctl(node, "run", name, "--lockspace", "disks", "--", "true").returncode == 0
 
 
-@pytest.mark.short
 @pytest.mark.timed
 def test_only_a_crashed_node_is_fenced(rig, start_cluster):
     cluster = retaining(start_cluster(kind=AgentSite, lease_ms=2000))
@@ -138,6 +137,7 @@ def test_a_node_that_returns_at_the_last_moment_is_spared(rig, start_cluster):
     assert rig.power(3).read_text() == "on"
 
 
+@pytest.mark.short
 @pytest.mark.timed
 def test_a_late_confirmation_is_repeated_and_does_not_cover_a_later_failure(rig, start_cluster):
     cluster = retaining(start_cluster(3, FAST))
