@@ -73,6 +73,7 @@ std::string Client::revocation(const lock_grant& grant) {
 int Client::lost_fd() {
   Call lock(*this);
   const int fd = alarm_.fd();
+  set_signs();  // The program may be stopped before the next turn would set the timer.
   return fd < 0 ? int{LOCK_ERROR_SYSTEM} : fd;
 }
 

@@ -33,6 +33,9 @@ std::optional<lock_grant> LossAlarm::next() {
 
 void LossAlarm::set(base::Duration now, std::optional<base::Duration> left) {
   if (!timer_) return;
+  // Setting a timer that has expired would make its descriptor unreadable for a moment.
+  const bool is_lost = !losses_.empty() || (left && *left <= base::Duration::zero());
+  if (is_lost && armed_ && *armed_ <= now) return;
   if (!losses_.empty()) return arm(kAtOnce);
   if (!left) return arm(std::nullopt);
   // A little later by the clock that is slower than the other: then it is over by both.

@@ -31,14 +31,14 @@ ringlock_test(liblock_test
   SOURCES
     api_barriers_test.cc due_test.cc
     deadlock_log_test.cc hot_locks_test.cc
-    owner_test.cc
+    loss_alarm_test.cc owner_test.cc
     api_cancellation_test.cc
     api_lockspaces_test.cc
     api_watch_test.cc api_requests_test.cc api_test.cc api_thread_test.cc
     cpp_test.cc fake_barriers.cc fake_daemon.cc fake_disk.cc fence_test.cc
     # Hidden in the library.
     ${PROJECT_SOURCE_DIR}/liblock/api/deadlock_log.cc ${PROJECT_SOURCE_DIR}/liblock/api/due.cc
-    ${PROJECT_SOURCE_DIR}/liblock/api/defaults.cc
+    ${PROJECT_SOURCE_DIR}/liblock/api/defaults.cc ${PROJECT_SOURCE_DIR}/liblock/api/loss_alarm.cc
     ${PROJECT_SOURCE_DIR}/liblock/api/owner.cc
   LINKS liblock liblock_core barrier dlm base)
 string(JOIN " " example_command ${CMAKE_CROSSCOMPILING_EMULATOR} $<TARGET_FILE:liblock_example>)

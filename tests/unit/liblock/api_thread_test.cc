@@ -4,6 +4,7 @@
 #include <liblock/lock.h>
 #include <poll.h>
 #include <sys/syscall.h>
+#include <sys/timerfd.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -227,6 +228,15 @@ TEST_CASE("a loss makes a descriptor readable until the program knows of it") {
   CHECK(lock_next_lost(client.get(), &grant) == 0);
   CHECK(::poll(&now, 1, 0) == 0);
   daemon.silent = false;
+}
+
+TEST_CASE("a descriptor for losses that is created after the grant waits for its deadline") {
+  FakeDaemon daemon;
+  const Client client = connected(daemon);
+  static_cast<void>(taken(client));
+  itimerspec timer{};
+  REQUIRE(::timerfd_gettime(lock_lost_fd(client.get()), &timer) == 0);
+  CHECK((timer.it_value.tv_sec > 0 || timer.it_value.tv_nsec > 0));
 }
 
 TEST_CASE("who was stopped for longer than his lease sees the loss before anything else") {
