@@ -68,6 +68,7 @@ EVENTS = {
     "The disk or the directory is lost": on([3], "systemctl stop lockd; rm -r /var/lib/lockd"),
     "If you moved the directory to another disk": on(
         [3], "systemctl stop lockd; cp -a /var/lib/lockd moved; rm -r /var/lib/lockd; mv moved /var/lib/lockd"),
+    "## Change the key": on([3], "lockctl ready --wait 1m"),  # It needs all members, and node 3 has just been started.
     "## Update": lambda lab: offer([lab[1], lab[2], lab[3]], "newer"),
     "### Go back": on([1], "ln -s /packages/current previous"),
     "Give the machine its new address": on([3], "ip address add 192.0.2.33/24 dev eth1"),
