@@ -7,7 +7,7 @@ resources:
 images:
   - name: ringlock
     newName: localhost/ringlock  # Name the registry to which you have pushed the image.
-    newTag: 0.10.0  # Never reuse a tag, or a restart could change the version of a node.
+    newTag: 0.11.0  # Never reuse a tag, or a restart could change the version of a node.
 configMapGenerator:
   - name: ringlock
     files: [lockd.toml]

@@ -4,7 +4,7 @@
 
   <groupId>ringlock</groupId>
   <artifactId>ringlock</artifactId>
-  <version>0.10.0</version>
+  <version>0.11.0</version>
   <name>Ringlock</name>
   <description>Distributed locks with fencing tokens and notice of a loss</description>
   <licenses>

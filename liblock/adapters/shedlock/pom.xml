@@ -4,7 +4,7 @@
 
   <groupId>ringlock</groupId>
   <artifactId>ringlock-shedlock</artifactId>
-  <version>0.10.0</version>
+  <version>0.11.0</version>
   <name>Ringlock for ShedLock</name>
   <description>A ShedLock provider whose locks last as long as their jobs</description>
   <licenses>
