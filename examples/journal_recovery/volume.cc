@@ -37,9 +37,13 @@ Volume::Volume(const std::string& disk_socket, const StopPoint& stop)
 void Volume::update_deadline() {
   const auto now = std::chrono::steady_clock::now();
   deadline = std::chrono::steady_clock::time_point::max();
-  if (journal) deadline = std::min(deadline, now + journal->valid_for());
-  if (repair) deadline = std::min(deadline, now + repair->valid_for());
-  for (const ringlock::held& block : blocks) deadline = std::min(deadline, now + block.valid_for());
+  // A time daemon can slow this clock by a tenth.
+  const auto limit = [&](std::chrono::nanoseconds valid) {
+    deadline = std::min(deadline, now + valid / 10 * 9);
+  };
+  if (journal) limit(journal->valid_for());
+  if (repair) limit(repair->valid_for());
+  for (const ringlock::held& block : blocks) limit(block.valid_for());
   check_deadline();
 }
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <new>
 #include <utility>
 
 #include "base/os/shared_memory.h"
@@ -201,8 +202,13 @@ Instant Client::count_short_call() {
 // Asked before each effect, so it does no more than it must.
 Duration Client::valid_for(const lock_grant& grant) {
   Lock lock(mutex_);
-  const Instant now = count_short_call();
-  if (machine_.has_news()) finish_turn();
+  Instant now;
+  try {
+    now = count_short_call();
+    if (machine_.has_news()) finish_turn();
+  } catch (const std::bad_alloc&) {
+    now = read_clocks();  // The result does not depend on the news, which a later turn delivers.
+  }
   return machine_.valid_for(now, RequestId{grant.id});
 }
 

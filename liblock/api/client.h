@@ -275,6 +275,7 @@ class Client {
   // client_renewal.cc. Has a thread that keeps what is about to be asked for.
   int keep_renewed();
   void renew();
+  bool renew_once(Lock& lock, Duration& relied_on);
   void note_turn();
 
   // client_events.cc

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstdlib>
+#include <new>
 
 #include "liblock/api/client.h"
 #include "liblock/api/clocks.h"
@@ -26,26 +27,38 @@ int Client::keep_renewed() {
   return LOCK_ERROR_SYSTEM;
 }
 
+// Without memory, the locks last until their deadline, for which the alarm is already set.
 void Client::renew() {
   Lock lock(mutex_);
   Duration relied_on = read_clocks().boot;
   while (!renewal_.stopping()) {
-    if (only_library_threads_left()) {
-      lock.unlock();
-      std::exit(0);  // As the system does after the last thread.
+    try {
+      if (!renew_once(lock, relied_on)) break;
+    } catch (const std::bad_alloc&) {
+      const Duration now = read_clocks().boot;
+      renewal_.sleep(lock, now, now + kPause);
     }
-    if (!polling_.active()) {
-      wait(lock, std::nullopt,
-           [this] { return machine_.settled() || !machine_.relied_on() || renewal_.stopping(); });
-    }
-    const Duration now = read_clocks().boot;
-    if (machine_.relied_on()) relied_on = now;
-    if (now - relied_on >= kLinger) break;
-    Duration until = now + kLinger;
-    if (const auto next = machine_.next_timeout()) until = std::min(until, *next);
-    renewal_.sleep(lock, now, polling_.active() ? std::max(until, now + kPause) : until);
   }
   renewal_.ended();
+}
+
+// Returns false once nothing has been relied on for a while.
+bool Client::renew_once(Lock& lock, Duration& relied_on) {
+  if (only_library_threads_left()) {
+    lock.unlock();
+    std::exit(0);  // As the system does after the last thread.
+  }
+  if (!polling_.active()) {
+    wait(lock, std::nullopt,
+         [this] { return machine_.settled() || !machine_.relied_on() || renewal_.stopping(); });
+  }
+  const Duration now = read_clocks().boot;
+  if (machine_.relied_on()) relied_on = now;
+  if (now - relied_on >= kLinger) return false;
+  Duration until = now + kLinger;
+  if (const auto next = machine_.next_timeout()) until = std::min(until, *next);
+  renewal_.sleep(lock, now, polling_.active() ? std::max(until, now + kPause) : until);
+  return true;
 }
 
 void Client::note_turn() {

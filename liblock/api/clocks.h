@@ -3,12 +3,14 @@
 
 #include <optional>
 
-#include "base/os/clocks.h"
+#include "base/os/holder_clocks.h"
 #include "base/time.h"
 
 namespace liblock {
 
-using base::read_clocks;
+inline base::Instant read_clocks() {
+  return base::read_holder_clocks();
+}
 
 // When so much time will be over, on the boot clock; none for no time-out.
 inline std::optional<base::Duration> after(std::optional<base::Duration> timeout) {

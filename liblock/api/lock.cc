@@ -210,7 +210,9 @@ int lock_is_held(lock_client* client, const lock_grant* grant) {
 
 int lock_health(lock_client* client, const lock_grant* grant) {
   if (client->client.forked()) return LOCK_HEALTH_LOST;
-  return client->client.health(*grant);
+  const int health = guarded(client, [&] { return int{client->client.health(*grant)}; });
+  if (health >= 0) return health;
+  return lock_is_held(client, grant) != 0 ? LOCK_HEALTH_JEOPARDY : LOCK_HEALTH_LOST;
 }
 
 int lock_lost_fd(lock_client* client) {

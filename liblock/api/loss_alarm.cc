@@ -2,11 +2,18 @@
 
 #include <sys/timerfd.h>
 
+#include <algorithm>
+
+#include "base/slew.h"
+
 namespace liblock {
 namespace {
 
 constexpr base::Duration kAtOnce{1};  // Long ago, on a clock that began with the machine.
 constexpr base::Duration kStep = std::chrono::milliseconds(1);
+
+// On a slewed clock, the timer may fire this much after the deadline. It is far below any margin.
+constexpr base::Duration kLatenessMax = std::chrono::milliseconds(5);
 
 }  // namespace
 
@@ -36,10 +43,12 @@ void LossAlarm::set(base::Duration now, std::optional<base::Duration> left) {
   // Setting a timer that has expired would make its descriptor unreadable for a moment.
   const bool is_lost = !losses_.empty() || (left && *left <= base::Duration::zero());
   if (is_lost && armed_ && *armed_ <= now) return;
-  if (!losses_.empty()) return arm(kAtOnce);
+  if (is_lost) return arm(kAtOnce);
   if (!left) return arm(std::nullopt);
-  // A little later by the clock that is slower than the other: then it is over by both.
-  const base::Duration end = now + *left + *left / 500 + kStep;
+  // The client's own timer comes first and moves this one, so it fires early only if the client
+  // does not run [safety rule 108].
+  const base::Duration end =
+      now + std::min(*left + kStep, base::on_slewed_clock(*left) + kLatenessMax);
   const bool near = armed_ && *armed_ <= end && end - *armed_ < kStep;
   if (!near) arm(end);
 }

@@ -7,6 +7,7 @@
 
 #include "base/fixed_phrases.h"
 #include "base/mutant.h"
+#include "base/slew.h"
 
 namespace liblock {
 namespace {
@@ -134,7 +135,8 @@ std::optional<Duration> ClientMachine::next_timeout() const {
   const auto at = [&next](Duration boot) { next = next ? std::min(*next, boot) : boot; };
   const Duration left = held_for(common_.now).value_or(Duration::zero());
   if (left > Duration::zero()) {
-    at(common_.now.boot + left);
+    at(common_.now.boot +
+       (MUTANT("client_sleeps_past_deadline") ? left : base::sleep_towards_deadline(left)));
     if (!in_jeopardy(common_.now)) at(session_.half_over());
   }
   if (connection_.retry_at() && !common_.over()) at(*connection_.retry_at());

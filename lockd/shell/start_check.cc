@@ -234,7 +234,7 @@ int clock_status() {
 std::string advice_on_clock(int status) {
   if ((status & STA_UNSYNC) == 0) return "";
   return "install chrony or another time synchronisation service: log timestamps may be wrong, and "
-         "leases are not safe with a clock that runs too fast or too slow";
+         "fencing tokens depend on the time after a recovery";
 }
 
 std::vector<StartObstacle> check_restart(const Config& config) {

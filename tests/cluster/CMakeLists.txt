@@ -39,6 +39,11 @@ ringlock_program(replicated_store SOURCES ${PROJECT_SOURCE_DIR}/examples/replica
 ringlock_program(stalled_acquire SOURCES stalled_acquire.c LINKS liblock)
 set_target_properties(stalled_acquire PROPERTIES ENABLE_EXPORTS TRUE)
 
+# A holder whose memory can run out, and a library that slows the clocks, for holder_faults_test.py.
+ringlock_program(watchful_holder SOURCES watchful_holder.cc LINKS liblock)
+add_library(slewed_clock MODULE slewed_clock.c)
+ringlock_pytest(holder_faults holder_faults_test.py)
+
 # What older versions stored and sent: released_test.py, and a case of lockd_shell_test.
 file(GLOB samples CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/released/*.tar.xz)
 foreach(archive ${samples})

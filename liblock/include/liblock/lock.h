@@ -298,7 +298,8 @@ LOCK_API int lock_release(lock_client* client, const lock_grant* grant);
 
 /* Returns the number of nanoseconds for which the lock is guaranteed to remain held. The result is
  * 0 if the lock is not held, and in a forked child. The call only reads the clocks, so it never
- * blocks or contacts the daemon. */
+ * blocks or contacts the daemon. A time daemon can slow the system's timers by a tenth, so set a
+ * timer to at most nine tenths of the result. */
 LOCK_API uint64_t lock_valid_for_ns(lock_client* client, const lock_grant* grant);
 
 /* Returns 1 if lock_valid_for_ns() is greater than zero, and 0 otherwise. */
@@ -320,6 +321,10 @@ LOCK_API int lock_health(lock_client* client, const lock_grant* grant);
  * until lock_next_lost() returns 0. It works without lock_dispatch(), and stays the same for the
  * lifetime of the client. Any thread may poll it. Do not read or close it.
  *
+ * A kernel timer makes it readable even while the library does not run, because the process is
+ * stopped or has set no_thread. That timer allows for a slewed clock, so it can fire up to a tenth
+ * of the lease early. lock_next_lost() then returns 0 and sets it again.
+ *
  * Errors:
  *  - SYSTEM: the process is out of file descriptors.
  *  - FORKED: the handle belongs to the parent process.
@@ -330,6 +335,7 @@ LOCK_API int lock_lost_fd(lock_client* client);
  * if the list is empty. The list keeps the last 4,000,000 losses. The call never blocks.
  *
  * Errors:
+ *  - SYSTEM: the process is out of memory. lock_is_held() still works.
  *  - FORKED: the handle belongs to the parent process.
  */
 LOCK_API int lock_next_lost(lock_client* client, lock_grant* grant);

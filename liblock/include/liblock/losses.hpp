@@ -19,9 +19,9 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <stop_token>
 #include <thread>
-#include <vector>
 
 namespace ringlock::detail {
 
@@ -90,21 +90,28 @@ class losses {
     for (;;) {
       pollfd news[2] = {{watch.lost, POLLIN, 0}, {watch.wake, POLLIN, 0}};
       ::poll(news, 2, -1);
-      for (std::stop_source& source : take(watch)) source.request_stop();
+      while (std::optional<std::stop_source> source = take(watch)) source->request_stop();
       const std::lock_guard guard(watch.mutex);
       if (watch.client == nullptr) return;
     }
   }
 
-  static std::vector<std::stop_source> take(watch& watch) {
-    std::vector<std::stop_source> lost;
+  // It allocates nothing. If the library is out of memory, it asks about each lock instead.
+  static std::optional<std::stop_source> take(watch& watch) {
     const std::lock_guard guard(watch.mutex);
+    if (watch.client == nullptr) return std::nullopt;
     lock_grant grant{};
-    while (watch.client != nullptr && lock_next_lost(watch.client, &grant) == 1) {
+    int status = 0;
+    while ((status = lock_next_lost(watch.client, &grant)) == 1) {
       const auto found = watch.sources.find(grant.id);
-      if (found != watch.sources.end()) lost.push_back(found->second);
+      if (found != watch.sources.end()) return found->second;
     }
-    return lost;
+    if (status == 0) return std::nullopt;
+    for (const auto& [id, source] : watch.sources) {
+      grant.id = id;
+      if (!source.stop_requested() && lock_is_held(watch.client, &grant) == 0) return source;
+    }
+    return std::nullopt;
   }
 
   std::shared_ptr<watch> watch_ = std::make_shared<watch>();

@@ -37,7 +37,8 @@ class LossEvent(threading.Event):
         return super().is_set()
 
     def _interval(self) -> float:
-        return min(self._held.valid_for, _LOSS_INTERVAL) if not self._held.released else _LOSS_INTERVAL
+        # A time daemon can slow the timer by a tenth.
+        return min(0.9 * self._held.valid_for, _LOSS_INTERVAL) if not self._held.released else _LOSS_INTERVAL
 
     def wait(self, timeout: float | None = None) -> bool:
         deadline = math.inf if timeout is None else time.monotonic() + timeout

@@ -31,6 +31,22 @@ TEST_CASE("a long lease is in jeopardy as soon as a short one, and lasts longer"
   CHECK(wire.machine.valid_for(wire.now, lock) == 12900ms);
 }
 
+TEST_CASE("a loss is reported in time although the timer's clock is slow [safety rule 108]") {
+  Wire wire(with_lease(600s));
+  wire.open();
+  wire.say(protocol::LeaseGranted{600s, 598s, wire.note(600s)});
+  wire.hold("a", 5);
+  const Duration deadline = wire.now.raw + 600s;
+  while (wire.events.empty()) {
+    const Duration sleep = std::max(wire.machine.next_timeout().value() - wire.now.boot, 0ns);
+    wire.now = {wire.now.boot + sleep, wire.now.raw + sleep * 10 / 9};
+    wire.tick();
+  }
+  CHECK(std::holds_alternative<GrantLost>(wire.events.front()));
+  CHECK(wire.now.raw >= deadline);
+  CHECK(wire.now.raw < deadline + 1ms);
+}
+
 TEST_CASE("a lease that the cluster refuses disables the client") {
   Wire wire(with_lease(15s));
   wire.open();

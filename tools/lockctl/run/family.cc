@@ -8,7 +8,7 @@
 #include <cerrno>
 #include <csignal>
 
-#include "base/os/clocks.h"
+#include "base/os/holder_clocks.h"
 #include "tools/lockctl/run/descendants.h"
 
 namespace tools::lockctl {
@@ -82,10 +82,10 @@ bool take_other_users(const Cgroup* cgroup, std::vector<Descendant> processes) {
 }  // namespace
 
 base::Duration Family::time_to_kill(pid_t group) const {
-  const base::Instant before = base::read_clocks();
+  const base::Instant before = base::read_holder_clocks();
   const auto apart = outside(group);
   const bool takes = runs_outside(cgroup_) && std::ranges::any_of(descendants(), is_of_other_user);
-  return 2 * base::elapsed_at_most(before, base::read_clocks()) +
+  return 2 * base::elapsed_at_most(before, base::read_holder_clocks()) +
          kOneApart * static_cast<int>(apart.size()) + (takes ? kTaking : base::Duration(0));
 }
 
@@ -125,13 +125,13 @@ base::Instant Family::kill(pid_t group) const {
   const RealTimePriority priority;
   if (group > 0) ::kill(-group, SIGKILL);
   if (cgroup_ != nullptr) cgroup_->kill();
-  const base::Instant struck = base::read_clocks();
+  const base::Instant struck = base::read_holder_clocks();
   bool any_later = send_signal(outside(group), SIGKILL) > 0;
   if (runs_outside(cgroup_) && take_other_users(cgroup_, descendants())) {
     cgroup_->kill();
     any_later = true;
   }
-  return any_later ? base::read_clocks() : struck;
+  return any_later ? base::read_holder_clocks() : struck;
 }
 
 Remains Family::outlast(base::Duration end, const std::function<bool()>& reap) const {

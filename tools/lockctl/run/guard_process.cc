@@ -17,8 +17,9 @@
 #include <csignal>
 #include <cstring>
 
-#include "base/os/clocks.h"
+#include "base/os/holder_clocks.h"
 #include "base/os/shared_memory.h"
+#include "base/slew.h"
 #include "liblock/reports/failure.h"
 #include "tools/lockctl/run/descendants.h"
 #include "tools/lockctl/run/process_title.h"
@@ -134,7 +135,7 @@ void GuardProcess::run(const Start& start, pid_t group, int failure) {
 void GuardProcess::watch() {
   // The guard can be delayed at any point. It reads the clock before the orders, so that it never
   // acts on a deadline that had been extended by that time.
-  const base::Instant now = base::read_clocks();
+  const base::Instant now = base::read_holder_clocks();
   take_orders();
   if (untold_) tell();
   const auto is_due = [&](base::Instant at) { return left_of(at, now) <= base::Duration(0); };
@@ -142,7 +143,7 @@ void GuardProcess::watch() {
   if (!ending_ && is_due(end_at_)) lose();
   if (!news_.frozen && is_due(kill_at_)) kill();
   const base::Instant next = ending_ ? kill_at_ : looked_ ? end_at_ : look_at_;
-  set_timer(news_.frozen ? kLong : left_of(next, base::read_clocks()));
+  set_timer(news_.frozen ? kLong : left_of(next, base::read_holder_clocks()));
   const short for_orders = untold_ ? POLLIN | POLLOUT : POLLIN;
   std::array<pollfd, 3> waits = {
       {{orders_, for_orders, 0}, {timer_, POLLIN, 0}, {children_, POLLIN, 0}}};
@@ -270,7 +271,7 @@ void GuardProcess::tell() {
 // A renewal comes after about a quarter of the time. If none does, it is worth a look how much
 // there will be to do.
 void GuardProcess::set_until(base::Instant until) {
-  const base::Instant now = base::read_clocks();
+  const base::Instant now = base::read_holder_clocks();
   until_ = until;
   looked_ = false;
   lease_ = std::max(left_of(until, now), base::Duration(0));
@@ -289,9 +290,9 @@ void GuardProcess::set_times(base::Duration to_kill) {
   end_at_ = kill_at_ + -grace_;
 }
 
-// The raw clock can run faster than the timer's: wakes a little early, and looks again.
 void GuardProcess::set_timer(base::Duration wait) const {
-  wait = std::max<base::Duration>(wait - wait / 512, std::chrono::microseconds(50));
+  wait =
+      std::max<base::Duration>(base::sleep_towards_deadline(wait), std::chrono::microseconds(50));
   itimerspec spec{};
   spec.it_value.tv_sec = wait.count() / 1'000'000'000;
   spec.it_value.tv_nsec = wait.count() % 1'000'000'000;
@@ -315,7 +316,7 @@ void GuardProcess::lose() {
 
 void GuardProcess::ask_to_end() {
   family_.ask_to_end(group_of_command());
-  const base::Instant now = base::read_clocks();
+  const base::Instant now = base::read_holder_clocks();
   if (left_of(kill_at_, now) > grace_) kill_at_ = now + grace_;
 }
 
@@ -323,14 +324,14 @@ void GuardProcess::ask_to_end() {
 void GuardProcess::freeze() {
   name(family_.stop(group_of_command()));
   news_.frozen = true;
-  news_.late = left_of(until_, base::read_clocks()) < -kKillMargin;
+  news_.late = left_of(until_, base::read_holder_clocks()) < -kKillMargin;
   untold_ = true;
 }
 
 void GuardProcess::kill() {
   const base::Instant killed = family_.kill(group_of_command());
   if (!news_.frozen) news_.late = left_of(until_, killed) < -kKillMargin;
-  const base::Instant now = base::read_clocks();
+  const base::Instant now = base::read_holder_clocks();
   const Remains remains = family_.outlast(
       now.boot + std::clamp(left_of(until_, now), kDyingMin, kDyingMax), [this] { return reap(); });
   if (orphaned_ && cgroup_ != nullptr) cgroup_->remove();

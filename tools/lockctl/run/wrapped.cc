@@ -10,7 +10,7 @@
 #include <cstdio>
 #include <utility>
 
-#include "base/os/clocks.h"
+#include "base/os/holder_clocks.h"
 #include "liblock/api/handle.h"
 #include "liblock/reports/duration.h"
 #include "liblock/reports/failure.h"
@@ -34,7 +34,7 @@ bool asks_to_end(int signal) {
 }  // namespace
 
 base::Result<Ran, Failure> Wrapped::run() {
-  const base::Instant start = base::read_clocks();
+  const base::Instant start = base::read_holder_clocks();
   renew();
   if (lost_) {
     if (const std::string revocation = held_.revocation(); !revocation.empty())
@@ -217,7 +217,7 @@ void Wrapped::go_on() {
 
 void Wrapped::renew() {
   if (lost_) return;
-  const base::Instant now = base::read_clocks();
+  const base::Instant now = base::read_holder_clocks();
   const std::uint64_t valid = lock_valid_for_ns(held_.client.get(), &held_.grant);
   // A revoked lease is never renewed, so the command need not run until its end.
   if (valid == 0 || !held_.revocation().empty()) {
