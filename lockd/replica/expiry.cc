@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/minimum_wait.h"
 #include "base/mutant.h"
+#include "base/slew.h"
 #include "evs/deadline.h"
 
 namespace lockd {
@@ -141,7 +142,9 @@ bool Expiry::is_overdue(Instant now, SessionId session) const {
   const auto mark = found != nullptr ? found->mark() : std::nullopt;
   const auto renewed = mark ? waits_.start_of(*mark) : std::nullopt;
   if (!renewed || MUTANT("loss_ignores_http_deadline")) return false;
-  const Duration valid = epoch_.table->state.lease_of(*found) - config_.lease_margin;
+  const Duration promised = epoch_.table->state.lease_of(*found) - config_.lease_margin;
+  const Duration valid =
+      MUTANT("loss_ignores_shorter_deadline") ? promised : base::on_slewed_clock(promised);
   return base::elapsed_at_most(*renewed, now) >= valid - std::min(config_.lease_margin, valid / 4);
 }
 

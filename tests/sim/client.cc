@@ -267,7 +267,9 @@ void Client::tell_deadlines(Duration now) {
     checker_.client_deadline(now, name_of(id), until);
     latest = std::max(latest.value_or(until), until);
   }
-  if (latest) checker_.client_deadline(now, *session_, *latest);
+  if (!latest) return;
+  checker_.client_deadline(now, *session_, *latest);
+  checker_.client_sleeps(now, next_timeout().value_or(Duration::max()), *latest);
 }
 
 // Requests that waited in a session that ended go on in the next.

@@ -58,7 +58,7 @@ void HttpClient::send_due() {
 // ---- The session ----
 
 void HttpClient::open() {
-  gateway::OpenSession call{std::nullopt, "simulated", "192.0.2.1"};
+  gateway::OpenSession call{std::nullopt, "simulated", "192.0.2.1", stated_clock_};
   if (random_.chance(2, 3)) {
     const Duration lease = random_.between(options.lease / 2, options.lease_max() * 9 / 8);
     call.lease_ms = static_cast<std::uint32_t>(lease / milliseconds(1));
@@ -91,7 +91,7 @@ void HttpClient::renew() {
     const std::uint64_t due = std::exchange(session_->announced_event, renewed->last_event);
     if (replaces_polls_ && due > session_->last_event) session_->is_polling = false;
   };
-  send(gateway::RenewSession{session_->key}, session_->lease, handle);
+  send(gateway::RenewSession{session_->key, stated_clock_}, session_->lease, handle);
 }
 
 void HttpClient::extend(Duration sent, Duration valid_for) {

@@ -90,7 +90,15 @@ class HttpClient : private HttpContext {
   HttpNetwork& network_;
   Resources& resources_;
   base::Random random_;
-  const VirtualClock clock_{random_, options.clocks, options.drift_ppm};
+  const VirtualClock machine_clock_{random_, options.clocks, options.drift_ppm};
+
+  // The released clients read only slewed clocks, and do not say so.
+  const bool is_slewed_ = random_.chance(1, 3);
+  const VirtualClock clock_ =
+      is_slewed_ ? machine_clock_.only_slewed(options.drift_ppm) : machine_clock_;
+  const gateway::ClientClock stated_clock_ =
+      is_slewed_ ? gateway::ClientClock::unprotected : gateway::ClientClock::protected_from_slew;
+
   const std::string caller_ = random_.chance(1, 2) ? "billing" : "reports";
   const bool uses_batches_ = random_.chance(3, 4);
   const bool is_balanced_ = random_.chance(1, 2);  // Each request goes to any server.

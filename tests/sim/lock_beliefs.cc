@@ -344,6 +344,11 @@ void LockChecker::Impl::client_deadline(TrueTime at, LockName name, TrueTime unt
   lock.deadline = until;
 }
 
+void LockChecker::Impl::client_sleeps(TrueTime at, TrueTime wakes, TrueTime deadline) {
+  if (wakes > deadline + std::chrono::milliseconds(1))
+    report("LF", text(at) + "a client sleeps past its deadline, and will signal a loss too late");
+}
+
 void LockChecker::Impl::client_uses(TrueTime at, LockName name) {
   locks_.try_emplace(name);
   if (sessions_[name.session].exempt || deadline_of(name) >= at) return;

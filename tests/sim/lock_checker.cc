@@ -187,6 +187,9 @@ void LockChecker::client_deadline(TrueTime at, SessionId session, TrueTime until
 void LockChecker::client_deadline(TrueTime at, LockName lock, TrueTime until) {
   impl_->client_deadline(at, lock, until);
 }
+void LockChecker::client_sleeps(TrueTime at, TrueTime wakes, TrueTime deadline) {
+  impl_->client_sleeps(at, wakes, deadline);
+}
 void LockChecker::client_uses(TrueTime at, LockName lock) {
   impl_->client_uses(at, lock);
 }

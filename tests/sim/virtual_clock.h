@@ -39,6 +39,14 @@ class VirtualClock {
     raw_.offset = random.between(Duration(0), std::chrono::hours(1));
   }
 
+  // What a program sees if it cannot read the raw clock, while a time daemon takes away a tenth.
+  VirtualClock only_slewed(std::uint32_t drift_ppm) const {
+    VirtualClock slewed = *this;
+    slewed.boot_.ppm = -kSlewPpm - static_cast<std::int64_t>(drift_ppm) * 9 / 10;
+    slewed.raw_ = slewed.boot_;
+    return slewed;
+  }
+
   // No clock is faster than true time by more.
   static std::uint32_t fastest_ppm(Clocks clocks, std::uint32_t drift_ppm) {
     const bool far = clocks == Clocks::one_far || clocks == Clocks::astray;
@@ -58,6 +66,7 @@ class VirtualClock {
  private:
   // Clocks that differ by more are noticed (lockd/replica/clock_watch.h).
   static constexpr std::int64_t kFarPpm = 150'000;
+  static constexpr std::int64_t kSlewPpm = 100'000;
 
   struct Hand {
     std::int64_t ppm = 0;

@@ -45,10 +45,12 @@ struct Take {
   LockRequest lock;
   std::optional<std::string> leader_value{};
   bool once = false;  // A try that is refused only if a program or a minimum hold has the lock.
+  ClientClock clock{};
 };
 
 struct Renew {
   std::string hold;
+  ClientClock clock{};
 };
 
 struct Keep {
@@ -86,6 +88,7 @@ struct Wanted {};
 
 struct Ended {
   bool lost = false;
+  bool revoked = false;
 };
 
 struct Renewed {

@@ -26,7 +26,8 @@ Holds::Hold* Holds::find(const std::string& secret) {
 void Holds::start(Instant now, CallId call, const Take& take) {
   by_secret_.emplace(take.hold, call);
   acquire(now,
-          holds_.emplace(call, Hold{call, take.hold, Waiting{take.lock, take.once}}).first->second);
+          holds_.emplace(call, Hold{call, take.hold, Waiting{take.lock, take.once, take.clock}})
+              .first->second);
 }
 
 void Holds::acquire(Instant now, Hold& hold) {
@@ -38,19 +39,23 @@ void Holds::acquire(Instant now, Hold& hold) {
 
 void Holds::start(Instant now, CallId call, const Renew& renew) {
   Hold* hold = find(renew.hold);
+  if (hold != nullptr && !hold->revocation.empty())
+    return replies_.push_back(
+        {call, Refusal{Error::gone, hold->revocation + "; stop using the protected resource"}});
   if (hold == nullptr || std::holds_alternative<Expiring>(hold->state))
     return replies_.push_back({call, hold_is_gone()});
   Renewed renewed;
-  if (std::holds_alternative<Holding>(hold->state)) renewed.valid_for = promise(now, *hold);
+  if (std::holds_alternative<Holding>(hold->state))
+    renewed.valid_for = promise(now, *hold, renew.clock);
   replies_.push_back({call, renewed});
 }
 
 // The session's deadline never moves back, so the new promise covers all earlier ones.
-Duration Holds::promise(Instant now, Hold& hold) {
+Duration Holds::promise(Instant now, Hold& hold, ClientClock clock) {
   const Duration left = machine_.valid_for(now, hold.request);
   hold.state = Holding{{now, left + machine_.margin()}};
-  hold.deadline = now + left;
-  return left;
+  hold.deadline = now + base::on_slewed_clock(left);
+  return time_for(clock, left);
 }
 
 void Holds::start(Instant now, CallId call, const Keep& keep) {
@@ -132,8 +137,10 @@ void Holds::refuse_pending(Instant now, const Refusal& refusal) {
 }
 
 void Holds::on(Instant now, const Granted& granted) {
-  if (Hold* hold = find(granted.request))
-    replies_.push_back({hold->call, Held{hold->secret, granted.token, promise(now, *hold)}, false});
+  Hold* hold = find(granted.request);
+  if (hold == nullptr) return;
+  const Duration valid_for = promise(now, *hold, std::get<Waiting>(hold->state).clock);
+  replies_.push_back({hold->call, Held{hold->secret, granted.token, valid_for}, false});
 }
 
 void Holds::on(Instant, const liblock::Blocked& blocked) {
@@ -174,8 +181,17 @@ void Holds::check_refused_job(Instant now, const Hold& hold) {
 void Holds::on(Instant now, const GrantLost& lost) {
   Hold* hold = find(lost.request);
   if (hold == nullptr || !std::holds_alternative<Holding>(hold->state)) return;
-  replies_.push_back({hold->call, Ended{true}});
+  replies_.push_back({hold->call, Ended{true, !hold->revocation.empty()}});
   let_expire(now, *hold);
+}
+
+// The caller's deadline comes before the gateway's, so it would never learn the reason from
+// GrantLost.
+void Holds::on(Instant now, const liblock::Revoked& revoked) {
+  for (const RequestId request : revoked.grants) {
+    if (Hold* hold = find(request)) hold->revocation = revoked.cause;
+    on(now, GrantLost{request});
+  }
 }
 
 void Holds::on(Instant, const Released& released) {

@@ -50,6 +50,7 @@ class Holds {
   void on(Instant now, const Failed& failed);
   void on(Instant now, const liblock::Blocked& blocked);
   void on(Instant now, const GrantLost& lost);
+  void on(Instant now, const liblock::Revoked& revoked);
   void on(Instant now, const Released& released);
   void on(Instant now, const Done& done);
 
@@ -63,6 +64,7 @@ class Holds {
   struct Waiting {
     LockRequest lock;
     bool once = false;
+    ClientClock clock{};
     BusyCheck check = BusyCheck();
   };
   struct Holding {
@@ -76,7 +78,8 @@ class Holds {
     std::string secret;
     std::variant<Waiting, Holding, Expiring> state;
     RequestId request{};
-    Instant deadline{};  // The last one that was reported.
+    Instant deadline{};  // The last one that was reported, less the allowance for slew.
+    std::string revocation{};
   };
 
   Hold* find(CallId call);
@@ -85,7 +88,7 @@ class Holds {
   void acquire(Instant now, Hold& hold);
   void check_refused_job(Instant now, const Hold& hold);
   void skip_or_retry(Instant now, CallId call, const auto& answer);
-  Duration promise(Instant now, Hold& hold);
+  Duration promise(Instant now, Hold& hold, ClientClock clock);
   void let_expire(Instant now, Hold& hold);
   void refuse(Instant now, Hold& hold, const Refusal& refusal);
   std::optional<RequestId> remove(Instant now, Hold& hold, bool lost = false);

@@ -7,6 +7,8 @@
 #include <variant>
 #include <vector>
 
+#include "base/mutant.h"
+#include "base/slew.h"
 #include "liblock/protocol/http_messages.h"
 
 namespace lockd::web::gateway {
@@ -15,16 +17,27 @@ using liblock::protocol::HttpOperation;
 using liblock::protocol::HttpResult;
 using liblock::protocol::HttpSessionKey;
 
+// A client that allows for a slewed clock is promised the whole time, and any other a tenth less
+// [safety rule 108].
+enum class ClientClock : std::uint8_t { unprotected, protected_from_slew };
+
+inline base::Duration time_for(ClientClock clock, base::Duration real) {
+  const bool shortens = clock == ClientClock::unprotected && !MUTANT("http_promise_ignores_slew");
+  return shortens ? base::on_slewed_clock(real) : real;
+}
+
 // All texts and lists must be within the limits of http_messages.h.
 
 struct OpenSession {
   std::optional<std::uint32_t> lease_ms;
   std::string label;
   std::string address;
+  ClientClock clock{};
 };
 
 struct RenewSession {
   HttpSessionKey key;
+  ClientClock clock{};
 };
 
 struct CloseSession {

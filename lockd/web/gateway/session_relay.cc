@@ -43,12 +43,12 @@ protocol::Request message_of(std::uint64_t call, const Operate& operate) {
   return message;
 }
 
-RelayOutcome outcome_of(const OpenSession&, HttpAnswer& answer) {
-  return SessionOpened{answer.key, answer.lease, answer.valid_for};
+RelayOutcome outcome_of(const OpenSession& open, HttpAnswer& answer) {
+  return SessionOpened{answer.key, answer.lease, time_for(open.clock, answer.valid_for)};
 }
 
-RelayOutcome outcome_of(const RenewSession&, HttpAnswer& answer) {
-  return SessionRenewed{answer.valid_for, answer.last_event};
+RelayOutcome outcome_of(const RenewSession& renew, HttpAnswer& answer) {
+  return SessionRenewed{time_for(renew.clock, answer.valid_for), answer.last_event};
 }
 
 RelayOutcome outcome_of(const CloseSession&, HttpAnswer&) {

@@ -2,6 +2,8 @@
 
 #include <nlohmann/json.hpp>
 
+#include "base/fixed_phrases.h"
+
 namespace lockd::web {
 namespace {
 
@@ -50,12 +52,14 @@ ApiResponse error_response(unsigned status, const char* error, const std::string
 }
 
 ApiResponse error_response(const gateway::Refusal& refusal) {
-  const ErrorCode code = code_of(refusal.error);
-  return error_response(code.status, code.name, refusal.message);
+  return {code_of(refusal.error).status, '{' + error_fields(refusal) + "}\n"};
 }
 
 std::string error_fields(const gateway::Refusal& refusal) {
-  return fields_of(code_of(refusal.error).name, refusal.message);
+  const bool is_revoked = refusal.error == gateway::Error::gone &&
+                          refusal.message.starts_with(base::fixed_phrase::kRevoked);
+  return fields_of(code_of(refusal.error).name, refusal.message) +
+         (is_revoked ? R"(,"reason":"revoked")" : "");
 }
 
 }  // namespace lockd::web

@@ -118,4 +118,10 @@ bool reports_loss(const ApiRequest& request) {
   return lost == "true";
 }
 
+gateway::ClientClock clock_of(const ApiRequest& request) {
+  const std::string clock = request.header("Ringlock-Clock");
+  return clock == "raw" || clock == "shortened" ? gateway::ClientClock::protected_from_slew
+                                                : gateway::ClientClock::unprotected;
+}
+
 }  // namespace lockd::web

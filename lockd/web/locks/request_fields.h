@@ -73,4 +73,7 @@ std::uint32_t minimum_hold_ms(BodyFields& fields);
 // It is part of the query, which older servers ignore.
 bool reports_loss(const ApiRequest& request);
 
+// It is a header, which older servers ignore. An unknown value counts as none.
+gateway::ClientClock clock_of(const ApiRequest& request);
+
 }  // namespace lockd::web

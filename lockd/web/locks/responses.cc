@@ -40,6 +40,7 @@ ApiResponse encode(const gateway::Wanted&) {
 }
 
 ApiResponse encode(const gateway::Ended& ended) {
+  if (ended.revoked) return object_of(R"("event":"lost","reason":"revoked")");
   return object_of(ended.lost ? R"("event":"lost")" : R"("event":"released")");
 }
 

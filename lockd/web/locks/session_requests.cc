@@ -112,11 +112,11 @@ gateway::Call parse_open_session(RouteInput& in) {
   std::string label = in.fields.text("label").value_or("");
   if (!label.empty()) label = checked_text("label", label, protocol::kHttpLabelBytesMax);
   return gateway::OpenSession{in.fields.optional_number("lease_ms", 1, UINT32_MAX),
-                              std::move(label), client_address(in.request)};
+                              std::move(label), client_address(in.request), clock_of(in.request)};
 }
 
 gateway::Call parse_renew_session(RouteInput& in) {
-  return gateway::RenewSession{session_key(in)};
+  return gateway::RenewSession{session_key(in), clock_of(in.request)};
 }
 
 gateway::Call parse_close_session(RouteInput& in) {

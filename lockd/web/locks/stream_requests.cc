@@ -41,11 +41,13 @@ std::string random_id() {
   return to_hexadecimal(*bits);
 }
 
-gateway::Take parse_take(BodyFields& fields, std::optional<std::uint32_t> wait_ms) {
+gateway::Take parse_take(RouteInput& in, std::optional<std::uint32_t> wait_ms) {
+  BodyFields& fields = in.fields;
   gateway::Name name = name_in_body(fields);
   const auto id = fields.text("id");
   gateway::Take take{id ? checked_id(*id) : random_id(),
                      {std::move(name.lockspace), std::move(name.name)}};
+  take.clock = clock_of(in.request);
   take.lock.patience = wait_ms.value_or(0);
   if (wait_ms == 0U) take.lock.flags = base::lock_flag::no_queue;
   if (fields.flag("notify")) take.lock.flags |= base::lock_flag::notify;
@@ -55,28 +57,28 @@ gateway::Take parse_take(BodyFields& fields, std::optional<std::uint32_t> wait_m
 }  // namespace
 
 gateway::Call parse_lock(RouteInput& in) {
-  gateway::Take take = parse_take(in.fields, wait_in(in.fields, 0));
+  gateway::Take take = parse_take(in, wait_in(in.fields, 0));
   if (is_shared_mode(in.fields)) take.lock.mode = protocol::Mode::pr;
   return take;
 }
 
 // A semaphore with one slot is an ordinary lock, as in the C library.
 gateway::Call parse_semaphore(RouteInput& in) {
-  gateway::Take take = parse_take(in.fields, wait_in(in.fields, 0));
+  gateway::Take take = parse_take(in, wait_in(in.fields, 0));
   if (const std::uint32_t slots = in.fields.number("slots", 1, UINT16_MAX); slots > 1)
     take.lock.slots = static_cast<std::uint16_t>(slots);
   return take;
 }
 
 gateway::Call parse_campaign(RouteInput& in) {
-  gateway::Take take = parse_take(in.fields, wait_in(in.fields, 0));
+  gateway::Take take = parse_take(in, wait_in(in.fields, 0));
   take.leader_value =
       checked_text("value", in.fields.text("value").value_or(""), gateway::kLeaderValueBytesMax);
   return take;
 }
 
 gateway::Call parse_once(RouteInput& in) {
-  gateway::Take take = parse_take(in.fields, 0);
+  gateway::Take take = parse_take(in, 0);
   take.once = true;
   return take;
 }
@@ -98,7 +100,7 @@ gateway::Call parse_keep(RouteInput& in) {
 }
 
 gateway::Call parse_renew(RouteInput& in) {
-  return gateway::Renew{checked_id(in.path.id)};
+  return gateway::Renew{checked_id(in.path.id), clock_of(in.request)};
 }
 
 gateway::Call parse_release(RouteInput& in) {

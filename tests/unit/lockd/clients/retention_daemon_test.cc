@@ -169,10 +169,10 @@ TEST_CASE("retaining: an HTTP session frees locks only before its deadline") {
     REQUIRE(gateway.next<protocol::HttpAnswer>().value().error == protocol::HttpError::none);
   };
   for (const std::uint64_t lock : {1U, 2U, 3U}) operate(HttpOperation::Kind::lock, lock);
-  rig.cluster.pass(opened.valid_for - 500ms);
+  rig.cluster.pass(opened.valid_for * 9 / 10 - 300ms);
   operate(HttpOperation::Kind::release, 1);
   CHECK(rig.causes().empty());
-  rig.cluster.pass(500ms);
+  rig.cluster.pass(200ms);
   operate(HttpOperation::Kind::release, 2);
   gateway.send(protocol::HttpClose{{1, opened.key}});
   CHECK(rig.counter(1, "locks_retained") == 2);

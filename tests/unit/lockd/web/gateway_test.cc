@@ -74,7 +74,7 @@ struct GatewayRig {
       rival->keepalive();
       if (runs) {
         core.handle_timeout(cluster.now);
-        start(gateway::Renew{"secret"});
+        start(gateway::Renew{"secret", gateway::ClientClock::protected_from_slew});
       }
       while (const auto reply = rival->next<protocol::Reply>()) {
         if (reply->answer == protocol::Answer::granted) taken_over = cluster.now.boot;
@@ -123,6 +123,20 @@ TEST_CASE("a caller that disconnects keeps its time, and no more [safety rules 7
 
 TEST_CASE("a gateway that loses a lock waits for the margin [safety rule 76]") {
   check_takeover_after([](GatewayRig& rig) { rig.hears = false; });
+}
+
+TEST_CASE("a stream gets a tenth less unless its client allows for slew [safety rule 108]") {
+  GatewayRig rig(false);
+  const base::Duration whole = rig.deadline - rig.cluster.now.boot;
+  rig.start(gateway::Renew{"secret"});
+  CHECK(rig.deadline - rig.cluster.now.boot == whole / 10 * 9);
+  rig.start(gateway::Take{.hold = "other",
+                          .lock = {"default", "b"},
+                          .clock = gateway::ClientClock::protected_from_slew});
+  const base::Duration granted = rig.deadline - rig.cluster.now.boot;
+  CHECK(granted >= whole);
+  rig.start(gateway::Take{"third", {"default", "c"}});
+  CHECK(rig.deadline - rig.cluster.now.boot == granted / 10 * 9);
 }
 
 TEST_CASE("a gateway closes a session that it no longer uses") {

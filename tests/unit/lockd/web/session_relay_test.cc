@@ -98,7 +98,7 @@ struct RelayRig {
 TEST_CASE("only an open without a lease accepts a lower one") {
   RelayRig rig;
   rig.start(OpenSession{std::nullopt, "job", "::1"});
-  rig.start(OpenSession{3000, "", ""});
+  rig.start(OpenSession{3000, "", "", ClientClock::protected_from_slew});
   CHECK(rig.sent<protocol::ActFor>().at(0).caller == "billing");
   CHECK(rig.sent<protocol::HttpOpen>() ==
         std::vector<protocol::HttpOpen>{{1, 15'000, true, "job", "::1"}, {2, 3000, false, "", ""}});
@@ -106,6 +106,19 @@ TEST_CASE("only an open without a lease accepts a lower one") {
   const Reply reply = rig.core.poll_reply().value();
   CHECK(reply.call == CallId{2});
   CHECK(std::get<SessionOpened>(reply.outcome).valid_for == 2800ms);
+}
+
+TEST_CASE("only a client that allows for slew is promised the whole time [safety rule 108]") {
+  for (const auto& [clock, expected] : {std::pair(ClientClock::unprotected, 9s),
+                                        std::pair(ClientClock::protected_from_slew, 10s)}) {
+    RelayRig rig;
+    rig.start(OpenSession{11'000, "", "", clock});
+    rig.start(RenewSession{{}, clock});
+    rig.respond(HttpAnswer{.call = 1, .lease = 11s, .valid_for = 10s});
+    rig.respond(HttpAnswer{.call = 2, .lease = 11s, .valid_for = 10s});
+    CHECK(std::get<SessionOpened>(rig.core.poll_reply().value().outcome).valid_for == expected);
+    CHECK(std::get<SessionRenewed>(rig.core.poll_reply().value().outcome).valid_for == expected);
+  }
 }
 
 TEST_CASE("invalid operations keep their places among the results") {
