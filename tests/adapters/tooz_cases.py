@@ -104,6 +104,13 @@ def test_the_options_and_the_member_id_reach_the_cluster(start_cluster, connect,
     assert holder["command"].startswith("volume-7xé") and holder["lease_seconds"] == 12, holder
 
 
+@pytest.mark.parametrize("limit, expected", [(60, 15), (8, 8)])
+def test_the_default_lease_is_15_seconds_or_the_limit(limit, expected, start_cluster, connect):
+    cluster = start_cluster(1, {"timing": {"lease_ms": 4000, "lease_max_ms": limit * 1000}})
+    with connect(cluster.socket(1)).get_lock(b"a"):
+        assert cluster.answer(1, "revoke", "a", "--dry-run")["holder"]["lease_seconds"] == expected
+
+
 @pytest.mark.parametrize("rest, advice", [("localhost", "cannot name a host"), ("?lokspace=a", "no option 'lokspace'"),
                                           *((f"?timeout={value}", "option timeout") for value in ("long", "-1", "nan"))])
 def test_a_wrong_url_is_refused(rest, advice, monkeypatch, tmp_path):

@@ -29,18 +29,21 @@ class Client(Connectable):
     In a forked child, or after pickling, it holds nothing and connects again when it is used."""
 
     def __init__(self, socket: str | os.PathLike[str] | None = None, *, name: str | None = None, rights: bool = True,
-                 lazy: bool = False, lease: float | datetime.timedelta | None = None, wait_for_release: bool = True) -> None:
+                 lazy: bool = False, lease: float | datetime.timedelta | None = None, wait_for_release: bool = True,
+                 preferred_lease: float | datetime.timedelta | None = None) -> None:
         """`socket` defaults to LOCKD_SOCKET or the system's socket. `name` is the label that `lockctl show` prints. Without
         `rights`, no lock is granted from the node's cache. A `lazy` client connects when it is first used.
 
         With a `lease`, the locks survive an outage of about that time minus three seconds, and others wait for that long if
-        this machine fails. Connecting raises LockError if the cluster cannot grant it.
+        this machine fails. Connecting raises LockError if the cluster cannot grant it. A `preferred_lease` counts only
+        without `lease`, and is shortened to the cluster's limit instead.
 
         Without `wait_for_release`, a block ends as soon as its release has been sent, which saves a round trip. close() and
         the exit of the interpreter then wait for the confirmations."""
         self._waits_for_release = wait_for_release
         self._session = Session(None if socket is None else os.fsencode(socket), name.encode() if name else None, rights,
-                                lease_milliseconds(lease))
+                                lease_milliseconds(preferred_lease if lease is None else lease))
+        self._session.accepts_less = lease is None
         if not lazy:
             self.session()
 
@@ -111,7 +114,8 @@ class Client(Connectable):
     def as_candidate(self, value: str) -> Client:
         """Returns another client of the same daemon, with this name and the same lease."""
         socket, lease = self._session.socket, self._session.lease_ms / 1000 or None
-        return Client(None if socket is None else os.fsdecode(socket), name=value, rights=False, lease=lease)
+        return Client(None if socket is None else os.fsdecode(socket), name=value, rights=False,
+                      lease=None if self._session.accepts_less else lease, preferred_lease=lease)
 
     def barrier(self, name: str | bytes, parties: int, *, lockspace: str = "default") -> Barrier:
         """Returns a barrier for this number of processes, threads or tasks."""

@@ -32,7 +32,7 @@ IS_TRANSITIONAL, IS_QUORATE, IS_SAFE, IS_DIRECT, IS_CONFIRMED = 1, 2, 4, 8, 16
 class Options(ctypes.Structure):
     _fields_ = [("size", c_size_t), ("socket_path", c_char_p), ("command", c_char_p), ("answer_timeout_ms", c_int),
                 ("query_only", c_int), ("quorum_now", c_int), ("unused", c_int), ("no_thread", c_int), ("silence_ms", c_int),
-                ("no_rights", c_int), ("lease_ms", c_int64)]
+                ("no_rights", c_int), ("lease_ms", c_int64), ("preferred_lease_ms", c_int64)]
 
 
 class Range(ctypes.Structure):

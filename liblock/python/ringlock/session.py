@@ -31,6 +31,7 @@ class Session:
         parent's lease."""
         self.socket, self.label, self.rights, self._query_only, self._parent = socket, label, rights, query_only, parent
         self.lease_ms: int = parent.lease_ms if parent else lease_ms
+        self.accepts_less: bool = parent is not None and parent.accepts_less  # The lease may be shorter than lease_ms.
         self._connection = Ticket()
         self.client: int = parent.client if parent else self._connection.number
         self.closed = False
@@ -44,7 +45,7 @@ class Session:
     def __reduce__(self) -> tuple[object, ...]:
         # An older package can load a session without a lease, and refuses one with a lease.
         lease = (self.lease_ms,) if self.lease_ms else ()
-        return Session, (self.socket, self.label, self.rights, *lease), {"closed": self.closed}
+        return Session, (self.socket, self.label, self.rights, *lease), {"closed": self.closed, "accepts_less": self.accepts_less}
 
     def granted_lease_ms(self) -> int:
         return int(liblock.lock_ticket_lease_ms(self._connection.number))
@@ -64,7 +65,8 @@ class Session:
     def connect(self, deadline: float) -> Steps[None]:
         self.check_open()
         options = library.Options(ctypes.sizeof(library.Options), self.socket_path(), self.label, query_only=self._query_only,
-                                  no_rights=not self.rights, lease_ms=self.lease_ms)
+                                  no_rights=not self.rights, lease_ms=0 if self.accepts_less else self.lease_ms,
+                                  preferred_lease_ms=self.lease_ms)
         status = liblock.lock_ticket_connect(self._connection.number, self.client, options)
         self.check_open()
         if status := (yield from self._connection.outcome(status, deadline)):

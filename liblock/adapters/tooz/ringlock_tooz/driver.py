@@ -12,6 +12,7 @@ from .errors import translate_errors
 from .lock import RinglockLock
 
 _LABEL_BYTES_MAX = 64
+_DEFAULT_LEASE_SECONDS = 15  # tooz cannot signal a loss, so a short outage must not cause one.
 
 
 def _label_of(member_id: bytes | str) -> str:
@@ -47,7 +48,8 @@ class RinglockDriver(coordination.CoordinationDriver):
         try:
             lease = None if self._lease is None else float(self._lease)
             with translate_errors():
-                self._client = ringlock.Client(self._socket, name=self._label, lease=lease)
+                self._client = ringlock.Client(self._socket, name=self._label, lease=lease,
+                                               preferred_lease=_DEFAULT_LEASE_SECONDS)
         except ValueError as error:
             raise tooz.ToozError(f"the option timeout is not a valid number of seconds: {error}") from error
 
