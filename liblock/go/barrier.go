@@ -33,18 +33,26 @@ func (c *Client) Barrier(ctx context.Context, name string, parties int, value st
 	if err := r.complete(c.config.Lockspace, options); err != nil {
 		return nil, err
 	}
+	err = c.untilShutdown(ctx, func(ctx context.Context) (err error) {
+		result, err = c.passBarrier(ctx, r)
+		return err
+	})
+	return result, err
+}
+
+func (c *Client) passBarrier(ctx context.Context, r *request) (result *BarrierResult, err error) {
 	limited, cancel := r.withLimit(ctx, firstAnswerTimeout)
 	defer cancel()
 	err = c.withFailover(limited, r.until(), func(server *server, _ *outage) error {
 		// An arrival cannot be repeated, so a harmless query finds a working server first.
-		_, err := c.askLeader(limited, server, name)
+		_, err := c.askLeader(limited, server, r.Name)
 		if err != nil && finalError(err) == nil {
 			return err
 		}
 		var sent atomic.Bool
 		body := r.body("")
 		result, err = c.arrive(traceSending(limited, &sent), server, body)
-		if err == nil || !sent.Load() || ctx.Err() != nil || finalError(err) != nil || errors.Is(err, errLimit) {
+		if err == nil || !sent.Load() || ctx.Err() != nil || refusalIn(err) != nil || errors.Is(err, errLimit) {
 			return err
 		}
 		if limited.Err() != nil && body.WaitMS == nil {
@@ -62,7 +70,7 @@ func (c *Client) Barrier(ctx context.Context, name string, parties int, value st
 func (c *Client) arrive(ctx context.Context, server *server, r request) (*BarrierResult, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	body, err := c.open(ctx, c.pooled, http.MethodPost, server.url+r.path, r)
+	body, err := c.open(ctx, server.pooled, http.MethodPost, server.url+r.path, r)
 	if err != nil {
 		return nil, err
 	}

@@ -25,6 +25,7 @@ type result struct {
 	Wanted  bool   `json:"wanted"`
 	Error   string `json:"error"`
 	Message string `json:"message"`
+	Reason  string `json:"reason"`
 }
 
 // A batch encodes the operations of one request.

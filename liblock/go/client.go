@@ -7,8 +7,9 @@ package ringlock
 import (
 	"context"
 	"errors"
-	"net/http"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -16,9 +17,9 @@ import (
 type Client struct {
 	config  Config
 	servers *serverList
-
-	// These carry everything but sessions. The second repeats slow requests on new connections.
-	pooled, fresh *http.Transport
+	events  *reporter
+	work    *workload
+	token   atomic.Pointer[string]
 
 	mu           sync.Mutex
 	session      *session
@@ -31,20 +32,38 @@ func New(config Config) (*Client, error) {
 	if err := config.complete(); err != nil {
 		return nil, err
 	}
-	servers, err := parseServers(config.Servers)
+	events := &reporter{hook: config.OnEvent}
+	servers, err := newServerList(config, allowHTTP2, events)
 	if err != nil {
 		return nil, err
 	}
-	return &Client{
-		config:  config,
-		servers: servers,
-		pooled:  newPooledTransport(config.TLS, allowHTTP2),
-		fresh:   newFreshTransport(config.TLS),
-	}, nil
+	c := &Client{config: config, servers: servers, events: events, work: newWorkload()}
+	if err := c.SetToken(config.Token); err != nil {
+		return nil, err
+	}
+	return c, nil
+}
+
+// SetToken replaces the token for all further requests, including the renewals of held locks. The
+// new token must belong to the same caller.
+func (c *Client) SetToken(token string) error {
+	if token = strings.TrimSpace(token); !isHeaderWord(token) {
+		return invalid("the token must be ASCII without spaces")
+	}
+	c.token.Store(&token)
+	return nil
+}
+
+// UsesStreams reports whether new locks are tied to connections, either by Config.Streams or
+// because no server has granted a session.
+func (c *Client) UsesStreams() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.config.Streams || time.Now().Before(c.streamsUntil)
 }
 
 // Close closes the idle connections, and the session if it is unused. It does not release locks:
-// they are renewed until they are unlocked. The client remains usable.
+// they are renewed until they are unlocked. The client remains usable. See also Shutdown.
 func (c *Client) Close() {
 	c.mu.Lock()
 	s := c.session
@@ -52,7 +71,9 @@ func (c *Client) Close() {
 	if s != nil {
 		s.closeIfUnused()
 	}
-	c.pooled.CloseIdleConnections()
+	for _, server := range c.servers.list() {
+		server.pooled.CloseIdleConnections()
+	}
 }
 
 // Lock waits for a lock. The context limits the wait, and has no effect on a granted lock.
@@ -104,7 +125,7 @@ func (c *Client) Once(ctx context.Context, name string, atLeast time.Duration, j
 	return true, job(ctx, lock)
 }
 
-func (c *Client) acquire(ctx context.Context, r *request, options []Option) (*Lock, error) {
+func (c *Client) acquire(ctx context.Context, r *request, options []Option) (lock *Lock, err error) {
 	if err := r.complete(c.config.Lockspace, options); err != nil {
 		return nil, err
 	}
@@ -113,5 +134,9 @@ func (c *Client) acquire(ctx context.Context, r *request, options []Option) (*Lo
 			return lock, err
 		}
 	}
-	return c.acquireStream(ctx, r)
+	err = c.untilShutdown(ctx, func(ctx context.Context) (err error) {
+		lock, err = c.acquireStream(ctx, r)
+		return err
+	})
+	return lock, err
 }

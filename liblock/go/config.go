@@ -17,7 +17,8 @@ const (
 
 // Config configures a Client. The zero value takes the servers and the token from the environment.
 type Config struct {
-	// Servers lists the URLs to try, in order. The default is the comma-separated RINGLOCK_URL.
+	// Servers lists the URLs to try, in order. Each address of a host name counts as a server. The
+	// default is the comma-separated RINGLOCK_URL.
 	Servers []string
 	// Token identifies the caller. The default is RINGLOCK_TOKEN.
 	Token string
@@ -36,6 +37,9 @@ type Config struct {
 	Label string
 	// Streams ties each lock to a connection instead of a session. Lease and Label are then unused.
 	Streams bool
+	// OnEvent reports failed renewals, changes of server and the fallback to streams. It receives
+	// one event at a time, in a goroutine of the client, and cannot delay a renewal.
+	OnEvent func(Event)
 }
 
 // complete fills in the defaults and checks the values.
@@ -45,9 +49,6 @@ func (c *Config) complete() error {
 	}
 	if c.Token == "" {
 		c.Token = os.Getenv("RINGLOCK_TOKEN")
-	}
-	if c.Token = strings.TrimSpace(c.Token); !isHeaderWord(c.Token) {
-		return invalid("the token must be ASCII without spaces")
 	}
 	c.TLS = withResumption(c.TLS)
 	if c.Lockspace == "" {

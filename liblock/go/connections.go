@@ -19,6 +19,7 @@ import (
 type message struct {
 	method, path string
 	headers      string // Each line ends with CRLF.
+	token        string
 	body         []byte
 }
 
@@ -26,7 +27,7 @@ type message struct {
 // the calling goroutine. It connects only when it has no idle connection, so it never has more
 // connections than there were simultaneous requests, and no request waits for another.
 type connectionPool struct {
-	tls *tls.Config
+	servers *serverList
 
 	mu     sync.Mutex
 	idle   []*connection
@@ -124,22 +125,28 @@ func (p *connectionPool) close() {
 func (p *connectionPool) dial(ctx context.Context, server *server, deadline time.Time) (*connection, error) {
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
+	address, err := p.servers.addressOf(ctx, server)
+	if err != nil {
+		return nil, err
+	}
 	dialer := net.Dialer{KeepAlive: -1}
 	if server.parsed.Scheme == "http" {
-		socket, err := dialer.DialContext(ctx, "tcp", server.address)
+		socket, err := dialer.DialContext(ctx, "tcp", address)
 		if err != nil {
 			return nil, err
 		}
 		return newConnection(server, socket, socket), nil
 	}
-	leave, err := gateTo(server.address).enter(ctx)
+	leave, err := gateTo(address).enter(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer leave()
-	config := p.tls.Clone()
-	config.NextProtos = nil
-	channel, err := (&tls.Dialer{NetDialer: &dialer, Config: config}).DialContext(ctx, "tcp", server.address)
+	config := p.servers.tls.Clone()
+	if config.NextProtos = nil; config.ServerName == "" {
+		config.ServerName = server.parsed.Hostname()
+	}
+	channel, err := (&tls.Dialer{NetDialer: &dialer, Config: config}).DialContext(ctx, "tcp", address)
 	if err != nil {
 		return nil, err
 	}
@@ -176,8 +183,11 @@ func (c *connection) roundTrip(m message, deadline time.Time) (*http.Response, e
 		return nil, err
 	}
 	c.buffer.Reset()
-	fmt.Fprintf(&c.buffer, "%s %s%s HTTP/1.1\r\nHost: %s\r\n%sContent-Length: %d\r\n\r\n%s",
-		m.method, c.server.parsed.EscapedPath(), m.path, c.server.parsed.Host, m.headers, len(m.body), m.body)
+	fmt.Fprintf(&c.buffer, "%s %s%s HTTP/1.1\r\nHost: %s\r\n", m.method, c.server.parsed.EscapedPath(), m.path, c.server.parsed.Host)
+	if m.token != "" {
+		fmt.Fprintf(&c.buffer, "Authorization: Bearer %s\r\n", m.token)
+	}
+	fmt.Fprintf(&c.buffer, "%sContent-Length: %d\r\n\r\n%s", m.headers, len(m.body), m.body)
 	if _, err := c.buffer.WriteTo(c.writer); err != nil {
 		return nil, err
 	}

@@ -4,7 +4,7 @@ import "fmt"
 
 // An Error is a refusal or a failure. errors.Is compares the codes.
 type Error struct {
-	// Code is "lost", or an error code of the HTTP API such as "denied".
+	// Code is "lost", "closed", or an error code of the HTTP API such as "denied".
 	Code    string
 	Message string
 }
@@ -16,12 +16,16 @@ var (
 	ErrUnavailable = &Error{"unavailable", "no server works"}
 	ErrUnsupported = &Error{"unsupported", "the cluster cannot grant the lease"}
 	ErrBroken      = &Error{"broken", "a participant has left the barrier"}
+	ErrClosed      = &Error{"closed", "the client is shut down; make a new one"}
 	ErrLost        = &Error{"lost", "the lock was lost; another holder may have run at the same time"}
 )
 
 var (
-	errGone  = &Error{Code: "gone"}
-	errLimit = &Error{Code: "limit"}
+	errDenied       = &Error{Code: "denied"}
+	errNotFound     = &Error{Code: "not_found"}
+	errUnauthorized = &Error{Code: "unauthorized"}
+	errGone         = &Error{Code: "gone"}
+	errLimit        = &Error{Code: "limit"}
 )
 
 func (e *Error) Error() string {

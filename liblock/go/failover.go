@@ -5,7 +5,6 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"net/http"
 	"time"
 )
 
@@ -15,8 +14,7 @@ const retryInterval = 100 * time.Millisecond
 type outage struct {
 	since    time.Time
 	failures int
-	// These count how many of the latest failures had the same lasting cause.
-	limits, certificates int
+	latest   map[*server]error
 
 	server *server
 	last   error
@@ -26,11 +24,14 @@ func newOutage() outage {
 	return outage{since: time.Now()}
 }
 
-func (o *outage) add(server *server, err error) {
-	o.failures++
-	o.limits = streak(o.limits, hasStatus(err, http.StatusTooManyRequests))
-	o.certificates = streak(o.certificates, isBadCertificate(err))
-	o.server, o.last = server, err
+func (o *outage) add(failed *server, err error) {
+	if o.failures++; o.latest == nil {
+		o.latest = map[*server]error{}
+	}
+	o.latest[failed] = err
+	if isBadCertificate(err) || !isBadCertificate(o.last) {
+		o.server, o.last = failed, err
+	}
 }
 
 func streak(length int, continues bool) int {
@@ -47,14 +48,34 @@ func isBadCertificate(err error) bool {
 
 // verdict returns nil while the call should go on, which it does until each server has been tried.
 func (o *outage) verdict(c *Client, until time.Time) error {
-	switch servers := c.servers.count; {
-	case o.failures < servers:
+	isOver := time.Since(o.since) >= c.config.OutageTimeout
+	mayGrow, servers := c.servers.mayGrow(), c.servers.list()
+	var tried, limits, certificates int
+	var refusal error
+	for _, server := range servers {
+		err := o.latest[server]
+		switch {
+		case err == nil:
+			continue
+		case errors.Is(err, errLimit):
+			limits++
+		case isBadCertificate(err):
+			certificates++
+		case dependsOnServer(err) && !errors.Is(refusal, ErrUnsupported):
+			refusal = refusalIn(err)
+		}
+		tried++
+	}
+	switch {
+	case o.failures < len(servers) || !isOver && (mayGrow || tried < len(servers)):
 		return nil
-	case o.limits >= servers:
+	case refusal != nil:
+		return refusal
+	case limits == len(servers):
 		return &Error{errLimit.Code, fmt.Sprintf("all servers report a limit; %s: %v", o.server.url, o.last)}
-	case o.certificates >= servers:
+	case certificates == len(servers):
 		return unavailable("no server has a valid certificate; check Config.TLS and the URL %s: %v", o.server.url, o.last)
-	case time.Since(o.since) >= c.config.OutageTimeout || hasPassed(until):
+	case isOver || hasPassed(until):
 		return o.describe()
 	}
 	return nil
@@ -71,9 +92,10 @@ func (o *outage) describe() error {
 // has a verdict. If a server worked for a while before it failed, try resets the outage.
 func (c *Client) withFailover(ctx context.Context, until time.Time, try func(*server, *outage) error) error {
 	o := newOutage()
-	for server := c.servers.preferred.Load(); ctx.Err() == nil; server = server.next {
+	for server := c.servers.first(); ctx.Err() == nil; server = c.servers.after(server) {
 		err := try(server, &o)
 		if final := finalError(err); err == nil || final != nil {
+			c.servers.worked(server)
 			return final
 		}
 		if ctx.Err() != nil {
@@ -84,7 +106,7 @@ func (c *Client) withFailover(ctx context.Context, until time.Time, try func(*se
 		if err := o.verdict(c, until); err != nil {
 			return err
 		}
-		if o.failures >= c.servers.count {
+		if o.failures >= c.servers.count() {
 			sleep(ctx, retryInterval)
 		}
 	}

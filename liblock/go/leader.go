@@ -28,15 +28,17 @@ func (c *Client) Campaign(ctx context.Context, name, value string, options ...Op
 // Leader returns the leader, or nil if there is none.
 func (c *Client) Leader(ctx context.Context, name string) (*Leader, error) {
 	var r reply
-	err := c.withFailover(ctx, time.Time{}, func(server *server, _ *outage) (err error) {
-		r, err = c.askLeader(ctx, server, name)
-		return err
+	err := c.untilShutdown(ctx, func(ctx context.Context) error {
+		return c.withFailover(ctx, time.Time{}, func(server *server, _ *outage) (err error) {
+			r, err = c.askLeader(ctx, server, name)
+			return err
+		})
 	})
 	return r.leader(), err
 }
 
 func (c *Client) askLeader(ctx context.Context, server *server, name string) (reply, error) {
-	r, err := c.call(ctx, c.pooled, requestTimeout, http.MethodGet, server.url+"/v1/leader"+c.query(name), nil)
+	r, err := c.call(ctx, server.pooled, requestTimeout, http.MethodGet, server.url+"/v1/leader"+c.query(name), nil)
 	c.servers.leaveAfter(server, err)
 	return r, err
 }
@@ -51,23 +53,23 @@ func (c *Client) WatchLeader(ctx context.Context, name string, changed func(*Lea
 			changed(r.leader())
 		}
 	}
-	for {
-		err := c.withFailover(ctx, time.Time{}, func(server *server, _ *outage) error {
-			err := c.watch(ctx, server.url+"/v1/leader/watch"+c.query(name), report)
-			c.servers.leaveAfter(server, err)
-			return err
-		})
-		if err != nil {
-			return err
+	return c.untilShutdown(ctx, func(ctx context.Context) (err error) {
+		for err == nil {
+			err = c.withFailover(ctx, time.Time{}, func(server *server, _ *outage) error {
+				err := c.watch(ctx, server, name, report)
+				c.servers.leaveAfter(server, err)
+				return err
+			})
 		}
-	}
+		return err
+	})
 }
 
 // watch reads one stream. It succeeds if the server has reported anything.
-func (c *Client) watch(ctx context.Context, url string, report func(reply)) error {
+func (c *Client) watch(ctx context.Context, server *server, name string, report func(reply)) error {
 	ctx, cancel := context.WithTimeout(ctx, watchPeriod)
 	defer cancel()
-	body, err := c.open(ctx, c.pooled, http.MethodGet, url, nil)
+	body, err := c.open(ctx, server.pooled, http.MethodGet, server.url+"/v1/leader/watch"+c.query(name), nil)
 	if err != nil {
 		return err
 	}

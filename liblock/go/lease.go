@@ -2,6 +2,7 @@ package ringlock
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 )
@@ -9,27 +10,66 @@ import (
 // A lease is the deadline of a session or a stream. Once it has ended, nothing extends it.
 type lease struct {
 	ctx    context.Context
-	cancel context.CancelFunc
+	cancel func(cause error)
 
 	mu       sync.Mutex
 	deadline instant
 	timer    *time.Timer
+	first    time.Duration // This is the time that the lease began with.
+	failure  error         // This is nil unless a renewal has failed since the last success.
+	loss     *Loss
 }
+
+var errShortRenewal = errors.New("the server has little time left, so its node may have no quorum")
 
 // newLease returns a lease that has no deadline until the first call of extend.
 func newLease() *lease {
-	ctx, cancel := context.WithCancel(context.Background())
+	ctx, cancel := newCancellableContext()
 	return &lease{ctx: ctx, cancel: cancel}
 }
 
+// end ends a lease that no lock relies on.
 func (l *lease) end() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.endLocked()
+	l.endLocked(context.Canceled)
 }
 
-func (l *lease) endLocked() {
-	l.cancel()
+// lose ends the lease early. If the deadline has passed already, that remains the reason.
+func (l *lease) lose(cause error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.leftLocked() > 0 {
+		l.loseLocked(cause)
+	}
+}
+
+func (l *lease) loseLocked(cause error) {
+	l.loss = lossAfter(cause)
+	l.endLocked(l.loss)
+}
+
+// lost returns nil unless the lease has ended with a loss.
+func (l *lease) lost() *Loss {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.leftLocked()
+	return l.loss
+}
+
+// fail records a failed renewal, unless the lease has ended. A refusal says more than other errors.
+func (l *lease) fail(err error) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	running := l.leftLocked() > 0
+	if running && (refusesCaller(err) || !refusesCaller(l.failure)) {
+		l.failure = err
+	}
+	return running
+}
+
+func (l *lease) endLocked(cause error) {
+	l.cancel(cause)
 	suspends.forget(l)
 	if l.timer != nil {
 		l.timer.Stop()
@@ -48,22 +88,30 @@ func (l *lease) left() time.Duration {
 }
 
 func (l *lease) leftLocked() time.Duration {
-	if left := l.deadline.left(); left > 0 && !l.hasEnded() {
-		return left
+	if l.hasEnded() {
+		return 0
 	}
-	l.endLocked()
-	return 0
+	left := l.deadline.left()
+	if left <= 0 {
+		l.loseLocked(l.failure)
+	}
+	return longer(left, 0)
 }
 
-func (l *lease) extend(deadline instant) {
+// extend applies the time that a response promises, counted from before its request.
+func (l *lease) extend(sent instant, valid time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	deadline := sent.add(valid)
 	if l.timer == nil {
-		l.deadline = deadline
+		l.deadline, l.first = deadline, valid
 		suspends.watch(l)
 		l.timer = time.AfterFunc(l.leftLocked(), l.check)
 	} else if left := l.leftLocked(); left > 0 && deadline.left() > left {
 		l.deadline = deadline
+	}
+	if l.failure = nil; valid < l.first/2 {
+		l.failure = errShortRenewal
 	}
 }
 
@@ -72,5 +120,7 @@ func (l *lease) check() {
 	defer l.mu.Unlock()
 	if left := l.leftLocked(); left > 0 {
 		l.timer.Reset(left)
+	} else {
+		suspends.forget(l)
 	}
 }

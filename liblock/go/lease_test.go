@@ -8,7 +8,7 @@ import (
 // suspendedLease returns a lease whose deadline has passed without its timer noticing.
 func suspendedLease() *lease {
 	l := newLease()
-	l.extend(now().add(time.Hour))
+	l.extend(now(), time.Hour)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.deadline.withSuspend -= 2 * time.Hour
@@ -17,7 +17,7 @@ func suspendedLease() *lease {
 
 func TestALateRenewalDoesNotReviveALease(t *testing.T) {
 	l := suspendedLease()
-	l.extend(now().add(time.Hour))
+	l.extend(now(), time.Hour)
 	check(t, l.left() == 0, "the lease has ended")
 }
 

@@ -3,6 +3,7 @@ package ringlock
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -16,8 +17,10 @@ type Lock struct {
 	ctx    context.Context
 	cancel context.CancelFunc
 
-	unlock sync.Once
-	result error
+	work           *workload
+	unlock         sync.Once
+	unlockedInTime atomic.Bool
+	result         error
 }
 
 // A grant is a stream, or a ticket of a session.
@@ -26,8 +29,9 @@ type grant interface {
 	unlock(lost bool) bool
 }
 
-func newLock(grant grant, lease *lease, token uint64, wanted <-chan struct{}) *Lock {
-	l := &Lock{grant: grant, lease: lease, token: token, wanted: wanted}
+func newLock(work *workload, grant grant, lease *lease, token uint64, wanted <-chan struct{}) *Lock {
+	work.add()
+	l := &Lock{work: work, grant: grant, lease: lease, token: token, wanted: wanted}
 	l.ctx, l.cancel = context.WithCancel(lease.ctx)
 	return l
 }
@@ -37,7 +41,8 @@ func (l *Lock) Token() uint64 {
 	return l.token
 }
 
-// Context returns a context that is cancelled when the lock may be lost, or is unlocked.
+// Context returns a context that is cancelled when the lock may be lost, or is unlocked. From
+// Go 1.20, context.Cause returns the Loss.
 func (l *Lock) Context() context.Context {
 	l.ValidFor()
 	return l.ctx
@@ -49,6 +54,14 @@ func (l *Lock) ValidFor() time.Duration {
 		return 0
 	}
 	return l.lease.left()
+}
+
+// Loss returns why the lock was lost. It is nil while the lock is held, and after a timely Unlock.
+func (l *Lock) Loss() *Loss {
+	if loss := l.lease.lost(); !l.unlockedInTime.Load() {
+		return loss
+	}
+	return nil
 }
 
 // Wanted returns a channel that is closed once another request has had to wait for the lock. It is
@@ -64,7 +77,9 @@ func (l *Lock) Wanted() <-chan struct{} {
 // background, and a stream's lock is freed after its deadline.
 func (l *Lock) Unlock() error {
 	l.unlock.Do(func() {
+		defer l.work.done()
 		valid := l.ValidFor() > 0
+		l.unlockedInTime.Store(valid)
 		l.cancel()
 		if confirmed := l.grant.unlock(!valid); !confirmed && !valid {
 			l.result = ErrLost

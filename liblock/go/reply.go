@@ -20,10 +20,15 @@ type reply struct {
 	WasHeld bool   `json:"was_held"`
 	Error   string `json:"error"`
 	Message string `json:"message"`
+	Reason  string `json:"reason"`
 }
 
+// clockHeader tells the server that valid does the shortening.
+const clockHeader, clockValue = "Ringlock-Clock", "shortened"
+
+// valid leaves out a tenth, because a time daemon may slow the clocks and timers by that much.
 func (r reply) valid() time.Duration {
-	return time.Duration(r.ValidMS) * time.Millisecond
+	return time.Duration(r.ValidMS) * time.Millisecond / 10 * 9
 }
 
 var errForeignReply = errors.New("the response with status 200 did not come from the lock API; check the URL")
@@ -50,6 +55,7 @@ var statusOfCode = map[string]int{
 type statusError struct {
 	status  int
 	refusal *Error // This is nil unless the response came from the lock API.
+	reason  string
 }
 
 func errorInBody(status int, body []byte) error {
@@ -66,7 +72,7 @@ func (r reply) failure() error {
 	if !known {
 		return errForeignReply
 	}
-	return &statusError{status, &Error{r.Error, r.Message}}
+	return &statusError{status, &Error{r.Error, r.Message}, r.Reason}
 }
 
 func (e *statusError) Error() string {
@@ -80,13 +86,22 @@ func (e *statusError) Is(target error) bool {
 	return e.refusal != nil && e.refusal.Is(target)
 }
 
-func hasStatus(err error, status int) bool {
-	response, ok := err.(*statusError)
-	return ok && response.status == status
+// finalError returns the error for the program, or nil if another server or attempt might succeed.
+func finalError(err error) error {
+	if dependsOnServer(err) {
+		return nil
+	}
+	return refusalIn(err)
 }
 
-// finalError returns the error for the program, or nil if another attempt might succeed.
-func finalError(err error) error {
+// dependsOnServer reports whether a refusal counts only after the other servers have been asked,
+// because they may have another list of callers or another version.
+func dependsOnServer(err error) bool {
+	return errors.Is(err, errUnauthorized) || errors.Is(err, ErrUnsupported)
+}
+
+// refusalIn returns nil unless the same server would refuse the request again.
+func refusalIn(err error) error {
 	switch err := err.(type) {
 	case *Error:
 		return err

@@ -44,28 +44,25 @@ type session struct {
 	lastNumber, acknowledged uint64
 	used                     bool // The session has had a request since the last renewal.
 	sending                  bool
+	failing                  bool // The sender's last attempt has failed.
 	poll                     pollState
 }
 
 func newSession(client *Client, label string, candidate bool) *session {
-	s := &session{
+	return &session{
 		client: client, label: label, candidate: candidate,
 		lease:    newLease(),
-		pool:     connectionPool{tls: client.config.TLS},
+		pool:     connectionPool{servers: client.servers},
 		work:     make(chan struct{}, 1),
 		finished: make(chan struct{}),
-		headers:  "User-Agent: ringlock-go\r\nContent-Type: application/json\r\n",
+		headers:  "User-Agent: ringlock-go\r\nContent-Type: application/json\r\n" + clockHeader + ": " + clockValue + "\r\n",
 		tickets:  map[uint64]*ticket{},
 	}
-	if token := client.config.Token; token != "" {
-		s.headers += "Authorization: Bearer " + token + "\r\n"
-	}
-	return s
 }
 
 // attemptTimeout doubles each time that all servers have failed.
 func (s *session) attemptTimeout(failures int) time.Duration {
-	if rounds := failures / s.client.servers.count; rounds < 2 {
+	if rounds := failures / s.client.servers.count(); rounds < 2 {
 		return minAttemptTimeout << rounds
 	}
 	return maxAttemptTimeout
@@ -88,8 +85,8 @@ func (s *session) open(server *server, timeout time.Duration) error {
 		LeaseMS int64  `json:"lease_ms"`
 	}
 	sent := now()
-	err = s.pool.exchange(context.Background(), server, timeout, message{http.MethodPost, "/v1/sessions", s.headers, body}, &opened)
-	if hasStatus(err, http.StatusNotFound) {
+	err = s.pool.exchange(context.Background(), server, timeout, message{http.MethodPost, "/v1/sessions", s.headers, *s.client.token.Load(), body}, &opened)
+	if errors.Is(err, errNotFound) {
 		return &Error{ErrUnsupported.Code, fmt.Sprintf("%s has no sessions; update it, or leave Config.Lease unset: %v", server.url, err)}
 	} else if err != nil {
 		return err
@@ -100,17 +97,17 @@ func (s *session) open(server *server, timeout time.Duration) error {
 	s.path = "/v1/sessions/" + url.PathEscape(opened.ID)
 	s.headers += "Ringlock-Secret: " + opened.Secret + "\r\n"
 	s.length = time.Duration(opened.LeaseMS) * time.Millisecond
-	s.lease.extend(sent.add(opened.valid()))
+	s.lease.extend(sent, opened.valid())
 	go s.keepRenewing()
 	return nil
 }
 
 // call makes one attempt at a request of the open session.
 func (s *session) call(ctx context.Context, server *server, timeout time.Duration, method, route string, body []byte, result any) error {
-	err := s.pool.exchange(ctx, server, timeout, message{method, s.path + route, s.headers, body}, result)
+	err := s.pool.exchange(ctx, server, timeout, message{method, s.path + route, s.headers, *s.client.token.Load(), body}, result)
 	if errors.Is(err, errGone) {
-		s.lease.end()
-	} else if hasStatus(err, http.StatusNotFound) {
+		s.lease.lose(err)
+	} else if errors.Is(err, errNotFound) {
 		return errors.New("the server has no sessions (status 404); update it")
 	}
 	return err
@@ -154,7 +151,7 @@ func (s *session) closeIfUnused() {
 // A lock remains only if its release was given up after a loss.
 func (s *session) finish() {
 	if s.path != "" {
-		_ = s.call(context.Background(), s.client.servers.preferred.Load(), minAttemptTimeout, http.MethodDelete, "?lost=true", nil, &struct{}{})
+		_ = s.call(context.Background(), s.client.servers.first(), minAttemptTimeout, http.MethodDelete, "?lost=true", nil, &struct{}{})
 	}
 	s.pool.close()
 	close(s.finished)

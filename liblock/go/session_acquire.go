@@ -17,6 +17,10 @@ const (
 var errUseStreams = errors.New("the cluster does not grant sessions")
 
 func (c *Client) acquireInSession(ctx context.Context, r *request) (*Lock, error) {
+	if !c.work.begin() {
+		return nil, ErrClosed
+	}
+	defer c.work.done()
 	for since := r.started; ctx.Err() == nil; sleep(ctx, retryInterval) {
 		t := c.newTicket(r, since)
 		if t == nil {
@@ -29,9 +33,7 @@ func (c *Client) acquireInSession(ctx context.Context, r *request) (*Lock, error
 		sent, queued := t.withdraw()
 		switch {
 		case errors.Is(err, ErrUnsupported) && c.config.Lease == 0 && !sent:
-			c.mu.Lock()
-			c.streamsUntil = time.Now().Add(streamsPeriod)
-			c.mu.Unlock()
+			c.fallBack(err)
 			return nil, errUseStreams
 		case err != errSessionEnded && err != errAskAgain:
 			return nil, err
@@ -45,6 +47,15 @@ func (c *Client) acquireInSession(ctx context.Context, r *request) (*Lock, error
 		}
 	}
 	return nil, ctx.Err()
+}
+
+func (c *Client) fallBack(cause error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !time.Now().Before(c.streamsUntil) {
+		c.streamsUntil = time.Now().Add(streamsPeriod)
+		c.events.report(StreamsInUse, "", cause)
+	}
 }
 
 // newTicket submits the request to a suitable session. It returns nil while the client uses streams.
@@ -83,7 +94,7 @@ func (t *ticket) join(s *session) bool {
 // awaitLock waits for the grant and the minimum hold. After an error, the caller must withdraw.
 func (t *ticket) awaitLock(ctx context.Context) (*Lock, error) {
 	s, r := t.session, t.request
-	cancelled := ctx.Done()
+	cancelled, closing := ctx.Done(), s.client.work.closing
 	var timer *time.Timer
 	var due <-chan time.Time
 	if r.isLimited() {
@@ -101,11 +112,13 @@ func (t *ticket) awaitLock(ctx context.Context) (*Lock, error) {
 			}
 		case <-cancelled:
 			return nil, ctx.Err()
+		case <-closing:
+			return nil, ErrClosed
 		}
 		s.mu.Lock()
 		lock, err := t.advance()
 		if t.operation == opKeep {
-			cancelled = nil // Others may already be skipping the job, so it is too late to cancel.
+			cancelled, closing = nil, nil // Others may already be skipping the job, so it is too late to cancel.
 		}
 		s.mu.Unlock()
 		if lock != nil || err != nil {
@@ -122,13 +135,14 @@ func (t *ticket) advance() (*Lock, error) {
 	case lease.hasEnded() || t.granted && lease.left() == 0:
 		return nil, errSessionEnded
 	case t.granted && (r.atLeast == 0 || t.kept):
-		return newLock(t, lease, t.token, t.wanted), nil
+		return newLock(t.session.client.work, t, lease, t.token, t.wanted), nil
 	case t.granted && t.operation == opLock:
 		t.submit(opKeep, newOutage())
 	case !r.isLimited() || !hasPassed(r.until()):
 	case t.queued:
 		return nil, ErrTimeout
-	case time.Since(r.started) >= firstAnswerTimeout:
+	case t.session.failing && time.Since(r.started) >= firstAnswerTimeout:
+		// While the servers work, the request only waits for its turn in a batch.
 		return nil, t.outage.describe()
 	}
 	return nil, nil

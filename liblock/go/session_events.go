@@ -38,7 +38,7 @@ func (s *session) keepPolling() {
 	defer s.mu.Unlock()
 	for failures := 0; s.poll.listeners > 0 && !s.lease.hasEnded(); {
 		ctx, cancel := context.WithCancel(s.lease.ctx)
-		server, after := s.client.servers.preferred.Load(), s.poll.after
+		server, after := s.client.servers.first(), s.poll.after
 		s.poll.server, s.poll.cancel = server, cancel
 		s.mu.Unlock()
 		events, ok := s.fetchEvents(ctx, server, after)
@@ -75,7 +75,7 @@ func (s *session) fetchEvents(ctx context.Context, server *server, after uint64)
 
 // movePoll restarts a poll at a server that the client has left. It needs the mutex.
 func (s *session) movePoll() {
-	if s.poll.server != nil && s.poll.server != s.client.servers.preferred.Load() {
+	if s.poll.server != nil && s.poll.server != s.client.servers.first() {
 		s.poll.cancel()
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"hash/maphash"
 	"net/http"
+	"sync"
 	"time"
 )
 
@@ -22,34 +23,43 @@ func (s *session) keepRenewing() {
 	}
 }
 
-// untilRenewal aims at a third of the lease, less a random part that spreads the clients.
+// untilRenewal aims at a third of the time that is left, less a random part that spreads the clients.
 func (s *session) untilRenewal() time.Duration {
 	// In Go 1.19, math/rand would give every process the same numbers.
 	jitter := time.Duration(new(maphash.Hash).Sum64() % uint64(s.length/20))
-	return longer(s.lease.left()-s.length*2/3-jitter, s.length/10)
+	return longer(s.lease.left()/3-jitter, s.length/10)
 }
 
 func (s *session) renew() {
 	servers := s.client.servers
-	first := servers.preferred.Load()
+	var mu sync.Mutex
+	next := servers.first()
 	hedge(s.lease.ctx, maxSessionRenewals, s.renewalDelay, func(ctx context.Context, attempt int) bool {
-		server := first
-		for i := 0; i < attempt%servers.count; i++ {
-			server = server.next
-		}
+		mu.Lock()
 		if attempt > 0 {
 			s.pool.closeIdle()
+			next = servers.after(next)
 		}
+		server := next
+		mu.Unlock()
 		var renewed struct {
 			reply
 			LastEvent uint64 `json:"last_event"`
 		}
-		sent, left := now(), s.lease.left()
-		if left == 0 || s.call(ctx, server, left, http.MethodPut, "", nil, &renewed) != nil || renewed.ValidMS <= 0 {
+		left := s.lease.left()
+		if left == 0 || s.client.renew(ctx, s.lease, server, s.renewalDelay(attempt), func() (reply, error) {
+			err := s.call(ctx, server, left, http.MethodPut, "", nil, &renewed)
+			if err == nil && renewed.ValidMS <= 0 {
+				err = errForeignReply
+			}
+			return renewed.reply, err
+		}) != nil {
 			return false
 		}
-		s.lease.extend(sent.add(renewed.valid()))
-		servers.preferred.CompareAndSwap(first, server)
+		if attempt > 0 {
+			servers.prefer(server)
+		}
+		servers.worked(server)
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.movePoll()

@@ -14,20 +14,22 @@ func (s *session) wakeSender() {
 		signal(s.work)
 	} else {
 		s.sending = true
+		s.client.work.add()
 		go s.keepSending()
 	}
 }
 
 // keepSending opens the session, sends one batch at a time, and finally closes the session.
 func (s *session) keepSending() {
+	defer s.client.work.done()
 	servers := s.client.servers
 	var b batch
 	var server *server
 	var latency time.Duration
 	for failures := 0; s.awaitWork(); {
 		// Other goroutines change the preferred server too, but a round must try each one.
-		if failures%servers.count == 0 {
-			server = servers.preferred.Load()
+		if failures%servers.count() == 0 {
+			server = servers.first()
 		}
 		timeout := longer(s.attemptTimeout(failures), shorter(2*latency, maxAttemptTimeout))
 		started := time.Now()
@@ -38,12 +40,19 @@ func (s *session) keepSending() {
 			err = s.sendBatch(&b, server, timeout)
 		}
 		if err == nil {
+			if failures > 0 {
+				servers.prefer(server)
+				s.mu.Lock()
+				s.failing = false
+				s.mu.Unlock()
+			}
+			servers.worked(server)
 			failures, latency = 0, time.Since(started)
 			continue
 		}
 		servers.leaveAfter(server, err)
 		s.handleFailure(server, err)
-		if failures, server = failures+1, server.next; failures%servers.count == 0 && !isTimeout(err) {
+		if failures, server = failures+1, servers.after(server); failures%servers.count() == 0 && !isTimeout(err) {
 			time.Sleep(timeout / 10)
 		}
 	}
@@ -51,9 +60,9 @@ func (s *session) keepSending() {
 
 // awaitWork waits for a ticket in the queue, and returns false if the sender should exit instead.
 func (s *session) awaitWork() bool {
-	for {
+	for closing := s.client.work.closing; ; {
 		s.mu.Lock()
-		if s.isEmpty() && (s.candidate || s.path == "") {
+		if s.isEmpty() && (s.candidate || s.path == "" || s.client.work.isClosing()) {
 			s.lease.end()
 		}
 		hasWork, ended, empty := s.queue.Len() > 0, s.lease.hasEnded(), s.isEmpty()
@@ -72,6 +81,8 @@ func (s *session) awaitWork() bool {
 		}
 		select {
 		case <-s.work:
+		case <-closing:
+			closing = nil
 		case <-s.lease.ctx.Done():
 		}
 	}
@@ -95,12 +106,16 @@ func (s *session) sendBatch(b *batch, server *server, timeout time.Duration) err
 	}
 	s.mu.Lock()
 	s.acknowledged = s.lastNumber
+	repeats := false
 	for i, entry := range b.entries {
 		entry.ticket.handleResult(entry.operation, response.Results[i])
+		repeats = repeats || entry.operation == opRelease && !entry.ticket.removed
 	}
 	s.movePoll()
 	s.mu.Unlock()
-	if len(b.entries) > 1 {
+	if repeats {
+		time.Sleep(retryInterval)
+	} else if len(b.entries) > 1 {
 		runtime.Gosched() // The callers that were just woken can then share the next batch.
 	}
 	return nil
@@ -137,10 +152,12 @@ func (s *session) handleFailure(server *server, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	refusal, gone, silent := finalError(err), errors.Is(err, errGone), isTimeout(err)
+	s.failing = true
 	for e := s.queue.Front(); e != nil; {
 		t := e.Value.(*ticket)
 		e = e.Next()
 		t.outage.add(server, err)
+		signal(t.changed)
 		switch {
 		case t.operation == opRelease:
 			if s.lease.hasEnded() && (gone || refusal != nil || time.Since(t.outage.since) > unlockTimeout) {

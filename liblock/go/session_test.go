@@ -61,6 +61,14 @@ func TestAReleaseIsRepeatedAfterUnlockReturns(t *testing.T) {
 	check(t, other.ValidFor() > 0, "the session continues")
 }
 
+func TestARefusedReleaseIsRepeated(t *testing.T) {
+	p := startProxy(t)
+	c := p.client(Config{})
+	lock := must(c.Lock(background, "a"))
+	p.next(`"release"`, answer(http.StatusOK, `{"results":[{"lock":1,"error":"limit","message":"m"}]}`))
+	check(t, lock.grant.unlock(false), "the second release is confirmed")
+}
+
 func TestForeignResponsesAreNotFinal(t *testing.T) {
 	p := startProxy(t)
 	c := p.client(Config{})
@@ -127,8 +135,8 @@ func TestOnlyTheDefaultLeaseFallsBackToStreams(t *testing.T) {
 		_, ok := must(c.Lock(background, name)).grant.(*stream)
 		return ok
 	}
-	p.next(opening, answer(http.StatusNotFound, ""))
-	check(t, usesStream("a") && usesStream("b"), "the client uses streams")
+	p.next(opening, answer(http.StatusNotFound, `{"error":"not_found","message":"m"}`))
+	check(t, usesStream("a") && usesStream("b") && c.UsesStreams(), "the client uses streams")
 	c.streamsUntil = c.streamsUntil.Add(-streamsPeriod)
 	check(t, !usesStream("c"), "the client returns to a session")
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
 	"sync/atomic"
 	"time"
@@ -49,9 +50,9 @@ func newStream(client *Client, server *server, r request) *stream {
 // follow sends the request, reports its outcome, and reads the response until it ends.
 func (s *stream) follow(r request, outcome chan<- error) {
 	defer s.hangUp()
-	defer s.lease.end()
-	body, err := s.client.open(traceSending(s.response, &s.sent), s.client.pooled, http.MethodPost, s.server.url+r.path, r)
+	body, err := s.client.open(traceSending(s.response, &s.sent), s.server.pooled, http.MethodPost, s.server.url+r.path, r)
 	if err != nil {
+		s.lease.lose(err)
 		outcome <- err
 		return
 	}
@@ -62,14 +63,16 @@ func (s *stream) follow(r request, outcome chan<- error) {
 		err = errForeignReply
 	}
 	outcome <- err
-	// The server ends the response after a release or a loss, so those events do not matter.
 	for listening := r.Notify; err == nil; {
 		var line reply
 		if line, err = nextEvent(lines); listening && line.Event == "wanted" {
 			listening = false
 			close(s.wanted)
+		} else if line.Event == "lost" {
+			s.lease.lose(reply{Error: errGone.Code, Message: "the server has lost the lock", Reason: line.Reason}.failure())
 		}
 	}
+	s.lease.lose(fmt.Errorf("the stream from %s has ended: %w", s.server.url, err))
 }
 
 var errResponseEnded = errors.New("the response ended without a result")
@@ -93,21 +96,15 @@ func (s *stream) keepRenewing() {
 	for left := s.lease.left(); left > 0; left = s.lease.left() {
 		delay := left/5 + minRenewalInterval
 		hedge(s.lease.ctx, maxStreamRenewals, func(int) time.Duration { return delay }, func(ctx context.Context, n int) bool {
-			sent := now()
-			r, err := s.askServer(ctx, n, left)
-			if err == nil {
-				s.lease.extend(sent.add(r.valid()))
-			} else if errors.Is(err, errGone) {
-				s.lease.end()
-			}
-			return err == nil || finalError(err) != nil
+			err := s.client.renew(ctx, s.lease, s.server, delay, func() (reply, error) { return s.askServer(ctx, n, left) })
+			return err == nil || refusalIn(err) != nil
 		})
 		sleep(s.lease.ctx, s.lease.left()/3+minRenewalInterval)
 	}
 }
 
 func (s *stream) askServer(ctx context.Context, attempt int, timeout time.Duration) (reply, error) {
-	return s.client.call(ctx, s.client.transportFor(attempt), timeout, http.MethodPost, s.url+"/renew", nil)
+	return s.client.call(ctx, s.server.transportFor(attempt), timeout, http.MethodPost, s.url+"/renew", nil)
 }
 
 func (s *stream) unlock(lost bool) bool {
@@ -129,7 +126,7 @@ func (s *stream) release(lost bool) bool {
 		target += "?lost=true"
 	}
 	for attempt := 0; attempt < 2; attempt++ {
-		r, err := c.call(context.Background(), c.transportFor(attempt), releaseTimeout, http.MethodDelete, target, nil)
+		r, err := c.call(context.Background(), s.server.transportFor(attempt), releaseTimeout, http.MethodDelete, target, nil)
 		if err == nil {
 			return r.WasHeld
 		}

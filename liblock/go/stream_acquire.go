@@ -67,7 +67,7 @@ func (s *stream) acquire(ctx context.Context, r request) (*Lock, error) {
 		return nil, err
 	}
 	s.renewal = time.AfterFunc(s.lease.left()/3, s.keepRenewing)
-	return newLock(s, s.lease, s.grant.Token, s.wanted), nil
+	return newLock(s.client.work, s, s.lease, s.grant.Token, s.wanted), nil
 }
 
 // awaitGrant gives up if the server twice fails to confirm that the request is waiting.
@@ -93,22 +93,22 @@ func (s *stream) awaitGrant(ctx context.Context, outcome <-chan error) error {
 	case err := <-outcome:
 		return err
 	case <-probing.Done():
-		return errors.New("the server does not answer")
+		return errSilent
 	}
 }
 
 // startLease asks again if a wait or a pause has used up much of the time that came with the grant.
 func (s *stream) startLease(ctx context.Context, sent instant) error {
-	deadline := sent.add(s.grant.valid())
-	for attempt, needed := 0, s.grant.valid()*3/4; deadline.left() <= needed; attempt, needed = attempt+1, 0 {
+	valid := s.grant.valid()
+	for attempt, needed := 0, valid*3/4; sent.add(valid).left() <= needed; attempt, needed = attempt+1, 0 {
 		if attempt == 3 || s.lease.hasEnded() {
 			return errors.New("the server has not confirmed the grant in time")
 		}
 		sent = now()
 		r, _ := s.askServer(ctx, attempt, probeInterval) // A failure brings no time.
-		deadline = sent.add(r.valid())
+		valid = r.valid()
 	}
-	s.lease.extend(deadline)
+	s.lease.extend(sent, valid)
 	return nil
 }
 
@@ -118,8 +118,8 @@ func (s *stream) startJob(sent instant, atLeast time.Duration) error {
 	c := s.client
 	fields := map[string]int64{"at_least_ms": wholeMilliseconds(atLeast)}
 	for attempt := 0; attempt < 3; attempt++ {
-		_, err := c.call(s.response, c.transportFor(attempt), requestTimeout, http.MethodPost, s.url+"/keep", fields)
-		if final := finalError(err); final != nil {
+		_, err := c.call(s.response, s.server.transportFor(attempt), requestTimeout, http.MethodPost, s.url+"/keep", fields)
+		if final := refusalIn(err); final != nil {
 			return final
 		} else if errors.Is(err, errLimit) {
 			return &Error{errLimit.Code, err.Error()}
@@ -143,7 +143,11 @@ func (s *stream) abandon(ctx context.Context, cause error) bool {
 		return true
 	}
 	released := make(chan bool, 1)
-	go func() { released <- s.release(false) }()
+	s.client.work.add()
+	go func() {
+		defer s.client.work.done()
+		released <- s.release(false)
+	}()
 	select {
 	case wasHeld := <-released:
 		return wasHeld

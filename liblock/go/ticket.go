@@ -85,9 +85,10 @@ func (t *ticket) fail(err error) {
 
 func (t *ticket) handleResult(sent operation, r result) {
 	if r.Error == errGone.Code {
-		t.session.lease.end()
+		t.session.lease.lose(reply{Error: r.Error, Message: r.Message, Reason: r.Reason}.failure())
 	}
-	if sent != t.operation {
+	repeatsRelease := sent == opRelease && r.Error != "" && !t.session.lease.hasEnded()
+	if sent != t.operation || repeatsRelease {
 		return
 	}
 	t.dequeue()

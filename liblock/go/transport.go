@@ -15,11 +15,14 @@ import (
 
 const requestTimeout = 3 * time.Second
 
-func newPooledTransport(config *tls.Config, allowHTTP2 bool) *http.Transport {
+type dialFunc = func(ctx context.Context, network, address string) (net.Conn, error)
+
+// A transport connects to one address, and takes Host and the name for TLS from the URL.
+func newPooledTransport(dial func(timeout time.Duration) dialFunc, config *tls.Config, allowHTTP2 bool) *http.Transport {
 	// A transport goes on connecting after its request is cancelled, so it needs time-outs of its own.
 	const connectTimeout = 10 * time.Second
 	return &http.Transport{
-		DialContext:         (&net.Dialer{Timeout: connectTimeout}).DialContext,
+		DialContext:         dial(connectTimeout),
 		TLSHandshakeTimeout: connectTimeout,
 		TLSClientConfig:     config.Clone(),
 		ForceAttemptHTTP2:   allowHTTP2,
@@ -31,9 +34,9 @@ func newPooledTransport(config *tls.Config, allowHTTP2 bool) *http.Transport {
 
 // newFreshTransport returns a transport that never reuses a connection. Requests beyond its limit
 // wait, so that an overloaded server is not flooded with handshakes.
-func newFreshTransport(config *tls.Config) *http.Transport {
+func newFreshTransport(dial func(timeout time.Duration) dialFunc, config *tls.Config) *http.Transport {
 	return &http.Transport{
-		DialContext:         (&net.Dialer{Timeout: time.Second}).DialContext,
+		DialContext:         dial(time.Second),
 		TLSHandshakeTimeout: time.Second,
 		TLSClientConfig:     config,
 		MaxConnsPerHost:     32,
@@ -42,11 +45,11 @@ func newFreshTransport(config *tls.Config) *http.Transport {
 	}
 }
 
-func (c *Client) transportFor(attempt int) *http.Transport {
+func (s *server) transportFor(attempt int) *http.Transport {
 	if attempt == 0 {
-		return c.pooled
+		return s.pooled
 	}
-	return c.fresh
+	return s.fresh
 }
 
 // open sends a request, and returns the body of a successful response.
@@ -67,8 +70,9 @@ func (c *Client) open(ctx context.Context, via *http.Transport, method, url stri
 	if _, mayWait := fields.(request); mayWait {
 		message.Header.Set("Ringlock-Heartbeats", "1")
 	}
-	if c.config.Token != "" {
-		message.Header.Set("Authorization", "Bearer "+c.config.Token)
+	message.Header.Set(clockHeader, clockValue)
+	if token := *c.token.Load(); token != "" {
+		message.Header.Set("Authorization", "Bearer "+token)
 	}
 	response, err := via.RoundTrip(message)
 	if err != nil {
