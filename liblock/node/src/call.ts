@@ -3,36 +3,58 @@ import { onAbort } from "./abort.js";
 import { monotonicMs } from "./clock.js";
 import { hasCode, messageOf, RinglockError, UntrustedCertificate } from "./error.js";
 import type { WaitOptions } from "./options.js";
+import { Round } from "./round.js";
+import type { Servers } from "./servers.js";
+import type { Server } from "./site.js";
 import { countDown, MAX_ATTEMPT_TIMEOUT_MS, MAX_DELAY_MS } from "./timing.js";
+import type { Workload } from "./workload.js";
 
 // Even the shortest wait allows for one silent server and the response of the next.
 const FIRST_RESPONSE_MS = 1500;
 // A server's own verdict at the end of a wait takes a moment to arrive.
 const LAST_RESPONSE_MS = 300;
 
-/** Decides when one call of the program gives up: by its signal, its wait limit or an outage. */
+/** What all calls of a client share. */
+export interface CallContext {
+  servers: Servers;
+  workload: Workload;
+  outageTimeoutMs: number;
+}
+
+interface Outage {
+  round: Round;
+  failures: number;
+  limits: number;
+  ms: number;
+  server: Server;
+  cause: unknown;
+}
+
+/** Decides when one call gives up: by its signal, its wait limit, an outage or a shutdown. */
 export class Call {
   /** Whether the call has given up. The program has then received its error. */
   ended = false;
   /** Withdraws the current attempt when the call gives up. */
   onEnd?: () => void;
-  readonly #serverCount: number;
-  readonly #outageTimeoutMs: number;
+  /** Whether the request only waits for its turn in a batch, while the servers work. */
+  isInLine?: () => boolean;
+  /** Others may already be skipping the job, so a shutdown must let it run. */
+  isCommitted = false;
+  readonly #context: CallContext;
   readonly #waitMs: number;
   readonly #until: number;
   readonly #signal?: AbortSignal;
   #queuedIn?: "session" | "stream";
-  #outage?: { failures: number; limits: number; ms: number; server: string; cause: unknown };
+  #outage?: Outage;
   #reject?: (error: unknown) => void;
   #stopTimer?: () => void;
   #unsubscribe?: () => void;
 
-  constructor(serverCount: number, outageTimeoutMs: number, options: WaitOptions) {
+  constructor(context: CallContext, options: WaitOptions) {
     const { waitMs = Infinity, signal } = options;
     if (typeof waitMs !== "number" || !(waitMs >= 0))
       throw new RinglockError("invalid", "waitMs must be a number, and not negative");
-    this.#serverCount = serverCount;
-    this.#outageTimeoutMs = outageTimeoutMs;
+    this.#context = context;
     this.#waitMs = waitMs;
     this.#until = monotonicMs() + waitMs;
     this.#signal = signal;
@@ -53,16 +75,23 @@ export class Call {
     return new Promise((resolve, reject) => {
       const signal = this.#signal;
       signal?.throwIfAborted();
+      const { workload } = this.#context;
+      if (workload.isClosing) throw closedError();
       this.#reject = reject;
+      const done = workload.add(() => this.isCommitted || this.end(closedError()));
       if (signal) this.#unsubscribe = onAbort(signal, () => this.end(signal.reason));
       if (this.#waitMs > 0 && this.#waitMs < Infinity) this.#watchLimit();
       work().then(
         (result) => {
+          done();
           if (this.ended) return discard?.(result);
           this.#stopWatching();
           resolve(result);
         },
-        (error) => this.end(error),
+        (error) => {
+          done();
+          this.end(error);
+        },
       );
     });
   }
@@ -87,19 +116,24 @@ export class Call {
   }
 
   /** Records a failed attempt that took `ms`. The call tries every server before it gives up. */
-  failed(server: string, cause: unknown, ms: number): void {
+  failed(server: Server, cause: unknown, ms: number): void {
+    const { servers, outageTimeoutMs } = this.#context;
     this.#queuedIn = undefined;
-    const outage = (this.#outage ??= { failures: 0, limits: 0, ms: 0, server, cause });
+    this.#outage ??= { round: new Round(servers), failures: 0, limits: 0, ms: 0, server, cause };
+    const outage = this.#outage;
+    outage.round.add(server, cause);
     if (!(outage.cause instanceof UntrustedCertificate)) Object.assign(outage, { server, cause });
     // A longer attempt has spent its time in a queue, or in a blocked event loop.
     outage.ms += Math.min(ms, MAX_ATTEMPT_TIMEOUT_MS);
     outage.limits = hasCode(cause, "limit") ? outage.limits + 1 : 0;
-    if (++outage.failures < this.#serverCount) return;
-    if (outage.limits >= this.#serverCount) return this.end(cause);
+    const isOver = outage.ms >= outageTimeoutMs;
+    if (++outage.failures < servers.count || !(isOver || outage.round.isComplete)) return;
+    const refusal = outage.round.find("unauthorized");
+    if (refusal || outage.limits >= servers.count) return this.end(refusal ?? cause);
     // One more attempt is allowed, because the first may have used a stale connection.
-    const overdue = outage.failures > this.#serverCount && monotonicMs() >= this.#until;
+    const overdue = outage.failures > servers.count && monotonicMs() >= this.#until;
     const untrusted = outage.cause instanceof UntrustedCertificate;
-    if (overdue || untrusted || outage.ms >= this.#outageTimeoutMs) this.end(this.#unavailable());
+    if (overdue || untrusted || isOver) this.end(this.#unavailable());
   }
 
   #watchLimit(): void {
@@ -116,6 +150,10 @@ export class Call {
   }
 
   #expire(): void {
+    if (!this.#queuedIn && this.isInLine?.()) {
+      this.#stopTimer = countDown(LAST_RESPONSE_MS, () => this.#expire(), 1);
+      return;
+    }
     if (!this.#queuedIn) return this.end(this.#unavailable());
     this.end(new RinglockError("timeout", `the wait has reached its limit of ${this.#waitMs} ms`));
   }
@@ -131,4 +169,8 @@ export class Call {
     this.#stopTimer?.();
     this.#unsubscribe?.();
   }
+}
+
+function closedError(): RinglockError {
+  return new RinglockError("closed", "the client is shut down; make a new one");
 }

@@ -1,17 +1,22 @@
+import type { ConnectionOptions } from "node:tls";
 import { types } from "node:util";
-import { Call } from "./call.js";
+import { Call, type CallContext } from "./call.js";
 import { checkClaim, type Claim } from "./claim.js";
 import { hasCode, RinglockError } from "./error.js";
+import { Reporter } from "./events.js";
 import type { Reply } from "./exchange.js";
 import type { Lock } from "./lock.js";
 import type { BarrierOptions, ClientOptions, LockOptions, WaitOptions } from "./options.js";
 import { Servers } from "./servers.js";
+import { updateCredentials } from "./sessions/renewal-thread.js";
 import { Sessions } from "./sessions/sessions.js";
+import type { Server } from "./site.js";
 import { arrive } from "./streams/barrier.js";
 import { withFailover } from "./streams/failover.js";
 import { acquireStream } from "./streams/hold.js";
 import { askForLeader, queryOf, watchLeader } from "./streams/leaders.js";
 import { StreamPool } from "./streams/stream-pool.js";
+import { Workload } from "./workload.js";
 
 export interface Leader {
   value: string;
@@ -33,14 +38,43 @@ export class Client {
   readonly #pool: StreamPool;
   readonly #sessions: Sessions;
   readonly #lockspace: string;
-  readonly #outageTimeoutMs: number;
+  readonly #context: CallContext;
 
   constructor(options: ClientOptions = {}) {
-    const servers = Servers.from(options);
-    this.#pool = new StreamPool(servers);
-    this.#sessions = new Sessions(servers, options);
+    const reporter = new Reporter(options.onEvent);
+    const [servers, workload] = [Servers.from(options, reporter), new Workload()];
+    this.#context = { servers, workload, outageTimeoutMs: options.outageTimeoutMs ?? 10_000 };
+    this.#pool = new StreamPool(servers, workload);
+    this.#sessions = new Sessions(this.#context, reporter, options);
     this.#lockspace = options.lockspace ?? "default";
-    this.#outageTimeoutMs = options.outageTimeoutMs ?? 10_000;
+  }
+
+  /** Whether new locks are tied to connections, by choice or because no session is available. */
+  get usesStreams(): boolean {
+    return this.#sessions.useStreams;
+  }
+
+  /** Replaces the token, also for the locks that are held. It must belong to the same caller. */
+  setToken(token: string): void {
+    this.#context.servers.setToken(token);
+    updateCredentials(this.#context.servers, false);
+  }
+
+  /** Replaces the option `tls`, such as a renewed client certificate, for all further requests. */
+  setTls(tls: ConnectionOptions): void {
+    this.#sessions.checkTls(tls);
+    this.#context.servers.setTls(tls);
+    updateCredentials(this.#context.servers, true);
+  }
+
+  /**
+   * Ends the client in good order. Calls that wait, and all later ones, fail with the code "closed".
+   * Locks are renewed until they are released. The promise resolves once the program has released
+   * them all and every request is withdrawn, so an exit then leaves nothing behind in the cluster.
+   * If the signal aborts first, it rejects with the signal's reason, and the shutdown continues.
+   */
+  shutdown({ signal }: { signal?: AbortSignal } = {}): Promise<void> {
+    return this.#context.workload.close(signal);
   }
 
   /** Runs the work under a lock, and rejects with the code "lost" if the lock did not last. */
@@ -91,7 +125,7 @@ export class Client {
   /** Returns the leader, or null if there is none. */
   async leader(name: string): Promise<Leader | null> {
     const query = queryOf(name, this.#lockspace);
-    const ask = (server: string, ms: number) => askForLeader(this.#pool, server, query, ms);
+    const ask = (server: Server, ms: number) => askForLeader(this.#pool, server, query, ms);
     const call = this.#newCall({});
     return leaderIn(await call.run(() => withFailover(this.#pool, call, ask)));
   }
@@ -132,7 +166,7 @@ export class Client {
   }
 
   #newCall(options: WaitOptions): Call {
-    return new Call(this.#pool.servers.count, this.#outageTimeoutMs, options);
+    return new Call(this.#context, options);
   }
 }
 

@@ -1,16 +1,30 @@
 const BRAND = Symbol.for("ringlock.error");
 
+/**
+ * Why a lock was lost. A later version may add other reasons.
+ *
+ * - `revoked`: an administrator has revoked it.
+ * - `expired`: the cluster no longer has it.
+ * - `refused`: the servers did not accept the client's credentials until the deadline.
+ * - `unreachable`: no server renewed it in time, or its stream was broken.
+ * - `paused`: the program did not run, so it could not renew it.
+ */
+export type LossReason = "revoked" | "expired" | "refused" | "unreachable" | "paused";
+
 /** A refusal or a failure. */
 export class RinglockError extends Error {
   override name = "RinglockError";
+  /** With the code "lost", this says why. `cause` is then the last error of a renewal. */
+  declare readonly reason?: LossReason;
 
   constructor(
-    /** "lost", or an error code of the HTTP API such as "busy", "timeout" or "unavailable". */
+    /** "lost", "closed", or an error code of the HTTP API such as "busy", "timeout" or "unavailable". */
     readonly code: string,
     message: string,
-    options?: ErrorOptions,
+    options?: ErrorOptions & { reason?: LossReason },
   ) {
     super(message, options);
+    if (options?.reason) this.reason = options.reason;
   }
 }
 
@@ -40,13 +54,19 @@ export function hasCode(error: unknown, ...codes: string[]): boolean {
   return error instanceof RinglockError && codes.includes(error.code);
 }
 
-/** Whether another attempt would fail in the same way. */
+/** Whether another attempt at the same server would fail in the same way. */
 export function isRefusal(error: unknown): boolean {
   return error instanceof RinglockError && !hasCode(error, "unavailable", "gone", "limit");
 }
 
-export function isNotFound(error: unknown): boolean {
-  return hasCode(error, "not_found") || (error instanceof ForeignResponse && error.status === 404);
+/** Whether the other servers would refuse too. They may have another list of callers. */
+export function isFinal(error: unknown): boolean {
+  return isRefusal(error) && !hasCode(error, "unauthorized");
+}
+
+/** Converts an error of the lock API. */
+export function errorFrom(code: string, message: string, reason?: string): RinglockError {
+  return new RinglockError(code, message, reason === "revoked" ? { reason } : undefined);
 }
 
 // Under Jest, the errors of Node.js itself are not instances of the global Error.

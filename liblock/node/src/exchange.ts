@@ -1,6 +1,6 @@
 import type { ClientRequest, IncomingMessage } from "node:http";
 import type { TLSSocket } from "node:tls";
-import { ForeignResponse, RinglockError, UntrustedCertificate } from "./error.js";
+import { errorFrom, ForeignResponse, UntrustedCertificate } from "./error.js";
 import { countDown } from "./timing.js";
 
 // The longest line has the escaped values of a barrier's 4,096 participants.
@@ -28,6 +28,7 @@ export interface LockState {
   wanted?: boolean;
   error?: string;
   message?: string;
+  reason?: string;
 }
 
 /** The fields of all responses and lines. */
@@ -47,6 +48,7 @@ export interface Reply {
   events?: (LockState & { number: number })[];
   error?: string;
   message?: string;
+  reason?: string;
 }
 
 export interface ExchangeOptions {
@@ -141,8 +143,8 @@ function parse(line: string, status: number): Reply {
 }
 
 // After a heartbeat, any error arrives with the status 200.
-function errorOf({ error = "", message }: Reply, status: number): Error {
+function errorOf({ error = "", message, reason }: Reply, status: number): Error {
   const codes = status === 200 ? Object.values(ERRORS_BY_STATUS).flat() : ERRORS_BY_STATUS[status];
   if (!codes?.includes(error) || typeof message !== "string") return new ForeignResponse(status);
-  return new RinglockError(error, status >= 429 ? `${message} (status ${status})` : message);
+  return errorFrom(error, status >= 429 ? `${message} (status ${status})` : message, reason);
 }

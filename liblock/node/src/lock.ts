@@ -12,7 +12,7 @@ const ASYNC_DISPOSE: typeof Symbol.asyncDispose =
 export interface Lock {
   /** The fencing token. A later conflicting holder has a higher one. */
   readonly token: bigint;
-  /** Aborts when the lock may be lost, or is released. */
+  /** Aborts when the lock may be lost, or is released. After a loss, its `reason` says why. */
   readonly signal: AbortSignal;
   /** With the option `notify`, it aborts when another request waits. The lock stays held. */
   readonly wanted: AbortSignal;
@@ -77,9 +77,7 @@ export class GrantedLock implements Lock {
 
   signalLoss(): void {
     if (this.#ended.aborted) return;
-    this.#ended.abort(
-      new RinglockError("lost", "the lock may be lost; stop the work that needs it"),
-    );
+    this.#ended.abort(this.#deadline.loss);
   }
 
   signalWanted(): void {

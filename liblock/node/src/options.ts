@@ -1,7 +1,11 @@
 import type { ConnectionOptions } from "node:tls";
+import type { ClientEvent } from "./events.js";
 
 export interface ClientOptions {
-  /** The URLs to try, in order. The default is the comma-separated RINGLOCK_URL. */
+  /**
+   * The URLs to try, in order. Each address of a host name counts as a server. The default is the
+   * comma-separated RINGLOCK_URL.
+   */
   servers?: string[];
   /** Identifies the caller. The default is RINGLOCK_TOKEN. */
   token?: string;
@@ -23,6 +27,8 @@ export interface ClientOptions {
   label?: string;
   /** Holds each lock through a connection of its own, and ignores `leaseMs` and `label`. */
   streams?: boolean;
+  /** Reports failed renewals, changes of server and the fallback to streams. */
+  onEvent?: (event: ClientEvent) => unknown;
 }
 
 export interface WaitOptions {

@@ -1,6 +1,7 @@
 import type { Exchange, Reply } from "../exchange.js";
 import { type HttpRequest, Pool } from "../pool.js";
 import type { Servers } from "../servers.js";
+import type { Server } from "../site.js";
 
 /** The path and the secret header of an open session. */
 export type SessionAddress = Required<Pick<HttpRequest, "path" | "headers">>;
@@ -8,7 +9,7 @@ export type SessionAddress = Required<Pick<HttpRequest, "path" | "headers">>;
 /** One connection of a session, which moves from server to server. */
 export class Connection {
   readonly #pool: Pool;
-  #server?: string;
+  #server?: Server;
   #exchange?: Exchange;
 
   constructor(servers: Servers) {
@@ -20,7 +21,7 @@ export class Connection {
   }
 
   /** Sends a request in the background. It replaces one that is still in flight. */
-  async send(server: string, request: HttpRequest): Promise<Reply> {
+  async send(server: Server, request: HttpRequest): Promise<Reply> {
     if (this.busy || server !== this.#server) this.close();
     this.#server = server;
     const exchange = (this.#exchange = this.#pool.send(server, { background: true, ...request }));

@@ -1,6 +1,7 @@
 import { ForeignResponse, hasCode } from "../error.js";
 import type { LockState } from "../exchange.js";
 import type { Servers } from "../servers.js";
+import type { Server } from "../site.js";
 import {
   attemptTimeoutMs,
   countDown,
@@ -9,7 +10,6 @@ import {
   RETRY_INTERVAL_MS,
 } from "../timing.js";
 import { Connection, type SessionAddress } from "./connection.js";
-import type { Renewal } from "./renewal-thread.js";
 
 // A server answers within 20 s.
 const POLL_TIMEOUT_MS = 23_000;
@@ -20,7 +20,7 @@ const MAX_RESTARTS_PER_EVENT = 3;
 export interface EventReceiver {
   expectsEvents(): boolean;
   onEvent(event: LockState): void;
-  onGone(): void;
+  onGone(error: unknown): void;
 }
 
 /** Fetches the events of a session for as long as any are expected. */
@@ -31,7 +31,7 @@ export class EventPoll {
   readonly #connection: Connection;
   #running = false;
   #interrupted = false;
-  #server?: string;
+  #server?: Server;
   #after = 0;
   #missing = { event: 0, restarts: 0 };
 
@@ -49,7 +49,7 @@ export class EventPoll {
   }
 
   /** Restarts a poll that does not deliver an event which the cluster has. */
-  onRenewal({ lastEvent }: Renewal): void {
+  onRenewal(lastEvent: number): void {
     this.update();
     const after = this.#after;
     if (!this.#running || lastEvent <= after) return;
@@ -73,7 +73,7 @@ export class EventPoll {
         await this.#poll(server, attemptTimeoutMs(failures, this.#servers.count));
         failures = 0;
       } catch (error) {
-        if (hasCode(error, "gone")) this.#receiver.onGone();
+        if (hasCode(error, "gone")) this.#receiver.onGone(error);
         if (this.#interrupted) continue;
         this.#servers.leave(server);
         const rounds = Math.floor(++failures / this.#servers.count);
@@ -83,7 +83,7 @@ export class EventPoll {
     this.#running = false;
   }
 
-  async #poll(server: string, connectTimeoutMs: number): Promise<void> {
+  async #poll(server: Server, connectTimeoutMs: number): Promise<void> {
     const { events } = await this.#connection.send(server, {
       method: "GET",
       path: `${this.#address.path}/events?after=${this.#after}`,

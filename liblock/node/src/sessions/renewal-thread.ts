@@ -1,63 +1,63 @@
-// One thread renews all sessions, so that a blocked event loop loses no lock.
+// One thread renews all sessions, so that a blocked event loop loses no lock. While that thread
+// cannot run, the event loop renews them.
 import { clearTimeout, setTimeout } from "node:timers";
 import { Worker } from "node:worker_threads";
 import type { Deadline } from "../deadline.js";
 import { messageOf, RinglockError } from "../error.js";
-import type { Servers, ServerSettings } from "../servers.js";
+import type { Servers } from "../servers.js";
 import type { SessionAddress } from "./connection.js";
-import { readThreadDefaults, type ThreadDefaults } from "./thread-defaults.js";
+import { type Command, Renewals, type Report } from "./renewals.js";
+import { readThreadDefaults } from "./thread-defaults.js";
 
 declare const WORKER_SOURCE: string;
 
 const IDLE_TIMEOUT_MS = 60_000;
+const RESTART_INTERVAL_MS = 1000;
 
-export interface Assignment {
-  settings: ServerSettings;
+export interface RenewedSession {
+  servers: Servers;
   address: SessionAddress;
-  cells: BigInt64Array;
-  defaults: ThreadDefaults;
+  deadline: Deadline;
+  onRenewal(lastEvent: number): void;
 }
 
-export interface Renewal {
-  key: number;
-  lastEvent: number;
-}
-
-const listeners = new Map<number, (renewal: Renewal) => void>();
+const sessions = new Map<number, RenewedSession>();
+const clients = new Map<number, Set<RenewedSession>>();
 let lastKey = 0;
 let worker: Worker | undefined;
+let standIn: Renewals | undefined;
 let idleTimer: NodeJS.Timeout | undefined;
 
 /**
  * Renews a session without any further help from the event loop, and returns a function that stops
- * this. It fails with the code "unsupported" if the process cannot start a thread.
+ * this. It fails with the code "unsupported" if the process is not allowed to start a thread.
  */
-export function renewInThread(
-  servers: Servers,
-  address: SessionAddress,
-  deadline: Deadline,
-  onRenewal: (renewal: Renewal) => void,
-): () => void {
-  const key = ++lastKey;
-  const assignment: Assignment = {
-    settings: servers.settings,
-    address,
-    cells: deadline.cells,
-    defaults: readThreadDefaults(servers.settings.urls.some((url) => url.startsWith("https:"))),
-  };
+export function renewInThread(session: RenewedSession): () => void {
   try {
-    (worker ??= startWorker()).postMessage({ key, assignment });
+    if (!worker && !standIn) startWorker();
   } catch (cause) {
     const message = `a session needs a worker thread (${messageOf(cause)}); remove leaseMs`;
-    throw new RinglockError("unsupported", message, { cause });
+    if (Object(cause).code !== "ERR_WORKER_INIT_FAILED")
+      throw new RinglockError("unsupported", message, { cause });
+    takeOver(cause);
   }
   clearTimeout(idleTimer);
-  listeners.set(key, onRenewal);
+  const [key, { id }] = [++lastKey, session.servers.settings];
+  const siblings = clients.get(id) ?? new Set();
+  sessions.set(key, session);
+  clients.set(id, siblings.add(session));
+  send(startOf(key, session));
   return () => {
-    if (!listeners.delete(key)) return;
-    worker?.postMessage({ key });
-    if (listeners.size === 0) idleTimer = setTimeout(stopWorker, IDLE_TIMEOUT_MS).unref();
+    if (!sessions.delete(key)) return;
+    if (siblings.delete(session) && siblings.size === 0) clients.delete(id);
+    send({ kind: "stop", key });
+    if (sessions.size === 0) idleTimer = setTimeout(stopWorker, IDLE_TIMEOUT_MS).unref();
   };
+}
+
+/** Passes on the client's new token, and perhaps its new TLS options. */
+export function updateCredentials({ settings }: Servers, tlsChanged: boolean): void {
+  if (clients.has(settings.id)) send({ kind: "credentials", settings, tlsChanged });
 }
 
 /** Whether a copy of the value in another thread has the same meaning. */
@@ -68,16 +68,61 @@ export function isPlainData(value: unknown): boolean {
   return isPlain && Object.values(value as object).every(isPlainData);
 }
 
+function startOf(key: number, { servers, address, deadline }: RenewedSession): Command {
+  const { settings, addresses } = servers;
+  const defaults = readThreadDefaults(settings.urls.some((url) => url.startsWith("https:")));
+  const assignment = { settings, addresses, address, cells: deadline.cells, defaults };
+  return { kind: "start", key, assignment };
+}
+
+function send(command: Command): void {
+  standIn?.handle(command);
+  worker?.postMessage(command);
+}
+
+function onReport(report: Report): void {
+  if (report.kind === "renewed") return sessions.get(report.key)?.onRenewal(report.lastEvent);
+  const [session] = clients.get(report.client) ?? [];
+  const observer = session?.servers.observer;
+  if (report.kind === "answer") return observer?.onAnswer(report.server);
+  const error = Object.assign(new Error(report.message), { code: report.code });
+  observer?.onRenewalFailed(report.server, error);
+}
+
 // The thread inherits no options, because they could preload the program's modules into it.
-function startWorker(): Worker {
-  const started = new Worker(WORKER_SOURCE, { eval: true, execArgv: [], env: {} });
-  started.on("message", (renewal: Renewal) => listeners.get(renewal.key)?.(renewal));
-  started.on("error", (error) => {
-    if (worker === started) worker = undefined;
-    process.emitWarning(`Ringlock's renewal thread has failed, so its locks will expire: ${error}`);
+function startWorker(): void {
+  const started = (worker = new Worker(WORKER_SOURCE, { eval: true, execArgv: [], env: {} }));
+  let failure: unknown = "it was terminated";
+  started.on("message", onReport);
+  started.on("error", (error) => (failure = error));
+  started.on("exit", () => worker === started && takeOver(failure));
+  started.on("online", () => {
+    standIn?.stopAll();
+    standIn = undefined;
   });
   started.unref();
-  return started;
+  for (const [key, session] of sessions) started.postMessage(startOf(key, session));
+}
+
+function takeOver(failure: unknown): void {
+  worker = undefined;
+  setTimeout(restartWorker, RESTART_INTERVAL_MS).unref();
+  if (standIn) return;
+  standIn = new Renewals(onReport);
+  for (const [key, session] of sessions) standIn.handle(startOf(key, session));
+  process.emitWarning(
+    `Ringlock's renewal thread has failed (${messageOf(failure)}), ` +
+      "so the event loop renews the locks until a new thread runs",
+  );
+}
+
+function restartWorker(): void {
+  try {
+    if (sessions.size > 0) startWorker();
+    else standIn = undefined;
+  } catch (failure) {
+    takeOver(failure);
+  }
 }
 
 function stopWorker(): void {

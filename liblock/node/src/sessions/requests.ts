@@ -115,12 +115,12 @@ export class Requests {
   /** Signals the holders, and lets the other calls ask again. Only releases are sent from now on. */
   lose(): void {
     this.#lost = true;
+    for (const { phase, lock } of this.#all) if (phase === "held") lock?.signalLoss();
     this.#listening.clear();
     for (const request of this.#overdue) this.#forget(request);
     for (const request of this.#all) {
-      if (request.phase === "held") {
-        request.lock?.signalLoss();
-      } else if (request.claim.kind === "once" && request.number && request.phase !== "releasing") {
+      if (request.phase === "held") continue;
+      if (request.claim.kind === "once" && request.number && request.phase !== "releasing") {
         // Another request could meet this one's lock, and would skip the job.
         const message = "the job has not run, because the session was lost before it could start";
         request.call.end(new RinglockError("unavailable", message));
@@ -180,6 +180,7 @@ export class Requests {
       else this.#listening.delete(request);
       if (claim.kind === "once" && claim.atLeastMs > 0) {
         request.phase = "keeping";
+        request.call.isCommitted = true;
         this.#outbox.put(request, { op: "keep", lock: 0, at_least_ms: claim.atLeastMs });
       } else {
         this.#handOver(request);

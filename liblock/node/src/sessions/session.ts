@@ -1,18 +1,20 @@
 import { clearTimeout, setTimeout } from "node:timers";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import type { Call } from "../call.js";
+import type { Call, CallContext } from "../call.js";
 import type { Claim } from "../claim.js";
 import { monotonicMs, now } from "../clock.js";
-import { CHECK_INTERVAL_MS, Deadline } from "../deadline.js";
+import { CHECK_INTERVAL_MS, Deadline, validMsOf } from "../deadline.js";
 import {
+  errorFrom,
   ForeignResponse,
   hasCode,
-  isNotFound,
-  isRefusal,
+  isFinal,
   messageOf,
   RinglockError,
 } from "../error.js";
+import { Round } from "../round.js";
 import type { Servers } from "../servers.js";
+import type { Server } from "../site.js";
 import {
   attemptTimeoutMs,
   MAX_ATTEMPT_TIMEOUT_MS,
@@ -20,6 +22,7 @@ import {
   pause,
   RETRY_INTERVAL_MS,
 } from "../timing.js";
+import type { Workload } from "../workload.js";
 import { Connection, type SessionAddress } from "./connection.js";
 import { EventPoll } from "./event-poll.js";
 import { renewInThread } from "./renewal-thread.js";
@@ -31,7 +34,7 @@ export interface SessionOptions {
   /** The session is closed as soon as its only request ends. */
   singleUse: boolean;
   /** If this is given, a session that is not supported calls it instead of failing its calls. */
-  onUnsupported?: () => void;
+  onUnsupported?: (error: unknown) => void;
 }
 
 interface Opened {
@@ -45,6 +48,9 @@ interface Opened {
 /** Opens a session, sends its batches, and closes it. docs/http-sessions.md has the rules. */
 export class Session {
   readonly #servers: Servers;
+  readonly #workload: Workload;
+  readonly #done: () => void;
+  readonly #opening: Round;
   readonly #options: SessionOptions;
   readonly #connection: Connection;
   readonly #requests = new Requests(() => this.#update());
@@ -52,12 +58,17 @@ export class Session {
   /** An ended session takes no new requests. A closed one needs no DELETE either. */
   #state: "usable" | "ended" | "closed" = "usable";
   #sending = false;
+  #failing = false;
+  #closing?: Promise<void>;
   #lastUsed = monotonicMs();
   #lastResponseMs = 0;
   #timer?: NodeJS.Timeout;
 
-  constructor(servers: Servers, options: SessionOptions) {
+  constructor({ servers, workload }: CallContext, options: SessionOptions) {
     this.#servers = servers;
+    this.#workload = workload;
+    this.#done = workload.add(() => this.#update());
+    this.#opening = new Round(servers);
     this.#options = options;
     this.#connection = new Connection(servers);
   }
@@ -67,6 +78,7 @@ export class Session {
   }
 
   acquire(claim: Claim, call: Call): Promise<Outcome> {
+    call.isInLine = () => !this.#failing;
     return this.#requests.add(claim, call);
   }
 
@@ -74,7 +86,7 @@ export class Session {
   #update(): void {
     if (!this.#sending) {
       if (this.#requests.hasOperations) void this.#sendAll();
-      else if (this.#requests.isEmpty && !this.#isWorthKeeping()) void this.#close();
+      else if (this.#requests.isEmpty && !this.#isWorthKeeping()) this.#closing ??= this.#close();
       else if (!this.isUsable) this.#connection.close();
     }
     const keepsAlive = this.#requests.keepsProcessAlive;
@@ -93,6 +105,7 @@ export class Session {
 
   #isWorthKeeping(): boolean {
     if (!this.isUsable || !this.#opened || this.#options.singleUse) return false;
+    if (this.#workload.isClosing) return false;
     return monotonicMs() - this.#lastUsed < this.#opened.leaseMs / 3;
   }
 
@@ -114,6 +127,8 @@ export class Session {
       try {
         await this.#attempt(server, failures);
         if (failures > 0) this.#servers.preferred = server;
+        this.#failing = false;
+        this.#servers.worked(server);
         [server, failures, since] = [this.#servers.preferred, 0, monotonicMs()];
         this.#opened?.poll.update();
       } catch (error) {
@@ -127,7 +142,7 @@ export class Session {
     this.#update();
   }
 
-  async #attempt(server: string, failures: number): Promise<void> {
+  async #attempt(server: Server, failures: number): Promise<void> {
     const timeoutMs = Math.max(
       attemptTimeoutMs(failures, this.#servers.count),
       Math.min(2 * this.#lastResponseMs, MAX_ATTEMPT_TIMEOUT_MS),
@@ -138,34 +153,39 @@ export class Session {
     this.#lastResponseMs = monotonicMs() - start;
   }
 
-  async #open(server: string, timeoutMs: number): Promise<void> {
+  async #open(server: Server, timeoutMs: number): Promise<void> {
     const body = JSON.stringify({ lease_ms: this.#options.leaseMs, label: this.#options.label });
     const request = { method: "POST", path: "/v1/sessions", body, timeoutMs };
     const since = now();
-    const { id, secret, lease_ms, valid_ms } = await this.#connection.send(server, request);
+    const reply = await this.#connection.send(server, request).catch((error) => {
+      if (!hasCode(error, "not_found")) throw error;
+      const message = `${server} has no sessions (${messageOf(error)}); update it, or remove leaseMs`;
+      throw new RinglockError("unsupported", message);
+    });
+    const { id, secret, lease_ms, valid_ms } = reply;
     if (!id || !secret || !lease_ms || typeof valid_ms !== "number") throw new ForeignResponse(200);
     const address = {
       path: `/v1/sessions/${encodeURIComponent(id)}`,
       headers: { "Ringlock-Secret": secret },
     };
-    const deadline = Deadline.after(since, valid_ms);
+    const deadline = Deadline.after(since, validMsOf(reply));
     const poll = new EventPoll(this.#servers, address, {
       expectsEvents: () => this.#requests.expectsEvents,
       onEvent: (event) => {
         this.#checkDeadline();
         this.#requests.onEvent(event, deadline);
       },
-      onGone: () => this.#lose(),
+      onGone: (error) => this.#lose(error),
     });
     this.#opened = { address, deadline, leaseMs: lease_ms, poll };
-    this.#opened.stopRenewing = renewInThread(this.#servers, address, deadline, (renewal) =>
-      poll.onRenewal(renewal),
-    );
+    const onRenewal = (lastEvent: number) => poll.onRenewal(lastEvent);
+    const servers = this.#servers;
+    this.#opened.stopRenewing = renewInThread({ servers, address, deadline, onRenewal });
   }
 
   async #sendBatch(
     { address, deadline }: Opened,
-    server: string,
+    server: Server,
     timeoutMs: number,
   ): Promise<void> {
     const batch = this.#requests.nextBatch();
@@ -176,39 +196,39 @@ export class Session {
       body: batch.body,
       timeoutMs,
     });
-    if (results.some(({ error }) => error === "gone")) deadline.end();
+    const gone = results.find(({ error }) => error === "gone");
+    if (gone) deadline.lose(errorFrom("gone", gone.message ?? "gone", gone.reason));
     this.#checkDeadline();
     this.#requests.onResults(batch, results, deadline);
   }
 
   /** Returns the server for the next attempt. */
-  #onFailure(server: string, error: unknown, ms: number): string {
+  #onFailure(server: Server, error: unknown, ms: number): Server {
     const isOpen = this.#opened?.stopRenewing !== undefined;
-    if (!isOpen && (isNotFound(error) || hasCode(error, "unsupported"))) {
-      this.#onUnsupported(server, error);
-      return server;
-    }
-    if (isOpen && hasCode(error, "gone")) {
-      this.#lose();
+    const lacksThread = this.#opened && !isOpen;
+    const next = lacksThread || hasCode(error, "gone") ? server : this.#servers.leave(server);
+    this.#failing = true;
+    if (!isOpen) this.#opening.add(server, error);
+    const isHopeless = lacksThread || (!isOpen && this.#opening.isComplete);
+    const unsupported = isHopeless && this.#opening.find("unsupported");
+    if (unsupported) {
+      this.#onUnsupported(unsupported);
+    } else if (isOpen && hasCode(error, "gone")) {
+      this.#lose(error);
       this.#state = "closed";
       this.#requests.dropReleases();
-      return server;
-    }
-    // An old server or node does not know the session, but the next one may.
-    if (isRefusal(error) && !hasCode(error, "not_found", "unsupported"))
+    } else if (isFinal(error) && !hasCode(error, "not_found", "unsupported")) {
       for (const call of this.#requests.calls("asking", "keeping")) call.end(error);
-    else for (const call of this.#requests.calls("asking")) call.failed(server, error, ms);
-    return this.#servers.leave(server);
+    } else {
+      // An old server or node does not know the session, but the next one may.
+      for (const call of this.#requests.calls("asking")) call.failed(server, error, ms);
+    }
+    return next;
   }
 
-  #onUnsupported(server: string, cause: unknown): void {
-    if (this.#options.onUnsupported) {
-      this.#options.onUnsupported();
-    } else {
-      const message = `${server} has no sessions (${messageOf(cause)}); update it, or remove leaseMs`;
-      const error = isNotFound(cause) ? new RinglockError("unsupported", message) : cause;
-      for (const call of this.#requests.calls("asking")) call.end(error);
-    }
+  #onUnsupported(error: unknown): void {
+    if (this.#options.onUnsupported) this.#options.onUnsupported(error);
+    else for (const call of this.#requests.calls("asking")) call.end(error);
     this.#end();
   }
 
@@ -217,8 +237,9 @@ export class Session {
   }
 
   // A loss counts towards the outage time-out, so that a call does not open sessions for ever.
-  #lose(): void {
+  #lose(error?: unknown): void {
     if (!this.isUsable) return;
+    if (error) this.#opened?.deadline.lose(error);
     const calls = this.#requests.calls("asking", "waiting");
     this.#end();
     const cause = new Error("the session was lost");
@@ -229,8 +250,8 @@ export class Session {
     if (!this.isUsable) return;
     this.#state = "ended";
     this.#opened?.deadline.end();
-    this.#opened?.stopRenewing?.();
     this.#requests.lose();
+    this.#opened?.stopRenewing?.();
     this.#opened?.poll.interrupt();
   }
 
@@ -247,5 +268,6 @@ export class Session {
       await this.#connection.send(this.#servers.preferred, request).catch(() => undefined);
     }
     if (!this.#connection.busy) this.#connection.close();
+    this.#done();
   }
 }

@@ -1,13 +1,14 @@
 import { hostname } from "node:os";
 import { basename } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Call } from "../call.js";
+import type { ConnectionOptions } from "node:tls";
+import type { Call, CallContext } from "../call.js";
 import { checkNumber, type Claim, MAX_LABEL_BYTES } from "../claim.js";
 import { monotonicMs } from "../clock.js";
 import { RinglockError } from "../error.js";
+import type { Reporter } from "../events.js";
 import type { Lock } from "../lock.js";
 import type { ClientOptions } from "../options.js";
-import type { Servers } from "../servers.js";
 import { MAX_DELAY_MS, RETRY_INTERVAL_MS } from "../timing.js";
 import { isPlainData } from "./renewal-thread.js";
 import { Session } from "./session.js";
@@ -17,24 +18,39 @@ const FALLBACK_PERIOD_MS = 60_000;
 
 /** Chooses the session for each request of a client, or decides that it must use a stream. */
 export class Sessions {
-  readonly #servers: Servers;
+  readonly #context: CallContext;
+  readonly #reporter: Reporter;
   readonly #leaseMs?: number;
   readonly #label: string;
   #streamsUntil = 0;
   #shared?: Session;
 
-  constructor(servers: Servers, { leaseMs, label, streams }: ClientOptions) {
+  constructor(
+    context: CallContext,
+    reporter: Reporter,
+    { leaseMs, label, streams }: ClientOptions,
+  ) {
     if (leaseMs !== undefined) checkNumber("leaseMs", leaseMs, 1, MAX_DELAY_MS);
-    this.#servers = servers;
+    this.#context = context;
+    this.#reporter = reporter;
     this.#leaseMs = leaseMs;
     this.#label = label ? fit(label, MAX_LABEL_BYTES) : defaultLabel();
-    if (!streams && isPlainData(servers.settings.tls)) return;
-    this.#streamsUntil = Infinity;
-    if (!streams && leaseMs !== undefined)
+    const { tls } = context.servers.settings;
+    if (!streams && leaseMs !== undefined) this.checkTls(tls);
+    if (streams || !isPlainData(tls)) this.#streamsUntil = Infinity;
+  }
+
+  get useStreams(): boolean {
+    return monotonicMs() < this.#streamsUntil;
+  }
+
+  /** Refuses options with which the client's sessions could not be renewed. */
+  checkTls(tls: ConnectionOptions): void {
+    if (this.#streamsUntil !== Infinity && !isPlainData(tls))
       throw new RinglockError(
         "unsupported",
         "the thread that renews sessions cannot use a function or a secureContext in tls; " +
-          "use options such as ca and servername, or remove leaseMs",
+          "use options such as ca and servername, or set streams",
       );
   }
 
@@ -42,6 +58,7 @@ export class Sessions {
   async acquire(claim: Claim, call: Call): Promise<Lock | undefined> {
     while (this.#shouldAsk(call)) {
       const outcome = await this.#sessionFor(claim).acquire(claim, call);
+      call.isInLine = undefined;
       if (outcome !== "again") return outcome;
       if (this.#shouldAsk(call)) await sleep(RETRY_INTERVAL_MS);
     }
@@ -49,7 +66,7 @@ export class Sessions {
   }
 
   #shouldAsk(call: Call): boolean {
-    return !call.ended && monotonicMs() >= this.#streamsUntil;
+    return !call.ended && !this.useStreams;
   }
 
   // A leader's value is the label of its session.
@@ -60,8 +77,11 @@ export class Sessions {
   }
 
   #newSession(label: string, singleUse: boolean): Session {
-    const fallBack = () => (this.#streamsUntil = monotonicMs() + FALLBACK_PERIOD_MS);
-    return new Session(this.#servers, {
+    const fallBack = (error: unknown) => {
+      if (!this.useStreams) this.#reporter.report({ kind: "streams_in_use", error });
+      this.#streamsUntil = monotonicMs() + FALLBACK_PERIOD_MS;
+    };
+    return new Session(this.#context, {
       leaseMs: this.#leaseMs ?? DEFAULT_LEASE_MS,
       label,
       singleUse,

@@ -1,8 +1,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Call } from "../call.js";
 import { monotonicMs } from "../clock.js";
-import { isRefusal } from "../error.js";
+import { isFinal } from "../error.js";
 import type { Pool } from "../pool.js";
+import type { Server } from "../site.js";
 import { attemptTimeoutMs, RETRY_INTERVAL_MS } from "../timing.js";
 
 /** Asks for heartbeats during a wait, so that a proxy does not take the server for dead. */
@@ -12,16 +13,19 @@ export const HEARTBEATS = { "Ringlock-Heartbeats": "1" };
 export async function withFailover<T>(
   pool: Pool,
   call: Call,
-  attempt: (server: string, connectTimeoutMs: number) => Promise<T>,
+  attempt: (server: Server, connectTimeoutMs: number) => Promise<T>,
 ): Promise<T> {
   const { servers } = pool;
   let server = servers.preferred;
   let since = monotonicMs();
   for (let failures = 0; !call.ended;) {
     try {
-      return await attempt(server, attemptTimeoutMs(failures, servers.count));
+      const result = await attempt(server, attemptTimeoutMs(failures, servers.count));
+      servers.worked(server);
+      return result;
     } catch (error) {
-      if (call.ended || isRefusal(error)) throw error;
+      if (call.ended || isFinal(error)) throw error;
+      server.site.refresh(true);
       call.failed(server, error, monotonicMs() - since);
     }
     since = monotonicMs();

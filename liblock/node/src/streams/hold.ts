@@ -4,12 +4,20 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Call } from "../call.js";
 import type { Claim } from "../claim.js";
 import { now } from "../clock.js";
-import { CHECK_INTERVAL_MS, Deadline, remainingMs } from "../deadline.js";
-import { ForeignResponse, hasCode, isRefusal, messageOf, RinglockError } from "../error.js";
+import { CHECK_INTERVAL_MS, Deadline, remainingMs, validMsOf } from "../deadline.js";
+import {
+  errorFrom,
+  ForeignResponse,
+  hasCode,
+  isRefusal,
+  messageOf,
+  RinglockError,
+} from "../error.js";
 import type { Exchange, Reply } from "../exchange.js";
 import { GrantedLock, type Lock } from "../lock.js";
 import type { HttpRequest } from "../pool.js";
 import { Renewer } from "../renewer.js";
+import type { Server } from "../site.js";
 import {
   countDown,
   MIN_ATTEMPT_TIMEOUT_MS,
@@ -59,7 +67,7 @@ class Hold {
   /** Whether the request has failed, but may have left a granted lock behind. */
   abandoned = false;
   readonly #pool: StreamPool;
-  readonly #server: string;
+  readonly #server: Server;
   readonly #call: Call;
   readonly #atLeastMs: number;
   readonly #id = randomUUID();
@@ -70,7 +78,7 @@ class Hold {
 
   constructor(
     pool: StreamPool,
-    server: string,
+    server: Server,
     claim: Claim,
     call: Call,
     connectTimeoutMs: number,
@@ -118,7 +126,7 @@ class Hold {
         const { value: line } = await this.#stream.replies.next();
         if (line?.event === "heartbeat") continue;
         if (line?.event !== "granted" || !line.token) throw new ForeignResponse(200);
-        return { token: BigInt(line.token), validMs: line.valid_ms ?? 0 };
+        return { token: BigInt(line.token), validMs: validMsOf(line) };
       }
     } finally {
       stopProbing();
@@ -163,7 +171,7 @@ class Hold {
    */
   async #confirm(validMs: number): Promise<Deadline> {
     let since = this.#since;
-    let mustKeep = this.#atLeastMs > 0;
+    let mustKeep = (this.#call.isCommitted = this.#atLeastMs > 0);
     if (!mustKeep && remainingMs(since, validMs) > validMs * FRESH_SHARE)
       return Deadline.after(since, validMs);
     let failure: unknown = new Error("the grant arrived after its deadline");
@@ -176,7 +184,7 @@ class Hold {
           if (mustKeep) await this.#send("/keep", { body: `{"at_least_ms":${this.#atLeastMs}}` });
           mustKeep = false;
           if (remainingMs(since, validMs) <= validMs * FRESH_SHARE)
-            [since, validMs] = [now(), (await this.#send("/renew")).valid_ms ?? 0];
+            [since, validMs] = [now(), validMsOf(await this.#send("/renew"))];
           if (remainingMs(since, validMs) > (overdue ? 0 : validMs / 4))
             return Deadline.after(since, validMs);
         } catch (error) {
@@ -199,11 +207,14 @@ class Hold {
 
   // The stream stays open after a loss, so a server that has the lock keeps it until the release.
   #hold(token: bigint, deadline: Deadline): Lock {
-    const renewer = new Renewer(deadline, 1, async (failures) => {
+    const send = async (_: Server, failures: number) => {
       if (this.#isDelayed) throw new Error("the previous renewal still waits for a connection");
       if (failures > 1) this.#pool.closeIdle(this.#server);
-      return (await this.#send("/renew", { background: true })).valid_ms ?? 0;
-    });
+      return this.#send("/renew", { background: true });
+    };
+    const target = { serverCount: () => 1, serverFor: () => this.#server, send };
+    const renewer = new Renewer(deadline, target, this.#pool.servers.observer);
+    const done = this.#pool.workload.add();
     const lock = new GrantedLock(token, deadline, async (lost) => {
       renewer.stop();
       clearTimeout(this.#check);
@@ -212,19 +223,25 @@ class Hold {
       const timer = setTimeout(this.#stream.close, wasHeld ? MIN_ATTEMPT_TIMEOUT_MS : 0);
       await streamEnded;
       clearTimeout(timer);
+      done();
       return wasHeld;
     });
-    const lose = () => {
-      renewer.stop();
+    const streamEnded = this.#follow(lock).catch((error) => {
+      deadline.lose(error);
       lock.signalLoss();
-    };
-    const streamEnded = this.#follow(lock).then(lose, lose);
+      renewer.stop();
+    });
     this.#checkDeadline(lock);
     return lock;
   }
 
-  async #follow(lock: GrantedLock): Promise<void> {
-    for await (const { event } of this.#stream.replies) if (event === "wanted") lock.signalWanted();
+  /** It throws the reason why the stream has ended. */
+  async #follow(lock: GrantedLock): Promise<never> {
+    for await (const { event, reason } of this.#stream.replies) {
+      if (event === "wanted") lock.signalWanted();
+      if (event === "lost") throw errorFrom("gone", "the server has lost the lock", reason);
+    }
+    throw new Error(`the stream from ${this.#server} has ended`);
   }
 
   #checkDeadline(lock: Lock): void {

@@ -3,8 +3,10 @@ import type { Call } from "../call.js";
 import { ForeignResponse } from "../error.js";
 import type { Exchange, Reply } from "../exchange.js";
 import type { Pool } from "../pool.js";
+import type { Server } from "../site.js";
 import { REQUEST_TIMEOUT_MS } from "../timing.js";
 import { withFailover } from "./failover.js";
+import type { StreamPool } from "./stream-pool.js";
 
 // A watch is opened again after this time, so that a frozen server is noticed.
 const WATCH_PERIOD_MS = 5000;
@@ -16,7 +18,7 @@ export function queryOf(name: string, lockspace: string): string {
 /** Asks one server for the leader. */
 export async function askForLeader(
   pool: Pool,
-  server: string,
+  server: Server,
   query: string,
   connectTimeoutMs: number,
 ): Promise<Reply> {
@@ -28,7 +30,7 @@ export async function askForLeader(
 
 /** Yields the line for the present leader, and one for each change. */
 export async function* watchLeader(
-  pool: Pool,
+  pool: StreamPool,
   query: string,
   newCall: () => Call,
   signal?: AbortSignal,
@@ -36,7 +38,7 @@ export async function* watchLeader(
   const request = { method: "GET", path: `/v1/leader/watch${query}`, timeoutMs: WATCH_PERIOD_MS };
   let last: Reply | undefined;
   let stream: Exchange | undefined;
-  const open = async (server: string, connectTimeoutMs: number) => {
+  const open = async (server: Server, connectTimeoutMs: number) => {
     stream = pool.send(server, { ...request, connectTimeoutMs });
     try {
       const { value } = await stream.replies.next();
@@ -51,6 +53,10 @@ export async function* watchLeader(
   // A stream that breaks is opened again, and a lasting error shows then.
   const next = async () => (await stream?.replies.next().catch(() => undefined))?.value;
   const unsubscribe = signal && onAbort(signal, () => stream?.close());
+  const done = pool.workload.add(() => {
+    stream?.close();
+    done();
+  });
   try {
     for (;;) {
       const call = newCall();
@@ -64,5 +70,6 @@ export async function* watchLeader(
   } finally {
     stream?.close();
     unsubscribe?.();
+    done();
   }
 }

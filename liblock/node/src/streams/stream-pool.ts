@@ -2,7 +2,10 @@ import { setImmediate } from "node:timers";
 import { monotonicMs } from "../clock.js";
 import type { Exchange } from "../exchange.js";
 import { type HttpRequest, Pool } from "../pool.js";
+import type { Servers } from "../servers.js";
+import type { Server } from "../site.js";
 import { countDown } from "../timing.js";
+import type { Workload } from "../workload.js";
 
 const MAX_HANDSHAKES = 4;
 // A handshake counts only for this long, so that lost packets do not hold up other requests.
@@ -25,10 +28,17 @@ interface Traffic extends Record<Priority, Turn[]> {
  * Its queues have at most one entry for each call, renewal and release in progress.
  */
 export class StreamPool extends Pool {
-  readonly #traffic = new Map<string, Traffic>();
+  readonly #traffic = new WeakMap<Server, Traffic>();
+
+  constructor(
+    servers: Servers,
+    readonly workload: Workload,
+  ) {
+    super(servers);
+  }
 
   /** Runs `start` as soon as it can send a request on an idle connection, or begin a handshake. */
-  inTurn<T>(server: string, priority: Priority, start: () => Promise<T>): Promise<T> {
+  inTurn<T>(server: Server, priority: Priority, start: () => Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
       const turn: Turn = (failure) => (failure ? reject(failure) : resolve(start()));
       this.#trafficOf(server)[priority].push(turn);
@@ -36,10 +46,10 @@ export class StreamPool extends Pool {
     });
   }
 
-  override send(server: string, request: HttpRequest): Exchange {
+  override send(server: Server, request: HttpRequest): Exchange {
     const traffic = this.#trafficOf(server);
     const exchange = super.send(server, request);
-    if (server.startsWith("https:") && !exchange.request.reusedSocket)
+    if (server.site.url.startsWith("https:") && !exchange.request.reusedSocket)
       this.#countHandshake(server, exchange);
     exchange.request.on("response", () => (traffic.lastResponse = monotonicMs()));
     exchange.request.on("close", () => {
@@ -50,11 +60,11 @@ export class StreamPool extends Pool {
   }
 
   /** Keeps the connections to a server that is only slow, because new ones would add to its load. */
-  override closeIdle(server: string): void {
+  override closeIdle(server: Server): void {
     if (monotonicMs() - this.#trafficOf(server).lastResponse > SILENCE_MS) super.closeIdle(server);
   }
 
-  #countHandshake(server: string, exchange: Exchange): void {
+  #countHandshake(server: Server, exchange: Exchange): void {
     const traffic = this.#trafficOf(server);
     const since = monotonicMs();
     let counted = true;
@@ -76,7 +86,7 @@ export class StreamPool extends Pool {
     });
   }
 
-  #advance(server: string): void {
+  #advance(server: Server): void {
     const traffic = this.#trafficOf(server);
     while (traffic.handshakes < MAX_HANDSHAKES || this.hasIdle(server)) {
       const turn = traffic.existing.shift() ?? traffic.new.shift();
@@ -85,7 +95,7 @@ export class StreamPool extends Pool {
     }
   }
 
-  #trafficOf(server: string): Traffic {
+  #trafficOf(server: Server): Traffic {
     const traffic = this.#traffic.get(server) ?? {
       existing: [],
       new: [],
