@@ -57,13 +57,34 @@ def test_the_suite_of_shedlock_fails_only_where_the_readme_says_so(lease_max_ms,
     assert len(cases) == 8
 
 
+def scheduler(application: Path) -> list[str]:
+    return [*JAVA, f"-Dlease={LEASE_MS}", "-cp", f"{application}/target/test-classes:{application}/target/dependency/*",
+            "Scheduler"]
+
+
+def test_a_running_job_finishes_under_its_lock_after_sigterm(application, start_cluster, start_web, stack, tmp_path):
+    assert '@Bean(destroyMethod = "shutdown")' in (SOURCES / "adapters/shedlock/README.md").read_text()
+    web = start_web(start_cluster(1, {"timing": {"lease_max_ms": LEASE_MS}}))
+    journal, linger = tmp_path / "journal", tmp_path / "linger"
+    journal.touch()
+    linger.touch()
+    jvm = stack.enter_context(h.Daemon(scheduler(application), tmp_path / "log", cwd=tmp_path,
+                                       env=os.environ | environment(web.url)))
+    h.wait_until(lambda: "lingering" in journal.read_text(), "the job runs")
+    jvm.terminate()
+    assert web.take("frequent", wait_ms=LEASE_MS + 1000).refusal == (409, "timeout")
+    linger.unlink()
+    jvm.wait(h.DEADLINE)
+    assert "interrupted" not in journal.read_text() and "was lost" not in jvm.log()
+    web.hold("frequent", wait_ms=0)
+
+
 def test_a_spring_scheduler_on_three_jvms_never_overlaps(application, start_cluster, start_web, stack, tmp_path):
     cluster = start_cluster(3, {"timing": {"lease_max_ms": LEASE_MS}})
     webs = [start_web(cluster, socket=cluster.socket(node)) for node in (1, 2, 3)]
     journal = tmp_path / "journal"
     journal.touch()
-    command = [*JAVA, f"-Dlease={LEASE_MS}", "-cp", f"{application}/target/test-classes:{application}/target/dependency/*",
-               "Scheduler"]
+    command = scheduler(application)
     variables = os.environ | environment(*(web.url for web in webs))
     started = [stack.enter_context(h.Daemon(command, tmp_path / f"{i}.log", cwd=tmp_path, env=variables)) for i in range(3)]
     jvms = {jvm.pid: jvm for jvm in started}

@@ -20,6 +20,7 @@ final class Acquisition extends Call<Lock> {
   private Hold hold;
   private Long queuedSince;
   private boolean mayHaveLeftGrant;
+  private boolean keeping;
 
   Acquisition(Client client, LockSpec spec, long waitMillis) {
     super(client);
@@ -46,6 +47,14 @@ final class Acquisition extends Call<Lock> {
     releaseHold(wasHeld -> {});
   }
 
+  // Others may already be skipping a job whose minimum hold is being set, so it has to run here.
+  @Override
+  public void onShutdown() {
+    if (!keeping) {
+      super.onShutdown();
+    }
+  }
+
   boolean isTry() {
     return waitMillis == 0;
   }
@@ -65,11 +74,13 @@ final class Acquisition extends Call<Lock> {
     }
   }
 
-  Lock onGranted(long token, Lease lease) {
+  void onKeeping() {
+    keeping = true;
+  }
+
+  void onGranted(Lock lock) {
     limit.cancel();
-    Lock lock = new Lock(client.loop, hold, token, lease);
     succeed(lock);
-    return lock;
   }
 
   void onRefused(RinglockException error) {

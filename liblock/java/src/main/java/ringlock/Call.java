@@ -11,6 +11,8 @@ abstract class Call<T> implements Client.Activity {
   final Client client;
 
   private final CompletableFuture<T> result = new CompletableFuture<>();
+  private volatile boolean cancelled;
+  private boolean begun;
 
   Call(Client client) {
     this.client = client;
@@ -32,21 +34,19 @@ abstract class Call<T> implements Client.Activity {
     if (Thread.interrupted()) {
       throw new InterruptedException();
     }
-    client.loop.execute(
-        () -> {
-          if (client.isClosed()) {
-            onClientClosed();
-          } else {
-            client.activities.add(this);
-            start();
-          }
-        });
+    try {
+      client.activities.add(this);
+      client.loop.execute(this::begin);
+    } catch (RuntimeException | Error e) {
+      client.activities.remove(this);
+      throw e;
+    }
   }
 
   final T await() throws InterruptedException {
     try {
       return result.get();
-    } catch (InterruptedException e) {
+    } catch (InterruptedException | OutOfMemoryError e) {
       cancel();
       throw e;
     } catch (ExecutionException e) {
@@ -57,28 +57,47 @@ abstract class Call<T> implements Client.Activity {
   }
 
   final void cancel() {
-    client.loop.execute(() -> fail(RinglockException.closed()));
+    cancelled = true;
+    try {
+      client.loop.execute(() -> fail(RinglockException.closed()));
+    } catch (RinglockException | OutOfMemoryError e) {
+      client.loop.reportFailure(e);
+    }
   }
 
   // ---- The event loop ----
+
+  private void begin() {
+    begun = true;
+    if (client.isShuttingDown() && !isDone()) {
+      fail(RinglockException.closed());
+    } else if (!isDone()) {
+      start();
+    }
+  }
 
   final boolean isDone() {
     return result.isDone();
   }
 
+  /** Returns whether the application has received a result, or still will. */
+  final boolean hasSucceeded() {
+    return isDone() && !result.isCompletedExceptionally() && !cancelled;
+  }
+
   final void succeed(T value) {
-    client.activities.remove(this);
     result.complete(value);
+    client.activities.remove(this);
   }
 
   final void fail(RinglockException error) {
-    client.activities.remove(this);
     result.completeExceptionally(error);
     abandon();
+    client.activities.remove(this);
   }
 
   final void failIfFinal(RinglockException error, Outage outage) {
-    if (error.isRefusal()) {
+    if (error.isFinal()) {
       fail(error);
     } else if (outage.isFinal(error)) {
       fail(outage.error());
@@ -88,5 +107,19 @@ abstract class Call<T> implements Client.Activity {
   @Override
   public final void onClientClosed() {
     fail(RinglockException.closed());
+  }
+
+  @Override
+  public void onShutdown() {
+    fail(RinglockException.closed());
+  }
+
+  @Override
+  public final void recover(RinglockException error) {
+    if (hasSucceeded()) {
+      client.activities.remove(this);
+    } else if (begun || cancelled) {
+      fail(error);
+    }
   }
 }

@@ -4,12 +4,17 @@ import java.util.concurrent.TimeUnit;
 
 /** The time that a reply promises, counted from before its request was sent. It is immutable. */
 final class Deadline {
+  /** This header tells the server that the client shortens its deadlines itself. */
+  static final String CLOCK_HEADER = "Ringlock-Clock: shortened";
+
+  final long validNanos;
+
   private final Moment sent;
-  private final long validNanos;
 
   Deadline(Moment sent, Reply reply) {
     this.sent = sent;
-    validNanos = TimeUnit.MILLISECONDS.toNanos(Math.max(0, reply.number("valid_ms")));
+    // A time daemon may slow the clocks and timers by a tenth.
+    validNanos = TimeUnit.MILLISECONDS.toNanos(Math.max(0, reply.number("valid_ms"))) / 10 * 9;
   }
 
   long leftNanos() {

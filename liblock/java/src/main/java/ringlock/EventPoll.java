@@ -66,7 +66,7 @@ final class EventPoll {
           this::onEvents,
           error -> {
             if (error.is("gone")) {
-              session.onLost();
+              session.lose(error);
             }
           });
     }

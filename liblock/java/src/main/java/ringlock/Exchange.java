@@ -1,10 +1,8 @@
 package ringlock;
 
-import java.io.IOException;
-import java.net.http.HttpClient;
-import java.net.http.HttpRequest;
+import java.net.ProtocolException;
+import java.nio.ByteBuffer;
 import java.util.Objects;
-import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 
@@ -18,32 +16,34 @@ final class Exchange {
 
   final Server server;
 
-  private final Client client;
-  private final Request request;
-  private final RequestBody body;
+  private final Transport transport;
+  private final ByteBuffer request;
+  private final ResponseReader response = new ResponseReader();
+  private final EventLoop.Timer start;
   private final EventLoop.Timer silence;
   private final long timeoutMillis;
   private long silenceMillis;
   private boolean streaming;
+  private boolean holdsLock;
   private Consumer<Reply> onReply;
   private Consumer<RinglockException> onFailure;
-  private Runnable cancel;
+  private Connection connection;
+  private boolean reused;
   private String firstLine;
   private boolean closed;
-  private volatile boolean responding;
 
   /** The exchange fails if the server is silent for the time-out. */
   Exchange(Client client, Server server, Request request, long timeoutMillis) {
-    this.client = client;
+    transport = client.transport;
     this.server = server;
-    this.request = request;
+    this.request = transport.encode(server.site, request);
     this.timeoutMillis = timeoutMillis;
-    body = new RequestBody(request.body());
+    start = client.loop.timer();
     silence = client.loop.timer();
     silenceMillis = timeoutMillis;
   }
 
-  /** Sets another time-out for the time after the body was sent or the response has begun. */
+  /** Sets another time-out for the time after the request was sent or the response has begun. */
   Exchange allowSilence(long millis) {
     silenceMillis = millis;
     if (silence.isSet()) {
@@ -58,25 +58,28 @@ final class Exchange {
     return this;
   }
 
+  /** Keeps the connection open while the event loop recovers from a failure. */
+  void markAsHoldingLock() {
+    holdsLock = true;
+  }
+
   /** Starts the exchange. It also fails if the receiver of a reply finds it malformed. */
   Exchange send(Consumer<Reply> onReply, Consumer<RinglockException> onFailure) {
     this.onReply = onReply;
     this.onFailure = onFailure;
-    HttpClient http = client.transport.http();
-    HttpRequest encoded = client.transport.encode(server, request, body);
-    Future<?> sending = EventLoop.WORKERS.submit(() -> sendInWorker(http, encoded));
-    cancel = () -> sending.cancel(!responding);
-    silence.set(timeoutMillis + client.transport.warmUpMillis(server), this::checkSent);
+    transport.exchanges.add(this);
+    start.set(0, this::connect);
+    silence.set(timeoutMillis + transport.warmUpMillis(server), this::checkSent);
     return this;
   }
 
-  /** Returns whether a request with a body may have reached the server. It is final once closed. */
+  /** Returns whether the request may have reached the server. It is final once closed. */
   boolean wasSent() {
-    return body.wasSent();
+    return request.position() > 0;
   }
 
   boolean hasResponse() {
-    return responding;
+    return response.status() != 0;
   }
 
   boolean isClosed() {
@@ -84,70 +87,106 @@ final class Exchange {
   }
 
   void close() {
-    if (!closed) {
-      closed = true;
-      body.withhold();
-      silence.cancel();
-      cancel.run();
+    closed = true;
+    start.cancel();
+    silence.cancel();
+    if (connection != null) {
+      connection.close();
+      connection = null;
+    }
+    transport.exchanges.remove(this);
+  }
+
+  /** The event loop has cancelled all timers after a failure. */
+  void reset() {
+    if (holdsLock && !closed && !response.hasEnded()) {
+      silence.set(silenceMillis, this::timeOut);
+    } else {
+      close();
     }
   }
 
-  // HttpClient.sendAsync would complete in the common pool, which the application may have filled.
-  private void sendInWorker(HttpClient http, HttpRequest encoded) {
-    try {
-      http.send(
-          encoded,
-          response -> {
-            responding = true;
-            return new ResponseLines(client.loop, this, response.statusCode());
-          });
-    } catch (IOException | InterruptedException | RuntimeException e) {
-      client.loop.execute(() -> onError(e));
+  private void connect() {
+    if (server.address == null) {
+      server.site.awaitLookup(this::onLookup);
+      return;
+    }
+    connection = transport.connectionTo(server);
+    reused = !connection.isNew();
+    connection.send(this, request);
+  }
+
+  private void onLookup(Throwable error) {
+    if (error != null) {
+      onError(error);
+    } else if (!closed) {
+      connect();
     }
   }
 
   // ---- The response ----
 
-  void onResponse(Runnable cancelBody) {
-    cancel = cancelBody;
-    if (closed) {
-      cancel.run();
+  void onBytes(ByteBuffer bytes) {
+    try {
+      for (String line; !closed && (line = response.nextLine(bytes)) != null; ) {
+        if (response.hasEnded()) {
+          releaseConnection();
+        }
+        onLine(line);
+      }
+      if (!closed && response.hasEnded()) {
+        releaseConnection();
+        onEnd();
+      }
+    } catch (ProtocolException e) {
+      onError(e);
+    }
+  }
+
+  void onDisconnected() throws ProtocolException {
+    response.onDisconnected();
+    onBytes(ByteBuffer.allocate(0));
+  }
+
+  void onError(Throwable cause) {
+    failInTransit(RinglockException.unavailable(server + ": " + cause).causedBy(cause));
+  }
+
+  private void releaseConnection() {
+    Connection finished = connection;
+    if (finished != null && response.leavesConnectionReusable()) {
+      finished.finish();
+      connection = null;
     }
   }
 
   // A single reply waits for the end of its response, so that the connection can be used again.
-  void onLine(int status, String line) {
-    if (streaming && status == 200) {
+  private void onLine(String line) {
+    if (streaming && response.status() == 200) {
       firstLine = Objects.requireNonNullElse(firstLine, line);
       allowSilence(silenceMillis);
-      deliver(status, line);
+      deliver(line);
     } else if (firstLine == null) {
       firstLine = line;
     } else {
-      fail(Reply.foreign(server, status));
+      fail(Reply.foreign(server, response.status()));
     }
   }
 
-  void onEnd(int status) {
+  private void onEnd() {
     if (firstLine == null) {
-      fail(Reply.foreign(server, status));
-    } else if (streaming && status == 200) {
+      fail(Reply.foreign(server, response.status()));
+    } else if (streaming && response.status() == 200) {
       fail(RinglockException.unavailable(server + " ended the response"));
     } else {
-      deliver(status, firstLine);
+      deliver(firstLine);
       close();
     }
   }
 
-  void onError(Throwable cause) {
-    fail(RinglockException.unavailable(server + ": " + cause).causedBy(cause));
-  }
-
-  private void deliver(int status, String line) {
+  private void deliver(String line) {
     try {
-      if (!closed) {
-        onReply.accept(Reply.parse(server, status, line));
-      }
+      onReply.accept(Reply.parse(server, response.status(), line));
     } catch (RinglockException e) {
       fail(e);
     }
@@ -158,13 +197,21 @@ final class Exchange {
   }
 
   private void timeOut() {
-    fail(RinglockException.unavailable(server + " does not answer"));
+    String problem = server.address == null ? " cannot be looked up in time" : " does not answer";
+    failInTransit(RinglockException.unavailable(server + problem));
+  }
+
+  private void failInTransit(RinglockException error) {
+    if (!closed && reused && !hasResponse()) {
+      transport.closeIdle(server);
+    }
+    fail(error);
   }
 
   private void fail(RinglockException error) {
     if (!closed) {
       close();
-      onFailure.accept(error);
+      onFailure.accept(error.from(server));
     }
   }
 }

@@ -8,8 +8,8 @@ interface Hold {
   boolean mayBeGranted();
 
   /**
-   * Releases the lock or cancels the request, and may be called only once. The callback learns
-   * whether the server confirms that a granted lock was held until now.
+   * Releases the lock or cancels the request. The callback learns whether the server confirms that
+   * a granted lock was held until now.
    */
   void release(boolean lost, Consumer<Boolean> onReleased);
 }

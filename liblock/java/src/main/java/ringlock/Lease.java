@@ -1,7 +1,6 @@
 package ringlock;
 
-import java.util.ArrayDeque;
-import java.util.Deque;
+import java.util.LinkedList;
 import java.util.concurrent.ThreadLocalRandom;
 
 /** Renews the deadline of a session or a stream, and reports when it has passed. */
@@ -13,36 +12,48 @@ final class Lease {
 
   /** The session or stream that the lease belongs to. */
   interface Owner {
+    Servers.Rotation rotation();
+
     /** Prepares a renewal. */
     Exchange renewal(Server server);
 
     default void onRenewed(Server server, Reply reply) {}
 
+    /** Cleans up. The locks have been signalled already. */
     void onLost();
   }
 
   /** How many renewals may be in flight before one replaces the oldest, and their least spacing. */
   record Pace(int inFlightMax, long spacingMillis) {}
 
-  private final Servers servers;
+  /** The locks that are signalled when the lease ends. */
+  final Roster<Lock> locks = new Roster<>();
+
+  private final Reporter reporter;
   private final Owner owner;
   private final Pace pace;
+  private final long firstNanos;
   private final EventLoop.Timer check;
   private final EventLoop.Timer nextAttempt;
-  private final Deque<Exchange> inFlight = new ArrayDeque<>();
+  private final LinkedList<Exchange> inFlight = new LinkedList<>();
+  private final Roster<Lease> entry;
 
-  // The monitor guards this field, which is null once the lease has ended.
+  // The monitor guards these. The deadline is null once the lease has ended, and the failure is
+  // null unless a renewal has failed since the last success.
   private Deadline deadline;
+  private Throwable failure;
 
-  Lease(EventLoop loop, Servers servers, Owner owner, Pace pace, Deadline deadline) {
-    this.servers = servers;
+  Lease(Client client, Owner owner, Pace pace, Deadline deadline) {
+    reporter = client.reporter;
     this.owner = owner;
     this.pace = pace;
     this.deadline = deadline;
-    check = loop.timer();
-    nextAttempt = loop.timer();
+    firstNanos = deadline.validNanos;
+    check = client.loop.timer();
+    nextAttempt = client.loop.timer();
     check.set(Math.min(leftMillis(), CHECK_MILLIS), this::checkDeadline);
     scheduleRenewal();
+    entry = client.leases.add(this);
   }
 
   /** Returns the time until the deadline to any thread. Once it is zero, it stays zero. */
@@ -54,13 +65,51 @@ final class Lease {
     return left;
   }
 
-  void end() {
+  /** Returns why the lease has ended, to any thread. */
+  synchronized Loss loss() {
+    return Loss.after(failure);
+  }
+
+  /** Records a failure, unless the lease has ended. A refusal says more than other errors. */
+  synchronized void noteFailure(Throwable error) {
+    if (leftNanos() > 0 && (refusesCaller(error) || !refusesCaller(failure))) {
+      failure = error;
+    }
+  }
+
+  /** It allocates no memory. */
+  void signalIfEnded() {
+    if (leftNanos() == 0) {
+      for (Roster<Lock> lock = locks.next; lock != locks; lock = lock.next) {
+        lock.item.onLost();
+      }
+    }
+  }
+
+  /** Signals the open locks, and stops renewing. A deadline that has passed remains the reason. */
+  void end(Throwable cause) {
     synchronized (this) {
+      if (leftNanos() > 0) {
+        failure = cause;
+      }
       deadline = null;
     }
+    signalIfEnded();
+    entry.remove();
     check.cancel();
     nextAttempt.cancel();
     closeAttempts();
+  }
+
+  /** Sets the timers again after a failure of the event loop, and renews at once. */
+  void restart() {
+    closeAttempts();
+    check.set(0, this::checkDeadline);
+    nextAttempt.set(0, () -> renew(owner.rotation()));
+  }
+
+  private static boolean refusesCaller(Throwable error) {
+    return error instanceof RinglockException refusal && refusal.refusesCaller();
   }
 
   private long leftMillis() {
@@ -72,33 +121,35 @@ final class Lease {
     if (left > 0 && next.leftNanos() > left) {
       deadline = next;
     }
-  }
-
-  private void checkDeadline() {
-    long left = leftMillis();
-    if (left == 0) {
-      lose();
-    } else {
-      check.set(Math.min(left, CHECK_MILLIS), this::checkDeadline);
+    if (left > 0) {
+      String advice = "the server has little time left, so its node may have no quorum";
+      failure = next.validNanos < firstNanos / 2 ? RinglockException.unavailable(advice) : null;
     }
   }
 
-  private void lose() {
-    end();
+  private void checkDeadline() {
+    if (leftNanos() == 0) {
+      lose(null);
+    } else {
+      check.set(Math.min(leftMillis() + 1, CHECK_MILLIS), this::checkDeadline);
+    }
+  }
+
+  private void lose(Throwable cause) {
+    end(cause);
     owner.onLost();
   }
 
   // The jitter spreads the renewals of clients that started together.
   private void scheduleRenewal() {
     long delay = (long) (leftMillis() / 3.0 * ThreadLocalRandom.current().nextDouble(0.85, 1));
-    nextAttempt.set(Math.max(delay, RENEWAL_MILLIS_MIN), () -> renew(servers.rotation()));
+    nextAttempt.set(Math.max(delay, RENEWAL_MILLIS_MIN), () -> renew(owner.rotation()));
   }
 
   private void renew(Servers.Rotation rotation) {
     long left = leftMillis();
     if (left == 0) {
-      lose();
-      return;
+      return; // The other timer ends the lease.
     }
     if (inFlight.size() == pace.inFlightMax()) {
       inFlight.remove().close();
@@ -120,8 +171,9 @@ final class Lease {
           boolean latest = attempt == inFlight.peekLast() && attempt.server == rotation.server();
           inFlight.remove(attempt);
           if (error.is("gone")) {
-            lose();
+            lose(error);
           } else if (latest) {
+            onFailure(error);
             long pause = Math.min(rotation.advance(error), patience);
             nextAttempt.set(pause, () -> renew(rotation));
           }
@@ -129,9 +181,18 @@ final class Lease {
     nextAttempt.set(
         patience,
         () -> {
-          rotation.advance(RinglockException.unavailable(attempt.server + " does not answer"));
+          var error = RinglockException.unavailable(attempt.server + " does not answer");
+          onFailure(error.from(attempt.server));
+          rotation.advance(error);
           renew(rotation);
         });
+  }
+
+  private void onFailure(RinglockException error) {
+    noteFailure(error);
+    if (leftNanos() > 0) {
+      reporter.report(Event.Kind.RENEWAL_FAILED, error.server(), error);
+    }
   }
 
   private void closeAttempts() {

@@ -1,8 +1,12 @@
 package ringlock;
 
 import java.time.Duration;
+import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
 
 /** A granted lock, semaphore slot or leadership. Any thread may use it and close it. */
 public final class Lock implements AutoCloseable {
@@ -10,12 +14,14 @@ public final class Lock implements AutoCloseable {
   private final Hold hold;
   private final long token;
   private final Lease lease;
-  private final Signal loss = new Signal();
-  private final Signal demand = new Signal();
+  private final Signal loss;
+  private final Signal demand;
+  private final Roster<Lock> entry;
 
   private final Object mutex = new Object();
   private boolean lost;
   private boolean closed;
+  private boolean closedInTime;
   private Interrupter interrupter;
 
   Lock(EventLoop loop, Hold hold, long token, Lease lease) {
@@ -23,6 +29,9 @@ public final class Lock implements AutoCloseable {
     this.hold = hold;
     this.token = token;
     this.lease = lease;
+    loss = new Signal(loop.notifier);
+    demand = new Signal(loop.notifier);
+    entry = lease.locks.add(this);
   }
 
   /** Returns the fencing token. A later conflicting holder has a higher one. */
@@ -44,6 +53,15 @@ public final class Lock implements AutoCloseable {
   /** Returns a stage that completes when the lock may be lost. Closing does not complete it. */
   public CompletionStage<Void> lost() {
     return loss.stage();
+  }
+
+  /**
+   * Returns why the lock was lost. It is empty while the lock is held, and after a timely close.
+   */
+  public Optional<Loss> loss() {
+    synchronized (mutex) {
+      return closedInTime || !validFor().isZero() ? Optional.empty() : Optional.of(lease.loss());
+    }
   }
 
   /**
@@ -88,14 +106,26 @@ public final class Lock implements AutoCloseable {
       }
       valid = !lost && lease.leftNanos() > 0;
       closed = true;
+      closedInTime = valid;
       if (lost && interrupter != null) {
         interrupter.onLostLockClosed();
       }
     }
-    CompletableFuture<Boolean> confirmed = new CompletableFuture<>();
-    loop.execute(() -> release(!valid, confirmed));
-    if (!confirmed.join() && !valid) {
-      throw RinglockException.lost();
+    if (!releaseAndWait() && !valid) {
+      throw RinglockException.lost(lease.loss());
+    }
+  }
+
+  boolean isClosed() {
+    synchronized (mutex) {
+      return closed;
+    }
+  }
+
+  /** Returns whether the application has closed the lock after it may have been lost. */
+  boolean wasClosedLate() {
+    synchronized (mutex) {
+      return closed && !closedInTime;
     }
   }
 
@@ -103,27 +133,56 @@ public final class Lock implements AutoCloseable {
     demand.raise();
   }
 
+  /** It needs neither memory nor a new thread. */
   void onLost() {
     synchronized (mutex) {
       if (lost || closed) {
         return;
       }
       lost = true;
-      if (interrupter != null) {
-        interrupter.onLost();
+      try {
+        if (interrupter != null) {
+          interrupter.onLost();
+        }
+      } finally {
+        loss.raise();
       }
-      loss.raise();
     }
   }
 
-  private void release(boolean wasLost, CompletableFuture<Boolean> confirmed) {
-    EventLoop.Timer limit = loop.timer();
-    limit.set(Client.RELEASE_MILLIS, () -> confirmed.complete(false));
-    hold.release(
-        wasLost,
-        wasHeld -> {
-          limit.cancel();
-          confirmed.complete(wasHeld);
-        });
+  /** Returns whether a server confirms that the lock was held until now. */
+  private boolean releaseAndWait() {
+    try {
+      CompletableFuture<Boolean> confirmed = new CompletableFuture<>();
+      loop.execute(
+          () -> {
+            entry.remove();
+            hold.release(wasClosedLate(), confirmed::complete);
+          });
+      return awaitUninterruptibly(confirmed);
+    } catch (RinglockException | OutOfMemoryError e) {
+      loop.reportFailure(e); // The recovery releases every closed lock.
+      return false;
+    }
+  }
+
+  private static boolean awaitUninterruptibly(CompletableFuture<Boolean> confirmed) {
+    long end = EventLoop.now() + Client.RELEASE_MILLIS;
+    boolean interrupted = false;
+    try {
+      while (true) {
+        try {
+          return confirmed.get(end - EventLoop.now(), TimeUnit.MILLISECONDS);
+        } catch (InterruptedException e) {
+          interrupted = true;
+        }
+      }
+    } catch (ExecutionException | TimeoutException e) {
+      return false;
+    } finally {
+      if (interrupted) {
+        Thread.currentThread().interrupt();
+      }
+    }
   }
 }

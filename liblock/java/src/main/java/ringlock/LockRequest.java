@@ -38,8 +38,15 @@ public final class LockRequest {
   }
 
   Optional<Lock> takeUnlessBusy(long waitMillis) throws InterruptedException {
+    Lock lock = null;
     try {
-      return Optional.of(new Acquisition(client, spec, waitMillis).run());
+      lock = new Acquisition(client, spec, waitMillis).run();
+      return Optional.of(lock);
+    } catch (OutOfMemoryError e) {
+      if (lock != null) {
+        lock.close();
+      }
+      throw e;
     } catch (RinglockException e) {
       if (e.is("busy") || e.is("timeout")) {
         return Optional.empty();

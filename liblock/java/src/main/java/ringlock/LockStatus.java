@@ -6,7 +6,7 @@ record LockStatus(long lock, String state, long token, boolean wanted, RinglockE
     long lock = reply.number("lock");
     if (reply.has("error")) {
       var error = new RinglockException(reply.text("error"), reply.text("message"));
-      return new LockStatus(lock, "failed", 0, false, error);
+      return new LockStatus(lock, "failed", 0, false, error.revoked(reply.is("reason", "revoked")));
     }
     long token = reply.is("state", "granted") ? reply.token() : 0;
     return new LockStatus(lock, reply.text("state"), token, reply.is("wanted", true), null);

@@ -69,6 +69,17 @@ final class Operations {
     }
   }
 
+  /**
+   * Forgets all that was queued or sent. The holds then add their releases again. The cluster
+   * starts no request with an acknowledged number, so a late copy of one does no harm.
+   */
+  void reset() {
+    request.cancel();
+    queue.clear();
+    batch.clear();
+    unanswered.clear();
+  }
+
   private void send() {
     if (queue.isEmpty()) {
       return;
@@ -102,8 +113,10 @@ final class Operations {
       throw reply.malformed();
     }
     numbers.forEach(unanswered::remove);
-    if (results.stream().anyMatch(result -> result.error() != null && result.error().is("gone"))) {
-      session.onLost();
+    for (LockStatus result : results) {
+      if (result.error() != null && result.error().is("gone")) {
+        session.lose(result.error());
+      }
     }
     List<Sent> answered = batch;
     batch = new ArrayList<>();
@@ -123,9 +136,9 @@ final class Operations {
 
   private void onFailure(RinglockException error) {
     if (error.is("gone")) {
-      session.onLost();
+      session.lose(error);
       giveUp();
-    } else if (error.isRefusal() && !error.is("not_found")) {
+    } else if (error.isFinal() && !error.is("not_found")) {
       for (SessionHold hold : cancelBatch()) {
         hold.onRefused(error);
         if (hold.isReleasing()) {

@@ -1,39 +1,65 @@
 package ringlock;
 
 import java.security.cert.CertificateException;
+import java.util.HashMap;
+import java.util.Map;
 
 /** Counts the consecutive failures of one call, and decides when it gives up. */
 final class Outage {
   private final long start = EventLoop.now();
-  private final int servers;
+  private final Servers servers;
   private final long timeoutMillis;
+  private final Map<Server, RinglockException> latest = new HashMap<>();
   private int failures;
   private int limits;
   private RinglockException reason;
 
-  Outage(int servers, long timeoutMillis) {
+  Outage(Servers servers, long timeoutMillis) {
     this.servers = servers;
     this.timeoutMillis = timeoutMillis;
   }
 
-  /** Counts a failure, and returns whether to give up. Every server is tried at least once. */
-  boolean isFinal(RinglockException failure) {
+  void add(RinglockException failure) {
     failures++;
     limits = failure.is("limit") ? limits + 1 : 0;
+    if (failure.server() != null) {
+      failure.server().site.refresh(true);
+      latest.put(failure.server(), failure);
+    }
+    latest.keySet().retainAll(servers.all());
     if (!isBadCertificate(reason)) {
       reason = failure;
     }
-    boolean hopeless = limits >= servers || isBadCertificate(reason);
-    return rounds() > 0 && (hopeless || EventLoop.now() - start >= timeoutMillis);
+  }
+
+  /** Counts a failure, and returns whether to give up. Every server is tried at least once. */
+  boolean isFinal(RinglockException failure) {
+    add(failure);
+    boolean hopeless = isAtLimit() || isBadCertificate(reason) || find("unauthorized") != null;
+    return hopeless && isComplete() || rounds() > 0 && EventLoop.now() - start >= timeoutMillis;
+  }
+
+  /** Returns whether every server has been tried. */
+  boolean isComplete() {
+    return !servers.mayGrow() && latest.keySet().containsAll(servers.all());
+  }
+
+  /** Returns a server's latest error if it has this code, or null. */
+  RinglockException find(String code) {
+    return latest.values().stream().filter(error -> error.is(code)).findAny().orElse(null);
   }
 
   int rounds() {
-    return failures / servers;
+    return failures / servers.count();
   }
 
   /** Returns the error with which the call ends, or null if nothing has failed. */
   RinglockException error() {
-    return reason == null || limits >= servers ? reason : noServerWorks(reason);
+    RinglockException refusal = find("unauthorized");
+    if (refusal != null) {
+      return refusal;
+    }
+    return reason == null || isAtLimit() ? reason : noServerWorks(reason);
   }
 
   static RinglockException noServerWorks(RinglockException reason) {
@@ -42,6 +68,10 @@ final class Outage {
             ? "a server's certificate failed verification; check the URL and the sslContext; "
             : "no server works; ";
     return RinglockException.unavailable(summary + reason.getMessage()).causedBy(reason.getCause());
+  }
+
+  private boolean isAtLimit() {
+    return limits >= servers.count();
   }
 
   private static boolean isBadCertificate(Throwable error) {

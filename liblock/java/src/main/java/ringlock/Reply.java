@@ -43,7 +43,8 @@ final class Reply {
         if (status >= 500 || status == 429) {
           throw failure(server, status, ": " + message).fromLockApi();
         }
-        throw new RinglockException(code, message).fromLockApi();
+        boolean revoked = "revoked".equals(fields.get("reason"));
+        throw new RinglockException(code, message).revoked(revoked).fromLockApi();
       }
     }
     throw foreign(server, status);

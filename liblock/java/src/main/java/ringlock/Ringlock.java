@@ -5,6 +5,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.function.Consumer;
 import javax.net.ssl.SSLContext;
 
 /**
@@ -22,10 +23,13 @@ public final class Ringlock implements AutoCloseable {
   private Ringlock(Builder builder) {
     client =
         new Client(
-            builder.checkedServers(),
-            new Transport(builder.token, builder.sslContext),
-            EventLoop.millis(builder.outageTimeout),
-            builder.sessionOptions());
+            new Client.Options(
+                builder.checkedServers(),
+                builder.token,
+                builder.sslContext,
+                EventLoop.millis(builder.outageTimeout),
+                builder.sessionOptions(),
+                builder.listener));
     lockspace = builder.lockspace;
   }
 
@@ -94,6 +98,38 @@ public final class Ringlock implements AutoCloseable {
   }
 
   /**
+   * Replaces the token for all further requests, including the renewals of open locks. The new
+   * token must belong to the same caller.
+   */
+  public void setToken(String token) {
+    client.transport.setToken(token);
+  }
+
+  /** Returns whether new locks use streams, by choice or because no server grants a session. */
+  public boolean usesStreams() {
+    return !client.sessions.areInUse();
+  }
+
+  /**
+   * Ends the client in good order. Calls that wait, and all later ones, fail with the code
+   * "closed". Open locks are renewed until they are closed. The method returns once the application
+   * has closed them all and every request is withdrawn, so an exit then leaves nothing behind in
+   * the cluster.
+   */
+  public void shutdown() throws InterruptedException {
+    client.shutDown(Exchange.NO_TIMEOUT);
+  }
+
+  /**
+   * Works like {@link #shutdown()}, but waits only for a limited time.
+   *
+   * @return false if the time has run out; the shutdown then continues, unless you close the client
+   */
+  public boolean shutdown(Duration timeout) throws InterruptedException {
+    return client.shutDown(EventLoop.millis(timeout));
+  }
+
+  /**
    * Ends the client's sessions, connections and threads, and waits up to three seconds for that.
    * Waiting and later calls fail with the code "closed".
    *
@@ -128,10 +164,11 @@ public final class Ringlock implements AutoCloseable {
     private long leaseMillis;
     private String label = "";
     private boolean streams;
+    private Consumer<Event> listener;
 
     private Builder() {}
 
-    /** Sets the URLs to try, in order. */
+    /** Sets the URLs to try, in order. Each address of a host name counts as a server. */
     public Builder servers(String... urls) {
       servers = List.of(urls);
       return this;
@@ -189,6 +226,15 @@ public final class Ringlock implements AutoCloseable {
       return this;
     }
 
+    /**
+     * Sets a listener for failed renewals, changes of server and the fallback to streams. It
+     * receives one event at a time, in a thread of the client, and cannot delay a renewal.
+     */
+    public Builder onEvent(Consumer<Event> listener) {
+      this.listener = Objects.requireNonNull(listener);
+      return this;
+    }
+
     /** Returns the client. It does not connect yet. */
     public Ringlock build() {
       return new Ringlock(this);
@@ -199,13 +245,13 @@ public final class Ringlock implements AutoCloseable {
           streams, leaseMillis, label.isEmpty() ? Names.defaultLabel() : label);
     }
 
-    private Servers checkedServers() {
+    private List<String> checkedServers() {
       if (servers.isEmpty()
           || !servers.stream().allMatch(url -> url.strip().matches("https?://\\S+"))) {
         throw new IllegalArgumentException(
             servers + " are not URLs like http://127.0.0.1:7081; set RINGLOCK_URL or the servers");
       }
-      return new Servers(servers.stream().map(Server::new).toList());
+      return servers;
     }
   }
 }

@@ -1,11 +1,15 @@
 package ringlock;
 
+import java.util.Locale;
+
 /** A refusal or a failure. */
 public final class RinglockException extends RuntimeException {
   private static final long serialVersionUID = 1;
 
   private final String code;
   private boolean fromLockApi;
+  private boolean revocation;
+  private transient Server server;
 
   RinglockException(String code, String message) {
     super(message);
@@ -19,6 +23,17 @@ public final class RinglockException extends RuntimeException {
   static RinglockException lost() {
     return new RinglockException(
         "lost", "the lock was lost; another holder may have run at the same time");
+  }
+
+  static RinglockException lost(Loss loss) {
+    String reason = loss.reason().name().toLowerCase(Locale.ROOT);
+    String message =
+        "the lock was lost (" + reason + "); another holder may have run at the same time";
+    return new RinglockException("lost", message).causedBy(loss.lastError());
+  }
+
+  static RinglockException ownFailure(Throwable cause) {
+    return unavailable("a step of the client has failed; try again: " + cause).causedBy(cause);
   }
 
   static RinglockException closed() {
@@ -44,13 +59,41 @@ public final class RinglockException extends RuntimeException {
     return fromLockApi;
   }
 
+  RinglockException revoked(boolean revoked) {
+    revocation = revoked;
+    return this;
+  }
+
+  boolean isRevocation() {
+    return revocation;
+  }
+
+  RinglockException from(Server failed) {
+    server = failed;
+    return this;
+  }
+
+  /** Returns the server at which a request has failed, or null. */
+  Server server() {
+    return server;
+  }
+
   RinglockException causedBy(Throwable cause) {
     initCause(cause);
     return this;
   }
 
-  /** Returns whether an attempt at another server would fail in the same way. */
+  /** Returns whether another attempt at the same server would fail in the same way. */
   boolean isRefusal() {
     return !is("unavailable") && !is("gone") && !is("limit");
+  }
+
+  /** Returns whether the other servers would refuse too. They may have another list of callers. */
+  boolean isFinal() {
+    return isRefusal() && !is("unauthorized");
+  }
+
+  boolean refusesCaller() {
+    return is("unauthorized") || is("denied");
   }
 }

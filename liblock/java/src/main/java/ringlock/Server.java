@@ -1,28 +1,23 @@
 package ringlock;
 
-import java.net.URI;
+import java.net.InetAddress;
 
-/** One entry in the list of servers. Two entries are distinct even if their URLs are equal. */
+/** One address of a site. */
 final class Server {
-  private final String url;
+  final Site site;
 
-  Server(String url) {
-    this.url = url.strip().replaceFirst("/+$", "");
-    if (resolve("/").getHost() == null) {
-      throw new IllegalArgumentException(url + " has no valid host name");
-    }
-  }
+  /** It is null until the first lookup of the site's name has succeeded. */
+  InetAddress address;
 
-  URI resolve(String path) {
-    return URI.create(url + path);
-  }
-
-  boolean usesTls() {
-    return url.startsWith("https:");
+  Server(Site site, InetAddress address) {
+    this.site = site;
+    this.address = address;
   }
 
   @Override
   public String toString() {
-    return url;
+    return site.isName && address != null
+        ? site.url + " (" + address.getHostAddress() + ")"
+        : site.url;
   }
 }

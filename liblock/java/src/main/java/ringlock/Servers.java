@@ -1,29 +1,44 @@
 package ringlock;
 
+import java.util.ArrayList;
 import java.util.List;
 
 /** The list of servers, and the one that new requests try first. */
 final class Servers {
-  private final List<Server> all;
+  private final List<Site> sites;
+  private final Reporter reporter;
   private Server preferred;
+  private Server working;
   private RinglockException recentFailure;
 
-  Servers(List<Server> all) {
-    this.all = all;
-    preferred = all.get(0);
+  Servers(List<Site> sites, Reporter reporter) {
+    this.sites = sites;
+    this.reporter = reporter;
+    preferred = sites.get(0).servers().get(0);
+  }
+
+  List<Server> all() {
+    List<Server> all = new ArrayList<>();
+    for (Site site : sites) {
+      all.addAll(site.servers());
+    }
+    return all;
   }
 
   int count() {
-    return all.size();
+    return all().size();
   }
 
-  Server preferred() {
-    return preferred;
+  boolean mayGrow() {
+    return sites.stream().anyMatch(Site::mayGrow);
   }
 
   /** Makes later requests avoid the server, and returns the next one. */
   Server leave(Server server) {
-    Server next = all.get((all.indexOf(server) + 1) % all.size());
+    server.site.refresh(true);
+    List<Server> all = all();
+    int index = all.indexOf(server);
+    Server next = index < 0 ? preferred() : all.get((index + 1) % all.size());
     if (preferred == server) {
       preferred = next;
     }
@@ -36,34 +51,71 @@ final class Servers {
   }
 
   Rotation rotation() {
-    return new Rotation();
+    for (Site site : sites) {
+      site.refresh(false);
+    }
+    return new Rotation(preferred(), false);
+  }
+
+  /** Returns a rotation that stays at this server, and has no effect on other requests. */
+  Rotation pinnedTo(Server server) {
+    return new Rotation(server, true);
+  }
+
+  // The name may no longer have the preferred address.
+  private Server preferred() {
+    if (!preferred.site.servers().contains(preferred)) {
+      preferred = preferred.site.servers().get(0);
+    }
+    return preferred;
   }
 
   /** The way of one request through the list. Time-outs and pauses grow with each round. */
   final class Rotation {
-    private Server server = preferred;
+    private final boolean pinned;
+    private Server server;
     private int failures;
+
+    private Rotation(Server server, boolean pinned) {
+      this.server = server;
+      this.pinned = pinned;
+    }
 
     Server server() {
       return server;
     }
 
     long timeoutMillis() {
-      return 1000L << Math.min(failures / count(), 2);
+      return failures == 0 ? 1000 : 1000L << Math.min(failures / length(), 2);
     }
 
     /** Moves to the next server, and returns the pause before the next attempt. */
     long advance(RinglockException failure) {
-      recentFailure = failure;
-      server = leave(server);
-      return ++failures % count() == 0 ? 100L * Math.min(failures / count(), 5) : 0;
+      if (!pinned) {
+        recentFailure = failure;
+        server = leave(server);
+      }
+      return ++failures % length() == 0 ? 100L * Math.min(failures / length(), 5) : 0;
     }
 
     void onAnswer(Server from) {
+      if (pinned) {
+        return;
+      }
       recentFailure = null;
       if (failures > 0) {
         preferred = from;
       }
+      if (from == preferred && from != working) {
+        if (working != null) {
+          reporter.report(Event.Kind.SERVER_CHANGED, from, null);
+        }
+        working = from;
+      }
+    }
+
+    private int length() {
+      return pinned ? 1 : count();
     }
   }
 }

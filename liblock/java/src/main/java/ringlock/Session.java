@@ -10,12 +10,13 @@ import java.util.function.Consumer;
 final class Session implements Lease.Owner, Client.Activity {
   private static final Lease.Pace PACE = new Lease.Pace(2, 500);
 
+  final Client client;
   final Operations operations;
   final EventPoll events;
 
-  private final Client client;
   private final long leaseMillis;
   private final boolean shared;
+  private final Outage opening;
   private final RepeatedRequest openOrClose;
   private final EventLoop.Timer timer;
 
@@ -36,9 +37,10 @@ final class Session implements Lease.Owner, Client.Activity {
     operations = new Operations(client, this);
     events = new EventPoll(client, this);
     timer = client.loop.timer();
+    opening = client.newOutage();
+    openOrClose = new RepeatedRequest(client);
     client.activities.add(this);
     Request open = Request.post("/v1/sessions", Map.of("lease_ms", leaseMillis, "label", label));
-    openOrClose = new RepeatedRequest(client);
     openOrClose.start(
         (server, timeout) -> {
           openSent = new Moment();
@@ -83,6 +85,11 @@ final class Session implements Lease.Owner, Client.Activity {
   }
 
   @Override
+  public Servers.Rotation rotation() {
+    return client.servers.rotation();
+  }
+
+  @Override
   public Exchange renewal(Server server) {
     return new Exchange(client, server, request("PUT", "", ""), Exchange.NO_TIMEOUT);
   }
@@ -97,33 +104,71 @@ final class Session implements Lease.Owner, Client.Activity {
     end(SessionHold::onSessionLost);
   }
 
+  void lose(RinglockException cause) {
+    if (lease != null) {
+      lease.end(cause);
+    }
+    onLost();
+  }
+
   @Override
   public void onClientClosed() {
-    onLost();
+    lose(RinglockException.closed());
+  }
+
+  @Override
+  public void onShutdown() {
+    closeIfUnused();
+  }
+
+  // All calls have ended, so each hold either belongs to an open lock or has to be released.
+  @Override
+  public void recover(RinglockException error) {
+    if (lease != null && ended) {
+      lease.end(error.getCause());
+    }
+    ended = false;
+    closing = false;
+    openOrClose.cancel();
+    events.stop();
+    operations.reset();
+    List.copyOf(holds).forEach(SessionHold::recover);
+    if (lease == null) {
+      onLost();
+    } else if (checkValid()) {
+      lease.restart();
+      events.start();
+      closeIfUnused();
+    }
   }
 
   private void onOpened(Reply reply) {
     id = reply.identifier("id");
     secret = reply.identifier("secret");
-    lease = new Lease(client.loop, client.servers, this, PACE, new Deadline(openSent, reply));
+    lease = new Lease(client, this, PACE, new Deadline(openSent, reply));
     if (checkValid()) {
       operations.flush();
       closeIfUnused();
     }
   }
 
+  // Another server may be newer, so the lack of sessions counts only after all have been asked.
   private void onOpenFailed(RinglockException error) {
-    if (!error.isRefusal()) {
-      List.copyOf(holds).forEach(hold -> hold.onSetback(error));
-    } else if (!error.is("unsupported") && !error.is("not_found")) {
-      end(hold -> hold.call.onRefused(error));
-    } else if (client.sessions.fallBack()) {
+    String advice = "the server has no sessions; update it, or set no lease: ";
+    RinglockException failure =
+        error.is("not_found")
+            ? new RinglockException("unsupported", advice + error.getMessage()).from(error.server())
+            : error;
+    opening.add(failure);
+    RinglockException unsupported = opening.isComplete() ? opening.find("unsupported") : null;
+    if (unsupported != null && client.sessions.fallBack(unsupported)) {
       end(hold -> hold.call.onRetry(true));
-    } else {
-      String advice =
-          error.is("not_found") ? "the server has no sessions; update it, or set no lease: " : "";
-      var unsupported = new RinglockException("unsupported", advice + error.getMessage());
+    } else if (unsupported != null) {
       end(hold -> hold.call.onRefused(unsupported));
+    } else if (failure.isFinal() && !failure.is("unsupported")) {
+      end(hold -> hold.call.onRefused(failure));
+    } else {
+      List.copyOf(holds).forEach(hold -> hold.onSetback(failure));
     }
   }
 
@@ -132,12 +177,11 @@ final class Session implements Lease.Owner, Client.Activity {
       return;
     }
     ended = true;
-    client.activities.remove(this);
+    if (lease != null) {
+      lease.end(null);
+    }
     timer.cancel();
     openOrClose.cancel();
-    if (lease != null) {
-      lease.end();
-    }
     events.stop();
     operations.limitAttempts();
     List.copyOf(holds).forEach(notify);
@@ -150,8 +194,11 @@ final class Session implements Lease.Owner, Client.Activity {
       return;
     }
     if (!ended) {
-      timer.set(shared || lease == null ? leaseMillis / 3 : 0, this::onLost);
-    } else if (lease != null) {
+      boolean lingers = (shared || lease == null) && !client.isShuttingDown();
+      timer.set(lingers ? leaseMillis / 3 : 0, this::onLost);
+    } else if (lease == null) {
+      client.activities.remove(this);
+    } else {
       closing = true;
       timer.set(Client.RELEASE_MILLIS, this::stopClosing);
       // A lock remains only if its release was given up after a loss.
@@ -170,5 +217,6 @@ final class Session implements Lease.Owner, Client.Activity {
   private void stopClosing() {
     timer.cancel();
     openOrClose.cancel();
+    client.activities.remove(this);
   }
 }

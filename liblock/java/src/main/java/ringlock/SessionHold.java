@@ -24,7 +24,7 @@ final class SessionHold implements Hold {
   private long token;
   private Lock lock;
   private boolean lost;
-  private Consumer<Boolean> onReleased;
+  private Consumer<Boolean> onReleased = wasHeld -> {};
 
   SessionHold(Session session, Acquisition call) {
     this.session = session;
@@ -101,10 +101,9 @@ final class SessionHold implements Hold {
     }
   }
 
+  // The lease has signalled a lock that is held.
   void onSessionLost() {
-    if (state == State.HELD) {
-      lock.onLost();
-    } else if (call.spec.isJob() && mayBeGranted()) {
+    if (call.spec.isJob() && mayBeGranted()) {
       onRefused(
           RinglockException.unavailable(
               "the job may not have run: the session ended while its lock was being taken"));
@@ -115,7 +114,7 @@ final class SessionHold implements Hold {
 
   @Override
   public boolean mayBeGranted() {
-    return number != 0 && state != State.REFUSED;
+    return number != 0 && state != State.REFUSED && state != State.DONE;
   }
 
   @Override
@@ -129,6 +128,16 @@ final class SessionHold implements Hold {
     } else {
       finish(false);
     }
+  }
+
+  /**
+   * Releases the request after a failure of the event loop, unless the application has its lock.
+   */
+  void recover() {
+    if (state == State.HELD && call.hasSucceeded() && !lock.isClosed()) {
+      return;
+    }
+    release(lost || lock != null && lock.wasClosedLate(), onReleased);
   }
 
   /** Ends the request, because its release is answered, unnecessary or no longer possible. */
@@ -151,6 +160,7 @@ final class SessionHold implements Hold {
           handOver();
         } else {
           state = State.KEEPING;
+          call.onKeeping();
           session.operations.add(this);
         }
         break;
@@ -173,12 +183,13 @@ final class SessionHold implements Hold {
   }
 
   private void handOver() {
+    lock = new Lock(session.client.loop, this, token, session.lease());
     state = State.HELD;
     if (call.spec.fields().containsKey("notify")) {
       session.events.start();
     } else {
       session.events.unsubscribe(this);
     }
-    lock = call.onGranted(token, session.lease());
+    call.onGranted(lock);
   }
 }

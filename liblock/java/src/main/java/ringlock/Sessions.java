@@ -11,13 +11,14 @@ final class Sessions {
   private final Client client;
   private final Options options;
   private Session shared;
-  private long streamsUntil;
+  private volatile long streamsUntil;
 
   Sessions(Client client, Options options) {
     this.client = client;
     this.options = options;
   }
 
+  /** Any thread may call this. */
   boolean areInUse() {
     return !options.streams() && EventLoop.now() >= streamsUntil;
   }
@@ -35,9 +36,12 @@ final class Sessions {
   }
 
   /** Switches to streams for a while. It returns false if the application has chosen a lease. */
-  boolean fallBack() {
+  boolean fallBack(RinglockException cause) {
     if (options.leaseMillis() != 0) {
       return false;
+    }
+    if (areInUse()) {
+      client.reporter.report(Event.Kind.STREAMS_IN_USE, cause.server(), cause);
     }
     streamsUntil = EventLoop.now() + FALLBACK_MILLIS;
     return true;

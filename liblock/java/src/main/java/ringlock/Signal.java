@@ -4,9 +4,17 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
 
 /** A notice to the application, whose callbacks never run in the event loop. It is thread-safe. */
-final class Signal {
-  private CompletableFuture<Void> future;
+final class Signal implements Runnable {
+  /** The notifier's queue uses this field, and guards it. */
+  Signal next;
+
+  private final Notifier notifier;
+  private volatile CompletableFuture<Void> future;
   private boolean raised;
+
+  Signal(Notifier notifier) {
+    this.notifier = notifier;
+  }
 
   synchronized CompletionStage<Void> stage() {
     if (future == null) {
@@ -15,10 +23,17 @@ final class Signal {
     return future.minimalCompletionStage();
   }
 
+  /** It needs neither memory nor a new thread. */
   synchronized void raise() {
     if (!raised && future != null) {
-      future.completeAsync(() -> null, EventLoop.WORKERS);
+      notifier.add(this);
     }
     raised = true;
+  }
+
+  /** Runs the callbacks. */
+  @Override
+  public void run() {
+    future.complete(null);
   }
 }

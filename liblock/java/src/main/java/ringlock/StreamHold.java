@@ -1,6 +1,5 @@
 package ringlock;
 
-import java.util.List;
 import java.util.Map;
 import java.util.UUID;
 import java.util.function.Consumer;
@@ -36,6 +35,7 @@ final class StreamHold implements Hold, Lease.Owner, Client.Activity {
   private boolean released;
   private Lease lease;
   private Lock lock;
+  private Consumer<Boolean> onReleased = wasHeld -> {};
 
   StreamHold(Acquisition call, Servers.Rotation rotation) {
     this.call = call;
@@ -52,11 +52,11 @@ final class StreamHold implements Hold, Lease.Owner, Client.Activity {
     stream =
         new Exchange(client, server, request, rotation.timeoutMillis())
             .streaming()
-            .allowSilence(Exchange.NO_TIMEOUT)
-            .send(this::onLine, this::onStreamEnded);
+            .allowSilence(Exchange.NO_TIMEOUT);
     timer = client.loop.timer();
-    timer.set(PROBE_MILLIS / 2, this::probe);
     client.activities.add(this);
+    stream.send(this::onLine, this::onStreamEnded);
+    timer.set(PROBE_MILLIS / 2, this::probe);
   }
 
   // ---- Waiting ----
@@ -106,8 +106,11 @@ final class StreamHold implements Hold, Lease.Owner, Client.Activity {
       if (lock != null) {
         lock.onWanted();
       }
+    } else if (event.equals("lost") && lock != null) {
+      var error = new RinglockException("gone", server + " has lost the lock");
+      lease.end(error.revoked(line.is("reason", "revoked")));
     } else if (event.equals("lost")) {
-      onStreamEnded(RinglockException.unavailable(server + " has lost the lock"));
+      onStreamEnded(RinglockException.unavailable(server + " has lost the lock").from(server));
     }
   }
 
@@ -116,7 +119,7 @@ final class StreamHold implements Hold, Lease.Owner, Client.Activity {
       return;
     }
     if (lock != null) {
-      onLost();
+      lease.end(error);
       return;
     }
     if (error.isFromLockApi() && state != State.GRANTED) {
@@ -133,6 +136,7 @@ final class StreamHold implements Hold, Lease.Owner, Client.Activity {
       handOver(deadline);
       return;
     }
+    call.onKeeping();
     ask(
         Request.post(path + "/keep", Map.of("at_least_ms", call.spec.keepMillis())),
         reply -> handOver(deadline),
@@ -170,8 +174,10 @@ final class StreamHold implements Hold, Lease.Owner, Client.Activity {
   }
 
   private void startLease(Deadline deadline) {
-    lease = new Lease(client.loop, new Servers(List.of(server)), this, PACE, deadline);
-    lock = call.onGranted(token, lease);
+    lease = new Lease(client, this, PACE, deadline);
+    lock = new Lock(client.loop, this, token, lease);
+    stream.markAsHoldingLock();
+    call.onGranted(lock);
     if (wanted) {
       lock.onWanted();
     }
@@ -191,13 +197,13 @@ final class StreamHold implements Hold, Lease.Owner, Client.Activity {
   }
 
   private void giveUp(RinglockException error) {
-    if (error.isRefusal()) {
+    if (state == State.REFUSED ? error.isFinal() : error.isRefusal()) {
       call.onRefused(error);
     } else if (state == State.GRANTED && call.spec.keepMillis() > 0) {
       // Another attempt could meet the minimum hold of this one, and skip the job.
       call.onRefused(RinglockException.lost());
     } else {
-      call.onBroken(error);
+      call.onBroken(error.from(server));
     }
   }
 
@@ -211,21 +217,36 @@ final class StreamHold implements Hold, Lease.Owner, Client.Activity {
   // ---- Holding ----
 
   @Override
+  public Servers.Rotation rotation() {
+    return client.servers.pinnedTo(server);
+  }
+
+  @Override
   public Exchange renewal(Server to) {
     return new Exchange(client, to, new Request("POST", path + "/renew"), Exchange.NO_TIMEOUT);
   }
 
   // The stream stays open, so a server that still has the lock keeps it until the release.
   @Override
-  public void onLost() {
-    lease.end();
-    lock.onLost();
-  }
+  public void onLost() {}
 
   @Override
   public void onClientClosed() {
-    onLost();
-    stream.close();
+    if (!released && lease != null) {
+      lease.end(RinglockException.closed());
+      stream.close();
+    }
+  }
+
+  @Override
+  public void recover(RinglockException error) {
+    if (released || lock == null || !call.hasSucceeded() || lock.isClosed()) {
+      release(lock != null && lock.wasClosedLate(), onReleased);
+    } else if (stream.isClosed() || lease.leftNanos() == 0) {
+      lease.end(error.getCause());
+    } else {
+      lease.restart();
+    }
   }
 
   @Override
@@ -236,39 +257,44 @@ final class StreamHold implements Hold, Lease.Owner, Client.Activity {
   @Override
   public void release(boolean lost, Consumer<Boolean> onReleased) {
     released = true;
-    client.activities.remove(this);
+    this.onReleased = onReleased;
     stopAsking();
     if (lease == null) {
       stream.close();
     } else {
-      lease.end();
+      lease.end(null);
     }
     if (mayBeGranted()) {
-      sendRelease(lost ? path + "?lost=true" : path, 2, onReleased);
+      sendRelease(lost ? path + "?lost=true" : path, 2);
       return;
     }
     if (!stream.wasSent()) {
       client.servers.leave(server);
     }
-    onReleased.accept(false);
+    finish(false);
+  }
+
+  private void finish(boolean wasHeld) {
+    onReleased.accept(wasHeld);
+    client.activities.remove(this);
   }
 
   // If all attempts fail, the end of the stream frees the lock.
-  private void sendRelease(String target, int attempts, Consumer<Boolean> onReleased) {
+  private void sendRelease(String target, int attempts) {
     new Exchange(client, server, new Request("DELETE", target), RELEASE_ATTEMPT_MILLIS)
         .send(
             reply -> {
               // A stream that ends by itself leaves a reusable connection.
               stream.allowSilence(RELEASE_ATTEMPT_MILLIS);
-              onReleased.accept(reply.is("was_held", true));
+              finish(reply.is("was_held", true));
             },
             error -> {
               client.servers.leave(server);
               if (attempts > 1) {
-                sendRelease(target, attempts - 1, onReleased);
+                sendRelease(target, attempts - 1);
               } else {
                 stream.close();
-                onReleased.accept(false);
+                finish(false);
               }
             });
   }

@@ -1,49 +1,62 @@
 package ringlock;
 
-import java.net.http.HttpClient;
-import java.net.http.HttpRequest;
-import java.time.Duration;
+import java.nio.ByteBuffer;
+import java.nio.charset.StandardCharsets;
+import java.security.NoSuchAlgorithmException;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
 import javax.net.ssl.SSLContext;
 
-/** The JDK's HTTP client, and the headers that every request needs. */
+/**
+ * The connections of a client, and the headers that every request needs. The JDK's HttpClient does
+ * not fit: it asks the name server for each request, cannot be directed to one address of a name,
+ * and stops for good if it runs out of threads or memory.
+ */
 final class Transport {
-  private static final Duration CONNECT_TIMEOUT = Duration.ofSeconds(5);
+  private static final int IDLE_PER_SERVER_MAX = 256;
 
   // A JVM that has just started can need seconds for its own part of a TLS handshake.
   private static final long WARM_UP_MILLIS = 2000;
 
-  private final HttpClient.Builder builder =
-      HttpClient.newBuilder()
-          .version(HttpClient.Version.HTTP_1_1)
-          .proxy(HttpClient.Builder.NO_PROXY)
-          .connectTimeout(CONNECT_TIMEOUT)
-          .executor(EventLoop.WORKERS);
-  private final String token;
-  private ClosableHttpClient http;
+  /** The exchanges that have been sent, and are not closed. */
+  final Set<Exchange> exchanges = new HashSet<>();
+
+  /** Connections read into this buffer, and pass its contents on at once. */
+  final ByteBuffer scratch = ByteBuffer.allocate(64 * 1024);
+
+  private final EventLoop loop;
+  private final SSLContext context;
+  private final Map<Server, List<Connection>> idle = new HashMap<>();
+  private volatile String token;
+  private boolean keepsIdle = true;
   private Long firstTlsRequest;
 
-  Transport(String token, SSLContext context) {
-    this.token = token.strip();
-    if (!this.token.matches("[!-~]*")) {
-      throw new IllegalArgumentException("the token must be ASCII without spaces");
+  /** The context may be null. */
+  Transport(EventLoop loop, String token, SSLContext context, boolean usesTls) {
+    this.loop = loop;
+    setToken(token);
+    try {
+      this.context = context == null && usesTls ? SSLContext.getDefault() : context;
+    } catch (NoSuchAlgorithmException e) {
+      throw new IllegalStateException("the JVM has no default for TLS; set the sslContext", e);
     }
-    if (context != null) {
-      builder.sslContext(context);
-    }
-    http = new ClosableHttpClient(builder);
   }
 
-  /** Returns the HTTP client. A lock that is released after the shutdown needs a new one. */
-  HttpClient http() {
-    if (http == null) {
-      http = new ClosableHttpClient(builder);
+  /** Any thread may call this. */
+  void setToken(String text) {
+    if (!text.strip().matches("[!-~]*")) {
+      throw new IllegalArgumentException("the token must be ASCII without spaces");
     }
-    return http.client;
+    token = text.strip();
   }
 
   /** Returns the time to add to the time-out of a request that starts now. */
   long warmUpMillis(Server server) {
-    if (!server.usesTls()) {
+    if (!server.site.usesTls) {
       return 0;
     }
     if (firstTlsRequest == null) {
@@ -52,27 +65,66 @@ final class Transport {
     return Math.max(0, firstTlsRequest + WARM_UP_MILLIS - EventLoop.now());
   }
 
-  HttpRequest encode(Server server, Request request, RequestBody body) {
-    var encoded =
-        HttpRequest.newBuilder(server.resolve(request.path()))
-            .method(request.method(), body)
-            .header("Content-Type", "application/json");
-    if (!token.isEmpty()) {
-      encoded.header("Authorization", "Bearer " + token);
+  ByteBuffer encode(Site site, Request request) {
+    var text = new StringBuilder(request.method()).append(' ').append(site.pathPrefix);
+    text.append(request.path()).append(" HTTP/1.1\r\nHost: ").append(site.hostHeader);
+    text.append("\r\nUser-Agent: ringlock-java\r\nContent-Type: application/json\r\n");
+    text.append(Deadline.CLOCK_HEADER).append("\r\n");
+    String bearer = token;
+    if (!bearer.isEmpty()) {
+      text.append("Authorization: Bearer ").append(bearer).append("\r\n");
     }
     if (request.secret() != null) {
-      encoded.header("Ringlock-Secret", request.secret());
+      text.append("Ringlock-Secret: ").append(request.secret()).append("\r\n");
     }
     if (request.heartbeats()) {
-      encoded.header("Ringlock-Heartbeats", "1");
+      text.append("Ringlock-Heartbeats: 1\r\n");
     }
-    return encoded.build();
+    text.append("Content-Length: ").append(Names.bytes(request.body())).append("\r\n\r\n");
+    return ByteBuffer.wrap(text.append(request.body()).toString().getBytes(StandardCharsets.UTF_8));
   }
 
-  void shutDown() {
-    if (http != null) {
-      http.shutDown();
-      http = null;
+  /** Returns an idle connection to the server, or a new one that has yet to connect. */
+  Connection connectionTo(Server server) {
+    List<Connection> ready = idle.get(server);
+    if (ready == null || ready.isEmpty()) {
+      return new Connection(loop, this, server, server.site.usesTls ? context : null);
     }
+    Connection newest = ready.get(ready.size() - 1);
+    forget(newest);
+    return newest;
+  }
+
+  /** Keeps the connection for another request, and returns false if there is no room. */
+  boolean keep(Connection connection) {
+    if (!keepsIdle) {
+      return false;
+    }
+    List<Connection> ready = idle.computeIfAbsent(connection.server, server -> new ArrayList<>());
+    return ready.size() < IDLE_PER_SERVER_MAX && ready.add(connection);
+  }
+
+  void forget(Connection connection) {
+    List<Connection> ready = idle.get(connection.server);
+    if (ready != null && ready.remove(connection) && ready.isEmpty()) {
+      idle.remove(connection.server);
+    }
+  }
+
+  /** Makes the next request use a new connection, since idle ones often die together. */
+  void closeIdle(Server server) {
+    List.copyOf(idle.getOrDefault(server, List.of())).forEach(Connection::close);
+  }
+
+  /** Closes all connections without a callback, except for the streams that hold locks. */
+  void reset() {
+    List.copyOf(idle.keySet()).forEach(this::closeIdle);
+    List.copyOf(exchanges).forEach(Exchange::reset);
+  }
+
+  /** From now on, each connection is closed after its response. */
+  void shutDown() {
+    keepsIdle = false;
+    List.copyOf(idle.keySet()).forEach(this::closeIdle);
   }
 }

@@ -13,6 +13,7 @@ import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Configuration;
 import org.springframework.scheduling.annotation.EnableScheduling;
 import org.springframework.scheduling.annotation.Scheduled;
+import org.springframework.scheduling.concurrent.ThreadPoolTaskScheduler;
 import ringlock.Ringlock;
 import ringlock.shedlock.RinglockLockProvider;
 
@@ -49,7 +50,16 @@ class Scheduler {
     }
   }
 
+  /** Spring destroys this bean after the client, and only then waits for its jobs. */
   @Bean
+  ThreadPoolTaskScheduler taskScheduler() {
+    var scheduler = new ThreadPoolTaskScheduler();
+    scheduler.setWaitForTasksToCompleteOnShutdown(true);
+    scheduler.setAwaitTerminationSeconds(600);
+    return scheduler;
+  }
+
+  @Bean(destroyMethod = "shutdown")
   Ringlock ringlock() {
     return Ringlock.builder().lease(Duration.ofMillis(Long.getLong("lease"))).build();
   }

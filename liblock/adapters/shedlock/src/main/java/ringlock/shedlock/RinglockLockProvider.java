@@ -30,14 +30,23 @@ public final class RinglockLockProvider implements LockProvider {
     Duration atLeast = Duration.between(ClockProvider.now(), configuration.getLockAtLeastUntil());
     try {
       // After a cold start, a plain try would be refused everywhere, and nobody would run the job.
-      return client
-          .once(configuration.getName(), atLeast.isNegative() ? Duration.ZERO : atLeast)
-          .map(lock -> new JobLock(configuration, lock.interruptOnLoss()));
+      Optional<Lock> lock =
+          client.once(configuration.getName(), atLeast.isNegative() ? Duration.ZERO : atLeast);
+      return lock.isEmpty() ? Optional.empty() : wrap(configuration, lock.get());
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
       throw new LockException(configuration.getName() + " was interrupted before it started", e);
     } catch (RinglockException e) {
       throw new LockException(configuration.getName() + " cannot start: " + e.getMessage(), e);
+    }
+  }
+
+  private static Optional<SimpleLock> wrap(LockConfiguration configuration, Lock lock) {
+    try {
+      return Optional.of(new JobLock(configuration, lock.interruptOnLoss()));
+    } catch (OutOfMemoryError e) {
+      lock.close();
+      throw e;
     }
   }
 
