@@ -1,10 +1,13 @@
 ringlock_program(http_c_driver SOURCES drivers/driver.c LINKS liblock)
+add_library(no_threads MODULE drivers/no_threads.c)
+target_link_libraries(no_threads PRIVATE ${CMAKE_DL_LIBS})
 foreach(name access api limits server sessions)
   ringlock_pytest(http_${name} ${name}_test.py)
 endforeach()
 
 # These tests share one installation of the clients, which the first of them builds.
-foreach(name calls counter expiry failover installed interfaces proxies go java node)
+foreach(name calls counter expiry failover installed interfaces proxies go java node
+    losses refusals resolver shortages shutdown)
   ringlock_pytest(http_${name} ${name}_test.py -m "not long" TIMEOUT 900)
 endforeach()
 ringlock_pytest(http_retained retained_test.py -m "not long")

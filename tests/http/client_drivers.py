@@ -21,10 +21,19 @@ The drivers for Go, Java and Node.js read DRIVER_STREAMS, DRIVER_LEASE_MS and DR
     take once NAME - MILLISECONDS         takes a job's lock, and prints its token or "skipped"
     barrier NAME PARTIES VALUE WAIT       prints "INDEX VALUE,VALUE,..."
     within MILLISECONDS NAME              takes a lock unless the call is cancelled after this time ("error cancelled")
-    many PREFIX COUNT                     requests PREFIX0, PREFIX1 and so on at once, and prints how many were granted
+    many PREFIX COUNT [WAIT]              requests PREFIX0, PREFIX1 and so on at once, and prints how many were granted
     many-valid                            prints how many of those are still valid
     many-release                          releases them, and prints how many were held throughout
     compute MILLISECONDS                  blocks the calling thread or the event loop
+    why                                   prints the reason of the loss and its last error, or "none"
+    events                                prints the kinds of events so far; the hook throws after each of them
+    streams                               prints whether new locks use streams
+    token TOKEN                           replaces the token
+    begin KIND NAME                       starts an exclusive, leader, once, barrier or watch call in the background
+    outcomes                              waits for those calls, and prints their error codes
+    shutdown MILLISECONDS                 prints "ok", or "error timeout" if the shutdown is unfinished
+
+The drivers for Java and Node.js have further commands that exhaust their runtimes. shortages_test.py uses them.
 
 The client "go" has the default settings. "go-streams" keeps streams, "go-sessions" has an explicit lease and therefore cannot
 fall back to them, and "go-released" is the last release without sessions. The other languages are named likewise.

@@ -111,12 +111,12 @@ def install_java(folder, root=ROOT):
     return commands("java", folder)
 
 
-def export_release(folder):
+def export_release(folder, release=RELEASE):
     """Extracts the released clients and their drivers from the Git history, and returns the root of that tree."""
     h.require_programs("git", "tar")
-    if h.run("git", "cat-file", "-e", RELEASE, cwd=ROOT).returncode != 0:
-        raise h.Unavailable(f"the Git history lacks the commit {RELEASE}; run git fetch --unshallow")
-    h.call("git", "archive", "--output", folder / "sources.tar", RELEASE, "CMakeLists.txt", "LICENSE", "tests/http/drivers",
+    if h.run("git", "cat-file", "-e", release, cwd=ROOT).returncode != 0:
+        raise h.Unavailable(f"the Git history lacks the commit {release}; run git fetch --unshallow")
+    h.call("git", "archive", "--output", folder / "sources.tar", release, "CMakeLists.txt", "LICENSE", "tests/http/drivers",
            *(f"liblock/{language}" for language in DRIVER_FILES), cwd=ROOT)
     h.call("tar", "xf", "sources.tar", cwd=folder)
     return folder
@@ -136,7 +136,7 @@ def fingerprint(language, root):
 
 def install(language, folder, root=ROOT):
     """Returns the commands. The build folder keeps the latest installation, so that all CTest tests share one build."""
-    kept = Path(h.BUILD, "http-clients", language if root == ROOT else f"{language}-{RELEASE}")
+    kept = Path(h.BUILD, "http-clients", language if root == ROOT else f"{language}-{version_of(root)}")
     kept.parent.mkdir(exist_ok=True)
     with open(f"{kept}.lock", "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)

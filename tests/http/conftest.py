@@ -48,13 +48,13 @@ def web(node, start_web):
 def installed(tmp_path_factory):
     """A function that returns the commands of a language's driver and example."""
     @functools.cache
-    def install(language, released):
+    def install(language, release):
         if language == "curl":
             h.require_programs("curl")
             return ["bash", client_packages.DRIVERS / "driver.sh"], None
-        root = client_packages.export_release(tmp_path_factory.mktemp("release")) if released else client_packages.ROOT
+        root = client_packages.export_release(tmp_path_factory.mktemp("release"), release) if release else client_packages.ROOT
         return client_packages.install(language, tmp_path_factory.mktemp(language), root)
-    return lambda language, released=False: install(language, released)
+    return lambda language, release=None: install(language, release)
 
 
 @pytest.fixture(scope="session")
@@ -70,7 +70,7 @@ def start_driver(installed, stack):
     def start(name, prefix=(), **variables):
         language, _, variant = name.partition("-")
         settings = {"streams": {"DRIVER_STREAMS": 1}, "sessions": {"DRIVER_LEASE_MS": SESSION_MS}}.get(variant, {})
-        command = installed(language, variant == "released")[0]
+        command = installed(language, client_packages.RELEASE if variant == "released" else None)[0]
         return stack.enter_context(Driver(name, [*prefix, *command], **settings | variables))
     return start
 

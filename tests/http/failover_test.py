@@ -1,16 +1,14 @@
 """The clients leave servers and connections that fail, and sessions keep their locks and places when they do."""
 
-import http.server
 import re
 import select
 import signal
-import threading
 
 import pytest
 
 import harness as h
 from client_drivers import LIBRARIES, SESSIONS, VARIANTS, Driver, expect_all, in_parallel, take_all
-from http_faults import NEW_CLUSTER, STEADY, WebSite
+from http_faults import NEW_CLUSTER, STEADY, WebSite, start_refuser
 from lock_api import await_queue
 
 
@@ -39,54 +37,28 @@ def test_a_short_wait_at_a_silent_server_ends_before_a_long_wait_elsewhere(start
     other.release(held)
 
 
-@pytest.fixture
-def start_refuser(stack):
-    """A function that starts a server which gives one response to all requests, and returns its URL."""
-    def start(status, body):
-        class Handler(http.server.BaseHTTPRequestHandler):
-            def refuse(self):
-                self.rfile.read(int(self.headers.get("Content-Length", 0)))
-                self.send_response(status)
-                self.send_header("Content-Type", "application/json" if body.startswith(b"{") else "text/html")
-                self.send_header("Content-Length", str(len(body)))
-                self.send_header("Connection", "close")
-                self.end_headers()
-                self.wfile.write(body)
-
-            def log_message(self, *_):
-                pass
-
-            do_GET = do_POST = do_PUT = do_DELETE = refuse
-
-        server = stack.enter_context(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler))
-        threading.Thread(target=server.serve_forever, args=[0.05]).start()
-        stack.callback(server.shutdown)
-        return f"http://127.0.0.1:{server.server_port}"
-    return start
-
-
 BAD_GATEWAY = 502, b'{"error":"Bad Gateway"}'
 FULL = 429, b'{"error":"limit","message":"use another server"}'
 
 
-def test_only_a_refusal_of_the_lock_api_is_final(start_clients, start_refuser, web):
+def test_only_a_refusal_of_the_lock_api_is_final(start_clients, stack, web):
     # A client that is still loading its code can exceed its first time-out, and then rightly tries the next server.
-    refusers = [start_refuser(403, b'{"error":"denied","message":"a rule forbids it"}') for _ in range(15)]
+    refusers = [start_refuser(stack, 403, b'{"error":"denied","message":"a rule forbids it"}') for _ in range(15)]
     clients = start_clients(VARIANTS, *refusers, web.url)
     expect_all(clients, "error denied", "take", "shared", "a", "forever", "-")
     for response in (BAD_GATEWAY, FULL, (504, b""), (403, b"<h1>Forbidden</h1>"), (200, b"<h1>Welcome</h1>")):
         print("The first server answers", response)
-        url = start_refuser(*response)
+        url = start_refuser(stack, *response)
         for client in clients:
             client.connect(url, web.url)
         take_all(clients)
         expect_all(clients, "ok", "release")
 
 
-def test_the_error_says_why_no_server_was_usable(start_clients, start_refuser, capfd):
-    clients = start_clients(VARIANTS, start_refuser(*FULL), start_refuser(*FULL))
+def test_the_error_says_why_no_server_was_usable(start_clients, stack, capfd):
+    clients = start_clients(VARIANTS, start_refuser(stack, *FULL), start_refuser(stack, *FULL))
     expect_all(clients, "error limit", "take", "exclusive", "a", 0, "-")
-    url = start_refuser(*BAD_GATEWAY)
+    url = start_refuser(stack, *BAD_GATEWAY)
     for client in clients:
         client.connect(url)
         capfd.readouterr()

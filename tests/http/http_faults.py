@@ -1,7 +1,10 @@
 """A cluster with an agent and three web servers, and the faults that can hit the holder of a lock there."""
 
 import contextlib
+import http.server
 import signal
+import threading
+from pathlib import Path
 
 import harness as h
 from agent_site import AgentSite
@@ -18,6 +21,37 @@ FAULTS = [f"{what} {whom}" for whom in ("web", "outside web", "agent", "node") f
 def revoke(cluster, name, *options):
     token = cluster.answer(1, "show", name)["holders"][0]["token"]
     cluster.answer(1, "revoke", name, "--token", str(token), "--wait", "0", *options)
+
+
+def set_token(web, token):
+    """Replaces the callers of a server with alice and this token."""
+    Path(web.callers).write_text(f"alice {token}\n")
+    web.process.send_signal(signal.SIGHUP)
+    headers = {"Authorization": f"Bearer {token}"}
+    h.wait_until(lambda: web.send("GET", "/v1/leader?name=e", headers=headers).raw.status == 200, "the callers are reloaded")
+
+
+def start_refuser(stack, status, body):
+    """Starts a server that gives one response to all requests, and returns its URL."""
+    class Handler(http.server.BaseHTTPRequestHandler):
+        def refuse(self):
+            self.rfile.read(int(self.headers.get("Content-Length", 0)))
+            self.send_response(status)
+            self.send_header("Content-Type", "application/json" if body.startswith(b"{") else "text/html")
+            self.send_header("Content-Length", str(len(body)))
+            self.send_header("Connection", "close")
+            self.end_headers()
+            self.wfile.write(body)
+
+        def log_message(self, *_):
+            pass
+
+        do_GET = do_POST = do_PUT = do_DELETE = refuse
+
+    server = stack.enter_context(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler))
+    threading.Thread(target=server.serve_forever, args=[0.05]).start()
+    stack.callback(server.shutdown)
+    return f"http://127.0.0.1:{server.server_port}"
 
 
 class WebSite(AgentSite):

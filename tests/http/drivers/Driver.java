@@ -11,18 +11,25 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
+import java.util.Locale;
 import java.util.Optional;
+import java.util.Random;
 import java.util.Scanner;
+import java.util.Set;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentSkipListSet;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Executors;
+import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.LockSupport;
 import javax.net.ssl.KeyManagerFactory;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.TrustManagerFactory;
 import ringlock.Barrier;
+import ringlock.Event;
 import ringlock.Leader;
 import ringlock.Lock;
 import ringlock.LockRequest;
@@ -33,6 +40,11 @@ import ringlock.RinglockException;
 final class Driver {
   private static final PrintStream OUT = new PrintStream(System.out, true, UTF_8);
   private static final List<Lock> MANY = new ArrayList<>();
+  private static final Set<String> EVENTS = new ConcurrentSkipListSet<>();
+  private static final List<FutureTask<String>> BEGUN = new ArrayList<>();
+  private static volatile Object[] ballast;
+  private static volatile boolean isFull;
+  private static volatile boolean calledBack;
   private static Ringlock client;
   private static Lock lock;
 
@@ -94,6 +106,7 @@ final class Driver {
 
   private static Ringlock connect(String[] words) throws Exception {
     var builder = Ringlock.builder().servers(words[1].split(",")).lockspace(words[3]);
+    builder.onEvent(Driver::onEvent);
     builder.streams("1".equals(System.getenv("DRIVER_STREAMS")));
     builder.label(System.getenv().getOrDefault("DRIVER_LABEL", ""));
     String lease = System.getenv().getOrDefault("DRIVER_LEASE_MS", "");
@@ -145,11 +158,15 @@ final class Driver {
     return results;
   }
 
-  private static int takeMany(String prefix, int count) throws InterruptedException {
+  private static int takeMany(String prefix, int count, String wait) throws InterruptedException {
     List<Callable<Lock>> tasks = new ArrayList<>();
     for (int i = 0; i < count; i++) {
       String name = prefix + i;
-      tasks.add(() -> client.lock(name));
+      tasks.add(
+          () ->
+              wait.equals("forever")
+                  ? client.lock(name)
+                  : client.exclusive(name).tryAcquire(millis(wait)).orElseThrow());
     }
     List<Lock> granted = concurrently(tasks);
     MANY.addAll(granted);
@@ -166,6 +183,117 @@ final class Driver {
       throws InterruptedException {
     var result = wait.equals("forever") ? barrier.await(value) : barrier.await(value, millis(wait));
     return result.index() + " " + String.join(",", result.values());
+  }
+
+  private static String lowerCase(Enum<?> constant) {
+    return constant.name().toLowerCase(Locale.ROOT);
+  }
+
+  private static void onEvent(Event event) {
+    if (EVENTS.add(lowerCase(event.kind()))) {
+      throw new IllegalStateException("the hook fails on purpose");
+    }
+  }
+
+  private static String codeOfWait(String kind, String name) throws InterruptedException {
+    try {
+      switch (kind) {
+        case "watch" -> client.election(name).watch(leader -> {});
+        case "once" -> client.once(name, Duration.ofHours(1));
+        case "barrier" -> client.barrier(name, 100).await("");
+        default -> request(kind, name, "me").acquire();
+      }
+      return "ok";
+    } catch (RinglockException e) {
+      return e.code();
+    }
+  }
+
+  private static String outcomes() throws InterruptedException, ExecutionException {
+    List<String> codes = new ArrayList<>();
+    for (var call : BEGUN) {
+      codes.add(call.get());
+    }
+    return String.join(",", codes);
+  }
+
+  /** Takes all free memory, and then waits for a moment. */
+  private static void fillHeap() {
+    for (int size = 1 << 16; size > 0; size /= 16) {
+      try {
+        while (true) {
+          Object[] more = new Object[size];
+          more[0] = ballast;
+          ballast = more;
+        }
+      } catch (OutOfMemoryError e) {
+        // Smaller arrays may still fit.
+      }
+    }
+    LockSupport.parkNanos(20_000_000);
+  }
+
+  private static void keepHeapFull(long millis) {
+    LockSupport.parkNanos(1);
+    for (long end = System.nanoTime() + millis * 1_000_000; System.nanoTime() < end; ) {
+      fillHeap();
+    }
+    ballast = null;
+  }
+
+  private static void keepHeapFullUntilLoss() {
+    LockSupport.parkNanos(1);
+    lock.interruptOnLoss().lost().thenRun(() -> calledBack = true);
+    for (boolean interrupted = Thread.interrupted(); !interrupted || !calledBack; ) {
+      fillHeap();
+      interrupted |= Thread.interrupted();
+    }
+    ballast = null;
+  }
+
+  /** Takes and closes locks, and runs out of memory at a different step each time. */
+  private static int churn(int rounds, Random random) throws InterruptedException {
+    int failures = 0;
+    keepHeapFull(1);
+    for (int round = 0; round < rounds; round++) {
+      final LockRequest request = client.exclusive("churn " + round);
+      final Lock earlier = insist("churn");
+      final Object[] reserve = {new byte[1 << random.nextInt(6, 16)]};
+      final Thread relief = new Thread(Driver::freeHeapSoon);
+      isFull = false;
+      relief.start();
+      fillHeap();
+      reserve[0] = null;
+      isFull = true;
+      try {
+        earlier.close();
+        request.acquire().close();
+      } catch (OutOfMemoryError | RinglockException e) {
+        failures++;
+      }
+      while (relief.isAlive()) {
+        LockSupport.parkNanos(1_000_000);
+      }
+    }
+    return failures;
+  }
+
+  private static void freeHeapSoon() {
+    while (!isFull) {
+      LockSupport.parkNanos(1_000_000);
+    }
+    LockSupport.parkNanos(100_000_000);
+    ballast = null;
+  }
+
+  private static Lock insist(String name) throws InterruptedException {
+    while (true) {
+      try {
+        return client.lock(name);
+      } catch (RinglockException e) {
+        // The client was still short of memory.
+      }
+    }
   }
 
   private static Object run(String[] words) throws Exception {
@@ -190,11 +318,39 @@ final class Driver {
       case "barrier":
         return arrive(client.barrier(words[1], Integer.parseInt(words[2])), words[3], words[4]);
       case "many":
-        return takeMany(words[1], Integer.parseInt(words[2]));
+        return takeMany(
+            words[1], Integer.parseInt(words[2]), words.length > 3 ? words[3] : "forever");
       case "many-valid":
         return MANY.stream().filter(held -> !held.validFor().isZero()).count();
       case "many-release":
         return releaseMany();
+      case "why":
+        return lock.loss()
+            .map(loss -> lowerCase(loss.reason()) + " " + loss.lastError())
+            .orElse("none");
+      case "events":
+        return String.join(",", EVENTS);
+      case "streams":
+        return client.usesStreams();
+      case "token":
+        client.setToken(words[1]);
+        return "ok";
+      case "begin":
+        BEGUN.add(new FutureTask<>(() -> codeOfWait(words[1], words[2])));
+        new Thread(BEGUN.get(BEGUN.size() - 1)).start();
+        return "ok";
+      case "outcomes":
+        return outcomes();
+      case "shutdown":
+        return client.shutdown(millis(words[1])) ? "ok" : "error timeout";
+      case "fill-heap":
+        keepHeapFull(Long.parseLong(words[1]));
+        return "ok";
+      case "fill-heap-until-loss":
+        keepHeapFullUntilLoss();
+        return "ok";
+      case "churn":
+        return churn(Integer.parseInt(words[1]), new Random(Long.parseLong(words[2])));
       case "compute":
         Thread.sleep(Long.parseLong(words[1]));
         return "ok";

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"net/url"
 	"os"
+	"sort"
 	"strconv"
 	"strings"
 	"sync"
@@ -23,6 +24,9 @@ var (
 	client *ringlock.Client
 	lock   *ringlock.Lock
 	many   []*ringlock.Lock
+
+	events sync.Map
+	begun  []chan error
 )
 
 func must[T any](value T, err error) T {
@@ -86,6 +90,20 @@ func take(ctx context.Context, kind, name, wait, argument string) (*ringlock.Loc
 	return client.Lock(ctx, name, options...)
 }
 
+func begin(kind, name string) (err error) {
+	switch ctx := context.Background(); kind {
+	case "watch":
+		err = client.WatchLeader(ctx, name, func(*ringlock.Leader) {})
+	case "once":
+		_, err = client.LockOnce(ctx, name, time.Hour)
+	case "barrier":
+		_, err = client.Barrier(ctx, name, 100, "")
+	default:
+		_, err = take(ctx, kind, name, "forever", "me")
+	}
+	return err
+}
+
 func remember(taken *ringlock.Lock, err error) (any, error) {
 	if taken == nil {
 		return "skipped", err
@@ -109,7 +127,47 @@ func run(w []string) (result any, err error) {
 		if lease := os.Getenv("DRIVER_LEASE_MS"); lease != "" {
 			config.Lease = milliseconds(lease)
 		}
+		config.OnEvent = func(event ringlock.Event) {
+			if _, known := events.LoadOrStore(string(event.Kind), true); !known {
+				panic("the hook fails on purpose")
+			}
+		}
 		client, err = ringlock.New(config)
+	case "why":
+		if loss := lock.Loss(); loss != nil {
+			return fmt.Sprint(loss.Reason, " ", loss.Err), nil
+		}
+		return "none", nil
+	case "events":
+		var kinds []string
+		events.Range(func(kind, _ any) bool {
+			kinds = append(kinds, kind.(string))
+			return true
+		})
+		sort.Strings(kinds)
+		return strings.Join(kinds, ","), nil
+	case "streams":
+		return client.UsesStreams(), nil
+	case "token":
+		err = client.SetToken(w[1])
+	case "begin":
+		outcome := make(chan error, 1)
+		begun = append(begun, outcome)
+		go func() { outcome <- begin(w[1], w[2]) }()
+	case "outcomes":
+		var codes []string
+		for _, outcome := range begun {
+			refusal := &ringlock.Error{Code: "ok"}
+			errors.As(<-outcome, &refusal)
+			codes = append(codes, refusal.Code)
+		}
+		return strings.Join(codes, ","), nil
+	case "shutdown":
+		ctx, cancel := context.WithTimeout(ctx, milliseconds(w[1]))
+		defer cancel()
+		if client.Shutdown(ctx) != nil {
+			return "error timeout", nil
+		}
 	case "take":
 		return remember(take(ctx, w[1], w[2], w[3], w[4]))
 	case "within":
@@ -129,9 +187,10 @@ func run(w []string) (result any, err error) {
 		return fmt.Sprint(passed.Index, " ", strings.Join(passed.Values, ",")), nil
 	case "many":
 		many = make([]*ringlock.Lock, must(strconv.Atoi(w[2])))
+		options := waitOptions(append(w, "forever")[3])
 		return countMany(func(i int) bool {
 			var err error
-			if many[i], err = client.Lock(ctx, w[1]+strconv.Itoa(i)); err != nil {
+			if many[i], err = client.Lock(ctx, w[1]+strconv.Itoa(i), options...); err != nil {
 				fmt.Fprintln(os.Stderr, err)
 			}
 			return err == nil

@@ -1,6 +1,6 @@
 // This program drives the Node.js client. tests/http/client_drivers.py describes the commands.
 import { once } from "node:events";
-import { readFileSync, writeFileSync } from "node:fs";
+import { open, readFileSync, writeFileSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { Client, RinglockError } from "ringlock";
 
@@ -8,6 +8,22 @@ let client;
 let lock;
 let release;
 let many = [];
+let thread;
+const events = new Set();
+const begun = [];
+
+process.on("worker", (worker) => (thread = worker));
+
+function tlsIn(folder) {
+  const read = (file) => readFileSync(`${folder}/${file}`);
+  return { ca: read("ca.pem"), cert: read("client.pem"), key: read("client.key") };
+}
+
+function onEvent({ kind }) {
+  if (events.has(kind)) return;
+  events.add(kind);
+  throw new Error("the hook fails on purpose");
+}
 
 const describe = (leader) => (leader ? `${leader.token} ${leader.value}` : "none");
 const parseWait = (wait) => (wait === "forever" ? undefined : Number(wait));
@@ -47,11 +63,7 @@ function enterBlock(name, options) {
 
 const commands = {
   connect(urls, token, lockspace, folder) {
-    const read = (file) => readFileSync(`${folder}/${file}`);
-    const credentials =
-      token === "certificate"
-        ? { tls: { ca: read("ca.pem"), cert: read("client.pem"), key: read("client.key") } }
-        : { token };
+    const credentials = token === "certificate" ? { tls: tlsIn(folder) } : { token };
     const { DRIVER_STREAMS, DRIVER_LEASE_MS, DRIVER_LABEL } = process.env;
     client = new Client({
       servers: urls.split(","),
@@ -59,6 +71,7 @@ const commands = {
       streams: DRIVER_STREAMS === "1",
       leaseMs: DRIVER_LEASE_MS ? Number(DRIVER_LEASE_MS) : undefined,
       label: DRIVER_LABEL,
+      onEvent,
       ...credentials,
     });
   },
@@ -91,8 +104,10 @@ const commands = {
     const { index, values } = await client.barrier(name, Number(parties), options);
     return `${index} ${values}`;
   },
-  async many(prefix, count) {
-    const calls = Array.from({ length: Number(count) }, (_, i) => client.lock(prefix + i));
+  async many(prefix, count, wait = "forever") {
+    const calls = Array.from({ length: Number(count) }, (_, i) =>
+      client.lock(prefix + i, { waitMs: parseWait(wait) }),
+    );
     const granted = await fulfilled(calls);
     many = many.concat(granted);
     return granted.length;
@@ -103,6 +118,40 @@ const commands = {
   compute(time) {
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, Number(time));
   },
+  why() {
+    const { code, reason, cause } = lock.signal.reason ?? {};
+    return code === "lost" ? `${reason} ${cause?.message}` : "none";
+  },
+  events: () => [...events].sort(),
+  streams: () => client.usesStreams,
+  token: (token) => client.setToken(token),
+  tls: (folder) => client.setTls(tlsIn(folder)),
+  begin(kind, name) {
+    const calls = {
+      exclusive: () => client.lock(name),
+      leader: () => client.campaign(name, "me"),
+      once: () => client.lockOnce(name, 3_600_000),
+      barrier: () => client.barrier(name, 100),
+      async watch() {
+        for await (const leader of client.watchLeader(name)) void leader;
+      },
+    };
+    begun.push(
+      calls[kind]().then(
+        () => "ok",
+        ({ code }) => code,
+      ),
+    );
+  },
+  outcomes: () => Promise.all(begun),
+  shutdown: (time) =>
+    client.shutdown({ signal: AbortSignal.timeout(Number(time)) }).catch(() => "error timeout"),
+  // Opening a pipe without a writer blocks a thread of libuv's pool.
+  "occupy-pool"(pipe) {
+    for (let i = 0; i < 4; i++) open(pipe, () => {});
+  },
+  "has-thread": () => thread?.threadId > 0,
+  "kill-thread": async () => void (await thread.terminate()),
   cancel: (name) =>
     client
       .lock(name, { signal: AbortSignal.timeout(200) })
