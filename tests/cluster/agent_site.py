@@ -33,6 +33,8 @@ def write(path, text):
 class AgentSite(h.Cluster):
     """Nodes that let agents in, and the files of an agent."""
 
+    agent_address = "127.0.0.1"
+
     def __init__(self, lease_ms=LONG, **timing):
         super().__init__(settings={"timing": {"lease_ms": lease_ms, **timing}})
 
@@ -56,7 +58,8 @@ class AgentSite(h.Cluster):
         self.ports = h.reserve_ports(len(NODES))
         for node in NODES:
             self.write(node, NODES)
-            self.configure(node, {"agents": {"listen": f"127.0.0.1:{self.ports[node - 1]}", "authority": "agents.pem"}})
+            self.configure(node, {"agents": {"listen": f"{self.agent_address}:{self.ports[node - 1]}",
+                                             "authority": "agents.pem"}})
             self.init(node, "--fresh")
         self.start(*NODES)
         wait_until(lambda: all(self.status(node)["holders"] == 3 for node in NODES), "all nodes have the table")
@@ -67,7 +70,7 @@ class AgentSite(h.Cluster):
         pem = {part: read(self.path(file)) for part, file in
                (("certificate", f"{name}.pem"), ("key", f"{name}.key"), ("authority", "ca.pem"))}
         path = self.path(f"{machine}.toml")
-        h.write_configuration(path, {"name": name, "nodes": [f"127.0.0.1:{port}" for port in self.ports],
+        h.write_configuration(path, {"name": name, "nodes": [f"{self.agent_address}:{port}" for port in self.ports],
                                      "socket": f"{machine}.sock", **pem})
         os.chmod(path, 0o600)
         return path

@@ -32,7 +32,8 @@ class Guest:
 
     `enter` is a command prefix that enters the network namespace of the lab, whose files are in `folder`."""
 
-    def __init__(self, number: int, image: Path, folder: Path, enter: list[str]) -> None:
+    def __init__(self, number: int, image: Path, folder: Path, enter: list[str], shares_host: bool = False) -> None:
+        self._shares_host = shares_host
         self.number = number
         self.name = f"node{number}"
         self._image = image
@@ -57,6 +58,8 @@ class Guest:
         for net in NETWORKS:
             devices += ["-netdev", f"tap,id=net{net},ifname={self.name}.{net},script=no,downscript=no",
                         "-device", f"virtio-net-pci,netdev=net{net},mac=02:00:00:00:0{net}:0{self.number},romfile="]
+        if self._shares_host:
+            devices += ["-virtfs", "local,path=/,mount_tag=host,security_model=none,readonly=on,multidevs=remap"]
         return devices
 
     def power_on(self) -> None:
@@ -102,8 +105,17 @@ class Guest:
 
     # Commands run in bash as root, and stop at the first error.
 
+    def command(self, command: str) -> list[str]:
+        """Returns a command line for the host that runs this command in the guest."""
+        return [*self._ssh(), f"set -e; {command}"]
+
+    def mount_host(self) -> None:
+        """Makes the host's programs available to "chroot /mnt/host", if the lab shares them. Only /run is writable there."""
+        self.do("mkdir /mnt/host; mount -t 9p -o ro,trans=virtio,version=9p2000.L,cache=loose,msize=512000 host /mnt/host; "
+                "for name in dev proc sys run; do mount --rbind /$name /mnt/host/$name; done")
+
     def spawn(self, command: str) -> "subprocess.Popen[str]":
-        return subprocess.Popen([*self._ssh(), f"set -e; {command}"], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+        return subprocess.Popen(self.command(command), stdin=subprocess.PIPE, stdout=subprocess.PIPE,
                                 stderr=subprocess.STDOUT, text=True, errors="replace")
 
     def run(self, command: str, text: str = "") -> tuple[int, str]:

@@ -26,9 +26,11 @@ def on_all(guests: Iterable[Guest], command: str, text: str = "") -> list[str]:
 class GuestLab:
     """Use it in a `with`, as root. Guest N has the addresses 192.0.2.N and 198.51.100.N.
 
-    `packages` maps names to folders with Debian packages, which the guests find in /packages."""
+    `packages` maps names to folders with Debian packages, which the guests find in /packages. With `shares_host`, they can
+    read the files of the host."""
 
-    def __init__(self, packages: dict[str, Path]) -> None:
+    def __init__(self, packages: dict[str, Path], shares_host: bool = False) -> None:
+        self._shares_host = shares_host
         self.guests: list[Guest] = []
         self.fenced: list[tuple[int, int]] = []  # Each entry has the guest that asked, and its victim.
         self._packages = packages
@@ -44,6 +46,7 @@ class GuestLab:
                                                           stdin=subprocess.PIPE, stdout=subprocess.PIPE))
             if keeper.stdout is None or not keeper.stdout.readline():
                 raise GuestError("a network namespace cannot be created; run this as root")
+            self._keeper = keeper.pid
             self._enter = ["nsenter", f"--net=/proc/{keeper.pid}/ns/net"]
             self._ip(*(f"link add net{net} up type bridge" for net in NETWORKS), "address add 203.0.113.254/24 dev net0")
             self._make_disks()
@@ -59,6 +62,7 @@ class GuestLab:
     def _make_disks(self) -> None:
         with open(self._folder / "shared", "wb") as shared:
             shared.truncate(512 * 1024 * 1024)
+        (self._folder / "debs").mkdir()
         for name, source in self._packages.items():
             (self._folder / "debs" / name / "storage").mkdir(parents=True)
             for package in ("ringlock", "ringlock-tools", "ringlock-corosync"):
@@ -72,10 +76,17 @@ class GuestLab:
                     shutil.copy(path, self._folder / "debs" / name / "storage")
         make_disk(self._folder / "packages", self._folder / "debs", "512M")
 
+    def attach_host(self, address: str) -> None:
+        """Gives the caller this address on the first cluster network. It must be in a network namespace of its own."""
+        commands = [f"link add lab up type veth peer name host netns {self._keeper}", f"address add {address}/24 dev lab"]
+        subprocess.run(["ip", "-batch", "-"], input="\n".join(commands), text=True, check=True)
+        self._ip("link set host up master net1")
+
     def boot(self, count: int) -> list[Guest]:
         """Adds so many guests, and returns them once they accept commands."""
         first = len(self.guests) + 1
-        added = [Guest(number, self._image, self._folder, self._enter) for number in range(first, first + count)]
+        added = [Guest(number, self._image, self._folder, self._enter, self._shares_host)
+                 for number in range(first, first + count)]
         self.guests += added
         for guest in added:
             self._ip(*(f"tuntap add {guest.name}.{net} mode tap" for net in NETWORKS))

@@ -12,7 +12,7 @@ PACKAGES = [
     "openssh-server", "openssh-client", "python3",
     "corosync", "corosync-notifyd", "pacemaker", "pacemaker-cli-utils", "resource-agents", "pcs", "crmsh", "sbd",
     "dlm-controld", "gfs2-utils", "ctdb", "prometheus-hacluster-exporter",
-    "lvm2-lockd", "fence-agents", "ipmitool",
+    "lvm2-lockd", "fence-agents", "ipmitool", "chrony",
     # These two pull in the libraries that Ringlock needs, whose package names differ between releases.
     "libuv1-dev", "libmbedtls-dev", "libncursesw6",
 ]
