@@ -86,6 +86,14 @@ def test_people_change_rules(site):
     check([rule["who"] for rule in site.rules(2)] == [f"user:{ALICE}"], "the other rule stays")
 
 
+def test_a_user_without_the_right_gets_the_documented_exit_code_and_is_advised_to_use_sudo(site):
+    commands = dict.fromkeys(("format hold", "rules add deny everyone lock a", "raise-tokens", "lockspace retain a",
+                              "members remove 3", "agents ban a", "keys --rotate"), REFUSED)
+    for command, code in (commands | {"revoke a --token 1": NOT_PERMITTED}).items():
+        ended = site.ask_as(ALICE, 1, *command.split())
+        assert ended.returncode == code and "sudo" in ended.stderr and "again" not in ended.stderr, ended
+
+
 @pytest.mark.timed
 def test_rules_hold_for_all_that_has_a_name(site):
     site.change("add", "deny", f"user:{ALICE}", "everything", "web/*")

@@ -33,7 +33,8 @@ constexpr const char* kAgentsFooter =
   lockctl invite --agent db7      Add an agent
   lockctl agents ban db7          Make all nodes refuse it
 
-Exit codes: 75 refused or timed out; 69 no daemon; 64 usage, 77 permission, 78 configuration.)";
+Exit codes: 75 refused or timed out; 69 no daemon; 64 usage, 77 permission, 78 configuration.
+Without the rights of root or lockd's user, a change is refused with 75.)";
 
 constexpr const char* kRecoverFooter =
     R"(Example, on node 1 and on node 2, after nodes 3, 4 and 5 are lost:
@@ -60,7 +61,8 @@ constexpr const char* kRaiseTokensFooter = R"(Examples, on a member:
 Use this if resources reject new holders, for example after the nodes were restored from snapshots.
 Locks that are held keep their tokens. Tokens can never be lowered again.
 
-Exit codes: 75 refused or timed out; 69 no daemon; 64 usage, 77 permission, 78 configuration.)";
+Exit codes: 75 refused or timed out; 69 no daemon; 64 usage, 77 permission, 78 configuration.
+Without the rights of root or lockd's user, a change is refused with 75.)";
 
 constexpr const char* kSetNodesFooter =
     R"(Example, on each node, after the addresses of all machines have changed:
@@ -82,7 +84,7 @@ then no longer join. With a version before 0.10.0, run this on each node instead
   touch /var/lib/lockd/format-hold
 
 Exit codes: 75 refused or timed out; 69 no daemon or no majority; 64 usage, 77 permission,
-78 configuration.)";
+78 configuration. Without the rights of root or lockd's user, the command is refused with 75.)";
 
 constexpr const char* kCorosyncFooter =
     R"(Examples, on a machine that "ringlock-corosync enable" has switched:

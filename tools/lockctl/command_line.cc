@@ -93,7 +93,8 @@ adds the file's bans and the marks of its retaining lockspaces, but removes or w
 not add or remove members. It is safe to run again, even after a failure.
 
 Exit codes: 75 refused or timed out; 78 the file is damaged, or from another cluster.
-69 no daemon; 64 usage, 77 permission, 70 internal.)";
+69 no daemon; 64 usage, 77 permission, 70 internal.
+Without the rights of root or lockd's user, a change is refused with 75.)";
 
 class Parser {
  public:

@@ -14,7 +14,8 @@ Locks stay held and programs keep running during a change. Only root and lockd's
 the membership.
 
 Exit codes: 75 refused or timed out; the message says why and what to do.
-69 no daemon; 64 usage, 77 permission, 78 configuration, 70 internal.)";
+69 no daemon; 64 usage, 77 permission, 78 configuration, 70 internal.
+Without the rights of root or lockd's user, a change is refused with 75.)";
 
 std::string checked_node_name(const std::string& text) {
   return base::is_node_name(text)

@@ -34,7 +34,8 @@ A NAME that ends in * matches all names with that prefix. Quote it for the shell
 Root and lockd's user are never refused on a node. Only they can change rules.
 
 Exit codes: 75 refused or timed out; the message says why and what to do.
-69 no daemon; 64 usage, 77 permission, 78 configuration, 70 internal.)";
+69 no daemon; 64 usage, 77 permission, 78 configuration, 70 internal.
+Without the rights of root or lockd's user, a change is refused with 75.)";
 
 std::optional<std::uint32_t> read_id(std::string_view text) {
   std::uint32_t number = 0;

@@ -123,7 +123,8 @@ protocol::ChangeAnswer MemberRequests::answer(Instant now, const Peer& peer,
   };
   if (!is_administrator(peer))
     return refuse(
-        "only root and the user that runs lockd may change which lockspaces retain locks");
+        "only root and the user that runs lockd may change which lockspaces retain locks; use sudo "
+        "on a node");
   if (name == kReservedLockspace) return refuse(kReservedCannotRetain);
   const auto is_in_lockspace = [&](const auto& failure) {
     return failure.second.lockspace == name;
@@ -178,7 +179,8 @@ protocol::AdminAnswer MemberRequests::answer(Instant now, const Peer& peer,
   };
   if (!is_administrator(peer) || !config_.forward)
     return refuse(
-        "only root and the user that runs lockd may do this, and only on a cluster member");
+        "only root and the user that runs lockd may do this, and only on a cluster member; use "
+        "sudo there");
   const MemberSetPtr set = replica_.member_set();
   if (set == nullptr || set->format < feature::tunnels.format)
     return refuse("a node runs an older version; update all nodes first, and see lockctl members");
@@ -207,7 +209,8 @@ protocol::ChangeAnswer MemberRequests::carry_out(Instant now, const Peer& peer, 
   };
   if (!is_administrator(peer)) {
     return say(ChangeOutcome::refused,
-               "only root and the user that runs lockd may change the members");
+               "only root and the user that runs lockd may change the members or the cluster's "
+               "settings; use sudo on a node");
   }
   const MembersStatus members = replica_.members();
   if (members.in_force) answer.version = members.in_force->version;
