@@ -30,7 +30,7 @@ Clients::Clients(const SessionsConfig& config, base::Processor self, Replica& re
       slots_(replica, outbox_, rights_, waits_, old_libraries_, statistics_, times_),
       connections_(config_, slots_, instances, watchers, statistics_),
       answers_(config_, replica, connections_, old_libraries_, statistics_),
-      news_(replica, queries, answers_),
+      news_(replica, access_, queries, connections_, answers_),
       requests_(self, replica, access_, outbox_, rights_, waits_, slots_, connections_, answers_,
                 news_, old_libraries_, statistics_, times_),
       barriers_(config_, replica, outbox_, connections_, answers_),

@@ -24,12 +24,12 @@ def frame(kind, body=b""):
     return struct.pack("<IB", 1 + len(body), kind) + body
 
 
-def hello(kind, version=1):
-    return frame(HELLO, struct.pack("<HB", version, kind) + os.urandom(16) + text(b"bad input") + STAMP)
+def hello(kind, version=1, label=b"bad input"):
+    return frame(HELLO, struct.pack("<HB", version, kind) + os.urandom(16) + text(label) + STAMP)
 
 
-def acquire(request, name, acknowledged=0, lockspace=b"default", no_queue=True):
-    return frame(ACQUIRE, struct.pack("<QQ", request, acknowledged) + STAMP + struct.pack("<BIQI", 5, no_queue, 0, 0) +
+def acquire(request, name, acknowledged=0, lockspace=b"default", no_queue=True, owner=0):
+    return frame(ACQUIRE, struct.pack("<QQ", request, acknowledged) + STAMP + struct.pack("<BIQI", 5, no_queue, owner, 0) +
                  text(lockspace) + text(name))
 
 

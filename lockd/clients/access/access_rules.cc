@@ -126,6 +126,15 @@ AccessRules::Judgement AccessRules::judge(const Peer& peer, base::Access what,
   });
 }
 
+bool AccessRules::limits_reading(const Peer& peer, std::string_view lockspace) const {
+  const auto decides = [&](const AccessRule& rule) {
+    const bool covers_lockspace = rule.lockspace.empty() || rule.lockspace == lockspace;
+    return rule.allow ? covers_lockspace && rule.name == "*"
+                      : covers_lockspace || lockspace.empty();
+  };
+  return judge_with(peer, base::Access::read, decides).verdict == Verdict::denied;
+}
+
 AccessRules::Judgement AccessRules::judge_group(const Peer& peer, base::Access what,
                                                 const base::GroupKey& group,
                                                 const std::string& title) const {

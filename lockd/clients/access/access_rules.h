@@ -44,6 +44,10 @@ class AccessRules {
   Judgement judge(const Peer& peer, base::Access what, std::string_view lockspace,
                   std::string_view name) const;
 
+  // Whether a rule may hide some name in the lockspace, or anywhere if `lockspace` is empty. Only
+  // an earlier rule for all names overrides a denial here.
+  bool limits_reading(const Peer& peer, std::string_view lockspace) const;
+
   // Describes the rule that denies the access. Returns nothing if no rule does.
   std::optional<std::string> refusal(const Peer& peer, base::Access what,
                                      std::string_view lockspace, std::string_view name) const {
@@ -91,6 +95,9 @@ class Reader {
     return rules_.empty() || rules_.judge(peer_, base::Access::read, lockspace, name).verdict !=
                                  AccessRules::Verdict::denied;
   }
+  bool may_see_everything(std::string_view lockspace = {}) const {
+    return !rules_.limits_reading(peer_, lockspace);
+  }
   bool may_see_group(const base::GroupKey& group, const std::string& title = {}) const {
     return rules_.judge_group(peer_, base::Access::read, group, title).verdict !=
            AccessRules::Verdict::denied;
@@ -101,7 +108,7 @@ class Reader {
   const Peer& peer_;
 };
 
-// A deadlock is shown in full or not at all, because a part would be misleading.
+// Lists and watches show a deadlock in full or not at all, because a part would be misleading.
 template <typename Steps>
 bool may_see_all(const Reader& reader, const Steps& steps) {
   return std::ranges::all_of(

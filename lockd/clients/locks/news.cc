@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <utility>
 #include <vector>
 
 #include "base/mutant.h"
@@ -15,10 +16,12 @@ namespace {
 // Several batches fit into the output buffer of a connection.
 constexpr std::ptrdiff_t kBlocksPerBatch = 1024;
 
+constexpr const char* kHiddenName = "(hidden)";
+
 }  // namespace
 
 void News::on(Instant now, SessionSlot& slot, const Blocked& blocked) {
-  tell(now, slot, {blocked.lock, blocked.token, blocked.mode, blocked.range});
+  tell(now, slot, protocol::Blocks{blocked.lock, blocked.token, blocked.mode, blocked.range});
 }
 
 // Ranges and session leases came with the same protocol version. After a resume, the client's
@@ -31,9 +34,22 @@ void News::tell(Instant now, SessionSlot& slot, protocol::Blocks blocks) {
   answers_.tell(now, slot, blocks);
 }
 
+// A hidden step keeps its place, because programs expect each step to wait for the next.
+void News::tell(Instant now, SessionSlot& slot, protocol::Deadlock report) {
+  slot.last_deadlock = report.request;
+  const Connection* connection = slot.connection ? connections_.find(*slot.connection) : nullptr;
+  if (connection == nullptr) return;
+  const Reader reader(access_, connection->wire.peer());
+  for (protocol::DeadlockStep& step : report.steps) {
+    if (reader.may_see(step.lockspace, step.resource)) continue;
+    step = {};
+    step.lockspace = step.resource = kHiddenName;
+  }
+  answers_.tell(now, slot, report);
+}
+
 void News::on(Instant now, SessionSlot& slot, const Deadlocked& deadlocked) {
-  slot.last_deadlock = deadlocked.deadlock.request;
-  answers_.tell(now, slot, queries_.describe(deadlocked.deadlock));
+  tell(now, slot, queries_.describe(deadlocked.deadlock));
 }
 
 void News::repeat_deadlock(Instant now, SessionSlot& slot, RequestId request) {
@@ -41,8 +57,8 @@ void News::repeat_deadlock(Instant now, SessionSlot& slot, RequestId request) {
   const dlm::Deadlock* stored = replica_.table()->stored_results().find_deadlock(slot.id, request);
   if (stored == nullptr) return;
   protocol::Deadlock report = queries_.describe(*stored);
-  report.request = slot.last_deadlock = request;
-  answers_.tell(now, slot, report);
+  report.request = request;
+  tell(now, slot, std::move(report));
 }
 
 void News::on(Instant now, SessionSlot& slot, const LockspaceChanged& changed) {
@@ -72,7 +88,8 @@ void News::tell_due_blocks(Instant now, SessionSlot& slot) {
     // If both CW and PR were waiting, the table has recorded PR, but a PR lock blocks only CW.
     const bool blocks_cw = lock->mode == dlm::Mode::pr && lock->notified == dlm::Mode::pr;
     tell(now, slot,
-         {id, lock->token, blocks_cw ? dlm::Mode::cw : lock->notified, lock->notified_range});
+         protocol::Blocks{id, lock->token, blocks_cw ? dlm::Mode::cw : lock->notified,
+                          lock->notified_range});
   }
 }
 

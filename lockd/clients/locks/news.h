@@ -4,6 +4,8 @@
 
 #include <string>
 
+#include "lockd/clients/access/access_rules.h"
+#include "lockd/clients/connections/connections.h"
 #include "lockd/clients/queries/queries.h"
 #include "lockd/clients/sessions/answers.h"
 #include "lockd/replica/replica.h"
@@ -12,8 +14,13 @@ namespace lockd {
 
 class News {
  public:
-  News(Replica& replica, Queries& queries, Answers& answers)
-      : replica_(replica), queries_(queries), answers_(answers) {}
+  News(Replica& replica, const AccessRules& access, Queries& queries, Connections& connections,
+       Answers& answers)
+      : replica_(replica),
+        access_(access),
+        queries_(queries),
+        connections_(connections),
+        answers_(answers) {}
 
   void on(Instant now, SessionSlot& slot, const Blocked& blocked);
   void on(Instant now, SessionSlot& slot, const Deadlocked& deadlocked);
@@ -32,9 +39,12 @@ class News {
 
  private:
   void tell(Instant now, SessionSlot& slot, liblock::protocol::Blocks blocks);
+  void tell(Instant now, SessionSlot& slot, liblock::protocol::Deadlock report);
 
   Replica& replica_;
+  const AccessRules& access_;
   Queries& queries_;
+  Connections& connections_;
   Answers& answers_;
 };
 

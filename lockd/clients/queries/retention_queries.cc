@@ -1,6 +1,7 @@
 #include "lockd/clients/queries/retention_queries.h"
 #include "base/session_text.h"
 
+#include <algorithm>
 #include <cstddef>
 #include <string>
 #include <vector>
@@ -14,6 +15,9 @@ namespace {
 // One answer skips at most this many failures of other lockspaces.
 constexpr std::size_t kFailuresVisitedMax = 4096;
 
+// The label of a failure is shown if the reader may see one of its first so many locks.
+constexpr std::size_t kLocksForLabel = 16;
+
 protocol::Presence presence_of(const State& table, const Failure& failure, const Session& session) {
   if (failure.holder == kNobody || !session.agent().empty()) return protocol::Presence::unknown;
   if (table.is_present(session.at.node)) return protocol::Presence::present;
@@ -22,6 +26,17 @@ protocol::Presence presence_of(const State& table, const Failure& failure, const
     return protocol::Presence::unknown;
   return table.failures().stopped().contains(session.at.node) ? protocol::Presence::stopped
                                                               : protocol::Presence::absent;
+}
+
+// The label is usually the command line of the failed holder.
+bool may_see_label(const State& table, const Reader& reader, SessionId id) {
+  const std::string& lockspace = table.failures().find(id)->lockspace;
+  if (reader.may_see_everything(lockspace)) return true;
+  const auto is_visible = [&](const dlm::LockView& lock) {
+    return reader.may_see(lockspace, base::text_of(lock.on.resource));
+  };
+  return std::ranges::any_of(
+      table.locks().orphans_in(id, base::bytes_of(lockspace), Token{}, kLocksForLabel), is_visible);
 }
 
 protocol::FailureInfo describe_failure(const State& table, SessionId id, std::int32_t clock_set) {
@@ -74,8 +89,9 @@ protocol::Retention answer(const Replica& replica, const Reader& reader, std::in
       page.next = std::prev(at)->first;
       break;
     }
-    if (is_shown(at->second.lockspace))
-      page.failures.push_back(describe_failure(*table, at->first, clock_set));
+    if (!is_shown(at->second.lockspace)) continue;
+    page.failures.push_back(describe_failure(*table, at->first, clock_set));
+    if (!may_see_label(*table, reader, at->first)) page.failures.back().label.clear();
   }
   return page;
 }

@@ -2,6 +2,7 @@
 // keeps the subscriptions.
 #pragma once
 
+#include "base/session_text.h"
 #include "lockd/clients/access/access_rules.h"
 #include "lockd/clients/connections/connections.h"
 #include "lockd/clients/queries/queries.h"
@@ -92,7 +93,16 @@ class WatcherClients::Recipient final : public Watchers::Recipient {
     return clients_.access_.empty() || std::visit(MayHear{reader_}, event);
   }
   std::size_t unread() const override { return connection_.wire.unwritten_bytes(); }
-  void send(const protocol::Response& event) override { clients_.tell(id_, event); }
+
+  // A session's command line may belong to the holder of a hidden lock, and may contain its name.
+  void send(const protocol::Response& event) override {
+    const auto* session = std::get_if<protocol::SessionWatched>(&event);
+    if (session == nullptr || reader_.may_see_everything()) return clients_.tell(id_, event);
+    protocol::SessionWatched shown = *session;
+    const std::size_t label = base::parse_session_text(shown.uid, shown.command).label.size();
+    shown.command.resize(shown.command.size() - label);
+    clients_.tell(id_, shown);
+  }
 
  private:
   WatcherClients& clients_;
