@@ -2,9 +2,11 @@
 
 import contextlib
 import os
+import re
 import shutil
 import signal
 import ssl
+import subprocess
 from pathlib import Path
 
 import pytest
@@ -12,7 +14,7 @@ import pytest
 import harness as h
 from agent_site import AgentSite
 from lock_api import ALICE, Response, Session, add_rule, await_queue, certify, connect, lock, metrics, tls_options
-from web_server import Web
+from web_server import WEB, Web
 
 HEARTBEATS = ALICE | {"Ringlock-Heartbeats": "1"}
 
@@ -188,6 +190,70 @@ def test_a_new_authority_also_applies_to_open_connections(tls_web, client, tmp_p
         tls_web.process.send_signal(signal.SIGHUP)
         h.wait_until(lambda: Response(url, "GET", path, headers={}, tls=client(name)).raw.status == 200, "the new CA counts")
         assert status() == refusal
+
+
+def check_before_reload(*options, **more):
+    """Runs the command that the unit runs before it sends the signal."""
+    unit = Path(h.ROOT, "debian/ringlock-web.lockd-web.service").read_text()
+    (start,), (check, _) = (re.findall(f"^{key}=(.*)", unit, re.M) for key in ("ExecStart", "ExecReload"))
+    assert [word for word in check.split() if word != "--check-config"] == start.split()
+    return h.run(WEB, *(word for word in check.split()[1:] if not word.startswith("$")), *options, **more)
+
+
+def test_the_unit_finds_wrong_files_before_a_reload(tls_web, tmp_path):
+    options = [*tls_web.command[1:], "--lock-listen", tls_web.address]  # The running server has this port.
+    checked = check_before_reload(*options)
+    assert (checked.returncode, checked.stdout, checked.stderr) == (0, "", "")
+    for path in Path(tls_web.callers), *(tmp_path / name for name in ("server.pem", "server.key", "ca.pem", "readers.pem")):
+        content = path.read_bytes()
+        path.write_text("wrong\n")
+        assert check_before_reload(*options).returncode in (69, 78), path
+        path.write_bytes(content)
+
+
+@pytest.mark.parametrize("option", ["--token-file", "--certificate", "--key", "--client-ca", "--caller-ca"])
+def test_a_file_above_one_mebibyte_is_refused(option, tmp_path):
+    words = tls_options(tmp_path)
+    options = dict(zip(words[::2], words[1::2]))
+    (large := tmp_path / "large").write_bytes(b"x" * (2**20 + 1))
+    for path in large, "/dev/zero":
+        ended = check_before_reload(*(word for pair in (options | {option: path}).items() for word in pair))
+        assert ended.returncode == 78 and f"{path} is larger than 1 MiB" in ended.stderr
+
+
+def test_a_token_of_one_mebibyte_can_come_from_a_pipe():
+    assert subprocess.run([WEB, "--check-config", "--token-file", "/dev/stdin"], input=b"x" * 2**20).returncode == 0
+
+
+@contextlib.contextmanager
+def lock_urls(web, *addresses):
+    """Starts a second server with the callers of `web`, and room for one holder."""
+    listen = [word for address in addresses for word in ("--lock-listen", address)]
+    with Web(web.command[2], "--callers", web.callers, "--max-holders", "1", *listen) as server:
+        yield [re.fullmatch(r"RINGLOCK_URL=(.*)\n", server.process.stdout.readline())[1] for _ in addresses]
+
+
+def test_a_server_can_be_dual_stack(namespace, web):
+    with lock_urls(web, "[::]:7081"), pytest.raises(ConnectionRefusedError):
+        connect("http://127.0.0.1:7081")
+    with lock_urls(web, "[::]:7081", "0.0.0.0:7081") as urls:
+        assert urls == ["http://[::]:7081", "http://0.0.0.0:7081"]
+        six, four = "http://[::1]:7081", "http://127.0.0.1:7081"
+        hold = Response(six, "POST", "/v1/locks", {"name": "a"})
+        assert hold.first["event"] == "granted"
+        assert Response(four, "POST", "/v1/locks", {"name": "b"}).first["error"] == "limit"
+        assert Response(four, "DELETE", f"/v1/holds/{hold.first['id']}").first["was_held"]
+        assert hold.next_event()["event"] == "released"
+
+
+def test_all_addresses_share_the_limit_of_connections(web, stack):
+    with lock_urls(web, "127.0.0.1:0", "127.0.0.2:0") as urls:
+        oldest = stack.enter_context(connect(urls[0]))
+        assert Response(urls[0], "GET", "/health").raw.status == 200  # So the server has accepted the oldest one.
+        for url in urls * 300:  # The limit is 514.
+            stack.enter_context(connect(url))
+        assert oldest.recv(1) == b""
+        assert [Response(url, "GET", "/health").raw.status for url in urls] == [200, 200]
 
 
 def test_a_server_with_nothing_to_reload_survives_the_signal(node):

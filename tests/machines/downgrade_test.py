@@ -45,8 +45,9 @@ def old_cluster(lab, **options):
 
 def test_apt_and_dpkg_refuse_a_version_that_cannot_read_the_format_or_the_settings(node):
     node.do(f"printf '[timing]\\nlease_max_ms = 2000\\n' >>{CONFIG}")
-    node.write("/etc/default/lockd-web", 'MONITORING_OPTIONS="--name node1"\n')
-    reasons = f"has reached format {format_of(node)}", "does not know timing.lease_max_ms", "ignores MONITORING_OPTIONS"
+    node.write("/etc/default/lockd-web", 'MONITORING_OPTIONS="--lock-listen [::1]:7081 --lock-listen=127.0.0.1:7081"\n')
+    reasons = (f"has reached format {format_of(node)}", "does not know timing.lease_max_ms", "ignores MONITORING_OPTIONS",
+               "accepts --lock-listen only once")
     check_refused(node, *reasons)
     node.do("systemctl stop lockd")
     check_refused(node, *reasons, command=WITH_DPKG)

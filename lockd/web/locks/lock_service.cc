@@ -4,7 +4,6 @@
 #include <sys/resource.h>
 
 #include <algorithm>
-#include <array>
 #include <chrono>
 #include <cstdio>
 #include <utility>
@@ -52,6 +51,16 @@ bool wants_heartbeats(const ApiRequest& request, const gateway::Call& call) {
 
 }  // namespace
 
+base::Result<Callers, std::string> read_callers(const LockOptions& options) {
+  if (options.callers_file.empty()) return Callers();
+  auto callers = Callers::read(options.callers_file);
+  if (!callers) return callers;
+  if (const auto name = callers->name_of(options.read_token))
+    return base::error("the token in --token-file is for read-only access; give the caller " +
+                       *name + " another one");
+  return callers;
+}
+
 base::Result<std::unique_ptr<LockService>, liblock::reports::Failure> LockService::start(
     const LockOptions& options) {
   const auto wrong = [](std::string message) {
@@ -66,15 +75,21 @@ base::Result<std::unique_ptr<LockService>, liblock::reports::Failure> LockServic
   limited.holders_max = std::min(options.holders_max, connections * 3 / 4);
   std::unique_ptr<LockService> service(new LockService(limited, std::move(*sockets), connections));
   if (const auto loaded = service->load_callers(); !loaded) return wrong(loaded.error());
-  if (const auto listening = service->server_.listen(service->options_.http); !listening)
-    return base::error(
-        liblock::reports::Failure{liblock::reports::kUnavailable, listening.error()});
+  for (const HttpOptions& address : options.addresses) {
+    const auto port = service->server_.listen(address);
+    if (!port)
+      return base::error(liblock::reports::Failure{liblock::reports::kUnavailable, port.error()});
+    service->addresses_.push_back({address.host, *port, address.tls});
+  }
   if (limited.holders_max < options.holders_max)
     std::fprintf(stderr,
                  "lockd-web: the limit on open files allows only %zu holders; raise it to reach "
                  "--max-holders\n",
                  limited.holders_max);
-  if (options.http.tls == nullptr && !is_loopback(options.http.host))
+  const auto is_exposed = [](const HttpOptions& address) {
+    return address.tls == nullptr && !is_loopback(address.host);
+  };
+  if (std::ranges::any_of(options.addresses, is_exposed))
     std::fputs(
         "lockd-web: warning: tokens cross the network unencrypted; use --certificate and --key\n",
         stderr);
@@ -91,22 +106,18 @@ LockService::LockService(const LockOptions& options, std::vector<std::string> so
       server_(*this, metrics_, {connections, options.caller_timeout_seconds}) {}
 
 base::Result<void, std::string> LockService::load_callers() {
-  if (options_.callers_file.empty()) return {};
-  auto callers = Callers::read(options_.callers_file);
+  auto callers = read_callers(options_);
   if (!callers) return base::error(callers.error());
-  if (const auto name = callers->name_of(options_.read_token))
-    return base::error("the token in --token-file is for read-only access; give the caller " +
-                       *name + " another one");
   const std::lock_guard lock(callers_mutex_);
   callers_ = std::move(*callers);
   return {};
 }
 
 void LockService::run() {
-  std::array<pollfd, 4> sources{{{sockets_.descriptor(), POLLIN, 0},
-                                 {server_.hang_up_descriptor(), POLLIN, 0},
-                                 {server_.handshake_descriptor(), POLLIN, 0},
-                                 {server_.descriptor(), POLLIN, 0}}};
+  std::vector<pollfd> sources{{sockets_.descriptor(), POLLIN, 0},
+                              {server_.hang_up_descriptor(), POLLIN, 0},
+                              {server_.handshake_descriptor(), POLLIN, 0}};
+  for (const int descriptor : server_.descriptors()) sources.push_back({descriptor, POLLIN, 0});
   for (;;) {
     base::Duration wait = server_.idle_time();
     if (readiness_.is_busy()) wait = std::min(wait, kReadinessPollInterval);

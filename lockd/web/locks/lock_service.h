@@ -21,7 +21,7 @@
 namespace lockd::web {
 
 struct LockOptions {
-  HttpOptions http;
+  std::vector<HttpOptions> addresses;
   std::string socket;
   std::string callers_file;
   std::size_t holders_max = 50'000;
@@ -31,12 +31,16 @@ struct LockOptions {
   std::string read_token;
 };
 
+// Reads and checks the file of callers. Without a file, there are no callers.
+base::Result<Callers, std::string> read_callers(const LockOptions& options);
+
 class LockService : private StreamingServer::Listener {
  public:
   static base::Result<std::unique_ptr<LockService>, liblock::reports::Failure> start(
       const LockOptions& options);
 
-  std::uint16_t port() const { return server_.port(); }
+  // The addresses of the options, in their order and with the ports in use.
+  const std::vector<HttpOptions>& addresses() const { return addresses_; }
   const ApiMetrics& metrics() const { return metrics_; }
 
   // Serves until the process ends.
@@ -59,6 +63,7 @@ class LockService : private StreamingServer::Listener {
   void send_replies();
 
   const LockOptions options_;
+  std::vector<HttpOptions> addresses_;
   std::mutex callers_mutex_;
   Callers callers_;
   ApiMetrics metrics_;

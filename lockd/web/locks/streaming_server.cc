@@ -42,7 +42,7 @@ bool detect_vanishing(int socket, int seconds) {
 
 }  // namespace
 
-base::Result<void, std::string> StreamingServer::listen(const HttpOptions& options) {
+base::Result<std::uint16_t, std::string> StreamingServer::listen(const HttpOptions& options) {
   tls_ = options.tls;
   const auto connections = static_cast<std::intptr_t>(limits_.connections + kClosingConnectionsMax);
   auto daemon = start_daemon(
@@ -53,26 +53,33 @@ base::Result<void, std::string> StreamingServer::listen(const HttpOptions& optio
        {MHD_OPTION_CONNECTION_TIMEOUT, kIdleSeconds, nullptr},
        {MHD_OPTION_CONNECTION_MEMORY_LIMIT, kConnectionBytes, nullptr}});
   if (!daemon) return base::error(daemon.error());
-  daemon_ = std::move(*daemon);
-  return {};
+  return port_of(daemons_.emplace_back(std::move(*daemon)));
 }
 
-int StreamingServer::descriptor() const {
-  return MHD_get_daemon_info(daemon_.get(), MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd;
+std::vector<int> StreamingServer::descriptors() const {
+  std::vector<int> all;
+  all.reserve(daemons_.size());
+  for (const HttpDaemon& daemon : daemons_)
+    all.push_back(MHD_get_daemon_info(daemon.get(), MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd);
+  return all;
 }
 
 base::Duration StreamingServer::idle_time() const {
   if (handshakes_.has_ready()) return base::Duration::zero();
   constexpr MHD_UNSIGNED_LONG_LONG kLongest = 500;  // No second may pass without its heartbeats.
-  MHD_UNSIGNED_LONG_LONG milliseconds = kLongest;
-  MHD_get_timeout(daemon_.get(), &milliseconds);
-  return std::chrono::milliseconds(std::min(milliseconds, kLongest));
+  MHD_UNSIGNED_LONG_LONG shortest = kLongest;
+  for (const HttpDaemon& daemon : daemons_) {
+    MHD_UNSIGNED_LONG_LONG milliseconds = kLongest;
+    MHD_get_timeout(daemon.get(), &milliseconds);
+    shortest = std::min(shortest, milliseconds);
+  }
+  return std::chrono::milliseconds(shortest);
 }
 
 void StreamingServer::run() {
   send_heartbeats();
   handshakes_.resume_ready();
-  MHD_run(daemon_.get());
+  for (const HttpDaemon& daemon : daemons_) MHD_run(daemon.get());
   handshakes_.suspend_unfinished();
 }
 
@@ -110,7 +117,9 @@ void StreamingServer::accept(MHD_Connection* handle) {
     connection.tls.emplace(tls_session_of(handle), *tls_, Audience::callers);
     connection.handshake = handshakes_.add(handle);
   }
-  if (!detect_vanishing(socket, limits_.caller_timeout_seconds) ||
+  // libmicrohttpd applies its limit to each address separately.
+  if (connections_.size() > limits_.connections + kClosingConnectionsMax ||
+      !detect_vanishing(socket, limits_.caller_timeout_seconds) ||
       !hang_ups_.add(socket, EPOLLRDHUP | EPOLLONESHOT, static_cast<std::uint64_t>(socket)))
     drop(connection);
 }

@@ -7,6 +7,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "base/result.h"
 #include "base/time.h"
@@ -54,8 +55,9 @@ class StreamingServer {
   StreamingServer(Listener& listener, ApiMetrics& metrics, Limits limits)
       : listener_(listener), metrics_(metrics), limits_(limits) {}
 
-  base::Result<void, std::string> listen(const HttpOptions& options);
-  std::uint16_t port() const { return port_of(daemon_); }
+  // Adds an address, and returns its port. All addresses share the limits, and must have the same
+  // TLS credentials.
+  base::Result<std::uint16_t, std::string> listen(const HttpOptions& options);
   std::size_t connections() const { return connections_.size(); }
 
   // Does nothing if the client is gone.
@@ -63,7 +65,7 @@ class StreamingServer {
 
   // Call run() when a descriptor is readable or idle_time() has passed, and end_closed() before it
   // when hang_up_descriptor() is readable.
-  int descriptor() const;
+  std::vector<int> descriptors() const;
   int handshake_descriptor() const { return handshakes_.descriptor(); }
   int hang_up_descriptor() const { return hang_ups_.descriptor(); }
   base::Duration idle_time() const;
@@ -127,7 +129,7 @@ class StreamingServer {
   std::map<CallId, Connection*> exchanges_;
   std::uint64_t last_call_ = 0;
   std::uint64_t heartbeat_second_ = 0;
-  HttpDaemon daemon_;
+  std::vector<HttpDaemon> daemons_;  // One for each address.
 };
 
 }  // namespace lockd::web

@@ -11,6 +11,7 @@
 #include <memory>
 #include <string>
 #include <thread>
+#include <vector>
 
 #include "base/help_layout.h"
 #include "base/os/secret_file.h"
@@ -29,8 +30,9 @@ struct Options {
   std::string token_file;
   web::TlsPaths tls;
   std::vector<std::string> names;
-  std::string lock_listen = "127.0.0.1:7081";
+  std::vector<std::string> lock_listen = {"127.0.0.1:7081"};
   web::LockOptions locks;
+  bool check_config = false;
 
   bool serves_locks() const { return !locks.callers_file.empty() || !tls.caller_authority.empty(); }
 };
@@ -93,8 +95,10 @@ void add_lock_options(CLI::App& app, Options& options) {
                  "common name is the caller's name")
       ->type_name("FILE");
   app.add_option("--lock-listen", options.lock_listen,
-                 "Listen address of the lock API (default: 127.0.0.1:7081)")
-      ->type_name("ADDRESS:PORT");
+                 "Listen address of the lock API (default: 127.0.0.1:7081). Repeat it for several "
+                 "addresses, such as 0.0.0.0:7081 and [::]:7081")
+      ->type_name("ADDRESS:PORT")
+      ->allow_extra_args(false);
   app.add_option("--max-holders", options.locks.holders_max,
                  "Maximum number of concurrent requests that hold, wait or watch (default: 50000)")
       ->type_name("N")
@@ -131,7 +135,10 @@ int serve(const Options& options, const web::HttpOptions& http, const web::Acces
       http, [&site](const web::HttpRequest& request) { return site.answer(request); });
   if (!server) return fail(liblock::reports::kUnavailable, server.error());
   std::printf("%s/\n", url_of(http, server->port()).c_str());
-  if (locks) std::printf("RINGLOCK_URL=%s\n", url_of(options.locks.http, locks->port()).c_str());
+  if (locks) {
+    for (const web::HttpOptions& address : locks->addresses())
+      std::printf("RINGLOCK_URL=%s\n", url_of(address, address.port).c_str());
+  }
   std::fflush(stdout);
   std::thread([&view] { view.listen(); }).detach();
   if (locks) std::thread([&locks] { locks->run(); }).detach();
@@ -185,6 +192,8 @@ int main(int argc, char** argv) {
   app.add_option("--name", options.names, "A host name that browsers may use to reach this machine")
       ->type_name("NAME");
   add_lock_options(app, options);
+  app.add_flag("--check-config", options.check_config,
+               "Check the other options and the files that they name, and exit");
   try {
     app.parse(argc, argv);
   } catch (const CLI::ParseError& error) {
@@ -195,9 +204,11 @@ int main(int argc, char** argv) {
   if (!read_address(options.listen, http))
     return fail(liblock::reports::kUsage,
                 "--listen must be an address and a port, such as 127.0.0.1:7080");
-  if (!read_address(options.lock_listen, options.locks.http))
-    return fail(liblock::reports::kUsage,
-                "--lock-listen must be an address and a port, such as 127.0.0.1:7081");
+  for (const std::string& address : options.lock_listen) {
+    if (!read_address(address, options.locks.addresses.emplace_back()))
+      return fail(liblock::reports::kUsage,
+                  "--lock-listen must be an address and a port, such as 127.0.0.1:7081");
+  }
   if (app.count("--lock-listen") > 0 && !options.serves_locks())
     return fail(liblock::reports::kUsage,
                 "the lock API has no callers; use --callers or --caller-ca");
@@ -215,8 +226,11 @@ int main(int argc, char** argv) {
   web::Reloader reloader(options.tls);
   if (const auto loaded = reloader.load_tls(); !loaded)
     return fail(loaded.error().exit_code, loaded.error().message);
-  http.tls = options.locks.http.tls = reloader.tls();
+  http.tls = reloader.tls();
+  for (web::HttpOptions& address : options.locks.addresses) address.tls = http.tls;
   options.locks.socket = liblock::reports::socket_in_use(options.socket);
   options.locks.read_token = access.token;
-  return serve(options, http, access, reloader);
+  if (!options.check_config) return serve(options, http, access, reloader);
+  const auto callers = web::read_callers(options.locks);
+  return callers ? 0 : fail(liblock::reports::kConfig, callers.error());
 }

@@ -2,17 +2,20 @@
 
 #include <cstdio>
 #include <fstream>
-#include <sstream>
 
 namespace lockd::web {
 
 base::Result<std::string, liblock::reports::Failure> read_option_file(const std::string& path) {
   if (path.empty()) return "";
-  const std::ifstream file(path, std::ios::binary);
-  std::ostringstream text;
-  if (text << file.rdbuf()) return text.str();
-  return base::error(
-      liblock::reports::Failure{liblock::reports::kConfig, path + " cannot be read or is empty"});
+  // The file may be a pipe, whose size is not known in advance.
+  constexpr std::streamsize kBytesMax = std::streamsize{1024} * 1024;
+  std::ifstream file(path, std::ios::binary);
+  std::string text(kBytesMax + 1, '\0');
+  const std::streamsize size = file.read(text.data(), kBytesMax + 1).gcount();
+  if (size > 0 && size <= kBytesMax) return text.substr(0, static_cast<std::size_t>(size));
+  const char* const why = size == 0 ? " cannot be read or is empty"
+                                    : " is larger than 1 MiB; check that it is the right file";
+  return base::error(liblock::reports::Failure{liblock::reports::kConfig, path + why});
 }
 
 base::Result<void, liblock::reports::Failure> Reloader::load_tls() {

@@ -14,7 +14,7 @@
 
 namespace lockd::web {
 
-// An empty file is an error, but an empty path gives an empty text.
+// A file that is empty or larger than 1 MiB is an error, but an empty path gives an empty text.
 base::Result<std::string, liblock::reports::Failure> read_option_file(const std::string& path);
 
 // Without a certificate, TLS is off.
