@@ -84,6 +84,7 @@ ringlock_program(lockctl
     lockctl/corosync/linked_files.cc
     lockctl/corosync/reload.cc
     lockctl/doctor/doctor.cc
+    lockctl/doctor/web_secrets.cc
     lockctl/evs.cc
     lockctl/failures.cc
     lockctl/hold/caller.cc

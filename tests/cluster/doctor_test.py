@@ -219,6 +219,31 @@ def test_the_remedies_for_files_lockspaces_and_failures_work(start_cluster, star
     assert cluster.lockctl(1, "run", "job", "--", "true").returncode == 0
 
 
+def test_the_secrets_of_the_web_server_must_be_closed_to_the_users_of_locks(namespace, start_cluster):
+    h.require_root("to change the groups of files")
+    cluster = start_cluster(1)
+    doctor, users_of_locks = cluster_doctor(cluster), 61001
+    os.chown(cluster.socket(1), -1, users_of_locks)
+    Path(cluster.path("group")).write_text("lockd-web:x:61002:\n")
+    h.call("mount", "--bind", cluster.path("group"), "/etc/group")
+    h.call("mount", "-t", "tmpfs", "tmpfs", "/etc/default")
+    Path("/etc/default/lockd-web").write_text(
+        f'# OPTIONS="--key {cluster.path("unused")}"\nLOCK_API_OPTIONS=--callers={cluster.path("apps")}\n'
+        f'OPTIONS="--certificate {cluster.path("unused")} --key \\\n {cluster.path("tls")} --token-file {cluster.path("read")}"')
+
+    def install(name, group, mode):
+        h.call("install", "-m", mode, "-g", str(group), "/dev/null", cluster.path(name))
+
+    install("unused", 0, "644")
+    for name in "web-token", "callers", "apps", "tls", "read":
+        for group, mode in (users_of_locks, "640"), (0, "604"):
+            install(name, group, mode)
+            assert cluster.path(name) in doctor.cure("protect_web_secret")
+            assert os.stat(cluster.path(name)).st_gid == 61002
+    install("tls", users_of_locks, "600")
+    assert not doctor.says("lockd-web")
+
+
 def test_a_held_format_is_intended_and_a_later_downgrade_is_named(start_cluster):
     cluster, old = start_cluster(0), h.released(LAST_RELEASE)
     cluster.versions = {3: old}

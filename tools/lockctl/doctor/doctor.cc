@@ -9,6 +9,7 @@
 #include "tools/lockctl/admin/tunnel.h"
 #include "tools/lockctl/ask/lease_query.h"
 #include "tools/lockctl/doctor/checks.h"
+#include "tools/lockctl/doctor/web_secrets.h"
 
 namespace tools::lockctl {
 namespace {
@@ -163,6 +164,7 @@ Diagnosis check_cluster(const std::string& socket) {
               "no node was checked, so try another member. If lockd does not start, \"lockd "
               "--check-config\" shows why"}}};
   }
+  seen->exposed_web_secrets = find_exposed_web_secrets(socket_in_use(socket), seen->folder);
   InspectionRound(*query, *seen).run();
   return diagnose(*seen);
 }

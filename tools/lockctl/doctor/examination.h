@@ -45,6 +45,7 @@ struct Examination {
   // The local machine.
   std::int64_t now = 0;  // Seconds since 1970.
   bool clock_is_synchronised = true;
+  std::vector<std::string> exposed_web_secrets;
 
   std::vector<lockd::SystemAccount> accounts;  // The ids in the access rules.
 

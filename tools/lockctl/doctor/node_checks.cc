@@ -38,6 +38,7 @@ class NodeChecks : public Checks {
     }
     check_distance(nodes);
     check_clocks();
+    check_web_secrets();
     for (const UncheckedNode& node : seen_.unchecked) {
       if (node.reason != UncheckedNode::Reason::no_answer) continue;
       warn("inspection", named(node.id) + " is in the ring, but could not be inspected",
@@ -219,6 +220,19 @@ class NodeChecks : public Checks {
       warn("clock", "the clock is not synchronised on " + listed(unsynchronised), remedy);
     if (!seen_.clock_is_synchronised && !is_inspected(status_.node))
       warn("clock", "the clock of this machine is not synchronised", remedy);
+  }
+
+  void check_web_secrets() {
+    const bool is_agent = find_counter(status_.counters, "asked_through_agent").has_value();
+    const Nodes here = is_agent ? Nodes() : Nodes{status_.node};
+    for (const std::string& path : seen_.exposed_web_secrets) {
+      warn("secrets",
+           "on this machine, other users can read " + path +
+               ", which is a secret of lockd-web, and can use it to get past the access rules",
+           {"run ", cure::protect_web_secret(here, path),
+            " here, replace the secret, and restart lockd-web. Only this machine was checked, so "
+            "repeat the check wherever lockd-web runs"});
+    }
   }
 
   bool is_inspected(protocol::NodeId node) const {

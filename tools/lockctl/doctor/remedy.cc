@@ -56,6 +56,12 @@ RemedyCommand protect_secret(base::NodeId node, std::uint32_t uid, const std::st
           {node}};
 }
 
+RemedyCommand protect_web_secret(std::vector<base::NodeId> nodes, const std::string& path) {
+  const std::string file = path_argument(path);
+  return {"protect_web_secret", "chgrp lockd-web " + file + " && chmod 640 " + file,
+          std::move(nodes)};
+}
+
 RemedyCommand own_state(base::NodeId node, std::uint32_t uid, const std::string& path) {
   const std::string folder = path_argument(path + "/");  // The slash resolves a symbolic link.
   return {"own_state",

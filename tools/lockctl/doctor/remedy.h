@@ -34,6 +34,7 @@ RemedyCommand start_daemon(base::NodeId node);
 RemedyCommand reload_daemon(std::vector<base::NodeId> nodes);
 RemedyCommand restart_daemon(std::vector<base::NodeId> nodes);
 RemedyCommand protect_secret(base::NodeId node, std::uint32_t uid, const std::string& path);
+RemedyCommand protect_web_secret(std::vector<base::NodeId> nodes, const std::string& path);
 RemedyCommand own_state(base::NodeId node, std::uint32_t uid, const std::string& path);
 RemedyCommand remove_member(base::NodeId node);
 RemedyCommand replace_member(base::NodeId node);
