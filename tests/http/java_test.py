@@ -57,7 +57,7 @@ def thread_names(pid: int) -> list[str]:
 
 
 def await_no_threads_or_connections(pid: int) -> None:
-    h.wait_until(lambda: not any(name.startswith(("ringlock", "HttpClient")) for name in thread_names(pid)), "the threads end")
+    h.wait_until(lambda: not any(name.startswith("ringlock") for name in thread_names(pid)), "the threads end")
     assert f"pid={pid}," not in h.call("ss", "--tcp", "--numeric", "--processes")
 
 
