@@ -15,7 +15,7 @@ inline Duration on_slewed_clock(Duration real) {
 
 // How long to sleep before checking a deadline again. The raw clock has no timers, so a sleep of
 // the whole time could end after the deadline [safety rule 108].
-inline Duration sleep_towards_deadline(Duration left) {
+inline Duration time_to_next_check(Duration left) {
   return left > std::chrono::milliseconds(1) ? left / 2 : left;
 }
 

@@ -136,7 +136,7 @@ std::optional<Duration> ClientMachine::next_timeout() const {
   const Duration left = held_for(common_.now).value_or(Duration::zero());
   if (left > Duration::zero()) {
     at(common_.now.boot +
-       (MUTANT("client_sleeps_past_deadline") ? left : base::sleep_towards_deadline(left)));
+       (MUTANT("client_timer_past_deadline") ? left : base::time_to_next_check(left)));
     if (!in_jeopardy(common_.now)) at(session_.half_over());
   }
   if (connection_.retry_at() && !common_.over()) at(*connection_.retry_at());

@@ -24,7 +24,7 @@ SIMULATOR_SAMPLE = {
     "missed_grant_loses_notes", "orphans_lost_in_restart", "forwarder_end_frees_locks", "hold_ends_early",
     "cached_locks_outrun_clock", "recovery_sees_only_ring", "orphan_waits_for_node_lease", "limit_not_recorded",
     "revoke_frees_at_once", "revoked_session_renewed", "http_wait_from_install", "http_event_forgotten",
-    "http_promise_ignores_slew", "client_sleeps_past_deadline",
+    "http_promise_ignores_slew", "client_timer_past_deadline",
 }
 
 # The same holds for these, and the simulator must report them as a violation of this property.

@@ -269,7 +269,7 @@ void Client::tell_deadlines(Duration now) {
   }
   if (!latest) return;
   checker_.client_deadline(now, *session_, *latest);
-  checker_.client_sleeps(now, next_timeout().value_or(Duration::max()), *latest);
+  checker_.client_sets_timer(now, next_timeout().value_or(Duration::max()), *latest);
 }
 
 // Requests that waited in a session that ended go on in the next.

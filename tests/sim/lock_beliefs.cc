@@ -344,9 +344,9 @@ void LockChecker::Impl::client_deadline(TrueTime at, LockName name, TrueTime unt
   lock.deadline = until;
 }
 
-void LockChecker::Impl::client_sleeps(TrueTime at, TrueTime wakes, TrueTime deadline) {
+void LockChecker::Impl::client_sets_timer(TrueTime at, TrueTime wakes, TrueTime deadline) {
   if (wakes > deadline + std::chrono::milliseconds(1))
-    report("LF", text(at) + "a client sleeps past its deadline, and will signal a loss too late");
+    report("LF", text(at) + "a timer is set beyond the deadline, so a loss is signalled late");
 }
 
 void LockChecker::Impl::client_uses(TrueTime at, LockName name) {

@@ -187,8 +187,8 @@ void LockChecker::client_deadline(TrueTime at, SessionId session, TrueTime until
 void LockChecker::client_deadline(TrueTime at, LockName lock, TrueTime until) {
   impl_->client_deadline(at, lock, until);
 }
-void LockChecker::client_sleeps(TrueTime at, TrueTime wakes, TrueTime deadline) {
-  impl_->client_sleeps(at, wakes, deadline);
+void LockChecker::client_sets_timer(TrueTime at, TrueTime wakes, TrueTime deadline) {
+  impl_->client_sets_timer(at, wakes, deadline);
 }
 void LockChecker::client_uses(TrueTime at, LockName lock) {
   impl_->client_uses(at, lock);

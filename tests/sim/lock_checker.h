@@ -316,7 +316,7 @@ class LockChecker {
   void client_deadline(TrueTime at, dlm::LockName lock, TrueTime until);
 
   // The library of a holder has set its next timer, by which it must notice a loss.
-  void client_sleeps(TrueTime at, TrueTime wakes, TrueTime deadline);
+  void client_sets_timer(TrueTime at, TrueTime wakes, TrueTime deadline);
 
   // The client looked at its clocks, and relies on the lock.
   void client_uses(TrueTime at, dlm::LockName lock);

@@ -134,7 +134,7 @@ class LockChecker::Impl {
   void client_hangs_up(SessionId id) { sessions_[id].hung_up = true; }
   void client_deadline(TrueTime at, SessionId id, TrueTime until);
   void client_deadline(TrueTime at, LockName name, TrueTime until);
-  void client_sleeps(TrueTime at, TrueTime wakes, TrueTime deadline);
+  void client_sets_timer(TrueTime at, TrueTime wakes, TrueTime deadline);
   void client_uses(TrueTime at, LockName name);
   void access(TrueTime at, std::string_view resource, LockName name, Mode mode, Token token,
               bool accepted);

@@ -291,8 +291,7 @@ void GuardProcess::set_times(base::Duration to_kill) {
 }
 
 void GuardProcess::set_timer(base::Duration wait) const {
-  wait =
-      std::max<base::Duration>(base::sleep_towards_deadline(wait), std::chrono::microseconds(50));
+  wait = std::max<base::Duration>(base::time_to_next_check(wait), std::chrono::microseconds(50));
   itimerspec spec{};
   spec.it_value.tv_sec = wait.count() / 1'000'000'000;
   spec.it_value.tv_nsec = wait.count() % 1'000'000'000;

@@ -24,7 +24,7 @@ final class TlsChannel {
   private final ByteBuffer outgoing; // It is ready to be drained.
   private boolean computing;
 
-  /** After a step that ran in another thread, {@code resume} has to call transfer again. */
+  /** After a step that ran in another thread, the last argument has to call transfer again. */
   TlsChannel(EventLoop loop, SocketChannel socket, SSLContext context, Site site, Runnable resume)
       throws SSLException {
     this.loop = loop;
