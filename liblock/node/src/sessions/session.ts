@@ -59,7 +59,7 @@ export class Session {
   #state: "usable" | "ended" | "closed" = "usable";
   #sending = false;
   #failing = false;
-  #closing?: Promise<void>;
+  #closing = false;
   #lastUsed = monotonicMs();
   #lastResponseMs = 0;
   #timer?: NodeJS.Timeout;
@@ -86,7 +86,7 @@ export class Session {
   #update(): void {
     if (!this.#sending) {
       if (this.#requests.hasOperations) void this.#sendAll();
-      else if (this.#requests.isEmpty && !this.#isWorthKeeping()) this.#closing ??= this.#close();
+      else if (this.#requests.isEmpty && !this.#isWorthKeeping()) void this.#close();
       else if (!this.isUsable) this.#connection.close();
     }
     const keepsAlive = this.#requests.keepsProcessAlive;
@@ -257,6 +257,8 @@ export class Session {
 
   // The program has no lock in the session. If the one attempt fails, the session expires.
   async #close(): Promise<void> {
+    if (this.#closing) return;
+    this.#closing = true;
     const address = this.#state !== "closed" && this.#opened?.address;
     this.#end();
     this.#state = "closed";
