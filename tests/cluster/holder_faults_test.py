@@ -47,7 +47,7 @@ def test_no_timer_sleeps_past_the_deadline_on_a_slewed_clock(start_cluster, star
 
 def test_slew_and_suspend_add_up(start_cluster, start_holder, tmp_path):
     """After 115 s, the boot clock has counted 105 s and the raw one 100 s."""
-    cluster = start_cluster(1, {"timing": {"lease_ms": 110_000, "lease_margin_ms": 500}})
+    cluster = start_cluster(1, h.merged(TIMING, {"timing": {"lease_max_ms": 110_000}}))
     flag = tmp_path / "suspended"
     holder = start_holder(cluster, 1, "lost_token", 110_000, **SLEWED, SLEW_PERCENT=10, SLEW_SUSPEND_FLAG=flag)
     cluster.pause(1)

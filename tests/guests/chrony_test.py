@@ -31,6 +31,10 @@ before = read(); time.sleep(2); after = read()
 print((after[0] - before[0]) / (after[1] - before[1]))'"""
 
 
+def clock_rate(guest):
+    return float(guest.do(MEASURE_RATE).split()[-1])
+
+
 class Site(AgentSite):
     agent_address = HOST
 
@@ -105,7 +109,7 @@ def test_no_holder_overlaps_while_chrony_slows_its_clock(drivers, namespace, sta
     # With its default settings, chronyd steps the clock only in its first three updates.
     h.wait_until(lambda: time_server.answers > 20, "the guest is synchronised")
     time_server.offset_seconds = -600
-    h.wait_until(lambda: float(guest.do(MEASURE_RATE)) < 0.92, "chronyd slows the clock")
+    h.wait_until(lambda: clock_rate(guest) < 0.92, "chronyd slows the clock")
     h.wait_until(site.where, "the agent is linked")
     for name, command in sorted(watchful_holders.commands(LEASE_MS).items(), key=lambda item: item[0] == "lock_lost_fd"):
         holders.append(start(name, command, LOCKD_SOCKET="/run/agent.sock", **watchful_holders.VARIABLES))
@@ -118,6 +122,6 @@ def test_no_holder_overlaps_while_chrony_slows_its_clock(drivers, namespace, sta
         return bool(select.select([holder.process.stdout], [], [], 0)[0]) and holder.read() in ("ok", "lost")
     *results, control = in_parallel(knows_at_next_grant, [*holders, unprotected])
     results = {holder.name: result for holder, result in zip(holders, results)}
-    print(f"The guest's clock runs at {float(guest.do(MEASURE_RATE)):.4f}. These had stopped before the next grant: {results}")
+    print(f"The guest's clock runs at {clock_rate(guest):.4f}. These had stopped before the next grant: {results}")
     assert all(results.values())
     assert not control, "the slew is large enough to cause an overlap on the released server"
