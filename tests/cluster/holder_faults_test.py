@@ -11,7 +11,7 @@ from client_drivers import Driver, in_parallel
 
 pytestmark = [pytest.mark.timed, pytest.mark.no_sanitizer("the holders replace functions that a sanitizer intercepts")]
 
-LEASE_MS = 12_000
+LEASE_MS = 20_000
 TIMING = {"timing": {"lease_ms": 3000, "lease_margin_ms": 500, "lease_max_ms": LEASE_MS}}
 SLEWED = {"LD_PRELOAD": os.path.join(h.BUILD, "tests/cluster/libslewed_clock.so")}
 
