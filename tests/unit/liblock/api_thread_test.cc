@@ -44,6 +44,11 @@ bool is_lost(int lost_fd) {
   return ::poll(&lost, 1, 60'000) == 1;
 }
 
+// The descriptor for losses can become readable early while the library does not run.
+bool ends(const Client& client, const lock_grant& grant) {
+  return comes([&] { return lock_is_held(client.get(), &grant) == 0; });
+}
+
 // The thread sanitizer and qemu-user have their own threads, so the library's is never the last.
 #if defined(__SANITIZE_THREAD__) || defined(RINGLOCK_EMULATED)
 constexpr bool kHasOtherThreads = true;
@@ -166,7 +171,7 @@ TEST_CASE("without its thread the library keeps a lock only inside calls") {
     const lock_grant grant = taken(client);
     CHECK(is_lost(lock_lost_fd(client.get())));
     CHECK(library_threads().empty());
-    CHECK(lock_is_held(client.get(), &grant) == 0);
+    CHECK(ends(client, grant));
   }
   SUBCASE("by the environment") {
     ::setenv("LIBLOCK_NO_THREAD", "1", 1);
@@ -177,7 +182,7 @@ TEST_CASE("without its thread the library keeps a lock only inside calls") {
     const lock_grant grant = taken(client);
     CHECK(library_threads().empty());
     CHECK(is_lost(lock_lost_fd(client.get())));
-    CHECK(lock_is_held(client.get(), &grant) == 0);
+    CHECK(ends(client, grant));
     lock_grant kept{};
     REQUIRE(acquire(other, "others", -1, kept) == 0);
     CHECK(library_threads().size() == 1);
@@ -220,7 +225,7 @@ TEST_CASE("a loss makes a descriptor readable until the program knows of it") {
   CHECK(::poll(&now, 1, 0) == 0);
   daemon.silent = true;
   REQUIRE(is_lost(lost));
-  CHECK(lock_is_held(client.get(), &jobs) == 0);
+  CHECK(ends(client, jobs));
   CHECK(::poll(&now, 1, 0) == 1);
   CHECK(lock_next_lost(client.get(), &grant) == 1);
   CHECK(grant.id == jobs.id);
