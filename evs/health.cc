@@ -172,6 +172,14 @@ bool Health::accuses_healthier_node(Duration now, const JoinMessage& join) const
   };
   if (ring_->contains(join.sender) && !MUTANT("news_of_a_restart_is_an_accusation"))
     std::erase_if(accused, has_restarted);
+  // The members apply a removal one after another. The first of them declares the node failed, and
+  // the others repeat that.
+  const auto is_removed = [&](const Processor& one) {
+    return std::ranges::any_of(ring_->members, [&](const Processor& member) {
+      return links_.has_removed(member.node, one.node);
+    });
+  };
+  if (!MUTANT("removal_is_an_accusation")) std::erase_if(accused, is_removed);
   if (accused.empty() || MUTANT("accuser_believed")) return false;
   const Core core = find_core(now);
   return std::ranges::any_of(accused, [&](const Processor& one) {
@@ -279,6 +287,10 @@ void Health::on_install(Duration now, const Ring& next) {
 void Health::on_nodes_changed(const std::vector<base::NodeId>& before) {
   alive_at_heartbeat_ = renumbered(alive_at_heartbeat_, before, config_.nodes);
   links_.prune();
+}
+
+void Health::announce_removal(Instant now) {
+  if (config_.uses_heartbeats()) send_heartbeat(now, false);
 }
 
 }  // namespace evs

@@ -70,6 +70,9 @@ class Health {
   void on_install(Duration now, const Ring& next);
   void on_nodes_changed(const std::vector<base::NodeId>& before);
 
+  // Sends an extra heartbeat. It must precede the Join that declares a removed node failed.
+  void announce_removal(Instant now);
+
   const LinkMonitor& links() const { return links_; }
   const Probation& probation() const { return probation_; }
 

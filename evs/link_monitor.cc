@@ -4,6 +4,7 @@
 #include <bit>
 #include <chrono>
 #include <limits>
+#include <utility>
 
 #include "base/mutant.h"
 #include "evs/distance.h"
@@ -82,7 +83,12 @@ LinkMonitor::Arrival LinkMonitor::take(Duration now, const HeartbeatMessage& hea
   const bool new_life = first || peer.last.sender != heartbeat.sender;
   if (!new_life && heartbeat.number <= peer.last.number) return Arrival::late;
   if (new_life) peer = {};
-  peer.last = heartbeat;
+  const HeartbeatMessage previous = std::exchange(peer.last, heartbeat);
+  for (const LinkReport& report : previous.reports) {
+    if (peer.report_on(report.node) == nullptr && config_.mask_of(report.node) != 0)
+      peer.removed.push_back(report.node);
+  }
+  std::erase_if(peer.removed, [&](base::NodeId node) { return peer.report_on(node) != nullptr; });
   peer.received_at = now;
 
   // Heartbeats that queued up while this node was paused arrive together, and fill only one slot.
@@ -119,7 +125,9 @@ HeartbeatMessage LinkMonitor::next_heartbeat(Duration now, const Processor& self
 }
 
 void LinkMonitor::prune() {
-  std::erase_if(peers_, [&](const auto& peer) { return mask_of(config_.nodes, peer.first) == 0; });
+  const auto is_gone = [&](base::NodeId node) { return config_.mask_of(node) == 0; };
+  std::erase_if(peers_, [&](const auto& peer) { return is_gone(peer.first); });
+  for (auto& [node, peer] : peers_) std::erase_if(peer.removed, is_gone);
 }
 
 const LinkMonitor::Peer* LinkMonitor::find(base::NodeId node) const {
@@ -185,6 +193,11 @@ bool LinkMonitor::is_lossy(Duration now, base::NodeId node) const {
 bool LinkMonitor::is_current(const Processor& processor) const {
   const Peer* peer = find(processor.node);
   return peer != nullptr && peer->last.sender == processor;
+}
+
+bool LinkMonitor::has_removed(base::NodeId peer, base::NodeId node) const {
+  const Peer* found = find(peer);
+  return found != nullptr && std::ranges::count(found->removed, node) != 0;
 }
 
 bool LinkMonitor::is_overdue(Duration now, base::NodeId node) const {

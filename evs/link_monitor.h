@@ -46,6 +46,10 @@ class LinkMonitor {
   // Whether the node's last heartbeat came from this incarnation.
   bool is_current(const Processor& processor) const;
 
+  // Whether `peer` has removed `node` from its configured nodes. A heartbeat reports on every
+  // configured node that its sender has ever heard, so only a removal ends the reports.
+  bool has_removed(base::NodeId peer, base::NodeId node) const;
+
   // Whether the node's next heartbeat should have arrived by now.
   bool is_overdue(Duration now, base::NodeId node) const;
 
@@ -78,6 +82,9 @@ class LinkMonitor {
     std::int64_t slots = 0;
 
     std::array<std::optional<Duration>, 8> round_trips;
+
+    // The nodes that are configured here, and on which the peer has stopped reporting.
+    std::vector<base::NodeId> removed;
 
     std::int64_t slots_since(Duration now) const;
     std::int64_t overdue_slots(Duration now) const;

@@ -24,6 +24,7 @@ void Member::set_nodes(Instant now, const std::vector<base::NodeId>& nodes) {
   }
   if (somebody_goes) {
     reporter_.candidates(ring_->id, before, Reason::nodes_changed);
+    health_.announce_removal(now);
     enter_gather(now, Reason::nodes_changed);
   } else if (auto* state = std::get_if<Operational>(&state_)) {
     state->presence_at = now.boot;  // Who is new need not wait to be called.

@@ -460,6 +460,7 @@ constexpr Mutant kRareMutants[] = {
     {"only_representative_sends_presence", "isolated representatives keep a majority apart"},
     {"probations_alternate", "two nodes that can only join together take turns on probation"},
     {"steady_outsider_outranks_member", "a trusted member fails for accusing an outside node"},
+    {"removal_is_an_accusation", "the first member that applies a removal fails for it"},
     {"outsiders_displace_member", "a forming ring admits a node with a dead link to a member"},
     {"dead_member_keeps_outsider_out", "a node is kept out because it cannot reach a dead member"},
     {"starting_node_has_dead_links", "a node is kept out because it has only just started"},

@@ -107,6 +107,30 @@ TEST_CASE("a member that accuses a healthier one fails in its place") {
   CHECK(ring.node(2).statistics().sick_nodes_removed == 1);
 }
 
+TEST_CASE("the removal of a node does not split the others, whichever of them applies it first") {
+  for (std::uint64_t seed = 1; seed <= 60; ++seed) {
+    CAPTURE(seed);
+    base::Random random(seed);
+    WatchedRing ring(4);
+    ring.begin();
+    // After a short pause, a node ranks below the one that is removed.
+    const auto paused = static_cast<Number>(1 + random.below(3));
+    ring.pause(paused);
+    ring.run_for(random.between(100ms, 170ms));
+    ring.resume(paused);
+    ring.run_for(random.between(60ms, 500ms));
+    ring.keep_together({1, 2, 3});
+    for (std::vector<Number> rest = ring.all; !rest.empty();) {
+      const Number next = rest[random.below(rest.size())];
+      std::erase(rest, next);
+      ring.set_nodes(next, next == 4 ? std::vector<Number>{4} : std::vector<Number>{1, 2, 3});
+      ring.run_for(random.between(0ms, seed % 2 == 0 ? 1ms : 80ms));
+    }
+    ring.run_for(2s);
+    CHECK(ring.formed({1, 2, 3}));
+  }
+}
+
 TEST_CASE("an accusation over a lossy link does not split the steady majority") {
   for (const Number accuser : {2U, 3U}) {
     CAPTURE(accuser);
