@@ -16,7 +16,7 @@ ROOT, BUILD = Path(h.ROOT), Path(h.BUILD).resolve()
 # Asks for the package as a program does, and prints what it found.
 PACKAGE_USER = """cmake_minimum_required(VERSION 3.25)
 project(user C)
-foreach(version "" 0.1 0.1.0 0.0.9 0.2 0.1.999 0.3 0.4 0.5 0.6 0.7 0.8 0.9 0.10 0.11 1.0)
+foreach(version "" 0.1 0.1.0 0.0.9 0.2 0.1.999 0.3 0.4 0.5 0.6 0.7 0.8 0.9 0.10 0.11 0.12 1.0)
   find_package(ringlock ${version} QUIET)
   message(STATUS "version '${version}': ${ringlock_FOUND}")
 endforeach()
@@ -26,7 +26,8 @@ get_target_property(include ringlock::evs INTERFACE_INCLUDE_DIRECTORIES)
 message(STATUS "files: ${archive};${include}")
 """
 FOUND = {"": True, "0.1": True, "0.1.0": True, "0.0.9": True, "0.2": True, "0.1.999": True, "0.3": True, "0.4": True,
-         "0.5": True, "0.6": True, "0.7": True, "0.8": True, "0.9": True, "0.10": True, "0.11": False, "1.0": False}
+         "0.5": True, "0.6": True, "0.7": True, "0.8": True, "0.9": True, "0.10": True, "0.11": True,
+         "0.12": False, "1.0": False}
 
 
 def write(path, text, mode=0o644):
