@@ -112,7 +112,8 @@ def test_java_survives_a_full_heap_and_signals_a_loss_without_memory(start_clien
 def test_java_leaves_no_lock_behind_at_whatever_step_memory_runs_out(name, start_clients, node, web, seed):
     [client] = start_clients([name], web.url, **SMALL_JVM)
     take_all([client])
-    assert int(client.ask("churn", 20, seed)) > 0, "some calls fail"
+    assert int(client.ask("churn", 20, seed)) > 0, "some calls run out of memory"
     h.wait_until(lambda: node.status(1)["locks"] == 1, "only the open lock remains")
-    assert client.deadline() and client.ask("release") == "ok"
+    assert client.deadline(), client.ask("why")
+    assert client.ask("release") == "ok"
     assert client.ask("shutdown", 60_000) == "ok"

@@ -251,9 +251,12 @@ final class Driver {
     ballast = null;
   }
 
-  /** Takes and closes locks, and runs out of memory at a different step each time. */
+  /**
+   * Takes and closes locks, and runs out of memory at a different step each time. Returns the
+   * number of rounds in which a call failed, or returned only after the heap was freed.
+   */
   private static int churn(int rounds, Random random) throws InterruptedException {
-    int failures = 0;
+    int affected = 0;
     keepHeapFull(1);
     for (int round = 0; round < rounds; round++) {
       final LockRequest request = client.exclusive("churn " + round);
@@ -268,14 +271,15 @@ final class Driver {
       try {
         earlier.close();
         request.acquire().close();
+        affected += ballast == null ? 1 : 0;
       } catch (OutOfMemoryError | RinglockException e) {
-        failures++;
+        affected++;
       }
       while (relief.isAlive()) {
         LockSupport.parkNanos(1_000_000);
       }
     }
-    return failures;
+    return affected;
   }
 
   private static void freeHeapSoon() {
