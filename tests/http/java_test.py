@@ -23,7 +23,8 @@ in_both_modes = pytest.mark.parametrize("mode", ["sessions", "streams"])
 def class_path(installed, tmp_path_factory):
     driver, folder = installed("java")[0], tmp_path_factory.mktemp("cases")
     library = driver[driver.index("-cp") + 1]
-    h.call("javac", "-cp", library, "-d", folder, Path(__file__).parent / "java_cases/Cases.java", timeout=BUILD_SECONDS)
+    sources = sorted(Path(__file__).parent.glob("java_cases/*.java"))
+    h.call("javac", "-cp", library, "-d", folder, *sources, timeout=BUILD_SECONDS)
     return f"{library}:{folder}"
 
 
@@ -199,3 +200,7 @@ def test_any_valid_json_is_read_and_a_malformed_response_fails_over(start_driver
         client.connect(f"http://127.0.0.1:{server.server_address[1]}/prefix/", web.url)
         assert client.ask("leader", "e") == ("7 üü/" if response in VALID else "none"), response[:100]
     assert paths == [b"/prefix/v1/leader?lockspace=default&name=e"] * len(VALID + INVALID)
+
+
+def test_a_stream_continues_wherever_a_lack_of_memory_interrupts_a_chunk(class_path):
+    assert set(h.call(*JAVA, "-cp", class_path, "ringlock.InterruptedChunk").splitlines()) == {"next"}

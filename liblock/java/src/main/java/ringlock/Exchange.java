@@ -140,6 +140,11 @@ final class Exchange {
       }
     } catch (ProtocolException e) {
       onError(e);
+    } catch (OutOfMemoryError e) {
+      // The rest of the bytes is lost. A stream that holds a lock continues, and the renewal that
+      // follows the recovery finds out whether the lock was lost meanwhile.
+      response.skipToNextChunk();
+      throw e;
     }
   }
 
