@@ -141,7 +141,7 @@ final class Exchange {
     } catch (ProtocolException e) {
       onError(e);
     } catch (OutOfMemoryError e) {
-      // The rest of the bytes is lost. A stream that holds a lock continues, and the renewal that
+      // The remaining bytes are lost. A stream that holds a lock continues, and the renewal that
       // follows the recovery finds out whether the lock was lost meanwhile.
       response.skipToNextChunk();
       throw e;
