@@ -14,8 +14,11 @@ void Member::install(Instant now, TokenMessage token) {
   // (a) As far as the old regular configuration goes.
   deliveries_.deliver_regular(
       *ring_, MUTANT("safe_above_stable_in_regular") ? ring_->store.highest() : state.stable);
-  announce_transitional(now, state);  // (b)
-  deliver_transitional(state);        // (c')
+  std::vector<Processor> together;
+  together.reserve(state.transitional.size());
+  for (const std::size_t i : state.transitional) together.push_back(state.ring.members[i]);
+  announce_transitional(now, state.ring.id, std::move(together));  // (b)
+  deliver_transitional(state.deliver);                             // (c')
   if (!MUTANT("message_goes_on_in_next_ring")) send_queue_.restart_message();
   health_.on_install(now.boot, state.ring);
   ring_ = std::move(state.ring);
@@ -28,9 +31,19 @@ void Member::install(Instant now, TokenMessage token) {
   enter_operational(now, std::move(state.pass), std::move(token));
 }
 
+// These are the first three steps of the install of a ring that has no other member.
+void Member::finish(Instant now) {
+  CHECK(std::holds_alternative<Left>(state_));
+  reporter_.set_time(now);
+  const bool delivers = !MUTANT("stop_without_finish");
+  if (delivers) deliveries_.deliver_regular(*ring_, ring_->stable());
+  announce_transitional(now, {ring_sequence_ + 2, self_.node, random_.u64()}, {self_});
+  if (delivers) deliver_transitional(ring_->obligation | bit(ring_->self_index));
+}
+
 // In order: up to the first gap whoever sent it; beyond, what the members of D sent. A gap has a
 // sender outside D, and nothing that a member of D sent depends on what is missing.
-void Member::deliver_transitional(const Recovery& state) {
+void Member::deliver_transitional(MemberMask deliver) {
   bool gap = false;
   for (Sequence s = ring_->delivered + 1; s <= ring_->store.highest(); ++s) {
     const Packet* packet = ring_->store.find(s);
@@ -39,7 +52,7 @@ void Member::deliver_transitional(const Recovery& state) {
       if (MUTANT("nothing_beyond_gap")) return;
       continue;
     }
-    const bool in_deliver = (state.deliver & bit(packet->sender)) != 0;
+    const bool in_deliver = (deliver & bit(packet->sender)) != 0;
     const bool ordinary = !gap && !MUTANT("before_gap_only_from_deliver");
     if (!ordinary && !in_deliver && !MUTANT("gap_ignored")) continue;
     if (gap) ++statistics_.delivered_beyond_gap;
@@ -48,24 +61,22 @@ void Member::deliver_transitional(const Recovery& state) {
   }
 }
 
-void Member::announce_transitional(Instant now, const Recovery& state) {
+void Member::announce_transitional(Instant now, const RingId& next,
+                                   std::vector<Processor> members) {
   ConfigurationChange change;
   change.configuration.kind = ConfigurationKind::transitional;
-  for (std::size_t i : state.transitional) {
-    change.configuration.members.push_back(state.ring.members[i]);
-  }
-  const auto& members = change.configuration.members;
+  change.configuration.members = members;
   // Unique because the old ring's nonce is in it, and the members that share it are the same for
   // all of them.
-  change.configuration.id = RingId{state.ring.id.sequence - 1, members.front().node,
-                                   state.ring.id.nonce ^ (ring_->id.nonce * 0x9e3779b97f4a7c15u)};
+  change.configuration.id = RingId{next.sequence - 1, members.front().node,
+                                   next.nonce ^ (ring_->id.nonce * 0x9e3779b97f4a7c15u)};
   std::set_difference(ring_->members.begin(), ring_->members.end(), members.begin(), members.end(),
                       std::back_inserter(change.departed));
   change.last_token = evidence_.last_receipt;
   reporter_.departed(*ring_, status(now), change.departed);
   reporter_.members(TraceEvent::install_transitional, change.configuration.id, members);
-  regular_.members =
-      members;  // Until the regular configuration is announced, for its list of the joined.
+  // Until the regular configuration is announced, for its list of the joined.
+  regular_.members = std::move(members);
   deliveries_.add(std::move(change), {});
 }
 

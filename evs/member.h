@@ -42,6 +42,9 @@ class Member {
   void set_passive(bool passive);
   bool is_behind() const;
 
+  // install.cc
+  void finish(Instant now);
+
   // regroup.cc
   void set_nodes(Instant now, const std::vector<base::NodeId>& nodes);
   void form_anew(Instant now);
@@ -117,8 +120,8 @@ class Member {
 
   // install.cc
   void install(Instant now, TokenMessage token);
-  void deliver_transitional(const Recovery& state);
-  void announce_transitional(Instant now, const Recovery& state);
+  void deliver_transitional(MemberMask deliver);
+  void announce_transitional(Instant now, const RingId& next, std::vector<Processor> members);
   void announce_regular(Instant now);
 
   Config config_;  // Constant but for what the public functions set.

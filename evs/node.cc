@@ -40,6 +40,9 @@ void Node::send_queued(Instant now) {
 void Node::leave(Instant now) {
   impl_->leave(now);
 }
+void Node::finish(Instant now) {
+  impl_->finish(now);
+}
 void Node::set_nodes(Instant now, const std::vector<base::NodeId>& nodes) {
   impl_->set_nodes(now, nodes);
 }

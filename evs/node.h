@@ -67,6 +67,10 @@ class Node {
   // Leaves the ring for good: tells the others, then falls silent. Queued messages are dropped.
   void leave(Instant now);
 
+  // After leave(), this delivers every message that the member holds, as if it had been cut off.
+  // The last configuration is a transitional one of this member alone [safety rule 109].
+  void finish(Instant now);
+
   // From now on these may be in a ring with this member, and no others: sorted, without repetition,
   // this node among them, at most kMembersMax. If somebody in the ring is none of them, the ring
   // forms anew without him. All members should be told the same at about the same time: a node

@@ -75,14 +75,17 @@ void Probation::review(Duration now, const LinkMonitor& links,
 }
 
 // By default a node must be well for 0, 2, 8 and 10 s after its first, second, third and any later
-// relapse.
+// relapse. The wait ends at the latest 10 s after it dropped out, so that a lease of 15 s survives.
 Duration Probation::remaining(Duration now, const Record& record) const {
   Duration required = record.relapses < 2 ? Duration{} : config_.readmission_pause;
   for (std::uint32_t i = 1; i < record.relapses && required < config_.readmission_pause_max; ++i) {
     required *= 4;
   }
   required = std::min(required, config_.readmission_pause_max);
-  return std::max(Duration{}, required - (now - record.well_since.value_or(now)));
+  Duration end = record.well_since.value_or(now) + required;
+  if (!MUTANT("probation_outlasts_lease"))
+    end = std::min(end, record.dropped_at + config_.readmission_pause_max);
+  return std::max(Duration{}, end - now);
 }
 
 bool Probation::holds(Duration now, base::NodeId node) const {

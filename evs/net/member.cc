@@ -130,6 +130,13 @@ void Member::leave() {
   if (!in_turn_) wait();
 }
 
+std::vector<Event> Member::finish() {
+  node_.finish(base::read_clocks());
+  std::vector<Event> events;
+  while (auto event = node_.poll_event()) events.push_back(std::move(*event));
+  return events;
+}
+
 base::Result<void, std::string> Member::use_keys(const Keyring& keys) {
   if (!keys.valid()) return base::error(std::string(kNoKey));
   opener_.use(keys);

@@ -126,6 +126,9 @@ class Member {
   void send_queued();
   void leave();
 
+  // See Node::finish(). The events are returned instead of being passed to the listener.
+  std::vector<Event> finish();
+
   // Frees buffers that a burst has filled. Not from within a call of the listener.
   void shed_memory();
 
