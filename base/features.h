@@ -16,8 +16,13 @@ using Format = std::uint16_t;
 // The feature level of one daemon towards its clients, which it states in its Welcome.
 using ProtocolVersion = std::uint16_t;
 
-inline constexpr Format kNewestFormat = 12;
-inline constexpr ProtocolVersion kNewestProtocolVersion = 11;
+inline constexpr Format kNewestFormat = 13;
+inline constexpr ProtocolVersion kNewestProtocolVersion = 12;
+
+// The remedy in every refusal that the cluster format causes. Without a hold, the command is
+// harmless.
+inline constexpr const char* kFinishUpdate =
+    "update lockd on all nodes, and then run \"lockctl format confirm\"";
 
 struct Feature {
   Format format;
@@ -154,6 +159,28 @@ inline constexpr Feature agent_instances{12, 1, "instance names of agents"};
 
 // Members with idle clients do without each other's acknowledgements (evs/fast/passive_members.h).
 inline constexpr Feature passive_members{12, 1, "passive members"};
+
+// A daemon that stops in order saves the table for its successor [safety rules 109 to 113].
+inline constexpr Feature saved_tables{13, 1, "saved tables"};
+
+// Nodes remember an orderly stop that was announced without a quorum [safety rule 116].
+inline constexpr Feature remembered_stops{13, 1, "stops without a quorum"};
+
+// The waits for a node's earlier daemons begin again at each restart of all nodes, so the table has
+// room for many of them [safety rule 85].
+inline constexpr Feature many_restarts{13, 1, "many restarts in a row"};
+
+// The daemon reports when its waits end, and an administrator can end them [safety rule 117].
+inline constexpr Feature wait_times{1, 12, "the ends of waits"};
+
+// The member set stores the hold of the cluster format [safety rule 107].
+inline constexpr Feature shared_format_hold{12, 1, "a cluster-wide format hold"};
+
+// A program can end its own minimum hold while it has the lock.
+inline constexpr Feature own_hold_ends{13, 12, "early ends of minimum holds"};
+
+// The daemon lists the programs that use an outdated library.
+inline constexpr Feature old_clients{1, 12, "lists of outdated clients"};
 
 }  // namespace feature
 

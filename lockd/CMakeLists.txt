@@ -58,15 +58,19 @@ ringlock_library(lockd_replica MUTABLE
     replica/orderly_stop.cc
     replica/own_commands.cc
     replica/replica.cc
+    replica/restart.cc
     replica/ring_channel.cc
     replica/ring_members.cc
     replica/ring_message.cc
     replica/round.cc
+    replica/saved_table.cc
     replica/snapshot_transfer.cc
     replica/status.cc
+    replica/stop_announcements.cc
     replica/table.cc
     replica/table_reports.cc
     replica/table_transfer.cc
+    replica/table_wait.cc
     replica/token_ceiling.cc
     replica/united.cc
   LINKS lockd_state evs)
@@ -76,6 +80,7 @@ ringlock_library(lockd_core MUTABLE
     clients/access/access_rules.cc
     clients/access/permissions.cc
     clients/admin/member_requests.cc
+    clients/admin/wait_ends.cc
     clients/cache/lending.cc
     clients/cache/placeholders.cc
     clients/cache/rights.cc
@@ -150,6 +155,7 @@ ringlock_library(lockd_shell
     shell/disk/record_store.cc
     shell/disk/record_writer.cc
     shell/disk/ring_log_file.cc
+    shell/disk/saved_table_file.cc
     shell/dlm_tree.cc
     shell/idle_memory.cc
     shell/init.cc

@@ -113,6 +113,7 @@ class Daemon {
   bool poll_new_ring() { return replica_.poll_new_ring(); }
   void set_lease_limit(base::Duration limit) { replica_.set_lease_limit(limit); }
   void set_format_hold(bool held) { replica_.set_format_hold(held); }
+  void confirm_update() { replica_.confirm_update(); }
 
   // Groups and watchers are always waiting for deliveries.
   bool may_be_passive() const {
@@ -175,6 +176,10 @@ class Daemon {
   // theirs until the last duration that they were told has run out: the others wait for it.
   void stop(Instant now);
   bool may_leave(Instant now) const;
+
+  // See Replica::must_finish() and Replica::restore().
+  void finish() { replica_.finish(); }
+  base::Result<void, std::string> restore(base::Bytes file) { return replica_.restore(file); }
 
   // Whether stop() has got as far as to hang up on the clients.
   bool has_dismissed_clients() const { return shut_down_; }

@@ -33,6 +33,7 @@ ringlock_library(lockctl_parts
     lockctl/hold/keeper_place.cc
     lockctl/lockspace_verb.cc
     lockctl/members_verb.cc
+    lockctl/restart_verbs.cc
     lockctl/revoke_verb.cc
     lockctl/rules_verb.cc
     lockctl/run/cgroup.cc
@@ -65,7 +66,9 @@ ringlock_program(lockctl
     lockctl/admin/agents.cc
     lockctl/admin/bans.cc
     lockctl/admin/cluster_nodes.cc
+    lockctl/admin/cold_start.cc
     lockctl/admin/format.cc
+    lockctl/admin/may_stop.cc
     lockctl/admin/invite.cc
     lockctl/admin/join.cc
     lockctl/admin/join_connection.cc

@@ -112,6 +112,7 @@ class Client {
                      const std::optional<ValueBlock>& value);
   int cancel(std::uint64_t id);
   int keep(const lock_grant& grant, std::uint32_t milliseconds, std::optional<Callback> callback);
+  int end_own_holds(const lock_grant& grant);
 
   int drop_orphans(std::string_view lockspace, base::NodeId node, std::uint32_t pid,
                    std::optional<Callback> callback);

@@ -244,12 +244,20 @@ int Client::cancel(std::uint64_t id) {
 int Client::keep(const lock_grant& grant, std::uint32_t milliseconds,
                  std::optional<Callback> callback) {
   Call lock(*this);
-  const operations::KeepLock request{RequestId{grant.id}, milliseconds};
-  if (!request.has_valid_time())
+  operations::KeepLock request{RequestId{grant.id}, milliseconds};
+  if (!request.has_valid_time()) {
     advice_ = "A minimum hold must last from 1 millisecond to 24 hours.";
+    request.milliseconds = 0;  // The caller must not reach KeepLock::kEnd by accident.
+  }
   if (const Grant* held = machine_.grant(request.lock); held != nullptr && !held->range().whole())
     advice_ = "A lock with a range cannot have a minimum hold.";
   return finish(lock, machine_.keep(read_clocks(), request), callback);
+}
+
+int Client::end_own_holds(const lock_grant& grant) {
+  Call lock(*this);
+  const operations::KeepLock request{RequestId{grant.id}, operations::KeepLock::kEnd};
+  return finish(lock, machine_.keep(read_clocks(), request), std::nullopt);
 }
 
 // ---- Conversions ----

@@ -72,7 +72,8 @@ std::string why_invalid_count(std::size_t locks) {
 std::string why_full(std::size_t locks_max) {
   return "This client has reached its limit of " + std::to_string(kWaitingMax) +
          " waiting requests or " + std::to_string(locks_max) + " locks." +
-         (locks_max < kLocksMax ? " To hold more locks, update lockd on all nodes." : "");
+         (locks_max < kLocksMax ? std::string(" To hold more locks, ") + base::kFinishUpdate + "."
+                                : "");
 }
 
 }  // namespace liblock

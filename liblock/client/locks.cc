@@ -134,7 +134,8 @@ base::Result<void, CallError> Locks::cancel(RequestId acquire) {
 
 base::Result<RequestId, CallError> Locks::keep(const operations::KeepLock& request) {
   if (common_.over()) return base::error(CallError::disabled);
-  if (!request.has_valid_time()) return base::error(CallError::invalid);
+  if (!request.has_valid_time() && request.milliseconds != operations::KeepLock::kEnd)
+    return base::error(CallError::invalid);
   const Grant* grant = grants_.find(request.lock);
   if (grant == nullptr) return base::error(CallError::lost);
   if (!grant->range().whole()) return base::error(CallError::invalid);

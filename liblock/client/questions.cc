@@ -60,6 +60,9 @@ bool can_be_asked(const protocol::AdminCall& call) {
 bool can_be_asked(const protocol::LeasesQuery& leases) {
   return leases.sessions.size() <= protocol::kShowLocksMax;
 }
+bool can_be_asked(const protocol::WaitTimesQuery& query) {
+  return query.sessions.size() <= protocol::kShowLocksMax;
+}
 bool can_be_asked(const protocol::SetRetention& change) {
   return protocol::within(change.lockspace.name, protocol::kLockspaceBytesMax);
 }
@@ -107,6 +110,13 @@ const base::Feature* feature_of(const protocol::Request& question) {
   if (std::holds_alternative<protocol::RestoreSettings>(question))
     return &base::feature::atomic_restore;
   if (std::holds_alternative<protocol::RangesQuery>(question)) return &base::feature::ranges;
+  if (std::holds_alternative<protocol::WaitTimesQuery>(question) ||
+      std::holds_alternative<protocol::EndColdStart>(question) ||
+      std::holds_alternative<protocol::EndSessionWait>(question)) {
+    return &base::feature::wait_times;
+  }
+  if (std::holds_alternative<protocol::OldClientsQuery>(question))
+    return &base::feature::old_clients;
   return nullptr;
 }
 

@@ -162,6 +162,10 @@ template <> constexpr std::uint8_t kType<RangesQuery> = 150;
 template <> constexpr std::uint8_t kType<GroupEnter> = 156;
 template <> constexpr std::uint8_t kType<GroupSend> = 157;
 template <> constexpr std::uint8_t kType<RestoreSettings> = 160;
+template <> constexpr std::uint8_t kType<WaitTimesQuery> = 161;
+template <> constexpr std::uint8_t kType<EndColdStart> = 162;
+template <> constexpr std::uint8_t kType<EndSessionWait> = 163;
+template <> constexpr std::uint8_t kType<OldClientsQuery> = 164;
 template <> constexpr std::uint8_t kType<Retention> = 192;
 template <> constexpr std::uint8_t kType<RetainedLocks> = 193;
 template <> constexpr std::uint8_t kType<Ranges> = 194;
@@ -170,6 +174,8 @@ template <> constexpr std::uint8_t kType<GroupChange> = 199;
 template <> constexpr std::uint8_t kType<GroupDelivery> = 200;
 template <> constexpr std::uint8_t kType<GroupDeliveryView> = 200;
 template <> constexpr std::uint8_t kType<GroupReceipt> = 201;
+template <> constexpr std::uint8_t kType<WaitTimes> = 204;
+template <> constexpr std::uint8_t kType<OldClients> = 205;
 
 // A message that has grown has a second type for its new form: a program that does not know the new
 // one takes the old one as it always was.

@@ -89,4 +89,42 @@ struct Health {
   friend bool operator==(const Health&, const Health&) = default;
 };
 
+// The daemon answers with OldClients. It needs client protocol 12.
+struct OldClientsQuery {
+  std::uint32_t query = 0;
+
+  static void fields(auto& io, auto& v) { io("query", v.query); }
+
+  friend bool operator==(const OldClientsQuery&, const OldClientsQuery&) = default;
+};
+
+// A program at this daemon whose library is older than version 0.10.0.
+struct OldClient {
+  std::uint32_t pid = 0;
+  std::string agent;  // It is empty if the program runs on the node.
+
+  static void fields(auto& io, auto& v) {
+    io("pid", v.pid);
+    io.text("agent", v.agent, kTextBytesMax);
+  }
+
+  friend auto operator<=>(const OldClient&, const OldClient&) = default;
+};
+
+constexpr std::size_t kOldClientsNamedMax = 16;
+
+struct OldClients {
+  std::uint32_t query = 0;
+  std::uint32_t count = 0;
+  std::vector<OldClient> named;  // Only root and the daemon's user get these.
+
+  static void fields(auto& io, auto& v) {
+    io("query", v.query);
+    io("count", v.count);
+    io.list("named", v.named, kOldClientsNamedMax);
+  }
+
+  friend bool operator==(const OldClients&, const OldClients&) = default;
+};
+
 }  // namespace liblock::protocol

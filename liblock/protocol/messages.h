@@ -43,6 +43,7 @@
 #include "liblock/protocol/retention_messages.h"
 #include "liblock/protocol/ring_queries.h"
 #include "liblock/protocol/terms.h"
+#include "liblock/protocol/wait_messages.h"
 #include "liblock/protocol/watch_messages.h"
 
 namespace liblock::protocol {
@@ -196,7 +197,7 @@ using RequestVariant = std::variant<
     ActFor, ProcessId, SetPermissions, RaiseTokens, OutsidersQuery, Revoke, LocksLost, LeasesQuery,
     AgesQuery, HttpOpen, HttpRenew, HttpClose, HttpOperate, HttpPoll, HttpCancel, SetRetention,
     RetentionQuery, RetainedLocksQuery, Recover, ConfirmFencing, RangesQuery, GroupEnter, GroupSend,
-    RestoreSettings>;
+    RestoreSettings, WaitTimesQuery, EndColdStart, EndSessionWait, OldClientsQuery>;
 
 // ---- Daemon to client ----
 
@@ -296,17 +297,16 @@ struct Margin {
   friend bool operator==(const Margin&, const Margin&) = default;
 };
 
-using ResponseVariant =
-    std::variant<Welcome, Refused, Reply, State, Lost, ListPage, ShowPage, Status, Members,
-                 EvsWelcome, EvsDone, EvsCredit, EvsDelivery, EvsConfiguration, EvsGroups,
-                 RingStatus, RingLogPage, Why, Blocks, Deadlock, LockspaceState, DeadlockAnswer,
-                 LockspacesPage, WatchGap, LockWatched, DeadlockWatched, SessionWatched,
-                 LockspaceWatched, ConfigurationWatched, QuorumWatched, BarrierOutcome,
-                 BarriersPage, LastCall, ClusterView, ChangeAnswer, Meters, HoldSettled, Lent,
-                 Rules, EvsDenied, EvsView, EvsSettled, EvsQuorum, EvsProcesses, NodeAnswer, Keys,
-                 Names, Margin, Health, Bans, AdminAnswer, VoteState, CorosyncInfo, KeyChanged,
-                 Outsiders, LeaseGranted, Revoked, Leases, Ages, HttpAnswer, Retention,
-                 RetainedLocks, Ranges, GroupView, GroupChange, GroupDelivery, GroupReceipt>;
+using ResponseVariant = std::variant<
+    Welcome, Refused, Reply, State, Lost, ListPage, ShowPage, Status, Members, EvsWelcome, EvsDone,
+    EvsCredit, EvsDelivery, EvsConfiguration, EvsGroups, RingStatus, RingLogPage, Why, Blocks,
+    Deadlock, LockspaceState, DeadlockAnswer, LockspacesPage, WatchGap, LockWatched,
+    DeadlockWatched, SessionWatched, LockspaceWatched, ConfigurationWatched, QuorumWatched,
+    BarrierOutcome, BarriersPage, LastCall, ClusterView, ChangeAnswer, Meters, HoldSettled, Lent,
+    Rules, EvsDenied, EvsView, EvsSettled, EvsQuorum, EvsProcesses, NodeAnswer, Keys, Names, Margin,
+    Health, Bans, AdminAnswer, VoteState, CorosyncInfo, KeyChanged, Outsiders, LeaseGranted,
+    Revoked, Leases, Ages, HttpAnswer, Retention, RetainedLocks, Ranges, GroupView, GroupChange,
+    GroupDelivery, GroupReceipt, WaitTimes, OldClients>;
 
 // ---- Any request, and any response ----
 

@@ -206,7 +206,12 @@ struct KeepLock {
   RequestId lock{};
   std::uint32_t milliseconds = 0;
 
-  static const base::Feature* feature() { return &base::feature::minimum_holds; }
+  // This time ends the holds that the same process has set on the lock.
+  static constexpr std::uint32_t kEnd = 0xffffffff;
+
+  const base::Feature* feature() const {
+    return milliseconds == kEnd ? &base::feature::own_hold_ends : &base::feature::minimum_holds;
+  }
   bool has_valid_time() const { return milliseconds > 0 && milliseconds <= kMillisecondsMax; }
 
   static void fields(auto& io, auto& v) {

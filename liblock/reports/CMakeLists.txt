@@ -2,6 +2,7 @@
 ringlock_library(liblock_reports
   SOURCES
     blocking.cc
+    cold_start.cc
     columns.cc
     deadlocks.cc
     directory.cc

@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "base/lock_flags.h"
+#include "liblock/reports/cold_start.h"
 #include "liblock/reports/duration.h"
 #include "liblock/reports/name.h"
 #include "liblock/reports/range.h"
@@ -51,8 +52,10 @@ std::string fate(const ShownLock& lock) {
   if (lock.hold_left) return "; the hold ends in " + format_duration(*lock.hold_left);
   if (lock.orphan)
     return "; its process has exited, and the lock remains until it is adopted or dropped";
-  if (lock.revoked) return "; it has been revoked, and its lease must expire first";
-  if (lock.orphaned) return "; its node or process is gone, and its lease must expire first";
+  const std::string wait = ", and its lease must expire first" +
+                           (lock.wait_left ? ", which takes " + time_left(*lock.wait_left) : "");
+  if (lock.revoked) return "; it has been revoked" + wait;
+  if (lock.orphaned) return "; its node or process is gone" + wait;
   return "";
 }
 
@@ -237,7 +240,9 @@ std::string text_of(const Blockings& blockings) {
   if (!blockings.narrow_paths.empty() && (showing.stale || gone)) {
     text += "Broken: " + in_words(blockings.narrow_paths) + ".\n";
   }
-  if (showing.locks.empty() && !showing.closed_by) return text + showing.title() + " is free.\n";
+  text += cold_start_notice(showing.cold_start);
+  if (showing.locks.empty() && !showing.closed_by && !showing.cold_start)
+    return text + showing.title() + " is free.\n";
   if (blockings.blockings.empty()) text += "No request is waiting for " + showing.title() + ".\n";
   for (const Blocking& blocking : blockings.blockings) text += blocking.sentence + "\n";
   return text + failure_notes(showing.failures);

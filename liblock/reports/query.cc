@@ -116,6 +116,30 @@ std::optional<protocol::Leases> Query::leases(std::vector<protocol::SessionId> s
   return std::move(*answer);
 }
 
+std::optional<protocol::WaitTimes> Query::wait_times(
+    std::vector<protocol::SessionId> sessions) const {
+  const std::size_t count = sessions.size();
+  auto answer = ask<protocol::WaitTimes>(protocol::WaitTimesQuery{0, std::move(sessions)});
+  if (!answer || answer->sessions.size() != count) return std::nullopt;
+  return std::move(*answer);
+}
+
+std::optional<protocol::ColdStart> Query::cold_start() const {
+  return wait_times().value_or(protocol::WaitTimes{}).cold_start;
+}
+
+protocol::OldClients Query::old_clients() const {
+  return ask<protocol::OldClients>(protocol::OldClientsQuery{}).value_or(protocol::OldClients{});
+}
+
+base::Result<protocol::ChangeAnswer, Failure> Query::end_wait(
+    const protocol::Request& request) const {
+  auto answer = ask<protocol::ChangeAnswer>(request);
+  if (!answer && answer.error().error == LOCK_ERROR_VERSION)
+    return base::error(Failure{kConfig, "this node's lockd cannot end a wait; update it first"});
+  return answer;
+}
+
 void Query::add_leases(std::span<Showing> locks) const {
   constexpr std::size_t kHoldersMax = 1024;
   std::map<protocol::SessionId, std::vector<ShownLock*>> holders;
@@ -134,6 +158,9 @@ void Query::add_leases(std::span<Showing> locks) const {
       sessions.push_back(next->first);
     const auto answer = leases(sessions);
     if (!answer) return;
+    const auto is_orphaned = [&](protocol::SessionId id) { return holders.at(id)[0]->orphaned; };
+    const auto times =
+        std::ranges::any_of(sessions, is_orphaned) ? wait_times(sessions) : std::nullopt;
     for (std::size_t i = 0; i < sessions.size(); ++i) {
       const protocol::SessionLease& found = answer->sessions[i];
       for (ShownLock* lock : holders.at(sessions[i])) {
@@ -143,6 +170,7 @@ void Query::add_leases(std::span<Showing> locks) const {
         if (!lock->granted) continue;
         lock->lease = found.lease;
         lock->revoked = found.revoked;
+        if (times && lock->orphaned) lock->wait_left = times->sessions[i].expires_in;
       }
     }
   }
@@ -178,6 +206,11 @@ base::Result<Showing, Failure> Query::show(const std::string& lockspace, const s
   add_failures({&*showing, 1});
   add_names({&*showing, 1});
   add_last_calls(*showing);
+  showing->cold_start = cold_start();
+  for (ShownLock& lock : showing->locks) {
+    if (showing->cold_start && lock.granted && value(lock.session) == 0)
+      lock.wait_left = showing->cold_start->left;
+  }
   return showing;
 }
 
@@ -358,6 +391,7 @@ base::Result<FullStatus, Failure> Query::full_status() {
     full.advice = outsiders(full.health).value_or(protocol::Outsiders{}).advice;
   if (const auto info = corosync_info()) full.corosync = info->votes;
   full.leases = leases({});
+  full.cold_start = cold_start();
   std::ranges::copy(full.health.counters, std::back_inserter(full.status.counters));
   return full;
 }

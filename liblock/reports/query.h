@@ -73,6 +73,15 @@ class Query {
   Directory directory() const;
   protocol::Names node_names() const { return names().value_or(protocol::Names{}); }
 
+  // The result is empty if the daemon is older or does not answer.
+  std::optional<protocol::WaitTimes> wait_times(
+      std::vector<protocol::SessionId> sessions = {}) const;
+  std::optional<protocol::ColdStart> cold_start() const;
+  protocol::OldClients old_clients() const;
+
+  // This asks once, and does not wait for the outcome.
+  base::Result<protocol::ChangeAnswer, Failure> end_wait(const protocol::Request& request) const;
+
   bool uses_agent() const;
 
   // Returns the oldest grant and the oldest waiter in one part of the table. The first cursor is 0.

@@ -6,6 +6,7 @@
 
 #include "base/callers.h"
 #include "base/session_text.h"
+#include "liblock/reports/cold_start.h"
 #include "liblock/reports/duration.h"
 #include "liblock/reports/name.h"
 #include "liblock/reports/range.h"
@@ -82,10 +83,10 @@ bool has_real_uid(const ShownLock& lock) {
   return lock.pid != 0 && lock.uid < base::kFirstUidOfAgents;
 }
 
-Cell hold_end(const ShownLock& lock) {
-  if (!lock.hold_left) return {"-"};
-  const auto left = std::chrono::ceil<std::chrono::seconds>(*lock.hold_left);
-  return {left.count() == 0 ? "0s" : format_duration(left), left.count()};
+Cell end_time(const ShownLock& lock) {
+  const std::optional<base::Duration> left = lock.hold_left ? lock.hold_left : lock.wait_left;
+  if (!left) return {"-"};
+  return {time_left(*left), std::chrono::ceil<std::chrono::seconds>(*left).count()};
 }
 
 Cell flags(base::LockFlags flags) {
@@ -143,8 +144,8 @@ const Column<ShownLock> kShown[] = {
     {nullptr, "converts_to",
      [](auto& v) { return cell::only_if(v.granted, or_null(v.waiting, to_string(v.wants))); }},
     {nullptr, "position", [](auto& v) { return cell::only_if(v.waiting, v.position); }},
-    {"ENDS IN", "ends_in_seconds", [](auto& v) { return hold_end(v); },
-     [](auto& v) { return v.hold_left.has_value(); }},
+    {"ENDS IN", "ends_in_seconds", [](auto& v) { return end_time(v); },
+     [](auto& v) { return v.hold_left || v.wait_left; }},
     {"NODE NAME", nullptr, [](auto& v) { return cell::optional_name(v.identity.node_name); },
      [](auto& v) { return !v.identity.node_name.empty(); }},
     {"USER", nullptr, [](auto& v) { return Cell{v.identity.user_text()}; },
@@ -197,10 +198,11 @@ std::string failure_notes(const std::vector<ShownFailure>& failures) {
 
 std::string text_of(const Showing& showing) {
   const std::string notice = showing.stale ? kStaleNotice : "";
-  const std::string notes = failure_notes(showing.failures);
+  const std::string notes = cold_start_notice(showing.cold_start) + failure_notes(showing.failures);
   if (showing.locks.empty())
     return notice + showing.title() +
-           (showing.closed_by ? " has no known holder.\n" : " is free.\n") + notes;
+           (showing.closed_by || showing.cold_start ? " has no known holder.\n" : " is free.\n") +
+           notes;
   return notice + table(kShown, showing.locks) + value_text(showing) + notes;
 }
 
@@ -218,6 +220,7 @@ std::string json_of(const Showing& showing) {
                {"value_invalid", showing.value_invalid},
                {"stale", showing.stale}};
   if (!showing.failures.empty()) json["failures"] = failures_json(showing.failures);
+  if (showing.cold_start) json["cold_start"] = cold_start_json(showing.cold_start);
   if (showing.holders_omitted > 0) json["holders_omitted"] = showing.holders_omitted;
   return line(json);
 }

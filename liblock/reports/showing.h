@@ -33,6 +33,9 @@ struct ShownLock : protocol::ShowLock {
   Identity identity{};
   std::optional<base::Duration> hold_left{};  // Only a minimum hold has it.
 
+  // The time until the lease of an unreachable holder has expired.
+  std::optional<base::Duration> wait_left{};
+
   // The session of a retained lock is its failure.
   bool is_retained() const { return (flags & base::lock_flag::retained) != 0; }
 
@@ -54,6 +57,7 @@ struct Showing {
   std::vector<ShownFailure> failures{};  // They are unknown without a quorum.
   std::size_t holders_omitted = 0;
   base::Range range{};  // The user has asked about this part of the resource.
+  std::optional<protocol::ColdStart> cold_start{};
 
   const ShownFailure* find_failure(protocol::SessionId id) const;
   std::string title() const;  // It has the printable name, and the range if there is one.

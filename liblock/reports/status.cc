@@ -4,6 +4,7 @@
 #include <map>
 #include <string_view>
 
+#include "liblock/reports/cold_start.h"
 #include "liblock/reports/columns.h"
 #include "liblock/reports/directory.h"
 #include "liblock/reports/duration.h"
@@ -208,8 +209,9 @@ std::string lease_limit(const protocol::Leases& leases, bool primary) {
       "; this node's lease_max_ms is " + format_duration(leases.configured_limit);
   // A node that has not had a quorum since its start has no table, which holds the limit.
   if (!leases.per_session && !primary) return "unknown without a quorum" + configured;
-  const char* meaning = leases.per_session ? ", the longest lease that a program can choose"
-                                           : ", until all nodes have been updated";
+  const char* meaning =
+      leases.per_session ? ", the longest lease that a program can choose"
+                         : ", until all nodes are updated and \"lockctl format confirm\" has run";
   return format_duration(leases.limit) + meaning +
          (leases.configured_limit == leases.limit ? "" : configured);
 }
@@ -257,6 +259,7 @@ std::optional<std::uint64_t> find_counter(const Counters& counters, std::string_
 
 std::string why_not_granting(const FullStatus& full) {
   const protocol::Status& status = full.status;
+  if (full.cold_start) return in_words(*full.cold_start);
   if (status.state == "cold") {
     return "all nodes were down, so the cluster is waiting for the leases of earlier holders to "
            "expire; " +
@@ -286,6 +289,7 @@ std::string text_of(const FullStatus& full) {
   if (is_through_agent(status))
     out += "this machine is an agent, currently connected to that node\n";
   out += corosync_quorum(full);
+  out += cold_start_notice(full.cold_start);
   if (!full.advice.empty()) out += printable(full.advice) + "\n";
   if (!full.narrow_paths.empty()) out += in_words(full.narrow_paths) + "\n";
   std::vector<Row> rows = {
@@ -301,6 +305,9 @@ std::string text_of(const FullStatus& full) {
   rows.insert(rows.begin() + 2, of_leases.begin(), of_leases.end());
   const std::vector<Row> of_ring = ring_rows(status, full.ring);
   rows.insert(rows.begin() + 2, of_ring.begin(), of_ring.end());
+  if (find_counter(status.counters, "saved_table_off"))
+    rows.push_back(
+        {"restart", "this node does not save the lock table; see saved_table in lockd.toml"});
   if (!full.name.empty()) rows.insert(rows.begin(), {"name", printable(full.name)});
   out += table(rows) + health_section(full.health, full.names);
   out += waiting_features_text(status);
@@ -353,6 +360,7 @@ std::string json_of(const FullStatus& full) {
                     {"holders", status.holders},
                     {"lease_seconds", seconds(status.lease)},
                     {"leases", leases_json(full.leases)},
+                    {"cold_start", cold_start_json(full.cold_start)},
                     {"sessions", status.sessions},
                     {"orphaned", status.orphaned},
                     {"resources", status.resources},

@@ -25,6 +25,7 @@ struct FullStatus {
   std::optional<protocol::VoteState> corosync{};  // An older daemon leaves it empty.
   std::optional<protocol::Leases> leases{};       // An older daemon leaves it empty.
   protocol::Names names{};
+  std::optional<protocol::ColdStart> cold_start{};  // An older daemon leaves it empty.
 };
 
 struct Reasons {

@@ -290,6 +290,20 @@ void Clients::on(Instant now, ConnectionId id, const protocol::LastCallQuery& qu
   connections_.send(now, id, answer);
 }
 
+void Clients::on(Instant now, ConnectionId id, const protocol::OldClientsQuery& query) {
+  std::set<protocol::OldClient> programs;
+  for (const ConnectionId connection : slots_.connections_of_old_libraries()) {
+    const Peer& peer = connections_.find(connection)->wire.peer();
+    programs.insert({peer.pid, peer.agent});
+  }
+  protocol::OldClients answer{query.query, static_cast<std::uint32_t>(programs.size()), {}};
+  if (access_.is_owner(connections_.find(id)->wire.peer())) {
+    std::copy_n(programs.begin(), std::min(programs.size(), protocol::kOldClientsNamedMax),
+                std::back_inserter(answer.named));
+  }
+  connections_.send(now, id, answer);
+}
+
 void Clients::on(Instant now, ConnectionId id, const protocol::ClusterQuery& query) {
   connections_.send(now, id, members_.answer(now, query));
 }

@@ -121,6 +121,7 @@ class Clients {
   void on(Instant now, ConnectionId id, const liblock::protocol::LocksLost& lost);
   void on(Instant now, ConnectionId id, const liblock::protocol::StatusQuery& query);
   void on(Instant now, ConnectionId id, const liblock::protocol::LastCallQuery& query);
+  void on(Instant now, ConnectionId id, const liblock::protocol::OldClientsQuery& query);
   void on(Instant now, ConnectionId id, const liblock::protocol::MetersQuery& query);
   void on(Instant now, ConnectionId id, const liblock::protocol::ClusterQuery& query);
 

@@ -19,6 +19,6 @@ constexpr Format kFormatOfSlots = feature::semaphores.format;
 
 // The highest format to which lockd raises a cluster. It stays below kNewestFormat while a new
 // format is unfinished and only tests use it.
-constexpr Format kReleasedFormat = 12;
+constexpr Format kReleasedFormat = 13;
 
 }  // namespace lockd

@@ -38,6 +38,10 @@ ChangePlan refused(std::string why) {
   return {Outcome::refused, std::move(why), {}};
 }
 
+ChangePlan needs_update(const std::string& what) {
+  return refused("the cluster format does not support " + what + " yet; " + base::kFinishUpdate);
+}
+
 // The next version, as yet without a change.
 MemberSet successor_of(const MemberSet& set) {
   MemberSet next = set;
@@ -215,9 +219,7 @@ ChangePlan set_votes(const MemberWish& wish, const MemberSet& set, std::span<con
 
 ChangePlan set_sessions(const MemberWish& wish, const MemberSet& set, std::span<const Disk> here) {
   if (set.format < feature::shares.format) {
-    return refused(
-        "a node runs an older version, which does not support this setting: update all nodes "
-        "first, and see lockctl members");
+    return needs_update("this setting");
   }
   const std::string limit =
       wish.sessions == 0 ? "the usual number of" : "up to " + std::to_string(wish.sessions);
@@ -248,9 +250,7 @@ ChangePlan set_rules(const MemberWish& wish, const MemberSet& set, std::span<con
   const std::string there_are =
       count == 1 ? "there is 1 rule" : "there are " + std::to_string(count) + " rules";
   if (set.format < feature::access_rules.format) {
-    return refused(
-        "a node runs an older version, which does not support rules: update all nodes first, and "
-        "see lockctl members");
+    return needs_update("rules");
   }
   if (set.settings.rules == wish.rules) return {Outcome::fulfilled, there_are, {}};
   if (count > base::kAccessRulesMax) {
@@ -272,9 +272,8 @@ ChangePlan set_rules(const MemberWish& wish, const MemberSet& set, std::span<con
 
 ChangePlan change_ban(const MemberWish& wish, const MemberSet& set, std::span<const Disk> here) {
   if (set.format < feature::agent_bans.format) {
-    return refused(
-        "a node runs an older version, which would ignore the ban; update all nodes, or use refuse "
-        "in the [agents] table of each");
+    return refused(std::string("the cluster format does not support bans yet; ") +
+                   base::kFinishUpdate + ", or use refuse in the [agents] table of each node");
   }
   if (!base::is_agent_name(wish.name))
     return refused("an agent name must consist of 1 to 64 letters, digits, '.', '-' and '_'");
@@ -299,9 +298,7 @@ ChangePlan change_ban(const MemberWish& wish, const MemberSet& set, std::span<co
 
 ChangePlan raise_tokens(const MemberWish& wish, const MemberSet& set, std::span<const Disk> here) {
   if (set.format < feature::clock_tokens.format) {
-    return refused(
-        "a node runs an older version, which cannot raise fencing tokens: update all nodes first, "
-        "and see lockctl members");
+    return needs_update("raising fencing tokens");
   }
   if (wish.token_floor > base::kTokenFloorMax)
     return refused("the lower bound must be at most " + std::to_string(base::kTokenFloorMax));
@@ -318,9 +315,7 @@ ChangePlan raise_tokens(const MemberWish& wish, const MemberSet& set, std::span<
 
 ChangePlan set_retention(const MemberWish& wish, const MemberSet& set, std::span<const Disk> here) {
   if (set.format < feature::retention.format) {
-    return refused(
-        "a node runs an older version, which cannot retain locks: update all nodes first, and see "
-        "lockctl members");
+    return needs_update("retained locks");
   }
   const bool retains = wish.kind == MemberWish::Kind::retain;
   MemberSet next = successor_of(set);
@@ -508,9 +503,10 @@ void learn_name(MemberSet& set, base::NodeId node, const std::string& told) {
 
 bool may_change_by_itself(const Membership& membership) {
   const MemberSet& set = *membership.in_force;
+  const bool is_held = set.settings.holds_format && !MUTANT("format_hold_ends_with_its_node");
   const auto reads_more = [&](const auto& one) { return one.second > set.format; };
   return std::ranges::any_of(set.members, &Member::joining) ||
-         std::ranges::any_of(membership.reads, reads_more);
+         (!is_held && std::ranges::any_of(membership.reads, reads_more));
 }
 
 std::optional<MemberSet> next_by_itself(const Membership& membership, std::span<const Disk> holders,
@@ -524,6 +520,7 @@ std::optional<MemberSet> next_by_itself(const Membership& membership, std::span<
     next.change = node_text(member.id) + " has the table and votes";
     return is_majority(next, here) ? std::optional(next) : std::nullopt;
   }
+  if (next.settings.holds_format && !MUTANT("format_hold_ends_with_its_node")) return std::nullopt;
   const auto can_more = [&](const Member& member) {
     const auto reads = membership.reads.find(member.id);
     const bool away = disk_of(here, member.id) == nullptr;
@@ -533,6 +530,13 @@ std::optional<MemberSet> next_by_itself(const Membership& membership, std::span<
   if (!std::all_of(next.members.begin(), next.members.end(), can_more)) return std::nullopt;
   ++next.format;
   next.change = "all members read format " + std::to_string(next.format);
+  return next;
+}
+
+MemberSet with_format_hold(const MemberSet& set, bool held) {
+  MemberSet next = successor_of(set);
+  next.settings.holds_format = held;
+  next.change = held ? "the cluster format was held" : "the update was confirmed";
   return next;
 }
 

@@ -85,6 +85,9 @@ bool may_change_by_itself(const Membership& membership);
 std::optional<MemberSet> next_by_itself(const Membership& membership, std::span<const Disk> holders,
                                         std::span<const Disk> here);
 
+// Returns the next set, which holds or releases the cluster format. The caller must assign its id.
+MemberSet with_format_hold(const MemberSet& set, bool held);
+
 // Describes the votes and the fault tolerance with these disks present: "3 votes, 2 needed. One
 // node can fail".
 std::string outlook(const MemberSet& set, std::span<const Disk> here);

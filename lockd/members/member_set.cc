@@ -64,8 +64,10 @@ void write_settings(base::ByteWriter& out, const ClusterSettings& settings, Form
   base::Buffer bytes;
   base::FieldWriter fields(bytes, base::Counts::one_byte);
   fields("sessions_per_user", settings.sessions_per_user);
-  const bool has_marks = format >= feature::retention.format &&
-                         (!settings.retaining.empty() || !settings.more.empty());
+  const bool has_hold = format >= feature::shared_format_hold.format &&
+                        (settings.holds_format || !settings.more.empty());
+  const bool has_marks =
+      format >= feature::retention.format && (!settings.retaining.empty() || has_hold);
   const bool has_floor =
       format >= feature::clock_tokens.format && (settings.token_floor != 0 || has_marks);
   const bool has_lists = format >= feature::agent_bans.format &&
@@ -81,6 +83,7 @@ void write_settings(base::ByteWriter& out, const ClusterSettings& settings, Form
   }
   if (has_floor) fields("token_floor", settings.token_floor);
   if (has_marks) fields.list("retaining", settings.retaining, base::kRetainingLockspacesMax);
+  if (has_hold) fields("holds_format", settings.holds_format);
   fields.bytes().bytes(settings.more);
   out.bytes16(bytes);
 }
@@ -102,6 +105,8 @@ ClusterSettings read_settings(base::ByteReader& in, Format format) {
   }
   if (format >= feature::retention.format && fields.bytes().left() > 0)
     fields.list("retaining", settings.retaining, base::kRetainingLockspacesMax);
+  if (format >= feature::shared_format_hold.format && fields.bytes().left() > 0)
+    fields("holds_format", settings.holds_format);
   const base::Bytes more = fields.bytes().rest();
   settings.more.assign(more.begin(), more.end());
   if (!fields.finish()) in.fail();

@@ -65,6 +65,9 @@ struct ClusterSettings {
   // It is empty before feature::retention [safety rule 100].
   std::vector<base::RetainingLockspace> retaining{};
 
+  // The format does not rise [safety rule 107]. Version 0.10.0 preserves this field in `more`.
+  bool holds_format = false;
+
   friend bool operator==(const ClusterSettings&, const ClusterSettings&) = default;
 };
 

@@ -35,6 +35,9 @@ class RecordKeeper {
     return wanted_ ? *wanted_ : under_way_ ? under_way_->record : *durable_;
   }
 
+  // Whether the last record that was wanted is durable.
+  bool is_settled() const { return !wanted_ && !under_way_ && !failed_; }
+
   std::optional<RecordWrite> poll();
 
   // True if that was the write under way, and it is durable now.
@@ -45,6 +48,7 @@ class RecordKeeper {
   std::optional<Record> wanted_;
   std::optional<RecordWrite> under_way_;
   std::uint64_t last_id_ = 0;
+  bool failed_ = false;
 };
 
 inline std::optional<RecordWrite> RecordKeeper::poll() {
@@ -67,6 +71,7 @@ inline bool RecordKeeper::written(std::uint64_t id, bool ok) {
   if (ok) {
     durable_ = std::move(under_way_->record);
   }
+  failed_ = !ok;
   under_way_.reset();
   return ok;
 }

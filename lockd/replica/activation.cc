@@ -14,13 +14,48 @@
 namespace lockd {
 
 void Activation::begin_ring() {
+  end_round();
   round_.emplace(config_, ring_.regular());
+  table_wait_.begin_ring();
+  awaits_table_ = false;
   chosen_at_.reset();
   patience_ = true;
   persisted_sent_ = false;
   activate_sent_ = false;
   keeper_.forget_wanted();
   limit_of_ring_ = lease_limit_;
+}
+
+// Cold attempts are left out. They cost no table, and repeated restarts would fill the record.
+void Activation::end_round() {
+  const Choice* chosen = round_ ? round_->choice() : nullptr;
+  if (chosen == nullptr || !chosen->donor || !chosen->basis) return;
+  if (!delivered_.empty() && last_attempt().epoch == chosen->attempt) return;
+  if (undelivered_.size() == kDeliveredMax) undelivered_.erase(undelivered_.begin());
+  undelivered_.push_back({chosen->attempt, chosen->basis->set->id});
+}
+
+void Activation::write_last_record() {
+  end_round();
+  Record record = keeper_.latest();
+  if (MUTANT("stop_refutes_nothing")) undelivered_.clear();
+  MUTATE(
+      "stop_refutes_for_predecessor", for (const Attempt& one
+                                           : record.attempts) {
+        if (delivered_.empty() || last_attempt().epoch != one.epoch)
+          undelivered_.push_back({one.epoch, one.basis ? one.basis->set->id : 0});
+      });
+  for (const Overruled& attempt : undelivered_) {
+    if (attempt.epoch.number <= record.last_active.number ||
+        record.overruled.size() == kRecordOverruledMax ||
+        std::ranges::count(record.overruled, attempt) > 0) {
+      continue;
+    }
+    std::erase_if(record.attempts, [&](const Attempt& one) { return one.epoch == attempt.epoch; });
+    record.overruled.push_back(attempt);
+  }
+  std::ranges::sort(record.overruled);
+  keeper_.want(std::move(record));
 }
 
 Exchange Activation::exchange() const {
@@ -38,6 +73,7 @@ Exchange Activation::exchange() const {
     if (MUTANT("label_is_highest_activate") && !delivered_.empty()) {
       m.table->label.epoch = delivered_.back().attempt.epoch;
     }
+    if (MUTANT("saved_tables_share_label") && epoch_.table->is_saved) m.table->label.chain = 0;
   }
   m.delivered = delivered_;
   m.forgotten = forgotten_;
@@ -53,6 +89,15 @@ ClockClaim Activation::clock_claim() const {
 }
 
 void Activation::on(const Processor& origin, ClockClaim&& m) {
+  if (round_) round_->add(origin, m);
+}
+
+OriginClaim Activation::origin_claim() const {
+  if (!epoch_.table) return {vouches_for_, 0, false};
+  return {vouches_for_, epoch_.table->origin, epoch_.table->is_saved};
+}
+
+void Activation::on(const Processor& origin, OriginClaim&& m) {
   if (round_) round_->add(origin, m);
 }
 
@@ -94,13 +139,23 @@ void Activation::compare_claims() {
   }
 }
 
-void Activation::begin_persisting(Instant now) {
+void Activation::on_exchanges(Instant now) {
   if (round_->choice() == nullptr) return;
-  const Choice& choice = *round_->choice();
-  statistics_.attempts_refuted += choice.refuted;
+  statistics_.attempts_refuted += choice()->refuted;
   chosen_at_ = now;
-  if (!table_wait_ && may_be_missing_table()) table_wait_.emplace(now, config_.lease);
-  table_wait_over_ = table_wait_ && table_wait_->over(now);
+  table_wait_.on_choice(now, *round_);
+  awaits_table_ = table_wait_.left(now) > Duration::zero();
+  if (!awaits_table_) begin_persisting(now);
+}
+
+void Activation::on(const Processor&, EndTableWait&&) {
+  table_wait_.end(ring_.now());
+}
+
+void Activation::begin_persisting(Instant now) {
+  const Choice& choice = *round_->choice();
+  chosen_at_ = now;
+  awaits_table_ = false;
   if (!std::binary_search(choice.voters.begin(), choice.voters.end(), self_)) {
     return;
   }
@@ -148,27 +203,12 @@ void Activation::propose() {
       ring_.regular().members.front() != self_) {
     return;
   }
-  if (!table_wait_over_ && may_be_missing_table()) return;
   const bool prompt = round_->choice() != nullptr && format() >= feature::prompt_epochs.format &&
                       !MUTANT("epoch_waits_for_slow_disk");
   if (std::optional<Activate> activate = round_->proposal(patience_ && !prompt)) {
     activate_sent_ = true;
     ring_.send(std::move(*activate));
   }
-}
-
-// Daemons that restart together can form a majority just before they meet the node that has kept
-// the table. A cold start would then end the long leases in that table, so it is delayed briefly.
-// This delays no grant, because the wait of a cold start counts from the beginning of the ring.
-bool Activation::may_be_missing_table() const {
-  const Choice* chosen = round_->choice();
-  if (chosen == nullptr || chosen->donor || format() < feature::session_leases.format ||
-      chosen->cold_lease <= config_.lease || MUTANT("cold_start_ignores_absent_table")) {
-    return false;
-  }
-  return std::ranges::any_of(chosen->basis->set->members, [&](const Member& member) {
-    return !chosen->leases.node_leases.contains(member.id);
-  });
 }
 
 bool Activation::accept(const Activate& activate) {
@@ -183,8 +223,9 @@ bool Activation::accept(const Activate& activate) {
 
 void Activation::confirm(std::uint64_t token_ceiling) {
   ++statistics_.activations;
-  table_wait_.reset();
-  table_wait_over_ = false;
+  table_wait_.on_epoch_confirmed();
+  undelivered_.clear();
+  vouches_for_ = choice()->origin;
   delivered_.back().regular = true;
   delivered_.erase(delivered_.begin(), std::prev(delivered_.end()));
   if (may_write()) {
@@ -232,19 +273,19 @@ bool Activation::poll_limit_changed() {
 }
 
 void Activation::handle_timeout(Instant now) {
-  if (!chosen_at_ || epoch_.active ||
+  if (awaits_table() && table_wait_.left(now) == Duration::zero()) begin_persisting(now);
+  if (!chosen_at_ || epoch_.active || awaits_table_ ||
       base::elapsed_at_least(*chosen_at_, now) < config_.persist_timeout)
     return;
   patience_ = false;
-  table_wait_over_ = table_wait_ && table_wait_->over(now);
   propose();
   if (!activate_sent_) upgrade_backoff_.on_timeout(now, *choice(), config_.hold_off);
 }
 
 std::optional<Duration> Activation::next_timeout() const {
+  if (awaits_table()) return ring_.now().boot + table_wait_.left(ring_.now());
   if (!chosen_at_ || epoch_.active || ring_.regular().members.front() != self_) return std::nullopt;
   if (patience_) return base::MinimumWait(*chosen_at_, config_.persist_timeout).due(ring_.now());
-  if (may_be_missing_table() && !table_wait_over_) return table_wait_->due(ring_.now());
   return std::nullopt;
 }
 
@@ -276,8 +317,9 @@ std::vector<base::NodeId> Activation::voters_without(const std::set<Processor>& 
   return nodes;
 }
 
+// A voter that is still waiting for an absent table has no slow disk.
 std::vector<base::NodeId> Activation::disks_delaying_epoch(Instant now) const {
-  if (epoch_.active || ring_.in_transition() || !chosen_at_ ||
+  if (epoch_.active || ring_.in_transition() || !chosen_at_ || !table_wait_.absent().empty() ||
       base::elapsed_at_least(*chosen_at_, now) < config_.disk_limit() || round_->proposal(false)) {
     return {};
   }

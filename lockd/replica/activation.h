@@ -8,30 +8,41 @@
 #include <set>
 #include <vector>
 
-#include "base/minimum_wait.h"
 #include "lockd/replica/epoch_state.h"
 #include "lockd/replica/format1/format1.h"
 #include "lockd/replica/round.h"
+#include "lockd/replica/table_wait.h"
 
 namespace lockd {
 
 class Activation : private ReplicaContext {
  public:
   Activation(const ReplicaContext& context, RecordKeeper& keeper)
-      : ReplicaContext(context), keeper_(keeper) {}
+      : ReplicaContext(context), keeper_(keeper), table_wait_(context) {}
 
   // The steps of a round, in their order.
   void begin_ring();
   Exchange exchange() const;
   ClockClaim clock_claim() const;
   void on(const Processor& origin, ClockClaim&& m);
+  OriginClaim origin_claim() const;
+  void on(const Processor& origin, OriginClaim&& m);
   void on(const Processor& origin, ExchangeWithSets&& m);
   bool on(const Processor& origin, Exchange&& m);  // Returns true when all members have spoken.
-  void begin_persisting(Instant now);
+  void on_exchanges(Instant now);
+  void on(const Processor& origin, EndTableWait&& m);
   void after_written();
   void on(const Processor& origin, Persisted&& m);
   bool accept(const Activate& activate);  // Returns true if it makes the chosen epoch active.
   void confirm(std::uint64_t token_ceiling);
+
+  // The last write before the table is saved. It refutes the attempts that this incarnation could
+  // have refuted in its next EXCHANGE [safety rule 110].
+  void write_last_record();
+
+  // The origin of the last active epoch. A successor gets it from the saved table.
+  std::uint64_t vouches_for() const { return vouches_for_; }
+  void vouch_for(std::uint64_t origin) { vouches_for_ = origin; }
 
   // Lowers the record's longest lease to what the table still needs. The node must be serving.
   void lower_recorded_lease();
@@ -48,6 +59,8 @@ class Activation : private ReplicaContext {
   const Choice* choice() const { return round_->choice(); }
   const Attempt& last_attempt() const { return delivered_.back().attempt; }
   const UpgradeBackoff& upgrade_backoff() const { return upgrade_backoff_; }
+  const TableWait& table_wait() const { return table_wait_; }
+  bool awaits_table() const { return awaits_table_ && !epoch_.active && !ring_.in_transition(); }
   bool may_write() const;
   std::vector<base::NodeId> disks_delaying_epoch(Instant now) const;
   void check_invariants() const;
@@ -61,19 +74,22 @@ class Activation : private ReplicaContext {
 
  private:
   void compare_claims();
+  void begin_persisting(Instant now);
   void propose();
-  bool may_be_missing_table() const;
+  void end_round();
 
   RecordKeeper& keeper_;
   std::optional<Round> round_;
   std::optional<Instant> chosen_at_;
-  std::optional<base::MinimumWait> table_wait_;  // It spans ring changes, until an epoch begins.
-  bool table_wait_over_ = false;
+  TableWait table_wait_;
+  bool awaits_table_ = false;  // This node has not begun to write the attempt yet.
   bool patience_ = true;
   bool persisted_sent_ = false;
   bool activate_sent_ = false;
   std::vector<Delivered> delivered_;
   std::uint64_t forgotten_ = 0;
+  std::vector<Overruled> undelivered_;  // The last attempts of its rings without an ACTIVATE.
+  std::uint64_t vouches_for_ = 0;
   UpgradeBackoff upgrade_backoff_;
   Duration lease_limit_ = std::max(config_.lease_limit, config_.lease);
   Duration limit_of_ring_ = lease_limit_;

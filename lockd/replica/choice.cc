@@ -68,14 +68,12 @@ namespace {
 
 using base::Processor;
 
-// None if nobody holds one.
-std::optional<Label> donor_of(const Exchanges& exchanges, const Epoch& epoch,
-                              const VotesOf& votes_of) {
+// Returns the best of the tables that qualify, or nothing.
+std::optional<Label> donor_of(const Exchanges& exchanges, const VotesOf& votes_of,
+                              const std::function<bool(const Exchange&)>& qualifies) {
   std::map<Label, std::vector<Processor>> chains;
   for (const auto& [processor, exchange] : exchanges) {
-    if (exchange.table && exchange.table->label.epoch == epoch) {
-      chains[exchange.table->label].push_back(processor);
-    }
+    if (exchange.table && qualifies(exchange)) chains[exchange.table->label].push_back(processor);
   }
   const auto votes_in = [&](const std::vector<Processor>& chain) {
     std::uint32_t votes = 0;
@@ -100,9 +98,16 @@ bool holds(const Exchange& exchange, const Label& donor) {
 }  // namespace
 
 void choose_table(const Exchanges& exchanges, const std::optional<Epoch>& latest,
-                  const VotesOf& votes_of, Choice& choice) {
-  if (latest) {
-    choice.donor = donor_of(exchanges, *latest, votes_of);
+                  const VotesOf& votes_of, Choice& choice,
+                  const std::set<std::uint64_t>& trusted_origins) {
+  choice.donor = donor_of(exchanges, votes_of, [&](const Exchange& one) {
+    return !one.origin.is_saved && one.table->label.epoch == latest;
+  });
+  if (!choice.donor) {
+    choice.donor = donor_of(exchanges, votes_of, [&](const Exchange& one) {
+      return one.origin.is_saved && trusted_origins.contains(one.origin.of_table) &&
+             (one.table->label.epoch == latest || MUTANT("older_saved_table_donates"));
+    });
   }
   std::uint64_t highest_token = 0;
   for (const auto& [processor, exchange] : exchanges) {

@@ -8,6 +8,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <utility>
 #include <vector>
 
@@ -37,6 +38,8 @@ struct Choice {
   LeaseTerms leases;
   std::uint64_t clock_ceiling = 0;  // By the median of the members' wall clocks.
   std::uint32_t drift_ppm = 0;      // The largest one that a member knows.
+
+  std::uint64_t origin = 0;  // Of the epoch's table. It is 0 before feature::saved_tables.
 
   // What a voter writes besides the attempt: the last epoch known active, and whatever may have
   // been active since.
@@ -86,8 +89,12 @@ bool is_majority_of_epoch(const ReplicaConfig& config, const Choice& choice,
 // Among the tables of epoch `latest`, the chain with the most votes becomes the donor, and the
 // lowest node breaks ties [safety rules 19, 17]. It determines the holders, departures, first token
 // and leases. If no member has such a table, the result is a cold start.
+//
+// A saved table is chosen only if no table has stayed in memory, and only if its origin is among
+// `trusted_origins` [safety rule 113].
 using VotesOf = std::function<std::uint32_t(base::NodeId)>;
 void choose_table(const Exchanges& exchanges, const std::optional<Epoch>& latest,
-                  const VotesOf& votes_of, Choice& choice);
+                  const VotesOf& votes_of, Choice& choice,
+                  const std::set<std::uint64_t>& trusted_origins = {});
 
 }  // namespace lockd

@@ -44,6 +44,7 @@ class Electing {
     if (basis_.set->format >= feature::clock_tokens.format) raise_token_base();
     if (basis_.set->format >= feature::shared_drift.format) choose_drift();
     if (basis_.set->format >= feature::session_leases.format) choose_leases(founds);
+    if (basis_.set->format >= feature::saved_tables.format) choose_origin();
     return finish();
   }
 
@@ -115,6 +116,8 @@ class Electing {
     }
     if (newest == nullptr || set.format < feature::inherited_settings.format) return set;
     set.settings = newest->settings;
+    if (set.settings.holds_format) set.format = std::min(set.format, newest->format);
+    if (set.format < feature::shared_format_hold.format) set.settings.holds_format = false;
     if (set.format < feature::clock_tokens.format) set.settings.token_floor = 0;
     if (set.format < feature::retention.format) set.settings.retaining.clear();
     for (Member& member : set.members) {
@@ -202,10 +205,43 @@ class Electing {
       const Member* member = before->find(node);
       return member == nullptr || member->joining ? 0 : member->votes;
     };
-    choose_table(exchanges_, united_.latest(), votes, choice_);
+    choose_table(exchanges_, united_.latest(), votes, choice_, trusted_origins());
     // Who knows no sets can not read the table either.
     std::erase_if(choice_.holders,
                   [&](const Processor& holder) { return !exchanges_.at(holder).sets; });
+  }
+
+  // A disk that vouches has not been rolled back. With a majority of such disks in every set that
+  // may be in force, the ring knows the last active epoch [safety rule 113].
+  std::set<std::uint64_t> trusted_origins() const {
+    std::set<std::uint64_t> trusted;
+    for (const auto& [processor, told] : exchanges_) {
+      if (told.origin.is_saved && is_vouched_for(told.origin.of_table))
+        trusted.insert(told.origin.of_table);
+    }
+    return trusted;
+  }
+
+  bool is_vouched_for(std::uint64_t origin) const {
+    if (MUTANT("saved_table_needs_no_majority")) return true;
+    std::vector<Disk> disks;
+    for (const auto& [processor, told] : exchanges_) {
+      const std::uint64_t own = told.origin.vouches_for;
+      const bool vouches = own == origin || (MUTANT("any_origin_is_vouched_for") && own != 0) ||
+                           (MUTANT("every_stop_vouches") && own == 1);
+      if (writes(told) && vouches) disks.push_back(disk_of(processor, told));
+    }
+    const auto agrees = [&](const MemberSetPtr& set) { return set && is_majority(*set, disks); };
+    return agrees(united_.last_set()) &&
+           std::ranges::all_of(united_.in_doubt(), [&](const Attempt& attempt) {
+             return attempt.basis && agrees(attempt.basis->set);
+           });
+  }
+
+  // A table from an older format gets its origin in the same way as a cold one.
+  void choose_origin() {
+    if (choice_.donor) choice_.origin = exchanges_.at(choice_.holders.front()).origin.of_table;
+    if (choice_.origin == 0) choice_.origin = ring_.id.nonce | 1;
   }
 
   // Of two middle values the lower one counts, because tokens can never be lowered again.
@@ -219,14 +255,16 @@ class Electing {
     return MUTANT("fastest_clock_counts") ? ceilings.back() : ceilings[(ceilings.size() - 1) / 2];
   }
 
-  // A node without a table may have been restored from a snapshot. If the majority depends on such
-  // nodes, there may have been epochs that no member knows [safety rule 79].
+  // A node that has not kept a table in memory may have been restored from a snapshot. If the
+  // majority depends on such nodes, there may have been epochs that no member knows [safety rule
+  // 79].
   bool may_have_forgotten_tokens() const {
     if (choice_.cold_lease == Duration::zero()) return false;  // After "lockd init --fresh".
     if (!choice_.donor) return !MUTANT("cold_start_ignores_clock");
     std::vector<Disk> with_table;
     for (const auto& [processor, told] : exchanges_) {
-      if (writes(told) && told.table) with_table.push_back(disk_of(processor, told));
+      const bool is_saved = told.origin.is_saved && !MUTANT("saved_table_ignores_clock");
+      if (writes(told) && told.table && !is_saved) with_table.push_back(disk_of(processor, told));
     }
     return !is_majority(*basis_.set, with_table) && !MUTANT("stale_table_ignores_clock");
   }

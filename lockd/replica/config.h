@@ -31,6 +31,8 @@ struct ReplicaNode {
 
 constexpr std::uint64_t kTokenRangeOfSets = std::uint64_t{1} << 20;
 
+constexpr Duration kDefaultTableWait = std::chrono::seconds(8);
+
 struct ReplicaConfig {
   ClusterId cluster{};
   base::NodeId self{};
@@ -55,6 +57,10 @@ struct ReplicaConfig {
 
   // The longest lease that a session may ask for. A value below `lease` counts as `lease`.
   Duration lease_limit{0};
+
+  // A majority without a table waits this long for absent members [safety rule 114]. Unless it is
+  // above the default, the wait also ends when the old leases have expired, and so delays no grant.
+  Duration table_wait = kDefaultTableWait;
 
   // The cluster's uuid was generated together with this node's record [safety rule 91].
   bool new_uuid = false;

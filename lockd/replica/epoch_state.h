@@ -21,6 +21,8 @@ struct EpochState {
     Lineage lineage;
     std::uint64_t position = 0;  // The number of its epoch's steps that it reflects.
     Attempt attempt{};           // The attempt that created its epoch.
+    std::uint64_t origin = 0;    // See OriginClaim.
+    bool is_saved = false;
   };
 
   // An epoch whose ACTIVATE was delivered in the current ring or its transitional configuration.

@@ -71,9 +71,9 @@ void Expiry::restart(Instant now) {
     reset_hold_timer(now, id);
 }
 
-void Expiry::on_cold_start(Instant now, Duration lease) {
+void Expiry::on_cold_start(Instant now, Instant since, Duration lease) {
   restart(now);
-  cold_wait_ = ColdWait{ring_.regular().id, *ring_.stamps().install(ring_.regular().id), lease};
+  cold_wait_ = ColdWait{ring_.regular().id, since, lease};
 }
 
 void Expiry::on_loaded(Instant now) {
@@ -146,6 +146,20 @@ bool Expiry::is_overdue(Instant now, SessionId session) const {
   const Duration valid =
       MUTANT("loss_ignores_shorter_deadline") ? promised : base::on_slewed_clock(promised);
   return base::elapsed_at_most(*renewed, now) >= valid - std::min(config_.lease_margin, valid / 4);
+}
+
+std::optional<Duration> Expiry::wait_left(Instant now, SessionId session) const {
+  const Session* found = epoch_.serving() ? epoch_.table->state.find(session) : nullptr;
+  const auto mark = found != nullptr ? found->mark() : std::nullopt;
+  const auto since = mark ? waits_.start_of(*mark) : std::nullopt;
+  if (!since) return std::nullopt;
+  return base::MinimumWait(*since, orphan_wait(*mark)).left(now);
+}
+
+std::optional<Duration> Expiry::cold_left(Instant now) const {
+  if (!cold_wait_ || !epoch_.table || cold_wait_->ring != epoch_.table->state.cold())
+    return std::nullopt;
+  return base::MinimumWait(cold_wait_->since, wait_for(cold_wait_->lease)).left(now);
 }
 
 // [safety rule 88]
@@ -234,7 +248,8 @@ void Expiry::end_cold(Instant now) {
     return;
   }
   const Instant since = MUTANT("cold_end_from_own_start") ? Instant{} : cold_wait_->since;
-  if (base::elapsed_at_least(since, now) >= wait_for(cold_wait_->lease) + stagger()) {
+  if (cold == ended_cold_start_ ||
+      base::elapsed_at_least(since, now) >= wait_for(cold_wait_->lease) + stagger()) {
     cold_end_sent_ = true;
     ring_.send_command(ColdEnd{*cold});
   }
@@ -261,6 +276,12 @@ void Expiry::plant_waits_from(Instant last_token) {
   waits_.clear();
   for (const Mark& mark : epoch_.table->state.orphans())
     waits_.add(mark, last_token, orphan_wait(mark));
+}
+
+void Expiry::plant_expired_waits() {
+  waits_.clear();
+  for (const Mark& mark : epoch_.table->state.orphans())
+    waits_.add(mark, ring_.now() + -orphan_wait(mark), orphan_wait(mark));
 }
 #endif
 

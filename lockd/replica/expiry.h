@@ -24,7 +24,7 @@ class Expiry : private ReplicaContext {
   void update_waits();
 
   // The table has been replaced.
-  void on_cold_start(Instant now, Duration lease);
+  void on_cold_start(Instant now, Instant since, Duration lease);
   void on_loaded(Instant now);
 
   // These need a node that serves.
@@ -37,6 +37,15 @@ class Expiry : private ReplicaContext {
   // See Replica::is_overdue().
   bool is_overdue(Instant now, SessionId session) const;
 
+  // See Replica::wait_left().
+  std::optional<Duration> wait_left(Instant now, SessionId session) const;
+
+  // The time until the cold wait of the table ends, or nothing if the table is not cold.
+  std::optional<Duration> cold_left(Instant now) const;
+
+  // The cold start of this ring needs no wait [safety rule 117].
+  void end_cold_wait(const RingId& ring) { ended_cold_start_ = ring; }
+
   // See Replica::hold_left().
   std::optional<Duration> hold_left(Instant now, SessionId id) const;
 
@@ -45,6 +54,7 @@ class Expiry : private ReplicaContext {
 
 #ifdef RINGLOCK_MUTABLE
   void plant_waits_from(Instant last_token);
+  void plant_expired_waits();
 #endif
 
  private:
@@ -72,6 +82,7 @@ class Expiry : private ReplicaContext {
   Timers<SessionId> hold_timers_;
   std::optional<ColdWait> cold_wait_;
   bool cold_end_sent_ = false;
+  std::optional<RingId> ended_cold_start_;
   std::uint32_t drift_ppm_ = 0;  // Of the last epoch.
 };
 

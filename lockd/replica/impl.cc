@@ -52,6 +52,7 @@ void Replica::Impl::on_configuration(evs::ConfigurationChange&& change) {
   own_.send_unapplied_again();
   expiry_.begin_ring();
   members_.begin_ring();
+  announcements_.begin_ring();
 }
 
 void Replica::Impl::on_delivery(Instant now, const evs::Delivery& delivery) {
@@ -78,7 +79,7 @@ void Replica::Impl::dispatch([[maybe_unused]] Instant now, const Processor& orig
   if constexpr (std::is_same_v<Message, Exchange>) {
     if (!activation_.on(origin, std::forward<Message>(message))) return;
     members_.on_exchanges();
-    activation_.begin_persisting(now);
+    activation_.on_exchanges(now);
   } else if constexpr (std::is_same_v<Message, Raise>) {
     const bool higher = ceiling_.on(message);
     if (stopping_) stopping_->check().raise_delivered(now.boot, origin == self_, higher);
@@ -133,7 +134,7 @@ void Replica::Impl::confirm_epoch() {
   activation_.confirm(ceiling_.value());
   if (activation_.format() >= feature::node_returns.format)
     ring_.send_command(NodePresent{config_.boot_id});
-  if (announces_stop_ && !MUTANT("stop_announced_once")) send_node_stopping();
+  announcements_.on_epoch_confirmed();
   if (epoch_.follows()) {
     ++table_version_;
   } else {
@@ -206,24 +207,18 @@ std::optional<base::Buffer> Replica::Impl::poll_multicast(std::size_t room) {
 void Replica::Impl::prepare_stop(Instant now) {
   if (stopping_) return;
   stopping_.emplace(context_, activation_, ceiling_, now);
-  announce_stop();
+  announcements_.announce();
   test_disks(now);
 }
 
-void Replica::Impl::announce_stop() {
-  if (!std::exchange(announces_stop_, true) && epoch_.in_epoch()) send_node_stopping();
-}
-
-void Replica::Impl::send_node_stopping() {
-  stop_delivered_ = false;
-  if (activation_.format() >= feature::retention.format) ring_.send_command(NodeStopping{});
-}
-
-bool Replica::Impl::is_announcing_stop() const {
-  const MemberSetPtr set = members_.member_set();
-  const bool has_no_quorum = activation_.round() && activation_.round()->no_choice();
-  return announces_stop_ && !stop_delivered_ && !has_no_quorum && set != nullptr &&
-         !set->settings.retaining.empty();
+bool Replica::Impl::end_cold_start(Instant now, const RingId& ring) {
+  const std::optional<ColdStart> cold = cold_start(now);
+  if (!cold || cold->ring != ring) return false;
+  ring_.set_time(now);
+  if (!epoch_.active) ring_.send(EndTableWait{});
+  expiry_.end_cold_wait(ring);
+  keep_house(now);
+  return true;
 }
 
 void Replica::Impl::test_disks(Instant now) {
@@ -238,6 +233,7 @@ void Replica::Impl::keep_house(Instant now) {
   }
   expiry_.order_due(now);
   activation_.lower_recorded_lease();
+  members_.share_format_hold();
   if (epoch_.active->server == self_) {
     transfer_.start_snapshot();
   }

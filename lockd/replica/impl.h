@@ -11,6 +11,7 @@
 #include "lockd/replica/orderly_stop.h"
 #include "lockd/replica/own_commands.h"
 #include "lockd/replica/ring_members.h"
+#include "lockd/replica/stop_announcements.h"
 #include "lockd/replica/table_reports.h"
 #include "lockd/replica/table_transfer.h"
 #include "lockd/replica/token_ceiling.h"
@@ -30,8 +31,14 @@ class Replica::Impl {
   base::Result<void, SubmitError> submit(Instant now, const Command::Body& body);
   std::optional<base::Buffer> poll_multicast(std::size_t room);
   void prepare_stop(Instant now);
-  void announce_stop();
-  bool is_announcing_stop() const;
+  void on_format_hold_changed() { keep_house(ring_.now()); }
+  bool end_cold_start(Instant now, const RingId& ring);
+
+  // restart.cc
+  bool must_finish() const;
+  void finish();
+  std::optional<base::Buffer> save(bool with_table) const;
+  base::Result<void, std::string> restore(base::Bytes file);
 
   // table.cc
   std::optional<Effect> poll_effect();
@@ -42,6 +49,7 @@ class Replica::Impl {
   ReplicaPhase phase() const;
   ReplicaStatus status(Instant now) const;
   LeaseStatus leases() const;
+  std::optional<ColdStart> cold_start(Instant now) const;
   void check_invariants() const;
 
  private:
@@ -53,10 +61,12 @@ class Replica::Impl {
   template <typename Message>
   void dispatch(Instant now, const Processor& origin, Message&& message);
   void confirm_epoch();
-  void send_node_stopping();
   void after_written();
   void test_disks(Instant now);
   void keep_house(Instant now);
+
+  // restart.cc
+  bool may_save() const;
 
   // table.cc
   void on(Instant now, const Processor& origin, Activate&& activate);
@@ -86,6 +96,7 @@ class Replica::Impl {
   Activation activation_{context_, keeper_};
   RingMembers members_{context_, activation_, keeper_};
   TokenCeiling ceiling_{context_, activation_, keeper_};
+  StopAnnouncements announcements_{context_, activation_, members_};
   std::optional<OrderlyStop> stopping_;
   Expiry expiry_{context_};
   TableReports reports_{context_};
@@ -99,8 +110,7 @@ class Replica::Impl {
 
   Lease lease_{config_};
   bool clocks_agree_ = true;
-  bool announces_stop_ = false;
-  bool stop_delivered_ = false;  // NODE_STOPPING has followed the last NODE_PRESENT.
+  bool finished_ = false;  // The ring member has left, and has delivered all that it held.
   OwnCommands own_{config_.commands_max, config_.command_bytes_max};
   HeldEffects held_;
   std::vector<SessionId> changed_http_sessions_;

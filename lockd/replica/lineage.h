@@ -7,6 +7,7 @@
 #include <compare>
 #include <cstdint>
 #include <iterator>
+#include <utility>
 #include <vector>
 
 #include "base/ids.h"
@@ -30,6 +31,10 @@ class Lineage {
  public:
   // Of an epoch just activated in the regular configuration `ring`.
   Lineage(const Epoch& epoch, const evs::Configuration& ring);
+
+  // Of a saved table. Its daemon has ended, so all members of its epoch count as departed.
+  Lineage(const Label& label, std::vector<base::Processor> members)
+      : label_(label), members_(std::move(members)) {}
 
   // The node goes on to this configuration, transitional or regular.
   void pass(const evs::Configuration& configuration);

@@ -74,6 +74,15 @@ Duration Replica::promises_last(std::optional<SessionId> session) const {
 std::optional<Duration> Replica::hold_left(Instant now, SessionId id) const {
   return impl_->expiry_.hold_left(now, id);
 }
+std::optional<Duration> Replica::wait_left(Instant now, SessionId session) const {
+  return impl_->expiry_.wait_left(now, session);
+}
+std::optional<ColdStart> Replica::cold_start(Instant now) const {
+  return impl_->cold_start(now);
+}
+bool Replica::end_cold_start(Instant now, const base::RingId& ring) {
+  return impl_->end_cold_start(now, ring);
+}
 bool Replica::is_overdue(Instant now, SessionId session) const {
   return impl_->expiry_.is_overdue(now, session);
 }
@@ -82,6 +91,11 @@ Duration Replica::wait_for(Duration lease) const {
 }
 void Replica::set_format_hold(bool held) {
   impl_->members_.set_format_hold(held);
+  impl_->on_format_hold_changed();
+}
+void Replica::confirm_update() {
+  impl_->members_.confirm_update();
+  impl_->on_format_hold_changed();
 }
 bool Replica::holds_format() const {
   return impl_->members_.holds_format();
@@ -116,10 +130,22 @@ void Replica::prepare_stop(Instant now) {
   impl_->prepare_stop(now);
 }
 void Replica::announce_stop() {
-  impl_->announce_stop();
+  impl_->announcements_.announce();
 }
 bool Replica::is_announcing_stop() const {
-  return impl_->is_announcing_stop();
+  return impl_->announcements_.is_announcing();
+}
+bool Replica::must_finish() const {
+  return impl_->must_finish();
+}
+void Replica::finish() {
+  impl_->finish();
+}
+std::optional<base::Buffer> Replica::save(bool with_table) const {
+  return impl_->save(with_table);
+}
+base::Result<void, std::string> Replica::restore(base::Bytes file) {
+  return impl_->restore(file);
 }
 bool Replica::may_stop(Instant now) const {
   return impl_->stopping_ && impl_->stopping_->may_stop(now);

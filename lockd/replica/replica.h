@@ -96,11 +96,23 @@ struct LeaseStatus {
   base::Duration cold_start_wait{0};
 };
 
+// The cluster has lost its table, or is about to give it up, and grants nothing for a while.
+struct ColdStart {
+  base::RingId ring;  // It identifies this cold start.
+  base::Duration left{0};
+
+  // These members may still have the table, and are awaited for this long [safety rule 114].
+  base::Duration table_wait_left{0};
+  std::vector<base::NodeId> awaited;
+};
+
 // How often each rare thing happened: empty coverage must show.
 struct ReplicaStatistics {
   std::uint64_t activations = 0;                // Delivered in a regular configuration.
   std::uint64_t activations_in_transition = 0;  // Delivered in a transitional one: label only.
   std::uint64_t cold_starts = 0;
+  std::uint32_t table_lost_at = 0;  // The last cold start but a founding, in seconds since 1970.
+  std::uint64_t saved_tables_used = 0;
   std::uint64_t snapshots_served = 0;
   std::uint64_t snapshots_loaded = 0;
   std::uint64_t snapshots_restarted = 0;  // The log overflowed, or the chain was not chosen.
@@ -253,12 +265,26 @@ class Replica {
   // the table overestimates it by up to one interval (lockd/state/minimum_holds.h).
   std::optional<base::Duration> hold_left(Instant now, SessionId id) const;
 
+  // The time until this session expires. Only an orphan, an HTTP session and a failure have one,
+  // and only at a node that serves.
+  std::optional<base::Duration> wait_left(Instant now, SessionId session) const;
+
+  std::optional<ColdStart> cold_start(Instant now) const;
+
+  // Ends both waits of the cold start that `ring` identifies, on the word of an administrator
+  // [safety rule 117]. Returns false if that is not the current one.
+  bool end_cold_start(Instant now, const base::RingId& ring);
+
   // W for this lease, with the largest clock drift in the cluster.
   base::Duration wait_for(base::Duration lease) const;
 
   // While any member holds the cluster format, it does not rise [safety rule 107]. The others learn
-  // of a change in the next ring, for which poll_new_ring() asks.
+  // of a change in the next ring, for which poll_new_ring() asks. From format 12 the node also
+  // stores its hold in the member set, and only confirm_update() removes it there.
   void set_format_hold(bool held);
+  void confirm_update();
+
+  // Whether this node has a hold, or obeys that of the member set.
   bool holds_format() const;
 
   // The highest format that the cluster uses or is changing to, or 0 if this node knows no cluster.
@@ -310,6 +336,18 @@ class Replica {
 
   // Whether the cluster has retaining lockspaces, and may still receive that announcement.
   bool is_announcing_stop() const;
+
+  // After Node::leave(), the driver saves the table in these steps [safety rules 109 to 112]:
+  //   1. If must_finish(), it hands over the events of Node::finish(), calls finish(), and carries
+  //      out every poll_record_write() once.
+  //   2. It stores the result of save(), if there is one. Without `with_table` that is a few bytes.
+  bool must_finish() const;
+  void finish();
+  std::optional<base::Buffer> save(bool with_table = true) const;
+
+  // Takes over what the predecessor has saved. The driver calls this before the first event, and
+  // only after it has removed the file. The error says why the file was ignored.
+  base::Result<void, std::string> restore(base::Bytes file);
 
   // The nodes whose disks were too slow in the last test of prepare_stop().
   std::vector<base::NodeId> disks_delaying_stop() const;

@@ -23,6 +23,8 @@ void RingMembers::begin_ring() {
   find_ring_nodes();
   if (config_.reads < kFormatOfSets) return ring_.send(activation_.exchange());
   if (config_.reads >= feature::clock_tokens.format) ring_.send(activation_.clock_claim());
+  if (const OriginClaim claim = activation_.origin_claim(); claim != OriginClaim{})
+    ring_.send(claim);
   ExchangeWithSets with_sets{activation_.exchange()};
   with_sets.exchange.sets = sets_claim();
   ring_.send(std::move(with_sets));
@@ -340,9 +342,44 @@ void RingMembers::change_by_itself() {
   for (const auto& [processor, told] : activation_.round()->exchanges()) {
     if (told.sets) learn_name(*next, processor.node, told.sets->name);
   }
-  next->id = mix(mix(next->after, ring_.regular().id.nonce), epoch_.active->steps);
+  send_change(std::move(*next));
+}
+
+// Any node may send one, so the id depends on the sender.
+void RingMembers::send_change(MemberSet next) {
+  next.id = mix(mix(mix(next.after, ring_.regular().id.nonce), epoch_.active->steps), self_);
   change_sent_ = true;
-  ring_.send_command(ChangeMembers{std::move(*next)});
+  ring_.send_command(ChangeMembers{std::move(next)});
+}
+
+void RingMembers::set_format_hold(bool held) {
+  holds_format_ = held;
+  if (held) update_confirmed_ = false;
+}
+
+void RingMembers::confirm_update() {
+  holds_format_ = false;
+  update_confirmed_ = true;
+}
+
+bool RingMembers::holds_format() const {
+  const MemberSetPtr set = member_set();
+  return holds_format_ || (set != nullptr && set->settings.holds_format && !update_confirmed_);
+}
+
+// A node that has not been confirmed yet sets the hold again, so the last confirmation decides.
+void RingMembers::share_format_hold() {
+  if (!holds_format_ && !update_confirmed_) return;
+  const Membership* membership = epoch_.table->state.membership();
+  if (membership == nullptr || membership->wanted != nullptr || change_sent_ || !done_) return;
+  const MemberSet& set = *membership->in_force;
+  if (set.format < feature::shared_format_hold.format ||
+      set.settings.holds_format == holds_format_) {
+    update_confirmed_ = false;
+  } else if (MemberSet next = with_format_hold(set, holds_format_);
+             bytes_of(next) <= kMemberSetBytesMax) {
+    send_change(std::move(next));
+  }
 }
 
 MemberSetPtr RingMembers::member_set() const {

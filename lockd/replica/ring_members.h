@@ -26,8 +26,11 @@ class RingMembers : private ReplicaContext {
   void change_by_itself();
   bool poll_new_ring();
 
-  void set_format_hold(bool held) { holds_format_ = held; }
-  bool holds_format() const { return holds_format_; }
+  // See Replica::set_format_hold().
+  void set_format_hold(bool held);
+  void confirm_update();
+  bool holds_format() const;
+  void share_format_hold();
   Format known_format() const;
 
   // Notices are exchanged with nodes outside the ring.
@@ -50,6 +53,7 @@ class RingMembers : private ReplicaContext {
   void tell_confirmed();
   void end_change();
   void record_removal();
+  void send_change(MemberSet next);
   void find_ring_nodes();
   void add_ring_nodes(std::set<base::NodeId>& nodes) const;
   bool is_removed() const;
@@ -67,7 +71,8 @@ class RingMembers : private ReplicaContext {
   };
   LastJoined last_joined_;
 
-  bool holds_format_ = false;
+  bool holds_format_ = false;                 // This node has a hold of its own.
+  bool update_confirmed_ = false;             // The hold in the member set is still to be removed.
   Format advertised_format_ = config_.reads;  // In this ring.
   Format format_in_notices_ = 0;
 

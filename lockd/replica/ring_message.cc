@@ -30,6 +30,8 @@ enum class MessageKind : std::uint8_t {
   activate_with_set,
   confirmed,
   clock,
+  origin,
+  end_table_wait,
 };
 
 // Of member sets that an exchange may name: those of a record, and what a table wants.
@@ -431,6 +433,17 @@ ClockClaim read_clock_claim(ByteReader& in) {
   return m;
 }
 
+void write_body(ByteWriter& out, base::Buffer&, const OriginClaim& m) {
+  out.u8(static_cast<std::uint8_t>(MessageKind::origin));
+  out.u64(m.vouches_for);
+  out.u64(m.of_table);
+  write_flag(out, m.is_saved);
+}
+
+void write_body(ByteWriter& out, base::Buffer&, const EndTableWait&) {
+  out.u8(static_cast<std::uint8_t>(MessageKind::end_table_wait));
+}
+
 std::optional<RingMessage::Body> read_body(const RingId& ring, ByteReader& in) {
   switch (static_cast<MessageKind>(in.u8())) {
     case MessageKind::exchange:
@@ -463,6 +476,10 @@ std::optional<RingMessage::Body> read_body(const RingId& ring, ByteReader& in) {
       return Confirmed{};
     case MessageKind::clock:
       return read_clock_claim(in);
+    case MessageKind::origin:
+      return OriginClaim{in.u64(), in.u64(), read_flag(in)};
+    case MessageKind::end_table_wait:
+      return EndTableWait{};
   }
   return std::nullopt;
 }

@@ -84,6 +84,16 @@ struct ClockClaim {
   bool new_uuid = false;
 };
 
+// Precedes the EXCHANGE of a daemon that knows an origin [safety rule 113]. An origin is the random
+// name of the cold start from which a table descends, or 0 if there is none.
+struct OriginClaim {
+  std::uint64_t vouches_for = 0;  // The origin of the sender's last active epoch.
+  std::uint64_t of_table = 0;
+  bool is_saved = false;  // The table comes from a file, and has not been in an epoch since.
+
+  friend bool operator==(const OriginClaim&, const OriginClaim&) = default;
+};
+
 struct Exchange {
   std::uint64_t fingerprint = 0;  // ReplicaConfig::fingerprint().
   base::Duration lease{0};        // That its clients will be promised.
@@ -97,6 +107,7 @@ struct Exchange {
 
   std::optional<SetsClaim> sets;  // None: of a program that knows no member sets.
   ClockClaim clock{};
+  OriginClaim origin{};
 };
 
 // Goes before the EXCHANGE of a program that knows member sets, and says the same and more. One
@@ -192,9 +203,13 @@ struct Raised {
 // The sender's record says that the epoch of this ring was active [safety rule 36].
 struct Confirmed {};
 
+// An administrator has ended the wait for an absent table [safety rule 117].
+struct EndTableWait {};
+
 struct RingMessage {
   using Body = std::variant<Exchange, Persisted, Activate, Ordered, Want, Snapshot, Chunk, Ready,
-                            DigestVote, Raise, Raised, ExchangeWithSets, Confirmed, ClockClaim>;
+                            DigestVote, Raise, Raised, ExchangeWithSets, Confirmed, ClockClaim,
+                            OriginClaim, EndTableWait>;
 
   RingId ring;
   Body body;

@@ -19,6 +19,7 @@ void Round::add(const Processor& origin, ExchangeWithSets&& exchange) {
 bool Round::add(const Processor& origin, Exchange&& exchange) {
   if (const auto more = with_sets_.extract(origin)) exchange = std::move(more.mapped());
   if (const auto clock = clocks_.extract(origin)) exchange.clock = clock.mapped();
+  if (const auto claim = origins_.extract(origin)) exchange.origin = claim.mapped();
   if (!std::binary_search(ring_.members.begin(), ring_.members.end(), origin) ||
       !exchanges_.try_emplace(origin, std::move(exchange)).second ||
       exchanges_.size() != ring_.members.size()) {

@@ -25,6 +25,9 @@ class Round {
   void add(const base::Processor& origin, const ClockClaim& clock) {
     clocks_.try_emplace(origin, clock);
   }
+  void add(const base::Processor& sender, const OriginClaim& origin) {
+    origins_.try_emplace(sender, origin);
+  }
 
   // Counts a PERSISTED, if it is one of this choice.
   void add(const base::Processor& origin, const Persisted& persisted);
@@ -52,6 +55,7 @@ class Round {
   evs::Configuration ring_;
   std::map<base::Processor, Exchange> with_sets_;  // Whose plain EXCHANGE has not come yet.
   std::map<base::Processor, ClockClaim> clocks_;   // Likewise.
+  std::map<base::Processor, OriginClaim> origins_;
   Exchanges exchanges_;
   std::optional<base::Result<Choice, NoChoice>> outcome_;
   std::set<base::Processor> persisted_;

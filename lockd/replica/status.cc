@@ -88,6 +88,21 @@ LeaseStatus Replica::Impl::leases() const {
           expiry_.promises_last(std::nullopt), expiry_.wait_for(recorded)};
 }
 
+std::optional<ColdStart> Replica::Impl::cold_start(Instant now) const {
+  if (epoch_.serving()) {
+    const std::optional<Duration> left = expiry_.cold_left(now);
+    if (!left) return std::nullopt;
+    return ColdStart{*epoch_.table->state.cold(), *left, Duration::zero(), {}};
+  }
+  const TableWait& wait = activation_.table_wait();
+  if (phase() != ReplicaPhase::activating || wait.absent().empty()) return std::nullopt;
+  const Choice& choice = *activation_.choice();
+  const base::MinimumWait leases(wait.cold_since(),
+                                 config_.wait_for(choice.cold_lease, choice.drift_ppm));
+  return ColdStart{ring_.regular().id, std::max(leases.left(now), wait.left(now)), wait.left(now),
+                   wait.absent()};
+}
+
 ReplicaPhase Replica::Impl::phase() const {
   if (ring_.stop_reason()) return ReplicaPhase::stopped;
   if (ring_.in_transition() || !activation_.round() || activation_.round()->no_choice())

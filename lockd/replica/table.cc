@@ -2,6 +2,7 @@
 #include "lockd/replica/impl.h"
 
 #include <algorithm>
+#include <utility>
 #include <variant>
 
 #include "base/mutant.h"
@@ -27,8 +28,8 @@ void Replica::Impl::on(Instant now, const Processor&, Activate&& activate) {
   }
 
   if (!activate.donor) {
-    epoch_.table.emplace(
-        EpochState::Table{State(config_.state_limits), epoch_.new_lineage(), 0, attempt});
+    epoch_.table.emplace(EpochState::Table{State(config_.state_limits), epoch_.new_lineage(), 0,
+                                           attempt, choice.origin});
     State& state = epoch_.table->state;
     state.start_cold(ring_.regular().id, activate.token_base,
                      activate.has_session_leases() ? activate.cold_lease : activate.lease_max);
@@ -37,7 +38,8 @@ void Replica::Impl::on(Instant now, const Processor&, Activate&& activate) {
     transfer_.stop_loading();
     ++statistics_.cold_starts;
     discard_effects();
-    expiry_.on_cold_start(now, activate.cold_lease);
+    expiry_.on_cold_start(now, activation_.table_wait().cold_since(), activate.cold_lease);
+    if (choice.last_active.number != 0) statistics_.table_lost_at = ring_.second(now);
     reports_.on_cold_start();
     if (watcher_ != nullptr) watcher_->replaced(epoch_.table->state);
     return;
@@ -47,12 +49,18 @@ void Replica::Impl::on(Instant now, const Processor&, Activate&& activate) {
     epoch_.table->lineage = epoch_.new_lineage();
     epoch_.table->position = 0;
     epoch_.table->attempt = attempt;
+    epoch_.table->origin = choice.origin;
     transfer_.stop_loading();
     Effects effects;
     apply_activate(ring_.regular().id, activate, epoch_.table->state, effects);
     note_applied(*delivering_, epoch_.table->state, effects);
     if (watcher_ != nullptr) watcher_->departed(epoch_.table->state, effects);
     take_effects(now, std::move(effects), 0);
+    if (std::exchange(epoch_.table->is_saved, false)) {
+      ++statistics_.saved_tables_used;
+      expiry_.on_loaded(now);
+      MUTATE("downtime_counts_as_wait", expiry_.plant_expired_waits());
+    }
     expiry_.update_waits();
     if (epoch_.active->holders.size() == ring_.regular().members.size()) {
       transfer_.stop_serving();  // Who wanted the rest is gone.
@@ -98,6 +106,7 @@ void Replica::Impl::take_effects(Instant now, Effects&& effects, std::uint64_t c
 }
 
 void Replica::Impl::on(Instant now, const Processor& origin, Ordered&& m) {
+  announcements_.on_command(origin, m.command.body);
   if (!epoch_.active) {
     ++statistics_.before_activate_ignored;  // [safety rule 49]
     return;
@@ -105,8 +114,6 @@ void Replica::Impl::on(Instant now, const Processor& origin, Ordered&& m) {
   if (std::holds_alternative<Purge>(m.command.body)) {
     epoch_.active->purge_sent = false;
   }
-  if (std::holds_alternative<NodeStopping>(m.command.body) && origin == self_)
-    stop_delivered_ = !ring_.in_transition();
   if (epoch_.follows()) {
     ++statistics_.applied;
     statistics_.applied_in_transition += ring_.in_transition() ? 1 : 0;
@@ -191,6 +198,7 @@ void Replica::Impl::on(Instant now, const Processor& origin, Ready&& m) {
 
 void Replica::Impl::adopt_staging(Instant now) {
   epoch_.table.emplace(transfer_.take_table(activation_.last_attempt()));
+  epoch_.table->origin = activation_.choice()->origin;
   discard_effects();
   expiry_.on_loaded(now);
   if (watcher_ != nullptr) watcher_->replaced(epoch_.table->state);

@@ -94,6 +94,7 @@ class ConfigReader {
     config_.socket = path(top, "socket", "the path of the socket", "/run/lockd/lockd.sock");
     top.check_socket(config_.socket);
     config_.socket_mode = read_socket_mode(top);
+    read_saved_table(top);
     const toml::table* cluster = top.table("cluster");
     const toml::array* nodes = top.tables("node");
     const toml::table* log = top.table("log");
@@ -142,6 +143,19 @@ class ConfigReader {
   std::string full_path(const std::string& text) const {
     if (text.empty() || text.front() == '/') return text;
     return (std::filesystem::path(config_.source).parent_path() / text).lexically_normal();
+  }
+
+  void read_saved_table(TableReader& top) {
+    const toml::node* value = root_.get("saved_table");
+    if (value == nullptr || value->is_boolean()) {
+      config_.saves_table = top.flag("saved_table", true);
+      return;
+    }
+    config_.saves_table = true;
+    config_.saved_table = path(top, "saved_table", "true, false or the path of a file", {});
+    // lockd removes the file at every start, so a mistake could cost it the key or the record.
+    if (!config_.saved_table.empty() && !config_.saved_table.ends_with(".table"))
+      top.wrong("saved_table", "must end in \".table\", as in \"/var/lib/lockd/locks.table\"");
   }
 
   void read_cluster(TableReader table) {
@@ -357,6 +371,8 @@ class ConfigReader {
         static_cast<std::uint32_t>(table.number("clock_drift_ppm", 1, 100'000, 1000));
     config_.persist_timeout = table.duration("persist_timeout_ms", milliseconds(10),
                                              milliseconds(60'000), milliseconds(500));
+    config_.table_wait = table.duration("table_wait_ms", milliseconds(0), milliseconds(3'600'000),
+                                        std::chrono::ceil<milliseconds>(kDefaultTableWait));
 
     // What a healthy majority needs to form anew after a failure, without losing its own leases.
     const base::Duration needed = config_.token_timeout + config_.consensus_timeout +
@@ -567,6 +583,7 @@ ReplicaConfig Config::replica() const {
   replica.lease_margin = lease_margin;
   replica.clock_drift_ppm = clock_drift_ppm;
   replica.persist_timeout = persist_timeout;
+  replica.table_wait = table_wait;
   replica.listen_first = kListenFirst;
   return replica;
 }

@@ -72,6 +72,10 @@ struct Config {
   std::string socket;
   unsigned socket_mode = 0660;
 
+  // The file for the table after an orderly stop. If it is empty, the file lies beside the socket.
+  bool saves_table = false;
+  std::string saved_table;
+
   // Where the node listens on its first link. Empty means at its own address.
   std::string bind;
 
@@ -97,6 +101,7 @@ struct Config {
   base::Duration lease_limit{0};  // It is never below the lease.
   base::Duration lease_margin{0};
   base::Duration persist_timeout{0};
+  base::Duration table_wait{0};
   std::uint32_t clock_drift_ppm = 0;
 
   // Connections of local clients, and bytes of responses that may wait for one of them to read.

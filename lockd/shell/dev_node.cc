@@ -111,6 +111,7 @@ base::Result<void, std::string> DevNode::configure() {
   config_.state_dir = folder_;
   config_.socket = folder_ + std::string(kDevSocketName);
   config_.is_dev = true;
+  config_.saves_table = false;
 
   evs::net::ClusterKey& key = keys_.keys.emplace_back();
   key.id = keys_.in_use = evs::net::KeyId{1};

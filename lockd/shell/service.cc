@@ -419,6 +419,7 @@ void Service::end() {
   if (!daemon_->failure()) {
     if (trace_ != nullptr) trace_->left();
     member_->leave();
+    if (saved_table_->is_enabled() && daemon_->replica().must_finish()) finish_table();
   }
   if (tree_) tree_->end();
   clients_.reset();
@@ -427,8 +428,20 @@ void Service::end() {
   stop_loop_if_done();
 }
 
+void Service::finish_table() {
+  for (evs::Event& event : member_->finish())
+    daemon_->handle_event(base::read_clocks(), std::move(event));
+  daemon_->finish();
+  finished_ = true;
+}
+
 void Service::stop_loop_if_done() {
-  if (ended_ && !writer_.busy() && !probe_->busy()) uv_stop(&loop_);
+  if (!ended_ || writer_.busy()) return;
+  if (finished_) write_record();
+  if (writer_.busy()) return;
+  if (saved_table_->is_enabled() && !std::exchange(saved_, true))
+    saved_table_->store(daemon_->replica());
+  if (!probe_->busy()) uv_stop(&loop_);
 }
 
 }  // namespace lockd

@@ -25,6 +25,7 @@
 #include "lockd/shell/disk/record_store.h"
 #include "lockd/shell/disk/record_writer.h"
 #include "lockd/shell/disk/ring_log_file.h"
+#include "lockd/shell/disk/saved_table_file.h"
 #include "lockd/shell/disk/slow_disk_log.h"
 #include "lockd/shell/dlm_tree.h"
 #include "lockd/shell/idle_memory.h"
@@ -118,6 +119,7 @@ class Service : private evs::net::Member::Listener,
   }
   bool holds_format() const override { return daemon_->replica().holds_format(); }
   void set_format_hold(bool held) override;
+  void confirm_update() override;
   void on_admin_reply() override { unsettled_ = true; }
 
   base::Result<void, std::string> admit_agents(const Config& config);
@@ -143,6 +145,7 @@ class Service : private evs::net::Member::Listener,
   void watch_disk(Instant now);
   void begin_leaving(Instant now);
   void end();
+  void finish_table();
   void stop_loop_if_done();
 
   uv_loop_t& loop_;
@@ -165,6 +168,7 @@ class Service : private evs::net::Member::Listener,
   std::optional<RelativeNotices> relatives_;
   std::optional<AdviceLog> advice_;
   std::optional<SlowDiskLog> slow_disks_;
+  std::optional<SavedTableFile> saved_table_;
   ProbationLog probation_log_{log_};
   DistanceWatch distance_{log_};
   ClientScheduler scheduler_{*this};
@@ -181,6 +185,7 @@ class Service : private evs::net::Member::Listener,
   evs::net::ClusterId cluster_{};
   MemberSetPtr members_;  // As follow_members() saw them last.
   bool reload_failed_ = false;
+  bool has_hold_file_ = false;
   std::uint64_t turned_away_told_ = 0;
   std::uint64_t without_memory_told_ = 0;
 
@@ -193,6 +198,8 @@ class Service : private evs::net::Member::Listener,
   Stage stage_ = Stage::serving;
   bool obeyed_ = false;  // An order to end.
   bool ended_ = false;
+  bool finished_ = false;  // The table is final, and is saved once the record has been written.
+  bool saved_ = false;
 };
 
 }  // namespace lockd

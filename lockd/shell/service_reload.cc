@@ -31,12 +31,17 @@ base::Result<void, std::string> Service::admit_agents_as_stored() {
 }
 
 void Service::set_format_hold(bool held) {
-  if (held == holds_format()) return;
+  if (std::exchange(has_hold_file_, held) == held) return;
   daemon_->set_format_hold(held);
   unsettled_ = true;
   log_.info(
       held ? "this node holds the cluster format" : "this node no longer holds the cluster format",
       {{"file", config_.state_dir + kFormatHoldFile}});
+}
+
+void Service::confirm_update() {
+  daemon_->confirm_update();
+  unsettled_ = true;
 }
 
 void Service::reread() {

@@ -198,6 +198,13 @@ base::Result<void, std::string> Service::open(const Config& config, evs::net::Ke
     if (probe_->is_failing()) counters.push_back({"disk_probe_failing", 1});
     counters.push_back({"disk_probes_failed", probe_->failures()});
     if (holds_format()) counters.push_back({"format_held", 1});
+    if (members_ != nullptr && members_->settings.holds_format)
+      counters.push_back({"format_held_by_cluster", 1});
+    if (!saved_table_->is_enabled()) {
+      counters.push_back({"saved_table_off", 1});
+    } else if (members_ != nullptr && members_->format >= feature::saved_tables.format) {
+      counters.push_back({"saves_table", 1});
+    }
     if (const Format format = daemon_->replica().known_format();
         format != 0 && format < kReleasedFormat)
       counters.push_back({"outdated_format", format});
@@ -260,6 +267,10 @@ base::Result<void, std::string> Service::open(const Config& config, evs::net::Ke
 
   // systemd must not kill a paused daemon whose programs can still keep their locks.
   ServiceManager::from_environment().raise_watchdog_to(2 * config.lease);
+
+  // Nothing can fail any more, so a start that fails leaves the file to the next attempt.
+  saved_table_.emplace(config, log_);
+  saved_table_->load(*daemon_);
 
   uv_prepare_start(prepare_, [](uv_prepare_t* handle) {
     static_cast<Service*>(handle->data)->before_waiting();

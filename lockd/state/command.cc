@@ -55,6 +55,7 @@ template <> constexpr std::uint8_t kKind<OperateHttp> = 41;
 template <> constexpr std::uint8_t kKind<Recover> = 42;
 template <> constexpr std::uint8_t kKind<ConfirmFencing> = 43;
 template <> constexpr std::uint8_t kKind<NodeStopping> = 44;
+template <> constexpr std::uint8_t kKind<NodeStopped> = 48;
 
 // A command that has grown has a second kind for its new form.
 template <typename Body> constexpr std::uint8_t kGrownKind = 0;
@@ -209,7 +210,7 @@ std::optional<OlderForm> older_form(const Command::Body& body) {
     return OlderForm{feature::checked_adoption.format, plain};
   }
   if (const auto* keep = std::get_if<KeepLock>(&body))
-    return refused_without(feature::minimum_holds, keep->request, "minimum hold");
+    return refused_without(*keep->feature(), keep->request, "minimum hold");
   if (const auto* change = std::get_if<SetPermissions>(&body))
     return refused_without(feature::lockspace_permissions, change->request,
                            "lockspace permissions");

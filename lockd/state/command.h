@@ -328,6 +328,15 @@ struct NodeStopping {
   friend bool operator==(const NodeStopping&, const NodeStopping&) = default;
 };
 
+// This daemon announced its stop while there was no epoch [safety rule 116].
+struct NodeStopped {
+  base::Processor daemon;
+
+  static void fields(auto& io, auto& v) { io("daemon", v.daemon); }
+
+  friend bool operator==(const NodeStopped&, const NodeStopped&) = default;
+};
+
 // Raises the lease of one of the sender's sessions, as far as the limit allows [safety rule 87].
 struct RaiseLease {
   SessionId session{};
@@ -353,7 +362,7 @@ struct Command {
                    BarrierCancel, BarrierDelete, BarrierAcknowledge, BarrierTimeOut, ChangeMembers,
                    EndDeadlock, Publish, KeepLock, HoldTick, NodePresent, SetPermissions,
                    RaiseLease, Revoke, OpenHttp, RenewHttp, CloseHttp, OperateHttp, Recover,
-                   ConfirmFencing, NodeStopping>;
+                   ConfirmFencing, NodeStopping, NodeStopped>;
 
   // The regular configuration in which it was multicast, as its RingMessage says. Numbered in
   // another, it is dropped by all.

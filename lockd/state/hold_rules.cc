@@ -19,8 +19,11 @@ constexpr std::size_t kHoldsEndedMax = 64;
 
 void HoldRules::on(const Step& step, const KeepLock& keep) {
   if (!has(feature::minimum_holds) || !core_.admit(step, keep.request)) return;
+  const Session& session = *state_.find(keep.request.session);
+  const bool ends = keep.milliseconds == KeepLock::kEnd && has(feature::own_hold_ends);
   core_.answer(step, keep.request,
-               begin_hold(*state_.find(keep.request.session), keep, step.effects));
+               ends ? end_own_holds(session, keep.lock, step.effects)
+                    : begin_hold(session, keep, step.effects));
   core_.settle(0, step.effects);
 }
 
@@ -50,6 +53,19 @@ Status HoldRules::begin_hold(const Session& session, const liblock::operations::
   return Status::done;
 }
 
+// The session may have moved to another node since it set the hold.
+Status HoldRules::end_own_holds(const Session& session, RequestId request, Effects& effects) {
+  const auto lock = state_.find_lock(session.id, request);
+  if (!lock || !lock->granted) return Status::no_such_lock;
+  if (lock->mode != dlm::Mode::ex || lock->slots != 0 || !lock->range.whole())
+    return Status::invalid;
+  for (const SessionId id : holds_on(lock->on)) {
+    const MinimumHold& hold = *holds_.find(id);
+    if (hold.uid == session.uid && hold.pid == session.pid) end_hold(id, effects);
+  }
+  return Status::done;
+}
+
 void HoldRules::on(const Step& step, const HoldTick& tick) {
   const MinimumHold* known = holds_.find(tick.hold);
   if (known == nullptr || known->milliseconds_left != tick.milliseconds_left) return;
@@ -61,15 +77,20 @@ void HoldRules::on(const Step& step, const HoldTick& tick) {
   core_.settle(0, step.effects);
 }
 
-void HoldRules::end_holds_on(const dlm::ResourceName& name, Effects& effects) {
+// The last hold comes first, so that ending them in this order grants none of them.
+std::vector<SessionId> HoldRules::holds_on(const dlm::ResourceName& name) {
   work_.hold_search = 2 * kHoldsEndedMax;
-  std::vector<SessionId> ended;
+  std::vector<SessionId> holds;
   locks_.visit_locks(name, locks_.find(name)->holders, kHoldsEndedMax,
                      [&](const dlm::LockView& lock) {
                        if (holds_.find(lock.lock.session) != nullptr)
-                         ended.insert(ended.begin(), lock.lock.session);
+                         holds.insert(holds.begin(), lock.lock.session);
                      });
-  for (const SessionId id : ended) end_hold(id, effects);
+  return holds;
+}
+
+void HoldRules::end_holds_on(const dlm::ResourceName& name, Effects& effects) {
+  for (const SessionId id : holds_on(name)) end_hold(id, effects);
 }
 
 void HoldRules::end_hold(SessionId id, Effects& effects) {

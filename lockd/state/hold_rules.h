@@ -24,6 +24,8 @@ class HoldRules : private StateContext {
   void end_holds_on(const dlm::ResourceName& name, Effects& effects);
 
  private:
+  Status end_own_holds(const Session& session, RequestId request, Effects& effects);
+  std::vector<SessionId> holds_on(const dlm::ResourceName& name);
   void release_hold(SessionId id);
 
   MinimumHolds& holds_;

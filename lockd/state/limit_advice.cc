@@ -48,7 +48,7 @@ std::string LimitAdvice::on_locks(Instant now, const State& table, const Session
     return "this session has " + std::to_string(own) +
            " locks, which is the limit before cluster format " +
            std::to_string(feature::large_sessions.format) +
-           "; release some, open another session, or update lockd on all nodes";
+           "; release some, open another session, or " + base::kFinishUpdate;
   }
   const std::string& heaviest = locks_.of(now, [&] { return heaviest_user(table); });
   return "the cluster has " + std::to_string(table.locks().locks()) + " locks out of " +

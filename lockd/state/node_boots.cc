@@ -7,7 +7,7 @@
 
 namespace lockd {
 
-bool NodeBoots::arrive(const base::Processor& daemon, std::uint64_t boot) {
+bool NodeBoots::arrive(const base::Processor& daemon, std::uint64_t boot, std::size_t daemons_max) {
   if (successor_of(daemon) == daemon) return false;
   if (nodes_.size() == kNodesMax && !nodes_.contains(daemon.node)) {
     const auto is_present = [](const auto& one) { return one.second.present; };
@@ -18,7 +18,7 @@ bool NodeBoots::arrive(const base::Processor& daemon, std::uint64_t boot) {
   node.boot = boot;
   node.present = true;
   std::erase(node.daemons, daemon.incarnation);
-  if (node.daemons.size() == kDaemonsMax) node.daemons.erase(node.daemons.begin());
+  if (node.daemons.size() >= daemons_max) node.daemons.erase(node.daemons.begin());
   node.daemons.push_back(daemon.incarnation);
   return true;
 }
@@ -33,6 +33,12 @@ std::optional<base::Processor> NodeBoots::successor_of(const base::Processor& da
   const std::vector<base::Incarnation>& daemons = found->second.daemons;
   if (std::ranges::count(daemons, daemon.incarnation) == 0) return std::nullopt;
   return base::Processor{daemon.node, daemons.back()};
+}
+
+bool NodeBoots::is_last_to_depart(const base::Processor& daemon) const {
+  const auto found = nodes_.find(daemon.node);
+  if (found == nodes_.end() || found->second.present) return false;
+  return !found->second.daemons.empty() && found->second.daemons.back() == daemon.incarnation;
 }
 
 std::uint64_t NodeBoots::digest() const {

@@ -19,10 +19,11 @@ class NodeBoots {
   // Beyond these limits, an absent node or the oldest daemon is forgotten. A daemon matters only
   // until its sessions have expired.
   static constexpr std::size_t kNodesMax = 1024;
-  static constexpr std::size_t kDaemonsMax = 16;
+  static constexpr std::size_t kDaemonsMax = 255;
+  static constexpr std::size_t kDaemonsMaxBeforeManyRestarts = 16;
 
   // Returns false if the daemon was already known to be present.
-  bool arrive(const base::Processor& daemon, std::uint64_t boot);
+  bool arrive(const base::Processor& daemon, std::uint64_t boot, std::size_t daemons_max);
   void depart(base::NodeId node);
   bool is_present(base::NodeId node) const {
     const auto found = nodes_.find(node);
@@ -32,6 +33,9 @@ class NodeBoots {
   // Returns the daemon that is now in the ring for this one, on the same boot of its machine. That
   // can be the same daemon.
   std::optional<base::Processor> successor_of(const base::Processor& daemon) const;
+
+  // Whether this daemon has left the ring, and no other one has been present on its node since.
+  bool is_last_to_depart(const base::Processor& daemon) const;
 
   // It is 0 while no node is known, as in the formats without this table.
   std::uint64_t digest() const;

@@ -23,6 +23,7 @@ class NodeReturnRules : private StateContext {
         recovery_rules_(recovery_rules) {}
 
   void on(const Step& step, const NodePresent& present);
+  void on(const Step& step, const NodeStopped& stopped);
 
   // Makes what the departed daemon held without a client wait for its successor.
   void await_return(const Departure& departure, Effects& effects);

@@ -90,8 +90,12 @@ void RetentionRules::note_expiry(const Session& session) {
 }
 
 void RetentionRules::on(const Step& step, const NodeStopping& /*stopping*/) {
-  if (has(feature::retention) && state_.membership()->in_force->find(step.origin.node) != nullptr)
-    failures_.set_stopped(step.origin.node, true);
+  note_stop(step.origin.node);
+}
+
+void RetentionRules::note_stop(base::NodeId node) {
+  if (has(feature::retention) && state_.membership()->in_force->find(node) != nullptr)
+    failures_.set_stopped(node, true);
 }
 
 void RetentionRules::note_return(base::NodeId node) {

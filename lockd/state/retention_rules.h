@@ -15,6 +15,7 @@ class RetentionRules : private StateContext {
       : StateContext(context), failures_(failures), sessions_(sessions), second_(second) {}
 
   void on(const Step& step, const NodeStopping& stopping);
+  void note_stop(base::NodeId node);
   void note_return(base::NodeId node);
   void forget_stops_of_former_members();
 

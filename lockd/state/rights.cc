@@ -11,7 +11,8 @@ namespace lockd {
 // In front of its first right.
 std::optional<SessionId> State::ensure_house(const Processor& daemon) {
   if (const auto known = sessions_.house_of(daemon)) return known;
-  if (sessions_.houses().size() >= kHousesMax) return std::nullopt;
+  const std::size_t most = has(feature::many_restarts) ? kHousesMax : kHousesMaxBeforeManyRestarts;
+  if (sessions_.houses().size() >= most) return std::nullopt;
   Session house;
   house.at = house.opened_by = daemon;
   house.number = kNumberOfCaches;

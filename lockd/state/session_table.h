@@ -258,7 +258,8 @@ struct SessionLimits {
 };
 
 // Daemons have houses beyond the limit of sessions: so many, also of earlier lives.
-constexpr std::size_t kHousesMax = 64;
+constexpr std::size_t kHousesMax = 8192;
+constexpr std::size_t kHousesMaxBeforeManyRestarts = 64;
 
 class SessionTable {
  public:

@@ -55,7 +55,7 @@ constexpr Row kCounters[] = {
     {"record_writes_failed", "record_write_failures_total",
      "Failed writes of the voting record. The node cannot vote until a write succeeds."},
     {"cold_starts", "cold_starts_total",
-     "Cold starts, in which all locks were lost because all daemons had stopped."},
+     "Cold starts since this daemon started, including the founding of the cluster."},
     {"watch_events_lost", "watch_events_lost_total",
      "Events dropped because a watcher read too slowly."},
 };
@@ -167,7 +167,7 @@ void add_leases(Exposition& out, const liblock::reports::FullStatus& full) {
             "have chosen longer leases.",
             seconds(full.leases->failover_wait));
   out.gauge("cold_start_wait_seconds",
-            "How long no locks would be granted after a restart of all nodes.",
+            "How long no locks would be granted if the lock table were lost.",
             seconds(full.leases->cold_start_wait));
   out.counter(
       "locks_lost_total",
@@ -365,6 +365,9 @@ std::string metrics_of(const Reading& reading) {
   }
   out.gauge("reload_failed", "Whether the last reload of the configuration or the keys has failed.",
             static_cast<double>(counter(status, "reload_failed")));
+  out.gauge("table_lost_timestamp_seconds",
+            "When this daemon last took part in a cold start that lost the lock table, or 0.",
+            static_cast<double>(counter(status, "table_lost_at")));
   out.gauge("format_held", "Whether this node holds the cluster at its current format.",
             static_cast<double>(counter(status, "format_held")));
   out.gauge("format_outdated", "Whether this node supports a newer format than the cluster uses.",

@@ -53,7 +53,7 @@ endforeach()
 foreach(name addresses agent_admin bad_input_client barrier commands corosync corosync_files corosync_keys corosync_order
     corosync_quorum cpu_quota ctdb evs evs_trace fencing_tokens format_hold job_limits join key_rotation
     libcman libdlm links lock_commands lockctl lost_majority lvmlockd members members_guards promise python relay relay_tcp rules
-    alerts names passive setup slow_disk startup)
+    alerts names passive planned_stop setup slow_disk startup waits)
   ringlock_pytest(${name} ${name}_test.py)
 endforeach()
 
@@ -96,7 +96,7 @@ ringlock_pytest(consumers examples_test.py -k test_consumers ENVIRONMENT ${toolc
 add_test(NAME released_programs COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/released/programs ${PROJECT_BINARY_DIR}/released)
 set_tests_properties(released_programs PROPERTIES FIXTURES_SETUP released SKIP_RETURN_CODE 77 PROCESSORS 2 TIMEOUT 7200)
 set_tests_properties(released released_update promise absences lockspaces leases revoke retention failures web
-  doctor format_hold group_faults group_members library_ranges many_locks names passive procedures
+  doctor format_hold group_faults group_members library_ranges many_locks names passive planned_stop procedures waits
   PROPERTIES FIXTURES_REQUIRED released)
 
 # These tests run alone. Their daemons have short time-outs, and a lock that is lost without a fault is an error.

@@ -262,7 +262,7 @@ def test_a_held_format_is_intended_and_a_later_downgrade_is_named(start_cluster)
     install(h.TODAY)
     cluster.await_service([3])
     doctor.cure("confirm_format")
-    h.wait_until(lambda: all("format 12" in cluster.lockctl(node, "members").stdout for node in (1, 3)), "the format rises")
+    h.wait_until(lambda: all("format 13" in cluster.lockctl(node, "members").stdout for node in (1, 3)), "the format rises")
     install(old)
     for asked in (doctor, cluster_doctor(cluster, 3)):
         h.wait_until(lambda one=asked: one.says("node 3", "downgraded: version 0.9.0"), "the cause is named")

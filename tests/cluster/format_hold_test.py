@@ -12,7 +12,7 @@ from admin_site import CONFIG, REFUSED, fail, succeed
 
 NODES = 1, 2, 3
 FORMATS = {"08ab684": 1, "7cd6cbb": 5, "c52185b": 11}
-NEWEST = 12
+NEWEST = 13
 
 
 def at(site, node):
@@ -26,7 +26,7 @@ def hold_file(site, node):
 def found(site, commit="c52185b"):
     old = h.released(commit)
     site.versions.update(dict.fromkeys(NODES, old))
-    site.found(NODES, fresh=FORMATS[commit] > 1)
+    site.found(NODES, fresh=commit != "08ab684")
     return old
 
 
@@ -101,6 +101,57 @@ def test_a_hold_during_the_update_outlasts_an_absence_and_a_cold_start(site):
     site.kill(*NODES)
     site.versions.update(dict.fromkeys(NODES, old))
     site.start(*NODES)
+
+
+@pytest.mark.timed
+def test_the_update_from_the_last_release_and_back_loses_no_lock(site, start_job):
+    old = found(site, "734578d")
+    site.restart_with({"timing": {"lease_max_ms": 15_000, "lease_ms": 2000}})
+    jobs = [start_job(site.socket(node), f"job{node}", version=version) for node, version in zip(NODES, (old, old, h.TODAY))]
+    hold_file(site, 1).touch()
+    for version in h.TODAY, old, h.TODAY:
+        install(site, version, *NODES)
+        assert site.members(2)["format"] == 12
+    assert "survive an orderly restart" in site.lockctl(3, "status").stdout
+
+    confirmed = h.run(old.lockctl, *at(site, 2), "format", "confirm", env=old.environment)
+    assert confirmed.returncode == 0 and "held" not in confirmed.stdout, confirmed
+    await_newest(site)
+    for job in jobs:
+        job.finish()
+
+
+@pytest.mark.timed
+def test_a_hold_outlasts_the_only_node_that_had_it(site):
+    found(site, "734578d")
+    install(site, h.TODAY, 1)
+    assert succeed("format", "hold", *at(site, 1))["held"]
+    for node in 2, 3:
+        hold_file(site, node).unlink()
+    install(site, h.TODAY, 2, 3)
+    site.kill(1)
+    site.await_service([2, 3])
+    site.change(2, "remove", "1")
+    site.join(4, 2)
+    site.kill(2, 3, 4)
+    site.start(2, 3, 4)
+    report = succeed("format", *at(site, 4))
+    assert report["format"] == 12 and all(node["held"] for node in report["nodes"])
+    report = succeed("format", "confirm", *at(site, 4))
+    assert report["format"] == NEWEST and not report["held"]
+
+
+def test_every_refusal_under_a_hold_names_the_confirmation(site):
+    found(site)
+    hold_file(site, 1).touch()
+    install(site, h.TODAY, *NODES)
+    with h.holder(site, 2, "held"):
+        for words in (("revoke", "held", "--dry-run"), ("run", "a", "--lease", "10m", "--", "true"), ("raise-tokens",),
+                      ("run", "a", "--range", "0:10", "--", "true"), ("lockspace", "retain", "volumes"), ("failures", "ticket"),
+                      ("lockspace", "chmod", "600", "default")):
+            ended = site.lockctl(3, *words)
+            assert ended.returncode != 0 and "lockctl format confirm" in ended.stderr, ended
+    assert re.search("limit .*format confirm", site.lockctl(3, "status").stdout)
 
 
 def test_a_node_whose_hold_comes_too_late_still_joins(site):

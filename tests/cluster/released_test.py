@@ -30,7 +30,7 @@ KNOWS_COPIES = [commit for commit in LAST_TOKEN if commit != "08ab684"]
 # Releases whose format was recorded at an earlier commit.
 SAMPLE_OF = {"734578d": "889f911"}
 
-FORMAT = 12  # To which today's daemons raise a cluster.
+FORMAT = 13  # To which today's daemons raise a cluster.
 
 
 @contextlib.contextmanager

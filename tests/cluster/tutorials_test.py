@@ -103,7 +103,7 @@ class Shell:
 
 @pytest.mark.parametrize("sample", [
     "75", "batch 7", "10.0.0.1:80", "1 port 7001", "node 2 has it, token <8589934593>",
-    "node 1: active, epoch <1>, 3 of 3 votes, 0 locks", "version 1 of the members, format 12",
+    "node 1: active, epoch <1>, 3 of 3 votes, 0 locks", "version 1 of the members, format 13",
     "holds    EX    <4294967300>  1     <7171>  <0>    <1>s     sleep 100", "waits 1  EX  -  2  <7180>  <0>  <0>s  sleep 100",
     "2  active  1  0.10.0  now  127.<203>.<12>.<145>:7002", "node 1 pid <7290> (lockctl lock, for <7100>: bash) and of 1 more.",
     "transitional <17>.2: nodes 2 3, left 1", "message <23>.<0> from node 1",

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 
+#include "base/mutant.h"
 #include "lockd/clients/queries/outsiders.h"
 #include "tests/sim/world.h"
 
@@ -62,12 +63,12 @@ void World::switch_on() {
     return machine->cluster() != kCluster && machine->disk().record()->set != nullptr;
   });
   for (std::size_t node = 0; node < machines_.size(); ++node) {
-    if (!gone_[node]) continue;
+    if (!gone_[node] || (now_ < off_until_[node] && !healed_)) continue;
     if (!survivors_.empty() && !survivors_.contains(node_id(node))) {
       if (founder == machines_.end()) continue;
       machines_[node]->wipe((*founder)->cluster());
       machines_[node]->epoch_offset = (*founder)->epoch_offset;
-    } else {
+    } else if (!survivors_.empty()) {
       machines_[node]->epoch_offset += kEpochOffset;
     }
     gone_[node] = false;
@@ -78,17 +79,21 @@ void World::switch_on() {
 // Each machine's snapshot is taken at a different time.
 void World::restore_snapshots() {
   if (const std::size_t next = snapshots_.size(); next < machines_.size()) {
-    if (random_.chance(1, 2)) snapshots_.emplace(next, machines_[next]->disk());
+    if (random_.chance(1, 2))
+      snapshots_.emplace(next, Snapshot{machines_[next]->disk(), machines_[next]->saved_file});
     return;
   }
-  if (!random_.chance(1, 20)) return;
+  if (!random_.chance(1, options_.has_restarts() ? 10 : 20)) return;
   say(0, "all nodes are restored from snapshots");
   coverage_.add("disaster.restored");
-  for (auto& [node, disk] : snapshots_) {
-    switch_off(node);
-    machines_[node]->swap_disk(disk);
+  for (auto& [node, snapshot] : snapshots_) {
+    options_.has_restarts() ? stop_for_restore(node) : switch_off(node);
+    machines_[node]->swap_disk(snapshot.disk);
+    machines_[node]->epoch_offset += kEpochOffset;
+    if (MUTANT("saved_table_on_disk")) machines_[node]->saved_file = snapshot.file;
   }
   snapshots_.clear();
+  saved_table_checker_.disks_restored();
 }
 
 void World::begin_recover() {
@@ -173,6 +178,7 @@ void World::carry_out_recover(const RecoverCommand& command) {
   say(command.node, "recovers");
   coverage_.add(survivors_.empty() ? "disaster.recovered" : "disaster.second_recovered");
   survivors_ = command.check.survivors;
+  saved_table_checker_.disks_restored();
   for (std::size_t node = 0; node < machines_.size(); ++node) {
     if (node == command.node || !survivors_.contains(node_id(node))) switch_off(node);
   }

@@ -63,6 +63,7 @@ struct FaultPlan {
   Duration session_lease{};
   Duration limit_change_every{};
   bool pauses_programs = false;  // A pause stops the node's clients too.
+  bool reboots = true;           // Some starts of a daemon follow a reboot.
 
   Duration change_every{};  // The member set changes this often, and so the ring forms anew.
   NodeSet removed = 0;      // These nodes are removed from the members at `removal_at`.

@@ -11,6 +11,7 @@ using std::chrono::milliseconds;
 // A fault at a moment when knowledge is uneven between the members.
 void World::strike(std::size_t node) {
   coverage_.add("fault.strike");
+  if (options_.has_restarts() && random_.chance(2, 3)) return stop_some(node);
   switch (random_.below(3)) {
     case 0:
       if (options_.crash_every == Duration(0)) break;
@@ -69,7 +70,10 @@ void World::stop(std::size_t node) {
 void World::leave(std::size_t node) {
   const base::Processor who = machines_[node]->processor();
   acting_ = node;
-  machines_[node]->leave(now_);
+  const std::optional<lockd::Record> before = machines_[node]->disk().record();
+  machines_[node]->leave(now_, healed_ || now_ >= disk_fails_until_[node]);
+  if (before) saved_table_checker_.stopped(*before, *machines_[node]->disk().record());
+  spoil_saved_table(node);
   say(node, "leaves");
   evs_checker_.left(who);
   went_down(node);
@@ -264,7 +268,8 @@ void World::heal() {
   }
   for (std::size_t i = 0; i < clients_.size(); ++i) resume_client(i);
   if (options_.liars) kill_client(kLiar);
-  if (!options_.changes()) return;
+  // Many crashes in a row can fill a record, which the administrator then has to put right.
+  if (!options_.changes() && (!options_.has_restarts() || options_.restarts.orderly)) return;
   members_right_ = false;
   queue_.push(now_, Happening::put_right, 0);
 }

@@ -209,6 +209,9 @@ void LockChecker::cold_start_recovered(const std::string& lockspace, SessionId f
 void LockChecker::lease_promised(TrueTime, SessionId session, TrueTime until) {
   impl_->lease_promised(session, until);
 }
+void LockChecker::restored(const base::Processor& by, const base::Processor& predecessor) {
+  impl_->restored(by, predecessor);
+}
 void LockChecker::somebody_failed() {
   impl_->somebody_failed();
 }

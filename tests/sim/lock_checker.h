@@ -341,6 +341,9 @@ class LockChecker {
   // A daemon stopped, or its machine did.
   void somebody_failed();
 
+  // A daemon begins with the table that an earlier daemon of its node has saved.
+  void restored(const base::Processor& by, const base::Processor& predecessor);
+
   // From here on nothing goes wrong that daemons and clients would not have to bear.
   void undisturbed(TrueTime at);
 

@@ -145,6 +145,7 @@ class LockChecker::Impl {
   void cold_start_recovered(const std::string& lockspace, SessionId failure);
   void lease_promised(SessionId id, TrueTime until);
   void somebody_failed() { somebody_failed_ = true; }
+  void restored(const Processor& by, const Processor& predecessor);
   void undisturbed(TrueTime at) { undisturbed_from_ = at; }
   void disk_is_slow_until(TrueTime at) { slow_disk_until_ = std::max(slow_disk_until_, at); }
   void settled(TrueTime at);
@@ -353,6 +354,8 @@ class LockChecker::Impl {
 
     // By epoch, and so by table: one that was not chosen stays as it is until another is loaded.
     std::map<const Epoch*, std::vector<Pending>> pending;
+
+    std::vector<Processor> predecessors;  // They have passed its table on through a file.
   };
 
   void report(std::string property, std::string explanation) {

@@ -60,6 +60,14 @@ void LockChecker::Impl::activated(TrueTime at, const Processor& by, Configuratio
   }
 }
 
+void LockChecker::Impl::restored(const Processor& by, const Processor& predecessor) {
+  const Replica& before = replicas_[predecessor];
+  Replica& replica = replicas_[by];
+  replica.pending = before.pending;
+  replica.predecessors = before.predecessors;
+  replica.predecessors.push_back(predecessor);
+}
+
 // Who never failed can say of every attempt that it was a member of whether it ever became active;
 // so the last table is known, and whoever has it is asked.
 bool LockChecker::Impl::cold_for_nothing(const Activation& activation) const {
@@ -138,15 +146,18 @@ void LockChecker::Impl::begin_empty() {
   boots_.clear();
 }
 
-// Consecutive epochs share a processor, or a cold start lies between them. An epoch that was
-// delivered in transitional configurations only may or may not have been a step on the way.
+// Consecutive epochs share a processor or a saved table, or a cold start lies between them. An
+// epoch that was delivered in transitional configurations only may or may not have been a step on
+// the way.
 void LockChecker::Impl::check_succession() {
   std::vector<const Activation*> before;
   for (const auto& entry : epochs_) {
     const Epoch& epoch = entry.second;
+    const std::vector<Processor>& savers = replicas_[epoch.activation.donor].predecessors;
     const auto shares = [&](const Activation* other) {
-      return std::any_of(other->members.begin(), other->members.end(),
-                         [&](const Processor& m) { return contains(epoch.activation.members, m); });
+      return std::ranges::any_of(other->members, [&](const Processor& m) {
+        return contains(epoch.activation.members, m) || std::ranges::count(savers, m) > 0;
+      });
     };
     if (epoch.known_active) {
       if (!epoch.activation.cold && !std::any_of(before.begin(), before.end(), shares)) {

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/mutant.h"
 #include "lockd/record/legacy.h"
 
 namespace sim {
@@ -92,6 +93,8 @@ lockd::ReplicaConfig replica_config(std::size_t index, const RunOptions& options
   // Older formats do not share the drift, so each file has to cover all clocks [safety rule 81].
   const std::uint32_t drift = options.updates ? options.drift_max() : options.drift_of(index);
   config.clock_drift_ppm = std::max<std::uint32_t>(drift, 1);
+  if (options.restarts.orderly) config.table_wait = std::chrono::minutes(1);
+  if (reads < base::feature::saved_tables.format) config.table_wait = lease;
   if (options.plan) return config;
   config.digest_interval = options.lone_sender ? 64 : 8;
   config.token_range = 64;
@@ -113,7 +116,7 @@ lockd::ReplicaConfig replica_config(std::size_t index, const RunOptions& options
 
 // The highest format that the daemons read when a run begins.
 lockd::Format first_version(const RunOptions& options) {
-  if (options.from_last_format) return lockd::kNewestFormat - 1;
+  if (options.from_last_format) return options.last_format();
   return options.sets && !options.updates ? lockd::kNewestFormat : lockd::kFormatOfLists;
 }
 
@@ -200,11 +203,47 @@ void Machine::start(Duration true_time) {
       return secret;
     });
     life_->daemon->set_observer(&observer_);
+    load_table();
     life_->daemon->set_format_hold(holds_format() && reads_ == lockd::kNewestFormat);
+    if (update_confirmed_ && reads_ == lockd::kNewestFormat) life_->daemon->confirm_update();
     if (options_.wall_clocks == WallClocks::wrong)
       wall_clock_error_ = draw_wall_clock_error(random_);
   }
   drain(now);
+}
+
+std::uint64_t Machine::clock_ceiling(Duration true_time) const {
+  return kSlowTokenClock.ceiling(wall_time(true_time));
+}
+
+// As in lockd/shell/disk/saved_table_file.cc. An older version does not know the file.
+void Machine::load_table() {
+  if (saved_file && saved_file->boot != boots()) saved_file.reset();
+  if (!saved_file || reads_ < base::feature::saved_tables.format) return;
+  const SavedFile file = *saved_file;
+  if (!MUTANT("saved_table_not_removed")) saved_file.reset();
+  if (life_->daemon->restore(file.bytes) && daemon().replica().last_table() != nullptr)
+    observer_.on_table_restored(index_, file.writer);
+}
+
+// As in Service::end(). A write that is waiting for its next try is never reported.
+void Machine::save_table(Instant now, bool disk_works) {
+  lockd::Daemon& daemon = *life_->daemon;
+  const bool finishes = daemon.replica().must_finish();
+  if (finishes) {
+    life_->node.finish(now);
+    while (auto event = life_->node.poll_event()) {
+      observer_.on_last_event(index_, *event);
+      daemon.handle_event(now, std::move(*event));
+    }
+    daemon.finish();
+  }
+  if (writing_ && !write_failed_) daemon.handle_record_written(now, writing_->id, true);
+  if (const auto write = finishes ? daemon.poll_record_write() : std::nullopt) {
+    disk_works ? disk_.write(write->record) : disk_.write_in_part(write->record, random_);
+    daemon.handle_record_written(now, write->id, disk_works);
+  }
+  if (auto bytes = daemon.replica().save()) saved_file = {std::move(*bytes), processor(), boots()};
 }
 
 // A write under way is on the disk whole, or in part, or not at all.
@@ -243,7 +282,7 @@ bool Machine::may_leave(Duration true_time) const {
 }
 
 // The shell waits for a write under way, but no longer retries one that has failed.
-void Machine::leave(Duration true_time) {
+void Machine::leave(Duration true_time, bool disk_works) {
   const Instant now = clock_.at(true_time);
   life_->node.leave(now);
   while (auto transmit = life_->node.poll_transmit()) {
@@ -251,6 +290,7 @@ void Machine::leave(Duration true_time) {
          transmit->datagram);
   }
   if (writing_ && !write_failed_) disk_.write(writing_->record);
+  if (life_->daemon) save_table(now, disk_works);
   writing_.reset();
   crash();
 }
@@ -271,7 +311,7 @@ void Machine::set_token_timeout(Duration timeout) {
 void Machine::confirm_update(Duration true_time) {
   update_confirmed_ = true;
   if (!running()) return;
-  life_->daemon->set_format_hold(false);
+  life_->daemon->confirm_update();
   drain(clock_.at(true_time));
 }
 
@@ -320,8 +360,8 @@ void Machine::recover(Duration true_time, const lockd::ClusterId& cluster) {
   cluster_ = cluster;
   // As in record_to_inherit(), a cluster that was never founded passes on what it inherited.
   if (disk_.record()->set != nullptr) inherited_ = *disk_.record();
-  const lockd::Legacy legacy = lockd::recovered_legacy(
-      inherited_, {kSlowTokenClock.ceiling(wall_time(true_time)), lease_limit()});
+  const lockd::Legacy legacy =
+      lockd::recovered_legacy(inherited_, {clock_ceiling(true_time), lease_limit()});
   new_disk(lockd::RecordRole::voter);
   lockd::Record record = *disk_.record();
   record.token_ceiling = legacy.token_ceiling;

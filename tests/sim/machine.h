@@ -26,6 +26,8 @@ class MachineObserver : public virtual lockd::ReplicaObserver {
   virtual void on_transmit(std::size_t node, evs::NodeMask to, const base::Buffer& sealed) = 0;
   virtual void on_multicast(std::size_t node, evs::Service service, base::Bytes payload) = 0;
   virtual void on_life_ends(std::size_t node) = 0;
+  virtual void on_last_event(std::size_t node, const evs::Event& event) = 0;  // Of Node::finish().
+  virtual void on_table_restored(std::size_t node, const base::Processor& predecessor) = 0;
   virtual void on_record_write(std::size_t node, std::uint64_t id) = 0;
   virtual void on_output(std::size_t node, lockd::ConnectionId connection, base::Bytes bytes,
                          bool close) = 0;
@@ -43,15 +45,26 @@ class Machine : private evs::TraceSink {
   void start(Duration true_time);
   void crash();
 
-  // Every third start of the daemon follows a reboot.
-  std::uint64_t boots() const { return (lives_ + options_.seed + index_) / 3 + extra_boots_; }
+  // Every third start of the daemon follows a reboot, unless the run is about saved tables.
+  std::uint64_t boots() const {
+    const bool stays_up = options_.has_restarts() || (options_.plan && !options_.plan->reboots);
+    return (stays_up ? 0 : (lives_ + options_.seed + index_) / 3) + extra_boots_;
+  }
   void reboot() { ++extra_boots_; }
 
   // An orderly stop has two steps, like Service::stop() and Service::end() in lockd/shell/.
   void stop(Duration true_time);
   bool leaving() const { return leaving_; }
   bool may_leave(Duration true_time) const;
-  void leave(Duration true_time);
+  void leave(Duration true_time, bool disk_works);
+
+  // The saved table lies in a memory file system, so it is lost in a reboot and no part of a Disk.
+  struct SavedFile {
+    base::Buffer bytes;
+    base::Processor writer;
+    std::uint64_t boot = 0;
+  };
+  std::optional<SavedFile> saved_file;
 
   // While down: there is a new disk, with an empty record on it; or an old one is back.
   void new_disk(lockd::RecordRole role);
@@ -127,6 +140,7 @@ class Machine : private evs::TraceSink {
   const evs::net::Opener& opener() const { return life_->opener.opener(); }
   const evs::net::Sealer& sealer() const { return life_->sealer; }
   const VirtualClock& clock() const { return clock_; }
+  std::uint64_t clock_ceiling(Duration true_time) const;
 
   // The true time of the next deadline; none while down.
   std::optional<Duration> next_timeout() const;
@@ -157,6 +171,8 @@ class Machine : private evs::TraceSink {
   void record(const evs::TraceRecord& record) override;
   void send(evs::net::RecordType type, evs::NodeMask to, base::Bytes text);
   void drain(Instant now);
+  void load_table();
+  void save_table(Instant now, bool disk_works);
   void hand_out(lockd::Daemon& daemon);
   void drain_into_daemon(Instant now);
   bool follow_members(Instant now);

@@ -148,7 +148,29 @@ void World::on_life_ends(std::size_t node) {
   count(*machines_[node]);
 }
 
+// Programs and the other nodes never learn of these events.
+void World::on_last_event(std::size_t node, const evs::Event& event) {
+  const base::Processor at = machines_[node]->processor();
+  if (const auto* change = std::get_if<evs::ConfigurationChange>(&event)) {
+    evs_checker_.configuration(at, *change);
+    lock_checker_.installed(now_, at, change->configuration);
+  } else {
+    evs_checker_.delivered(at, std::get<evs::Delivery>(event));
+  }
+}
+
+void World::on_table_restored(std::size_t node, const base::Processor& predecessor) {
+  say(node, "loads the table that " + base::to_string(predecessor) + " has saved");
+  const Machine& machine = *machines_[node];
+  lock_checker_.restored(machine.processor(), predecessor);
+  const bool knows_time = options_.has_restarts() && options_.wall_clocks == WallClocks::correct;
+  const Duration earlier = now_ - milliseconds(500);  // The clocks of the others may be slow.
+  saved_table_checker_.loaded(machine.processor(), *machine.disk().record(),
+                              knows_time ? machine.clock_ceiling(earlier) : 0);
+}
+
 void World::on_record_write(std::size_t node, std::uint64_t id) {
+  if (options_.has_restarts()) temptation_ = 30;
   Duration takes = random_.between(microseconds(100), milliseconds(5));
   // The first format ends only when all nodes have written in time.
   const bool slow = options_.slow_disks && !(healed_ && options_.updates);
@@ -212,7 +234,11 @@ void World::activated(const lockd::Epoch& epoch, const std::vector<base::Process
     told.departed.push_back(departure.processor.node);
   told.cold = !activate.donor;
   told.donor = holders.front();
-  told.donor_epoch = activate.donor ? activate.donor->epoch.number + offset : 0;
+  epoch_numbers_.try_emplace(epoch, told.epoch);
+  told.donor_epoch = activate.donor ? epoch_numbers_[activate.donor->epoch] : 0;
+  check_warm(activate);
+  saved_table_checker_.activated(machines_[acting_]->processor(), epoch, told, activate.token_base,
+                                 configuration.kind == evs::ConfigurationKind::regular);
   note_lease_terms(told.epoch, activate);
   check_format_hold();
   lock_checker_.activated(now_, machines_[acting_]->processor(), configuration.kind, told);

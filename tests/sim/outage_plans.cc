@@ -50,6 +50,44 @@ FaultPlan long_outage(bool loses_quorum, base::Random& random) {
   return plan;
 }
 
+// All daemons stop in order within a moment, and return one by one.
+FaultPlan restart_of_all(base::Random& random) {
+  FaultPlan plan = plan_with_leases("restart_of_all", {}, random);
+  const Duration from = plan.promise.from + random.between(Duration(0), seconds(1));
+  const Duration spread = random.chance(1, 2) ? milliseconds(2) : milliseconds(300);
+  for (std::size_t node = 0; node < plan.nodes(); ++node) {
+    const Duration stop = from + random.between(Duration(0), spread);
+    const Duration start = from + random.between(seconds(1), plan.session_lease - kLeaseReserve);
+    plan.episodes.push_back({"away", node, stop, {}, Absence::stop, seconds(60), {}});
+    plan.episodes.push_back({"well", node, start});
+  }
+  plan.with_session_lease = plan.promise.briefly_absent = plan.all();
+  plan.promise.majorities = {NodeSet{0}};
+  plan.promise.until = from + plan.session_lease + seconds(1);
+  plan.reboots = false;
+  return plan;
+}
+
+// A node that is on probation after short outages still returns in time for a lease of 15 s.
+FaultPlan outage_after_relapses(base::Random& random) {
+  FaultPlan plan = plan_with_leases("outage_after_relapses", {}, random);
+  plan.session_lease = seconds(15);
+  const std::size_t node = random.below(plan.nodes());
+  Duration at = plan.promise.from;
+  const auto cut_off = [&](Duration down, Duration up) {
+    plan.episodes.push_back({"away", node, at, {}, Absence::outage, seconds(60), {}});
+    plan.episodes.push_back({"well", node, at + down});
+    at += down + up;
+  };
+  for (const int up : {3, 4, 6}) cut_off(seconds(1), seconds(up));
+  const Duration down = random.between(seconds(5), plan.session_lease - kLeaseReserve);
+  cut_off(down, plan.session_lease - down + seconds(1));
+  plan.with_session_lease = plan.promise.briefly_absent = only(node);
+  plan.promise.majorities = {plan.all() & ~only(node)};
+  plan.promise.until = at;
+  return plan;
+}
+
 FaultPlan changing_limit(base::Random& random) {
   FaultPlan plan = plan_with_leases("changing_limit", seconds(4), random);
   plan.promise.majorities = {plan.all()};
@@ -61,7 +99,10 @@ FaultPlan changing_limit(base::Random& random) {
 }  // namespace
 
 FaultPlan draw_outage_plan(base::Random& random) {
-  return random.chance(1, 5) ? changing_limit(random) : long_outage(random.chance(1, 2), random);
+  if (random.chance(1, 5)) return changing_limit(random);
+  if (random.chance(1, 4)) return restart_of_all(random);
+  if (random.chance(1, 8)) return outage_after_relapses(random);
+  return long_outage(random.chance(1, 2), random);
 }
 
 }  // namespace sim

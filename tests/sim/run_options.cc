@@ -467,6 +467,43 @@ RunOptions draw_updates(std::uint64_t seed) {
   return o;
 }
 
+void keep_only_orderly_stops(RunOptions& o) {
+  o.restarts.orderly = true;
+  o.crash_every = o.storage.fence_every = Duration(0);
+  o.aimed_faults = o.disk_errors = o.disk_loss = o.blackouts = o.core = false;
+}
+
+RunOptions draw_restarts(std::uint64_t seed) {
+  base::Random random(seed ^ 0x72657374617274u);
+  const std::uint64_t kind = random.below(10);
+  const bool restores = kind >= 7;
+  const Workload basis = restores    ? Workload::disaster
+                         : kind == 6 ? Workload::updates
+                         : kind % 3 == 2
+                             ? (random.chance(1, 2) ? Workload::http : Workload::storage)
+                             : Workload::focused;
+  const bool orderly = kind < 3;
+  RunOptions o;
+  do {
+    o = RunOptions::from_seed(random.u64(), basis);
+  } while (o.faultless || o.disaster != (restores ? Disaster::restore : Disaster::none) ||
+           (orderly && (o.changes() || o.updates)));
+  o.seed = seed;
+  o.workload = Workload::restarts;
+  o.restarts.every = random.between(milliseconds(200), milliseconds(1200));
+  o.faulty_time += milliseconds(restores ? 3000 : 1000);
+  o.strike_at_delivery = true;
+  if (orderly) keep_only_orderly_stops(o);
+  if (!orderly && o.crash_every == Duration(0) && random.chance(1, 2))
+    o.crash_every = random.between(milliseconds(800), milliseconds(3000));
+  if (basis != Workload::updates && !o.changes() && random.chance(1, 5)) {
+    o.nodes = 1;
+    o.poor_clock.reset();
+    o.witness = o.disk_loss = o.core = false;
+  }
+  return o;
+}
+
 // The programs and their faults are drawn in group_play.cc.
 RunOptions draw_groups(std::uint64_t seed) {
   base::Random random(seed ^ 0x67726f757073u);
@@ -507,7 +544,7 @@ const std::map<std::string, Workload>& workloads() {
       {"disaster", Workload::disaster}, {"outages", Workload::outages},
       {"http", Workload::http},         {"storage", Workload::storage},
       {"groups", Workload::groups},     {"updates", Workload::updates},
-      {"lossy", Workload::lossy}};
+      {"lossy", Workload::lossy},       {"restarts", Workload::restarts}};
   return by_name;
 }
 
@@ -521,6 +558,7 @@ RunOptions RunOptions::from_seed(std::uint64_t seed, std::optional<Workload> wor
   if (workload == Workload::storage) return draw_storage(seed);
   if (workload == Workload::groups) return draw_groups(seed);
   if (workload == Workload::updates) return draw_updates(seed);
+  if (workload == Workload::restarts) return draw_restarts(seed);
   base::Random random(seed ^ 0x72696e676c6f636bu);
   if (!workload) workload = planned_workload(seed);
   if (workload >= Workload::sick) return draw_planned(seed, *workload, random);
@@ -613,6 +651,8 @@ std::string RunOptions::to_string() const {
   if (storage.mark_at) text += " mark_at_ms=" + ms(*storage.mark_at);
   if (storage.fence_every > Duration(0)) text += " fence_ms=" + ms(storage.fence_every);
   if (storage.purge_every > Duration(0)) text += " purge_ms=" + ms(storage.purge_every);
+  if (has_restarts()) text += " restart_ms=" + ms(restarts.every);
+  text += restarts.orderly ? " orderly" : "";
   text += farewells ? " farewells" : "";
   text += faultless ? " faultless" : "";
   text += one_way_cuts ? " one-way" : "";

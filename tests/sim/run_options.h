@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "base/features.h"
 #include "base/retention.h"
 #include "base/time.h"
 #include "tests/sim/fault_plan.h"
@@ -29,6 +30,8 @@ enum class Workload : std::uint8_t {
   storage,   // As `http` or its basis, with retaining lockspaces and byte ranges.
   groups,    // As `focused` or `cluster`, with few locks and with members that share a state.
   updates,   // As `cluster`, with a held format, and nodes that are updated and set back.
+  restarts,  // As `focused`, `disaster` or `updates`, with daemons that stop in order at any
+             // moment.
 
   // These have a fault plan, and the product's default time-outs and lease.
   sick,     // A minority of the votes is half alive.
@@ -111,6 +114,13 @@ struct StorageOptions {
   Duration purge_every{};
 };
 
+struct RestartOptions {
+  Duration every{};  // Some or all daemons stop this often. Zero means never.
+
+  // No daemon fails, no file is lost, and absent nodes are awaited. No start may then be cold.
+  bool orderly = false;
+};
+
 struct RunOptions {
   std::uint64_t seed = 0;
   Workload workload = Workload::ring;
@@ -187,7 +197,7 @@ struct RunOptions {
   // begins with older versions, which are updated one by one.
   bool sets = false;
   bool updates = false;
-  bool from_last_format = false;  // The updates begin at the format before today's, not the first.
+  bool from_last_format = false;  // The updates begin at last_format(), not at the first one.
   bool format_held = false;       // All nodes begin with a hold.
   Duration change_every{};
   bool wrong_files = false;  // They also put wrong files on machines.
@@ -216,6 +226,7 @@ struct RunOptions {
 
   HttpOptions http;
   StorageOptions storage;
+  RestartOptions restarts;
   Traffic traffic;
   std::size_t barrier_clients = 0;  // Beside them.
   bool large_messages = false;
@@ -233,6 +244,11 @@ struct RunOptions {
   static RunOptions from_seed(std::uint64_t seed, std::optional<Workload> workload);
 
   bool with_daemons() const { return workload != Workload::ring; }
+  bool has_restarts() const { return restarts.every > Duration(0); }
+  // The format of one of the last two releases.
+  base::Format last_format() const {
+    return static_cast<base::Format>(base::kNewestFormat - 1 - seed / 5 % 2);
+  }
   // Daemons decide this themselves, by the format of the cluster.
   bool ring_heartbeats() const { return !with_daemons() && seed / 4 % 4 != 0; }
   // Whether the member set changes. Access rules are a part of it.

@@ -127,6 +127,7 @@ RunResult World::run() {
     schedule(Happening::client_fault, options_.client_fault_every);
   }
   schedule(Happening::limit_change, options_.limit_change_every);
+  if (options_.has_restarts()) run_at(options_.restarts.every, [this] { restart_some(); });
   schedule(Happening::revocation, options_.revoke_every);
   schedule(Happening::fencing, options_.storage.fence_every);
   schedule(Happening::purge, options_.storage.purge_every);
@@ -200,6 +201,7 @@ RunResult World::run() {
     if (groups_->violation()) found.push_back(*groups_->violation());
   }
   if (http_checker_.violation()) found.push_back(*http_checker_.violation());
+  if (saved_table_checker_.violation()) found.push_back(*saved_table_checker_.violation());
   if (lease_checker_.violation()) found.push_back(*lease_checker_.violation());
   if (seal_checker_.violation()) found.push_back({"seal", *seal_checker_.violation()});
   if (majority_checker_ && majority_checker_->violation()) {
@@ -216,7 +218,7 @@ RunResult World::run() {
 bool World::violated() {
   return !violations_.empty() || lock_checker_.violated() || barrier_checker_.violated() ||
          lease_checker_.violation() || http_checker_.violation() || seal_checker_.violation() ||
-         (groups_ && groups_->violation()) ||
+         saved_table_checker_.violation() || (groups_ && groups_->violation()) ||
          (processes_ && !processes_->checker().violations().empty()) ||
          (majority_checker_ && majority_checker_->violation());
 }
@@ -289,6 +291,7 @@ void World::count(const Machine& machine) {
   coverage_.add("replica.activations", r.activations);
   coverage_.add("replica.activations_in_transition", r.activations_in_transition);
   coverage_.add("replica.cold_starts", r.cold_starts);
+  coverage_.add("replica.saved_tables_used", r.saved_tables_used);
   coverage_.add("replica.snapshots_loaded", r.snapshots_loaded);
   coverage_.add("replica.snapshots_restarted", r.snapshots_restarted);
   coverage_.add("replica.stagings_kept", r.stagings_kept);
@@ -567,6 +570,7 @@ void World::after_machine(std::size_t node) {
   if (machine.running() && with_daemons() && machine.daemon().replica().last_table() != nullptr) {
     check_work(*machine.daemon().replica().last_table());
   }
+  if (machine.running() && options_.has_restarts()) watch_restarts(node);
   if (machine.running() && !machine.paused) dismiss_banned(node);
   if (struck_ && !healed_) {
     const std::size_t victim = *struck_;

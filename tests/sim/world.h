@@ -33,6 +33,7 @@
 #include "tests/sim/network.h"
 #include "tests/sim/process_play.h"
 #include "tests/sim/run_options.h"
+#include "tests/sim/saved_table_checker.h"
 #include "tests/sim/seal_checker.h"
 #include "tests/sim/wire_tap.h"
 
@@ -177,6 +178,16 @@ class World : public MachineObserver, private base::MomentListener, private Prog
   void switch_off(std::size_t node);
   void switch_on();
 
+  // Orderly stops at any moment, and restores around them: restarts.cc.
+  void restart_some();
+  void stop_some(std::size_t first);
+  void stop_in_order(std::size_t node, Duration second_signal_after);
+  void spoil_saved_table(std::size_t node);
+  void stop_for_restore(std::size_t node);
+  void watch_restarts(std::size_t node);
+  void strand(std::size_t node);
+  void check_warm(const lockd::Activate& activate);
+
   // Leases and their limit: leases.cc.
   Duration draw_limit();
   void configure_leases(std::size_t node);
@@ -308,6 +319,8 @@ class World : public MachineObserver, private base::MomentListener, private Prog
   void on_transmit(std::size_t node, evs::NodeMask to, const base::Buffer& sealed) override;
   void on_multicast(std::size_t node, evs::Service service, base::Bytes payload) override;
   void on_life_ends(std::size_t node) override;
+  void on_last_event(std::size_t node, const evs::Event& event) override;
+  void on_table_restored(std::size_t node, const base::Processor& predecessor) override;
   void on_record_write(std::size_t node, std::uint64_t id) override;
   bool on_places(lockd::ConnectionId connection,
                  std::shared_ptr<liblock::protocol::LentPlaces> places) override;
@@ -333,6 +346,7 @@ class World : public MachineObserver, private base::MomentListener, private Prog
   BarrierChecker barrier_checker_;
   LeaseChecker lease_checker_;
   HttpChecker http_checker_;
+  SavedTableChecker saved_table_checker_;
   std::optional<MajorityChecker> majority_checker_;  // In runs with a fault plan.
   std::vector<Sickness> sickness_;
   BarrierPlan barrier_plan_;
@@ -384,7 +398,15 @@ class World : public MachineObserver, private base::MomentListener, private Prog
   bool removal_tried_ = false;
   std::optional<RecoverCommand> recover_;  // It is listening for the lost nodes.
   std::set<base::NodeId> survivors_;       // It is empty until the majority is lost.
-  std::map<std::size_t, Disk> snapshots_;  // By machine.
+  struct Snapshot {
+    Disk disk;
+    std::optional<Machine::SavedFile> file;  // Only a mutant puts it on the disk.
+  };
+  std::map<std::size_t, Snapshot> snapshots_;  // By machine.
+  std::map<std::size_t, Duration> off_until_;  // These machines stay down after a restore.
+  std::map<lockd::Epoch, std::uint64_t> epoch_numbers_;  // As the checkers know them.
+  std::set<base::Processor> awaited_table_;  // These daemons have waited for an absent table.
+  bool has_been_whole_ = false;
   bool healed_ = false;
   bool partition_lasts_ = false;
   std::vector<bool> core_;  // Those that are to come to rest together.

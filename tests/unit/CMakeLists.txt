@@ -123,6 +123,7 @@ ringlock_test(lockd_recovery_test MUTABLE
     lockd/clients/cached_tokens_test.cc
     lockd/replica/clocks_test.cc
     lockd/replica/relatives_test.cc
+    lockd/replica/saved_table_test.cc
   LINKS ideal_evs test_cluster lockd_recovery)
 ringlock_test(lockd_leases_test MUTABLE
   SOURCES

@@ -16,6 +16,7 @@
 #include "tools/lockctl/hold/hold_verbs.h"
 #include "tools/lockctl/lockspace_verb.h"
 #include "tools/lockctl/members_verb.h"
+#include "tools/lockctl/restart_verbs.h"
 #include "tools/lockctl/revoke_verb.h"
 #include "tools/lockctl/rules_verb.h"
 #include "tools/lockctl/run/run_verb.h"
@@ -211,6 +212,7 @@ class Parser {
   void add_administration() {
     add_lockspace(revoke_verb_.add_to(app_));
     add_lockspace(failures_verb_.add_to(app_))->description("Consider only this lockspace");
+    restart_verbs_.add_to(app_);
     doctor_ = app_.add_subcommand("doctor", "Check the cluster and suggest a fix for each problem");
     doctor_->footer(kDoctorFooter);
     export_ =
@@ -294,6 +296,8 @@ class Parser {
       options_.verb = std::move(*rules);
     } else if (auto lockspace = lockspace_verb_.options()) {
       options_.verb = std::move(*lockspace);
+    } else if (auto restart = restart_verbs_.options()) {
+      options_.verb = std::move(*restart);
     } else if (auto revoke = revoke_verb_.options()) {
       options_.verb = std::move(*revoke);
     } else if (auto failures = failures_verb_.options()) {
@@ -397,6 +401,7 @@ class Parser {
   EvsVerbs evs_verbs_;
   MembersVerb members_verb_;
   RevokeVerb revoke_verb_;
+  RestartVerbs restart_verbs_;
   FailuresVerb failures_verb_;
   RulesVerb rules_verb_;
   LockspaceVerb lockspace_verb_;

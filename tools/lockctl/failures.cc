@@ -108,8 +108,8 @@ base::Result<MemberList, Failure> FailureCommands::check_cluster() const {
   auto members = query_.members();
   if (!members || !members->cluster || members->cluster->format >= base::feature::retention.format)
     return members;
-  return base::error(
-      Failure{kConfig, "this cluster cannot retain locks yet; update lockd on all nodes"});
+  return base::error(Failure{
+      kConfig, std::string("this cluster cannot retain locks yet; ") + base::kFinishUpdate});
 }
 
 base::Result<ShownFailure, Failure> FailureCommands::find() const {

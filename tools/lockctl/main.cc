@@ -14,10 +14,12 @@
 #include "tools/lockctl/admin/agent_list.h"
 #include "tools/lockctl/admin/agents.h"
 #include "tools/lockctl/admin/bans.h"
+#include "tools/lockctl/admin/cold_start.h"
 #include "tools/lockctl/admin/format.h"
 #include "tools/lockctl/admin/invite.h"
 #include "tools/lockctl/admin/join.h"
 #include "tools/lockctl/admin/key_rotation.h"
+#include "tools/lockctl/admin/may_stop.h"
 #include "tools/lockctl/admin/node_entries.h"
 #include "tools/lockctl/admin/recover.h"
 #include "tools/lockctl/ask/barrier_text.h"
@@ -348,6 +350,12 @@ class Main {
   int operator()(const ListAgentsOptions&) const { return ask(list_agents); }
   int operator()(const FormatOptions& verb) const {
     return ask([&](Query& query) { return manage_format(query, verb); });
+  }
+  int operator()(const ColdStartOptions& verb) const {
+    return ask([&](Query& query) { return manage_cold_start(query, verb); });
+  }
+  int operator()(const MayStopOptions& verb) const {
+    return ask([&](Query& query) { return check_may_stop(query, verb); });
   }
   int operator()(const RotateKeyOptions&) const {
     return ask([this](Query& query) { return rotate_key(query, progress()); });

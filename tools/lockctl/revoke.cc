@@ -34,7 +34,7 @@ std::string tokens_in_words(const std::vector<Revocable>& grants) {
 }
 
 Failure too_old_to_revoke() {
-  return {kConfig, "this cluster cannot revoke locks yet; update lockd on all nodes"};
+  return {kConfig, std::string("this cluster cannot revoke locks yet; ") + base::kFinishUpdate};
 }
 
 class Revocation {
@@ -59,16 +59,22 @@ class Revocation {
     const bool retains = !list_failures().marks.empty();
     if (retains)
       say("The lockspace retains locks, so a revocation alone does not free this one.\n");
+    const bool ends_lease = options_.holder_stopped && !grant->is_minimum_hold();
+    if (ends_lease) {
+      if (Step done = declare_stopped(*grant, true); !done) return base::error(done.error());
+      say(warning_on_statement(*grant));
+    }
     if (options_.dry_run) return report;
 
     // A second revocation changes nothing, so it needs no confirmation.
-    if (!grant->session.revoked) {
+    if (!grant->session.revoked || ends_lease) {
       Step done = confirm(*grant);
       if (done) done = submit(*grant);
+      if (done && ends_lease) done = declare_stopped(*grant, false);
       if (!done) return base::error(done.error());
       report.changed = true;
     }
-    if (!grant->is_minimum_hold() && !grant->lock.orphan) {
+    if (!grant->is_minimum_hold() && !grant->lock.orphan && !ends_lease) {
       say("The grant is revoked. It ends when the holder exits, or else within about " +
           format_duration(grant->session.lease) + ".\n");
     }
@@ -199,6 +205,34 @@ class Revocation {
               std::to_string(grant.token())});
     }
     return base::error(failure_of(error, session->get(), socket_));
+  }
+
+  // The statement is about the holder's own machine, which need not be a node.
+  static std::string warning_on_statement(const Revocable& grant) {
+    const std::string holder = grant.session.http
+                                   ? "the HTTP client at " + printable(grant.session.http->address)
+                                   : "process " + std::to_string(grant.lock.pid) + " on " +
+                                         machine_text(grant.lock.node, grant.lock.identity);
+    return "You state that " + holder +
+           " has stopped. If it has not, it works at the same time as the next holder.\n";
+  }
+
+  Step declare_stopped(const Revocable& grant, bool only_try) const {
+    const auto query = Query::connect(socket_);
+    if (!query) return base::error(query.error());
+    for (const Patience patience(kPatience);; std::this_thread::sleep_for(kGrantPollInterval)) {
+      const auto answer =
+          query->end_wait(protocol::EndSessionWait{0, grant.lock.session, only_try});
+      if (!answer) return base::error(answer.error());
+      const bool is_busy = answer->outcome == protocol::ChangeOutcome::under_way;
+      if (!is_busy && answer->outcome != protocol::ChangeOutcome::refused) return {};
+      if (is_busy && !patience.is_over()) continue;
+      return base::error(
+          Failure{is_busy ? kUnavailable : kBusy,
+                  std::string(only_try ? "nothing was revoked"
+                                       : "the revoked grant lasts until its lease expires") +
+                      ", because " + answer->text + ". Try again later, or omit --holder-stopped"});
+    }
   }
 
   Step await_end(const Revocable& grant) const {

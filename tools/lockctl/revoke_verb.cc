@@ -16,11 +16,14 @@ In a retaining lockspace the lock is retained instead, and the command says how 
 All locks of a program share one lease, so the holder loses its other locks too. A program that hangs
 may wake up and continue without the lock, so the protected resource must check fencing tokens.
 
+If the holder's machine has failed, --holder-stopped saves the wait for its lease. If the program still
+runs, it then works at the same time as the next holder. A holder that is connected is refused.
+
 Only root and lockd's user can revoke a lock, and only on a node. The revocation is logged.
 
 Exit codes:
   64 the grant was not confirmed, or --token is needed
-  75 the holder has other locks and --force is missing, or the wait timed out
+  75 the holder has other locks and --force is missing, it has not stopped, or the wait timed out
   79 the grant has already ended, so nothing was revoked
   69 no daemon or no quorum; 77 permission, 78 the cluster is too old, 70 internal)";
 
@@ -39,6 +42,9 @@ CLI::App* RevokeVerb::add_to(CLI::App& app) {
       ->check(checked_fencing_token);
   add_range(*verb_, options_.range, "Consider only the holders that overlap this range");
   verb_->add_flag("--force", options_.force, "Revoke the grant even if its holder has other locks");
+  verb_->add_flag(
+      "--holder-stopped", options_.holder_stopped,
+      "State that the holder has stopped, and free its locks without waiting for its lease");
   verb_->add_flag("-n,--dry-run", options_.dry_run, "Show the holder without revoking anything");
   verb_
       ->add_option("-w,--wait", wait_,

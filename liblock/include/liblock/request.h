@@ -288,8 +288,8 @@ LOCK_API int lock_release_nowait(lock_client* client, const lock_grant* grant, u
 
 /* Sets a minimum hold on an exclusive lock. If the lock is released or lost within duration_ms, or
  * its process exits, the cluster keeps the resource locked for the rest of that time. The hold
- * counts against the user's locks, cannot be ended early, and does not survive a restart of the
- * whole cluster. The call blocks for up to answer_timeout_ms.
+ * counts against the user's locks, and does not survive a cold start. Only an administrator can end
+ * it early. The call blocks for up to answer_timeout_ms.
  *
  * Errors:
  *  - LOST: the lock is not held.

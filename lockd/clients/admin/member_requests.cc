@@ -8,6 +8,7 @@
 
 #include "base/fixed_phrases.h"
 #include "lockd/clients/access/access_rules.h"
+#include "lockd/clients/admin/wait_ends.h"
 #include "lockd/replica/member_advice.h"
 
 namespace lockd {
@@ -163,6 +164,30 @@ protocol::ChangeAnswer MemberRequests::answer(Instant now, const Peer& peer,
   return answer;
 }
 
+// Every node logs the statement with its author.
+template <typename Request>
+protocol::ChangeAnswer MemberRequests::accept_statement(Instant now, const Peer& peer,
+                                                        const Request& request) {
+  if (!is_administrator(peer)) {
+    return {request.query, ChangeOutcome::refused, 0,
+            "only root and the user that runs lockd may end a wait; use sudo on a node"};
+  }
+  protocol::ChangeAnswer answer = end_wait(now, replica_, request);
+  if (answer.outcome == ChangeOutcome::done && config_.forward)
+    config_.forward({0, protocol::AdminCallKind::announce, {}, 0, 0, answer.text}, describe(peer));
+  return answer;
+}
+
+protocol::ChangeAnswer MemberRequests::answer(Instant now, const Peer& peer,
+                                              const protocol::EndColdStart& request) {
+  return accept_statement(now, peer, request);
+}
+
+protocol::ChangeAnswer MemberRequests::answer(Instant now, const Peer& peer,
+                                              const protocol::EndSessionWait& request) {
+  return accept_statement(now, peer, request);
+}
+
 // A mark is in effect only when its lockspace has no cached locks [safety rule 100].
 void MemberRequests::await_mark(const std::string& lockspace,
                                 protocol::ChangeAnswer& answer) const {
@@ -183,7 +208,7 @@ protocol::AdminAnswer MemberRequests::answer(Instant now, const Peer& peer,
         "sudo there");
   const MemberSetPtr set = replica_.member_set();
   if (set == nullptr || set->format < feature::tunnels.format)
-    return refuse("a node runs an older version; update all nodes first, and see lockctl members");
+    return refuse(std::string("the cluster format is too old for this; ") + base::kFinishUpdate);
   if (call.kind == protocol::AdminCallKind::exchange &&
       !is_in(replica_.status(now).configuration.members, call.node)) {
     return refuse(

@@ -63,6 +63,10 @@ class MemberRequests {
                                          const liblock::protocol::SetRetention& request);
   liblock::protocol::ChangeAnswer answer(Instant now, const Peer& peer,
                                          const liblock::protocol::RestoreSettings& request);
+  liblock::protocol::ChangeAnswer answer(Instant now, const Peer& peer,
+                                         const liblock::protocol::EndColdStart& request);
+  liblock::protocol::ChangeAnswer answer(Instant now, const Peer& peer,
+                                         const liblock::protocol::EndSessionWait& request);
   liblock::protocol::AdminAnswer answer(Instant now, const Peer& peer,
                                         const liblock::protocol::AdminCall& call) const;
 
@@ -78,6 +82,9 @@ class MemberRequests {
   std::string describe(const Peer& peer) const;
   liblock::protocol::ChangeAnswer carry_out(Instant now, const Peer& peer, MemberWish wish,
                                             std::uint32_t query, bool only_try);
+  template <typename Request>
+  liblock::protocol::ChangeAnswer accept_statement(Instant now, const Peer& peer,
+                                                   const Request& request);
   void await_mark(const std::string& lockspace, liblock::protocol::ChangeAnswer& answer) const;
   std::optional<liblock::protocol::ChangeAnswer> wrong_addresses(Instant now,
                                                                  const MemberWish& wish) const;

@@ -88,8 +88,8 @@ std::optional<HttpAnswer> HttpCalls::refusal(Instant now, const Call& call,
     // A client that has a session has reached a node that has missed the end of the update.
     return http_failure(opens ? HttpError::unsupported : HttpError::unavailable,
                         "HTTP sessions need cluster format " +
-                            std::to_string(feature::http_sessions.format) +
-                            "; update lockd on all nodes, or use streams");
+                            std::to_string(feature::http_sessions.format) + "; " +
+                            base::kFinishUpdate + ", or use streams");
   }
   if (!opens && may_read_table(now) && is_certainly_gone(call.credentials)) return gone(call);
   const bool has_room = call.is_renewal()

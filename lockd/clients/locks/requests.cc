@@ -331,7 +331,8 @@ void Requests::on(Instant now, ConnectionId id, const protocol::LeaveLockspace& 
     return answers_.answer(
         now, *slot, Reply{leave.request, {}, {}, {}}, protocol::Answer::busy,
         "other programs in this lockspace hold locks, and a forced leave could free them too early "
-        "until all nodes are updated; stop these programs first, or finish the update");
+        "until all nodes are updated; stop these programs first, or finish the update with "
+        "\"lockctl format confirm\"");
   }
   rights_.publish_lockspace(now, leave.lockspace);
   take(now, *slot, leave);
@@ -494,7 +495,7 @@ std::string Requests::advice_on(Instant now, const SessionSlot& slot, const Comm
   if (const Feature* missing = missing_feature(asked);
       missing != nullptr && status == Status::invalid) {
     return std::string(missing->name) + " need cluster format " + std::to_string(missing->format) +
-           ": update lockd on all nodes (lockctl members shows the format)";
+           ": " + base::kFinishUpdate;
   }
   if (std::string advice = refusal_advice(*replica_.table(), slot.id, asked, status);
       !advice.empty())

@@ -48,6 +48,15 @@ protocol::Leases answer(Instant now, const Replica& replica, std::int32_t clock_
   return leases;
 }
 
+protocol::WaitTimes answer(Instant now, const Replica& replica,
+                           const protocol::WaitTimesQuery& query) {
+  protocol::WaitTimes times{query.query, {}, {}};
+  if (const std::optional<ColdStart> cold = replica.cold_start(now))
+    times.cold_start = {cold->ring, cold->left, cold->table_wait_left, cold->awaited};
+  for (const SessionId id : query.sessions) times.sessions.push_back({replica.wait_left(now, id)});
+  return times;
+}
+
 protocol::Ages answer(const Replica& replica, std::int32_t clock_set,
                       const protocol::AgesQuery& query) {
   protocol::Ages ages{query.query};

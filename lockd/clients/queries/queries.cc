@@ -38,6 +38,8 @@ void add(std::vector<protocol::Counter>& counters, const ReplicaStatistics& of) 
       {"activations", of.activations},
       {"activations_in_transition", of.activations_in_transition},
       {"cold_starts", of.cold_starts},
+      {"table_lost_at", of.table_lost_at},
+      {"saved_tables_used", of.saved_tables_used},
       {"snapshots_served", of.snapshots_served},
       {"snapshots_loaded", of.snapshots_loaded},
       {"commands_applied", of.applied},

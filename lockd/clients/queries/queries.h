@@ -97,6 +97,10 @@ class Queries {
   liblock::protocol::Leases answer(Instant now, const liblock::protocol::LeasesQuery& query) const {
     return lockd::answer(now, replica_, config_.clock_set(), query);
   }
+  liblock::protocol::WaitTimes answer(Instant now,
+                                      const liblock::protocol::WaitTimesQuery& query) const {
+    return lockd::answer(now, replica_, query);
+  }
   liblock::protocol::Ages answer(Instant /*now*/, const liblock::protocol::AgesQuery& query) const {
     return lockd::answer(replica_, config_.clock_set(), query);
   }

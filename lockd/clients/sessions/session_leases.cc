@@ -67,12 +67,11 @@ void SessionLeases::refuse(Instant now, SessionSlot& slot, base::Duration wanted
   const std::string lease = "a lease of " + in_milliseconds(wanted) + " ms";
   const std::string limit = in_milliseconds(replica_.leases().limit) + " ms";
   if (slot.final_lease == base::Duration::zero()) {
-    return connections_.refuse(now, *slot.connection, protocol::Refusal::version,
-                               lease + " needs cluster format " +
-                                   std::to_string(feature::session_leases.format) +
-                                   "; update lockd on all nodes and raise lease_max_ms in "
-                                   "lockd.toml, or ask for at most " +
-                                   limit);
+    return connections_.refuse(
+        now, *slot.connection, protocol::Refusal::version,
+        lease + " needs cluster format " + std::to_string(feature::session_leases.format) + "; " +
+            base::kFinishUpdate + ". Then raise lease_max_ms in lockd.toml, or ask for at most " +
+            limit);
   }
   connections_.refuse(now, *slot.connection, protocol::Refusal::limit,
                       lease_limit_advice(wanted, replica_.leases().limit));

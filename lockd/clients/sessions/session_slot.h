@@ -62,6 +62,7 @@ struct SessionSlot {
 
   // Its client has said over this connection that it accepts cached locks.
   bool takes_rights = false;
+  bool is_outdated = false;  // A request or a keep-alive came before `knows_leases` was set.
 
   // And that it borrows: by these places, which it gets over this connection.
   bool borrows = false;

@@ -119,6 +119,7 @@ void Slots::count_promises_elsewhere(Instant now, SessionSlot& slot) const {
 void Slots::hear(Instant now, SessionSlot& slot, Instant stamp, RequestId acknowledged,
                  std::optional<RequestId> request) {
   slot.hear(now, acknowledged);
+  slot.is_outdated = !slot.knows_leases;
   old_libraries_.on_message(now, slot.id, stamp, acknowledged, !request);
   const State* table = replica_.table();
   const bool has_locks = table == nullptr || slot.phase != Phase::attached ||
@@ -130,6 +131,15 @@ void Slots::note_old_library(SessionSlot& slot, RequestId last) const {
   const Session* session = replica_.table() != nullptr ? replica_.table()->find(slot.id) : nullptr;
   slot.loss.on_old_library(last, session != nullptr && (last <= session->acknowledged ||
                                                         session->reply(last) != nullptr));
+}
+
+std::vector<ConnectionId> Slots::connections_of_old_libraries() const {
+  std::vector<ConnectionId> found;
+  for (const auto& [id, slot] : slots_) {
+    if (slot.connection && slot.is_outdated && !slot.knows_leases)
+      found.push_back(*slot.connection);
+  }
+  return found;
 }
 
 void Slots::order_close(Instant now, SessionSlot& slot) {

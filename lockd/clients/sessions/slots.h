@@ -62,6 +62,8 @@ class Slots {
   // Records that the client's library does not report losses, and has made requests up to `last`.
   void note_old_library(SessionSlot& slot, RequestId last) const;
 
+  std::vector<ConnectionId> connections_of_old_libraries() const;
+
   // Handles a closed or broken connection whose client may still be running and relying on its
   // locks. Its deadline is not extended, but it may resume. The session is closed when the last
   // deadline has passed [safety rule 10].

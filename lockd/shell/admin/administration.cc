@@ -109,6 +109,7 @@ base::Result<void, std::string> Administration::apply(Job& job) {
               {{"action", held ? "the cluster format was held" : "the update was confirmed"},
                {"by", job.input.by}});
     node_.set_format_hold(held);
+    if (!held) node_.confirm_update();
     return {};
   }
   auto applied = kind == Kind::admit_agents ? node_.admit_agents_as_stored()

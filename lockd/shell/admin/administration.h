@@ -36,6 +36,7 @@ class Administration {
 
     virtual bool holds_format() const = 0;
     virtual void set_format_hold(bool held) = 0;
+    virtual void confirm_update() = 0;
 
     // The tunnels have something to send.
     virtual void on_admin_reply() = 0;

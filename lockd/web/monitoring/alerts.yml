@@ -117,6 +117,14 @@ groups:
           summary: "Locks were lost, so the work that they protected may have been interrupted"
           description: "Search the lockd logs for \"lock lost\", which names each lock and the cause. A job with a longer lease (lockctl run --lease) survives longer outages."
 
+      # The counters of lost locks restart with the daemons, so they miss this case.
+      - alert: RinglockTableLost
+        expr: time() - max by (job, cluster) (ringlock_table_lost_timestamp_seconds > 0) < 900
+        labels: {severity: critical}
+        annotations:
+          summary: "The cluster has started cold, so all locks and minimum holds were lost"
+          description: "No node had kept or saved the lock table. Check the jobs that were running. \"lockctl cold-start\" shows when locks are granted again."
+
       # Time alone ends none of these three. The delays leave room for automatic fencing and repair.
       - alert: RinglockFencingAwaited
         expr: max by (job, cluster, failure, cause, stage, machine) (ringlock_failure_info{stage="fencing"})

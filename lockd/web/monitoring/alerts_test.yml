@@ -28,6 +28,18 @@ tests:
     promql_expr_test:
       - {expr: "count(ALERTS)", eval_time: 59m, exp_samples: []}
 
+  - name: a cold start raises an alert for a quarter of an hour, although all counters are new
+    interval: 1m
+    input_series:
+      - {series: 'ringlock_table_lost_timestamp_seconds{instance="a"}', values: "0x9 600x50"}
+      - {series: 'ringlock_table_lost_timestamp_seconds{instance="b"}', values: "0x60"}
+    promql_expr_test:
+      - {expr: "count(ALERTS)", eval_time: 9m, exp_samples: []}
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 10m
+        exp_samples: [{labels: '{alertname="RinglockTableLost"}', value: 1}]
+      - {expr: "count(ALERTS)", eval_time: 26m, exp_samples: []}
+
   - name: a member that is switched off for a while is not sick
     interval: 1m
     input_series:

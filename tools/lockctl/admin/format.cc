@@ -2,7 +2,9 @@
 
 #include <algorithm>
 #include <chrono>
+#include <functional>
 #include <map>
+#include <optional>
 #include <thread>
 
 #include "liblock/reports/name.h"
@@ -40,7 +42,10 @@ class FormatHolds {
                     "refused: no running member has version 0.10.0 or later; run \"touch "
                     "/var/lib/lockd/format-hold\" on each node");
     }
-    return read_members();
+    if (!reports_shared_hold()) return read_members();
+    return await([this] { return has_shared_hold() == true; },
+                 "the running members hold the format, but the cluster has not stored the hold "
+                 "yet; see \"lockctl status\"");
   }
 
   Step confirm() {
@@ -50,13 +55,9 @@ class FormatHolds {
     for (auto& [node, tunnel] : tunnels_) {
       if (Step done = set_hold(tunnel, false); !done) return done;
     }
-    const auto deadline = std::chrono::steady_clock::now() + std::chrono::minutes(1);
-    while (std::chrono::steady_clock::now() < deadline) {
-      if (Step read = read_members(); !read || format() >= *target) return read;
-      std::this_thread::sleep_for(std::chrono::milliseconds(50));
-    }
-    return refuse(kBusy,
-                  "no member holds the format, but it has not risen yet; see \"lockctl members\"");
+    return await([&] { return format() >= *target && has_shared_hold() == false; },
+                 "the update is confirmed on all members, but the format has not risen yet; see "
+                 "\"lockctl members\", and run the command again");
   }
 
   AdminReport report() const {
@@ -75,6 +76,36 @@ class FormatHolds {
   bool is_held() const {
     return std::ranges::any_of(tunnels_,
                                [](const auto& one) { return one.second.state().holds_format; });
+  }
+
+  // A node with an older version knows only its own hold, and one without a quorum stores nothing.
+  bool reports_shared_hold() const {
+    constexpr base::Format kFirst = base::feature::shared_format_hold.format;
+    std::uint32_t all = 0;
+    std::uint32_t present = 0;
+    bool is_new = false;
+    for (const protocol::Member& member : members_.members) {
+      all += member.votes;
+      if (!tunnels_.contains(member.node)) continue;
+      present += member.votes;
+      if (member.self) is_new = tunnels_.at(member.node).state().newest_format > kFirst;
+    }
+    return is_new && format() >= kFirst && 2 * present > all;
+  }
+
+  std::optional<bool> has_shared_hold() const {
+    const auto status = query_.status();
+    if (!status) return std::nullopt;
+    return find_counter(status->counters, "format_held_by_cluster").has_value();
+  }
+
+  Step await(const std::function<bool()>& is_done, const std::string& otherwise) {
+    const auto deadline = std::chrono::steady_clock::now() + std::chrono::minutes(1);
+    while (std::chrono::steady_clock::now() < deadline) {
+      if (Step read = read_members(); !read || is_done()) return read;
+      std::this_thread::sleep_for(std::chrono::milliseconds(50));
+    }
+    return refuse(kBusy, otherwise);
   }
 
   std::string describe(protocol::NodeId node) const {

@@ -205,8 +205,9 @@ base::Result<MembersChanged, Failure> apply_change(Query& query, const RaiseToke
   if (!list->cluster || list->cluster->format < base::feature::clock_tokens.format) {
     return base::error(Failure{
         kBusy,
-        "refused: this needs a running cluster in which all nodes have version 0.10.0 or later; "
-        "see lockctl members"});
+        std::string("refused: this needs a running cluster in which all nodes have version 0.10.0 "
+                    "or later; ") +
+            base::kFinishUpdate});
   }
   return carry_out(query, protocol::RaiseTokens{0, above, 0, options.dry_run}, options.from,
                    options.wait, progress);

@@ -132,6 +132,7 @@ struct RevokeOptions {
   std::string name;
   std::optional<std::uint64_t> token;  // Without it, the user must confirm the grant.
   bool force = false;                  // The holder may lose other locks too.
+  bool holder_stopped = false;         // The lock is freed without a wait for the lease.
   bool dry_run = false;
   std::optional<base::Duration> wait;  // The default depends on the holder's lease.
   base::Range range{};
@@ -363,6 +364,15 @@ struct FormatOptions {
   Action action = Action::show;
 };
 
+struct ColdStartOptions {
+  bool end = false;
+  bool holders_stopped = false;
+};
+
+struct MayStopOptions {
+  base::Duration wait{0};
+};
+
 using Verb =
     std::variant<RunOptions, LockOptions, ConvertOptions, UnlockOptions, HeldOptions,
                  BarrierOptions, LeaderOptions, ListOptions, ShowOptions, StatusOptions,
@@ -374,7 +384,7 @@ using Verb =
                  JoinOptions, EnableAgentsOptions, RecoverOptions, ListAgentsOptions, BanOptions,
                  SetNodesOptions, CorosyncConfigureOptions, CorosyncReloadOptions,
                  LeaveLockspaceOptions, ChmodLockspaceOptions, RaiseTokensOptions, RevokeOptions,
-                 RetainOptions, FormatOptions, FailuresOptions>;
+                 RetainOptions, FormatOptions, FailuresOptions, ColdStartOptions, MayStopOptions>;
 
 struct Options {
   std::string socket;

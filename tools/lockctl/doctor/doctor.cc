@@ -27,6 +27,7 @@ base::Result<Examination, Failure> examine_local_daemon(Query& query) {
   seen.lockspaces = std::move(lockspaces->lockspaces);
   seen.retention = std::move(lockspaces->retention);
   seen.leases = ask_leases(query).value_or(protocol::Leases{});
+  seen.old_clients = query.old_clients();
   seen.outsiders = query.outsiders(seen.status.health).value_or(protocol::Outsiders{}).nodes;
   if (const auto info = query.corosync_info()) seen.folder = info->folder;
   seen.now = std::time(nullptr);

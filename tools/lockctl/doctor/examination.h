@@ -38,6 +38,7 @@ struct Examination {
   MemberList members;
   std::vector<protocol::LockspaceItem> lockspaces;
   protocol::Leases leases;  // An older daemon leaves it empty.
+  protocol::OldClients old_clients;
   FailureList retention;
   std::vector<protocol::Outsider> outsiders;
   std::string folder;  // That of its configuration, or empty if it is unknown.

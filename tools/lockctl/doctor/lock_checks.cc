@@ -1,8 +1,10 @@
 // Checks the leases, lockspaces, fencing tokens and retained locks, which all nodes share.
 #include "base/features.h"
 #include "liblock/reports/duration.h"
+#include "liblock/reports/name.h"
 #include "tools/lockctl/common/options.h"
 #include "tools/lockctl/doctor/checks.h"
+#include "tools/lockctl/run/descendants.h"
 
 namespace tools::lockctl::doctor {
 namespace {
@@ -16,6 +18,7 @@ class LockChecks : public Checks {
   void run() {
     check_long_leases();
     check_default_lockspace();
+    check_old_clients();
     check_tokens();
     check_marks();
     check_failures();
@@ -50,10 +53,28 @@ class LockChecks : public Checks {
       if (one.state.lockspace != "default" || one.permissions != 0600) continue;
       warn("lockspaces",
            "only its owner can use the default lockspace, probably because of an older libdlm",
-           can_change
-               ? Remedy("run ", cure::open_lockspace(), ", or set 700 if this is intended")
-               : Remedy("finish the update of all nodes; the permissions can then be changed"));
+           can_change ? Remedy("run ", cure::open_lockspace(), ", or set 700 if this is intended")
+                      : Remedy(std::string(base::kFinishUpdate) +
+                               "; the permissions can then be changed"));
     }
+  }
+
+  void check_old_clients() {
+    const protocol::OldClients& old = seen_.old_clients;
+    if (old.count == 0) return;
+    std::string programs;
+    for (const protocol::OldClient& one : old.named) {
+      programs += programs.empty() ? ": " : ", ";
+      programs += one.agent.empty()
+                      ? described(static_cast<pid_t>(one.pid))
+                      : "pid " + std::to_string(one.pid) + " on agent " + printable(one.agent);
+    }
+    if (!programs.empty() && old.named.size() < old.count) programs += " and others";
+    warn("old_clients",
+         std::to_string(old.count) +
+             (old.count == 1 ? " program at this node uses" : " programs at this node use") +
+             " a library before version 0.10.0, which lacks safety fixes" + programs,
+         Remedy("update liblock0 and python3-ringlock, or rebuild the programs, and restart them"));
   }
 
   void check_tokens() {

@@ -36,8 +36,14 @@ constexpr base::Duration kAncestorCheckDelay = std::chrono::milliseconds(500);
 constexpr base::Duration kFailureCheckIntervalMax = std::chrono::minutes(1);
 
 base::Duration outage_limit(const Wanted& wanted) {
-  if (wanted.wait != base::Duration(0)) return kPatience;
+  if (wanted.wait != base::Duration(0)) return std::max(kPatience, wanted.lease.length);
   return wanted.hold_at_least ? std::min(kBriefOutage, *wanted.hold_at_least / 2) : kBriefOutage;
+}
+
+// An absent node may bring back a table in which the job has run, so a try must not outwait its
+// hold.
+base::Duration table_wait_limit(const Wanted& wanted) {
+  return wanted.hold_at_least ? *wanted.hold_at_least / 2 : base::Duration::max();
 }
 
 // The outcome of the request that is under way.
@@ -84,7 +90,9 @@ Failure held_by_ancestor(const std::string& name, pid_t ancestor) {
 class Acquisition {
  public:
   explicit Acquisition(const Wanted& wanted)
-      : wanted_(wanted), patience_(Patience::for_lock(wanted.wait, outage_limit(wanted))) {}
+      : wanted_(wanted), patience_(Patience::for_lock(wanted.wait, outage_limit(wanted))) {
+    patience_.wait_for_cold_starts(wanted.socket, table_wait_limit(wanted));
+  }
 
   base::Result<Held, Failure> run() {
     lock_options options{};
@@ -193,7 +201,7 @@ class Acquisition {
   }
 
   // Nobody can run the job during a cold start. At other times it may be running on a node that is
-  // cut off, so the wait must end before that node's --hold-at-least does.
+  // cut off, so the wait must end after kPatience, or before that node's --hold-at-least does.
   bool may_wait_for_old_leases() {
     lock_status_info status{};
     status.size = sizeof status;
@@ -210,7 +218,7 @@ class Acquisition {
 
   void allow_for_lease() {
     retry_until_ = std::max(retry_until_, std::min(patience_.waited() + kPatience,
-                                                   wanted_.hold_at_least.value_or(kOldLeasesMax)));
+                                                   wanted_.hold_at_least.value_or(kPatience)));
   }
 
   base::Result<void, Failure> wait_for(Outcome& outcome) {
@@ -322,7 +330,8 @@ class Acquisition {
     // The options have been checked, so only an older cluster finds such a request invalid.
     if (error == LOCK_ERROR_INVALID && (wanted_.recovery || !wanted_.range.whole()))
       return {kConfig,
-              "this cluster supports neither --range nor --recovery yet; update lockd on all nodes",
+              std::string("this cluster supports neither --range nor --recovery yet; ") +
+                  base::kFinishUpdate,
               error};
     return failure_of(error, client_.get(), wanted_.socket);
   }

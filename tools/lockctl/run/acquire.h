@@ -22,9 +22,9 @@ struct Wanted {
   std::string holder;  // What people see as the holder.
   lock_mode mode = LOCK_MODE_EX;
 
-  // None: for our turn without end, but for a daemon or a quorum no longer than kPatience
-  // (patience.h). 0: only briefly for a daemon or a quorum, and for old leases to expire. Else so
-  // long for all of it.
+  // None: for our turn without end, but for a daemon or a quorum no longer than the lease,
+  // or than kPatience (patience.h) if that is longer. 0: only briefly for a daemon or a quorum, and
+  // for old leases to expire. Else so long for all of it.
   std::optional<base::Duration> wait;
 
   // How long other machines keep the lock for the same job. A request with a `wait` of 0 must not

@@ -7,8 +7,10 @@
 #include <filesystem>
 #include <sstream>
 #include <system_error>
+#include <utility>
 
 #include "base/os/clocks.h"
+#include "liblock/reports/query.h"
 
 namespace tools::lockctl {
 namespace {
@@ -30,6 +32,14 @@ int milliseconds_of(base::Duration duration) {
       std::chrono::ceil<milliseconds>(std::max(duration, base::Duration(0))).count());
 }
 
+// At boot, the directory of the packages' socket appears only when the daemon's unit starts.
+bool is_expected_at_boot(const std::string& socket) {
+  std::error_code ignored;
+  return socket == "/run/lockd/lockd.sock" &&
+         (std::filesystem::exists("/etc/lockd/lockd.toml", ignored) ||
+          std::filesystem::exists("/etc/lockd/agent.toml", ignored));
+}
+
 // A daemon that stops removes its socket, but leaves the directory.
 bool may_be_restarting(const std::string& sockets) {
   namespace fs = std::filesystem;
@@ -38,7 +48,8 @@ bool may_be_restarting(const std::string& sockets) {
   for (std::string path; std::getline(paths, path, ':');) {
     const fs::file_status file = fs::status(path, ignored);
     const bool has_directory = fs::is_directory(fs::absolute(path, ignored).parent_path(), ignored);
-    if (fs::exists(file) ? fs::is_socket(file) : has_directory) return true;
+    if (fs::exists(file) ? fs::is_socket(file) : has_directory || is_expected_at_boot(path))
+      return true;
   }
   return false;
 }
@@ -81,9 +92,22 @@ Patience Patience::for_lock(std::optional<base::Duration> wait, base::Duration o
 void Patience::note(bool served) {
   if (served) {
     unavailable_since_.reset();
-  } else if (!unavailable_since_) {
+  } else if (!unavailable_since_ || is_in_cold_start()) {
     unavailable_since_ = now();
   }
+}
+
+void Patience::wait_for_cold_starts(std::string socket, base::Duration limit) {
+  socket_ = std::move(socket);
+  cold_start_limit_ = limit;
+}
+
+// There can be many waiters, so each asks only in the second half of its time.
+bool Patience::is_in_cold_start() const {
+  if (wait_ > base::Duration(0) || waited() >= cold_start_limit_ || left() > outage_ / 2)
+    return false;
+  const auto query = Query::connect(socket_, kQueryTimeoutMs);
+  return query && query->cold_start();
 }
 
 base::Duration Patience::left() const {

@@ -30,6 +30,10 @@ class Patience {
   static Patience for_lock(std::optional<base::Duration> wait, base::Duration outage);
   bool is_for_lock() const { return is_for_lock_; }
 
+  // A cluster that is waiting for an absent table opens no session, but that wait has an end. It
+  // does not count as an outage, until `limit` has passed since the start.
+  void wait_for_cold_starts(std::string socket, base::Duration limit);
+
   // Whether a daemon with a quorum is there. While there is none, that is what we wait for.
   void note(bool served);
 
@@ -43,11 +47,15 @@ class Patience {
   const std::optional<base::Duration>& wait() const { return wait_; }
 
  private:
+  bool is_in_cold_start() const;
+
   std::optional<base::Duration> wait_;
   base::Duration start_;
   std::optional<base::Duration> unavailable_since_;
   base::Duration outage_ = kPatience;
   bool is_for_lock_ = false;
+  std::string socket_;
+  base::Duration cold_start_limit_{0};
 };
 
 // What to do when the user has as many sessions at the daemon as he may.

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "base/os/clocks.h"
+#include "liblock/api/handle.h"
 #include "liblock/reports/duration.h"
 #include "liblock/reports/failure.h"
 #include "liblock/reports/name.h"
@@ -76,13 +77,28 @@ base::Result<void, Failure> set_minimum_hold(const RunOptions& options, Held& he
   return {};
 }
 
+// Without --return-at-once, lockctl sets only a hold that it can end again. An older cluster, a
+// shared lock or a limit allows none, and lockctl then merely keeps the lock.
+bool set_hold_if_possible(const RunOptions& options, Held& held) {
+  const auto time = std::chrono::ceil<std::chrono::milliseconds>(*options.hold_at_least).count();
+  if (time == 0 || time > LOCK_KEEP_MS_MAX || predict_exec_error(options.command[0]) != 0)
+    return false;
+  return held.client->client.end_own_holds(held.grant) == 0 &&
+         lock_keep(held.client.get(), &held.grant, static_cast<unsigned>(time)) == 0;
+}
+
 // Runs the command, and gives the lock back when it is due.
 base::Result<RunReport, Failure> run_under(const RunOptions& options, const Wanted& wanted,
                                            Held held, bool to_tell) {
+  const bool keeps_lock = options.hold_at_least && !options.return_at_once;
+  const bool has_hold = keeps_lock && set_hold_if_possible(options, held);
   const base::Duration granted = base::read_clock(CLOCK_BOOTTIME);
   // The daemon's word is awaited, so that who comes next finds the lock free. The work is done
   // either way.
-  const auto release = [&] { lock_release(held.client.get(), &held.grant); };
+  const auto release = [&] {
+    if (has_hold) held.client->client.end_own_holds(held.grant);
+    lock_release(held.client.get(), &held.grant);
+  };
   Wrapped wrapped(options, held, to_tell);
   const auto ran = wrapped.run();
   if (!ran) {
@@ -97,14 +113,16 @@ base::Result<RunReport, Failure> run_under(const RunOptions& options, const Want
                            format_duration(*options.max_time) + ")");
   }
   int signal = 0;
-  if (!ran->lost && !ran->asked_to_end && options.hold_at_least && !options.return_at_once) {
-    signal = wrapped.keep(granted + *options.hold_at_least);
+  if (!ran->lost && !ran->asked_to_end && keeps_lock) {
+    signal = wrapped.keep(granted + *options.hold_at_least, has_hold);
     const std::string revocation = held.revocation();
     const bool lost = lock_is_held(held.client.get(), &held.grant) != 1 || !revocation.empty();
     if (lost && to_tell) {
-      tell(options.name, loss_text(revocation) +
-                             " after the command had exited but before --hold-at-least had "
-                             "elapsed; the job may run again elsewhere");
+      tell(options.name,
+           loss_text(revocation) +
+               " after the command had exited but before --hold-at-least had "
+               "elapsed; the job may run again elsewhere" +
+               (has_hold && revocation.empty() ? " if the cluster has started cold" : ""));
     }
   }
   RunReport report = report_of(*ran);

@@ -79,15 +79,23 @@ base::Result<Ran, Failure> Wrapped::run() {
   return ran;
 }
 
-int Wrapped::keep(base::Duration until) {
+int Wrapped::keep(base::Duration until, bool has_hold) {
   for (;;) {
     lock_dispatch(held_.client.get());
     while (const auto signal = signals_.next()) {
       if (asks_to_end(signal->number)) return signal->number;
     }
     const base::Duration left = until - base::read_clock(CLOCK_BOOTTIME);
-    if (left <= base::Duration(0) || lock_is_held(held_.client.get(), &held_.grant) != 1) return 0;
-    if (!held_.revocation().empty()) return 0;
+    if (left <= base::Duration(0) || !held_.revocation().empty()) return 0;
+    const bool is_held = lock_is_held(held_.client.get(), &held_.grant) == 1;
+    if (!is_held && !has_hold) return 0;
+    if (!is_held) {
+      pollfd signal = {signals_.fd(), POLLIN, 0};
+      const auto pause = std::min<base::Duration>(left, std::chrono::hours(1));
+      ::poll(&signal, 1,
+             static_cast<int>(std::chrono::ceil<std::chrono::milliseconds>(pause).count()));
+      continue;
+    }
     std::array<pollfd, 2> news = {
         {{lock_fd(held_.client.get()), POLLIN, 0}, {signals_.fd(), POLLIN, 0}}};
     ::poll(news.data(), news.size(), poll_timeout_ms(until));

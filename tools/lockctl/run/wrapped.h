@@ -48,7 +48,8 @@ class Wrapped {
 
   // After run(), keeps the lock until `until` on the boot clock, unless it is lost or revoked.
   // Returns the signal that interrupted the wait, or 0.
-  int keep(base::Duration until);
+  // With a minimum hold in the cluster, the wait goes on after a loss of the lock.
+  int keep(base::Duration until, bool has_hold);
 
  private:
   Command command() const;

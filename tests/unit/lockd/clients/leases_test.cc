@@ -177,7 +177,7 @@ TEST_CASE("daemons that restart together wait briefly for the node that has the 
     CHECK(LeaseRig::renew(holder) > 14s);
   }
   SUBCASE("it stays away, and the first grant comes no later") {
-    rig.cluster.pass(2100ms);
+    rig.cluster.pass(kDefaultTableWait + 100ms);
     rig.check_rival_waits_for(holder, "a");
   }
 }

@@ -34,6 +34,23 @@ TEST_CASE("a minimum hold goes before waiters, and each interval counts once") {
   CHECK(bench.state.minimum_holds().all().empty());
 }
 
+TEST_CASE("a program ends its own minimum hold, but only while it has the lock") {
+  for (const Format format : {Format{12}, kNewestFormat}) {
+    Bench bench;
+    bench.use(format);
+    Client holder = bench.client(kOne, 1);
+    Client rival = bench.client(kTwo, 1);
+    const Reply lock = bench.acquire(holder, "a");
+    const Reply queued = bench.acquire(rival, "a");
+    CHECK(keep_for(bench, holder, lock, 1000) == Status::done);
+    CHECK(keep_for(bench, rival, queued, KeepLock::kEnd) == Status::no_such_lock);
+    const bool ends = format >= feature::own_hold_ends.format;
+    CHECK(keep_for(bench, holder, lock, KeepLock::kEnd) == (ends ? Status::done : Status::invalid));
+    CHECK(bench.state.minimum_holds().all().empty() == ends);
+    CHECK(only<Settled>(bench.release_effects(holder, lock)).size() == (ends ? 1 : 0));
+  }
+}
+
 TEST_CASE("a minimum hold needs an exclusive lock and a time within the limit") {
   Bench bench;
   bench.use(kNewestFormat);

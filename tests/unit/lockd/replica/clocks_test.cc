@@ -150,10 +150,10 @@ TEST_CASE("the largest drift counts, also in a cold start without its node [safe
       world.start(node);
     }
     world.install({1, 2});
-    world.settle();
+    world.run(2100ms);  // No session opens while the absent node is awaited.
     TestSession waiter = open(world, 1);
     const RequestId lock = acquire(world, 1, waiter, "a");
-    world.run(2400ms);
+    world.run(300ms);
     CHECK_FALSE(granted(world[1], waiter, lock));
     world.run(200ms);
     CHECK(granted(world[1], waiter, lock));

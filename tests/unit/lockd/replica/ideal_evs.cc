@@ -60,6 +60,8 @@ void World::start(std::uint32_t node) {
   host.replica = std::make_unique<Replica>(host.config, host.self, host.disk);
   host.replica->set_wall_clock(now(host),
                                host.wall_offset + std::chrono::floor<base::WallTime>(true_time_));
+  if (const auto file = std::exchange(host.saved, std::nullopt))
+    static_cast<void>(host.replica->restore(*file));
   host.up = true;
   host.ring.reset();
   host.told.clear();
@@ -84,6 +86,30 @@ void World::crash(std::uint32_t node) {
   host.replica.reset();
   host.writing.reset();
   host.frozen = false;
+}
+
+void World::stop(std::uint32_t node) {
+  Host& host = (*this)[node];
+  host.operational = host.disk_stuck = false;
+  const bool finishes = host.replica->must_finish();
+  if (finishes) {
+    evs::ConfigurationChange alone;
+    alone.configuration = {evs::ConfigurationKind::transitional,
+                           {++rings_ * 4 - 1, host.self.node, 0xdef0 + rings_ * 64},
+                           {host.self}};
+    alone.last_token = host.evidence.last_receipt;
+    host.replica->handle_event(now(host), std::move(alone));
+    for (; host.delivered < host.ring->log.size(); ++host.delivered)
+      hand_over(host, host.delivered, host.ring->configuration.id);
+    host.replica->finish();
+  }
+  write(node);
+  if (finishes) {
+    attend(host);
+    write(node);
+  }
+  host.saved = host.replica->save();
+  crash(node);
 }
 
 void World::hand_over(Host& host, std::size_t index, const RingId& ring) {

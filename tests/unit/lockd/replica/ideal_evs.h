@@ -44,6 +44,7 @@ struct Host {
   std::optional<Record> disk;
   bool disk_stuck = false;
   std::optional<RecordWrite> writing;
+  std::optional<Buffer> saved;  // The next start takes this file.
 
   // Parts in a million that its clocks run fast.
   std::int64_t boot_rate = 0;
@@ -85,6 +86,10 @@ class World {
 
   void start(std::uint32_t node);
   void crash(std::uint32_t node);
+
+  // The daemon leaves at once, and saves what it has to. It holds the whole log of its ring.
+  void stop(std::uint32_t node);
+
   void start_all();
 
   // How members that come from one ring part with it. Sequence numbers count the ring's log from 0.

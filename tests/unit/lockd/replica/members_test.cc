@@ -487,7 +487,7 @@ TEST_CASE("one member holds the format until it confirms the update [safety rule
   world.carry_changes();
   CHECK(set_in_force(world, 1).format == kNewestFormat - 1);
 
-  world.replica(2).set_format_hold(false);
+  world.replica(2).confirm_update();
   world.carry_changes();
   CHECK(set_in_force(world, 1).format == kNewestFormat);
 }

@@ -93,6 +93,7 @@ std::vector<Command> one_of_each() {
       {kRing, Recover{request(15), "l", SessionId{0x22}, Recover::Step::finish}},
       {kRing, ConfirmFencing{request(15), base::NodeId{3}, "a", 0x77}},
       {kRing, NodeStopping{}},
+      {kRing, NodeStopped{{base::NodeId{2}, base::Incarnation{7}}}},
       {kRing, Close{SessionId{0x21}, Generation{2}, Close::Cause::lost}},
   };
 }

@@ -67,6 +67,20 @@ TEST_CASE("orphans and lockspaces survive any number of restarts [safety rule 85
   CHECK(rig.lock(next, base::lock_flag::adopt_orphan) == Status::granted);
 }
 
+TEST_CASE_FIXTURE(AbsenceRig,
+                  "a node may restart many times before any wait ends [safety rule 85]") {
+  lock(program, base::lock_flag::persistent);
+  for (std::size_t i = 1; i < NodeBoots::kDaemonsMax; ++i) {
+    stop();
+    start();
+  }
+  expire();
+  REQUIRE(volume() != nullptr);
+  CHECK(volume()->members.size() == 1);
+  Client next = successor();
+  CHECK(lock(next, base::lock_flag::adopt_orphan) == Status::granted);
+}
+
 TEST_CASE_FIXTURE(AbsenceRig, "a lockspace without users keeps its permissions during a restart") {
   exit();
   stop();

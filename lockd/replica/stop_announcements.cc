@@ -1,0 +1,79 @@
+#include "lockd/replica/stop_announcements.h"
+
+#include <algorithm>
+#include <utility>
+#include <variant>
+
+#include "base/mutant.h"
+
+namespace lockd {
+
+void StopAnnouncements::announce() {
+  if (!std::exchange(announces_, true) && (epoch_.in_epoch() || remembers_stops())) send();
+}
+
+bool StopAnnouncements::is_announcing() const {
+  const MemberSetPtr set = members_.member_set();
+  const bool has_no_quorum = activation_.round() && activation_.round()->no_choice();
+  return announces_ && !delivered_ && (!has_no_quorum || remembers_stops()) && set != nullptr &&
+         !set->settings.retaining.empty();
+}
+
+bool StopAnnouncements::remembers_stops() const {
+  const MemberSetPtr set = members_.member_set();
+  return set != nullptr && set->format >= feature::remembered_stops.format;
+}
+
+void StopAnnouncements::send() {
+  delivered_ = false;
+  const MemberSetPtr set = members_.member_set();
+  if (set != nullptr && set->format >= feature::retention.format)
+    ring_.send_command(NodeStopping{});
+}
+
+// A daemon that is in the ring speaks for its node itself.
+void StopAnnouncements::begin_ring() {
+  stopping_.clear();
+  if (!MUTANT("skipped_save_outlives_ring")) majority_stays_ = false;
+  const MemberSetPtr set = members_.member_set();
+  std::erase_if(unrecorded_, [&](const Processor& daemon) {
+    return set == nullptr || set->find(daemon.node) == nullptr ||
+           std::ranges::count(ring_.regular().members, daemon.node, &Processor::node) > 0;
+  });
+  if (announces_ && remembers_stops() && !MUTANT("stop_announced_once")) send();
+}
+
+void StopAnnouncements::on_epoch_confirmed() {
+  if (announces_ && !MUTANT("stop_announced_once")) send();
+  if (!remembers_stops() || MUTANT("stop_without_quorum_forgotten")) return;
+  for (const Processor& daemon : unrecorded_) {
+    if (!std::ranges::binary_search(ring_.regular().members, daemon))
+      ring_.send_command(NodeStopped{daemon});
+  }
+}
+
+void StopAnnouncements::on_command(const Processor& sender, const Command::Body& command) {
+  const auto* stopped = std::get_if<NodeStopped>(&command);
+  if (stopped != nullptr && !ring_.in_transition()) unrecorded_.erase(stopped->daemon);
+  if (!std::holds_alternative<NodeStopping>(command)) return;
+  if (epoch_.active) {
+    stopping_.insert(sender);
+  } else if (sender != self_) {
+    unrecorded_.insert(sender);
+  }
+  if (sender != self_) return;
+  delivered_ = !ring_.in_transition();
+  if (delivered_ && epoch_.active) majority_stays_ = others_keep_table();
+}
+
+bool StopAnnouncements::others_keep_table() const {
+  std::set<Processor> staying = epoch_.active->holders;
+  if (MUTANT("stop_relies_on_loaders"))
+    staying.insert(ring_.regular().members.begin(), ring_.regular().members.end());
+  std::erase_if(staying, [&](const Processor& one) {
+    return MUTANT("stops_rely_on_each_other") ? one == self_ : stopping_.contains(one);
+  });
+  return activation_.round()->is_majority(staying);
+}
+
+}  // namespace lockd

@@ -1,0 +1,80 @@
+#include "tools/lockctl/admin/may_stop.h"
+
+#include <algorithm>
+#include <chrono>
+#include <thread>
+
+#include "liblock/reports/name.h"
+#include "tools/lockctl/run/patience.h"
+
+namespace tools::lockctl {
+namespace {
+
+constexpr base::Duration kMayStopPollInterval = std::chrono::milliseconds(200);
+
+std::string missing_majority(const MemberList& list) {
+  std::uint32_t all = 0;
+  std::uint32_t others = 0;
+  std::string lacking;
+  for (const protocol::Member& member : list.members) {
+    const protocol::ClusterNode* node = find_node(list, value(member.node));
+    if (node != nullptr && node->joining) continue;
+    all += member.votes;
+    if (member.self) continue;
+    if (member.state != protocol::MemberState::absent && (node == nullptr || node->has_disk)) {
+      others += member.votes;
+    } else {
+      lacking += (lacking.empty() ? "" : ", ") + base::to_string(member.node);
+    }
+  }
+  if (2 * others > all) return "";
+  return "the other nodes would have no majority without it. " +
+         (lacking.empty() ? "Nothing is granted while it is down, so add nodes or accept the outage"
+                          : "First restore the vote of node " + lacking);
+}
+
+// Returns why this node must not stop now, or an empty string.
+base::Result<std::string, Failure> obstacle_to_stop(Query& query) {
+  const auto full = query.full_status();
+  if (!full) return base::error(full.error());
+  const auto list = query.members();
+  if (!list) return base::error(list.error());
+  if (list->through_agent)
+    return base::error(
+        Failure{kUsage, "this machine is an agent, and the cluster does not need it"});
+  if (!full->status.primary) return why_not_granting(*full);
+  const auto is_loading = [](const protocol::Member& member) {
+    return member.state != protocol::MemberState::absent &&
+           member.state != protocol::MemberState::active;
+  };
+  if (std::ranges::any_of(list->members, is_loading))
+    return std::string("not every node has the lock table yet");
+  if (list->cluster && !list->cluster->settled) return std::string("the members are being changed");
+  if (std::string why = missing_majority(*list); !why.empty()) return why;
+  const auto processes = query.processes();
+  if (!processes) return base::error(processes.error());
+  for (const protocol::EvsProcesses::Process& one : *processes) {
+    if (one.place.node.node == full->status.node)
+      return printable(one.name) +
+             " is in a process group, so the node could be fenced. Stop that program first";
+  }
+  return std::string();
+}
+
+}  // namespace
+
+AdminResult check_may_stop(Query& query, const MayStopOptions& options) {
+  for (const Patience patience(options.wait);; std::this_thread::sleep_for(kMayStopPollInterval)) {
+    const auto obstacle = obstacle_to_stop(query);
+    if (!obstacle) return base::error(obstacle.error());
+    if (obstacle->empty()) {
+      return AdminReport{false,
+                         {"This node may stop: the others have the lock table and a majority."},
+                         {{"may_stop", true}}};
+    }
+    if (patience.is_over())
+      return base::error(Failure{kBusy, "this node must not stop: " + *obstacle});
+  }
+}
+
+}  // namespace tools::lockctl
