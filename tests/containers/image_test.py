@@ -127,5 +127,10 @@ def test_a_container_comes_back_with_a_new_address_and_the_others_keep_their_loc
             assert podman.run("exec", container(3), "lockctl", "run", f"job{node}", "--try", "--", "sleep", "0").returncode == 75
             assert podman.inspect(f"holder{node}")["State"]["Running"]
 
+    once = ("exec", container(1), "lockctl", "run", "once", "-n", "--hold-at-least", "1h", "--return-at-once", "--", "sleep", "0")
+    podman(*once)
     compose("stop")
     assert [podman.inspect(container(node))["State"]["ExitCode"] for node in NODES] == [0, 0, 0]
+    compose("start")
+    podman("exec", container(1), "lockctl", "ready", "--wait", "1m")
+    assert podman.run(*once).returncode == 75, "the lock table has survived"

@@ -123,7 +123,7 @@ def test_an_old_cluster_with_an_agent_is_updated_and_uses_the_new_commands(lab, 
             assert "update all nodes" in first.do(f"lockctl {command}", code=75)
         for machine in machines[1:]:
             install(machine, "current")
-        first.await_output("lockctl members", "format 12")
+        first.await_output("lockctl members", "format 13")
         assert first.do(list_ports) == ports
         nodes[1].do("lockctl keys --rotate")
         new_node.do(nodes[2].do("lockctl invite").splitlines()[-1])

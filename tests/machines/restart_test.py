@@ -82,8 +82,12 @@ def test_nodes_that_are_upgraded_in_the_same_second_lose_no_lock(lab, lease_ms):
         assert on_all_at_once(lab, install_command("newer")) == [3, 3, 3]
 
 
-def test_the_only_node_says_at_once_that_it_waits_for_its_locks(lab):
+def test_the_only_node_waits_for_its_locks_if_it_cannot_save_them(lab):
     node, = observed_cluster(lab, 1)
+    with holding(node):
+        node.do("lockd-restart")
+    node.do("sed -i '1i saved_table = false' /etc/lockd/lockd.toml; systemctl restart lockd; lockctl ready --wait 1m")
+    (lab.share / "restarts").write_text("")
     pid = node.main_pid()
     with holding(node):
         check_refuses(node, "no other node has the lock table")
