@@ -22,6 +22,7 @@ nav:
   - Guides:
       - Operating a cluster: docs/operating.md
       - Leases: docs/leases.md
+      - Restarts and cold starts: docs/restarts.md
       - Retained locks: docs/retained-locks.md
       - Fencing: docs/fencing.md
       - Byte ranges: docs/ranges.md
