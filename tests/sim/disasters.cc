@@ -84,6 +84,10 @@ void World::restore_snapshots() {
     return;
   }
   if (!random_.chance(1, options_.has_restarts() ? 10 : 20)) return;
+  if (options_.has_restarts()) {
+    if (!whole() && random_.chance(7, 8)) return;  // Most restores should have a table to lose.
+    calm_until_ = now_ + random_.between(Duration(0), milliseconds(4000));
+  }
   say(0, "all nodes are restored from snapshots");
   coverage_.add("disaster.restored");
   for (auto& [node, snapshot] : snapshots_) {

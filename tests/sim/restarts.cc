@@ -20,7 +20,7 @@ void World::restart_some() {
 void World::stop_some(std::size_t first) {
   // A node that has never been in an epoch has nothing to vouch for.
   has_been_whole_ = has_been_whole_ || whole();
-  if (!has_been_whole_ && options_.restarts.orderly) return;
+  if ((!has_been_whole_ && options_.restarts.orderly) || now_ < calm_until_) return;
   constexpr Duration kSpreads[] = {milliseconds(0), milliseconds(0), milliseconds(3),
                                    milliseconds(30), milliseconds(500)};
   const auto draw = [&](Duration most) { return random_.between(Duration(0), most); };
@@ -76,7 +76,7 @@ void World::stop_for_restore(std::size_t node) {
   if (!random_.chance(1, 3)) return;
   snapshots_.at(node) = {machine.disk(), machine.saved_file};
   if (random_.chance(1, 2))
-    off_until_[node] = now_ + random_.between(Duration(0), milliseconds(4000));
+    off_until_[node] = calm_until_ - random_.between(Duration(0), milliseconds(500));
 }
 
 void World::watch_restarts(std::size_t node) {
@@ -88,19 +88,19 @@ void World::watch_restarts(std::size_t node) {
     saved_table_checker_.relies_on_others(machine.processor(), machine.node().regular().members,
                                           machines_.size());
   }
-  if (healed_ || options_.crash_every == Duration(0)) return;
+  if (healed_ || options_.restarts.orderly || now_ < calm_until_) return;
   const auto cold = replica.cold_start(machine.clock().at(now_));
   if (cold && cold->table_wait_left > Duration(0) &&
-      awaited_table_.insert(machine.processor()).second && random_.chance(1, 4)) {
-    strand(node);
+      awaited_table_.insert(machine.processor()).second && random_.chance(1, 8)) {
+    strand(node, cold->left + random_.between(milliseconds(300), milliseconds(1000)));
   }
 }
 
 // The node has begun to count the cold wait. It misses the next epochs, and returns when their
 // table is lost as well [safety rule 115].
-void World::strand(std::size_t node) {
+void World::strand(std::size_t node, Duration length) {
   coverage_.add("restarts.stranded");
-  const Duration length = random_.between(milliseconds(500), milliseconds(3000));
+  calm_until_ = now_ + length + milliseconds(500);
   pause(node, length);
   run_at(now_ + length - milliseconds(1), [this, node] {
     for (const std::size_t other : running()) {

@@ -491,7 +491,7 @@ RunOptions draw_restarts(std::uint64_t seed) {
   o.seed = seed;
   o.workload = Workload::restarts;
   o.restarts.every = random.between(milliseconds(200), milliseconds(1200));
-  o.faulty_time += milliseconds(restores ? 3000 : 1000);
+  o.faulty_time += milliseconds(restores ? 6000 : 1000);
   o.strike_at_delivery = true;
   if (orderly) keep_only_orderly_stops(o);
   if (!orderly && o.crash_every == Duration(0) && random.chance(1, 2))

@@ -185,7 +185,7 @@ class World : public MachineObserver, private base::MomentListener, private Prog
   void spoil_saved_table(std::size_t node);
   void stop_for_restore(std::size_t node);
   void watch_restarts(std::size_t node);
-  void strand(std::size_t node);
+  void strand(std::size_t node, Duration length);
   void check_warm(const lockd::Activate& activate);
 
   // Leases and their limit: leases.cc.
@@ -406,6 +406,7 @@ class World : public MachineObserver, private base::MomentListener, private Prog
   std::map<std::size_t, Duration> off_until_;  // These machines stay down after a restore.
   std::map<lockd::Epoch, std::uint64_t> epoch_numbers_;  // As the checkers know them.
   std::set<base::Processor> awaited_table_;  // These daemons have waited for an absent table.
+  Duration calm_until_{};  // No orderly stops come until then, so that a cold start can finish.
   bool has_been_whole_ = false;
   bool healed_ = false;
   bool partition_lasts_ = false;
