@@ -144,17 +144,20 @@ base::Result<Client, Failure> connect(lock_options options, const std::string& s
     if (error == 0) return Client(client);
     if (const auto refused = refused_lease(options, error)) return base::error(*refused);
     const bool full = error == LOCK_ERROR_LIMIT && at_limit == AtLimit::wait && !at_once;
+    // note() may ask the daemon, which replaces the library's advice.
+    const Failure failure = failure_of(error, nullptr, socket);
     patience.note(full);
     known = known || full || (patience.is_for_lock() && may_be_restarting(socket));
     const bool absent = error == LOCK_ERROR_NO_DAEMON && (!patience.wait() || at_once) && !known;
-    if (full) no_room = failure_of(error, nullptr, socket);
+    if (full) no_room = failure;
     if (!(full || is_transient(error)) || absent || patience.is_over()) {
       // The last try may have had no time for an answer.
       if (no_room && is_transient(error)) return base::error(*no_room);
-      return base::error(failure_of(cause_of(error, socket), nullptr, socket));
+      const int cause = cause_of(error, socket);
+      return base::error(cause == error ? failure : failure_of(cause, nullptr, socket));
     }
     if (full) {
-      tell("waiting for capacity: " + failure_of(error, nullptr, socket).message);
+      tell("waiting for capacity: " + failure.message);
       ::poll(nullptr, 0, patience.poll_timeout_ms(pause_for_room));
       pause_for_room = std::min(2 * pause_for_room, kRoomPauseMax);
     } else {
