@@ -58,6 +58,7 @@ constexpr Improvement kImprovements[] = {
     {base::feature::agent_instances, "feature",
      "Lists show which pod behind an agent holds a lock."},
     {base::feature::passive_members, "feature", "Nodes with idle clients wake up less often."},
+    {base::feature::shared_format_hold, "fix", "A later format hold outlasts its node."},
     {base::feature::saved_tables, "fix", "Locks survive an orderly restart of all daemons."},
     {base::feature::remembered_stops, "fix", "A node that stops without a quorum is not fenced."},
     {base::feature::many_restarts, "fix", "Orphan locks survive many restarts within a lease."},
