@@ -66,9 +66,10 @@ FOLDERS = {
     "tools/lockctl/corosync": [*LOCKCTL, "liblock/protocol", "lockd/admin", "lockd/shell/tls", "tools/lockctl/admin",
                                "tools/lockctl/ask", "tools/lockctl/setup"],
     "tools/lockctl/admin": [*LOCKCTL, "base/os", "liblock/api",
-                            "lockd/admin", "lockd/shell/tls", "tools/lockctl/ask", "tools/lockctl/setup"],
+                            "lockd/admin", "lockd/shell/tls", "tools/lockctl/ask", "tools/lockctl/run", "tools/lockctl/setup"],
     "tools/lockctl/ask": [*LOCKCTL, "base/os", "liblock", "liblock/api", "liblock/protocol", "liblock/client"],
-    "tools/lockctl/doctor": [*LOCKCTL, "base/os", "lockd/admin", "tools/lockctl/admin", "tools/lockctl/ask"],
+    "tools/lockctl/doctor": [*LOCKCTL, "base/os", "lockd/admin", "tools/lockctl/admin", "tools/lockctl/ask",
+                             "tools/lockctl/run"],
     "tools/lockctl/hold": [*LOCKCTL, "base/os", "liblock", "tools/lockctl/run"],
     "tools/lockctl/run": [*LOCKCTL, "base/os", "dlm", "liblock", "liblock/api", "tools/lockctl/ask"],
     "tools/lockctl/setup": [*LOCKCTL, "base/os", "liblock/api", "lockd/admin", "lockd/shell/tls", "tools/lockctl/ask"],
@@ -83,7 +84,7 @@ FOLDERS["tests"] = list(FOLDERS)
 # new one is a reason to think again. Tests go in everywhere.
 DOORS = {
     "liblock/protocol": ["codec", "messages", "lent_places", "lock_messages", "barrier_messages", "operations",
-                         "http_messages", "lease_messages", "retention_messages", "trays"],
+                         "http_messages", "lease_messages", "retention_messages", "trays", "wait_messages"],
     "liblock/client": ["client_machine", "client_config", "event", "busy_check", "holders", "succession"],
     "liblock/api": ["ask", "daemon_version", "link", "clocks", "copy_text", "defaults", "descriptor", "error", "guarded", "owner",
                     "polling", "quiet_thread", "arguments", "handle", "holder_queries"],
@@ -91,7 +92,8 @@ DOORS = {
     "liblock/evs": ["evs_machine", "member_driver"],
     "lockd/web/gateway": ["gateway", "calls"],
     "liblock/reports": ["query", "blocking", "cached", "client", "columns", "directory", "duration", "failure", "happenings", "lists",
-                        "members", "name", "range", "retention", "showing", "status", "value", "watch_json", "watch_options"],
+                        "members", "name", "range", "retention", "showing", "status", "value", "watch_json", "watch_options",
+                        "cold_start"],
     "liblock/fence": [],
     "liblock/ticket": [],
     "liblock/compat": ["corosync/corotypes"],
@@ -115,9 +117,9 @@ DOORS = {
                           "settings"],
     "tools/lockctl/doctor": ["doctor"],
     "tools/lockctl/hold": ["hold", "hold_verbs"],
-    "tools/lockctl/run": ["run", "acquire", "guard", "patience", "run_verb", "signals"],
+    "tools/lockctl/run": ["run", "acquire", "descendants", "guard", "patience", "run_verb", "signals"],
     "tools/lockctl/setup": ["agent", "cluster_file", "corosync_file", "import", "keys", "local_node", "setup", "setup_verb"],
-    "tools/lockctl/admin": ["agent_list", "agents", "bans",
+    "tools/lockctl/admin": ["agent_list", "agents", "bans", "cold_start", "may_stop",
                             "cluster_nodes", "format", "invite", "join", "key_rotation", "node_entries", "recover", "report",
                             "tunnel"],
     "tools/lockctl/corosync": ["configure", "reload"],
@@ -302,9 +304,10 @@ def check_sources(root):
 
 
 def mutants_of(root):
+    """The simulator counts, because it repeats a few rules of the daemon's shell."""
     names = set()
     for name in tracked_files(root):
-        if SOURCE.search(name) and not name.startswith("tests/"):
+        if SOURCE.search(name) and (name.startswith("tests/sim/") or not name.startswith("tests/")):
             names.update(MUTANT.findall(without_comments(read(root, name), strings=True)))
     return sorted(names)
 

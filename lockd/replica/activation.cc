@@ -39,12 +39,12 @@ void Activation::write_last_record() {
   end_round();
   Record record = keeper_.latest();
   if (MUTANT("stop_refutes_nothing")) undelivered_.clear();
-  MUTATE(
-      "stop_refutes_for_predecessor", for (const Attempt& one
-                                           : record.attempts) {
-        if (delivered_.empty() || last_attempt().epoch != one.epoch)
-          undelivered_.push_back({one.epoch, one.basis ? one.basis->set->id : 0});
-      });
+  if (MUTANT("stop_refutes_for_predecessor")) {
+    for (const Attempt& one : record.attempts) {
+      if (delivered_.empty() || last_attempt().epoch != one.epoch)
+        undelivered_.push_back({one.epoch, one.basis ? one.basis->set->id : 0});
+    }
+  }
   for (const Overruled& attempt : undelivered_) {
     if (attempt.epoch.number <= record.last_active.number ||
         record.overruled.size() == kRecordOverruledMax ||

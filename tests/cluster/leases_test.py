@@ -124,7 +124,7 @@ def test_new_jobs_wait_out_a_cold_start_and_the_lease_of_a_dead_node(start_clust
     h.wait_until(lambda: all(holder["orphaned"] for holder in holders(cluster, 1, "a")), "node 3 is known to be gone")
     once = ("-n", "--busy-code", "0", "--hold-at-least", "1h", "--return-at-once")
     new += [start_job(single.socket(1), "b", *once, wait=False), start_job(cluster.socket(1), "a", *once, wait=False),
-            start_job(cluster.socket(1), "b", "-n", wait=False)]
+            start_job(cluster.socket(1), "b", wait=False)]
     for job in new:
         job.started()
     assert [job.ended()[0] for job in old] == [LOST] * 3

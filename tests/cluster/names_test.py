@@ -149,4 +149,4 @@ def test_ready_explains_a_cold_start(start_cluster: Callable[..., h.Cluster]) ->
     cluster = start_cluster(1, {"timing": {"lease_ms": LONG}})
     cluster.kill(1)
     cluster.spawn(1)
-    h.wait_until(lambda: "earlier holders to expire; this takes about 5m" in cluster.lockctl(1, "ready").stderr, "the reason")
+    h.wait_until(lambda: "earlier holders to expire; this ends in " in cluster.lockctl(1, "ready").stderr, "the reason")

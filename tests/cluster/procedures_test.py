@@ -318,7 +318,7 @@ def test_a_restore_and_a_ban_work_beside_the_last_release(start_cluster: Callabl
     found_with_old_nodes(cluster, [3])
     wanted, current = changed_since_export(cluster)
     marked = wanted | {"retaining_lockspaces": [{"name": "data", "dead_writers": False, "repair": False}]}
-    for node, code, text, settings in ((1, REFUSED, "older version", marked), (3, CONFIG, "older version", marked),
+    for node, code, text, settings in ((1, REFUSED, "lockctl format confirm", marked), (3, CONFIG, "older version", marked),
                                        (3, REFUSED, "already has the name", wanted)):
         fail(code, text, "restore", export_file(cluster, settings), "--socket", cluster.socket(node))
         assert cluster.answer(node, "export") == current

@@ -169,7 +169,8 @@ FOR_ADMINISTRATORS = "ChangeAnswer AdminAnswer"
 # These name no lock, barrier, group or lockspace, and have no command line. Rules has only the patterns of the rules.
 NAMELESS = """Welcome Refused State Lost Margin Status Members RingStatus RingLogPage Why WatchGap ConfigurationWatched
     QuorumWatched LastCall ClusterView Meters Rules Names Health Bans Outsiders Leases Ages EvsWelcome EvsDone EvsCredit
-    EvsConfiguration EvsDenied EvsSettled EvsQuorum NodeAnswer Keys KeyChanged VoteState CorosyncInfo"""
+    EvsConfiguration EvsDenied EvsSettled EvsQuorum NodeAnswer Keys KeyChanged VoteState CorosyncInfo WaitTimes
+    OldClients"""
 
 EVS_GROUPS_QUERY, DEADLOCK, EVS_GROUPS, RANGES_QUERY, RANGES = 41, 83, 101, 150, 194
 VICTIM = """import ctypes, sys

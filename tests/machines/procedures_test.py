@@ -120,7 +120,7 @@ def test_an_old_cluster_with_an_agent_is_updated_and_uses_the_new_commands(lab, 
             stack.enter_context(holding(machine, machine.name))
         install(first, "current")
         for command in ("keys --rotate", "agents ban db7"):
-            assert "update all nodes" in first.do(f"lockctl {command}", code=75)
+            assert "lockctl format confirm" in first.do(f"lockctl {command}", code=75)
         for machine in machines[1:]:
             install(machine, "current")
         first.await_output("lockctl members", "format 13")

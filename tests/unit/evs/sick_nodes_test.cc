@@ -303,12 +303,13 @@ TEST_CASE("a distant ring keeps a lossy node although its Joins are repeated") {
   CHECK(ring.formed(ring.all));
 }
 
+// The last two end 10 s after the node dropped out, and it is away for a part of that time.
 TEST_CASE("each relapse makes the probation longer, and a healthy time resets it") {
   WatchedRing ring(3);
   ring.begin();
   ring.keep_together({1, 2});
   std::uint32_t relapses = 0;
-  for (const Duration least : {0ms, 500ms, 2000ms, 8000ms, 10'000ms, 10'000ms}) {
+  for (const Duration least : {0ms, 500ms, 2000ms, 8000ms, 9000ms, 9000ms}) {
     ring.drop_out(3);
     ring.run_for(500ms);
     const ProbationStatus probation = ring.peer(1, 3).probation.value();

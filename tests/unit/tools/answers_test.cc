@@ -112,7 +112,8 @@ TEST_CASE("the status gives the lease limit and the real waits, unless the daemo
   CHECK(has(text_of(full), "can choose; this node's lease_max_ms is 15s\n"));
   full.leases->per_session = false;
   full.leases->limit = 2s;
-  CHECK(has(text_of(full), "limit     2s, until all nodes have been updated; this node's"));
+  CHECK(has(text_of(full),
+            "limit     2s, until all nodes are updated and \"lockctl format confirm\""));
   full.status.primary = false;
   CHECK(has(text_of(full), "limit     unknown without a quorum; this node's"));
 }

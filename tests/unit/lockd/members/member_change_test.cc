@@ -147,7 +147,7 @@ TEST_CASE("the rules of who may do what change as a whole, and say what has chan
   wish.by = "root on node 2";
   wish.rules = {one};
   const auto plan = [&] { return plan_change(wish, cluster.membership, cluster.here, true); };
-  CHECK(plan().text.find("update all nodes first") != std::string::npos);
+  CHECK(plan().text.find("lockctl format confirm") != std::string::npos);
   MemberSet set = *cluster.membership.in_force;
   set.format = kFormatOfSlots;
   cluster.membership.in_force = std::make_shared<const MemberSet>(set);

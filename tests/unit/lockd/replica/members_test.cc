@@ -468,8 +468,13 @@ TEST_CASE(
 }
 
 TEST_CASE("one member holds the format until it confirms the update [safety rule 107]") {
+  Format old = feature::shared_format_hold.format;
+  SUBCASE("the member set has the hold too") {}
+  SUBCASE("only the node has the hold") {
+    --old;
+  }
   World world(3);
-  for (const std::uint32_t node : {1U, 2U, 3U}) world[node].config.reads = kNewestFormat - 1;
+  for (const std::uint32_t node : {1U, 2U, 3U}) world[node].config.reads = old;
   world.start_all();
   world.carry_changes();
   for (const std::uint32_t node : {2U, 3U, 1U}) {
@@ -485,7 +490,7 @@ TEST_CASE("one member holds the format until it confirms the update [safety rule
   world.carry_changes();
   world.install({1, 2, 3});
   world.carry_changes();
-  CHECK(set_in_force(world, 1).format == kNewestFormat - 1);
+  CHECK(set_in_force(world, 1).format == old);
 
   world.replica(2).confirm_update();
   world.carry_changes();

@@ -198,6 +198,7 @@ TEST_CASE("a command's bytes are those of docs/wire.md") {
       second + "2a" + at_fifteen + "016c" + "2200000000000000" + "02",
       second + "2b" + at_fifteen + "03000000" + "010061" + "7700000000000000",
       second + "2c",
+      second + "30" + "02000000" + "0700000000000000",
       second + "2d" + session + "02",
   };
   const std::vector<Command> commands = one_of_each();
