@@ -134,6 +134,8 @@ def test_without_a_quorum_only_a_daemon_that_has_no_locks_is_restarted(lab):
     first.await_output("lockctl --json status", '"primary":false')
     check_refuses(first, "keeps running")
     first.do("systemctl restart lockd")
+    check_refuses(first, "keeps running")  # The saved table still has the lock.
+    first.do("systemctl stop lockd; rm /run/lockd/lockd.sock.table; systemctl start lockd")
     pid = first.main_pid()
     assert "so it is restarted at once" in first.do("lockd-restart --wait 1", code=69)
     assert first.main_pid() not in (0, pid)
