@@ -8,7 +8,8 @@ import harness as h
 from cache import cached
 
 INSTALL_SECONDS = 1200
-PACKAGES = ["systemd", "systemd-sysv", "dbus", "procps", "iproute2", "openssh-server", "openssl", "sudo", "corosync", "needrestart",
+PACKAGES = ["systemd", "systemd-sysv", "dbus", "procps", "iproute2", "openssh-server", "openssl", "sudo", "corosync",
+            "needrestart",
             "libncursesw6", "libtinfo6"]  # Only some builds of lockctl depend on these two, and all share one root.
 
 # mmdebstrap runs this inside the new system.
