@@ -16,6 +16,7 @@ ringlock_library(lockctl_parts
     lockctl/common/help.cc
     lockctl/common/keeper_message.cc
     lockctl/common/machine.cc
+    lockctl/common/proc.cc
     lockctl/common/shared_options.cc
     lockctl/common/words.cc
     lockctl/complete_cursor.cc

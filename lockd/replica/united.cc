@@ -33,6 +33,21 @@ United::United(const Exchanges& exchanges) : exchanges_(exchanges) {
   for (const auto& [epoch, attempt] : attempts_) {
     if (epoch.number > last_active_.number) judge(attempt);
   }
+  if (in_doubt_.size() >= kRecordAttemptsMax && !MUTANT("single_node_fills_its_record"))
+    settle_own_attempt();
+}
+
+// Nobody can refute an attempt that a node has made and written alone. If it had crashed a moment
+// later, its record would call that epoch active [safety rule 20].
+void United::settle_own_attempt() {
+  const Attempt& last = in_doubt_.back();
+  if (exchanges_.size() != 1 || last.basis == nullptr || last.members.size() != 1 ||
+      last.members.front().node != exchanges_.begin()->first.node ||
+      !is_majority(*last.basis->set, disks())) {
+    return;
+  }
+  known_active(last.epoch, last.basis->set);
+  in_doubt_.clear();
 }
 
 std::vector<Overruled> United::overruled() const {

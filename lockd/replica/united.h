@@ -71,6 +71,7 @@ class United {
   void add(const Attempt& attempt);
   void known_active(const Epoch& epoch, const MemberSetPtr& set);
   void judge(const Attempt& attempt);
+  void settle_own_attempt();
   void overrule(const Attempt& attempt);
   bool is_refuted(const Attempt& attempt) const;
   bool is_of_the_past(const Attempt& attempt) const;

@@ -1,5 +1,7 @@
 """Signals and crashes while a daemon is starting or becoming active."""
 
+import contextlib
+import itertools
 import os
 import signal
 
@@ -32,32 +34,46 @@ def test_signals_are_handled_as_soon_as_a_socket_is_open(preloaded, program):
                 assert daemon.wait(h.DEADLINE) == 0
 
 
+def crash_after_each_attempt(site, preloaded, is_enough):
+    """Starts all daemons again and again. Returns whether one of them found its record full before `is_enough(starts)`."""
+    environment = {**preloaded, "SIGNAL_AFTER_SYNC": f"{signal.SIGKILL:d}"}
+    for starts in itertools.takewhile(lambda starts: not is_enough(starts), itertools.count()):
+        with contextlib.ExitStack() as stack:
+            daemons = [stack.enter_context(h.Daemon(site.command(node), site.path(f"{node}-{starts}.log"), env=environment))
+                       for node in range(1, site.count + 1)]
+            h.wait_until(lambda daemons=daemons: any(not one.is_running() or "record is full" in one.log() for one in daemons),
+                         "a daemon crashes or gives up")
+            for daemon in daemons:
+                daemon.kill()
+            if any("record is full" in daemon.log() for daemon in daemons):
+                return True
+    return False
+
+
 @pytest.mark.timed
-def test_a_node_can_be_recovered_after_crashes_have_filled_its_voting_record(preloaded, admin_site):
+def test_a_single_node_needs_no_help_after_any_number_of_crashes(preloaded, admin_site):
     site = admin_site(1)
     token = site.token(1)
-    environment = {**preloaded, "SIGNAL_AFTER_SYNC": f"{signal.SIGKILL:d}"}
+    site.stop(1)
+    assert not crash_after_each_attempt(site, preloaded, lambda starts: starts == 20)
+    site.start(1)
+    assert site.token(1) > token
 
-    def finds_full_record(log):
-        with h.Daemon(site.command(1), site.path(log), env=environment) as daemon:
-            h.wait_until(lambda: not daemon.is_running() or "record is full" in daemon.log(), "the daemon crashes or gives up")
-            return "record is full" in daemon.log()
 
-    def fill_and_recover(log):
-        h.wait_until(lambda: finds_full_record(log), "the voting record is full")
-        site.spawn(1)
-        h.wait_until(lambda: "lockctl recover" in site.lockctl(1, "ready").stderr, "lockctl names the remedy")
-        assert succeed("recover", 1, *site.on(1))["changed"]
-
-    # The record of a recovered cluster can fill up too, both after and before its first epoch.
-    for logs in (["original.log"], ["recovered.log", "unfounded.log"]):
-        site.stop(1)
-        for log in logs:
-            fill_and_recover(log)
-        site.start(1)
-        assert not succeed("recover", 1, *site.on(1))["changed"]
-        previous, token = token, site.token(1)
-        assert token > previous
+@pytest.mark.timed
+def test_a_node_can_be_recovered_after_crashes_have_filled_its_voting_record(preloaded, admin_site):
+    site = admin_site(2)
+    token = site.token(1)
+    for node in (1, 2):
+        site.kill(node)
+    assert crash_after_each_attempt(site, preloaded, lambda starts: starts == 200)
+    for node in (1, 2):
+        site.spawn(node)
+    h.wait_until(lambda: "record is full" in site.lockctl(1, "ready").stderr, "lockctl names the cause")
+    site.stop(2)
+    assert succeed("recover", 1, *site.on(1))["changed"]
+    site.start(1)
+    assert site.token(1) > token
 
 
 def interrupt_change(site, preloaded):

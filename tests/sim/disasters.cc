@@ -42,7 +42,6 @@ void World::continue_disaster() {
   queue_.push(now_ + kDisasterStep, Happening::disaster, 0);
   switch_on();
   if (healed_ && survivors_.empty()) return;
-  if (healed_ && recover_sole_survivor_again()) return;
   if (options_.disaster == Disaster::restore) {
     restore_snapshots();
   } else if (recover_) {
@@ -158,21 +157,6 @@ bool World::recover_from_full_record() {
     carry_out_recover({node, machine.processor(), {{}, {node_id(node)}}, now_});
     queue_.push(now_ + kDisasterStep, Happening::disaster, 0);
     return true;
-  }
-  return false;
-}
-
-// The same remedy applies if the record fills up before the new cluster has been founded. No other
-// node has that cluster's id yet, so the simulator need not derive a new one.
-bool World::recover_sole_survivor_again() {
-  if (survivors_.size() != 1) return false;
-  for (std::size_t node = 0; node < serving(); ++node) {
-    const Machine& machine = *machines_[node];
-    if (survivors_.contains(node_id(node)) && has_full_record(machine, now_, 1) &&
-        machine.disk().record()->set == nullptr) {
-      carry_out_recover({node, machine.processor(), {{}, survivors_}, now_});
-      return true;
-    }
   }
   return false;
 }

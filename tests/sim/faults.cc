@@ -268,8 +268,7 @@ void World::heal() {
   }
   for (std::size_t i = 0; i < clients_.size(); ++i) resume_client(i);
   if (options_.liars) kill_client(kLiar);
-  // Many crashes in a row can fill a record, which the administrator then has to put right.
-  if (!options_.changes() && (!options_.has_restarts() || options_.restarts.orderly)) return;
+  if (!options_.changes()) return;
   members_right_ = false;
   queue_.push(now_, Happening::put_right, 0);
 }

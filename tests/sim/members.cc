@@ -219,7 +219,9 @@ void World::change_disk(std::size_t node) {
   if (options_.updates && machine.reads() < lockd::kNewestFormat && random_.chance(1, 2)) {
     coverage_.add("members.updated");
     const auto versions = static_cast<std::uint64_t>(lockd::kNewestFormat - machine.reads());
-    machine.update(static_cast<lockd::Format>(machine.reads() + 1 + random_.below(versions)));
+    const auto drawn = static_cast<lockd::Format>(machine.reads() + 1 + random_.below(versions));
+    // Only the newest version is given the hold.
+    machine.update(options_.format_held ? lockd::kNewestFormat : drawn);
   }
   if (machine.reads() < lockd::kFormatOfSets || !random_.chance(1, 2)) return;
   if (machine.disk().record()->role == lockd::RecordRole::removed) {

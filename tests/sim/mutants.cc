@@ -594,6 +594,7 @@ constexpr Mutant kRareMutants[] = {
     {"votes_by_id_alone", "safety rule 31: a vote counts by the node's id alone"},
     {"nobody_counts_who_wrote", "safety rule 32 b: nobody counts how many disks lack an attempt"},
     {"attempt_of_the_past_stands", "safety rule 32 c: an attempt stands that knew no later epoch"},
+    {"single_node_fills_its_record", "safety rule 20: a single node stops at a full record"},
     {"overruled_forgotten", "safety rule 32 d: records forget what is over"},
     {"set_comes_with_the_table",
      "safety rule 33: the set of an attempt that is over comes with its table"},

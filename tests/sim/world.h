@@ -172,7 +172,6 @@ class World : public MachineObserver, private base::MomentListener, private Prog
   void begin_recover();
   void continue_recover();
   bool recover_from_full_record();
-  bool recover_sole_survivor_again();
   void carry_out_recover(const RecoverCommand& command);
   void note_notice(std::size_t from, std::size_t to);
   void switch_off(std::size_t node);

@@ -1,27 +1,26 @@
 #include "tools/lockctl/admin/cold_start.h"
 
 #include <chrono>
-#include <thread>
 
 #include "liblock/reports/cold_start.h"
-#include "tools/lockctl/run/patience.h"
+#include "tools/lockctl/common/polling.h"
 
 namespace tools::lockctl {
 namespace {
 
-constexpr base::Duration kColdStartPollInterval = std::chrono::milliseconds(50);
+constexpr base::Duration kFirstGrantTimeout = std::chrono::seconds(10);
 
 constexpr const char* kFalseStatement =
     "a program that still holds a lock from before the cold start works at the same time as the "
     "next holder";
 
 AdminResult await_grants(Query& query, AdminReport report) {
-  for (const Patience patience(kPatience); !patience.is_over();) {
+  const Polling polling(kFirstGrantTimeout);
+  do {
     const auto status = query.status();
     if (!status) return base::error(status.error());
     if (status->state == "active") return report;
-    std::this_thread::sleep_for(kColdStartPollInterval);
-  }
+  } while (polling.pause());
   return base::error(
       Failure{kBusy,
               "the cluster does not grant locks yet; see \"lockctl status\", and run the command "

@@ -1,16 +1,12 @@
 #include "tools/lockctl/admin/may_stop.h"
 
 #include <algorithm>
-#include <chrono>
-#include <thread>
 
 #include "liblock/reports/name.h"
-#include "tools/lockctl/run/patience.h"
+#include "tools/lockctl/common/polling.h"
 
 namespace tools::lockctl {
 namespace {
-
-constexpr base::Duration kMayStopPollInterval = std::chrono::milliseconds(200);
 
 std::string missing_majority(const MemberList& list) {
   std::uint32_t all = 0;
@@ -64,7 +60,7 @@ base::Result<std::string, Failure> obstacle_to_stop(Query& query) {
 }  // namespace
 
 AdminResult check_may_stop(Query& query, const MayStopOptions& options) {
-  for (const Patience patience(options.wait);; std::this_thread::sleep_for(kMayStopPollInterval)) {
+  for (const Polling polling(options.wait);;) {
     const auto obstacle = obstacle_to_stop(query);
     if (!obstacle) return base::error(obstacle.error());
     if (obstacle->empty()) {
@@ -72,7 +68,7 @@ AdminResult check_may_stop(Query& query, const MayStopOptions& options) {
                          {"This node may stop: the others have the lock table and a majority."},
                          {{"may_stop", true}}};
     }
-    if (patience.is_over())
+    if (!polling.pause())
       return base::error(Failure{kBusy, "this node must not stop: " + *obstacle});
   }
 }

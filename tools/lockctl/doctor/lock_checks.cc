@@ -3,8 +3,8 @@
 #include "liblock/reports/duration.h"
 #include "liblock/reports/name.h"
 #include "tools/lockctl/common/options.h"
+#include "tools/lockctl/common/proc.h"
 #include "tools/lockctl/doctor/checks.h"
-#include "tools/lockctl/run/descendants.h"
 
 namespace tools::lockctl::doctor {
 namespace {

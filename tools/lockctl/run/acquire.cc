@@ -15,6 +15,7 @@
 #include "liblock/api/handle.h"
 #include "liblock/api/holder_queries.h"
 #include "liblock/reports/name.h"
+#include "tools/lockctl/common/proc.h"
 #include "tools/lockctl/run/descendants.h"
 #include "tools/lockctl/run/enclosing_runs.h"
 #include "tools/lockctl/run/obstacles.h"

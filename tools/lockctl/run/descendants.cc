@@ -19,27 +19,14 @@
 #include <set>
 #include <string_view>
 
-#include "liblock/reports/name.h"
-#include "tools/lockctl/common/using_reports.h"
+#include "tools/lockctl/common/proc.h"
 
 namespace tools::lockctl {
 namespace {
 
-constexpr std::size_t kCommandShown = 80;
 constexpr std::size_t kTogether = 256;  // Descriptors at a time.
 constexpr unsigned long kExiting = 4;   // PF_EXITING, in the flags of proc(5).
 constexpr int kRoundsMax = 4;           // A job that keeps forking has new processes in every walk.
-
-// The beginning of a file of /proc/PID.
-std::string read_of(pid_t pid, const char* file) {
-  const std::string path = "/proc/" + std::to_string(pid) + "/" + file;
-  const int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
-  if (fd < 0) return {};
-  std::array<char, 1024> text{};
-  const ssize_t got = ::read(fd, text.data(), text.size());
-  ::close(fd);
-  return {text.data(), static_cast<std::size_t>(std::max<ssize_t>(got, 0))};
-}
 
 std::optional<Descendant> look_at(pid_t pid) {
   const std::string stat = read_of(pid, "stat");
@@ -167,18 +154,6 @@ std::size_t send_signal(const std::vector<Descendant>& processes, int signal) {
     }
   }
   return sent;
-}
-
-std::string described(pid_t pid) {
-  std::string command = read_of(pid, "cmdline");
-  while (!command.empty() && command.back() == '\0') command.pop_back();
-  std::ranges::replace(command, '\0', ' ');
-  if (command.empty()) {
-    command = read_of(pid, "comm");
-    if (!command.empty()) command.pop_back();
-  }
-  if (command.size() > kCommandShown) command = command.substr(0, kCommandShown) + "...";
-  return std::to_string(pid) + (command.empty() ? "" : " (" + printable(command) + ")");
 }
 
 }  // namespace tools::lockctl

@@ -31,7 +31,4 @@ std::vector<Descendant> descendants(bool with_ended = false);
 // skipped. Returns the number signalled.
 std::size_t send_signal(const std::vector<Descendant>& processes, int signal);
 
-// Describes a process for messages: its pid and, in brackets, its command.
-std::string described(pid_t pid);
-
 }  // namespace tools::lockctl

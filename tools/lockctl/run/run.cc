@@ -13,6 +13,7 @@
 #include "liblock/reports/duration.h"
 #include "liblock/reports/failure.h"
 #include "liblock/reports/name.h"
+#include "tools/lockctl/common/proc.h"
 #include "tools/lockctl/run/acquire.h"
 #include "tools/lockctl/run/descendants.h"
 #include "tools/lockctl/run/executable.h"

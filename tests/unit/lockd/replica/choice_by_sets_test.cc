@@ -293,6 +293,26 @@ TEST_CASE("an attempt is over that did not know the last epoch known active [saf
   CHECK(choice->basis->set->id == kThree->id);
 }
 
+TEST_CASE("only a node that is alone can settle a full record [safety rule 20]") {
+  const auto choose_after_crashes = [](Ids members, Ids present) {
+    const MemberSetPtr set = shared(set_of(1, members));
+    Scene scene;
+    for (const std::uint32_t node : present) {
+      Exchange& told = scene.member(node, 7, set);
+      for (std::uint64_t i = 1; i <= kRecordAttemptsMax; ++i)
+        told.record->attempts.push_back(attempt(7 + i, set, epoch(7), set));
+    }
+    return scene.choose();
+  };
+  const auto alone = choose_after_crashes({1}, {1});
+  REQUIRE(alone.has_value());
+  CHECK(alone->last_active == epoch(7 + kRecordAttemptsMax));
+  CHECK(alone->unrefuted.empty());
+  CHECK(alone->attempt.number == 8 + kRecordAttemptsMax);
+  CHECK(choose_after_crashes({1, 2}, {1, 2}).error() == NoChoice::record_full);
+  CHECK(choose_after_crashes({1, 2}, {1}).error() == NoChoice::no_quorum);
+}
+
 TEST_CASE("what a record says is over stays over [safety rule 32]") {
   Scene scene;
   const MemberSetPtr others = shared(set_of(2, {3, 4, 5}, kThree->id));
