@@ -217,7 +217,13 @@ base::Duration Daemon::rights_wait() const {
   if (clients_.has_holds_under_way() && !MUTANT("stop_abandons_cached_locks")) {
     return config_.sessions.lease / 2;
   }
-  const bool waits = replica_.table() != nullptr && !clients_.rights_given_back();
+  // An entry that stays in the table blocks its lock for a whole lease. Nodes that stop together
+  // therefore keep their majority until all of them have returned their entries.
+  const State* table = replica_.last_table();
+  const bool others_need_majority = table != nullptr && replica_.must_finish() &&
+                                    table->counts().rights > 0 &&
+                                    !MUTANT("stop_strands_cache_entries");
+  const bool waits = table != nullptr && (!clients_.rights_given_back() || others_need_majority);
   return waits ? config_.rights_wait : base::Duration::zero();
 }
 

@@ -35,6 +35,10 @@ base::Result<void, SubmitError> Replica::submit(Instant now, const Command::Body
 bool Replica::awaits_change() const {
   return impl_->own_.has_unapplied_change();
 }
+bool Replica::awaits_cache_entry() const {
+  return impl_->own_.tokens_requested() > 0;
+}
+
 std::optional<base::Buffer> Replica::poll_multicast(std::size_t room) {
   return impl_->poll_multicast(room);
 }

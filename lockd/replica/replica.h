@@ -215,6 +215,9 @@ class Replica {
   // Whether a change of the members that was submitted here is still to be applied.
   bool awaits_change() const;
 
+  // Whether a release that was submitted here may still leave a cache entry.
+  bool awaits_cache_entry() const;
+
   // The next message for Node::multicast() with Service::safe, if it has at most `room` bytes: pass
   // Node::send_room(). One that was taken and can not be queued is lost, which is not allowed.
   std::optional<base::Buffer> poll_multicast(std::size_t room);

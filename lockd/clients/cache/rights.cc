@@ -282,8 +282,9 @@ void Rights::end(Instant now) {
 }
 
 bool Rights::all_given_back() const {
-  const State* table = replica_.table();
+  const State* table = replica_.last_table();
   const auto house = table != nullptr ? table->house_of(self_) : std::nullopt;
+  if (replica_.awaits_cache_entry() && !MUTANT("stop_outruns_cache_entry")) return false;
   return rights_.empty() && leaving_.empty() && (!house || table->locks().count_of(*house) == 0);
 }
 

@@ -547,4 +547,31 @@ TEST_CASE("a daemon that leaves gives its rights back first, and loses nothing")
   rig.take(other, "b");
 }
 
+TEST_CASE("a daemon that stops returns the entry of a release that is still under way") {
+  Rig rig;
+  Client& client = rig.open(0, 1);
+  rig.earn(client, "a", 1);
+  const Rig::Lock lock = rig.take(client, "a");
+  rig.cluster.break_ring(0);
+  client.release(lock.request, lock.token);
+  rig.cluster.daemon(0).stop(rig.cluster.now);
+  CHECK_FALSE(rig.cluster.daemon(0).has_dismissed_clients());
+  rig.cluster.form_all();
+  CHECK(rig.cluster.daemon(0).may_leave(rig.cluster.now));
+  CHECK(rig.table(1).counts().rights == 0);
+}
+
+TEST_CASE("daemons that stop together wait for each other's cache entries") {
+  Rig rig;
+  rig.earn(rig.open(0, 1), "a");
+  for (const std::size_t node : {1UL, 2UL}) rig.cluster.daemon(node).prepare_stop(rig.cluster.now);
+  rig.cluster.settle();
+  rig.cluster.daemon(2).stop(rig.cluster.now);
+  CHECK_FALSE(rig.cluster.daemon(2).may_leave(rig.cluster.now));
+  rig.cluster.daemon(0).stop(rig.cluster.now);
+  rig.cluster.settle();
+  CHECK(rig.cluster.daemon(2).may_leave(rig.cluster.now));
+  CHECK(rig.table(1).counts().rights == 0);
+}
+
 }  // namespace lockd::test
