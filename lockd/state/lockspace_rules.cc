@@ -165,6 +165,9 @@ void LockspaceRules::keep_earlier_lives(const Processor& gone) {
       }
       std::vector<Processor> others = lockspaces_.kept_by(id);
       others.push_back(at);
+      // A session that has moved here may have taken locks since, which the other node never had.
+      if (has(feature::many_restarts) && !MUTANT("moved_session_keeps_no_slot"))
+        std::erase_if(others, [&](const Processor& other) { return other.node != gone.node; });
       for (const Processor& other : others) {
         for (const std::string& name : lockspaces_.gone_from(other)) locked.erase(name);
       }

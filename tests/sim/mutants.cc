@@ -582,6 +582,7 @@ constexpr Mutant kRareMutants[] = {
      "SPACE: who is resumed at another node takes the slot of his old one there"},
     {"lockspace_keepers_forgotten",
      "SPACE: recovered though who was resumed at another node holds on"},
+    {"moved_session_keeps_no_slot", "a slot is recovered before a session that had moved there"},
     {"lockspace_earlier_lives_forgotten",
      "SPACE: recovered with locks of a node's life before the last"},
     {"sessions_arrival_of_the_dead_stale",

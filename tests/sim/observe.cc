@@ -73,6 +73,16 @@ LockspaceSeen seen_in_table(const std::string& name, const lockd::Lockspace& loc
   return seen;
 }
 
+std::string members_in_trace(const lockd::Lockspace& lockspace) {
+  std::string text;
+  for (const auto* members : {&lockspace.members, &lockspace.gone}) {
+    text += members == &lockspace.gone ? "; failed:" : " members:";
+    for (const lockd::LockspaceMember& member : *members)
+      text += " " + base::to_string(member.processor) + "@" + std::to_string(member.slot);
+  }
+  return text;
+}
+
 }  // namespace
 
 void World::on_trace(std::size_t node, const evs::TraceRecord& record) {
@@ -379,7 +389,11 @@ void World::applied(const lockd::Epoch& epoch, const evs::Delivery& delivery,
   }
   for (const auto& [name, lockspace] : state.lockspaces().all()) {
     told.lockspaces.push_back(seen_in_table(name, lockspace));
+    if (traces_traffic()) say(acting_, "lockspace " + name + members_in_trace(lockspace));
   }
+  for (const auto& [session, daemon] : told.attached)
+    say(acting_,
+        "session " + std::to_string(base::value(session)) + " is at " + base::to_string(daemon));
   for (const base::Processor& gone : state.lockspaces().gone()) told.failed.push_back(gone);
   if (state.membership() != nullptr) told.format = state.membership()->in_force->format;
   if (options_.barrier_clients > 0) {

@@ -77,7 +77,9 @@ void World::aim_at_holder(base::SessionId holder) {
         leases_random_.chance(1, 2) ? std::chrono::milliseconds(5) : options_.lease;
     queue_.push(now_ + leases_random_.between(Duration(0), latest), Happening::holder_fails,
                 clients_[index]->server, shots_.size());
-    shots_.push_back({{}, kFaults[leases_random_.below(std::size(kFaults))], index});
+    AimedFault fault = kFaults[leases_random_.below(std::size(kFaults))];
+    if (fault == AimedFault::crash && options_.restarts.orderly) fault = AimedFault::orderly_stop;
+    shots_.push_back({{}, fault, index});
   }
 }
 

@@ -552,7 +552,7 @@ TEST_CASE("a daemon that stops returns the entry of a release that is still unde
   Client& client = rig.open(0, 1);
   rig.earn(client, "a", 1);
   const Rig::Lock lock = rig.take(client, "a");
-  rig.cluster.break_ring(0);
+  rig.cluster.break_ring_while_sending(0);
   client.release(lock.request, lock.token);
   rig.cluster.daemon(0).stop(rig.cluster.now);
   CHECK_FALSE(rig.cluster.daemon(0).has_dismissed_clients());

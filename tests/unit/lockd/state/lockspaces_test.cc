@@ -387,6 +387,21 @@ TEST_CASE("nor while the lock is of a session that was late already when its nod
   history(false);
 }
 
+TEST_CASE("a failed slot waits for a late session that had come from another failed node") {
+  Comeback c(kNewestFormat);
+  Client moved = c.bench.client(daemon(3), 1);
+  join(c.bench, moved, Kind::create);
+  acquire_in_space(c.bench, moved, "there", dlm::Mode::ex);
+  c.bench.depart({{daemon(3), ring(9)}});
+  c.resume(moved, life(1, 1));
+  acquire_in_space(c.bench, moved, "here", dlm::Mode::ex);
+  c.fail(1);
+  c.resume(c.p, life(1, 2));
+  c.fail(2);
+  c.resume(moved, life(1, 3));
+  CHECK(c.slot() == 1);
+}
+
 TEST_CASE(
     "who comes back at another node keeps the failed member until he has given up his locks") {
   Comeback c;
