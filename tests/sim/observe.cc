@@ -300,7 +300,9 @@ void World::applied(const lockd::Epoch& epoch, const evs::Delivery& delivery,
   if (options_.traffic.retention)
     told.retention = read_retention(command ? &*command : nullptr, state, effects);
   if (command) {
-    told.sender_boot = boots_.at(told.sender);
+    // Every other command follows its daemon's NODE_PRESENT [safety rule 116].
+    if (!std::holds_alternative<lockd::NodeStopping>(*command))
+      told.sender_boot = boots_.at(told.sender);
     read_orphans_and_holds(*command, state, told);
     if (told.hold) houses_.erase(told.hold->hold.session);
     if (const auto* revoke = std::get_if<lockd::Revoke>(&*command))
