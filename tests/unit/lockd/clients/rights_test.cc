@@ -552,11 +552,12 @@ TEST_CASE("a daemon that stops returns the entry of a release that is still unde
   Client& client = rig.open(0, 1);
   rig.earn(client, "a", 1);
   const Rig::Lock lock = rig.take(client, "a");
-  rig.cluster.break_ring_while_sending(0);
+  rig.cluster.unheard.insert(0);
   client.release(lock.request, lock.token);
   rig.cluster.daemon(0).stop(rig.cluster.now);
   CHECK_FALSE(rig.cluster.daemon(0).has_dismissed_clients());
-  rig.cluster.form_all();
+  rig.cluster.unheard.clear();
+  rig.cluster.settle();
   CHECK(rig.cluster.daemon(0).may_leave(rig.cluster.now));
   CHECK(rig.table(1).counts().rights == 0);
 }
