@@ -76,6 +76,11 @@ final class Cases {
     Lock lock = client.lock("foreign").interruptOnLoss();
     Thread.currentThread().interrupt();
     awaitTest();
+    // A wait in join() would hide the interrupt from the library.
+    var loss = lock.lost().toCompletableFuture();
+    while (!loss.isDone()) {
+      Thread.yield();
+    }
     closeAfterLoss(lock);
     print(isInterrupted());
   }
