@@ -106,6 +106,10 @@ struct Convert {
   std::optional<ValueBlock> value;
   Patience patience = 0;
   std::optional<Range> range{};  // Without it, the lock keeps its range.
+
+  // A refused conversion still sets the lock's flags. With this, a lock that has thereby begun to
+  // listen hears of the requests that are already waiting.
+  bool notifies_if_refused = false;
 };
 
 // `token` is that of the grant; with `force` it does not matter. `keeper` gets the right to the

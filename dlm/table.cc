@@ -236,7 +236,12 @@ void Table::convert(const Convert& request, Effects& effects) {
     effects.push_back(refused(request.lock, request.request, status));
     return;
   }
+  const bool has_listened = store_.locks()[slot].has(base::lock_flag::notify);
+  const std::size_t outcome = effects.size();
   convert(request, slot, effects);
+  if (request.notifies_if_refused && !has_listened &&
+      effects[outcome].kind == Effect::Kind::refused)
+    notify_newcomer(slot, effects);
   settle(effects);
 }
 

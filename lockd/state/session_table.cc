@@ -546,7 +546,10 @@ void SessionTable::enter(Session& session) {
       break;
   }
   if (session.orphaned()) orphans_.insert(session.id);
-  if (session.dead()) dead_.insert(session.id);
+  if (session.dead()) {
+    dead_.insert(session.id);
+    dead_per_user_[{session.at.node, session.uid}].insert(session.id);
+  }
   if (session.bequeathed()) bequeathed_.insert(session.id);
   ++counts_by_lease_[session.lease_state.length];
   if (!session.has_lost_client()) return;
@@ -578,6 +581,7 @@ void SessionTable::withdraw(const Session& session) {
       break;
   }
   bequeathed_.erase(session.id);
+  if (session.dead()) erase_from(dead_per_user_);
   const auto lease = counts_by_lease_.find(session.lease_state.length);
   if (--lease->second == 0) counts_by_lease_.erase(lease);
   const bool left = orphans_.erase(session.id) + dead_.erase(session.id) > 0;

@@ -263,6 +263,8 @@ constexpr std::size_t kHousesMaxBeforeManyRestarts = 64;
 
 class SessionTable {
  public:
+  using ByUser = std::map<std::pair<base::NodeId, std::uint32_t>, std::set<SessionId>>;
+
   explicit SessionTable(const SessionLimits& limits) : limits_(limits) {}
 
   const Session* find(SessionId id) const;
@@ -276,6 +278,7 @@ class SessionTable {
   const std::map<SessionId, Session>& sessions() const { return sessions_; }
   const std::set<SessionId>& orphans() const { return orphans_; }
   const std::set<SessionId>& dead() const { return dead_; }
+  const ByUser& dead_per_user() const { return dead_per_user_; }
   const std::set<SessionId>& bequeathed() const { return bequeathed_; }
 
   // The sessions that this daemon serves or served last, sorted.
@@ -347,8 +350,6 @@ class SessionTable {
   void deserialize_lease_states(base::ByteReader& in);
 
  private:
-  using ByUser = std::map<std::pair<base::NodeId, std::uint32_t>, std::set<SessionId>>;
-
   struct Daemon {
     base::Incarnation incarnation{};
     OpenNumber highest{};
@@ -375,6 +376,7 @@ class SessionTable {
   std::set<std::tuple<Processor, OpenNumber, SessionId>> opened_;
   ByUser per_user_;
   ByUser failures_per_user_;
+  ByUser dead_per_user_;
   std::size_t failures_ = 0;
   // Counts the orphans by the ring of their mark, and the dead sessions without a ring.
   std::map<Processor, std::map<std::optional<RingId>, std::size_t>> left_;

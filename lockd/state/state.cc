@@ -28,6 +28,22 @@ std::vector<SessionId> left_at(const SessionTable& sessions, const Processor& at
   return found;
 }
 
+constexpr Feature kPurgesInTurn{13, 1, "purges in turn"};
+
+// The users with dead sessions get equal parts of a PURGE, and so do the sessions of each user.
+std::vector<std::pair<SessionId, std::size_t>> share_among_dead(const SessionTable& sessions,
+                                                                std::size_t budget) {
+  std::vector<std::pair<SessionId, std::size_t>> shares;
+  for (const auto& [user, dead] : sessions.dead_per_user()) {
+    if (shares.size() >= budget) break;
+    const std::size_t of_user = std::max<std::size_t>(budget / sessions.dead_per_user().size(), 1);
+    const std::size_t count = std::min(dead.size(), of_user);
+    std::for_each_n(dead.begin(), count,
+                    [&](SessionId id) { shares.emplace_back(id, of_user / count); });
+  }
+  return shares;
+}
+
 std::size_t looks_of_command(const State& state) {
   const std::size_t looks = state.limits().looks;
   return state.has(feature::rights) ? std::min(looks, kLooksForCommand) : looks;
@@ -348,6 +364,14 @@ void State::on(const Step& step, const Purge&) {
     settle(before, step.effects);
   }
   std::size_t budget = limits_.purge_step;
+  if (has(kPurgesInTurn) && !MUTANT("purge_finishes_oldest_session")) {
+    const std::size_t shared = drops_.empty() ? budget : (budget + 1) / 2;
+    for (const auto& [id, share] : share_among_dead(sessions_, shared)) {
+      const Session* session = sessions_.find(id);
+      if (budget == 0 || session == nullptr || !session->dead()) continue;
+      budget -= std::min(budget, free_some(id, std::min(share, budget), step.effects));
+    }
+  }
   while (budget > 0 && !drops_.empty()) {
     budget -= std::min(budget, Rules(*this).orphans().drop_some(budget, step.effects));
   }
