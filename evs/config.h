@@ -109,6 +109,9 @@ struct Config {
   // members must be able to read the message that says so.
   bool passive = false;
 
+  // The application cannot keep up with its deliveries (docs/protocol.md, "Congested members").
+  bool congested = false;
+
   // Packets of a visit that may leave after the token instead of before it, so that the successor
   // works meanwhile; what a quiet ring sends always leaves before. All members should have the
   // same. 0: none does, which is the original protocol.

@@ -36,6 +36,7 @@ class Member {
     config_.collect_from_members = members;
   }
   void set_votes(const Votes& votes) { config_.votes = votes; }
+  void set_congested(bool congested) { config_.congested = congested; }
   void use_heartbeats(Instant now, bool use);
 
   // operational.cc

@@ -56,6 +56,10 @@ void Node::set_passive(bool passive) {
   impl_->set_passive(passive);
 }
 
+void Node::set_congested(bool congested) {
+  impl_->set_congested(congested);
+}
+
 bool Node::is_behind() const {
   return impl_->is_behind();
 }

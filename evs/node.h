@@ -89,6 +89,9 @@ class Node {
   // See Config::passive. This is an input, so it can cause datagrams.
   void set_passive(bool passive);
 
+  // See Config::congested. It takes effect with the next input.
+  void set_congested(bool congested);
+
   // Whether another member may have delivered a safe message that is late here because this member
   // has been passive.
   bool is_behind() const;

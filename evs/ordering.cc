@@ -55,8 +55,7 @@ void Ordering::release(Instant now, TokenMessage token) {
   for (std::size_t i = 0; i < before_token; ++i) outbox_.send_to_ring(ring_, std::move(batch[i]));
   pass_.packets_sent = allowed - left.packets;
 
-  ring_.acknowledged[ring_.self_index] =
-      MUTANT("acknowledges_highest_seen") ? ring_.store.highest() : ring_.store.received();
+  acknowledge_received();
   // What was numbered since my last visit may be under way behind the token.
   repeated += tokens_.request_missing(
       ring_, token, config_.accelerated_window == 0 ? token.sequence : pass_.passed_sequence);
@@ -77,6 +76,12 @@ void Ordering::release(Instant now, TokenMessage token) {
   ring_.discard();
 }
 
+void Ordering::acknowledge_received() {
+  if (ring_.is_congested(config_)) return;
+  ring_.acknowledged[ring_.self_index] =
+      MUTANT("acknowledges_highest_seen") ? ring_.store.highest() : ring_.store.received();
+}
+
 // How much of a visit's packets leaves after the token [Babay and Amir 2016]. Nothing of little: on
 // a quiet ring a packet that comes after the token misses an entry, and a rotation.
 std::size_t Ordering::tail_of(std::size_t batch) const {
@@ -91,6 +96,7 @@ std::vector<Buffer> Ordering::number_queued(Instant now, TokenMessage& token, Al
   const auto sender = static_cast<std::uint8_t>(ring_.self_index);
   bool any_safe = false;
   std::vector<Buffer> batch;
+  if (ring_.is_congested(config_)) return batch;  // A packet can acknowledge for its sender.
   while (left.may_number() && !send_queue_.empty()) {
     PackedPayload packed = send_queue_.pack(payload_max);
     PacketMessage packet{{}, 0, sender, packed.safe, false, std::move(packed.payload)};

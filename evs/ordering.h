@@ -51,6 +51,7 @@ class Ordering {
   virtual std::vector<Buffer> number_queued(Instant now, TokenMessage& token, Allowance& left);
   virtual void store(Instant now, base::NodeId from, PacketMessage packet);
   PacketStore::Insert insert(PacketMessage& packet);
+  void acknowledge_received();
   void deliver() { deliveries_.deliver_regular(ring_, ring_.stable()); }
 
   virtual bool expects(const TokenMessage&) const { return true; }

@@ -39,6 +39,10 @@ void Ring::merge_acknowledged(std::size_t index, Sequence entry) {
   acknowledged[index] = std::max(acknowledged[index], entry);
 }
 
+bool Ring::is_congested(const Config& config) const {
+  return config.congested && size() > 1 && !MUTANT("congested_member_acknowledges");
+}
+
 void Ring::discard() {
   const Sequence limit =
       MUTANT("discard_by_own_delivery") ? delivered : std::min(delivered, stable());

@@ -41,6 +41,10 @@ struct Ring {
   void merge_acknowledged(const std::vector<Sequence>& entries);
   void merge_acknowledged(std::size_t index, Sequence entry);
 
+  // Whether this member withholds its acknowledgements and packets. The token of a ring of one
+  // would then never rest.
+  bool is_congested(const Config& config) const;
+
   // Discards what is stable and was delivered here [rule 5].
   void discard();
 

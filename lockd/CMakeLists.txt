@@ -117,6 +117,8 @@ ringlock_library(lockd_core MUTABLE
     clients/sessions/session_leases.cc
     clients/sessions/sessions.cc
     clients/sessions/slots.cc
+    clients/sessions/user_queues.cc
+    backlog.cc
     daemon.cc
     paths/sizes.cc
   LINKS lockd_replica)
@@ -177,6 +179,7 @@ ringlock_library(lockd_shell
     shell/ring/ring_steward.cc
     shell/ring/unplanned_changes.cc
     shell/service.cc
+    shell/turn_watch.cc
     shell/service_reload.cc
     shell/service_start.cc
     shell/service_manager.cc

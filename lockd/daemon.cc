@@ -46,10 +46,10 @@ Daemon::Daemon(const DaemonConfig& config, base::Processor self, std::optional<R
       clients_(config.sessions, self, replica_, queries_, members_, instances_, watchers_,
                std::move(draw_secret)) {}
 
-void Daemon::handle_event(Instant now, evs::Event&& event) {
+void Daemon::handle_event(Instant now, evs::Event&& event, std::optional<Instant> delivered) {
   replica_.set_watcher(watchers_.size() > 0 ? &watchers_ : nullptr);
   if (auto* delivery = std::get_if<evs::Delivery>(&event)) {
-    return handle_delivery(now, std::move(*delivery));
+    return handle_delivery(now, std::move(*delivery), delivered.value_or(now));
   }
   const auto& change = std::get<evs::ConfigurationChange>(event);
   events_.push_back(ConfigurationChanged{change});
@@ -61,7 +61,7 @@ void Daemon::handle_event(Instant now, evs::Event&& event) {
   replica_.handle_event(now, std::move(event));
 }
 
-void Daemon::handle_delivery(Instant now, evs::Delivery&& delivery) {
+void Daemon::handle_delivery(Instant now, evs::Delivery&& delivery, Instant delivered) {
   const std::byte kind = delivery.payload.empty() ? std::byte{0} : delivery.payload.back();
   if (kind == static_cast<std::byte>(PayloadKind::replica)) {
     delivery.payload.pop_back();
@@ -69,7 +69,7 @@ void Daemon::handle_delivery(Instant now, evs::Delivery&& delivery) {
       instances_.on_other(delivery.sender, ring_of_message(delivery.payload));
       tell_instances();
     }
-    replica_.handle_event(now, std::move(delivery));
+    replica_.handle_event(now, std::move(delivery), delivered);
     if (!instances_.processes().knows_quorum()) pass_on_quorum();
     for (TableReport& report : replica_.take_reports())
       std::visit([this](auto& one) { events_.emplace_back(std::move(one)); }, report);
@@ -148,11 +148,7 @@ void Daemon::handle_evidence(Instant now, const evs::TokenEvidence* evidence) {
   replica_.handle_evidence(now, evidence);
   // First what was lost, then what may be promised [safety rule 7].
   clients_.review(now);
-  while (clients_.may_tell(now) && replica_.tokens_reserved()) {
-    const std::optional<Effect> effect = replica_.poll_effect();
-    if (!effect) break;
-    clients_.tell(now, *effect);
-  }
+  report_results(now);
   clients_.advance(now);
   instances_.follow_format(replica_);
   instances_.watch_readers(now,
@@ -163,6 +159,20 @@ void Daemon::handle_evidence(Instant now, const evs::TokenEvidence* evidence) {
   clients_.corosync().review(now);
   shut_down(now);
   note_phase(now);
+}
+
+void Daemon::report_results(Instant now) {
+  results_left_at_.reset();
+  for (std::size_t work = 0; clients_.may_tell(now) && replica_.tokens_reserved();) {
+    if (work >= config_.results_per_turn && !MUTANT("results_without_budget")) {
+      results_left_at_ = now.boot;
+      return;
+    }
+    const std::optional<Effect> effect = replica_.poll_effect();
+    if (!effect) return;
+    work += clients_.work_of(*effect);
+    clients_.tell(now, *effect);
+  }
 }
 
 void Daemon::handle_record_written(Instant now, std::uint64_t id, bool ok) {
@@ -193,6 +203,7 @@ std::optional<base::Duration> Daemon::next_timeout() const {
   const auto at = [&](base::Duration due) { earliest = earliest ? std::min(*earliest, due) : due; };
   if (const auto sweep = clients_.next_timeout()) at(*sweep);
   if (const auto word = instances_.next_timeout()) at(*word);
+  if (results_left_at_) at(*results_left_at_);
   if (stopping_) {
     at(stopping_->boot + (shut_down_ ? config_.last_holder_wait : rights_wait()));
   }

@@ -28,6 +28,8 @@
 //   if (daemon.failure()) stop the process at once, loudly;
 //   wait until the earlier of node.next_timeout() and daemon.next_timeout(), or the next input.
 //
+// A driver that limits its time per turn passes events and evidence through lockd/backlog.h.
+//
 // Reading the ring's datagrams comes before reading clients. Nothing here blocks, calls out or
 // reads a clock.
 #pragma once
@@ -81,6 +83,10 @@ struct DaemonConfig {
   // And this long at most for its rights to be given back, which the ring does in a turn.
   base::Duration rights_wait = std::chrono::milliseconds(200);
 
+  // One call reports about this many results. A resumed session counts once for each of its
+  // requests.
+  std::size_t results_per_turn = 2048;
+
   // The parts of the others that follow from these: the lease that clients see, names, votes. What
   // is shown of addresses, cluster and version is set by the caller.
   static DaemonConfig from(const ReplicaConfig& replica);
@@ -99,8 +105,9 @@ class Daemon {
   Daemon(const DaemonConfig& config, base::Processor self, std::optional<Record> record,
          std::function<Secret()> draw_secret);
 
-  // The ring.
-  void handle_event(Instant now, evs::Event&& event);
+  // The ring. See lockd/backlog.h for `delivered` and set_ring_ended().
+  void handle_event(Instant now, evs::Event&& event, std::optional<Instant> delivered = {});
+  void set_ring_ended(bool ended) { replica_.set_ring_ended(ended); }
   void handle_evidence(Instant now, const evs::TokenEvidence* evidence);
 
   // See Replica::set_clocks_agree() and set_wall_clock().
@@ -223,7 +230,8 @@ class Daemon {
   void note_phase(Instant now);
   void pass_on_quorum();
   void tell_instances();
-  void handle_delivery(Instant now, evs::Delivery&& delivery);
+  void handle_delivery(Instant now, evs::Delivery&& delivery, Instant delivered);
+  void report_results(Instant now);
 
   DaemonConfig config_;
   Replica replica_;
@@ -238,6 +246,7 @@ class Daemon {
   bool failure_noted_ = false;
   std::optional<Instant> stopping_;
   bool shut_down_ = false;
+  std::optional<base::Duration> results_left_at_;  // Set while results wait for the next turn.
   std::deque<DaemonEvent> events_;
 };
 

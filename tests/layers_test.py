@@ -106,7 +106,7 @@ DOORS = {
     "lockd/paths": ["sizes"],
     "lockd/clients": ["clients", "connections/client_scheduler", "connections/client_connection", "connections/daemon_event", "connections/fair_share",
                       "groups/instances", "admin/member_requests", "queries/queries", "queries/watchers"],
-    "lockd": ["daemon"],
+    "lockd": ["backlog", "daemon"],
     "lockd/agent_link": ["link", "bans"],
     "lockd/shell/tls": ["authority", "carrier", "derived_key", "psk_tls", "tls", "tls_defaults"],
     "lockd/admin": ["agent_page", "files", "inspection", "operations", "recovery_check", "tunnels"],

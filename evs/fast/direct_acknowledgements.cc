@@ -30,6 +30,7 @@ void DirectAcknowledgements::on_asked(std::size_t sender, Sequence sequence) {
 
 // As at a visit, a member acknowledges only what it has received without a gap [rule 3].
 std::optional<DirectAcknowledgements::Answer> DirectAcknowledgements::answer() {
+  if (ring_.is_congested(config_)) return std::nullopt;
   Sequence& own = ring_.acknowledged[ring_.self_index];
   Sequence received = ring_.store.received();
   if (MUTANT("acknowledges_asked_with_gaps")) received = std::max(received, asked_);

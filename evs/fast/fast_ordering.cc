@@ -88,7 +88,7 @@ void FastOrdering::before_passing(Instant now, TokenMessage& token, bool has_num
 std::uint32_t FastOrdering::number_and_send(Instant now, TokenMessage& token, Allowance left) {
   std::vector<Buffer> batch = number_queued(now, token, left);
   for (Buffer& packet : batch) outbox_.send_to_ring(ring_, std::move(packet));
-  ring_.acknowledged[ring_.self_index] = ring_.store.received();
+  acknowledge_received();
   acknowledgements_.on_sent(now.boot);
   deliver();
   return static_cast<std::uint32_t>(batch.size());
@@ -243,7 +243,7 @@ Duration FastOrdering::ask_interval() const {
 bool FastOrdering::may_retain(Instant now) const {
   const TokenMessage& token = hold_.token();
   return !send_queue_.empty() && !hold_.is_wanted() && !sequencer_.is_wanted() && !token.floor &&
-         acknowledgements_.own_time() < retention_.time() &&
+         acknowledgements_.own_time() < retention_.time() && !ring_.is_congested(config_) &&
          retention_.pays(now.boot, token.sequence, send_queue_.bytes(), *hold_.until()) &&
          tokens_.allowance(ring_, pass_, token).may_number();
 }

@@ -169,6 +169,9 @@ class Member {
   // See Node::set_passive().
   void set_passive(bool passive);
 
+  // See Node::set_congested().
+  void set_congested(bool congested) { node_.set_congested(congested); }
+
   // See Node::collect_acknowledgements_from().
   void collect_acknowledgements_from(std::size_t members) {
     node_.collect_acknowledgements_from(members);

@@ -275,7 +275,11 @@ std::string why_not_granting(const FullStatus& full) {
   }
   if (status.state == "activating")
     return "the ring has changed, and the nodes are writing their voting records";
-  if (status.state == "loading") return "this node is loading the lock table from another one";
+  if (status.state == "loading") {
+    const std::uint64_t bytes = find_counter(status.counters, "snapshot_bytes_loaded").value_or(0);
+    return "this node is loading the lock table from another one" +
+           (bytes == 0 ? "" : ", and has received " + n(bytes / 1024) + " KiB");
+  }
   return "this node is " + status.state + "; see \"lockctl status\"";
 }
 

@@ -23,7 +23,7 @@ Clients::Clients(const SessionsConfig& config, base::Processor self, Replica& re
       instances_(instances),
       watchers_(watchers),
       access_(config_.uid),
-      outbox_(replica, statistics_),
+      outbox_(config_, replica, statistics_),
       rights_(config_.rights, self, replica, outbox_),
       waits_(replica),
       old_libraries_(config_, replica),
@@ -371,6 +371,12 @@ void Clients::tell(Instant now, const Effect& outcome) {
   std::visit([&](const auto& one) { on(now, one); }, outcome);
 }
 
+std::size_t Clients::work_of(const Effect& outcome) {
+  const auto* resumed = std::get_if<Resumed>(&outcome);
+  const SessionSlot* slot = resumed != nullptr ? slots_.find(resumed->session) : nullptr;
+  return 1 + (slot != nullptr ? slot->waiting.size() + slot->unanswered.size() : 0);
+}
+
 template <typename Outcome>
 void Clients::on(Instant now, const Outcome& outcome) {
   if constexpr (requires { sessions_.on(now, outcome); }) {
@@ -442,7 +448,12 @@ void Clients::review(Instant now) {
   if (replica_.table() == nullptr) return;
   if (replica_.table_version() != reviewed_version_) {
     reviewed_version_ = replica_.table_version();
-    recheck_waiting_ = true;
+    // A table that continues has kept its results, so its waiting requests need no visit.
+    const std::uint64_t replacements = replica_.tables_replaced();
+    if (std::exchange(reviewed_replacements_, replacements) != replacements ||
+        MUTANT("every_epoch_visits_waiters")) {
+      recheck_waiting_ = true;
+    }
     rights_.review(now);
     sessions_.review(now);
     http_calls_.review();

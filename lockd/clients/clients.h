@@ -69,6 +69,9 @@ class Clients {
   // Reports an outcome that the replica has just released.
   void tell(Instant now, const Effect& outcome);
 
+  // The number of requests that tell() visits for this outcome, at least 1.
+  std::size_t work_of(const Effect& outcome);
+
   // Does the work that the outcomes have unblocked. Call it after reporting them.
   void advance(Instant now);
 
@@ -166,6 +169,7 @@ class Clients {
   CorosyncClients corosync_clients_;
 
   std::uint64_t reviewed_version_ = 0;
+  std::uint64_t reviewed_replacements_ = 0;
   std::uint64_t reviewed_restrictions_ = 0;
   bool recheck_waiting_ = false;
   MemberSetPtr rules_of_;   // The member set from which the rules were last read.

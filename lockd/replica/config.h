@@ -114,18 +114,20 @@ struct ReplicaConfig {
   std::size_t commands_max = 4096;
   std::size_t command_bytes_max = 4 * 1024 * 1024;
 
-  // A snapshot travels in chunks of this size, this many under way at a time.
+  // A snapshot travels in chunks of this size. The number under way adapts to the link.
   std::size_t chunk_bytes = 16 * 1024;
   std::size_t chunks_under_way = 4;
+  std::size_t chunks_under_way_max = 64;
 
-  // What a newcomer logs of the order while it loads; above it the transfer starts anew.
+  // A newcomer's log of commands may exceed the loaded part of the snapshot by this much. The
+  // senders pause at a quarter of it, and above it the transfer starts again [safety rule 54].
   std::size_t staging_log_bytes_max = 16 * 1024 * 1024;
 
   // And when it has loaded, it replays of that about as much at a time as makes so many changes.
   std::size_t replay_step = 1024;
 
   // EXPIRE and PURGE steps, and time-outs of barriers, of this node that may be under way.
-  std::size_t housekeeping_under_way = 16;
+  std::size_t housekeeping_under_way = 256;
 
   // The time-out of a step of a barrier is ordered once more after this, if it has not come to be.
   Duration barrier_time_out_again = std::chrono::seconds(1);

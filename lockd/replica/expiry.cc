@@ -16,12 +16,13 @@ void Expiry::begin_ring() {
   cold_end_sent_ = false;
 }
 
-void Expiry::on_effect(Instant now, const Effect& effect) {
+void Expiry::on_effect(Instant now, Instant delivered, const Effect& effect) {
   if (const auto* orphan = std::get_if<BecameOrphan>(&effect)) {
     ++statistics_.orphans_marked;
     freeze(now, orphan->mark);
   } else if (const auto* renewed = std::get_if<HttpRenewed>(&effect)) {
     restart_wait(now, renewed->mark);
+    if (!MUTANT("overdue_counts_from_application")) waits_.set_delivery(renewed->mark, delivered);
   } else if (const auto* failure = std::get_if<FailureChanged>(&effect)) {
     using Kind = FailureChanged::Kind;
     const Session* session = epoch_.table->state.find(failure->failure);
@@ -140,7 +141,7 @@ Duration Expiry::promises_last(std::optional<SessionId> session) const {
 bool Expiry::is_overdue(Instant now, SessionId session) const {
   const Session* found = epoch_.table ? epoch_.table->state.find(session) : nullptr;
   const auto mark = found != nullptr ? found->mark() : std::nullopt;
-  const auto renewed = mark ? waits_.start_of(*mark) : std::nullopt;
+  const auto renewed = mark ? waits_.delivery_of(*mark) : std::nullopt;
   if (!renewed || MUTANT("loss_ignores_http_deadline")) return false;
   const Duration promised = epoch_.table->state.lease_of(*found) - config_.lease_margin;
   const Duration valid =

@@ -18,7 +18,7 @@ class Expiry : private ReplicaContext {
 
   void begin_ring();
   void set_drift(std::uint32_t ppm) { drift_ppm_ = ppm; }
-  void on_effect(Instant now, const Effect& effect);
+  void on_effect(Instant now, Instant delivered, const Effect& effect);
 
   // An ACTIVATE has been applied, and may have raised the drift or the table's longest lease.
   void update_waits();

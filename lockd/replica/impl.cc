@@ -193,8 +193,11 @@ std::optional<base::Buffer> Replica::Impl::poll_multicast(std::size_t room) {
     return std::nullopt;
   }
   if (std::optional<base::Buffer> message =
-          own_.next(ring_.regular().id, activation_.format(), !epoch_.follows(), room)) {
+          transfer_.holds_senders()
+              ? std::nullopt
+              : own_.next(ring_.regular().id, activation_.format(), !epoch_.follows(), room)) {
     statistics_.resent = own_.sent_again();
+    transfer_.count_command(message->size());
     return message;
   }
   if (std::optional<Chunk> chunk =

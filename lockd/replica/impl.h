@@ -105,6 +105,8 @@ class Replica::Impl {
   ReplicaObserver* observer_ = nullptr;
   TableWatcher* watcher_ = nullptr;
   const evs::Delivery* delivering_ = nullptr;  // During its handler.
+  Instant delivered_;                          // When the ring delivered it.
+  bool ring_ended_ = false;
   std::uint64_t table_version_ = 0;
   DigestWatch digest_watch_;
 

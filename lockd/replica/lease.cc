@@ -75,6 +75,15 @@ std::optional<Instant> OrphanWaits::start_of(const Mark& mark) const {
   return found == waits_.end() ? std::nullopt : std::optional(found->second.from);
 }
 
+void OrphanWaits::set_delivery(const Mark& mark, Instant delivered) {
+  waits_.at(mark).delivered = delivered;
+}
+
+std::optional<Instant> OrphanWaits::delivery_of(const Mark& mark) const {
+  const auto found = waits_.find(mark);
+  return found == waits_.end() ? std::nullopt : std::optional(found->second.delivered);
+}
+
 bool OrphanWaits::remove(SessionId session) {
   const auto begin = waits_.lower_bound(Mark{session, {}, {}});
   auto end = begin;

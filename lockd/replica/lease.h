@@ -77,6 +77,10 @@ class OrphanWaits {
 
   std::optional<Instant> start_of(const Mark& mark) const;
 
+  // When the ring delivered the mark. Without set_delivery(), that is the start of its wait.
+  void set_delivery(const Mark& mark, Instant delivered);
+  std::optional<Instant> delivery_of(const Mark& mark) const;
+
   // The marks of a session that is no orphan any more. True if there was one.
   bool remove(SessionId session);
   void clear();
@@ -98,6 +102,7 @@ class OrphanWaits {
   struct Wait {
     Instant from;
     base::Duration length{0};
+    Instant delivered = from;
 
     base::Duration end() const { return from.boot + length; }
   };

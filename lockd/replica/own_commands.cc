@@ -46,7 +46,9 @@ void OwnCommands::add(const Command::Body& command, std::uint32_t second) {
 }
 
 void OwnCommands::withdraw(const Release& release) {
-  if ((release.flags & base::lock_flag::force) == 0) return;
+  // A request that has had its answer takes no effect again.
+  if ((release.flags & base::lock_flag::force) == 0 || release.lock <= release.request.acknowledged)
+    return;
   const auto found = std::find_if(unsent_.begin(), unsent_.end(), [&](std::uint64_t number) {
     const Own& own = commands_.at(number);
     return own.session == release.request.session && own.first <= release.lock &&

@@ -43,6 +43,8 @@ class OwnCommands {
 
   std::uint64_t sent_again() const { return sent_again_; }
   std::size_t size() const { return commands_.size(); }
+  std::uint64_t last_number() const { return last_number_; }
+  bool contains(std::uint64_t number) const { return commands_.contains(number); }
 
   // Whether a change of the cluster's members is among them that was not applied yet.
   bool has_unapplied_change() const;

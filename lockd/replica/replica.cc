@@ -10,8 +10,13 @@ Replica::Replica(const ReplicaConfig& config, Processor self, std::optional<Reco
     : impl_(std::make_unique<Impl>(config, self, std::move(record))) {}
 Replica::~Replica() = default;
 
-void Replica::handle_event(Instant now, evs::Event&& event) {
+void Replica::handle_event(Instant now, evs::Event&& event, std::optional<Instant> delivered) {
+  impl_->delivered_ = delivered.value_or(now);
   impl_->handle_event(now, std::move(event));
+}
+
+void Replica::set_ring_ended(bool ended) {
+  impl_->ring_ended_ = ended;
 }
 void Replica::set_clocks_agree(bool agree) {
   impl_->clocks_agree_ = agree;
@@ -32,6 +37,18 @@ void Replica::handle_timeout(Instant now) {
 base::Result<void, SubmitError> Replica::submit(Instant now, const Command::Body& body) {
   return impl_->submit(now, body);
 }
+std::uint64_t Replica::last_command() const {
+  return impl_->own_.last_number();
+}
+
+bool Replica::is_pending(std::uint64_t command) const {
+  return impl_->own_.contains(command);
+}
+
+std::size_t Replica::pending_commands() const {
+  return impl_->own_.size();
+}
+
 bool Replica::awaits_change() const {
   return impl_->own_.has_unapplied_change();
 }
@@ -70,7 +87,7 @@ Duration Replica::lease_left(Instant now, SessionId session, Generation generati
   return impl_->lease_left(now, session, generation);
 }
 const State* Replica::table() const {
-  return impl_->epoch_.serving() ? last_table() : nullptr;
+  return impl_->epoch_.serving() && !impl_->ring_ended_ ? last_table() : nullptr;
 }
 Duration Replica::promises_last(std::optional<SessionId> session) const {
   return impl_->expiry_.promises_last(session);
@@ -124,6 +141,10 @@ const State* Replica::last_table() const {
 std::uint64_t Replica::table_version() const {
   return impl_->table_version_;
 }
+std::uint64_t Replica::tables_replaced() const {
+  return impl_->statistics_.snapshots_loaded + impl_->statistics_.cold_starts;
+}
+
 const std::vector<base::NodeId>& Replica::ring_nodes() const {
   return impl_->members_.ring_nodes();
 }

@@ -78,6 +78,7 @@ struct ReplicaStatus {
   bool removed = false;               // This node was a member, and is none any more.
   std::optional<Epoch> epoch;         // The active one, or that of the table held.
   std::size_t holders = 0;            // Members with the table, in an active epoch.
+  std::uint64_t bytes_loaded = 0;     // Of the snapshot, while a member is waiting for one.
   bool cold = false;  // The table began empty; nothing is granted before the wait is over.
   std::size_t orphans = 0;
   bool lease_live = false;
@@ -184,7 +185,11 @@ class Replica {
   Replica(const Replica&) = delete;
   Replica& operator=(const Replica&) = delete;
 
-  void handle_event(Instant now, evs::Event&& event);
+  // `delivered` is the time at which the ring delivered the event, if that was before `now`.
+  void handle_event(Instant now, evs::Event&& event, std::optional<Instant> delivered = {});
+
+  // While a configuration change waits behind other events, table() is null [safety rule 119].
+  void set_ring_ended(bool ended);
 
   // What the ring proves now: Node::evidence() if the node is Operational, null if not. Whether
   // effects may be told is decided here, so that nothing is told out of an install step
@@ -211,6 +216,11 @@ class Replica {
   // also while inactive. It is forgotten once it was applied here or answered by a table that was
   // loaded.
   base::Result<void, SubmitError> submit(Instant now, const Command::Body& body);
+
+  // A submitted command gets the next number, and is pending until its results have been reported.
+  std::uint64_t last_command() const;
+  bool is_pending(std::uint64_t command) const;
+  std::size_t pending_commands() const;
 
   // Whether a change of the members that was submitted here is still to be applied.
   bool awaits_change() const;
@@ -316,6 +326,9 @@ class Replica {
   // ("no ghost sessions", rule 8). Commands that were submitted and whose effect has not been told
   // are sent again by the replica itself, so an effect can come twice.
   std::uint64_t table_version() const;
+
+  // Counts the loads and cold starts, which are the only events that discard effects.
+  std::uint64_t tables_replaced() const;
 
   // Who may be in a ring with this node now: for Node::set_nodes(). Sorted; borrowed until the next
   // input.

@@ -89,7 +89,7 @@ bool Staging::log(const evs::Delivery& delivery, const Replayed& replayed) {
   }
   if (MUTANT("log_after_snapshot_lost")) return true;
   log_bytes_ += delivery.payload.size();
-  if (log_bytes_ > log_bytes_max_) {
+  if (log_bytes_ > log_bytes_max_ + offset_) {
     return false;
   }
   log_.push_back(delivery);

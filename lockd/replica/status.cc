@@ -74,6 +74,7 @@ ReplicaStatus Replica::Impl::status(Instant now) const {
   }
   status.phase = phase();
   if (status.phase == ReplicaPhase::active || status.phase == ReplicaPhase::loading) {
+    status.bytes_loaded = transfer_.bytes_loaded();
     status.epoch = epoch_.active->epoch;
     status.holders = epoch_.active->holders.size();
     status.observer = activation_.is_observer(now);

@@ -83,7 +83,7 @@ void Replica::Impl::discard_effects() {
 void Replica::Impl::take_effects(Instant now, Effects&& effects, std::uint64_t command) {
   bool to_tell = false;
   for (Effect& effect : effects) {
-    expiry_.on_effect(now, effect);
+    expiry_.on_effect(now, delivered_, effect);
     reports_.on_effect(effect);
     if (const auto* changed = std::get_if<HttpChanged>(&effect))
       changed_http_sessions_.push_back(changed->id);
@@ -111,6 +111,8 @@ void Replica::Impl::on(Instant now, const Processor& origin, Ordered&& m) {
     ++statistics_.before_activate_ignored;  // [safety rule 49]
     return;
   }
+  // This node has counted the commands of its sessions when it sent them.
+  if (origin != self_ || m.number == 0) transfer_.count_command(delivering_->payload.size());
   if (std::holds_alternative<Purge>(m.command.body)) {
     epoch_.active->purge_sent = false;
   }

@@ -10,6 +10,9 @@ void TableTransfer::on_configuration() {
   if (ring_.in_transition()) return;
   snapshot_wanted_ = snapshot_sent_ = false;
   snapshot_digests_.clear();
+  commands_ahead_.reset();
+  bytes_loaded_ = 0;
+  window_ = new_window();
   if (server_) server_->interrupt();
 }
 
@@ -58,7 +61,22 @@ std::optional<Chunk> TableTransfer::poll_chunk(std::size_t room, State& state) {
   if (!server_ || epoch_.active->server != self_ || room < config_.chunk_bytes + kChunkOverhead)
     return std::nullopt;
   if (MUTANT("image_is_of_a_later_table")) server_->freeze(state);
-  return server_->next(config_.chunks_under_way);
+  std::optional<Chunk> chunk = server_->next(window_.size());
+  if (chunk && !MUTANT("chunk_window_is_fixed")) window_.on_sent(ring_.now().boot);
+  return chunk;
+}
+
+bool TableTransfer::is_wanted() const {
+  return epoch_.active && epoch_.active->holders.size() < ring_.regular().members.size();
+}
+
+void TableTransfer::count_command(std::size_t bytes) {
+  if (commands_ahead_) *commands_ahead_ += static_cast<std::int64_t>(bytes);
+}
+
+bool TableTransfer::holds_senders() const {
+  return commands_ahead_ && std::cmp_greater(*commands_ahead_, config_.staging_log_bytes_max / 4) &&
+         is_wanted() && !MUTANT("senders_outrun_snapshot");
 }
 
 bool TableTransfer::contradicts(const Ready& ready) const {
@@ -114,9 +132,13 @@ void TableTransfer::on(const Processor& origin, Chunk&& m) {
   if (!epoch_.active || origin != epoch_.active->server) {
     return;
   }
+  if (origin == self_) window_.on_delivered(ring_.now().boot);
   if (origin == self_ && server_ && server_->id() == m.id) {
     server_->delivered();
   }
+  bytes_loaded_ = m.offset + m.bytes.size();
+  commands_ahead_ = commands_ahead_.value_or(0) - std::ssize(m.bytes);
+  if (m.last) commands_ahead_.reset();
   if (!staging_ || epoch_.follows()) {
     return;
   }

@@ -6,6 +6,7 @@
 #include <optional>
 #include <utility>
 
+#include "lockd/replica/chunk_window.h"
 #include "lockd/replica/epoch_state.h"
 #include "lockd/replica/snapshot_transfer.h"
 
@@ -21,6 +22,14 @@ class TableTransfer : private ReplicaContext {
   void on(const Processor& origin, Want&& m);
   void on(const Processor& origin, Chunk&& m);
   void on_snapshot(const Processor& origin, const Snapshot& m);
+
+  // Every member counts the commands that the newcomers have to log, and sends none of its own
+  // while they are too far ahead of the chunks [safety rule 54].
+  void count_command(std::size_t bytes);
+  bool holds_senders() const;
+
+  // The bytes of the snapshot that have arrived, or 0 if no member is waiting for one.
+  std::uint64_t bytes_loaded() const { return is_wanted() ? bytes_loaded_ : 0; }
 
   // Serving.
   void start_snapshot();
@@ -41,12 +50,19 @@ class TableTransfer : private ReplicaContext {
   void check_invariants() const;
 
  private:
+  bool is_wanted() const;
+  ChunkWindow new_window() const {
+    return {config_.chunks_under_way, config_.chunks_under_way_max};
+  }
   bool log_in_staging(const evs::Delivery& delivery);
   void tell_ready(bool was_complete);
 
   Staging::Replayed replayed_;
   std::optional<Staging> staging_;
   std::optional<SnapshotServer> server_;
+  ChunkWindow window_ = new_window();
+  std::uint64_t bytes_loaded_ = 0;
+  std::optional<std::int64_t> commands_ahead_;  // In bytes. It is set while chunks are missing.
   std::uint64_t snapshots_ = 0;
   std::map<std::uint64_t, std::uint64_t> snapshot_digests_;  // Of this ring's SNAPSHOTs, by number.
   bool snapshot_wanted_ = false;

@@ -21,6 +21,19 @@ namespace {
 // Housekeeping runs in the first turn after this time, and does not wake the loop itself.
 constexpr base::Duration kHousekeepingInterval = std::chrono::milliseconds(5);
 
+// The daemon applies events for this long before it looks for the token again. A group message
+// takes less time than several readings of the clock.
+constexpr base::Duration kEventSlice = std::chrono::milliseconds(1);
+constexpr unsigned kGroupMessagesPerReading = 16;
+
+using Activity = TurnWatch::Activity;
+
+bool is_of_kind(const evs::Event& event, PayloadKind kind) {
+  const auto* delivery = std::get_if<evs::Delivery>(&event);
+  return delivery != nullptr && !delivery->payload.empty() &&
+         delivery->payload.back() == static_cast<std::byte>(kind);
+}
+
 base::Duration read_steady_clock() {
   return base::read_clock(CLOCK_MONOTONIC);
 }
@@ -33,13 +46,40 @@ void Service::on_event(Instant now, evs::Event&& event) {
   if (ended_) return;
   has_output_ = true;
   if (trace_ != nullptr) trace_->told(event);
-  if (auto* delivery = std::get_if<evs::Delivery>(&event);
-      delivery != nullptr && !delivery->payload.empty() &&
-      delivery->payload.back() == static_cast<std::byte>(PayloadKind::admin)) {
-    delivery->payload.pop_back();
-    return administration_->handle_delivery(now.boot, delivery->sender.node, delivery->payload);
+  if (is_of_kind(event, PayloadKind::admin)) {
+    auto& delivery = std::get<evs::Delivery>(event);
+    delivery.payload.pop_back();
+    return administration_->handle_delivery(now.boot, delivery.sender.node, delivery.payload);
   }
+  const bool is_cheap =
+      is_of_kind(event, PayloadKind::group) || is_of_kind(event, PayloadKind::member);
+  if (!backlog_->empty() || has_used_slice(is_cheap)) return backlog_->add(now, std::move(event));
+  if (!std::holds_alternative<evs::Delivery>(event)) begin(Activity::ring_change);
   daemon_->handle_event(now, std::move(event));
+}
+
+// The slice begins with the first call, and pump() ends it.
+bool Service::has_used_slice(bool is_cheap) {
+  if (slice_used_ || (slice_end_ && is_cheap && ++cheap_events_ % kGroupMessagesPerReading != 0))
+    return slice_used_;
+  const base::Duration now = read_steady_clock();
+  if (!slice_end_) {
+    slice_end_ = now + kEventSlice;
+    begin(Activity::deliveries);
+  }
+  slice_used_ = now >= *slice_end_;
+  return slice_used_;
+}
+
+// A node that stays behind ignores the ring until it has caught up [safety rule 120].
+Instant Service::apply_backlog(Instant now) {
+  const bool is_overdue = backlog_->is_overdue(now);
+  while (!backlog_->empty() && (!has_used_slice() || is_overdue)) backlog_->apply_next(now);
+  return base::read_clocks();
+}
+
+void Service::begin(Activity activity) {
+  turns_->begin(activity, base::read_clock(CLOCK_MONOTONIC_COARSE));
 }
 
 // The sender may wait for this very processor, where nodes share a machine. Its client needs the
@@ -96,11 +136,13 @@ Instant Service::read_clocks() {
 
 std::size_t Service::serve_request(Instant now, ConnectionId connection, base::Bytes bytes) {
   unsettled_ = true;
+  begin(Activity::requests);
   return daemon_->handle_request(now, connection, bytes);
 }
 
 void Service::serve_hang_up(Instant now, ConnectionId connection, HangUp how) {
   unsettled_ = true;
+  begin(Activity::requests);
   daemon_->handle_hang_up(now, connection, how);
 }
 
@@ -141,25 +183,31 @@ void Service::before_waiting() {
   scheduler_.finish_turn();
   const Instant now = base::read_clocks();
   if (now.boot >= std::min(due_, housekeeping_at_)) keep_house(now);
+  if (!backlog_->empty()) unsettled_ = true;
   if (unsettled_ || has_output_) {
     serve(now);
     if (ended_) return;
   } else if (agents_ != nullptr) {
     flush();  // The links have output of their own.
   }
-  wake_by(now, scheduler_.has_backlog() || daemon_->has_bulk_output() ? now.boot : due_);
+  const bool has_work =
+      scheduler_.has_backlog() || !backlog_->empty() || daemon_->has_bulk_output();
+  wake_by(now, has_work ? now.boot : due_);
   if (may_poll_) poll_for_input();
 }
 
 // Time-outs, and the observers that do not have to see every turn.
 void Service::keep_house(Instant now) {
   housekeeping_at_ = now.boot + kHousekeepingInterval;
+  begin(Activity::timeouts);
+  turns_->sample(base::read_clock(CLOCK_THREAD_CPUTIME_ID));
   has_output_ = true;
   watch_clocks(now);
   if (const auto due = daemon_->next_timeout(); due && *due <= now.boot) {
     daemon_->handle_timeout(now);
     unsettled_ = true;
   }
+  begin(Activity::other);
   member_->set_passive(passive_->review(now.boot, daemon_->may_be_passive()));
   relatives_->attend(now);
   advice_->attend(now);
@@ -181,7 +229,9 @@ void Service::serve(Instant now) {
   write_trace();
   write_tree();
   if (agents_ != nullptr) agents_->set_serves(daemon_->clients().may_tell(now));
+  begin(Activity::output);
   flush();
+  begin(Activity::other);
   // The links stay until the cached locks of their clients are in the table [safety rule 67].
   if (agents_ != nullptr && daemon_->has_dismissed_clients()) agents_->stop();
   if (daemon_->waits_for_readers()) pump(now);
@@ -254,10 +304,15 @@ void Service::pump(Instant now) {
   unsettled_ = false;
   has_output_ = true;
   const evs::Node& node = member_->node();
-  daemon_->handle_evidence(
+  if (!backlog_->empty()) now = apply_backlog(now);
+  slice_end_.reset();
+  slice_used_ = false;
+  member_->set_congested(backlog_->is_congested(now));
+  begin(Activity::results);
+  backlog_->handle_evidence(
       now, node.state() == evs::NodeState::operational ? &node.evidence() : nullptr);
   bool any = false;
-  while (auto message = poll_multicast(node.send_room())) {
+  while (auto message = poll_multicast(backlog_->may_send(now) ? node.send_room() : 0)) {
     if (trace_ != nullptr) trace_->gave(message->service, message->payload);
     const auto queued = member_->queue(message->service, std::move(message->payload));
     // It had room, and it leaves only when this is over.
@@ -265,6 +320,7 @@ void Service::pump(Instant now) {
     any = true;
   }
   if (any) member_->send_queued();
+  begin(Activity::other);
 }
 
 // The tunnels go first, because a busy group would leave them no room.
@@ -419,6 +475,7 @@ void Service::end() {
   if (!daemon_->failure()) {
     if (trace_ != nullptr) trace_->left();
     member_->leave();
+    backlog_->apply_all(base::read_clocks());
     if (saved_table_->is_enabled() && daemon_->replica().must_finish()) finish_table();
   }
   if (tree_) tree_->end();

@@ -12,6 +12,7 @@
 #include "base/result.h"
 #include "evs/net/keyring.h"
 #include "evs/net/member.h"
+#include "lockd/backlog.h"
 #include "lockd/clients/connections/client_scheduler.h"
 #include "lockd/daemon.h"
 #include "lockd/replica/clock_watch.h"
@@ -38,6 +39,7 @@
 #include "lockd/shell/ring/passive_mode.h"
 #include "lockd/shell/ring/relative_notices.h"
 #include "lockd/shell/ring/ring_steward.h"
+#include "lockd/shell/turn_watch.h"
 
 namespace lockd {
 
@@ -135,6 +137,9 @@ class Service : private evs::net::Member::Listener,
   void obey();
   void watch_clocks(Instant now);
   void pump(Instant now);
+  bool has_used_slice(bool is_cheap = false);
+  Instant apply_backlog(Instant now);
+  void begin(TurnWatch::Activity activity);
   void shed_memory(Instant now);
   void flush();
   void write_events();
@@ -163,6 +168,11 @@ class Service : private evs::net::Member::Listener,
   bool may_poll_ = false;
   std::optional<RingLogFile> ring_log_;  // Reads what the member has recorded.
   std::unique_ptr<Daemon> daemon_;
+  std::optional<Backlog> backlog_;
+  std::optional<base::Duration> slice_end_;  // For events, since the last pump().
+  bool slice_used_ = false;
+  unsigned cheap_events_ = 0;
+  std::optional<TurnWatch> turns_;
   std::optional<RingSteward> steward_;
   std::optional<PassiveMode> passive_;
   std::optional<RelativeNotices> relatives_;

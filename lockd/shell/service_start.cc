@@ -213,6 +213,9 @@ base::Result<void, std::string> Service::open(const Config& config, evs::net::Ke
     if (const std::uint64_t malformed = administration_->tunnels().malformed(); malformed != 0)
       counters.push_back({"admin_messages_malformed", malformed});
     counters.push_back({"client_budget_exhausted", scheduler_.full_turns()});
+    const auto longest_turn = std::chrono::ceil<std::chrono::microseconds>(turns_->longest());
+    counters.push_back(
+        {"longest_turn_microseconds", static_cast<std::uint64_t>(longest_turn.count())});
     if (agents_ != nullptr) agents_->add_counters(counters);
     add_counters(*member_, counters);
     counters.push_back({"record_writes_failed", writer_.failures()});
@@ -234,6 +237,7 @@ base::Result<void, std::string> Service::open(const Config& config, evs::net::Ke
   daemon_ =
       std::make_unique<Daemon>(settings, member_->node().self(), record_.record(), draw_secret);
   daemon_->set_wall_clock(base::read_clocks(), base::read_wall_clock());
+  backlog_.emplace(*daemon_, member_->node().config().token_timeout);
   set_format_hold(has_format_hold(config.state_dir));
 
   const auto ancestry = read_ancestry(config);
@@ -271,6 +275,7 @@ base::Result<void, std::string> Service::open(const Config& config, evs::net::Ke
   // Nothing can fail any more, so a start that fails leaves the file to the next attempt.
   saved_table_.emplace(config, log_);
   saved_table_->load(*daemon_);
+  turns_.emplace(log_, base::read_clock(CLOCK_THREAD_CPUTIME_ID));
 
   uv_prepare_start(prepare_, [](uv_prepare_t* handle) {
     static_cast<Service*>(handle->data)->before_waiting();

@@ -247,6 +247,14 @@ void add_ring(Exposition& out, const liblock::reports::FullStatus& full) {
             static_cast<double>(ring.waiting_bytes_max));
 }
 
+void add_longest_turn(Exposition& out, const protocol::Status& status) {
+  const auto longest = liblock::reports::find_counter(status.counters, "longest_turn_microseconds");
+  if (!longest) return;  // An older daemon does not measure it.
+  out.gauge("longest_turn_seconds",
+            "Processor time of the longest turn of the daemon's event loop.",
+            seconds(std::chrono::microseconds(*longest)));
+}
+
 void add_disk(Exposition& out, const protocol::Status& status) {
   const auto found =
       std::ranges::find(status.counters, "disk_sync_microseconds", &protocol::Counter::name);
@@ -378,6 +386,7 @@ std::string metrics_of(const Reading& reading) {
             static_cast<double>(counter(status, "tokens_ahead_seconds")));
   add_agents(out, status);
   add_disk(out, status);
+  add_longest_turn(out, status);
   add_refusals(out, status);
   if (reading.meters) add_meters(out, *reading.meters);
   return out.text();

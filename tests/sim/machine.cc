@@ -197,11 +197,16 @@ void Machine::start(Duration true_time) {
       auto places = std::make_shared<liblock::protocol::LentPlaces>();
       return observer_.on_places(connection, places) ? places : nullptr;
     };
+    if (options_.has_backlogs()) {
+      config.sessions.work_in_flight_max = options_.backlogs.work_in_flight;
+      config.results_per_turn = options_.backlogs.results_per_turn;
+    }
     life_->daemon.emplace(config, life_->node.self(), disk_.record(), [this] {
       lockd::Secret secret;
       for (auto& byte : secret.bits) byte = static_cast<std::byte>(random_.below(256));
       return secret;
     });
+    life_->backlog.emplace(*life_->daemon, config_.token_timeout);
     life_->daemon->set_observer(&observer_);
     load_table();
     life_->daemon->set_format_hold(holds_format() && reads_ == lockd::kNewestFormat);
@@ -229,6 +234,7 @@ void Machine::load_table() {
 // As in Service::end(). A write that is waiting for its next try is never reported.
 void Machine::save_table(Instant now, bool disk_works) {
   lockd::Daemon& daemon = *life_->daemon;
+  life_->backlog->apply_all(now);
   const bool finishes = daemon.replica().must_finish();
   if (finishes) {
     life_->node.finish(now);
@@ -482,6 +488,7 @@ std::optional<Duration> Machine::next_timeout() const {
   if (life_->daemon) {
     const auto other = life_->daemon->next_timeout();
     if (other && (!deadline || *other < *deadline)) deadline = other;
+    if (has_backlog()) deadline = std::min(deadline.value_or(Duration::max()), life_->busy_until);
   }
   if (!deadline) return std::nullopt;
   return clock_.when(*deadline);
@@ -553,21 +560,46 @@ void Machine::hand_out(lockd::Daemon& daemon) {
   }
 }
 
+// As in Service::on_event() and Service::pump(). Nodes are slow only while faults happen.
+void Machine::apply_events(Instant now) {
+  lockd::Backlog& backlog = *life_->backlog;
+  const auto take_time = [&] {
+    const BacklogOptions& slow = options_.backlogs;
+    if (options_.has_backlogs() && clock_.when(now.boot) < options_.faulty_time &&
+        random_.chance(1, slow.events_per_long_step)) {
+      life_->busy_until = now.boot + random_.between(Duration(0), slow.longest_step);
+    }
+  };
+  while (auto event = life_->node.poll_event()) {
+    observer_.on_event(index_, *event);
+    if (has_backlog() || now.boot < life_->busy_until) {
+      backlog.add(now, std::move(*event));
+      continue;
+    }
+    life_->daemon->handle_event(now, std::move(*event));
+    take_time();
+  }
+  const bool is_overdue = backlog.is_overdue(now);
+  while (has_backlog() && (now.boot >= life_->busy_until || is_overdue)) {
+    backlog.apply_next(now);
+    take_time();
+  }
+  life_->node.set_congested(backlog.is_congested(now));
+}
+
 // The loop of lockd/daemon.h.
 void Machine::drain_into_daemon(Instant now) {
   lockd::Daemon& daemon = *life_->daemon;
   if (options_.wall_clocks != WallClocks::unset)
     daemon.set_wall_clock(now, wall_time(clock_.when(now.boot)));
   for (bool again = true; again;) {
-    while (auto event = life_->node.poll_event()) {
-      observer_.on_event(index_, *event);
-      daemon.handle_event(now, std::move(*event));
-    }
+    apply_events(now);
     const bool operational = life_->node.state() == evs::NodeState::operational;
-    daemon.handle_evidence(now, operational ? &life_->node.evidence() : nullptr);
+    life_->backlog->handle_evidence(now, operational ? &life_->node.evidence() : nullptr);
     if (leaving_ && daemon.may_stop(now)) daemon.stop(now);
     again = false;
-    while (auto message = daemon.poll_multicast(life_->node.send_room())) {
+    while (auto message =
+               daemon.poll_multicast(life_->backlog->may_send(now) ? life_->node.send_room() : 0)) {
       observer_.on_multicast(index_, message->service, message->payload);
       CHECK(life_->node.queue(message->service, message->payload).has_value());
       again = true;

@@ -9,6 +9,7 @@
 
 #include "evs/net/sealer.h"
 #include "evs/node.h"
+#include "lockd/backlog.h"
 #include "lockd/daemon.h"
 #include "tests/sim/disk.h"
 #include "tests/sim/plain_wire.h"
@@ -146,6 +147,7 @@ class Machine : private evs::TraceSink {
   std::optional<Duration> next_timeout() const;
 
   bool paused = false;
+  bool has_backlog() const { return life_->backlog && !life_->backlog->empty(); }
 
   // Epochs repeat after a disaster. This is added to their numbers for the checkers.
   std::uint64_t epoch_offset = 0;
@@ -165,6 +167,8 @@ class Machine : private evs::TraceSink {
     PlainWire plain_wire;
     evs::Node node;
     std::optional<lockd::Daemon> daemon;
+    std::optional<lockd::Backlog> backlog;
+    Duration busy_until{};                         // On the boot clock. No event is applied before.
     std::optional<lockd::MemberSetPtr> policy_of;  // The ring member has the policy of this set.
   };
 
@@ -175,6 +179,7 @@ class Machine : private evs::TraceSink {
   void save_table(Instant now, bool disk_works);
   void hand_out(lockd::Daemon& daemon);
   void drain_into_daemon(Instant now);
+  void apply_events(Instant now);
   bool follow_members(Instant now);
   base::WallTime wall_time(Duration true_time) const;
 

@@ -505,6 +505,26 @@ RunOptions draw_restarts(std::uint64_t seed) {
 }
 
 // The programs and their faults are drawn in group_play.cc.
+RunOptions draw_backlogs(std::uint64_t seed) {
+  base::Random random(seed ^ 0x6261636b6c6f67u);
+  constexpr Workload kBases[] = {Workload::focused,  Workload::focused, Workload::cluster,
+                                 Workload::barriers, Workload::http,    Workload::storage,
+                                 Workload::restarts};
+  const Workload basis = kBases[random.below(std::size(kBases))];
+  RunOptions o;
+  do {
+    o = RunOptions::from_seed(random.u64(), basis);
+  } while (o.faultless || o.nodes > 8);
+  o.seed = seed;
+  o.workload = Workload::backlogs;
+  constexpr Duration kSteps[] = {milliseconds(2), milliseconds(30), milliseconds(400)};
+  o.backlogs.longest_step = kSteps[random.below(std::size(kSteps))];
+  o.backlogs.events_per_long_step = 1 + random.below(o.backlogs.longest_step / milliseconds(2));
+  o.backlogs.work_in_flight = 1 + random.below(4);
+  o.backlogs.results_per_turn = 1 + random.below(4);
+  return o;
+}
+
 RunOptions draw_groups(std::uint64_t seed) {
   base::Random random(seed ^ 0x67726f757073u);
   const Workload basis = random.chance(7, 8) ? Workload::focused : Workload::cluster;
@@ -544,7 +564,8 @@ const std::map<std::string, Workload>& workloads() {
       {"disaster", Workload::disaster}, {"outages", Workload::outages},
       {"http", Workload::http},         {"storage", Workload::storage},
       {"groups", Workload::groups},     {"updates", Workload::updates},
-      {"lossy", Workload::lossy},       {"restarts", Workload::restarts}};
+      {"lossy", Workload::lossy},       {"restarts", Workload::restarts},
+      {"backlogs", Workload::backlogs}};
   return by_name;
 }
 
@@ -559,6 +580,7 @@ RunOptions RunOptions::from_seed(std::uint64_t seed, std::optional<Workload> wor
   if (workload == Workload::groups) return draw_groups(seed);
   if (workload == Workload::updates) return draw_updates(seed);
   if (workload == Workload::restarts) return draw_restarts(seed);
+  if (workload == Workload::backlogs) return draw_backlogs(seed);
   base::Random random(seed ^ 0x72696e676c6f636bu);
   if (!workload) workload = planned_workload(seed);
   if (workload >= Workload::sick) return draw_planned(seed, *workload, random);
@@ -653,6 +675,7 @@ std::string RunOptions::to_string() const {
   if (storage.purge_every > Duration(0)) text += " purge_ms=" + ms(storage.purge_every);
   if (has_restarts()) text += " restart_ms=" + ms(restarts.every);
   text += restarts.orderly ? " orderly" : "";
+  if (has_backlogs()) text += " longest_step_ms=" + ms(backlogs.longest_step);
   text += farewells ? " farewells" : "";
   text += faultless ? " faultless" : "";
   text += one_way_cuts ? " one-way" : "";

@@ -32,6 +32,7 @@ enum class Workload : std::uint8_t {
   updates,   // As `cluster`, with a held format, and nodes that are updated and set back.
   restarts,  // As `focused`, `disaster` or `updates`, with daemons that stop in order at any
              // moment.
+  backlogs,  // As one of those above, with nodes that are slow to apply their deliveries.
 
   // These have a fault plan, and the product's default time-outs and lease.
   sick,     // A minority of the votes is half alive.
@@ -119,6 +120,14 @@ struct RestartOptions {
 
   // No daemon fails, no file is lost, and absent nodes are awaited. No start may then be cold.
   bool orderly = false;
+};
+
+struct BacklogOptions {
+  Duration
+      longest_step{};  // An event can take this long to apply. Zero means that none takes time.
+  std::uint64_t events_per_long_step = 1;
+  std::size_t work_in_flight = 0;
+  std::size_t results_per_turn = 0;
 };
 
 struct RunOptions {
@@ -227,6 +236,7 @@ struct RunOptions {
   HttpOptions http;
   StorageOptions storage;
   RestartOptions restarts;
+  BacklogOptions backlogs;
   Traffic traffic;
   std::size_t barrier_clients = 0;  // Beside them.
   bool large_messages = false;
@@ -245,6 +255,7 @@ struct RunOptions {
 
   bool with_daemons() const { return workload != Workload::ring; }
   bool has_restarts() const { return restarts.every > Duration(0); }
+  bool has_backlogs() const { return backlogs.longest_step > Duration(0); }
   // The format of one of the last two releases.
   base::Format last_format() const {
     return static_cast<base::Format>(base::kNewestFormat - 1 - seed / 5 % 2);

@@ -5,7 +5,7 @@ the same seed, exit codes as documented, and planted bugs found by a judge.
 usage: sim_test.py PATH-OF-RINGLOCK-SIM seeds SEEDS | members SEEDS | barriers SEEDS | sick SEEDS | onset SEEDS
                                         | staged SEEDS | slow SEEDS | outages SEEDS | http SEEDS | links ROUNDS
                                         | storage SEEDS | groups SEEDS | updates SEEDS | restarts SEEDS | lossy SEEDS
-                                        | replay | usage | canaries | loss
+                                        | backlogs SEEDS | replay | usage | canaries | loss
 
 SEEDS is a count, or FIRST-LAST. In each of ROUNDS, every graph of dead links is run once.
 """
@@ -104,6 +104,7 @@ UPDATE_COUNTERS = ["hold.complete_update_undone", "hold.partial_update_undone", 
 RESTART_COUNTERS = ["restarts.of_all", "restarts.of_some", "restarts.reboot", "restarts.file_cut", "restarts.file_damaged",
                     "restarts.stranded",
                     "replica.saved_tables_used", "replica.orphans_resumed", "disaster.restored", "hold.partial_update_undone"]
+BACKLOG_COUNTERS = ["backlogs.short", "backlogs.congested", "replica.saved_tables_used", "replica.snapshots_loaded"]
 GROUP_COUNTERS = [f"groups.{name}" for name in (
     "transfers", "several_windows", "donor_replaced", "load_repeated", "merges", "rejoins", "state_brought_back",
     "superseded_state_revived", "marked_after_split", "choice_timed_out", "chosen_by.rank", "chosen_by.quorum",
@@ -309,6 +310,8 @@ if __name__ == "__main__":
         seeds(program, sys.argv[3], GROUP_COUNTERS, "--workload", "groups")
     elif what == "updates":
         seeds(program, sys.argv[3], UPDATE_COUNTERS, "--workload", "updates")
+    elif what == "backlogs":
+        seeds(program, sys.argv[3], BACKLOG_COUNTERS, "--workload", "backlogs")
     elif what == "restarts":
         seeds(program, sys.argv[3], RESTART_COUNTERS, "--workload", "restarts")
     elif what == "staged":

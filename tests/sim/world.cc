@@ -571,6 +571,8 @@ void World::after_machine(std::size_t node) {
     check_work(*machine.daemon().replica().last_table());
   }
   if (machine.running() && options_.has_restarts()) watch_restarts(node);
+  if (machine.running() && machine.has_backlog())
+    coverage_.add(machine.node().config().congested ? "backlogs.congested" : "backlogs.short");
   if (machine.running() && !machine.paused) dismiss_banned(node);
   if (struck_ && !healed_) {
     const std::size_t victim = *struck_;
@@ -640,6 +642,7 @@ bool World::whole() const {
     if (machine->node().state() != evs::NodeState::operational) return false;
     if (machine->node().regular().id != first.regular().id) return false;
     if (!with_daemons()) continue;
+    if (machine->has_backlog()) return false;
     const lockd::ReplicaStatus status = machine->daemon().status(machine->clock().at(now_));
     if (status.phase != lockd::ReplicaPhase::active || status.holders != resting.size()) {
       return false;

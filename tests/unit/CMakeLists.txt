@@ -27,6 +27,7 @@ ringlock_test(evs_test MUTABLE
   SOURCES
     evs/codec_test.cc evs/candidates_test.cc
     evs/readmission_test.cc
+    evs/congestion_test.cc
     evs/acquaintances_test.cc evs/packets_test.cc evs/passive_members_test.cc evs/ring_acknowledgement_test.cc
     evs/ring_faults_test.cc evs/ring_floor_test.cc evs/ring_flow_test.cc evs/ring_member_test.cc evs/ring_membership_test.cc evs/ring_recovery_test.cc
     evs/direct_acknowledgements_test.cc evs/ordering_test.cc evs/sequencer_test.cc evs/token_hold_test.cc evs/token_retention_test.cc
@@ -92,6 +93,9 @@ ringlock_test(lockd_test MUTABLE
     lockd/state/sessions_test.cc
     lockd/state/state_test.cc
     lockd/daemon_test.cc
+  LINKS test_cluster)
+ringlock_test(lockd_load_test MUTABLE
+  SOURCES lockd/backlog_test.cc lockd/clients/load_test.cc lockd/state/purge_test.cc
   LINKS test_cluster)
 ringlock_test(lockd_groups_test MUTABLE
   SOURCES lockd/clients/group_members_test.cc

@@ -191,7 +191,8 @@ protocol::ChangeAnswer MemberRequests::answer(Instant now, const Peer& peer,
 // A mark is in effect only when its lockspace has no cached locks [safety rule 100].
 void MemberRequests::await_mark(const std::string& lockspace,
                                 protocol::ChangeAnswer& answer) const {
-  if (answer.outcome != ChangeOutcome::done || !replica_.table()->has_cached_locks_in(lockspace))
+  if (answer.outcome != ChangeOutcome::done ||
+      !replica_.last_table()->has_cached_locks_in(lockspace))
     return;
   answer.outcome = ChangeOutcome::under_way;
   answer.text = "the nodes are giving up their cached locks";

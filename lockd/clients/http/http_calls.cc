@@ -96,7 +96,8 @@ std::optional<HttpAnswer> HttpCalls::refusal(Instant now, const Call& call,
                             ? gateway.renewals < kRenewalsPerConnectionMax
                             : gateway.commands + call.unapplied <= protocol::kHttpCommandsMax &&
                                   is_within_share(kCallsMax, calls_.size(), gateway.calls.size());
-  if (!has_room || calls_.size() >= kCallsMax || outbox_.size() >= kQueuedCommandsMax)
+  if (!has_room || calls_.size() >= kCallsMax ||
+      outbox_.queues().queued_for_http() >= kQueuedCommandsMax)
     return http_failure(HttpError::unavailable, "this node is overloaded; try another server");
   return std::nullopt;
 }

@@ -50,19 +50,24 @@ void BarrierOutcomes::on(Instant now, ConnectionId id, const protocol::BarrierCo
   if (!receipts_due_) receipts_due_ = now.boot + config_.receipts_collected;
 }
 
-// Not while other commands wait for room: so there are no more of these than outcomes.
+// A receipt must not overtake the commands of its session. None is ordered while other commands of
+// the daemon wait for room, so there are no more of these than outcomes.
 void BarrierOutcomes::order_receipts(Instant now) {
   receipts_due_ = now.boot + config_.receipts_collected;
-  if (outbox_.lacks_room()) return;
+  if (outbox_.queues().daemon_lacks_room()) return;
   BarrierAcknowledge acknowledge;
-  while (!receipts_.empty()) {
-    acknowledge.receipts.push_back(*receipts_.begin());
-    receipts_.erase(receipts_.begin());
-    if (acknowledge.receipts.size() < kReceiptsMax && !receipts_.empty()) continue;
+  const auto submit = [&] {
     if (!MUTANT("sessions_outcome_kept_for_ever")) outbox_.submit(now, acknowledge);
     acknowledge.receipts.clear();
+  };
+  for (auto next = receipts_.begin(); next != receipts_.end();) {
+    const auto receipt = next++;
+    if (outbox_.queues().has_commands_of(receipt->session)) continue;
+    acknowledge.receipts.push_back(receipts_.extract(receipt).value());
+    if (acknowledge.receipts.size() == kReceiptsMax) submit();
   }
-  receipts_due_.reset();
+  if (!acknowledge.receipts.empty()) submit();
+  if (receipts_.empty()) receipts_due_.reset();
 }
 
 // ---- What it is told ----

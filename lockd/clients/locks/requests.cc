@@ -20,6 +20,8 @@ using Unanswered = std::map<RequestId, Command::Body>;
 // A resume and a close visit all waiting requests of a session. Our libraries allow half as many.
 constexpr std::size_t kWaitsOfSessionMax = 131'072;
 
+constexpr std::size_t kTimeOutsPerTurn = 1024;
+
 // How many requests this is: each part of one for several has a number and a reply of its own.
 std::size_t parts_of(const Command::Body& body) {
   const auto* all = std::get_if<AcquireAll>(&body);
@@ -414,11 +416,15 @@ Requests::Next Requests::on(Instant now, SessionSlot& slot, const Reply& reply) 
   const auto* cancel = std::get_if<Cancel>(&found->second);
   const bool cancels = cancel != nullptr;
   if (cancels && status == Status::cancelled) {
-    for (auto next = slot.waiting.begin(); next != slot.waiting.end();) {
-      const auto [waits, of] = *next++;
-      if (of.lock != cancel->lock) continue;
-      waits_.end(slot, waits);
-      LockTimes::deny(slot.times, waits);
+    // An acquire has the number of its lock, so only a conversion needs a search.
+    const auto is_it = [&](const auto& one) { return one.second.lock == cancel->lock; };
+    auto waits = slot.waiting.find(cancel->lock);
+    if (waits == slot.waiting.end() || !is_it(*waits))
+      waits = std::ranges::find_if(slot.waiting, is_it);
+    if (waits != slot.waiting.end()) {
+      const RequestId cancelled = waits->first;
+      waits_.end(slot, cancelled);
+      LockTimes::deny(slot.times, cancelled);
     }
   }
   const std::optional<BarrierAsked> barrier = asked_of(found->second, request);
@@ -563,8 +569,10 @@ void Requests::tell_waiting(Instant now, SessionSlot& slot) {
     const RequestId lock = lock_meant(body, request);
     if (lock != RequestId{}) search_again(now, {{slot.id, lock}, request});
   }
-  const auto waiting = slot.waiting;
-  for (const auto& [request, wanted] : waiting) {
+  statistics_.waits_visited += slot.waiting.size();
+  // An answer can close the connection, but changes no other entry.
+  for (auto next = slot.waiting.begin(); next != slot.waiting.end();) {
+    const auto [request, wanted] = *next++;
     const auto view = replica_.table()->find_lock(slot.id, wanted.lock);
     if (view && view->waiting && view->request == request) {
       search_again(now, {{slot.id, wanted.lock}, request});
@@ -576,7 +584,9 @@ void Requests::tell_waiting(Instant now, SessionSlot& slot) {
 }
 
 void Requests::end_waits(Instant now) {
-  while (const auto due = waits_.poll_due(now)) {
+  for (std::size_t i = 0; i < kTimeOutsPerTurn; ++i) {
+    const auto due = waits_.poll_due(now);
+    if (!due) break;
     const SessionSlot& slot = *slots_.find(due->session);
     if (slot.phase != Phase::attached || MUTANT("sessions_patience_without_end")) continue;
     outbox_.submit(

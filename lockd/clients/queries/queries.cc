@@ -42,6 +42,7 @@ void add(std::vector<protocol::Counter>& counters, const ReplicaStatistics& of) 
       {"saved_tables_used", of.saved_tables_used},
       {"snapshots_served", of.snapshots_served},
       {"snapshots_loaded", of.snapshots_loaded},
+      {"snapshots_restarted", of.snapshots_restarted},
       {"commands_applied", of.applied},
       {"commands_resent", of.resent},
       {"outcomes_held", of.held_told},
@@ -409,6 +410,7 @@ protocol::Status Queries::answer(Instant now, const protocol::StatusQuery& query
     answer.orphaned = counts.orphans;
   }
   add(answer.counters, replica_.statistics());
+  answer.counters.push_back({"snapshot_bytes_loaded", status.bytes_loaded});
   if (table != nullptr && table->membership() != nullptr) {
     answer.counters.push_back(
         {protocol::kFormatCounter, std::uint64_t{table->membership()->in_force->format}});

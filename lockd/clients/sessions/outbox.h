@@ -1,18 +1,19 @@
-// Queues client commands in order while the replica has no room for them. A request for a lock with
-// a long queue is also delayed briefly to share a packet with the next command, because on its own
-// it would delay the release that it needs.
+// Passes client commands to their users' queues. A request for a lock with a long queue is delayed
+// briefly to share a packet with the next command, because on its own it would delay the release
+// that it needs.
 #pragma once
 
 #include <algorithm>
 #include <chrono>
-#include <deque>
 #include <optional>
 #include <utility>
 #include <variant>
+#include <vector>
 
 #include "base/lock_flags.h"
 #include "base/mutant.h"
 #include "lockd/clients/sessions/sessions_config.h"
+#include "lockd/clients/sessions/user_queues.h"
 #include "lockd/replica/replica.h"
 #include "lockd/state/command.h"
 
@@ -25,8 +26,8 @@ class Outbox {
   static constexpr base::Duration kHoldMax = std::chrono::milliseconds(1);
   static constexpr std::size_t kHeldMax = 16;
 
-  Outbox(Replica& replica, SessionsStatistics& statistics)
-      : replica_(replica), statistics_(statistics) {}
+  Outbox(const SessionsConfig& config, Replica& replica, SessionsStatistics& statistics)
+      : replica_(replica), statistics_(statistics), queues_(replica, config.work_in_flight_max) {}
 
   void submit(Instant now, const Command::Body& body);
 
@@ -37,32 +38,24 @@ class Outbox {
   // Drops this session's queued commands.
   void discard(SessionId session);
 
-  bool lacks_room() const { return !waiting_.empty() && !held_until_; }
-  std::size_t size() const { return waiting_.size(); }
+  void add_session(SessionId session, std::uint32_t uid) { queues_.add_session(session, uid); }
+  void remove_session(SessionId session) {
+    discard(session);
+    queues_.remove_session(session);
+  }
+
+  const UserQueues& queues() const { return queues_; }
 
  private:
-  static SessionId session_of(const Command::Body& body);
   bool is_early(const Command::Body& body) const;
+  void end_delay(Instant now);
 
   Replica& replica_;
   SessionsStatistics& statistics_;
-  std::deque<Command::Body> waiting_;
-  std::optional<base::Duration> held_until_;  // Set while all queued commands are being delayed.
+  UserQueues queues_;
+  std::vector<Command::Body> held_;
+  std::optional<base::Duration> held_until_;
 };
-
-inline SessionId Outbox::session_of(const Command::Body& body) {
-  return std::visit(
-      [](const auto& one) {
-        if constexpr (requires { one.request.session; }) {
-          return one.request.session;
-        } else if constexpr (requires { one.session; }) {
-          return one.session;
-        } else {
-          return SessionId{};
-        }
-      },
-      body);
-}
 
 // Whether it is a request that cannot be granted before others have had the lock.
 inline bool Outbox::is_early(const Command::Body& body) const {
@@ -79,18 +72,14 @@ inline bool Outbox::is_early(const Command::Body& body) const {
 }
 
 inline void Outbox::submit(Instant now, const Command::Body& body) {
-  if (!lacks_room() && waiting_.size() < kHeldMax && is_early(body)) {
+  if (queues_.empty() && held_.size() < kHeldMax && is_early(body)) {
     ++statistics_.requests_held_back;
     if (!held_until_) held_until_ = now.boot + kHoldMax;
-    waiting_.push_back(body);
+    held_.push_back(body);
     return;
   }
-  if (std::exchange(held_until_, std::nullopt)) retry(now);
-  if (waiting_.empty()) {
-    const auto taken = replica_.submit(now, body);
-    if (taken || taken.error() != SubmitError::try_again) return;
-  }
-  waiting_.push_back(body);
+  end_delay(now);
+  queues_.submit(now, body);
 }
 
 inline void Outbox::retry(Instant now) {
@@ -98,17 +87,19 @@ inline void Outbox::retry(Instant now) {
     return is_early(body) || MUTANT("held_back_from_short_queue");
   };
   const bool in_time = held_until_ && (now.boot < *held_until_ || MUTANT("held_back_for_ever"));
-  if (in_time && std::ranges::all_of(waiting_, may_wait)) return;
+  if (!in_time || !std::ranges::all_of(held_, may_wait)) end_delay(now);
+  queues_.retry(now);
+}
+
+inline void Outbox::end_delay(Instant now) {
   held_until_.reset();
-  while (!waiting_.empty()) {
-    const auto taken = replica_.submit(now, waiting_.front());
-    if (!taken && taken.error() == SubmitError::try_again) return;
-    waiting_.pop_front();
-  }
+  for (const Command::Body& body : held_) queues_.submit(now, body);
+  held_.clear();
 }
 
 inline void Outbox::discard(SessionId session) {
-  std::erase_if(waiting_, [&](const Command::Body& body) { return session_of(body) == session; });
+  std::erase_if(held_, [&](const Command::Body& body) { return session_of(body) == session; });
+  queues_.discard(session);
 }
 
 }  // namespace lockd

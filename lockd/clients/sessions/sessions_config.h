@@ -44,6 +44,9 @@ struct SessionsConfig {
   // message.
   std::size_t sessions_per_user_max = 256;
 
+  // The work that each user may have in the ring at a time. A command counts once for each lock.
+  std::size_t work_in_flight_max = 512;
+
   // Users share the first number (lockd/clients/connections/fair_share.h); root has some more.
   std::size_t connections_max = 4096;
   std::size_t connections_per_user_max = 1200;
@@ -123,6 +126,7 @@ struct SessionsStatistics {
   std::uint64_t http_renewals = 0;
   std::uint64_t granted_told = 0;
   std::uint64_t told_from_table = 0;
+  std::uint64_t waits_visited = 0;  // After a resume, or in a table that was loaded.
   std::uint64_t tries_not_quorate = 0;
   std::uint64_t requests_held_back = 0;  // Delayed because the lock's queue was long.
   std::uint64_t requests_denied = 0;     // By a rule, or since only root may do that.

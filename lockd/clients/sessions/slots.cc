@@ -60,6 +60,7 @@ SessionSlot& Slots::add(SessionId id, std::uint32_t uid) {
   slot.id = id;
   slot.uid = uid;
   ++of_user_[uid];
+  outbox_.add_session(id, uid);
   return slot;
 }
 
@@ -68,7 +69,7 @@ void Slots::release(Instant now, SessionId id) {
   CHECK(found != slots_.end());
   count_down(found->second.uid);
   rights_.publish(now, id);
-  outbox_.discard(id);
+  outbox_.remove_session(id);
   old_libraries_.forget(id);
   waits_.end_all(found->second);
   times_.release_all(now, found->second.times);

@@ -147,6 +147,12 @@ TEST_CASE("the doctor judges the counters and the clock of another node") {
   CHECK(has(text_of(diagnose(seen)), "not synchronised on node 2"));
 }
 
+TEST_CASE("the doctor shows the progress of a node that loads the table") {
+  Examination seen = three_inspected_nodes();
+  seen.status.status.counters.push_back({"snapshot_bytes_loaded", 2048});
+  CHECK(has(text_of(diagnose(seen)), "loading the lock table, and has received 2 KiB"));
+}
+
 TEST_CASE("the doctor does not vouch for a node that it has not checked") {
   Examination seen = three_healthy_nodes();
   seen.unchecked = {{protocol::NodeId{2}, UncheckedNode::Reason::permission, "why"}};

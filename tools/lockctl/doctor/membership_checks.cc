@@ -14,6 +14,7 @@ class MembershipChecks : public Checks {
   void run() {
     check_other_cluster();
     check_quorum();
+    check_loading();
     for (const protocol::Member& member : members()) check_member(member);
     check_spare_votes();
     check_versions();
@@ -29,6 +30,15 @@ class MembershipChecks : public Checks {
         alarm("two_clusters", named(node.id) + hears, "see \"Two clusters\" in operating.md",
               node.id);
     }
+  }
+
+  void check_loading() {
+    const std::uint64_t bytes = find_counter(status_.counters, "snapshot_bytes_loaded").value_or(0);
+    if (bytes == 0) return;
+    warn("table",
+         "a node is loading the lock table, and has received " + std::to_string(bytes / 1024) +
+             " KiB",
+         "wait until \"lockctl members\" shows every node as active before you stop another one");
   }
 
   void check_quorum() {

@@ -297,10 +297,10 @@ TEST_CASE("a node refuses calls while too many commands wait for the ring") {
   rig.cluster.unheard = {0};
   protocol::HttpOperate batch{
       {0, rig.key}, {}, std::vector(protocol::kHttpOperationsMax, release(1))};
-  const std::size_t room = rig.cluster.config().commands_max + HttpCalls::kQueuedCommandsMax;
-  for (std::size_t sent = 0; sent < room; sent += protocol::kHttpCommandsMax) {
-    HttpRig::fill(connect_gateway(rig.cluster, 0), batch,
-                  protocol::kHttpCommandsMax / protocol::kHttpOperationsMax);
+  const Replica& replica = rig.cluster.daemon(0).replica();
+  for (std::size_t sent = 0; sent < replica.pending_commands() + HttpCalls::kQueuedCommandsMax;
+       sent += protocol::kHttpOperationsMax) {
+    HttpRig::fill(connect_gateway(rig.cluster, 0), batch, 1);
   }
   CHECK(answer_at(rig.send(0, batch)).error == HttpError::unavailable);
 }

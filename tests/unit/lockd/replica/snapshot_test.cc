@@ -15,15 +15,17 @@ using namespace std::chrono_literals;
 
 // {1,2} are active with many locks of a session at 1; 3 is up and outside. Chunks are small.
 struct Loaded : World {
-  explicit Loaded(const Tweak& tweak = {})
+  explicit Loaded(const Tweak& tweak = {}, bool senders_pause = false)
       : World(3, [&](ReplicaConfig& config) {
           config.chunk_bytes = 64;
-          config.chunks_under_way = 1;
+          config.chunks_under_way = config.chunks_under_way_max = 1;
           if (tweak) {
             tweak(config);
           }
         }) {
     for (const std::uint32_t node : {1u, 2u, 3u}) {
+      // An older version never waits for a newcomer.
+      if (node != 3 && !senders_pause) (*this)[node].config.staging_log_bytes_max = 1U << 30;
       start(node);
     }
     install({1, 2});
@@ -95,7 +97,7 @@ TEST_CASE(
     "a half-loaded table is never claimed: the old one keeps its old label [safety rules 53, 16]") {
   World world(3, [](ReplicaConfig& config) {
     config.chunk_bytes = 64;
-    config.chunks_under_way = 1;
+    config.chunks_under_way = config.chunks_under_way_max = 1;
   });
   world.start_all();
   world.settle();
@@ -134,6 +136,40 @@ TEST_CASE("a log that overflows begins the load anew from a later place [safety 
   CHECK(world.replica(3).statistics().snapshots_restarted >= 1);
   CHECK(phase(world, 3) == ReplicaPhase::active);
   CHECK(world.replica(3).table()->digest() == world.replica(1).table()->digest());
+}
+
+TEST_CASE(
+    "senders wait for the snapshot, so that endless traffic cannot restart it [safety rule 54]") {
+  Loaded world([](ReplicaConfig& config) { config.staging_log_bytes_max = 4000; }, true);
+  world.install({1, 2, 3});
+  world.load_some(4);
+  std::uint64_t loaded = 0;
+  for (int i = 0; i < 200 && phase(world, 3) == ReplicaPhase::loading; ++i) {
+    for (const char* name : {"a", "b", "c"}) acquire(world, 1, world.session, name);
+    loaded = std::max(loaded, world.replica(2).status(world.now(world[2])).bytes_loaded);
+    world.turn();
+  }
+  CHECK(phase(world, 3) == ReplicaPhase::active);
+  CHECK(world.replica(3).statistics().snapshots_restarted == 0);
+  CHECK(loaded > 1000);
+  CHECK(world.replica(2).status(world.now(world[2])).bytes_loaded == 0);
+}
+
+TEST_CASE("more chunks are under way for as long as they do not queue") {
+  const auto turns_to_load = [](base::Duration slower_by) {
+    Loaded world([](ReplicaConfig& config) { config.chunks_under_way_max = 64; });
+    world.install({1, 2, 3});
+    world.load_some(0);
+    int turns = 0;
+    for (; phase(world, 3) == ReplicaPhase::loading; ++turns) {
+      world.order(1);
+      world.pass(1ms + turns * turns * slower_by);
+      world.turn();
+    }
+    return turns;
+  };
+  CHECK(turns_to_load(0ms) < 12);
+  CHECK(turns_to_load(1ms) > turns_to_load(0ms));
 }
 
 TEST_CASE("when the server dies another holder serves, from the beginning [safety rule 56]") {
@@ -395,7 +431,8 @@ TEST_CASE("who orders much does not keep a newcomer from catching up [safety rul
 
 TEST_CASE("a log that overflows while it is replayed begins the load anew [safety rules 54, 60]") {
   // As it comes out if there is room, so that in the same run there is just enough of it.
-  const std::size_t logged = Behind().logged();
+  Behind first;
+  const std::size_t logged = first.logged() - first.replica(3).status({}).bytes_loaded;
   Behind world([&](ReplicaConfig& config) { config.staging_log_bytes_max = logged; });
   REQUIRE(world.replica(3).statistics().snapshots_restarted == 0);
   acquire(world, 1, world.session, std::string(250, 'x'));

@@ -1,0 +1,40 @@
+// The number of snapshot chunks that may be under way. It grows until the chunks begin to queue, so
+// a distant link is filled while other commands wait at most twice as long as usual.
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <deque>
+
+#include "base/time.h"
+
+namespace lockd {
+
+class ChunkWindow {
+ public:
+  ChunkWindow(std::size_t least, std::size_t most) : least_(least), most_(most), size_(least) {}
+
+  std::size_t size() const { return size_; }
+  void on_sent(base::Duration now) { sent_.push_back(now); }
+
+  void on_delivered(base::Duration now) {
+    if (sent_.empty()) return;
+    const base::Duration delay = now - sent_.front();
+    sent_.pop_front();
+    shortest_ = std::min(shortest_, delay);
+    size_ = delay <= 2 * shortest_ + kTolerance ? std::min(size_ + 1, most_)
+                                                : std::max(size_ - 1, least_);
+  }
+
+ private:
+  static constexpr base::Duration kTolerance = std::chrono::milliseconds(5);
+
+  std::size_t least_;
+  std::size_t most_;
+  std::size_t size_;
+  std::deque<base::Duration> sent_;
+  base::Duration shortest_ = base::Duration::max();
+};
+
+}  // namespace lockd

@@ -1,0 +1,36 @@
+// A member whose application is behind stops the senders, and keeps the ring [safety rule 120].
+#include <doctest/doctest.h>
+
+#include <chrono>
+#include <string>
+
+#include "tests/unit/evs/formed_ring.h"
+
+namespace evs {
+namespace {
+
+TEST_CASE("a congested member holds back all messages until it has caught up [safety rule 120]") {
+  for (const Number sender : {1U, 3U}) {
+    TestRing ring(3);
+    form(ring);
+    const std::size_t changes = ring.changes(1).size();
+    ring.node(3).set_congested(true);
+    REQUIRE(ring.multicast(sender, Service::safe, "late"));
+    ring.run_for(std::chrono::milliseconds(200));
+    CHECK_FALSE(ring.delivered(1, "late"));
+    ring.node(3).set_congested(false);
+    CHECK(ring.run_until([&] { return ring.delivered(1, "late"); }));
+    CHECK(ring.changes(1).size() == changes);
+  }
+}
+
+TEST_CASE("congestion does not affect a ring of one") {
+  TestRing ring(1);
+  form(ring);
+  ring.node(1).set_congested(true);
+  REQUIRE(ring.multicast(1, Service::safe, "alone"));
+  CHECK(ring.run_until([&] { return ring.delivered(1, "alone"); }));
+}
+
+}  // namespace
+}  // namespace evs
