@@ -432,7 +432,9 @@ TEST_CASE("who orders much does not keep a newcomer from catching up [safety rul
 TEST_CASE("a log that overflows while it is replayed begins the load anew [safety rules 54, 60]") {
   // As it comes out if there is room, so that in the same run there is just enough of it.
   Behind first;
-  const std::size_t logged = first.logged() - first.replica(3).status({}).bytes_loaded;
+  constexpr std::size_t kLastChunks = 128;  // They arrive after the last command.
+  const std::size_t logged =
+      first.logged() - first.replica(3).status({}).bytes_loaded + kLastChunks;
   Behind world([&](ReplicaConfig& config) { config.staging_log_bytes_max = logged; });
   REQUIRE(world.replica(3).statistics().snapshots_restarted == 0);
   acquire(world, 1, world.session, std::string(250, 'x'));
