@@ -1,7 +1,6 @@
 """Signals and crashes while a daemon is starting or becoming active."""
 
 import contextlib
-import itertools
 import os
 import signal
 
@@ -34,10 +33,10 @@ def test_signals_are_handled_as_soon_as_a_socket_is_open(preloaded, program):
                 assert daemon.wait(h.DEADLINE) == 0
 
 
-def crash_after_each_attempt(site, preloaded, is_enough):
-    """Starts all daemons again and again. Returns whether one of them found its record full before `is_enough(starts)`."""
+def crash_after_each_attempt(site, preloaded, times):
+    """Starts all daemons up to so many times. Returns whether one of them found its record full."""
     environment = {**preloaded, "SIGNAL_AFTER_SYNC": f"{signal.SIGKILL:d}"}
-    for starts in itertools.takewhile(lambda starts: not is_enough(starts), itertools.count()):
+    for starts in range(times):
         with contextlib.ExitStack() as stack:
             daemons = [stack.enter_context(h.Daemon(site.command(node), site.path(f"{node}-{starts}.log"), env=environment))
                        for node in range(1, site.count + 1)]
@@ -55,7 +54,7 @@ def test_a_single_node_needs_no_help_after_any_number_of_crashes(preloaded, admi
     site = admin_site(1)
     token = site.token(1)
     site.stop(1)
-    assert not crash_after_each_attempt(site, preloaded, lambda starts: starts == 20)
+    assert not crash_after_each_attempt(site, preloaded, 20)
     site.start(1)
     assert site.token(1) > token
 
@@ -66,12 +65,21 @@ def test_a_node_can_be_recovered_after_crashes_have_filled_its_voting_record(pre
     token = site.token(1)
     for node in (1, 2):
         site.kill(node)
-    assert crash_after_each_attempt(site, preloaded, lambda starts: starts == 200)
+    assert crash_after_each_attempt(site, preloaded, 200)
     for node in (1, 2):
         site.spawn(node)
     h.wait_until(lambda: "record is full" in site.lockctl(1, "ready").stderr, "lockctl names the cause")
+    assert "lockctl recover" in site.lockctl(1, "ready").stderr
     site.stop(2)
     assert succeed("recover", 1, *site.on(1))["changed"]
+    site.start(1)
+    assert not succeed("recover", 1, *site.on(1))["changed"]
+    previous, token = token, site.token(1)
+    assert token > previous
+
+    # The recovered cluster is a single node, which needs no further recovery.
+    site.stop(1)
+    assert not crash_after_each_attempt(site, preloaded, 20)
     site.start(1)
     assert site.token(1) > token
 

@@ -31,9 +31,6 @@ WANTED = "wanted"
 SPACE = "greedy"
 POLL_MS = 100
 RENEW_NS = 250_000_000
-# All daemons apply each request on the same few processors, so the program waits for them after this many. Unlimited
-# floods are the subject of tests/bench/request_floods.
-BURST = 100
 NODES = 2
 DESCRIPTORS = 16384  # A connection of liblock has four.
 # The test is about the daemons' quotas, not about the processors that all its processes share. Hundreds of keep-alive
@@ -57,7 +54,6 @@ class Greedy:
         self.by_descriptor: dict[int, ctypes.c_void_p] = {}
         self.answered = 0
         self.renewed = now()
-        self.is_ahead = False  # The answer for await_ring() is outstanding.
         self.held: set[int] = set()
         self.operations: dict[int, int] = {}  # Of the requests for what all want.
         self.best: tuple[ctypes.c_void_p, typing.Any] | None = None  # That, when it is held.
@@ -110,15 +106,7 @@ class Greedy:
         if self.requests.ask(self.session_of(owner), f"{self.recorder.name} {lock}", f"{SPACE} {lock % self.lockspaces}",
                              number, owner + 1) != 0:
             self.answered += 1
-        if number % BURST == 0:
-            self.await_ring(owner, number)
-
-    def await_ring(self, owner: int, number: int) -> None:
-        """Takes one more lock and waits for the answer. A request that has to wait gets no answer of its own."""
-        self.is_ahead = self.requests.ask(self.session_of(owner), f"{self.recorder.name} after {number}", SPACE,
-                                          2 * self.locks) == 0
-        while self.is_ahead:
-            self.dispatch()
+        self.renew()
 
     def take_locks(self) -> None:
         for lock in range(self.locks):
@@ -148,8 +136,6 @@ class Greedy:
             self.answered += 1
             if error == 0:
                 self.held.add(number)
-        elif number == 2 * self.locks:
-            self.is_ahead = False
         elif number in self.operations:
             client = self.session_of(number - self.locks)
             at, until = now(), self.until(client, grant) if error == 0 else 0
@@ -223,11 +209,10 @@ class GreedyUser:
 
     def kill(self) -> dict[str, int]:
         """His programs, each with an instant before its death."""
-        before = {}
-        # They die one after the other, because all daemons release their locks on the same few processors.
-        for name, process in self.processes.items():
-            before[name] = now()
+        before = {name: now() for name in self.processes}
+        for process in self.processes.values():
             process.kill()
+        for process in self.processes.values():
             process.communicate()
         self.processes, self.told = {}, {}
         return before

@@ -33,7 +33,6 @@ class RinglockNodes(Nodes):  # type: ignore[misc]  # Older files have no types.
     first_service = "the first primary component"
     outside: "Outside | None"
     lease_max: float | None = None  # The limit with which the cluster starts, in seconds.
-    token_timeout_ms: int | None = None  # The default is that of the profile.
 
     def __init__(self, build: str, folder: str, count: int, profile: str, seed: int) -> None:
         super().__init__(build, folder, count, seed)
@@ -58,9 +57,8 @@ class RinglockNodes(Nodes):  # type: ignore[misc]  # Older files have no types.
         own = self.own = self.listen()
         identity = {"name": "drill", "uuid": str(uuid.UUID(int=self.seed, version=4)), "profile": self.profile}
         limit = {} if self.lease_max is None else {"lease_max_ms": round(self.lease_max * 1000)}
-        timing = {} if self.token_timeout_ms is None else {"timing": {"token_timeout_ms": self.token_timeout_ms}}
         self.cluster.create_files(self.ids, lambda node, by: own[node] if node == by else str(self.relay.links[by, node]),
-                                  {"cluster": {**identity, **limit}, **timing})
+                                  {"cluster": {**identity, **limit}})
         hosts = {node: "127.0.0.1" if self.interfaces is None else self.interfaces.host(node) for node in self.ids}
         self.outside = Outside(self, hosts)
 
