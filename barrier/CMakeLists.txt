@@ -1,3 +1,3 @@
-ringlock_library(barrier MUTABLE
+ringlock_library(barrier MUTABLE COUNTED
   SOURCES generation.cc image.cc late.cc members.cc outcomes.cc request.cc round.cc table.cc views.cc
   LINKS base)

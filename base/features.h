@@ -170,6 +170,21 @@ inline constexpr Feature remembered_stops{13, 1, "stops without a quorum"};
 // room for many of them [safety rule 85].
 inline constexpr Feature many_restarts{13, 1, "many restarts in a row"};
 
+// Each PURGE is shared among the users and their sessions [safety rule 59].
+inline constexpr Feature purges_in_turn{13, 1, "purges in turn"};
+
+// A lock that asks for notifications gets them even if that conversion is refused.
+inline constexpr Feature notified_refusals{13, 1, "notifications after a refused conversion"};
+
+// A node renews its sessions while it loads the table [safety rules 122 to 125].
+inline constexpr Feature early_renewals{13, 1, "renewals during a load"};
+
+// Other requests pass those of a node that has left (docs/locks.md, "Grant order").
+inline constexpr Feature absent_waiters{13, 1, "passing the requests of absent nodes"};
+
+// The daemon filters the locks of a resource by range, and pages them by key.
+inline constexpr Feature keyed_pages{1, 12, "listings by key"};
+
 // The daemon reports when its waits end, and an administrator can end them [safety rule 117].
 inline constexpr Feature wait_times{1, 12, "the ends of waits"};
 

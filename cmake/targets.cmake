@@ -13,9 +13,10 @@ endfunction()
 
 # ringlock_library(name SOURCES... LINKS...): the one target of a folder. MUTABLE adds the variant
 # <name>_mutable, with planted bugs that can be switched in (base/mutant.h), which only tests link.
-# With sanitizers no bug is planted, and nothing is compiled twice.
+# With sanitizers no bug is planted, and nothing is compiled twice. COUNTED adds the objects <name>_counted, which
+# are mutable and also count the basic blocks that they execute (tests/sim/work_counter.h).
 function(ringlock_library name)
-  cmake_parse_arguments(ARG "MUTABLE" "" "SOURCES;LINKS" ${ARGN})
+  cmake_parse_arguments(ARG "MUTABLE;COUNTED" "" "SOURCES;LINKS" ${ARGN})
   add_library(${name} STATIC ${ARG_SOURCES})
   target_link_libraries(${name} PUBLIC ${ARG_LINKS} PRIVATE ringlock_warnings)
   if(ARG_MUTABLE AND NOT RINGLOCK_SANITIZE)
@@ -23,6 +24,12 @@ function(ringlock_library name)
     add_library(${name}_mutable STATIC EXCLUDE_FROM_ALL ${ARG_SOURCES})
     target_compile_definitions(${name}_mutable PUBLIC RINGLOCK_MUTABLE)
     target_link_libraries(${name}_mutable PUBLIC ${mutable_links} PRIVATE ringlock_warnings)
+    if(ARG_COUNTED)
+      add_library(${name}_counted OBJECT EXCLUDE_FROM_ALL ${ARG_SOURCES})
+      target_compile_definitions(${name}_counted PRIVATE RINGLOCK_MUTABLE)
+      target_compile_options(${name}_counted PRIVATE -fsanitize-coverage=trace-pc)
+      target_link_libraries(${name}_counted PRIVATE ${mutable_links} ringlock_warnings)
+    endif()
   endif()
 endfunction()
 

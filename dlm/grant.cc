@@ -270,8 +270,9 @@ bool Table::grant_converting(Slot resource, Effects& effects) {
 }
 
 // The first request of the queue that can be granted, or kNoSlot. What stands behind an
-// incompatible request waits with it, unless it has no_order.
-Slot Table::next_request(Slot resource) const {
+// incompatible request waits with it, unless it has no_order. If `passing` is a lock, it takes the
+// turn of the queue's front.
+Slot Table::next_request(Slot resource, Slot passing) const {
   const QueuesRecord* queues = store_.queues_of(store_.resources()[resource]);
   if (!queues || queues->waiting.empty()) return kNoSlot;
   const auto is_due = [&](Slot lock) {
@@ -281,9 +282,12 @@ Slot Table::next_request(Slot resource) const {
   const WaitRecord& front = store_.waits()[queues->waiting.first];
   // Behind conversions, the turn of a range needs a search, which dlm/range_scan.cc accounts for.
   const bool searches = !queues->converting.empty() && store_.locks()[front.lock].wants_range;
-  if (!searches && is_due(front.lock) &&
-      (front.parts == 1 || MUTANT("dlm_part_granted_alone") ||
-       std::ranges::all_of(parts_of(front), is_due))) {
+  if (passing != kNoSlot) {
+    const LockRecord& lock = store_.locks()[passing];
+    if (fits(lock, store_.wait_of(lock).mode)) return passing;
+  } else if (!searches && is_due(front.lock) &&
+             (front.parts == 1 || MUTANT("dlm_part_granted_alone") ||
+              std::ranges::all_of(parts_of(front), is_due))) {
     return front.lock;
   }
   if (queues->special == 0) return kNoSlot;
@@ -295,11 +299,15 @@ Slot Table::next_request(Slot resource) const {
 }
 
 bool Table::grant_waiting(Slot resource, Effects& effects) {
-  for (Slot lock = next_request(resource); lock != kNoSlot; lock = next_request(resource)) {
-    if (changes_left_ == 0) return false;
+  for (;;) {
+    const bool has_budget = changes_left_ > 0;
+    const bool may_pass = has_absent_front(resource);
+    if (may_pass && !has_budget) return false;
+    const Slot lock = next_request(resource, may_pass ? passing_request(resource) : kNoSlot);
+    if (lock == kNoSlot) return true;
+    if (!has_budget) return false;
     grant_request(lock, effects);
   }
-  return true;
 }
 
 // The locks of a request for several.

@@ -309,6 +309,7 @@ void Store::grant(Slot slot, Mode mode, std::uint64_t token, std::uint32_t since
     count_holding(locks_[slot], kMore);
   }
   edit(slot, [&](LockRecord& lock) {
+    lock.converted = lock.granted();
     lock.mode = mode;
     lock.token = token;
     lock.since = since;

@@ -174,6 +174,9 @@ struct LockRecord {
   Mode notified : 4 {};     // The highest mode that it was told to stand against, since its grant.
   bool orphan : 1 = false;
 
+  // It has been granted more than once. Only listings use this, so it can differ between replicas.
+  bool converted : 1 = false;
+
   // These say which of its LockRanges are less than the whole.
   bool holds_range : 1 = false;
   bool wants_range : 1 = false;

@@ -8,6 +8,7 @@
 #include <functional>
 #include <limits>
 #include <optional>
+#include <set>
 #include <span>
 #include <string_view>
 #include <utility>
@@ -15,6 +16,7 @@
 
 #include "base/bytes.h"
 #include "base/ids.h"
+#include "base/lock_cursor.h"
 #include "base/result.h"
 #include "dlm/lock.h"
 #include "dlm/mode.h"
@@ -120,6 +122,14 @@ class Table {
     bounded_ = true;
     changes_left_ = changes;
   }
+
+  // Other requests pass those of these sessions, which keep their places. The set is borrowed until
+  // the next call, and may be null.
+  void set_absent(const std::set<SessionId>* sessions) { absent_ = sessions; }
+
+  // The session is not absent any more, so its requests that could be granted get a postponed scan.
+  // This visits all its waiting requests.
+  void on_return(SessionId session);
 
   // Whether a scan of some queue was postponed, and a step that continues such scans in turn.
   bool has_postponed() const { return !store_.postponed().empty(); }
@@ -242,6 +252,16 @@ class Table {
   void visit_locks(const ResourceName& name, std::size_t skip, std::size_t most,
                    const std::function<void(const LockView&)>& visit) const;
 
+  // Returns the next locks that hold or want a part of `range`, at most `most`, and moves the
+  // cursor behind them. A lock that is held throughout a listing is in it, and may be there again
+  // after a conversion. Locks that are granted or queued after the first page are left out.
+  struct Page {
+    std::vector<LockView> locks;  // It can be empty although there is more.
+    bool more = false;
+  };
+  Page list_locks(const ResourceName& name, const Range& range, base::LockCursor& cursor,
+                  std::size_t most) const;
+
   // The work that all calls have done so far, views included.
   const Work& work() const { return store_.work(); }
 
@@ -323,7 +343,7 @@ class Table {
   void postpone(Slot resource);
   void spend(std::size_t changes);
   Slot next_conversion(Slot resource) const;
-  Slot next_request(Slot resource) const;
+  Slot next_request(Slot resource, Slot passing) const;
   std::vector<Slot> parts_of(const WaitRecord& wait) const;
   void grant_request(Slot lock, Effects& effects);
 
@@ -332,6 +352,11 @@ class Table {
   bool grant_waiting(Slot resource, Effects& effects);
   bool refuse_tries(Slot resource, Effects& effects);
   bool notify_of_waiting(Slot resource, Effects& effects);
+
+  // absent_waiters.cc
+  bool is_absent(Slot wait) const;
+  bool has_absent_front(Slot resource) const;
+  Slot passing_request(Slot resource);
 
   // notify.cc: what holders are told.
   bool is_to_hear_of(const LockRecord& holder, Mode wanted) const;
@@ -367,7 +392,12 @@ class Table {
   void report_conversion_deadlock(Slot lock, RequestId request, Mode mode, const Range& range);
   void break_deadlocks_of(Slot owner, Effects& effects);
 
+  // listing.cc
+  Slot holder_after(Slot resource, const base::LockCursor& cursor) const;
+  Slot wait_after(Slot resource, const base::LockCursor& cursor) const;
+
   // views.cc
+  void number_conversions(const ResourceRecord& resource, std::vector<LockView>& views) const;
   LockView view(const LockRecord& lock) const;
   std::size_t holders_of(const ResourceRecord& resource) const;
   ResourceView view(const ResourceRecord& resource) const;
@@ -380,6 +410,7 @@ class Table {
   std::size_t looks_ = std::numeric_limits<std::size_t>::max();
   std::size_t changes_left_ = std::numeric_limits<std::size_t>::max();
   bool bounded_ = false;
+  const std::set<SessionId>* absent_ = nullptr;
 
   // Not part of the state: what the caller takes.
   std::vector<Deadlock> deadlocks_;

@@ -147,22 +147,16 @@ void Table::visit_locks(const ResourceName& name, std::size_t skip, std::size_t 
   if (slot == kNoSlot) return;
   const ResourceRecord& resource = store_.resources()[slot];
   std::vector<LockView> views;
-  std::map<Slot, std::size_t> converting;  // The waits of those views, with their indices.
   const std::size_t holders = holders_of(resource);
   for (Slot at = skip < holders ? resource.granted.first : kNoSlot, passed = 0;
        at != kNoSlot && views.size() < most; at = store_.next_holder(at)) {
     const LockRecord& lock = store_.locks()[at];
     if (is_right(lock) || passed++ < skip) continue;
-    if (lock.wait != kNoSlot) converting.emplace(lock.wait, views.size());
     views.push_back(view(lock));
   }
+  number_conversions(resource, views);
   if (const QueuesRecord* queues = store_.queues_of(resource)) {
     std::size_t position = 1;
-    for (Slot at = queues->converting.first; !converting.empty();
-         at = store_.next_in_queue(at), ++position) {
-      if (const auto found = converting.extract(at)) views[found.mapped()].position = position;
-    }
-    position = 1;
     for (Slot at = queues->waiting.first; at != kNoSlot && views.size() < most;
          at = store_.next_in_queue(at), ++position) {
       if (holders + position <= skip) continue;
@@ -171,6 +165,20 @@ void Table::visit_locks(const ResourceName& name, std::size_t skip, std::size_t 
     }
   }
   for (const LockView& one : views) visit(one);
+}
+
+// Sets the positions of the converting locks among these holders.
+void Table::number_conversions(const ResourceRecord& resource, std::vector<LockView>& views) const {
+  std::map<Slot, LockView*> converting;
+  for (LockView& view : views) {
+    if (view.waiting) converting.emplace(store_.locks()[store_.find_lock(view.lock)].wait, &view);
+  }
+  if (converting.empty()) return;
+  std::size_t position = 1;
+  for (Slot at = store_.queues_of(resource)->converting.first; !converting.empty();
+       at = store_.next_in_queue(at), ++position) {
+    if (const auto found = converting.extract(at)) found.mapped()->position = position;
+  }
 }
 
 LockView Table::view(const LockRecord& lock) const {

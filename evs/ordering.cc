@@ -30,6 +30,9 @@ bool Ordering::on_token(Instant now, base::NodeId from, TokenMessage token,
   if (pass_.passed_hop != 0) {
     evidence.confirmed_release = MUTANT("release_stamped_at_return") ? now : pass_.passed_at;
     evidence.confirmed = true;
+    const Duration away = now.boot - pass_.passed_at.boot;
+    if (!shortest_trip_) tokens_.windows().begin_ring();
+    shortest_trip_ = std::min(shortest_trip_.value_or(away), away);
   }
   rotation_.add(now.boot - evidence.last_receipt.boot);
   evidence.last_receipt = MUTANT("receipt_stamped_before_it") ? pass_.passed_at : now;
@@ -60,7 +63,8 @@ void Ordering::release(Instant now, TokenMessage token) {
   repeated += tokens_.request_missing(
       ring_, token, config_.accelerated_window == 0 ? token.sequence : pass_.passed_sequence);
   const std::uint64_t numbered = token.sequence - pass_.passed_sequence;
-  tokens_.windows().after_visit(numbered, repeated, now.boot - pass_.passed_at.boot);
+  tokens_.windows().after_visit(numbered, repeated, now.boot - pass_.passed_at.boot,
+                                shortest_trip_.value_or(Duration{}));
   // What the successor has to do before the token shows that it arrived takes its time.
   pass_.patience = tokens_.windows().busy(numbered)
                        ? std::min(rotation_.shortest(), config_.token_timeout / 16)

@@ -72,6 +72,7 @@ class Ordering {
 
   Deliveries& deliveries_;
   RotationTimes rotation_;
+  std::optional<Duration> shortest_trip_;  // The least time for which the token was away.
 };
 
 }  // namespace evs

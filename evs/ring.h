@@ -41,8 +41,8 @@ struct Ring {
   void merge_acknowledged(const std::vector<Sequence>& entries);
   void merge_acknowledged(std::size_t index, Sequence entry);
 
-  // Whether this member withholds its acknowledgements and packets. The token of a ring of one
-  // would then never rest.
+  // Whether this member withholds its acknowledgements and packets. A member that is alone never
+  // does, because its token would circle without a pause.
   bool is_congested(const Config& config) const;
 
   // Discards what is stable and was delivered here [rule 5].

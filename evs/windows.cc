@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <chrono>
 
+#include "base/mutant.h"
+
 namespace evs {
 
 namespace {
@@ -10,7 +12,7 @@ namespace {
 // Enough packets for a share of loss to stand out from chance.
 constexpr std::uint64_t kSamplePackets = 512;
 
-// Windows grow while a rotation takes less than this, and shrink from twice as much on.
+// Windows grow while packets add less than this to a rotation, and shrink from twice as much on.
 constexpr Duration kShortRotation = std::chrono::milliseconds(10);
 
 constexpr std::uint64_t kWhole = 1024;
@@ -33,10 +35,12 @@ Windows::Windows(const Config& config)
       token_copies_max_(config.token_copies_max),
       personal_(config.personal_window) {}
 
-void Windows::after_visit(std::uint64_t numbered, std::uint64_t repeated, Duration took) {
+void Windows::after_visit(std::uint64_t numbered, std::uint64_t repeated, Duration took,
+                          Duration distance) {
+  is_distant_ = distance > kShortRotation / 2 && !MUTANT("distant_ring_keeps_small_windows");
   if (busy(numbered)) {
     ++busy_rotations_;
-    busy_ += took;
+    busy_ += is_distant_ ? took - std::min(took, distance) : took;
   }
   numbered_ += numbered;
   repeated_ += repeated;
@@ -67,8 +71,9 @@ void Windows::grow(Share loss) {
   const bool lossy = loss > borne_ + kMargin / 8;
   if (lossy || took > 2 * kShortRotation) {
     personal_ = std::max(personal_ / 2, personal_begin_);
+    doubles_ = false;
   } else if (busy_rotations_ > 0 && took < kShortRotation) {
-    personal_ = std::min(larger, personal_max_);
+    personal_ = std::min(is_distant_ && doubles_ ? 2 * personal_ : larger, personal_max_);
   }
 }
 
@@ -85,6 +90,7 @@ void Windows::after_sample(Share loss) {
     borne_ = std::min(borne_, (15 * borne_ + loss) / 16);
     grow(loss);
   } else if (personal_ > personal_min_) {
+    doubles_ = false;
     probed_at_ = personal_;
     probed_loss_ = loss;
     personal_ = personal_min_;

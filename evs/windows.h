@@ -24,8 +24,13 @@ class Windows {
   std::uint32_t token_copies() const;
 
   // A visit is over. Since the one before it, `took` ago, `numbered` packets were numbered by all,
-  // and this member asked for or sent again `repeated` of the ring's.
-  void after_visit(std::uint64_t numbered, std::uint64_t repeated, Duration took);
+  // and this member asked for or sent again `repeated` of the ring's. The members are so far apart
+  // that even an empty rotation takes `distance`.
+  void after_visit(std::uint64_t numbered, std::uint64_t repeated, Duration took,
+                   Duration distance = {});
+
+  // A new ring may have other links, and often has a table to send.
+  void begin_ring() { doubles_ = true; }
 
   // So many packets in a rotation are enough that its length comes of them.
   bool busy(std::uint64_t numbered) const { return numbered >= std::max(personal_, kManyPackets); }
@@ -57,7 +62,9 @@ class Windows {
   std::uint64_t numbered_ = 0;   // Of the sample that is being taken.
   std::uint64_t repeated_ = 0;
   int busy_rotations_ = 0;
-  Duration busy_{};  // How long those took together.
+  Duration busy_{};  // How long those took together, without the distance.
+  bool is_distant_ = false;
+  bool doubles_ = true;  // The limit of a distant ring's links has not been reached yet.
 };
 
 }  // namespace evs

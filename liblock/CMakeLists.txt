@@ -55,6 +55,7 @@ add_library(liblock_objects OBJECT
   api/holder_queries.cc
   api/link.cc
   api/lock.cc
+  api/lock_pages.cc
   api/lockspace.cc
   api/loss_alarm.cc
   api/members.cc

@@ -1,5 +1,5 @@
 # The daemon's decisions: pure, linked by the daemon and by the simulator. One file a line, sorted.
-ringlock_library(lockd_state MUTABLE
+ringlock_library(lockd_state MUTABLE COUNTED
   SOURCES
     members/address_book.cc
     members/ancestry.cc
@@ -43,7 +43,7 @@ ringlock_library(lockd_state MUTABLE
     state/stored_results.cc
     state/users.cc
   LINKS base dlm barrier liblock_protocol)
-ringlock_library(lockd_replica MUTABLE
+ringlock_library(lockd_replica MUTABLE COUNTED
   SOURCES
     replica/activation.cc
     replica/choice.cc
@@ -64,6 +64,7 @@ ringlock_library(lockd_replica MUTABLE
     replica/ring_message.cc
     replica/round.cc
     replica/saved_table.cc
+    replica/session_checks.cc
     replica/snapshot_transfer.cc
     replica/status.cc
     replica/stop_announcements.cc
@@ -74,7 +75,7 @@ ringlock_library(lockd_replica MUTABLE
     replica/token_ceiling.cc
     replica/united.cc
   LINKS lockd_state evs)
-ringlock_library(lockd_core MUTABLE
+ringlock_library(lockd_core MUTABLE COUNTED
   SOURCES
     agent_link/link.cc
     clients/access/access_rules.cc
@@ -110,6 +111,7 @@ ringlock_library(lockd_core MUTABLE
     clients/queries/ring_queries.cc
     clients/queries/watchers.cc
     clients/sessions/answers.cc
+    clients/sessions/early_renewals.cc
     clients/sessions/lapse_detector.cc
     clients/sessions/loss_detector.cc
     clients/sessions/losses.cc

@@ -6,6 +6,44 @@
 #include "base/mutant.h"
 
 namespace lockd {
+namespace {
+
+// A group message takes less time than several readings of the clock.
+constexpr unsigned kGroupMessagesPerReading = 16;
+
+#ifdef RINGLOCK_MUTABLE
+bool is_check(const evs::Event& event) {
+  if (!is_of_kind(event, PayloadKind::replica)) return false;
+  const base::Bytes payload = std::get<evs::Delivery>(event).payload;
+  const auto message = decode_ring_message(payload.first(payload.size() - 1));
+  return message && std::holds_alternative<CheckSessions>(message->body);
+}
+#endif
+
+}  // namespace
+
+bool Backlog::has_time(bool is_cheap) {
+  if (slice_used_ || (slice_end_ && is_cheap && ++cheap_events_ % kGroupMessagesPerReading != 0))
+    return !slice_used_;
+  const base::Duration now = clock_();
+  if (!slice_end_) slice_end_ = now + slice_;
+  slice_used_ = now >= *slice_end_ && !MUTANT("deliveries_without_budget");
+  return !slice_used_;
+}
+
+void Backlog::offer(Instant now, evs::Event&& event) {
+  const bool is_cheap =
+      is_of_kind(event, PayloadKind::group) || is_of_kind(event, PayloadKind::member);
+  if (!empty() || !has_time(is_cheap)) return add(now, std::move(event));
+  daemon_.handle_event(now, std::move(event));
+}
+
+void Backlog::finish_turn(Instant now) {
+  const bool ignores_ring = age(now) > token_timeout_;
+  while (!empty() && (has_time(false) || ignores_ring)) apply_next(now);
+  slice_end_.reset();
+  slice_used_ = false;
+}
 
 void Backlog::add(Instant now, evs::Event&& event) {
   changes_ += std::holds_alternative<evs::ConfigurationChange>(event) ? 1 : 0;
@@ -13,6 +51,8 @@ void Backlog::add(Instant now, evs::Event&& event) {
     changes_ = 0;
     return daemon_.handle_event(now, std::move(event));
   }
+  MUTATE("check_overtakes_backlog",
+         if (is_check(event)) return daemon_.handle_event(now, std::move(event)));
   entries_.push_back({std::move(event), now});
 }
 

@@ -4,7 +4,9 @@
 
 #include <cstddef>
 #include <deque>
+#include <functional>
 #include <optional>
+#include <utility>
 
 #include "base/time.h"
 #include "evs/event.h"
@@ -14,11 +16,19 @@ namespace lockd {
 
 class Backlog {
  public:
-  // `daemon` must outlive this object.
-  Backlog(Daemon& daemon, base::Duration token_timeout)
-      : daemon_(daemon), token_timeout_(token_timeout) {}
+  using Clock = std::function<base::Duration()>;
 
-  // While the backlog is empty, the driver may pass an event directly to the daemon instead.
+  // `daemon` must outlive this object. In each turn, events are applied for `slice` by `clock`.
+  Backlog(Daemon& daemon, base::Duration token_timeout, base::Duration slice, Clock clock)
+      : daemon_(daemon), token_timeout_(token_timeout), slice_(slice), clock_(std::move(clock)) {}
+
+  // Applies the event at once if none is waiting and this turn has time left, or else adds it.
+  void offer(Instant now, evs::Event&& event);
+
+  // Applies waiting events for the rest of this turn's slice, and ends the slice. After a whole
+  // token time-out it applies all of them, and so ignores the ring [safety rule 120].
+  void finish_turn(Instant now);
+
   void add(Instant now, evs::Event&& event);
   bool empty() const { return entries_.empty(); }
 
@@ -34,9 +44,6 @@ class Backlog {
   // Whether the senders must be slowed down. The driver passes this to Node::set_congested().
   bool is_congested(Instant now) const { return age(now) > token_timeout_ / 16; }
 
-  // Whether the driver must apply all events before it serves the ring again.
-  bool is_overdue(Instant now) const { return age(now) > token_timeout_; }
-
   // Whether the driver may call Daemon::poll_multicast().
   bool may_send(Instant now) const { return changes_ == 0 && !is_congested(now); }
 
@@ -51,8 +58,15 @@ class Backlog {
     return empty() ? base::Duration::zero() : now.boot - entries_.front().delivered.boot;
   }
 
+  bool has_time(bool is_cheap);
+
   Daemon& daemon_;
   base::Duration token_timeout_;
+  base::Duration slice_;
+  Clock clock_;
+  std::optional<base::Duration> slice_end_;  // The slice begins with its first event.
+  bool slice_used_ = false;
+  unsigned cheap_events_ = 0;
   std::deque<Entry> entries_;
   std::size_t changes_ = 0;                     // The configuration changes among the entries.
   std::optional<evs::TokenEvidence> evidence_;  // The latest that the table has caught up with.

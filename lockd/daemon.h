@@ -68,6 +68,12 @@ enum class PayloadKind : std::uint8_t {
   member = 7,   // evs/group_message.h; needs feature::group_members
 };
 
+inline bool is_of_kind(const evs::Event& event, PayloadKind kind) {
+  const auto* delivery = std::get_if<evs::Delivery>(&event);
+  return delivery != nullptr && !delivery->payload.empty() &&
+         delivery->payload.back() == static_cast<std::byte>(kind);
+}
+
 struct DaemonConfig {
   ReplicaConfig replica;
   SessionsConfig sessions;

@@ -86,7 +86,7 @@ DOORS = {
                          "http_messages", "lease_messages", "retention_messages", "trays", "wait_messages"],
     "liblock/client": ["client_machine", "client_config", "event", "busy_check", "holders", "succession"],
     "liblock/api": ["ask", "daemon_version", "link", "clocks", "copy_text", "defaults", "descriptor", "error", "guarded", "owner",
-                    "polling", "quiet_thread", "arguments", "handle", "holder_queries"],
+                    "lock_pages", "polling", "quiet_thread", "arguments", "handle", "holder_queries"],
     "liblock/group": ["member", "events", "stream"],
     "liblock/evs": ["evs_machine", "member_driver"],
     "lockd/web/gateway": ["gateway", "calls"],

@@ -4,6 +4,7 @@
 #include <liblock/members.h>
 #include <liblock/query.h>
 
+#include <atomic>
 #include <utility>
 #include <vector>
 
@@ -15,6 +16,8 @@ struct lock_client {
       : client(this, std::move(options), instance) {}
 
   liblock::Client client;
+
+  std::atomic<bool> listing_was_stale = false;
 
   // What the last lock_status() gave out.
   liblock::protocol::Status status;

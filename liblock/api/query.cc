@@ -9,6 +9,7 @@
 
 #include "liblock/api/ask.h"
 #include "liblock/api/handle.h"
+#include "liblock/api/lock_pages.h"
 #include "liblock/api/public_form.h"
 
 namespace {
@@ -24,10 +25,11 @@ std::string string_of(const void* bytes, size_t len) {
 }
 
 int list(lock_client* client, List question, lock_list_fn* callback, void* arg) {
-  for (;;) {
+  for (bool stale = false;;) {
     bool more = false;
     const int error = ask<ListPage>(client, question, [&](const ListPage& page) {
       more = page.more;
+      client->listing_was_stale = stale = stale || page.stale;
       // A listing that does not move on would never end.
       if (more && page.cursor == question.cursor) return int{LOCK_ERROR_PROTOCOL};
       question.cursor = page.cursor;
@@ -82,51 +84,33 @@ lock_show_item shown_item(const ShowPage& page, const ShowLock& from) {
   return item;
 }
 
-// The ranges need a second query. A lock that has ended since the first one is left out.
-int show_with_ranges(lock_client* client, const ShowPage& page, lock_show_range_fn* callback,
-                     void* arg) {
-  const auto is_ranged = [](const ShowLock& lock) { return (lock.flags & LOCK_SHOWN_RANGED) != 0; };
-  RangesQuery question;
-  for (const ShowLock& lock : page.locks) {
-    if (is_ranged(lock)) question.locks.push_back({lock.session, lock.request});
-  }
-  const auto report = [&](const Ranges& answer) {
-    if (answer.locks.size() != question.locks.size()) return int{LOCK_ERROR_PROTOCOL};
-    auto next = answer.locks.begin();
-    for (const ShowLock& lock : page.locks) {
-      const LockRanges ranges = is_ranged(lock) ? *next++ : LockRanges{true};
-      if (!ranges.found) continue;
-      const lock_show_item item = shown_item(page, lock);
-      const lock_range range{ranges.range.start, ranges.range.end};
-      const lock_range wanted{ranges.wanted.start, ranges.wanted.end};
-      if (const int stop = callback(&item, &range, &wanted, arg)) return stop;
+int show(lock_client* client, const char* lockspace, std::string name, const base::Range& range,
+         const std::function<int(const lock_show_item&, const LockRanges&)>& visit) {
+  const LocksQuery question{0, std::string(liblock::lockspace_of(lockspace)), std::move(name),
+                            range};
+  bool stale = false;
+  return liblock::visit_lock_pages(client, question, [&](const LocksPage& answer) {
+    client->listing_was_stale = stale = stale || answer.page.stale;
+    if (!answer.has_table) {
+      return client->client.refuse(
+          LOCK_ERROR_NOT_QUORATE,
+          "This node has no lock table yet: try again, or ask another node.");
+    }
+    for (std::size_t i = 0; i < answer.ranges.size(); ++i) {
+      if (const int stop = visit(shown_item(answer.page, answer.page.locks[i]), answer.ranges[i]))
+        return stop;
     }
     return 0;
-  };
-  return question.locks.empty() ? report({}) : ask<Ranges>(client, question, report);
-}
-
-int show(lock_client* client, const char* lockspace, std::string name,
-         const std::function<int(const ShowPage&)>& visit) {
-  Show question{0, std::string(liblock::lockspace_of(lockspace)), std::move(name)};
-  for (;;) {
-    bool more = false;
-    const int error = ask<ShowPage>(client, question, [&](const ShowPage& page) {
-      more = page.more;
-      if (more && page.locks.empty()) return int{LOCK_ERROR_PROTOCOL};
-      question.skip += static_cast<std::uint32_t>(page.locks.size());
-      return visit(page);
-    });
-    if (error != 0 || !more) return error;
-  }
+  });
 }
 
 int lockspaces(lock_client* client, LockspacesQuery question, lock_lockspaces_fn* callback,
                void* arg) {
-  for (;;) {
+  for (bool stale = false;;) {
     bool more = false;
     const int error = ask<LockspacesPage>(client, question, [&](const LockspacesPage& page) {
       more = page.more;
+      client->listing_was_stale = stale = stale || page.stale;
       if (more && page.items.empty()) return int{LOCK_ERROR_PROTOCOL};
       for (const LockspaceItem& from : page.items) {
         // A listing that does not move on would never end.
@@ -264,24 +248,35 @@ int lock_show(lock_client* client, const char* lockspace, const void* name, size
               lock_show_fn* callback, void* arg) {
   return liblock::guarded(client, [&] {
     if (callback == nullptr) return int{LOCK_ERROR_INVALID};
-    return show(client, lockspace, string_of(name, name_len), [&](const ShowPage& page) {
-      for (const ShowLock& lock : page.locks) {
-        const lock_show_item item = shown_item(page, lock);
-        if (const int stop = callback(&item, arg)) return stop;
-      }
-      return 0;
-    });
+    return show(
+        client, lockspace, string_of(name, name_len), {},
+        [&](const lock_show_item& item, const LockRanges&) { return callback(&item, arg); });
   });
 }
 
 int lock_show_ranges(lock_client* client, const char* lockspace, const void* name, size_t name_len,
                      lock_show_range_fn* callback, void* arg) {
+  const lock_range whole{base::Range{}.start, base::Range{}.end};
+  return lock_show_overlapping(client, lockspace, name, name_len, &whole, callback, arg);
+}
+
+int lock_show_overlapping(lock_client* client, const char* lockspace, const void* name,
+                          size_t name_len, const lock_range* range, lock_show_range_fn* callback,
+                          void* arg) {
   return liblock::guarded(client, [&] {
-    if (callback == nullptr) return int{LOCK_ERROR_INVALID};
-    return show(client, lockspace, string_of(name, name_len), [&](const ShowPage& page) {
-      return show_with_ranges(client, page, callback, arg);
-    });
+    if (callback == nullptr || range == nullptr || range->start >= range->end)
+      return int{LOCK_ERROR_INVALID};
+    return show(client, lockspace, string_of(name, name_len), {range->start, range->end},
+                [&](const lock_show_item& item, const LockRanges& ranges) {
+                  const lock_range held{ranges.range.start, ranges.range.end};
+                  const lock_range wanted{ranges.wanted.start, ranges.wanted.end};
+                  return callback(&item, &held, &wanted, arg);
+                });
   });
+}
+
+int lock_listing_was_stale(lock_client* client) {
+  return liblock::guarded(client, [&] { return client->listing_was_stale ? 1 : 0; });
 }
 
 int lock_status(lock_client* client, lock_status_info* info) {

@@ -30,6 +30,10 @@ bool can_be_asked(const protocol::Show& show) {
   return protocol::within(show.lockspace, protocol::kLockspaceBytesMax) &&
          protocol::within(show.resource, protocol::kResourceBytesMax);
 }
+bool can_be_asked(const protocol::LocksQuery& query) {
+  return protocol::within(query.lockspace, protocol::kLockspaceBytesMax) &&
+         protocol::within(query.resource, protocol::kResourceBytesMax);
+}
 bool can_be_asked(const protocol::BarriersQuery& barriers) {
   return fits(barriers.lockspace, protocol::kLockspaceBytesMax) &&
          fits(barriers.after_lockspace, protocol::kLockspaceBytesMax) &&
@@ -117,6 +121,7 @@ const base::Feature* feature_of(const protocol::Request& question) {
   }
   if (std::holds_alternative<protocol::OldClientsQuery>(question))
     return &base::feature::old_clients;
+  if (std::holds_alternative<protocol::LocksQuery>(question)) return &base::feature::keyed_pages;
   return nullptr;
 }
 

@@ -166,6 +166,7 @@ template <> constexpr std::uint8_t kType<WaitTimesQuery> = 161;
 template <> constexpr std::uint8_t kType<EndColdStart> = 162;
 template <> constexpr std::uint8_t kType<EndSessionWait> = 163;
 template <> constexpr std::uint8_t kType<OldClientsQuery> = 164;
+template <> constexpr std::uint8_t kType<LocksQuery> = 165;
 template <> constexpr std::uint8_t kType<Retention> = 192;
 template <> constexpr std::uint8_t kType<RetainedLocks> = 193;
 template <> constexpr std::uint8_t kType<Ranges> = 194;
@@ -176,6 +177,7 @@ template <> constexpr std::uint8_t kType<GroupDeliveryView> = 200;
 template <> constexpr std::uint8_t kType<GroupReceipt> = 201;
 template <> constexpr std::uint8_t kType<WaitTimes> = 204;
 template <> constexpr std::uint8_t kType<OldClients> = 205;
+template <> constexpr std::uint8_t kType<LocksPage> = 206;
 
 // A message that has grown has a second type for its new form: a program that does not know the new
 // one takes the old one as it always was.
@@ -247,7 +249,7 @@ static_assert(kBarrierUsesMax * 64 +
               kResponseBytesMax);
 static_assert(64 + 2 * kAdviceBytesMax + kClusterNodesMax * (32 + 2 * kTextBytesMax) <
               kResponseBytesMax);
-static_assert(64 + kAdviceBytesMax + kShowLocksMax * (96 + kCommandBytesMax) < kResponseBytesMax);
+static_assert(128 + kAdviceBytesMax + kShowLocksMax * (136 + kCommandBytesMax) < kResponseBytesMax);
 static_assert(kDeadlockStepsMax *
                   (2 * (32 + kCommandBytesMax) + 16 + kLockspaceBytesMax + kResourceBytesMax) <
               kResponseBytesMax);

@@ -197,7 +197,7 @@ using RequestVariant = std::variant<
     ActFor, ProcessId, SetPermissions, RaiseTokens, OutsidersQuery, Revoke, LocksLost, LeasesQuery,
     AgesQuery, HttpOpen, HttpRenew, HttpClose, HttpOperate, HttpPoll, HttpCancel, SetRetention,
     RetentionQuery, RetainedLocksQuery, Recover, ConfirmFencing, RangesQuery, GroupEnter, GroupSend,
-    RestoreSettings, WaitTimesQuery, EndColdStart, EndSessionWait, OldClientsQuery>;
+    RestoreSettings, WaitTimesQuery, EndColdStart, EndSessionWait, OldClientsQuery, LocksQuery>;
 
 // ---- Daemon to client ----
 
@@ -306,7 +306,7 @@ using ResponseVariant = std::variant<
     Rules, EvsDenied, EvsView, EvsSettled, EvsQuorum, EvsProcesses, NodeAnswer, Keys, Names, Margin,
     Health, Bans, AdminAnswer, VoteState, CorosyncInfo, KeyChanged, Outsiders, LeaseGranted,
     Revoked, Leases, Ages, HttpAnswer, Retention, RetainedLocks, Ranges, GroupView, GroupChange,
-    GroupDelivery, GroupReceipt, WaitTimes, OldClients>;
+    GroupDelivery, GroupReceipt, WaitTimes, OldClients, LocksPage>;
 
 // ---- Any request, and any response ----
 

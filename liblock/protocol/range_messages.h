@@ -1,12 +1,14 @@
-// The query for the ranges of locks that are shown with lock_flag::ranged. It needs client
-// protocol 11.
+// The queries for locks together with their ranges.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
+#include <string>
 #include <vector>
 
+#include "base/lock_cursor.h"
 #include "base/range.h"
+#include "liblock/protocol/query_messages.h"
 #include "liblock/protocol/terms.h"
 
 namespace liblock::protocol {
@@ -23,7 +25,8 @@ struct LockId {
   friend bool operator==(const LockId&, const LockId&) = default;
 };
 
-// The daemon answers with Ranges.
+// It asks about locks that Show has reported with lock_flag::ranged, and needs feature::ranges. The
+// daemon answers with Ranges.
 struct RangesQuery {
   std::uint32_t query = 0;
   std::vector<LockId> locks;
@@ -60,6 +63,47 @@ struct Ranges {
   }
 
   friend bool operator==(const Ranges&, const Ranges&) = default;
+};
+
+// It asks for the locks of one resource that hold or want a part of `range`, and needs
+// feature::keyed_pages. The daemon answers with a LocksPage.
+struct LocksQuery {
+  std::uint32_t query = 0;
+  std::string lockspace;
+  std::string resource;
+  base::Range range{};
+  base::LockCursor after{};
+
+  static void fields(auto& io, auto& v) {
+    io("query", v.query);
+    io.name("lockspace", v.lockspace, kLockspaceBytesMax);
+    io.name("resource", v.resource, kResourceBytesMax);
+    io("range", v.range);
+    io("after", v.after);
+  }
+
+  friend bool operator==(const LocksQuery&, const LocksQuery&) = default;
+};
+
+// It may be empty although there is more.
+struct LocksPage {
+  std::uint32_t query = 0;
+  bool has_table = true;
+  ShowPage page{};
+  std::vector<LockRanges> ranges{};  // Each lock of the page has one.
+  base::LockCursor next{};
+  std::string refusal{};  // It names the access rule that hides the locks.
+
+  static void fields(auto& io, auto& v) {
+    io("query", v.query);
+    io("has_table", v.has_table);
+    io("page", v.page);
+    io.list("ranges", v.ranges, kShowLocksMax);
+    io("next", v.next);
+    io.text("refusal", v.refusal, kAdviceBytesMax);
+  }
+
+  friend bool operator==(const LocksPage&, const LocksPage&) = default;
 };
 
 }  // namespace liblock::protocol

@@ -12,6 +12,7 @@
 
 #include "base/os/clocks.h"
 #include "liblock/api/ask.h"
+#include "liblock/api/lock_pages.h"
 
 namespace liblock::reports {
 namespace {
@@ -199,8 +200,9 @@ std::optional<protocol::Ages> Query::ages(std::uint64_t cursor) const {
   return answer ? std::optional(*answer) : std::nullopt;
 }
 
-base::Result<Showing, Failure> Query::show(const std::string& lockspace, const std::string& name) {
-  auto showing = locks_on(lockspace, name);
+base::Result<Showing, Failure> Query::show(const std::string& lockspace, const std::string& name,
+                                           const base::Range& range) {
+  auto showing = locks_on(lockspace, name, 0, range);
   if (!showing) return showing;
   add_leases({&*showing, 1});
   add_failures({&*showing, 1});
@@ -232,56 +234,37 @@ base::Result<LockPage, Failure> Query::page(const LockList& list, const LockChoi
   return page;
 }
 
-base::Result<void, Failure> Query::add_ranges(Showing& showing) const {
-  for (auto next = showing.locks.begin(); next != showing.locks.end();) {
-    protocol::RangesQuery question;
-    std::vector<ShownLock*> ranged;
-    for (; next != showing.locks.end() && ranged.size() < protocol::kShowLocksMax; ++next) {
-      if ((next->flags & base::lock_flag::ranged) == 0) continue;
-      question.locks.push_back({next->session, next->request});
-      ranged.push_back(&*next);
-    }
-    if (ranged.empty()) break;
-    const auto answer = ask<protocol::Ranges>(question);
-    if (!answer) return base::error(answer.error());
-    if (answer->locks.size() != ranged.size()) return base::error(failure(LOCK_ERROR_PROTOCOL));
-    for (std::size_t i = 0; i < ranged.size(); ++i) {
-      ranged[i]->range = answer->locks[i].range;
-      ranged[i]->wanted_range = ranged[i]->granted ? answer->locks[i].wanted : ranged[i]->range;
-      if (!answer->locks[i].found) ranged[i]->granted = ranged[i]->waiting = false;
-    }
-  }
-  // A lock that has ended between the two queries would otherwise seem to cover everything.
-  std::erase_if(showing.locks,
-                [](const ShownLock& lock) { return !lock.granted && !lock.waiting; });
-  return {};
-}
-
 base::Result<Showing, Failure> Query::locks_on(const std::string& lockspace,
-                                               const std::string& name, std::uint32_t holders) {
+                                               const std::string& name, std::uint32_t holders,
+                                               const base::Range& range) {
   Showing showing;
   showing.lockspace = lockspace.empty() ? "default" : lockspace;
   showing.name = name;
-  const auto take = [&](protocol::Show& question, protocol::ShowPage& page) {
-    showing.stale = page.stale;
-    if (page.locks.empty()) return !page.more;
-    question.skip += static_cast<std::uint32_t>(page.locks.size());
-    if (page.more && question.skip < holders) {
-      showing.holders_omitted = holders - question.skip;
-      question.skip = holders;
-    }
-    for (protocol::ShowLock& lock : page.locks) showing.locks.push_back({std::move(lock)});
-    if (page.has_value) showing.value = page.value;
-    showing.value_invalid = page.value_invalid;
-    return true;
-  };
-  const protocol::Show question{0, showing.lockspace, name};
-  const auto told = ask_all<protocol::ShowPage>(question, take);
-  if (!told) return base::error(told.error());
-  remove_gate(showing);
-  if (const auto added = add_ranges(showing); !added) return base::error(added.error());
   const auto now = static_cast<std::uint32_t>(std::time(nullptr));
-  for (ShownLock& lock : showing.locks) lock.now = now;
+  std::map<std::pair<protocol::SessionId, protocol::RequestId>, std::size_t> places;
+  const auto take = [&](protocol::LocksPage& answer) {
+    protocol::ShowPage& page = answer.page;
+    showing.stale = showing.stale || page.stale;
+    if (showing.locks.empty() && page.more && page.locks.size() < holders)
+      showing.holders_omitted = holders - static_cast<std::uint32_t>(page.locks.size());
+    for (std::size_t i = 0; i < page.locks.size(); ++i) {
+      ShownLock lock{std::move(page.locks[i])};
+      lock.range = answer.ranges[i].range;
+      lock.wanted_range = lock.granted ? answer.ranges[i].wanted : lock.range;
+      lock.now = now;
+      // A lock comes again if it has been converted since.
+      const auto [place, is_new] = places.try_emplace({lock.session, lock.request}, places.size());
+      if (is_new) showing.locks.emplace_back();
+      showing.locks[place->second] = std::move(lock);
+    }
+    if (page.has_value) showing.value = page.value;
+    showing.value_invalid = showing.value_invalid || page.value_invalid;
+    return 0;
+  };
+  const int error =
+      visit_lock_pages(client_.get(), {0, showing.lockspace, name, range}, take, holders);
+  if (error != 0) return base::error(failure(error));
+  remove_gate(showing);
   return showing;
 }
 

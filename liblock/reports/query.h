@@ -40,12 +40,13 @@ class Query {
 
   // An empty lockspace: all of them.
   base::Result<LockList, Failure> list(const std::string& lockspace, const std::string& prefix);
-  base::Result<Showing, Failure> show(const std::string& lockspace, const std::string& name);
+  base::Result<Showing, Failure> show(const std::string& lockspace, const std::string& name,
+                                      const base::Range& range = {});
 
   // The same without leases, failures and the programs' last calls, which cost further queries. If
   // `holders` gives the number of holders, only their first page is fetched.
   base::Result<Showing, Failure> locks_on(const std::string& lockspace, const std::string& name,
-                                          std::uint32_t holders = 0);
+                                          std::uint32_t holders = 0, const base::Range& range = {});
 
   // Lists the marks, and the failures with ids above `after`. It fetches no further page once it
   // has `enough`. An empty lockspace selects all. An older daemon causes LOCK_ERROR_VERSION.
@@ -168,7 +169,6 @@ class Query {
   protocol::Health health() const;
 
   void add_last_calls(Showing& showing) const;
-  base::Result<void, Failure> add_ranges(Showing& showing) const;
 
   Client client_;
   std::string socket_;

@@ -12,6 +12,22 @@ namespace lockd {
 
 namespace protocol = liblock::protocol;
 
+namespace {
+
+// A daemon that was paused can read a query before it notices that its ring has ended.
+template <typename Answer>
+void mark_if_stale(Instant now, const Replica& replica, Answer& answer) {
+  if constexpr (requires { answer.stale; }) {
+    if (replica.lease_deadline() && replica.lease_left(now) == base::Duration::zero() &&
+        !MUTANT("paused_node_seems_current"))
+      answer.stale = true;
+  } else if constexpr (requires { answer.page; }) {
+    mark_if_stale(now, replica, answer.page);
+  }
+}
+
+}  // namespace
+
 Clients::Clients(const SessionsConfig& config, base::Processor self, Replica& replica,
                  Queries& queries, MemberRequests& members, Instances& instances,
                  Watchers& watchers, std::function<Secret()> draw_secret)
@@ -29,12 +45,13 @@ Clients::Clients(const SessionsConfig& config, base::Processor self, Replica& re
       old_libraries_(config_, replica),
       slots_(replica, outbox_, rights_, waits_, old_libraries_, statistics_, times_),
       connections_(config_, slots_, instances, watchers, statistics_),
-      answers_(config_, replica, connections_, old_libraries_, statistics_),
+      answers_(config_, self.node, replica, connections_, old_libraries_, statistics_),
       news_(replica, access_, queries, connections_, answers_),
       requests_(self, replica, access_, outbox_, rights_, waits_, slots_, connections_, answers_,
                 news_, old_libraries_, statistics_, times_),
       barriers_(config_, replica, outbox_, connections_, answers_),
       leases_(config_, replica, outbox_, rights_, connections_, answers_),
+      early_renewals_(config_, replica, rights_, slots_, answers_),
       losses_(config_, replica, connections_, statistics_),
       http_calls_(config_, replica, Permissions(self.node, replica, access_, connections_), outbox_,
                   connections_, answers_, statistics_, draw_secret),
@@ -147,7 +164,9 @@ void Clients::on(Instant now, ConnectionId id, const Request& request) {
     connections_.send(now, id, members_.answer(request));
   } else if constexpr (requires(const Reader& reader) { queries_.answer(reader, request); }) {
     const Reader reader(access_, connections_.find(id)->wire.peer());
-    connections_.send(now, id, queries_.answer(reader, request));
+    auto answer = queries_.answer(reader, request);
+    mark_if_stale(now, replica_, answer);
+    connections_.send(now, id, answer);
   } else {
     connections_.send(now, id, queries_.answer(now, request));
   }
@@ -184,6 +203,8 @@ void Clients::on(Instant now, ConnectionId id, const protocol::Hello& hello) {
   if (hello.kind == protocol::HelloKind::evs)
     return instance_clients_.open(now, id, corosync_clients_.is_privileged(connection.wire.peer()));
   sessions_.on(now, id, hello);
+  if (hello.kind == protocol::HelloKind::resume && slots_.find(hello.resume.session) != nullptr)
+    early_renewals_.on_resume(hello.resume.session);
 }
 
 void Clients::on(Instant now, ConnectionId id, const protocol::ActFor& request) {
@@ -267,6 +288,7 @@ void Clients::on(Instant now, ConnectionId id, const protocol::Capabilities& cap
   if (capabilities.knows_leases) {
     slot->loss.on_current_library();
     leases_.ask(now, *slot, capabilities.lease);
+    early_renewals_.on_capabilities(now, *slot);
   } else {
     slots_.note_old_library(*slot, capabilities.last);
   }
@@ -465,6 +487,7 @@ void Clients::review(Instant now) {
 }
 
 void Clients::advance(Instant now) {
+  early_renewals_.advance(now);
   outbox_.retry(now);
   http_calls_.advance(now);
   if (barriers_.has_full_command()) barriers_.order_receipts(now);
@@ -488,9 +511,10 @@ void Clients::advance(Instant now) {
 
 std::optional<base::Duration> Clients::next_timeout() const {
   std::optional<base::Duration> next = next_sweep_;
-  for (const auto& due : {waits_.next_timeout(), barriers_.receipts_due(), rights_.next_timeout(),
-                          outbox_.next_timeout(), old_libraries_.next_timeout(),
-                          corosync_clients_.next_timeout(), http_calls_.next_timeout()}) {
+  for (const auto& due :
+       {waits_.next_timeout(), barriers_.receipts_due(), rights_.next_timeout(),
+        outbox_.next_timeout(), old_libraries_.next_timeout(), corosync_clients_.next_timeout(),
+        http_calls_.next_timeout(), early_renewals_.next_timeout()}) {
     if (due) next = next ? std::min(*next, *due) : due;
   }
   return next;
@@ -499,15 +523,17 @@ std::optional<base::Duration> Clients::next_timeout() const {
 void Clients::handle_timeout(Instant now) {
   outbox_.retry(now);
   requests_.submit_delayed(now);
-  requests_.end_waits(now);
+  requests_.end_waits(now, config_.sessions_per_step);
   rights_.handle_timeout(now);
   http_calls_.handle_timeout(now);
   if (barriers_.receipts_due() && *barriers_.receipts_due() <= now.boot) {
     barriers_.order_receipts(now);
   }
   if (!next_sweep_ || now.boot < *next_sweep_) return;
-  connections_.drop_speechless(now);
-  sessions_.sweep(now);
+  // The time-out stays due until both parts of the sweep have visited everything.
+  has_swept_connections_ = has_swept_connections_ || connections_.drop_speechless(now);
+  if (!has_swept_connections_ || !sessions_.sweep(now)) return;
+  has_swept_connections_ = false;
   http_calls_.sweep();
   times_.count_ended();
   next_sweep_.reset();

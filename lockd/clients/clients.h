@@ -26,6 +26,7 @@
 #include "lockd/clients/queries/watcher_clients.h"
 #include "lockd/clients/queries/watchers.h"
 #include "lockd/clients/sessions/answers.h"
+#include "lockd/clients/sessions/early_renewals.h"
 #include "lockd/clients/sessions/old_libraries.h"
 #include "lockd/clients/sessions/outbox.h"
 #include "lockd/clients/sessions/sessions.h"
@@ -160,6 +161,7 @@ class Clients {
   Requests requests_;
   BarrierOutcomes barriers_;
   SessionLeases leases_;
+  EarlyRenewals early_renewals_;
   Losses losses_;
   HttpCalls http_calls_;
   Sessions sessions_;
@@ -176,6 +178,7 @@ class Clients {
   bool new_rules_ = false;  // The rules changed since cached locks were last returned.
   bool told_serving_ = false;
   std::optional<base::Duration> next_sweep_;
+  bool has_swept_connections_ = false;
 };
 
 }  // namespace lockd

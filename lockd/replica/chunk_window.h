@@ -22,19 +22,27 @@ class ChunkWindow {
     if (sent_.empty()) return;
     const base::Duration delay = now - sent_.front();
     sent_.pop_front();
-    shortest_ = std::min(shortest_, delay);
-    size_ = delay <= 2 * shortest_ + kTolerance ? std::min(size_ + 1, most_)
-                                                : std::max(size_ - 1, least_);
+
+    // The shortest delay would not do: a chunk takes from one round trip to three rotations,
+    // depending on where the token is.
+    if (samples_ < kSamples) {
+      ++samples_;
+      usual_ += (delay - usual_) / samples_;
+    }
+    size_ =
+        delay <= 2 * usual_ + kTolerance ? std::min(size_ + 1, most_) : std::max(size_ - 1, least_);
   }
 
  private:
   static constexpr base::Duration kTolerance = std::chrono::milliseconds(5);
+  static constexpr int kSamples = 8;
 
   std::size_t least_;
   std::size_t most_;
   std::size_t size_;
   std::deque<base::Duration> sent_;
-  base::Duration shortest_ = base::Duration::max();
+  int samples_ = 0;
+  base::Duration usual_{};  // It is the mean delay of the first chunks.
 };
 
 }  // namespace lockd

@@ -38,6 +38,8 @@ void Replica::Impl::on_configuration(evs::ConfigurationChange&& change) {
   ring_.on_change(std::move(change));
   if (epoch_.table) epoch_.table->lineage.pass(ring_.configuration());
   transfer_.on_configuration();
+  checks_.discard();
+  checks_.on_evidence(std::nullopt);
   if (is_transitional) {
     // Later deliveries are applied as if they had come before, but nothing new begins in this ring.
     digest_watch_.clear();
@@ -91,6 +93,8 @@ void Replica::Impl::dispatch([[maybe_unused]] Instant now, const Processor& orig
     members_.on(origin, std::forward<Message>(message));
   } else if constexpr (requires { transfer_.on(origin, Message{}); }) {
     transfer_.on(origin, std::forward<Message>(message));
+  } else if constexpr (requires { checks_.on(origin, Message{}); }) {
+    checks_.on(origin, std::forward<Message>(message));
   } else {
     on(now, origin, std::forward<Message>(message));
   }
@@ -119,6 +123,8 @@ void Replica::Impl::handle_evidence(Instant now, const evs::TokenEvidence* evide
     }
     MUTATE("c_p_not_frozen", expiry_.plant_waits_from(evidence->last_receipt));
   }
+  const bool may_check = renews_early() && evidence->confirmed && clocks_agree_;
+  checks_.on_evidence(may_check ? std::optional(evidence->confirmed_release) : std::nullopt);
   test_disks(now);
   may_tell_ = ring_.is_operational() && epoch_.serving() &&
               (lease_.left(now) > Duration::zero() || MUTANT("grant_on_lapsed_lease"));
@@ -138,8 +144,15 @@ void Replica::Impl::confirm_epoch() {
   if (epoch_.follows()) {
     ++table_version_;
   } else {
+    // A RESUME that only this node's old table has applied would otherwise wait for READY.
+    if (renews_early()) own_.send_all_again();
     transfer_.request();
   }
+}
+
+bool Replica::Impl::renews_early() const {
+  return epoch_.in_epoch() && !epoch_.follows() &&
+         activation_.format() >= feature::early_renewals.format;
 }
 
 void Replica::Impl::handle_record_written(Instant now, std::uint64_t id, bool ok) {
@@ -169,7 +182,9 @@ base::Result<void, SubmitError> Replica::Impl::submit(Instant now, const Command
   if (ring_.stop_reason()) {
     return base::error(SubmitError::stopped);
   }
-  if (!own_.has_room() || held_.size() >= config_.held_effects_max) {
+  // Nothing is settled during a load, so the number of sessions is what limits their RESUMEs.
+  const bool needs_room = !renews_early() || !std::holds_alternative<Resume>(body);
+  if (needs_room && (!own_.has_room() || held_.size() >= config_.held_effects_max)) {
     return base::error(SubmitError::try_again);
   }
   const auto* release = std::get_if<Release>(&body);
@@ -193,13 +208,14 @@ std::optional<base::Buffer> Replica::Impl::poll_multicast(std::size_t room) {
     return std::nullopt;
   }
   if (std::optional<base::Buffer> message =
-          transfer_.holds_senders()
+          transfer_.holds_senders() && epoch_.follows()
               ? std::nullopt
               : own_.next(ring_.regular().id, activation_.format(), !epoch_.follows(), room)) {
     statistics_.resent = own_.sent_again();
     transfer_.count_command(message->size());
     return message;
   }
+  if (std::optional<base::Buffer> check = checks_.poll_message(room)) return check;
   if (std::optional<Chunk> chunk =
           epoch_.table ? transfer_.poll_chunk(room, epoch_.table->state) : std::nullopt) {
     return encode(RingMessage{ring_.regular().id, std::move(*chunk)});

@@ -11,6 +11,7 @@
 #include "lockd/replica/orderly_stop.h"
 #include "lockd/replica/own_commands.h"
 #include "lockd/replica/ring_members.h"
+#include "lockd/replica/session_checks.h"
 #include "lockd/replica/stop_announcements.h"
 #include "lockd/replica/table_reports.h"
 #include "lockd/replica/table_transfer.h"
@@ -61,6 +62,7 @@ class Replica::Impl {
   template <typename Message>
   void dispatch(Instant now, const Processor& origin, Message&& message);
   void confirm_epoch();
+  bool renews_early() const;
   void after_written();
   void test_disks(Instant now);
   void keep_house(Instant now);
@@ -100,6 +102,7 @@ class Replica::Impl {
   std::optional<OrderlyStop> stopping_;
   Expiry expiry_{context_};
   TableReports reports_{context_};
+  SessionChecks checks_{context_};
   TableTransfer transfer_;
 
   ReplicaObserver* observer_ = nullptr;

@@ -59,9 +59,11 @@ void OwnCommands::withdraw(const Release& release) {
 
 std::optional<base::Buffer> OwnCommands::next(const RingId& ring, Format format, bool only_lives,
                                               std::size_t room) {
-  for (const std::uint64_t number : unsent_) {
+  for (auto at = unsent_.upper_bound(only_lives ? no_life_up_to_ : 0); at != unsent_.end(); ++at) {
+    const std::uint64_t number = *at;
     Own& own = commands_.at(number);
     if (only_lives && !own.concerns_life) {
+      no_life_up_to_ = number;
       continue;
     }
     if (MUTANT("resent_in_reverse") && own.sent_before && number != *unsent_.rbegin()) continue;
@@ -97,6 +99,7 @@ void OwnCommands::settle(std::uint64_t number) {
 }
 
 void OwnCommands::send_unapplied_again() {
+  no_life_up_to_ = 0;
   for (const auto& [number, own] : commands_) {
     if (!own.applied) {
       unsent_.insert(number);
@@ -105,6 +108,7 @@ void OwnCommands::send_unapplied_again() {
 }
 
 void OwnCommands::send_all_again() {
+  no_life_up_to_ = 0;
   for (auto& [number, own] : commands_) {
     own.applied = false;
     unsent_.insert(number);

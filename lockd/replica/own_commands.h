@@ -79,6 +79,7 @@ class OwnCommands {
   std::uint64_t sent_again_ = 0;
   std::map<std::uint64_t, Own> commands_;
   std::set<std::uint64_t> unsent_;
+  std::uint64_t no_life_up_to_ = 0;  // No unsent command up to this number concerns a life.
 };
 
 }  // namespace lockd

@@ -86,6 +86,22 @@ Duration Replica::lease_left(Instant now) const {
 Duration Replica::lease_left(Instant now, SessionId session, Generation generation) const {
   return impl_->lease_left(now, session, generation);
 }
+bool Replica::checks_sessions() const {
+  return impl_->checks_.is_active();
+}
+bool Replica::has_room_for_check() const {
+  return impl_->checks_.has_room();
+}
+void Replica::check_sessions(std::vector<SessionId> sessions) {
+  impl_->checks_.check(std::move(sessions));
+}
+std::vector<CheckedSession> Replica::take_checked_sessions() {
+  return impl_->checks_.take_results();
+}
+std::optional<Confirmation> Replica::confirmation_of(SessionId session,
+                                                     Generation generation) const {
+  return impl_->checks_.find(session, generation);
+}
 const State* Replica::table() const {
   return impl_->epoch_.serving() && !impl_->ring_ended_ ? last_table() : nullptr;
 }

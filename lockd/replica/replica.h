@@ -107,6 +107,13 @@ struct ColdStart {
   std::vector<base::NodeId> awaited;
 };
 
+// A holder of the table has found a session attached to this daemon after the token's `release`.
+struct Confirmation {
+  Generation generation{};
+  Instant release;
+  base::Duration lease{0};  // The session's, as the table has it.
+};
+
 // How often each rare thing happened: empty coverage must show.
 struct ReplicaStatistics {
   std::uint64_t activations = 0;                // Delivered in a regular configuration.
@@ -265,6 +272,15 @@ class Replica {
   // this processor with this generation [safety rule 6], or shows it as revoked. Replies and
   // keep-alives carry this time, plus the extension of a longer lease.
   base::Duration lease_left(Instant now, SessionId session, Generation generation) const;
+
+  // While this node loads the table, a holder confirms its sessions [safety rules 122 to 125]. A
+  // check follows the commands that were submitted before it. Its result is lost if the ring
+  // changes.
+  bool checks_sessions() const;
+  bool has_room_for_check() const;
+  void check_sessions(std::vector<SessionId> sessions);
+  std::vector<CheckedSession> take_checked_sessions();
+  std::optional<Confirmation> confirmation_of(SessionId session, Generation generation) const;
 
   // After so long, nobody relies on what any daemon has told this session by now. Without a
   // session, it applies to the locks that this daemon has granted from its cache.

@@ -32,6 +32,8 @@ enum class MessageKind : std::uint8_t {
   clock,
   origin,
   end_table_wait,
+  check_sessions,
+  check_result,
 };
 
 // Of member sets that an exchange may name: those of a record, and what a table wants.
@@ -280,6 +282,7 @@ void write_body(ByteWriter& out, base::Buffer&, const Activate& m) {
   write_duration(out, m.lease_max);
   write_duration(out, m.cold_lease);
   if (m.has_session_leases()) m.leases.serialize(out);
+  if (m.set && m.set->format >= feature::absent_waiters.format) write_flag(out, m.is_restart);
 }
 
 Activate read_activate(ByteReader& in) {
@@ -307,6 +310,7 @@ Activate read_activate_with_set(ByteReader& in) {
   m.set = set;
   m.reads = std::move(reads);
   if (m.has_session_leases()) m.leases = LeaseTerms::deserialize(in);
+  if (set.format >= feature::absent_waiters.format) m.is_restart = read_flag(in);
   return m;
 }
 
@@ -444,6 +448,46 @@ void write_body(ByteWriter& out, base::Buffer&, const EndTableWait&) {
   out.u8(static_cast<std::uint8_t>(MessageKind::end_table_wait));
 }
 
+void write_body(ByteWriter& out, base::Buffer&, const CheckSessions& m) {
+  out.u8(static_cast<std::uint8_t>(MessageKind::check_sessions));
+  out.u64(m.number);
+  out.u16(static_cast<std::uint16_t>(m.sessions.size()));
+  for (const SessionId id : m.sessions) out.u64(base::value(id));
+}
+
+CheckSessions read_check_sessions(ByteReader& in) {
+  CheckSessions m{in.u64(), {}};
+  m.sessions.resize(in.count16(kCheckedSessionsMax));
+  for (SessionId& id : m.sessions) id = SessionId{in.u64()};
+  return m;
+}
+
+void write_body(ByteWriter& out, base::Buffer&, const CheckResult& m) {
+  out.u8(static_cast<std::uint8_t>(MessageKind::check_result));
+  out.processor(m.asker);
+  out.u64(m.number);
+  out.u16(static_cast<std::uint16_t>(m.sessions.size()));
+  for (const CheckedSession& session : m.sessions) {
+    out.u64(base::value(session.id));
+    out.u8(static_cast<std::uint8_t>(session.kind));
+    out.u64(base::value(session.generation));
+    write_lease(out, session.lease);
+  }
+}
+
+CheckResult read_check_result(ByteReader& in) {
+  using Kind = CheckedSession::Kind;
+  CheckResult m{in.processor(), in.u64(), {}};
+  m.sessions.resize(in.count16(kCheckedSessionsMax));
+  for (CheckedSession& session : m.sessions) {
+    session.id = SessionId{in.u64()};
+    session.kind = static_cast<Kind>(in.count8(static_cast<std::uint32_t>(Kind::other)));
+    session.generation = Generation{in.u64()};
+    session.lease = read_lease(in);
+  }
+  return m;
+}
+
 std::optional<RingMessage::Body> read_body(const RingId& ring, ByteReader& in) {
   switch (static_cast<MessageKind>(in.u8())) {
     case MessageKind::exchange:
@@ -480,6 +524,10 @@ std::optional<RingMessage::Body> read_body(const RingId& ring, ByteReader& in) {
       return OriginClaim{in.u64(), in.u64(), read_flag(in)};
     case MessageKind::end_table_wait:
       return EndTableWait{};
+    case MessageKind::check_sessions:
+      return read_check_sessions(in);
+    case MessageKind::check_result:
+      return read_check_result(in);
   }
   return std::nullopt;
 }

@@ -138,6 +138,9 @@ struct Activate {
   // They are sent if the set has feature::session_leases.
   LeaseTerms leases{};
 
+  // The donor was saved, so all its members count as departed. It needs feature::absent_waiters.
+  bool is_restart = false;
+
   bool has_session_leases() const { return set && set->format >= feature::session_leases.format; }
 
   friend bool operator==(const Activate&, const Activate&) = default;
@@ -206,10 +209,37 @@ struct Confirmed {};
 // An administrator has ended the wait for an absent table [safety rule 117].
 struct EndTableWait {};
 
+// A node that is loading asks what the table says about its sessions [safety rule 123].
+constexpr std::size_t kCheckedSessionsMax = 512;
+struct CheckSessions {
+  std::uint64_t number = 0;
+  std::vector<SessionId> sessions;
+};
+
+struct CheckedSession {
+  enum class Kind : std::uint8_t {
+    attached,  // It is attached to the daemon that asked, and not revoked.
+    orphan,    // A RESUME with a higher generation would attach it.
+    other,
+  };
+
+  SessionId id{};
+  Kind kind = Kind::other;
+  Generation generation{};
+  base::Duration lease{0};
+};
+
+// What the table said at the place of that CHECK in the order.
+struct CheckResult {
+  base::Processor asker;
+  std::uint64_t number = 0;
+  std::vector<CheckedSession> sessions;
+};
+
 struct RingMessage {
   using Body = std::variant<Exchange, Persisted, Activate, Ordered, Want, Snapshot, Chunk, Ready,
                             DigestVote, Raise, Raised, ExchangeWithSets, Confirmed, ClockClaim,
-                            OriginClaim, EndTableWait>;
+                            OriginClaim, EndTableWait, CheckSessions, CheckResult>;
 
   RingId ring;
   Body body;

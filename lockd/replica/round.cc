@@ -62,6 +62,8 @@ std::optional<Activate> Round::proposal(bool patience) const {
     activate.set = *chosen->basis->set;
     activate.reads = chosen->reads;
     activate.leases = chosen->leases;
+    activate.is_restart = chosen->donor && activate.set->format >= feature::absent_waiters.format &&
+                          exchanges_.at(chosen->holders.front()).origin.is_saved;
   }
   const bool all = activate.voters == chosen->voters;
   if ((!all && patience && !MUTANT("activate_before_majority_wrote")) || !valid(activate)) {

@@ -14,6 +14,19 @@ namespace {
 // not keep a newcomer from catching up.
 constexpr std::size_t kChangesPerDelivery = 8;
 
+// After a restart from a saved table, the nodes return in any order, and none loses its turn for
+// it.
+std::vector<base::NodeId> absent_nodes(const Activate& activate) {
+  std::vector<base::NodeId> absent;
+  if (activate.is_restart && !MUTANT("restart_makes_waiters_absent")) return absent;
+  for (const Departure& departure : activate.departures) {
+    const auto is_it = [&](const auto& member) { return member.first == departure.processor.node; };
+    if (std::ranges::none_of(activate.reads, is_it) || MUTANT("returned_node_is_absent"))
+      absent.push_back(departure.processor.node);
+  }
+  return absent;
+}
+
 }  // namespace
 
 SnapshotServer::SnapshotServer(const SnapshotId& id, std::uint64_t digest, std::size_t chunk_bytes)
@@ -163,7 +176,7 @@ void apply_activate(const RingId& ring, const Activate& activate, State& state, 
   const bool set_first = (format_falls || limits_fall) && !MUTANT("departures_in_void_format");
   if (activate.set && set_first) state.begin_membership(*activate.set, activate.reads);
   if (!activate.has_session_leases()) state.raise_longest_lease(activate.lease_max);
-  state.apply_departures(ring, activate.departures, effects);
+  state.apply_departures(ring, activate.departures, effects, absent_nodes(activate));
   if (activate.set && !set_first) state.begin_membership(*activate.set, activate.reads);
   if (activate.has_session_leases()) state.set_lease_terms(activate.leases);
 }

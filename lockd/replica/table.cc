@@ -129,6 +129,7 @@ void Replica::Impl::on(Instant now, const Processor& origin, Ordered&& m) {
            if (origin == self_ && std::holds_alternative<Publish>(m.command.body))
                own_.settle(m.number));
   } else {
+    if (std::holds_alternative<Revoke>(m.command.body)) checks_.discard();
     transfer_.on_command(*delivering_);
   }
   step(false);
@@ -199,6 +200,7 @@ void Replica::Impl::on(Instant now, const Processor& origin, Ready&& m) {
 }
 
 void Replica::Impl::adopt_staging(Instant now) {
+  checks_.discard();
   epoch_.table.emplace(transfer_.take_table(activation_.last_attempt()));
   epoch_.table->origin = activation_.choice()->origin;
   discard_effects();

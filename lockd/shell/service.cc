@@ -21,18 +21,7 @@ namespace {
 // Housekeeping runs in the first turn after this time, and does not wake the loop itself.
 constexpr base::Duration kHousekeepingInterval = std::chrono::milliseconds(5);
 
-// The daemon applies events for this long before it looks for the token again. A group message
-// takes less time than several readings of the clock.
-constexpr base::Duration kEventSlice = std::chrono::milliseconds(1);
-constexpr unsigned kGroupMessagesPerReading = 16;
-
 using Activity = TurnWatch::Activity;
-
-bool is_of_kind(const evs::Event& event, PayloadKind kind) {
-  const auto* delivery = std::get_if<evs::Delivery>(&event);
-  return delivery != nullptr && !delivery->payload.empty() &&
-         delivery->payload.back() == static_cast<std::byte>(kind);
-}
 
 base::Duration read_steady_clock() {
   return base::read_clock(CLOCK_MONOTONIC);
@@ -51,31 +40,9 @@ void Service::on_event(Instant now, evs::Event&& event) {
     delivery.payload.pop_back();
     return administration_->handle_delivery(now.boot, delivery.sender.node, delivery.payload);
   }
-  const bool is_cheap =
-      is_of_kind(event, PayloadKind::group) || is_of_kind(event, PayloadKind::member);
-  if (!backlog_->empty() || has_used_slice(is_cheap)) return backlog_->add(now, std::move(event));
-  if (!std::holds_alternative<evs::Delivery>(event)) begin(Activity::ring_change);
-  daemon_->handle_event(now, std::move(event));
-}
-
-// The slice begins with the first call, and pump() ends it.
-bool Service::has_used_slice(bool is_cheap) {
-  if (slice_used_ || (slice_end_ && is_cheap && ++cheap_events_ % kGroupMessagesPerReading != 0))
-    return slice_used_;
-  const base::Duration now = read_steady_clock();
-  if (!slice_end_) {
-    slice_end_ = now + kEventSlice;
-    begin(Activity::deliveries);
-  }
-  slice_used_ = now >= *slice_end_;
-  return slice_used_;
-}
-
-// A node that stays behind ignores the ring until it has caught up [safety rule 120].
-Instant Service::apply_backlog(Instant now) {
-  const bool is_overdue = backlog_->is_overdue(now);
-  while (!backlog_->empty() && (!has_used_slice() || is_overdue)) backlog_->apply_next(now);
-  return base::read_clocks();
+  begin(std::holds_alternative<evs::Delivery>(event) ? Activity::deliveries
+                                                     : Activity::ring_change);
+  backlog_->offer(now, std::move(event));
 }
 
 void Service::begin(Activity activity) {
@@ -304,9 +271,10 @@ void Service::pump(Instant now) {
   unsettled_ = false;
   has_output_ = true;
   const evs::Node& node = member_->node();
-  if (!backlog_->empty()) now = apply_backlog(now);
-  slice_end_.reset();
-  slice_used_ = false;
+  const bool is_behind = !backlog_->empty();
+  if (is_behind) begin(Activity::deliveries);
+  backlog_->finish_turn(now);
+  if (is_behind) now = base::read_clocks();
   member_->set_congested(backlog_->is_congested(now));
   begin(Activity::results);
   backlog_->handle_evidence(

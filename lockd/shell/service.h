@@ -137,8 +137,6 @@ class Service : private evs::net::Member::Listener,
   void obey();
   void watch_clocks(Instant now);
   void pump(Instant now);
-  bool has_used_slice(bool is_cheap = false);
-  Instant apply_backlog(Instant now);
   void begin(TurnWatch::Activity activity);
   void shed_memory(Instant now);
   void flush();
@@ -169,9 +167,6 @@ class Service : private evs::net::Member::Listener,
   std::optional<RingLogFile> ring_log_;  // Reads what the member has recorded.
   std::unique_ptr<Daemon> daemon_;
   std::optional<Backlog> backlog_;
-  std::optional<base::Duration> slice_end_;  // For events, since the last pump().
-  bool slice_used_ = false;
-  unsigned cheap_events_ = 0;
   std::optional<TurnWatch> turns_;
   std::optional<RingSteward> steward_;
   std::optional<PassiveMode> passive_;

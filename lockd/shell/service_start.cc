@@ -237,7 +237,10 @@ base::Result<void, std::string> Service::open(const Config& config, evs::net::Ke
   daemon_ =
       std::make_unique<Daemon>(settings, member_->node().self(), record_.record(), draw_secret);
   daemon_->set_wall_clock(base::read_clocks(), base::read_wall_clock());
-  backlog_.emplace(*daemon_, member_->node().config().token_timeout);
+  // The daemon applies events for this long before it looks for the token again.
+  constexpr base::Duration kEventSlice = std::chrono::milliseconds(1);
+  backlog_.emplace(*daemon_, member_->node().config().token_timeout, kEventSlice,
+                   [] { return base::read_clock(CLOCK_MONOTONIC); });
   set_format_hold(has_format_hold(config.state_dir));
 
   const auto ancestry = read_ancestry(config);

@@ -13,8 +13,6 @@ namespace {
 using base::lock_flag::adopt_orphan;
 using base::lock_flag::no_queue;
 
-constexpr Feature kNotifiedRefusals{13, 1, "notifications after a refused conversion"};
-
 // So many deadlocks are remembered for people.
 constexpr std::size_t kDeadlocksKept = 16;
 constexpr std::size_t kPartiesKept = 64;
@@ -230,7 +228,7 @@ void State::on(const Step& step, const Convert& convert) {
     return answer(step, convert.request, Status::invalid);
   locks_.convert(
       {lock_of(convert.request, convert.lock), convert.request.id, convert.mode, convert.flags,
-       convert.value, convert.patience, convert.range, has(kNotifiedRefusals)},
+       convert.value, convert.patience, convert.range, has(feature::notified_refusals)},
       changes_);
   if (const Session* session = sessions_.find(convert.request.session))
     Rules(*this).retention().note_conversion(*session);

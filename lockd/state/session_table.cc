@@ -15,6 +15,10 @@ namespace {
 
 static_assert(SessionLimits{}.unacknowledged_max == liblock::protocol::kRequestWindow);
 
+// The other standings are stored by their index.
+constexpr std::uint8_t kAbsentOrphan = 8;
+static_assert(kAbsentOrphan >= std::variant_size_v<Standing>);
+
 constexpr auto kByRequest = [](const Reply& reply, RequestId request) {
   return reply.request < request;
 };
@@ -43,12 +47,16 @@ class Digest {
   std::uint64_t value_;
 };
 
+std::uint8_t code_of_standing(const Session& session) {
+  return session.absent() ? kAbsentOrphan : static_cast<std::uint8_t>(session.standing.index());
+}
+
 // Of what changes with the session's life, not with each request.
 std::uint64_t digest_of_life(const Session& session) {
   Digest digest(1);
   digest.word(base::value(session.id)).bytes(session.secret.bits).bytes(session.instance.bits);
   digest.processor(session.at).word(base::value(session.generation));
-  digest.word(session.standing.index());
+  digest.word(code_of_standing(session));
   if (const RingId* ring = session.ring_of_orphan()) digest.ring(*ring);
   if (const auto* dead = std::get_if<Dead>(&session.standing)) {
     digest.word(static_cast<std::uint64_t>(dead->how));
@@ -84,7 +92,7 @@ void put_session(base::ByteWriter& out, const Session& session, bool with_groups
   out.bytes(session.instance.bits);
   out.processor(session.at);
   out.u64(base::value(session.generation));
-  out.u8(static_cast<std::uint8_t>(session.standing.index()));
+  out.u8(code_of_standing(session));
   if (const RingId* ring = session.ring_of_orphan()) out.ring(*ring);
   if (const auto* dead = std::get_if<Dead>(&session.standing)) {
     out.u8(static_cast<std::uint8_t>(dead->how));
@@ -123,6 +131,8 @@ Standing standing_of(base::ByteReader& in) {
       return Unattached{};
     case 7:
       return Failed{in.count8(1) == 1};
+    case kAbsentOrphan:
+      return Orphaned{in.ring(), true};
     default:
       in.fail();
       return Dead{};
@@ -368,12 +378,12 @@ void SessionTable::end_wait_of_failure(SessionId id) {
   });
 }
 
-void SessionTable::orphan(SessionId id, const RingId& ring) {
+void SessionTable::orphan(SessionId id, const RingId& ring, bool absent) {
   edit(id, [&](Session& session) {
     if (session.bequeathed() && !MUTANT("state_departure_revives")) {
       session.standing = BequeathedOrphan{ring};
     } else {
-      session.standing = Orphaned{ring};
+      session.standing = Orphaned{ring, absent};
     }
   });
 }
@@ -546,6 +556,7 @@ void SessionTable::enter(Session& session) {
       break;
   }
   if (session.orphaned()) orphans_.insert(session.id);
+  if (session.absent()) absent_.insert(session.id);
   if (session.dead()) {
     dead_.insert(session.id);
     dead_per_user_[{session.at.node, session.uid}].insert(session.id);
@@ -581,6 +592,7 @@ void SessionTable::withdraw(const Session& session) {
       break;
   }
   bequeathed_.erase(session.id);
+  absent_.erase(session.id);
   if (session.dead()) erase_from(dead_per_user_);
   const auto lease = counts_by_lease_.find(session.lease_state.length);
   if (--lease->second == 0) counts_by_lease_.erase(lease);

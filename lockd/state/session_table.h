@@ -91,6 +91,8 @@ constexpr Generation kFirstGeneration{1};
 // Nobody serves it; its locks stay until RESUME, CLOSE or the EXPIRE of its mark.
 struct Orphaned {
   RingId ring;
+  bool absent = false;  // Its node has left the ring, so other requests pass its own.
+
   friend bool operator==(const Orphaned&, const Orphaned&) = default;
 };
 
@@ -203,6 +205,10 @@ struct Session {
   bool unattached() const { return std::holds_alternative<Unattached>(standing); }
   bool orphaned() const { return ring_of_orphan() != nullptr; }
   bool dead() const { return std::holds_alternative<Dead>(standing); }
+  bool absent() const {
+    const auto* orphan = std::get_if<Orphaned>(&standing);
+    return orphan != nullptr && orphan->absent;
+  }
   bool has_lost_client() const { return orphaned() || dead(); }
   bool bequeathed() const { return std::holds_alternative<Bequeathed>(standing); }
   bool awaits_node() const { return std::holds_alternative<AwaitsNode>(standing); }
@@ -278,6 +284,7 @@ class SessionTable {
   const std::map<SessionId, Session>& sessions() const { return sessions_; }
   const std::set<SessionId>& orphans() const { return orphans_; }
   const std::set<SessionId>& dead() const { return dead_; }
+  const std::set<SessionId>& absent() const { return absent_; }
   const ByUser& dead_per_user() const { return dead_per_user_; }
   const std::set<SessionId>& bequeathed() const { return bequeathed_; }
 
@@ -314,7 +321,7 @@ class SessionTable {
   void attach(SessionId id, const Processor& at, Generation generation);
   void raise_generation(SessionId id);
   void end_wait_of_failure(SessionId id);
-  void orphan(SessionId id, const RingId& ring);
+  void orphan(SessionId id, const RingId& ring, bool absent = false);
   void evict(SessionId id, const RingId& ring);  // An orphan keeps the mark that it has.
   void kill(SessionId id, dlm::Ending how);
   void kill_again(SessionId id, dlm::Ending how);  // Dead, with another end for what it has left.
@@ -371,6 +378,7 @@ class SessionTable {
   // Indices, rebuilt from the above.
   std::set<SessionId> orphans_;
   std::set<SessionId> dead_;
+  std::set<SessionId> absent_;
   std::set<SessionId> bequeathed_;
   std::set<SessionId> houses_;
   std::set<std::tuple<Processor, OpenNumber, SessionId>> opened_;

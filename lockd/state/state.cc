@@ -28,8 +28,6 @@ std::vector<SessionId> left_at(const SessionTable& sessions, const Processor& at
   return found;
 }
 
-constexpr Feature kPurgesInTurn{13, 1, "purges in turn"};
-
 // The users with dead sessions get equal parts of a PURGE, and so do the sessions of each user.
 std::vector<std::pair<SessionId, std::size_t>> share_among_dead(const SessionTable& sessions,
                                                                 std::size_t budget) {
@@ -119,6 +117,7 @@ void State::apply(Processor origin, const Command& command, Effects& effects) {
 // The tables count without end, so end_step() takes the difference from the counts noted here.
 void State::begin_step() {
   changes_.clear();
+  locks_.set_absent(&sessions_.absent());
   if (has(feature::bounded_steps)) locks_.bound_step(limits_.purge_step);
   work_ = {.locks = locks_.work(),
            .others = 0 - lockspaces_.work() - barriers_.work(),
@@ -128,6 +127,7 @@ void State::begin_step() {
 }
 
 void State::end_step() {
+  locks_.set_absent(nullptr);
   work_.locks = locks_.work() - work_.locks;
   work_.others += lockspaces_.work() + barriers_.work();
   last_work_ = work_;
@@ -148,14 +148,16 @@ void State::set_watched(bool watched) {
 }
 
 void State::apply_departures(const RingId& ring, std::span<const Departure> departures,
-                             Effects& effects) {
+                             Effects& effects, std::span<const base::NodeId> absent) {
   if (MUTANT("state_cold_flag_not_replicated")) cold_.reset();
   begin_step();
   if (has(feature::bounded_steps)) locks_.allow_looks(looks_of_command(*this));
   ring_ = ring;
   barriers_.set_ring(ring);
-  if (MUTANT("departures_forgotten")) return;
+  if (MUTANT("departures_forgotten")) return end_step();
   for (const Departure& departure : departures) {
+    const bool is_absent =
+        has(feature::absent_waiters) && std::ranges::count(absent, departure.processor.node) > 0;
     if (has(feature::node_returns)) Rules(*this).node_returns().await_return(departure, effects);
     for (SessionId id : left_at(sessions_, departure.processor)) {
       ++work_.others;
@@ -164,7 +166,7 @@ void State::apply_departures(const RingId& ring, std::span<const Departure> depa
         sessions_.kill_again(id, dlm::Ending::node_gone);
         continue;
       }
-      sessions_.orphan(id, departure.ring);
+      sessions_.orphan(id, departure.ring, is_absent);
       const Session& session = *sessions_.find(id);
       effects.push_back(BecameOrphan{departure.processor, *session.mark()});
       Rules(*this).retention().note_unreported_grants(session);
@@ -276,7 +278,12 @@ Resumed::Outcome State::resume_session(const Step& step, const Resume& resume) {
   Generation generation =
       MUTANT("state_resume_keeps_generation") ? session->generation : resume.generation;
   const Processor before = session->at;
+  const bool was_absent = session->absent();
   sessions_.attach(session->id, step.origin, generation);
+  if (was_absent) {
+    work_.hold_search += locks_.waiting_of(session->id);
+    locks_.on_return(session->id);
+  }
   Rules(*this).retention().note_resume(session->id);
   Rules(*this).leases().raise_to_node_lease(*session);
   results_.on_resume(*session);
@@ -330,6 +337,9 @@ void State::end_session(const Session& session, SessionEnded::Reason reason, dlm
 
 void State::close_session(const Session& session, Close::Cause cause, Effects& effects) {
   Rules(*this).retention().note_close(session, cause);
+  if (MUTANT("close_visits_all_sessions")) {
+    for (const auto& [id, other] : sessions_.sessions()) CHECK(find(id) == &other);
+  }
   end_session(session, SessionEnded::Reason::closed, dlm::Ending::closed, effects);
   free_some(session.id, limits_.purge_step, effects);
 }
@@ -364,7 +374,7 @@ void State::on(const Step& step, const Purge&) {
     settle(before, step.effects);
   }
   std::size_t budget = limits_.purge_step;
-  if (has(kPurgesInTurn) && !MUTANT("purge_finishes_oldest_session")) {
+  if (has(feature::purges_in_turn) && !MUTANT("purge_finishes_oldest_session")) {
     const std::size_t shared = drops_.empty() ? budget : (budget + 1) / 2;
     for (const auto& [id, share] : share_among_dead(sessions_, shared)) {
       const Session* session = sessions_.find(id);
@@ -407,6 +417,11 @@ void State::set_membership(Membership membership) {
 void State::follow_format() {
   // The format can fall after a void attempt, and the lower one cannot store these.
   if (!has(feature::retention)) failures_ = {};
+  while (!has(feature::absent_waiters) && !sessions_.absent().empty()) {
+    const Session& session = *sessions_.find(*sessions_.absent().begin());
+    sessions_.orphan(session.id, RingId(*session.ring_of_orphan()));
+    locks_.on_return(session.id);
+  }
   dlm::Limits limits = limits_.locks;
   // There are as many lockspaces as people use: each has a lock, and locks have a limit.
   if (has(feature::shares)) limits.lockspaces = limits.resources;

@@ -109,9 +109,10 @@ class State final : private StateCore {
   void apply(Processor origin, const Command& command, Effects& effects);
 
   // At ACTIVATE, and nowhere else: the sessions attached to these processors become orphans
-  // [safety rule 24]. Sessions of others stay as they are. `ring` is that of the ACTIVATE.
-  void apply_departures(const RingId& ring, std::span<const Departure> departures,
-                        Effects& effects);
+  // [safety rule 24]. Sessions of others stay as they are. `ring` is that of the ACTIVATE. Other
+  // requests pass those of the sessions on the `absent` nodes.
+  void apply_departures(const RingId& ring, std::span<const Departure> departures, Effects& effects,
+                        std::span<const base::NodeId> absent = {});
 
   // At an ACTIVATE without a donor: drops everything and starts empty and cold, the flag naming the
   // ring. Nothing is granted until COLD_END(ring) [safety rules 51, 52].

@@ -155,11 +155,11 @@ def test_a_rule_comes_while_a_program_works(site):
 # ---- What a rule for reading hides (docs/locks.md, "What read rules hide") ----
 
 # The responses that can contain a hidden name or its holder's command line, each with a command that asks for it.
-LISTED = {"ListPage": "ls", "ShowPage": "show pay/lock", "DeadlockAnswer": "deadlocks", "LockspacesPage": "ls --lockspaces",
+LISTED = {"ListPage": "ls", "LocksPage": "show pay/lock", "DeadlockAnswer": "deadlocks", "LockspacesPage": "ls --lockspaces",
           "BarriersPage": "ls --barriers", "EvsProcesses": "evs groups", "Retention": "failures",
           "RetainedLocks": "failures show {failure}"}
 WATCHED = {"LockWatched": "granted", "DeadlockWatched": "deadlock", "SessionWatched": "session", "LockspaceWatched": "lockspace"}
-TESTED_AS_BYTES = {"Deadlock", "EvsGroups", "Ranges"}
+TESTED_AS_BYTES = {"Deadlock", "EvsGroups", "Ranges", "ShowPage"}
 
 # These concern only the client's own requests, or the barriers, groups and lockspaces that it was allowed to join.
 OWN = """Reply Blocks HoldSettled Lent LockspaceState BarrierOutcome HttpAnswer Revoked LeaseGranted EvsDelivery EvsView GroupView
@@ -172,7 +172,7 @@ NAMELESS = """Welcome Refused State Lost Margin Status Members RingStatus RingLo
     EvsConfiguration EvsDenied EvsSettled EvsQuorum NodeAnswer Keys KeyChanged VoteState CorosyncInfo WaitTimes
     OldClients"""
 
-EVS_GROUPS_QUERY, DEADLOCK, EVS_GROUPS, RANGES_QUERY, RANGES = 41, 83, 101, 150, 194
+EVS_GROUPS_QUERY, DEADLOCK, EVS_GROUPS, RANGES_QUERY, RANGES, SHOWN = 41, 83, 101, 150, 194, 71
 VICTIM = """import ctypes, sys
 library, client, grant = ctypes.CDLL(sys.argv[1]), ctypes.c_void_p(), (ctypes.c_uint64 * 2)()
 assert library.lock_connect(None, ctypes.byref(client)) == 0
@@ -303,6 +303,8 @@ def test_no_list_event_page_or_file_reveals_a_hidden_name_or_the_command_of_its_
         assert (b"pay/" in connection.read_until(EVS_GROUPS)) == (user == BOB)
         connection.send(wire.frame(RANGES_QUERY, struct.pack("<IHQQ", 1, 1, holder["session"], holder["request"])))
         assert connection.read_until(RANGES)[6] == (user == BOB)  # This is the flag "found".
+        connection.send(wire.frame(wire.SHOW, struct.pack("<I", 1) + wire.text(b"default") + wire.text(b"pay/lock") + bytes(4)))
+        assert (struct.pack("<Q", holder["token"]) in connection.read_until(SHOWN)) == (user == BOB)
 
     hiding.may(BOB, 1, "run", "last", "--", "true")
     for user, watcher in watchers.items():

@@ -384,6 +384,7 @@ void of_requests(Seeds& seeds) {
        EndColdStart{9, {}},
        EndSessionWait{9, SessionId{3}, true},
        OldClientsQuery{9},
+       LocksQuery{9, "default", "jobs", {0, 10}},
        ConfirmHold{RequestId{9}},
        LockspacesQuery{8, "a"}},
       {open, Capabilities{RequestId{0}, true, true, true, {std::chrono::seconds(15), true}},

@@ -49,9 +49,10 @@ class Programs:
     def __init__(self, root: Path, build: Path, unit_tests: list[Path]) -> None:
         self._scenarios = root / "tests/scenarios"
         self._simulator = build / "tests/sim/ringlock-sim"
+        self._counting_simulator = build / "tests/sim/ringlock-sim-counted"
         self._player = build / "tests/scenarios/ringlock-scenario"
         self._passes: dict[Finder, bool] = {}
-        for program in (self._simulator, self._player, *unit_tests):
+        for program in (self._simulator, self._counting_simulator, self._player, *unit_tests):
             if not program.exists():
                 raise SystemExit(f"{program} does not exist. Run: cmake --build {build}")
         self.cases: dict[str, list[Path]] = {}
@@ -93,7 +94,7 @@ class Programs:
         workload, seed = finder.name.split()
         if workload != DEFAULT_MIX:
             options += ["--workload", workload]
-        ended = run(self._simulator, "--seed", seed, *options)
+        ended = run(self._counting_simulator if workload == "ballast" else self._simulator, "--seed", seed, *options)
         if ended.returncode == 2:
             raise SystemExit(f"{ended.stderr}The simulator is older than the sources. Build it again.")
         return [ended]

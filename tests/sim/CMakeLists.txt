@@ -85,7 +85,8 @@ ringlock_library(sim_world MUTABLE
     client_timeouts.cc clients.cc disk.cc faults.cc files.cc lasting_partition.cc liars.cc lossy_ring.cc machine.cc
     format_holds.cc members.cc network.cc observe.cc process_checker.cc process_play.cc read_barriers.cc run_options.cc
     sick_nodes.cc traits.cc users.cc wire_tap.cc world.cc bans.cc disasters.cc leases.cc revocations.cc http.cc
-    client_ranges.cc client_recovery.cc storage.cc programs.cc restarts.cc saved_table_checker.cc
+    client_ranges.cc client_recovery.cc storage.cc programs.cc restarts.cc saved_table_checker.cc ballast.cc
+    work_checker.cc work_counter.cc
   LINKS
     lockd_core liblock_core sim_mutants sim_barrier_checker sim_evs_checker sim_lock_checker sim_seal_checker
     sim_lease_checker sim_majority_checker sim_plans sim_http sim_groups lockd_recovery)
@@ -95,6 +96,14 @@ ringlock_library(sim_world MUTABLE
 ringlock_program(ringlock-sim MUTABLE SOURCES runner.cc sim_main.cc LINKS sim_world)
 ringlock_program(ringlock-sim-plain SOURCES runner.cc sim_main.cc LINKS sim_world)
 ringlock_compile_quickly(ringlock-sim ringlock-sim-plain)
+
+# ringlock-sim-counted also checks the work of each call into a daemon, which nearly halves its speed. The linker takes
+# these objects instead of the members of the mutable libraries.
+if(NOT RINGLOCK_SANITIZE)
+  ringlock_program(ringlock-sim-counted MUTABLE SOURCES runner.cc sim_main.cc
+    LINKS barrier_counted dlm_counted lockd_state_counted lockd_replica_counted lockd_core_counted sim_world)
+  ringlock_compile_quickly(ringlock-sim-counted)
+endif()
 
 # The simulator as a test. In each run, the workloads http, storage, groups and updates get at least a third of its time,
 # because they cover the newest code and have no share of the default mix.
@@ -133,6 +142,7 @@ add_test(NAME sim_groups COMMAND ${sim_test} groups ${newest_seeds})
 add_test(NAME sim_updates COMMAND ${sim_test} updates ${update_seeds})
 add_test(NAME sim_restarts COMMAND ${sim_test} restarts ${newest_seeds})
 add_test(NAME sim_backlogs COMMAND ${sim_test} backlogs ${newest_seeds})
+add_test(NAME sim_loads COMMAND ${sim_test} loads ${workload_seeds})
 add_test(NAME sim_sick COMMAND ${sim_test} sick ${planned_seeds})
 add_test(NAME sim_onset COMMAND ${sim_test} onset ${onset_seeds})
 add_test(NAME sim_lossy COMMAND ${sim_test} lossy ${planned_seeds})
@@ -144,11 +154,13 @@ add_test(NAME sim_usage COMMAND ${sim_test} usage)
 add_test(NAME sim_loss COMMAND ${sim_test} loss)
 if(NOT RINGLOCK_SANITIZE)
   add_test(NAME sim_links COMMAND ${sim_test} links 1)
-  set_tests_properties(sim_links PROPERTIES PROCESSORS 2)
+  add_test(NAME sim_ballast
+    COMMAND nice ${CMAKE_CURRENT_SOURCE_DIR}/sim_test.py $<TARGET_FILE:ringlock-sim-counted> ballast 8)
+  set_tests_properties(sim_links sim_ballast PROPERTIES PROCESSORS 2)
   add_test(NAME sim_canaries COMMAND ${sim_test} canaries)
   add_test(NAME planted_bugs_rules
     COMMAND ${Python3_EXECUTABLE} -B -m mutants.rules_test ${PROJECT_BINARY_DIR} $<TARGET_FILE:table_vs_model_test_mutable>
     WORKING_DIRECTORY ${PROJECT_SOURCE_DIR}/tests)
 endif()
 set_tests_properties(sim_seeds sim_members sim_barriers sim_http sim_sick sim_onset sim_outages sim_slow sim_staged
-  sim_storage sim_groups sim_updates sim_restarts sim_backlogs sim_lossy PROPERTIES TIMEOUT 1200 PROCESSORS 2)
+  sim_storage sim_groups sim_updates sim_restarts sim_backlogs sim_loads sim_lossy PROPERTIES TIMEOUT 1200 PROCESSORS 2)

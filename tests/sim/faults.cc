@@ -110,6 +110,7 @@ void World::went_down(std::size_t node) {
   }
   cut_links_of(node);
   if (processes_) processes_->cut(node);
+  if (ballast_ && node < serving()) ballast_->cut(node);
   const Duration down = random_.chance(1, 3) || options_.quick_restarts || now_ < calm_until_
                             ? random_.between(milliseconds(0), milliseconds(50))
                             : random_.between(milliseconds(50), milliseconds(2000));

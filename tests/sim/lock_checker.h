@@ -13,6 +13,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -220,6 +221,9 @@ struct Applied {
   std::shared_ptr<const OrderedHttp> http{};
 
   OrderedRetention retention{};
+
+  // The sessions whose node has left. Other requests go before theirs.
+  std::set<base::SessionId> absent{};
 };
 
 // The content of the command that makes an epoch active.

@@ -429,6 +429,7 @@ class LockChecker::Impl {
   void block(const Applied& applied, const dlm::Effect& effect);
   void check_parts(const Applied& applied);
   void check_queues(const Applied& applied, const std::vector<std::size_t>& touched);
+  std::optional<LockName> passing_request(const Applied& applied, const Resource& resource) const;
   void check_told_of_waiters(const Applied& applied, const Resource& resource);
 
   // The value block: lock_values.cc.
@@ -518,6 +519,7 @@ class LockChecker::Impl {
   std::map<Token, Right> rights_;           // All that were ever given.
   std::set<Token> published_;               // Those that the command ends which is looked at.
   std::set<std::size_t> unchecked_queues_;  // Of resources that changed while work was postponed.
+  std::set<SessionId> ever_absent_;
   Token highest_ordered_{};
   Token highest_before_{};  // Before the command that is looked at.
   std::uint64_t said_ = 0;  // By clients: what they asked for and gave up.

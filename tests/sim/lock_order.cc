@@ -148,6 +148,7 @@ void LockChecker::Impl::apply_in_order(const Applied& applied) {
   check_parts(applied);
   check_revoked(applied);
   check_deadlocks(applied, steps);
+  ever_absent_.insert(applied.absent.begin(), applied.absent.end());
   // Queues are checked after the step that finishes the postponed work.
   unchecked_queues_.insert(touched.begin(), touched.end());
   if (!applied.postponed) {
@@ -419,7 +420,12 @@ void LockChecker::Impl::grant(const Applied& applied, const OrderedEffect& order
     wrong("FIFO", "ahead of the conversion of " + text(*ahead));
   }
   const bool at_head = !waited && (lock.flags & head_of_queue) != 0;
-  if (const auto ahead = first_ahead(resource.waiting, name); ahead && !passes && !at_head) {
+  const std::optional<LockName> passing =
+      waited ? passing_request(applied, resource) : std::nullopt;
+  if (passing && applied.absent.contains(name.session) && !passes && lock.parts == 1)
+    wrong("FIFO", "to an absent node, although " + text(*passing) + " waits");
+  if (const auto ahead = first_ahead(resource.waiting, name);
+      ahead && !passes && !at_head && passing != name) {
     wrong("FIFO", "ahead of " + text(*ahead));
   }
   if (waited) resource.waiting.erase(place);

@@ -145,6 +145,25 @@ void LockChecker::Impl::check_parts(const Applied& applied) {
   }
 }
 
+// Returns the request that goes before those of absent nodes at the front of the queue.
+std::optional<LockName> LockChecker::Impl::passing_request(const Applied& applied,
+                                                           const Resource& resource) const {
+  const auto is_absent = [&](LockName name) { return applied.absent.contains(name.session); };
+  const auto first = std::ranges::find_if_not(resource.waiting, is_absent);
+  if (first == resource.waiting.begin() || first == resource.waiting.end() ||
+      !resource.converting.empty() || locks_.at(*first).parts > 1)
+    return std::nullopt;
+  const auto wants_range = [&](LockName name) { return !locks_.at(name).wanted_range.whole(); };
+  const auto holds_range = [&](const std::vector<LockName>& holders) {
+    return std::ranges::any_of(
+        holders, [&](LockName name) { return !locks_.at(name).granted_range.whole(); });
+  };
+  if (std::ranges::any_of(resource.waiting, wants_range) ||
+      std::ranges::any_of(resource.holders, holds_range))
+    return std::nullopt;
+  return *first;
+}
+
 // Whoever is first and fits has been granted, or fits and goes past others; and who stands against
 // those who wait has heard of it if it asked to.
 void LockChecker::Impl::check_queues(const Applied& applied,
@@ -167,6 +186,10 @@ void LockChecker::Impl::check_queues(const Applied& applied,
       look_at(name, !first_ahead(resource.converting, name), true);
     }
     for (const LockName name : resource.waiting) {
+      // A request that was being passed may stay until PURGE removes it.
+      const bool is_absent = applied.absent.contains(name.session) ||
+                             (ever_absent_.contains(name.session) && sessions_[name.session].ended);
+      if (is_absent && (resource.waiting.size() > 1 || sessions_[name.session].ended)) continue;
       look_at(name, !first_ahead(resource.converting, name) && !first_ahead(resource.waiting, name),
               false);
     }

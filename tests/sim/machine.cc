@@ -7,12 +7,14 @@
 #include "base/check.h"
 #include "base/mutant.h"
 #include "lockd/record/legacy.h"
+#include "tests/sim/ballast.h"
 
 namespace sim {
 
 namespace {
 
 using std::chrono::milliseconds;
+using Call = WorkChecker::Call;
 
 // Simulated clients are slow, so the clock is too. Their cached locks can then outrun it.
 constexpr base::TokenClock kSlowTokenClock{4000};
@@ -99,7 +101,8 @@ lockd::ReplicaConfig replica_config(std::size_t index, const RunOptions& options
   config.digest_interval = options.lone_sender ? 64 : 8;
   config.token_range = 64;
   if (options.disaster != Disaster::none) config.token_clock = kSlowTokenClock;
-  config.chunk_bytes = 256;
+  config.chunk_bytes = options.chunk_bytes > 0 ? options.chunk_bytes : 256;
+  if (options.chunk_bytes > 0) config.chunks_under_way = config.chunks_under_way_max = 1;
   config.hold_off = std::chrono::seconds(2);
   // Sometimes each search for a deadlock is too long for one command.
   constexpr std::size_t kLooks[] = {1, 8, 2000};
@@ -201,12 +204,16 @@ void Machine::start(Duration true_time) {
       config.sessions.work_in_flight_max = options_.backlogs.work_in_flight;
       config.results_per_turn = options_.backlogs.results_per_turn;
     }
+    if (options_.has_ballast) Ballast::scale_down(config);
+    life_->work = WorkChecker(options_.has_ballast ? Ballast::kScale : 1);
     life_->daemon.emplace(config, life_->node.self(), disk_.record(), [this] {
       lockd::Secret secret;
       for (auto& byte : secret.bits) byte = static_cast<std::byte>(random_.below(256));
       return secret;
     });
-    life_->backlog.emplace(*life_->daemon, config_.token_timeout);
+    life_->backlog.emplace(*life_->daemon, config_.token_timeout,
+                           Duration(milliseconds(1)) / Ballast::kScale,
+                           [this] { return read_work_clock(); });
     life_->daemon->set_observer(&observer_);
     load_table();
     life_->daemon->set_format_hold(holds_format() && reads_ == lockd::kNewestFormat);
@@ -433,8 +440,9 @@ void Machine::receive(Duration true_time, const base::Buffer& datagram) {
 void Machine::handle_timeout(Duration true_time) {
   const Instant now = clock_.at(true_time);
   life_->node.handle_timeout(now);
-  if (life_->daemon) life_->daemon->handle_timeout(now);
-  if (life_->daemon && random_.chance(1, 64)) life_->daemon->shed_memory();
+  if (life_->daemon)
+    life_->work.measure(Call::timeout, [&] { life_->daemon->handle_timeout(now); });
+  if (life_->daemon && !options_.has_ballast && random_.chance(1, 64)) life_->daemon->shed_memory();
   drain(now);
 }
 
@@ -464,13 +472,17 @@ void Machine::connect(Duration true_time, lockd::ConnectionId connection, const 
 
 void Machine::client_bytes(Duration true_time, lockd::ConnectionId connection, base::Bytes bytes) {
   const Instant now = clock_.at(true_time);
-  life_->daemon->handle_bytes(now, connection, bytes);
+  while (!bytes.empty()) {
+    life_->work.measure(Call::request, [&] {
+      bytes = bytes.subspan(life_->daemon->handle_request(now, connection, bytes));
+    });
+  }
   drain(now);
 }
 
 void Machine::client_gone(Duration true_time, lockd::ConnectionId connection, lockd::HangUp how) {
   const Instant now = clock_.at(true_time);
-  life_->daemon->handle_hang_up(now, connection, how);
+  life_->work.measure(Call::hang_up, [&] { life_->daemon->handle_hang_up(now, connection, how); });
   drain(now);
 }
 
@@ -552,37 +564,44 @@ void Machine::send(evs::net::RecordType type, evs::NodeMask to, base::Bytes text
 }
 
 void Machine::hand_out(lockd::Daemon& daemon) {
-  while (auto output = daemon.poll_output()) {
-    const lockd::ConnectionId connection = output->connection;
-    const std::size_t size = output->bytes.size();
-    observer_.on_output(index_, connection, output->bytes, output->close);
-    if (!output->close) daemon.handle_written(connection, size);
-  }
+  life_->work.measure(Call::output, [&] {
+    while (auto output = daemon.poll_output()) {
+      const lockd::ConnectionId connection = output->connection;
+      const std::size_t size = output->bytes.size();
+      observer_.on_output(index_, connection, output->bytes, output->close);
+      if (!output->close) daemon.handle_written(connection, size);
+    }
+  });
+}
+
+// Only runs with ballast pay for their work, because the number of blocks depends on the compiler.
+Duration Machine::time_of_work() const {
+  constexpr Duration kTimePerBlock{3};
+  return life_->spent + kTimePerBlock * (options_.has_ballast ? blocks_executed() : 0);
+}
+
+// The backlog reads this before each event, so a long step shows in the next reading.
+Duration Machine::read_work_clock() {
+  life_->work.begin_event();
+  const Duration reading = time_of_work();
+  if (is_slow_ && random_.chance(1, options_.backlogs.events_per_long_step))
+    life_->spent += random_.between(Duration(0), options_.backlogs.longest_step);
+  return reading;
 }
 
 // As in Service::on_event() and Service::pump(). Nodes are slow only while faults happen.
 void Machine::apply_events(Instant now) {
   lockd::Backlog& backlog = *life_->backlog;
-  const auto take_time = [&] {
-    const BacklogOptions& slow = options_.backlogs;
-    if (options_.has_backlogs() && clock_.when(now.boot) < options_.faulty_time &&
-        random_.chance(1, slow.events_per_long_step)) {
-      life_->busy_until = now.boot + random_.between(Duration(0), slow.longest_step);
-    }
-  };
+  const bool is_busy = now.boot < life_->busy_until;
+  is_slow_ = options_.has_backlogs() && clock_.when(now.boot) < options_.faulty_time;
+  const Duration began = time_of_work();
   while (auto event = life_->node.poll_event()) {
     observer_.on_event(index_, *event);
-    if (has_backlog() || now.boot < life_->busy_until) {
-      backlog.add(now, std::move(*event));
-      continue;
-    }
-    life_->daemon->handle_event(now, std::move(*event));
-    take_time();
+    is_busy ? backlog.add(now, std::move(*event)) : backlog.offer(now, std::move(*event));
   }
-  const bool is_overdue = backlog.is_overdue(now);
-  while (has_backlog() && (now.boot >= life_->busy_until || is_overdue)) {
-    backlog.apply_next(now);
-    take_time();
+  if (!is_busy) {
+    backlog.finish_turn(now);
+    life_->busy_until = now.boot + (time_of_work() - began);
   }
   life_->node.set_congested(backlog.is_congested(now));
 }
@@ -593,17 +612,21 @@ void Machine::drain_into_daemon(Instant now) {
   if (options_.wall_clocks != WallClocks::unset)
     daemon.set_wall_clock(now, wall_time(clock_.when(now.boot)));
   for (bool again = true; again;) {
-    apply_events(now);
+    life_->work.measure(Call::events, [&] { apply_events(now); });
     const bool operational = life_->node.state() == evs::NodeState::operational;
-    life_->backlog->handle_evidence(now, operational ? &life_->node.evidence() : nullptr);
+    life_->work.measure(Call::results, [&] {
+      life_->backlog->handle_evidence(now, operational ? &life_->node.evidence() : nullptr);
+    });
     if (leaving_ && daemon.may_stop(now)) daemon.stop(now);
     again = false;
-    while (auto message =
-               daemon.poll_multicast(life_->backlog->may_send(now) ? life_->node.send_room() : 0)) {
-      observer_.on_multicast(index_, message->service, message->payload);
-      CHECK(life_->node.queue(message->service, message->payload).has_value());
-      again = true;
-    }
+    life_->work.measure(Call::sending, [&] {
+      while (auto message = daemon.poll_multicast(
+                 life_->backlog->may_send(now) ? life_->node.send_room() : 0)) {
+        observer_.on_multicast(index_, message->service, message->payload);
+        CHECK(life_->node.queue(message->service, message->payload).has_value());
+        again = true;
+      }
+    });
     if (again) life_->node.send_queued(now);
     // What was decided in this ring is told before the node leaves it.
     hand_out(daemon);
@@ -617,6 +640,7 @@ void Machine::drain_into_daemon(Instant now) {
   hand_out(daemon);
   while (daemon.poll_event()) {
   }
+  life_->work.end_turn(now, daemon);
 }
 
 }  // namespace sim

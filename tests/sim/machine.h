@@ -16,6 +16,7 @@
 #include "tests/sim/run_options.h"
 #include "tests/sim/seal_checker.h"
 #include "tests/sim/virtual_clock.h"
+#include "tests/sim/work_checker.h"
 
 namespace sim {
 
@@ -149,6 +150,9 @@ class Machine : private evs::TraceSink {
   bool paused = false;
   bool has_backlog() const { return life_->backlog && !life_->backlog->empty(); }
 
+  const std::optional<std::string>& long_step() const { return life_->work.violation(); }
+  void end_command(std::uint64_t records) { life_->work.end_command(records); }
+
   // Epochs repeat after a disaster. This is added to their numbers for the checkers.
   std::uint64_t epoch_offset = 0;
 
@@ -168,7 +172,9 @@ class Machine : private evs::TraceSink {
     evs::Node node;
     std::optional<lockd::Daemon> daemon;
     std::optional<lockd::Backlog> backlog;
-    Duration busy_until{};                         // On the boot clock. No event is applied before.
+    WorkChecker work{1};
+    Duration spent{};       // The time that long steps have taken in this turn.
+    Duration busy_until{};  // On the boot clock. No event is applied before.
     std::optional<lockd::MemberSetPtr> policy_of;  // The ring member has the policy of this set.
   };
 
@@ -180,6 +186,8 @@ class Machine : private evs::TraceSink {
   void hand_out(lockd::Daemon& daemon);
   void drain_into_daemon(Instant now);
   void apply_events(Instant now);
+  Duration read_work_clock();
+  Duration time_of_work() const;
   bool follow_members(Instant now);
   base::WallTime wall_time(Duration true_time) const;
 
@@ -210,6 +218,7 @@ class Machine : private evs::TraceSink {
   bool leaving_ = false;
   bool write_failed_ = false;  // The last attempt at the write under way.
   base::Buffer sealed_;
+  bool is_slow_ = false;  // Events can take long at present.
 };
 
 // Node ids of the simulated cluster: machine 0 is node 1.

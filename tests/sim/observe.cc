@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <bit>
 #include <chrono>
+#include <iterator>
 
 #include "evs/flight_recorder.h"
 #include "evs/ring.h"
@@ -173,6 +174,7 @@ void World::on_table_restored(std::size_t node, const base::Processor& predecess
   say(node, "loads the table that " + base::to_string(predecessor) + " has saved");
   const Machine& machine = *machines_[node];
   lock_checker_.restored(machine.processor(), predecessor);
+  with_saved_table_.insert(machine.processor());
   const bool knows_time = options_.has_restarts() && options_.wall_clocks == WallClocks::correct;
   const Duration earlier = now_ - milliseconds(500);  // The clocks of the others may be slow.
   saved_table_checker_.loaded(machine.processor(), *machine.disk().record(),
@@ -196,6 +198,8 @@ void World::on_record_write(std::size_t node, std::uint64_t id) {
 
 void World::on_output(std::size_t node, lockd::ConnectionId connection, base::Bytes bytes,
                       bool close) {
+  const Uncounted checking;
+  if (ballast_ && ballast_->hear(connection, bytes, close)) return;
   if (processes_ && processes_->hear(connection, bytes, close)) return;
   const auto number = static_cast<std::uint64_t>(connection);
   if (!connections_[number]) {
@@ -226,6 +230,7 @@ bool World::on_places(lockd::ConnectionId connection,
 void World::activated(const lockd::Epoch& epoch, const std::vector<base::Processor>& members,
                       const std::vector<base::Processor>& holders, const lockd::Activate& activate,
                       const evs::Configuration& configuration) {
+  const Uncounted checking;
   Activation told;
   temptation_ = 12;
   const std::uint64_t offset = machines_[acting_]->epoch_offset;
@@ -242,6 +247,12 @@ void World::activated(const lockd::Epoch& epoch, const std::vector<base::Process
   }
   for (const lockd::Departure& departure : activate.departures)
     told.departed.push_back(departure.processor.node);
+  std::vector<base::NodeId> absent;
+  std::ranges::copy_if(told.departed, std::back_inserter(absent), [&](base::NodeId node) {
+    return std::ranges::count(members, node, &base::Processor::node) == 0 &&
+           !with_saved_table_.contains(holders.front());
+  });
+  absent_in_epoch_.try_emplace(told.epoch, std::move(absent));
   told.cold = !activate.donor;
   told.donor = holders.front();
   epoch_numbers_.try_emplace(epoch, told.epoch);
@@ -266,6 +277,27 @@ void World::check_work(const lockd::State& state) {
                                      std::to_string(state.work_bound())});
 }
 
+// Requests may be passed only if their node is outside the ring, and not because of a restart.
+void World::read_absences(const lockd::State& state, const lockd::Effects& effects,
+                          Applied& applied) {
+  with_saved_table_.erase(applied.by);
+  for (const lockd::Effect& effect : effects) {
+    const auto* orphan = std::get_if<lockd::BecameOrphan>(&effect);
+    const lockd::Session* session = orphan != nullptr ? state.find(orphan->mark.session) : nullptr;
+    if (session != nullptr && session->absent() &&
+        std::ranges::count(absent_in_epoch_[applied.place.epoch], session->at.node) == 0)
+      violations_.push_back({"FIFO", "a session loses its turn, although its node has not left"});
+  }
+  const std::set<base::SessionId>& absent = state.session_table().absent();
+  if (!ballast_) {
+    applied.absent = absent;
+    return;
+  }
+  // The ballast has thousands of absent sessions, and no checker asks for them.
+  for (const base::SessionId id : ballast_->other_sessions())
+    if (absent.contains(id)) applied.absent.insert(id);
+}
+
 // A table near its limits is small, and the most likely one not to load, so it is loaded more
 // often.
 void World::check_table(const lockd::State& state, const Applied& applied) {
@@ -274,7 +306,7 @@ void World::check_table(const lockd::State& state, const Applied& applied) {
         return one.kind != dlm::Effect::Kind::refused &&
                state.locks().count_of(one.lock.session) >= options_.limits->locks_per_session;
       });
-  const std::uint64_t one_in = options_.many_holders > 0 ? 255 : 31;
+  const std::uint64_t one_in = ballast_ ? 16'383 : options_.many_holders > 0 ? 255 : 31;
   if ((at_limit || applied.command % one_in == 0) && !loads_again(state)) {
     violations_.push_back({"LOAD", "the image of a table does not load to that table"});
   }
@@ -283,6 +315,10 @@ void World::check_table(const lockd::State& state, const Applied& applied) {
 void World::applied(const lockd::Epoch& epoch, const evs::Delivery& delivery,
                     const evs::Configuration& configuration, const lockd::State& state,
                     const lockd::Effects& effects) {
+  machines_[acting_]->end_command(state.work() + effects.size());
+  const Uncounted checking;
+  if (ballast_) ballast_->note(state, effects);
+  const auto is_ballast = [&](base::SessionId id) { return ballast_ && ballast_->owns(id); };
   Applied told;
   told.at = now_;
   told.by = machines_[acting_]->processor();
@@ -309,6 +345,7 @@ void World::applied(const lockd::Epoch& epoch, const evs::Delivery& delivery,
       told.revoke = read_revocation(*revoke, state, effects);
   }
   check_work(state);
+  read_absences(state, effects, told);
   if (told.by == told.sender) {
     check_table(state, told);
     if (options_.traffic.force && leaves_by_force(command)) coverage_.add("locks.forced_leaves");
@@ -324,7 +361,7 @@ void World::applied(const lockd::Epoch& epoch, const evs::Delivery& delivery,
   houses_.insert(state.houses().begin(), state.houses().end());
   for (const dlm::Effect& change : state.changes()) {
     // Session 0 is nobody: what keeps a cold table from granting.
-    if (base::value(change.lock.session) == 0) continue;
+    if (base::value(change.lock.session) == 0 || is_ballast(change.lock.session)) continue;
     // A lock can be granted and freed by one command: then only its request tells what it was on.
     std::string& resource = lock_resources_[change.lock];
     std::uint64_t tokens = 0;
@@ -393,9 +430,11 @@ void World::applied(const lockd::Epoch& epoch, const evs::Delivery& delivery,
     told.lockspaces.push_back(seen_in_table(name, lockspace));
     if (traces_traffic()) say(acting_, "lockspace " + name + members_in_trace(lockspace));
   }
-  for (const auto& [session, daemon] : told.attached)
-    say(acting_,
-        "session " + std::to_string(base::value(session)) + " is at " + base::to_string(daemon));
+  for (const auto& [session, daemon] : told.attached) {
+    if (trace_ && !is_ballast(session))
+      say(acting_,
+          "session " + std::to_string(base::value(session)) + " is at " + base::to_string(daemon));
+  }
   for (const base::Processor& gone : state.lockspaces().gone()) told.failed.push_back(gone);
   if (state.membership() != nullptr) told.format = state.membership()->in_force->format;
   if (options_.barrier_clients > 0) {

@@ -504,9 +504,8 @@ RunOptions draw_restarts(std::uint64_t seed) {
   return o;
 }
 
-// The programs and their faults are drawn in group_play.cc.
-RunOptions draw_backlogs(std::uint64_t seed) {
-  base::Random random(seed ^ 0x6261636b6c6f67u);
+// Returns the options of another workload with daemons, faults and a small cluster.
+RunOptions draw_basis(base::Random& random) {
   constexpr Workload kBases[] = {Workload::focused,  Workload::focused, Workload::cluster,
                                  Workload::barriers, Workload::http,    Workload::storage,
                                  Workload::restarts};
@@ -515,6 +514,12 @@ RunOptions draw_backlogs(std::uint64_t seed) {
   do {
     o = RunOptions::from_seed(random.u64(), basis);
   } while (o.faultless || o.nodes > 8);
+  return o;
+}
+
+RunOptions draw_backlogs(std::uint64_t seed) {
+  base::Random random(seed ^ 0x6261636b6c6f67u);
+  RunOptions o = draw_basis(random);
   o.seed = seed;
   o.workload = Workload::backlogs;
   constexpr Duration kSteps[] = {milliseconds(2), milliseconds(30), milliseconds(400)};
@@ -525,6 +530,20 @@ RunOptions draw_backlogs(std::uint64_t seed) {
   return o;
 }
 
+RunOptions draw_loads(std::uint64_t seed) {
+  base::Random random(seed ^ 0x6c6f616473u);
+  RunOptions o;
+  do {
+    o = random.chance(1, 4) ? draw_backlogs(random.u64()) : draw_basis(random);
+  } while (!o.sets || o.updates || o.nodes < 3 || o.many_holders > 0 || o.small_windows);
+  o.chunk_bytes = 2 + random.below(14);
+  o.faulty_time += milliseconds(2000);
+  if (o.pause_every == Duration(0) && !o.restarts.orderly)
+    o.pause_every = random.between(milliseconds(800), milliseconds(3000));
+  return o;
+}
+
+// The programs and their faults are drawn in group_play.cc.
 RunOptions draw_groups(std::uint64_t seed) {
   base::Random random(seed ^ 0x67726f757073u);
   const Workload basis = random.chance(7, 8) ? Workload::focused : Workload::cluster;
@@ -552,6 +571,18 @@ RunOptions draw_groups(std::uint64_t seed) {
   return o;
 }
 
+RunOptions draw_ballast(std::uint64_t seed) {
+  base::Random random(seed ^ 0x62616c6c617374u);
+  RunOptions o;
+  do {
+    o = random.chance(1, 8) ? draw_groups(random.u64()) : draw_basis(random);
+  } while (!o.sets || o.updates || o.nodes > 4 || o.limits || o.many_holders > 0 ||
+           o.small_windows || o.sluggish_disks || o.delay_max > milliseconds(3));
+  o.has_ballast = true;
+  o.faulty_time += milliseconds(3000);
+  return o;
+}
+
 }  // namespace
 
 const std::map<std::string, Workload>& workloads() {
@@ -565,6 +596,7 @@ const std::map<std::string, Workload>& workloads() {
       {"http", Workload::http},         {"storage", Workload::storage},
       {"groups", Workload::groups},     {"updates", Workload::updates},
       {"lossy", Workload::lossy},       {"restarts", Workload::restarts},
+      {"loads", Workload::loads},       {"ballast", Workload::ballast},
       {"backlogs", Workload::backlogs}};
   return by_name;
 }
@@ -581,6 +613,8 @@ RunOptions RunOptions::from_seed(std::uint64_t seed, std::optional<Workload> wor
   if (workload == Workload::updates) return draw_updates(seed);
   if (workload == Workload::restarts) return draw_restarts(seed);
   if (workload == Workload::backlogs) return draw_backlogs(seed);
+  if (workload == Workload::loads) return draw_loads(seed);
+  if (workload == Workload::ballast) return draw_ballast(seed);
   base::Random random(seed ^ 0x72696e676c6f636bu);
   if (!workload) workload = planned_workload(seed);
   if (workload >= Workload::sick) return draw_planned(seed, *workload, random);
@@ -676,6 +710,8 @@ std::string RunOptions::to_string() const {
   if (has_restarts()) text += " restart_ms=" + ms(restarts.every);
   text += restarts.orderly ? " orderly" : "";
   if (has_backlogs()) text += " longest_step_ms=" + ms(backlogs.longest_step);
+  if (chunk_bytes > 0) text += " chunk_bytes=" + std::to_string(chunk_bytes);
+  text += has_ballast ? " ballast" : "";
   text += farewells ? " farewells" : "";
   text += faultless ? " faultless" : "";
   text += one_way_cuts ? " one-way" : "";

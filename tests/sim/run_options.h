@@ -33,6 +33,8 @@ enum class Workload : std::uint8_t {
   restarts,  // As `focused`, `disaster` or `updates`, with daemons that stop in order at any
              // moment.
   backlogs,  // As one of those above, with nodes that are slow to apply their deliveries.
+  loads,     // As one of those above, with tables that take longer than a lease to load.
+  ballast,   // As one of those above, with a large table, and with a bound on the work of a turn.
 
   // These have a fault plan, and the product's default time-outs and lease.
   sick,     // A minority of the votes is half alive.
@@ -237,6 +239,8 @@ struct RunOptions {
   StorageOptions storage;
   RestartOptions restarts;
   BacklogOptions backlogs;
+  std::size_t chunk_bytes = 0;  // If it is set, snapshots travel in one such chunk at a time.
+  bool has_ballast = false;
   Traffic traffic;
   std::size_t barrier_clients = 0;  // Beside them.
   bool large_messages = false;

@@ -5,7 +5,7 @@ the same seed, exit codes as documented, and planted bugs found by a judge.
 usage: sim_test.py PATH-OF-RINGLOCK-SIM seeds SEEDS | members SEEDS | barriers SEEDS | sick SEEDS | onset SEEDS
                                         | staged SEEDS | slow SEEDS | outages SEEDS | http SEEDS | links ROUNDS
                                         | storage SEEDS | groups SEEDS | updates SEEDS | restarts SEEDS | lossy SEEDS
-                                        | backlogs SEEDS | replay | usage | canaries | loss
+                                        | backlogs SEEDS | loads SEEDS | ballast SEEDS | replay | usage | canaries | loss
 
 SEEDS is a count, or FIRST-LAST. In each of ROUNDS, every graph of dead links is run once.
 """
@@ -104,6 +104,8 @@ UPDATE_COUNTERS = ["hold.complete_update_undone", "hold.partial_update_undone", 
 RESTART_COUNTERS = ["restarts.of_all", "restarts.of_some", "restarts.reboot", "restarts.file_cut", "restarts.file_damaged",
                     "restarts.stranded",
                     "replica.saved_tables_used", "replica.orphans_resumed", "disaster.restored", "hold.partial_update_undone"]
+LOAD_COUNTERS = ["loads.renewals", "replica.snapshots_loaded", "replica.stagings_kept"]
+BALLAST_COUNTERS = ["backlogs.short", "replica.snapshots_loaded", "replica.orphans_resumed"]
 BACKLOG_COUNTERS = ["backlogs.short", "backlogs.congested", "replica.saved_tables_used", "replica.snapshots_loaded"]
 GROUP_COUNTERS = [f"groups.{name}" for name in (
     "transfers", "several_windows", "donor_replaced", "load_repeated", "merges", "rejoins", "state_brought_back",
@@ -310,6 +312,10 @@ if __name__ == "__main__":
         seeds(program, sys.argv[3], GROUP_COUNTERS, "--workload", "groups")
     elif what == "updates":
         seeds(program, sys.argv[3], UPDATE_COUNTERS, "--workload", "updates")
+    elif what == "loads":
+        seeds(program, sys.argv[3], LOAD_COUNTERS, "--workload", "loads")
+    elif what == "ballast":
+        seeds(program, sys.argv[3], BALLAST_COUNTERS, "--workload", "ballast")
     elif what == "backlogs":
         seeds(program, sys.argv[3], BACKLOG_COUNTERS, "--workload", "backlogs")
     elif what == "restarts":

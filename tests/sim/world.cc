@@ -108,6 +108,10 @@ RunResult World::run() {
   if (options_.plan) begin_plan();
   if (options_.agents > 0) begin_agents();
   if (options_.http.clients > 0) begin_http();
+  if (options_.has_ballast) {
+    ballast_.emplace(serving(), options_.barrier_clients == 0, random_.fork());
+    run_at(now_, [this] { act_in_ballast(); });
+  }
   if (options_.processes) {
     processes_.emplace(options_.seed);
     queue_.push(processes_->next_act(now_), Happening::process_acts, 0);
@@ -275,6 +279,7 @@ void World::count(const Machine& machine) {
   if (!with_daemons()) return;
   const lockd::SessionsStatistics& sessions = machine.daemon().clients().statistics();
   coverage_.add("locks.held_back", sessions.requests_held_back);
+  coverage_.add("loads.renewals", sessions.renewals_during_load);
   if (options_.rules) coverage_.add("rules.denied", sessions.requests_denied);
   coverage_.add("limits.sessions_refused", sessions.sessions_refused);
   const lockd::RightsStatistics& rights = machine.daemon().rights();
@@ -556,7 +561,12 @@ void World::to_world(const Occurrence& occurrence) {
 void World::after_machine(std::size_t node) {
   Machine& machine = *machines_[node];
   if (machine.running()) {
-    if (options_.check_invariants) {
+    if (machine.long_step()) {
+      violations_.push_back(
+          {"STEP", "at node " + std::to_string(node + 1) + ", " + *machine.long_step()});
+    }
+    // With ballast, each check takes as long as a thousand events.
+    if (options_.check_invariants && (!ballast_ || events_ % 1024 == 0)) {
       machine.node().check_invariants();
       if (with_daemons()) machine.daemon().check_invariants();
     }
@@ -690,6 +700,17 @@ void World::act_in_groups() {
   acting_ = node;
   processes_->act(now_, node, machine);
   after_machine(node);
+}
+
+void World::act_in_ballast() {
+  if (!traffic_) ballast_->wind_down();
+  for (std::size_t node = 0; node < serving(); ++node) {
+    if (!accepts_connections(node)) continue;
+    acting_ = node;
+    ballast_->act(now_, node, *machines_[node]);
+    after_machine(node);
+  }
+  run_at(now_ + milliseconds(25), [this] { act_in_ballast(); });
 }
 
 std::optional<std::string> World::unrest() const {

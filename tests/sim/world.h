@@ -19,6 +19,7 @@
 #include "lockd/agent_link/link.h"
 #include "lockd/members/member_change.h"
 #include "tests/sim/aim.h"
+#include "tests/sim/ballast.h"
 #include "tests/sim/barrier_checker.h"
 #include "tests/sim/client.h"
 #include "tests/sim/coverage.h"
@@ -297,6 +298,7 @@ class World : public MachineObserver, private base::MomentListener, private Prog
 
   void after_machine(std::size_t node);
   void act_in_groups();
+  void act_in_ballast();
   void multicast();
   bool whole() const;
   std::optional<std::string> unrest() const;  // Says what keeps the run from being at rest.
@@ -332,6 +334,7 @@ class World : public MachineObserver, private base::MomentListener, private Prog
                const evs::Configuration& configuration, const lockd::State& state,
                const lockd::Effects& effects) override;
   void check_work(const lockd::State& state);
+  void read_absences(const lockd::State& state, const lockd::Effects& effects, Applied& applied);
   void check_table(const lockd::State& state, const Applied& applied);
 
   const RunOptions options_;
@@ -373,6 +376,9 @@ class World : public MachineObserver, private base::MomentListener, private Prog
   std::vector<Agent> agents_;
   std::optional<GroupPlay> groups_;
   std::optional<ProcessPlay> processes_;
+  std::optional<Ballast> ballast_;
+  std::set<base::Processor> with_saved_table_;  // They have not applied anything to it yet.
+  std::map<std::uint64_t, std::vector<base::NodeId>> absent_in_epoch_;
   std::map<std::uint64_t, AgentLink> links_;        // By number.
   std::map<std::uint64_t, std::uint64_t> link_of_;  // Of a connection.
   std::uint64_t links_made_ = 0;

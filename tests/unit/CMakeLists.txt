@@ -95,7 +95,13 @@ ringlock_test(lockd_test MUTABLE
     lockd/daemon_test.cc
   LINKS test_cluster)
 ringlock_test(lockd_load_test MUTABLE
-  SOURCES lockd/backlog_test.cc lockd/clients/load_test.cc lockd/state/purge_test.cc
+  SOURCES
+    lockd/backlog_test.cc
+    lockd/clients/early_renewals_test.cc
+    lockd/clients/load_test.cc
+    lockd/state/absent_waiters_test.cc
+    lockd/state/listing_test.cc
+    lockd/state/purge_test.cc
   LINKS test_cluster)
 ringlock_test(lockd_groups_test MUTABLE
   SOURCES lockd/clients/group_members_test.cc

@@ -154,7 +154,7 @@ class Main {
   }
   int operator()(const ShowOptions& verb) const {
     return ask([&](Query& query) {
-      return query.show(options_.lockspace, verb.name).map([&](const Showing& showing) {
+      return query.show(options_.lockspace, verb.name, verb.range).map([&](const Showing& showing) {
         return narrowed(showing, verb.range);
       });
     });

@@ -1,5 +1,6 @@
 /* Queries about locks, the cluster and the daemon. The daemon answers from its own table, even
- * without a quorum. In that case `stale` is set, and the result is the last known state.
+ * without a quorum. In that case `stale` is set, and the result is the last known state. A table
+ * can also lag behind what another node has just reported, so only a request proves a lock free.
  *
  * Any client can make queries. A call blocks for up to answer_timeout_ms for each page of results.
  * Callbacks run in the calling thread before the call returns. Strings and pointers belong to the
@@ -91,10 +92,12 @@ typedef struct lock_show_item {
 typedef int lock_show_fn(const lock_show_item* item, void* arg);
 
 /* Lists all locks on one resource, starting with the granted ones. A free resource has none. A NULL
- * `lockspace` selects "default".
+ * `lockspace` selects "default". Every lock that is held throughout the call is listed, and may be
+ * listed again after a conversion. A daemon before version 0.11.0 can miss one if others change.
  *
  * Errors:
  *  - PERMISSION: an access rule hides the locks from this user (docs/locks.md).
+ *  - NOT_QUORATE: the daemon has started, and has no lock table yet.
  */
 LOCK_API int lock_show(lock_client* client, const char* lockspace, const void* name,
                        size_t name_len, lock_show_fn* callback, void* arg);
@@ -106,6 +109,15 @@ typedef int lock_show_range_fn(const lock_show_item* item, const lock_range* ran
 /* Lists locks like lock_show(), together with their ranges. */
 LOCK_API int lock_show_ranges(lock_client* client, const char* lockspace, const void* name,
                               size_t name_len, lock_show_range_fn* callback, void* arg);
+
+/* Lists only the locks that hold or want a part of `range`. The daemon does the filtering. */
+LOCK_API int lock_show_overlapping(lock_client* client, const char* lockspace, const void* name,
+                                   size_t name_len, const lock_range* range,
+                                   lock_show_range_fn* callback, void* arg);
+
+/* Returns 1 if the client's last listing of resources, locks or lockspaces may be outdated, and 0
+ * if not. Unlike the field `stale`, this also works for a listing without items. */
+LOCK_API int lock_listing_was_stale(lock_client* client);
 
 /* Gets the time in nanoseconds since the program of a session (lock_show_item.session) last called
  * its client, accurate to about a quarter of the lease. A long time can mean that the program is

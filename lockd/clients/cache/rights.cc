@@ -295,6 +295,14 @@ bool Rights::may_be_held_by(SessionId session) const {
          (lent != lent_.end() && lent->first.session == session);
 }
 
+std::set<SessionId> Rights::sessions_being_published() const {
+  std::set<SessionId> sessions;
+  for (const Leaving& leaving : leaving_) {
+    for (const Hold& hold : leaving.holds) sessions.insert(hold.session);
+  }
+  return sessions;
+}
+
 // ---- What the order says ----
 
 void Rights::on(Instant now, const Settled& settled) {

@@ -120,6 +120,9 @@ class Rights {
   // Whether the session can have a lock that the table does not show yet.
   bool may_be_held_by(SessionId session) const;
 
+  // The sessions with a lock whose PUBLISH has no reported result yet.
+  std::set<SessionId> sessions_being_published() const;
+
   // Whether a client holds a lock that is still on its way into the table.
   bool has_holds_under_way() const { return !leaving_.empty(); }
 

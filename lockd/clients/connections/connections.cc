@@ -148,17 +148,22 @@ void Connections::remove(ConnectionId id) {
   watchers_.end(id);
 }
 
-void Connections::drop_speechless(Instant now) {
+bool Connections::drop_speechless(Instant now) {
   std::vector<ConnectionId> speechless;
-  for (const auto& [id, connection] : connections_) {
+  auto next = connections_.lower_bound(next_swept_);
+  for (std::size_t n = 0; n < config_.sessions_per_step && next != connections_.end(); ++n) {
+    const auto& [id, connection] = *next++;
     const bool greeting = connection.is<stage::Greeting>() && !connection.closing;
     if (greeting && now.boot - connection.since.boot >= config_.hello_timeout)
       speechless.push_back(id);
   }
+  const bool is_done = next == connections_.end();
+  next_swept_ = is_done ? ConnectionId{} : next->first;
   for (const ConnectionId id : speechless) {
     ++statistics_.hello_timeouts;
     drop(now, id, "it did not send Hello in time");
   }
+  return is_done;
 }
 
 void Connections::shut_down(Instant now) {

@@ -104,8 +104,9 @@ class Connections {
   void part(Instant now, Connection& connection);
   void forget(ConnectionId id);
 
-  // Closes connections that have not sent Hello in time.
-  void drop_speechless(Instant now);
+  // Closes connections that have not sent Hello in time. Each call visits a limited number of
+  // connections, and returns true if it has reached the last one.
+  bool drop_speechless(Instant now);
 
   // Stops accepting clients and notifies the existing ones.
   void shut_down(Instant now);
@@ -145,6 +146,7 @@ class Connections {
   SessionsStatistics& statistics_;
   UnreadBudgets unread_{config_.instance_unwritten_bytes_max};
   std::map<ConnectionId, Connection> connections_;
+  ConnectionId next_swept_{};
   std::map<std::uint32_t, std::size_t> of_user_;
   std::size_t of_agents_ = 0;  // Of the connections.
   std::deque<ConnectionId> output_;

@@ -20,13 +20,8 @@ using Unanswered = std::map<RequestId, Command::Body>;
 // A resume and a close visit all waiting requests of a session. Our libraries allow half as many.
 constexpr std::size_t kWaitsOfSessionMax = 131'072;
 
-constexpr std::size_t kTimeOutsPerTurn = 1024;
-
-// How many requests this is: each part of one for several has a number and a reply of its own.
-std::size_t parts_of(const Command::Body& body) {
-  const auto* all = std::get_if<AcquireAll>(&body);
-  return all ? all->parts.size() : 1;
-}
+// A cached lock beyond this number stays unconfirmed, and so expires. No daemon caches that many.
+constexpr std::size_t kHoldsToConfirmMax = 65'536;
 
 // What this is the reply to.
 Unanswered::iterator find_unanswered(SessionSlot& slot, RequestId request) {
@@ -146,6 +141,12 @@ bool Requests::is_vain_try(const SessionSlot& slot, RequestId request, base::Loc
 }
 
 void Requests::deny(Instant now, SessionSlot& slot, RequestId request, const std::string& why) {
+  // The table may already have executed the request, and then its result counts.
+  if (slot.is_ahead_of_table && !MUTANT("loader_denies_repeated_request")) {
+    slot.awaits_table = true;
+    if (slot.connection) connections_.drop(now, *slot.connection, "its request needs the table");
+    return;
+  }
   ++statistics_.requests_denied;
   answers_.answer(now, slot, Reply{request, {}, {}, {}}, protocol::Answer::not_permitted, why);
 }
@@ -166,9 +167,10 @@ std::optional<std::string> Requests::retention_refusal(ConnectionId id, const Se
     if (known && (known->flags & base::lock_flag::recovery) != 0) return std::nullopt;
     return permissions_.why_no_administrator(id, acquire.lockspace);
   }
-  if (known || table == nullptr ||
-      table->find_retaining(base::bytes_of(acquire.lockspace)) == nullptr)
-    return std::nullopt;
+  const bool may_retain =
+      slot.is_ahead_of_table ||
+      (table != nullptr && table->find_retaining(base::bytes_of(acquire.lockspace)) != nullptr);
+  if (known || !may_retain) return std::nullopt;
   return "this lockd-web is too old for a retaining lockspace, because it does not report lost "
          "locks; update it to version 0.10.0 or later";
 }
@@ -372,17 +374,25 @@ void Requests::on(Instant now, ConnectionId id, const protocol::ConfirmFencing& 
   take(now, *slot, confirm);
 }
 
-// The session was resumed before the client could ask. PUBLISH adds no lock to it after that, so
-// the answer is final [safety rule 67].
 void Requests::on(Instant now, ConnectionId id, const protocol::ConfirmHold& confirm) {
-  const SessionSlot* slot = connections_.slot_of(*connections_.find(id));
+  SessionSlot* slot = connections_.slot_of(*connections_.find(id));
   if (slot == nullptr) {
     return connections_.refuse(now, id, protocol::Refusal::malformed, kNeedsSession);
   }
+  if (!slot->is_ahead_of_table || MUTANT("outdated_table_confirms_hold")) {
+    confirm_hold(now, *slot, confirm.acquire);
+  } else if (slot->holds_to_confirm.size() < kHoldsToConfirmMax) {
+    slot->holds_to_confirm.insert(confirm.acquire);
+  }
+}
+
+// The table shows the session's RESUME. PUBLISH adds no lock to it after that, so the answer is
+// final [safety rule 67].
+void Requests::confirm_hold(Instant now, const SessionSlot& slot, RequestId acquire) {
   const State* table = replica_.last_table();
-  const auto lock = table != nullptr ? table->find_lock(slot->id, confirm.acquire) : std::nullopt;
+  const auto lock = table != nullptr ? table->find_lock(slot.id, acquire) : std::nullopt;
   const bool kept = (lock && lock->granted) || MUTANT("cached_lock_confirmed_unseen");
-  answers_.tell(now, *slot, protocol::HoldSettled{confirm.acquire, kept});
+  answers_.tell(now, slot, protocol::HoldSettled{acquire, kept});
 }
 
 void Requests::submit_delayed(Instant now) {
@@ -395,6 +405,8 @@ void Requests::submit_delayed(Instant now) {
 }
 
 void Requests::submit_again(Instant now, SessionSlot& slot) {
+  for (const RequestId acquire : std::exchange(slot.holds_to_confirm, {}))
+    confirm_hold(now, slot, acquire);
   for (auto& [request, body] : slot.unanswered) submit(now, slot, request, body);
 }
 
@@ -583,8 +595,8 @@ void Requests::tell_waiting(Instant now, SessionSlot& slot) {
   }
 }
 
-void Requests::end_waits(Instant now) {
-  for (std::size_t i = 0; i < kTimeOutsPerTurn; ++i) {
+void Requests::end_waits(Instant now, std::size_t time_outs_max) {
+  for (std::size_t i = 0; i < time_outs_max; ++i) {
     const auto due = waits_.poll_due(now);
     if (!due) break;
     const SessionSlot& slot = *slots_.find(due->session);

@@ -84,7 +84,8 @@ class Requests {
   // Handles the outcome of a queued request.
   void on(Instant now, SessionSlot& slot, const Settled& settled);
 
-  // Resubmits the unanswered requests under the new attachment after a resume.
+  // Resubmits the unanswered requests under the new attachment after a resume, and answers the
+  // questions about cached locks that have waited for it.
   void submit_again(Instant now, SessionSlot& slot);
 
   // Orders the requests of old libraries whose delay is over.
@@ -95,7 +96,7 @@ class Requests {
   void tell_waiting(Instant now, SessionSlot& slot);
 
   // Cancels waits that have timed out, and one that a search has found to be deadlocked.
-  void end_waits(Instant now);
+  void end_waits(Instant now, std::size_t time_outs_max);
 
  private:
   // Withdrawing an arrival is always allowed, like every request that only releases something.
@@ -123,6 +124,7 @@ class Requests {
                    const liblock::protocol::Release& release);
   bool ends_holders(const SessionSlot& slot, const liblock::protocol::LeaveLockspace& leave);
   void deny(Instant now, SessionSlot& slot, RequestId request, const std::string& why);
+  void confirm_hold(Instant now, const SessionSlot& slot, RequestId acquire);
   const Feature* missing_feature(const Command::Body& asked) const;
   void note_times(Instant now, SessionSlot& slot, const Reply& reply, RequestId lock,
                   const Release* release);

@@ -206,19 +206,49 @@ protocol::ShowPage Queries::answer(const Reader& reader, const protocol::Show& q
   if (table == nullptr) return page;
 
   const dlm::ResourceName name{base::bytes_of(query.lockspace), base::bytes_of(query.resource)};
-  const auto resource = table->locks().find(name);
-  if (!resource) return page;
-  page.has_value = resource->value != nullptr;
-  page.value_invalid = resource->value_invalid;
-  if (resource->value) page.value = *resource->value;
-  const std::int32_t clock_set = config_.clock_set();
+  std::vector<dlm::LockView> locks;
   table->locks().visit_locks(name, query.skip, protocol::kShowLocksMax,
-                             [&](const dlm::LockView& lock) {
-                               page.locks.push_back(shown(*table, lock));
-                               std::uint32_t& since = page.locks.back().since;
-                               if (since != 0) since += static_cast<std::uint32_t>(clock_set);
-                             });
-  page.more = query.skip + page.locks.size() < table->locks().count_on(name);
+                             [&](const dlm::LockView& lock) { locks.push_back(lock); });
+  page = page_of(name, locks);
+  page.query = query.query;
+  page.more = query.skip + locks.size() < table->locks().count_on(name);
+  return page;
+}
+
+protocol::LocksPage Queries::answer(const Reader& reader, const protocol::LocksQuery& query) const {
+  const State* table = replica_.last_table();
+  protocol::LocksPage answer{query.query, table != nullptr};
+  answer.page.stale = replica_.table() == nullptr;
+  if (const auto why = reader.refusal(query.lockspace, query.resource))
+    answer.refusal = why->substr(0, protocol::kAdviceBytesMax);
+  if (table == nullptr || !answer.refusal.empty()) return answer;
+
+  const dlm::ResourceName name{base::bytes_of(query.lockspace), base::bytes_of(query.resource)};
+  answer.next = query.after;
+  const dlm::Table::Page found =
+      table->locks().list_locks(name, query.range, answer.next, protocol::kShowLocksMax);
+  answer.page = page_of(name, found.locks);
+  answer.page.more = found.more;
+  for (const dlm::LockView& lock : found.locks)
+    answer.ranges.push_back({true, lock.range, lock.wanted_range});
+  return answer;
+}
+
+protocol::ShowPage Queries::page_of(const dlm::ResourceName& name,
+                                    const std::vector<dlm::LockView>& locks) const {
+  const State& table = *replica_.last_table();
+  protocol::ShowPage page;
+  page.stale = replica_.table() == nullptr;
+  if (const auto resource = table.locks().find(name)) {
+    page.has_value = resource->value != nullptr;
+    page.value_invalid = resource->value_invalid;
+    if (resource->value) page.value = *resource->value;
+  }
+  const std::int32_t clock_set = config_.clock_set();
+  for (const dlm::LockView& lock : locks) {
+    std::uint32_t& since = page.locks.emplace_back(shown(table, lock)).since;
+    if (since != 0) since += static_cast<std::uint32_t>(clock_set);
+  }
   return page;
 }
 

@@ -62,6 +62,8 @@ class Queries {
                                      const liblock::protocol::List& query) const;
   liblock::protocol::ShowPage answer(const Reader& reader,
                                      const liblock::protocol::Show& query) const;
+  liblock::protocol::LocksPage answer(const Reader& reader,
+                                      const liblock::protocol::LocksQuery& query) const;
   liblock::protocol::DeadlockAnswer answer(const Reader& reader,
                                            const liblock::protocol::DeadlockQuery& query) const;
   liblock::protocol::LockspacesPage answer(const Reader& reader,
@@ -113,6 +115,8 @@ class Queries {
 
  private:
   const Session* find_party(SessionId id) const;
+  liblock::protocol::ShowPage page_of(const dlm::ResourceName& name,
+                                      const std::vector<dlm::LockView>& locks) const;
   liblock::protocol::LockRef ref_to(const dlm::LockName& lock) const;
   std::vector<liblock::protocol::DeadlockStep> steps_of(const dlm::Deadlock& deadlock) const;
   std::vector<QueriesConfig::Node> nodes() const;

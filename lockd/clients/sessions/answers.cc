@@ -1,6 +1,7 @@
 #include "lockd/clients/sessions/answers.h"
 
 #include <algorithm>
+#include <utility>
 #include <vector>
 
 #include "base/mutant.h"
@@ -93,21 +94,38 @@ protocol::LeaseNote Answers::promise(Instant now, SessionSlot& slot) {
     note.remaining = config_.lease;
     return note;
   }
+  if (slot.phase == SessionSlot::Phase::resuming) note.remaining = promise_during_load(now, slot);
   if (slot.phase != SessionSlot::Phase::attached) return note;
   note.remaining = MUTANT("slot_extended_for_lost_session")
                        ? replica_.lease_left(now)
                        : replica_.lease_left(now, slot.id, slot.generation);
   if (note.remaining == base::Duration{0}) return note;
-  // A silent client counts from an old stamp and would gain nothing, but every ring change would
-  // keep its locks blocked for another whole lease.
   const base::Duration zero{0};
-  const bool is_silent = base::elapsed_at_least(slot.heard, now) > config_.lease;
-  const base::Duration extension = is_silent ? zero : slot.extension;
+  const base::Duration extension = extension_of(now, slot);
   note.remaining += extension;
   slot.promise(*replica_.lease_deadline() +
                (MUTANT("session_closed_after_node_lease") ? zero : extension) +
                (MUTANT("session_closed_without_margin") ? zero : margin_of(slot)));
   return note;
+}
+
+// The table's lease covers this node's and the slot's extension [safety rules 87, 124].
+base::Duration Answers::promise_during_load(Instant now, SessionSlot& slot) {
+  const auto confirmed = replica_.confirmation_of(slot.id, slot.generation);
+  if (!confirmed || slot.welcome_due != SessionSlot::Welcome::none) return {};
+  const base::Duration length = config_.lease + extension_of(now, slot);
+  const base::Duration left = length - base::elapsed_at_most(confirmed->release, now);
+  if (left <= base::Duration::zero()) return {};
+  slot.promise(confirmed->release + length + margin_of(slot));
+  ++statistics_.renewals_during_load;
+  return left;
+}
+
+// A silent client counts from an old stamp and would gain nothing, but every ring change would keep
+// its locks blocked for another whole lease.
+base::Duration Answers::extension_of(Instant now, const SessionSlot& slot) const {
+  const bool is_silent = base::elapsed_at_least(slot.heard, now) > config_.lease;
+  return is_silent ? base::Duration::zero() : slot.extension;
 }
 
 base::Duration Answers::margin_of(const SessionSlot& slot) const {
@@ -153,7 +171,16 @@ void Answers::answer(Instant now, SessionSlot& slot, const Reply& outcome, proto
   }
 }
 
-void Answers::welcome(Instant now, SessionSlot& slot, protocol::Welcome welcome) {
+void Answers::welcome(Instant now, SessionSlot& slot) {
+  protocol::Welcome welcome;
+  welcome.node = node_;
+  welcome.resumed =
+      std::exchange(slot.welcome_due, SessionSlot::Welcome::none) == SessionSlot::Welcome::resumed;
+  welcome.session = slot.id;
+  welcome.secret = slot.secret.bits;
+  welcome.generation = base::value(slot.generation);
+  welcome.lease = config_.lease;
+  welcome.primary = replica_.table() != nullptr;
   old_libraries_.add(slot.id);
   welcome.note = note(now, slot);
   old_libraries_.detector(slot.id)->on_welcome(welcome.resumed);

@@ -16,9 +16,10 @@ liblock::protocol::Answer answer_to(Status status, bool to_cancel);
 
 class Answers {
  public:
-  Answers(const SessionsConfig& config, Replica& replica, Connections& connections,
-          OldLibraries& old_libraries, SessionsStatistics& statistics)
+  Answers(const SessionsConfig& config, base::NodeId node, Replica& replica,
+          Connections& connections, OldLibraries& old_libraries, SessionsStatistics& statistics)
       : config_(config),
+        node_(node),
         replica_(replica),
         connections_(connections),
         old_libraries_(old_libraries),
@@ -41,7 +42,8 @@ class Answers {
   // How long the session's locks stay blocked after its deadline. The drift grows with the lease.
   base::Duration margin_of(const SessionSlot& slot) const;
 
-  void welcome(Instant now, SessionSlot& slot, liblock::protocol::Welcome welcome);
+  // Sends the Welcome that is due.
+  void welcome(Instant now, SessionSlot& slot);
 
   // Sends a notification. A disconnected client is notified when it reconnects.
   void tell(Instant now, const SessionSlot& slot, const liblock::protocol::Response& news);
@@ -52,9 +54,12 @@ class Answers {
 
  private:
   liblock::protocol::LeaseNote promise(Instant now, SessionSlot& slot);
+  base::Duration promise_during_load(Instant now, SessionSlot& slot);
+  base::Duration extension_of(Instant now, const SessionSlot& slot) const;
   bool has_ended(const SessionSlot& slot) const;
 
   const SessionsConfig& config_;
+  base::NodeId node_;
   Replica& replica_;
   Connections& connections_;
   OldLibraries& old_libraries_;

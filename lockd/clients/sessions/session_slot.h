@@ -42,7 +42,7 @@ struct SessionSlot {
   enum class Phase : std::uint8_t {
     attached,  // The table shows it attached to this daemon with `generation`, as far as we were
                // told.
-    resuming,  // A RESUME with `generation` is under way; nothing is promised meanwhile.
+    resuming,  // A RESUME with `generation` is under way; see also safety rule 124.
     closing,   // A CLOSE is under way, and nothing is promised any more.
   };
 
@@ -59,6 +59,11 @@ struct SessionSlot {
   // The client waits for its Welcome, after an OPEN or a RESUME of its own.
   enum class Welcome : std::uint8_t { none, opened, resumed };
   Welcome welcome_due = Welcome::none;
+
+  // The client was welcomed during a load, so the last table may lack its locks [safety rule 125].
+  bool is_ahead_of_table = false;
+  bool awaits_table = false;  // It has sent a request that cannot be judged without the table.
+  std::set<base::RequestId> holds_to_confirm;
 
   // Its client has said over this connection that it accepts cached locks.
   bool takes_rights = false;

@@ -179,17 +179,14 @@ void Sessions::adopt(Instant now, OpenNumber number, const Session& session) {
 
 void Sessions::welcome(Instant now, SessionSlot& slot) {
   if (slot.phase != Phase::attached || !slot.connection) return;
-  const SessionSlot::Welcome due = std::exchange(slot.welcome_due, SessionSlot::Welcome::none);
-  if (due == SessionSlot::Welcome::none) return;
-  protocol::Welcome welcome;
-  welcome.node = self_.node;
-  welcome.resumed = due == SessionSlot::Welcome::resumed;
-  welcome.session = slot.id;
-  welcome.secret = slot.secret.bits;
-  welcome.generation = base::value(slot.generation);
-  welcome.lease = config_.lease;
-  welcome.primary = replica_.table() != nullptr;
-  answers_.welcome(now, slot, welcome);
+  if (slot.welcome_due != SessionSlot::Welcome::none) answers_.welcome(now, slot);
+}
+
+// Only a client that has asked to resume here takes its session away from another daemon.
+bool Sessions::has_moved(const SessionSlot& slot) const {
+  const Session* session = replica_.table()->find(slot.id);
+  return slot.welcome_due != SessionSlot::Welcome::resumed && session != nullptr &&
+         session->attached() && session->at != self_ && !MUTANT("unasked_resume_takes_session");
 }
 
 SessionSlot* Sessions::on(Instant now, const Resumed& resumed) {
@@ -204,7 +201,8 @@ SessionSlot* Sessions::on(Instant now, const Resumed& resumed) {
     case Resumed::Outcome::resumed:
       slot->phase = Phase::attached;
       slot->overtaken = 0;
-      slots_.count_promises_elsewhere(now, *slot);
+      slot->is_ahead_of_table = slot->awaits_table = false;
+      if (!MUTANT("no_wait_after_resume")) slots_.count_promises_elsewhere(now, *slot);
       leases_.review(now, *slot);
       ++statistics_.sessions_resumed;
       if (!slot->connection) return nullptr;
@@ -215,7 +213,7 @@ SessionSlot* Sessions::on(Instant now, const Resumed& resumed) {
       }
       return slot;
     case Resumed::Outcome::overtaken:
-      if (++slot->overtaken <= kOvertakenMax) {
+      if (++slot->overtaken <= kOvertakenMax && !has_moved(*slot)) {
         slots_.order_resume(now, *slot);
       } else {
         lose(now, slot->id, "it was resumed elsewhere");
@@ -340,29 +338,41 @@ void Sessions::detach_ghosts(Instant now) {
 
 // ---- Time ----
 
-void Sessions::sweep(Instant now) {
-  const bool renewing = answers_.may_tell(now);
-  std::vector<SessionId> ended;
-  slots_.for_each([&](SessionSlot& slot) {
-    const bool early = slot.revoked && MUTANT("revoked_session_closed_early");
-    if (connections_.is_shut_down() || slot.phase == Phase::closing ||
-        (!slot.has_run_out(now) && !early)) {
-      return;
+bool Sessions::sweep(Instant now) {
+  for (std::size_t work = 0; work < config_.sessions_per_step;) {
+    const auto next = slots_.all().upper_bound(last_swept_);
+    if (next == slots_.all().end()) {
+      last_swept_ = {};
+      return true;
     }
-    if (slot.may_be_served_elsewhere()) return;
-    losses_.on_run_out(now, slot);
-    if (!slot.connection) return slots_.order_close(now, slot);
-    if (slot.revoked) return ended.push_back(slot.id);
-    // This daemon may be the one that stood still: what the client sent meanwhile is read before
-    // the next look. Who holds nothing and waits for nothing may be silent as long as he likes.
-    const bool quiet = renewing && slot.phase == Phase::attached &&
-                       base::elapsed_at_least(slot.heard, now) > config_.lease &&
-                       (replica_.table()->locks().count_of(slot.id) > 0 ||
-                        replica_.table()->barriers().takes_part(slot.id));
-    if (quiet && slot.silent) ended.push_back(slot.id);
-    slot.silent = quiet;
-  });
-  for (const SessionId id : ended) end_connected(now, *slots_.find(id));
+    last_swept_ = next->first;
+    SessionSlot& slot = *slots_.find(last_swept_);
+    work += 1 + (slot.has_run_out(now) ? slot.waiting.size() + slot.unanswered.size() : 0);
+    if (must_end(now, slot)) end_connected(now, slot);
+  }
+  return false;
+}
+
+// Closes a session that has run out without a client. Returns true if one with a client must end.
+bool Sessions::must_end(Instant now, SessionSlot& slot) {
+  const bool early = slot.revoked && MUTANT("revoked_session_closed_early");
+  if (connections_.is_shut_down() || slot.phase == Phase::closing ||
+      (!slot.has_run_out(now) && !early) || slot.may_be_served_elsewhere()) {
+    return false;
+  }
+  losses_.on_run_out(now, slot);
+  if (!slot.connection) {
+    slots_.order_close(now, slot);
+    return false;
+  }
+  if (slot.revoked) return true;
+  // This daemon may be the one that stood still: what the client sent meanwhile is read before
+  // the next look. Who holds nothing and waits for nothing may be silent as long as he likes.
+  const bool quiet = answers_.may_tell(now) && slot.phase == Phase::attached &&
+                     base::elapsed_at_least(slot.heard, now) > config_.lease &&
+                     (replica_.table()->locks().count_of(slot.id) > 0 ||
+                      replica_.table()->barriers().takes_part(slot.id));
+  return std::exchange(slot.silent, quiet) && quiet;
 }
 
 // A client that hears of the end hangs up, which would look like an exit. So it hears of it only

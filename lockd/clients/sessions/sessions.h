@@ -52,8 +52,8 @@ class Sessions {
   void lose_ended(Instant now, SessionId id);
 
   // Closes the sessions of clients that are gone, silent or revoked, and can not rely on anything
-  // any more.
-  void sweep(Instant now);
+  // any more. Each call visits a limited number, and returns true if it has reached the last one.
+  bool sweep(Instant now);
 
   std::size_t per_user_max(std::uint32_t uid = 0) const;
 
@@ -64,10 +64,12 @@ class Sessions {
   void adopt(Instant now, OpenNumber number, const Session& session);
   void welcome(Instant now, SessionSlot& slot);
   bool shown_attached(const SessionSlot& slot) const;
+  bool has_moved(const SessionSlot& slot) const;
   void review_slot(Instant now, SessionSlot& slot);
   void detach_ghosts(Instant now);
   void lose(Instant now, SessionId id, std::string_view why,
             liblock::protocol::LostReason reason = liblock::protocol::LostReason::expired);
+  bool must_end(Instant now, SessionSlot& slot);
   void end_connected(Instant now, SessionSlot& slot);
 
   const SessionsConfig& config_;
@@ -81,6 +83,7 @@ class Sessions {
   Losses& losses_;
   SessionsStatistics& statistics_;
   std::function<Secret()> draw_secret_;
+  SessionId last_swept_{};
 };
 
 }  // namespace lockd

@@ -47,6 +47,10 @@ struct SessionsConfig {
   // The work that each user may have in the ring at a time. A command counts once for each lock.
   std::size_t work_in_flight_max = 512;
 
+  // Work that concerns all sessions, connections or time-outs visits this many in one turn. It is
+  // at most kCheckedSessionsMax.
+  std::size_t sessions_per_step = 512;
+
   // Users share the first number (lockd/clients/connections/fair_share.h); root has some more.
   std::size_t connections_max = 4096;
   std::size_t connections_per_user_max = 1200;
@@ -124,6 +128,7 @@ struct SessionsStatistics {
   std::uint64_t sessions_abandoned = 0;  // This daemon hung up, or the connection broke.
   std::uint64_t ghosts_detached = 0;
   std::uint64_t http_renewals = 0;
+  std::uint64_t renewals_during_load = 0;
   std::uint64_t granted_told = 0;
   std::uint64_t told_from_table = 0;
   std::uint64_t waits_visited = 0;  // After a resume, or in a table that was loaded.

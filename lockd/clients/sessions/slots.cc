@@ -91,12 +91,13 @@ void Slots::forget_requests(SessionSlot& slot) {
   slot.unanswered.clear();
   slot.times.asked.clear();
   slot.told.clear();
+  slot.holds_to_confirm.clear();
   slot.last_deadlock = {};
   waits_.end_all(slot);
 }
 
-void Slots::order_resume(Instant now, SessionSlot& slot) {
-  Generation newest = slot.generation;
+void Slots::order_resume(Instant now, SessionSlot& slot, Generation known) {
+  Generation newest = std::max(slot.generation, known);
   if (const State* table = replica_.table()) {
     if (const Session* session = table->find(slot.id))
       newest = std::max(newest, session->generation);

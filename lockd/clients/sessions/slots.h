@@ -45,7 +45,8 @@ class Slots {
   // Drops unanswered and queued requests, which the client will resend.
   void forget_requests(SessionSlot& slot);
 
-  void order_resume(Instant now, SessionSlot& slot);
+  // The new generation is above the slot's, the table's and `known`.
+  void order_resume(Instant now, SessionSlot& slot, Generation known = {});
 
   // Until its session is attached here, another daemon may tell the client that it can rely on its
   // locks [safety rule 10].

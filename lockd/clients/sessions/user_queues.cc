@@ -37,6 +37,11 @@ SessionId session_of(const Command::Body& body) {
       body);
 }
 
+std::size_t parts_of(const Command::Body& body) {
+  const auto* all = std::get_if<AcquireAll>(&body);
+  return all != nullptr ? all->parts.size() : 1;
+}
+
 std::optional<UserQueues::Key> UserQueues::user_of(const Command::Body& body) const {
   if (MUTANT("users_share_one_queue")) return 0;
   if (const std::string* caller = caller_of(body))
@@ -47,7 +52,6 @@ std::optional<UserQueues::Key> UserQueues::user_of(const Command::Body& body) co
 }
 
 std::size_t UserQueues::work_of(const Command::Body& body) const {
-  if (const auto* all = std::get_if<AcquireAll>(&body)) return all->parts.size();
   const auto freeing = [this](std::optional<SessionId> session) -> std::size_t {
     const State* table = replica_.last_table();
     if (table == nullptr || MUTANT("close_counts_as_one_command")) return 1;
@@ -57,7 +61,7 @@ std::size_t UserQueues::work_of(const Command::Body& body) const {
   if (const auto* close = std::get_if<Close>(&body)) return freeing(close->session);
   if (const auto* close = std::get_if<CloseHttp>(&body))
     return freeing(close->credentials.key.session);
-  return std::holds_alternative<DropOrphans>(body) ? freeing(std::nullopt) : 1;
+  return std::holds_alternative<DropOrphans>(body) ? freeing(std::nullopt) : parts_of(body);
 }
 
 // A node that is loading the table reports no result, and all its sessions must still be resumed

@@ -20,6 +20,9 @@ namespace lockd {
 // The session of a program in whose name the command is sent, or 0.
 SessionId session_of(const Command::Body& body);
 
+// Each part of a request for several locks has a number and a reply of its own.
+std::size_t parts_of(const Command::Body& body);
+
 class UserQueues {
  public:
   UserQueues(Replica& replica, std::size_t work_max) : replica_(replica), work_max_(work_max) {}

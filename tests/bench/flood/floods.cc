@@ -58,6 +58,8 @@ std::vector<Flood> all_floods() {
       {"EndColdStart", HelloKind::query, EndColdStart{}},
       {"EndSessionWait", HelloKind::query, EndSessionWait{}},
       {"OldClientsQuery", HelloKind::query, OldClientsQuery{}},
+      {"LocksQuery", HelloKind::query,
+       LocksQuery{1, "default", "crowded", {}, {1U << 30, false, 1U << 30}}},
       {"RangesQuery", HelloKind::query, RangesQuery{1, std::vector<LockId>(kShowLocksMax)}},
       {"RetentionQuery", HelloKind::query, RetentionQuery{}},
       {"RetainedLocksQuery", HelloKind::query, RetainedLocksQuery{}},

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <string>
 
+#include "evs/windows.h"
 #include "tests/unit/evs/formed_ring.h"
 
 namespace evs {
@@ -30,6 +31,23 @@ TEST_CASE("congestion does not affect a ring of one") {
   ring.node(1).set_congested(true);
   REQUIRE(ring.multicast(1, Service::safe, "alone"));
   CHECK(ring.run_until([&] { return ring.delivered(1, "alone"); }));
+}
+
+TEST_CASE("the windows of a distant ring double, unless the packets make its rotation longer") {
+  using std::chrono::milliseconds;
+  Config config;
+  config.window_growth = 8;
+  const auto window_after = [&](Duration time_per_packet) {
+    Windows windows(config);
+    for (int visit = 0; visit < 30; ++visit) {
+      const std::uint32_t packets = windows.personal();
+      windows.after_visit(packets, 0, milliseconds(30) + packets * time_per_packet,
+                          milliseconds(30));
+    }
+    return windows.personal();
+  };
+  CHECK(window_after(std::chrono::microseconds(10)) == 8 * config.personal_window);
+  CHECK(window_after(milliseconds(1)) == config.personal_window);
 }
 
 }  // namespace

@@ -416,6 +416,17 @@ TEST_CASE("questions are answered page by page, without a session and without a 
             &locks) == 0);
   CHECK(locks == 2);
 
+  const auto fail = [](const lock_show_item*, const lock_range*, const lock_range*, void*) {
+    return 7;
+  };
+  const lock_range part{10, 20};
+  const lock_range empty{10, 10};
+  CHECK(lock_show_overlapping(client, nullptr, "n", 1, &part, fail, nullptr) == 0);
+  CHECK(lock_listing_was_stale(client) == 1);
+  CHECK(lock_show_overlapping(client, nullptr, "n", 1, &empty, fail, nullptr) ==
+        LOCK_ERROR_INVALID);
+  CHECK(lock_show_ranges(client, nullptr, "no table", 8, fail, nullptr) == LOCK_ERROR_NOT_QUORATE);
+
   std::uint64_t session = 0;
   std::uint64_t request = 0;
   std::vector<lock_deadlock_step> steps(3);

@@ -277,6 +277,15 @@ void FakeDaemon::on_request(Peer& peer, const Request& request) {
     ShowPage page{show->query, true, show->skip < 2, true, true, {std::byte{7}}, {}};
     page.locks.resize(show->skip < 2 ? 1 : 0);
     say(peer, page);
+  } else if (const auto* locks = std::get_if<LocksQuery>(&request)) {
+    const std::uint64_t seen = locks->after.key;
+    LocksPage answer{locks->query,
+                     locks->resource != "no table",
+                     {0, true, seen < 2, true, true, {std::byte{7}}, {}}};
+    answer.page.locks.resize(seen < 2 && locks->range.whole() ? 1 : 0);
+    answer.ranges.resize(answer.page.locks.size());
+    answer.next.key = seen + 1;
+    say(peer, answer);
   } else if (const auto* status = std::get_if<StatusQuery>(&request)) {
     Status answer;
     answer.query = status->query;

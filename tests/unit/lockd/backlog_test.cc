@@ -41,7 +41,8 @@ struct BehindNode {
 
   Cluster cluster{1, false, kNewestFormat};
   Daemon& daemon = cluster.daemon(0);
-  Backlog backlog{daemon, 300ms};
+  base::Duration clock{};  // A slice has room for two events.
+  Backlog backlog{daemon, 300ms, 2ms, [this] { return clock += 1ms; }};
   Client* client = nullptr;
   evs::Configuration ring;
   std::uint64_t sequence = 1000;
@@ -117,17 +118,34 @@ TEST_CASE("nothing is reported or sent while a ring change is queued [safety rul
 
 TEST_CASE("the age of the oldest event slows the senders, and then the node [safety rule 120]") {
   BehindNode node;
-  node.client->acquire("a");
+  for (const char* name : {"a", "b", "c", "d", "e", "f"}) node.client->acquire(name);
   node.deliver();
   CHECK(node.backlog.may_send(node.cluster.now));
   node.wait(20ms);
   CHECK(node.backlog.is_congested(node.cluster.now));
   CHECK_FALSE(node.backlog.may_send(node.cluster.now));
-  CHECK_FALSE(node.backlog.is_overdue(node.cluster.now));
+  node.backlog.finish_turn(node.cluster.now);
+  CHECK(node.table().counts().locks == 2);
   node.wait(300ms);
-  CHECK(node.backlog.is_overdue(node.cluster.now));
-  node.backlog.apply_next(node.cluster.now);
+  node.backlog.finish_turn(node.cluster.now);
+  CHECK(node.table().counts().locks == 6);
   CHECK_FALSE(node.backlog.is_congested(node.cluster.now));
+}
+
+TEST_CASE("a CHECK is answered from the table at its place in the order [safety rule 123]") {
+  BehindNode node;
+  const SessionId session = node.newest_session();
+  node.daemon.order(node.cluster.now, Detached{session, kFirstGeneration});
+  node.deliver();
+  base::Buffer check = encode(RingMessage{node.ring.id, CheckSessions{1, {session}}});
+  check.push_back(static_cast<std::byte>(PayloadKind::replica));
+  node.backlog.add(node.cluster.now, evs::Delivery{node.ring.members.front(), node.ring.id,
+                                                   ++node.sequence, 0, evs::Service::safe, check});
+  node.backlog.apply_all(node.cluster.now);
+  base::Buffer answer = node.daemon.poll_multicast(evs::kMessageBytesMax).value().payload;
+  answer.pop_back();
+  const RingMessage::Body result = decode_ring_message(answer).value().body;
+  CHECK(std::get<CheckResult>(result).sessions.at(0).kind == CheckedSession::Kind::orphan);
 }
 
 }  // namespace

@@ -289,7 +289,7 @@ bool Cluster::turn(std::size_t index) {
   }
   node.daemon->handle_evidence(now, node.operational ? &node.evidence : nullptr);
   while (node.operational && !unheard.contains(index)) {
-    const auto message = node.daemon->poll_multicast(evs::Config().send_queue_bytes_max);
+    const auto message = node.daemon->poll_multicast(send_room);
     if (!message) break;
     busy = true;
     const evs::Delivery delivery{node.self, node.ring->id,    ++sequences_[node.ring->id],

@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "base/random.h"
+#include "evs/config.h"
 #include "liblock/protocol/codec.h"
 #include "lockd/daemon.h"
 
@@ -148,6 +149,9 @@ class Cluster {
 
   // Records are written while this is true.
   bool disks_write = true;
+
+  // With less room than a chunk needs, a load does not finish.
+  std::size_t send_room = evs::Config().send_queue_bytes_max;
 
   // The ring takes no message from these nodes.
   std::set<std::size_t> unheard;

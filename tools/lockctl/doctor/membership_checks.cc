@@ -35,7 +35,7 @@ class MembershipChecks : public Checks {
   void check_loading() {
     const std::uint64_t bytes = find_counter(status_.counters, "snapshot_bytes_loaded").value_or(0);
     if (bytes == 0) return;
-    warn("table",
+    hint("table",
          "a node is loading the lock table, and has received " + std::to_string(bytes / 1024) +
              " KiB",
          "wait until \"lockctl members\" shows every node as active before you stop another one");

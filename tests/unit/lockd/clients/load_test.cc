@@ -159,5 +159,34 @@ TEST_CASE("a ring change visits no waiting request of a table that continues") {
   CHECK(cluster.statistics().waits_visited == 0);
 }
 
+TEST_CASE("connections without a Hello are closed in steps, and none is left out") {
+  LoadedCluster cluster;
+  const SessionsConfig config;
+  const std::size_t connections = 2 * config.sessions_per_step + 1;
+  for (std::size_t i = 0; i < connections; ++i) cluster.connect(0);
+  cluster.now.boot += config.hello_timeout;
+  cluster.now.raw += config.hello_timeout;
+  for (std::size_t step = 1; step <= 3; ++step) {
+    CHECK(cluster.daemon(0).next_timeout() <= cluster.now.boot);
+    cluster.daemon(0).handle_timeout(cluster.now);
+    CHECK(cluster.statistics().hello_timeouts ==
+          std::min(connections, step * config.sessions_per_step));
+  }
+}
+
+TEST_CASE("an empty answer is stale once the node's lease has expired") {
+  LoadedCluster cluster;
+  Client& client = cluster.connect(0);
+  client.hello(protocol::HelloKind::query);
+  const auto is_stale = [&] {
+    client.send(protocol::LocksQuery{1, "default", "free"});
+    return client.next<protocol::LocksPage>().value().page.stale;
+  };
+  CHECK_FALSE(is_stale());
+  cluster.token_moves = false;
+  cluster.pass(2s);
+  CHECK(is_stale());
+}
+
 }  // namespace
 }  // namespace lockd::test

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "lockd/replica/chunk_window.h"
 #include "tests/unit/lockd/replica/ideal_evs.h"
 
 namespace lockd::test {
@@ -156,20 +157,31 @@ TEST_CASE(
 }
 
 TEST_CASE("more chunks are under way for as long as they do not queue") {
-  const auto turns_to_load = [](base::Duration slower_by) {
-    Loaded world([](ReplicaConfig& config) { config.chunks_under_way_max = 64; });
-    world.install({1, 2, 3});
-    world.load_some(0);
-    int turns = 0;
-    for (; phase(world, 3) == ReplicaPhase::loading; ++turns) {
-      world.order(1);
-      world.pass(1ms + turns * turns * slower_by);
-      world.turn();
+  Loaded world([](ReplicaConfig& config) { config.chunks_under_way_max = 64; });
+  world.install({1, 2, 3});
+  world.load_some(0);
+  int turns = 0;
+  for (; phase(world, 3) == ReplicaPhase::loading; ++turns) {
+    world.order(1);
+    world.pass(1ms);
+    world.turn();
+  }
+  CHECK(turns < 12);
+}
+
+TEST_CASE("one early chunk does not keep the window small, but a queue does") {
+  ChunkWindow window(4, 64);
+  const auto deliver = [&](int chunks, base::Duration delay) {
+    for (int i = 0; i < chunks; ++i) {
+      window.on_sent(0ms);
+      window.on_delivered(delay);
     }
-    return turns;
   };
-  CHECK(turns_to_load(0ms) < 12);
-  CHECK(turns_to_load(1ms) > turns_to_load(0ms));
+  deliver(1, 20ms);
+  deliver(100, 90ms);
+  CHECK(window.size() == 64);
+  deliver(100, 200ms);
+  CHECK(window.size() == 4);
 }
 
 TEST_CASE("when the server dies another holder serves, from the beginning [safety rule 56]") {

@@ -17,6 +17,7 @@
 #include "lockd/shell/log/probation_log.h"
 #include "lockd/shell/log/refusal_log.h"
 #include "lockd/shell/ring/distance_watch.h"
+#include "lockd/shell/turn_watch.h"
 #include "tests/unit/lockd/lives.h"
 
 namespace lockd {
@@ -42,6 +43,25 @@ TEST_CASE("a line of JSON has the same, with nanoseconds and types") {
   CHECK(json("node left", {{"node", 3}, {"cause", "token lost"}, {"quorate", true}}) ==
         R"({"ts":"2026-11-22T15:04:05.123456789Z","level":"warning","msg":"node left",)"
         R"("node":3,"cause":"token lost","quorate":true})");
+}
+
+TEST_CASE("a long turn is logged with the activity that took most of it") {
+  int ends[2];
+  REQUIRE(pipe2(ends, O_NONBLOCK) == 0);
+  Log log(ends[1], LogLevel::info, LogFormat::text);
+  TurnWatch turns(log, 1s);
+  std::string line(512, ' ');
+  turns.sample(1099ms);
+  CHECK(read(ends[0], line.data(), line.size()) < 0);
+
+  turns.begin(TurnWatch::Activity::requests, 5s);
+  turns.begin(TurnWatch::Activity::results, 5020ms);
+  turns.begin(TurnWatch::Activity::other, 5120ms);
+  turns.sample(1249ms);
+  CHECK(turns.longest() == 150ms);
+  REQUIRE(read(ends[0], line.data(), line.size()) > 0);
+  CHECK(line.find(R"(processor_ms=150 activity="reporting results")") != std::string::npos);
+  for (const int end : ends) close(end);
 }
 
 TEST_CASE("the journal gets the priority, and no time of its own") {

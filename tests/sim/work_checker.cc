@@ -1,0 +1,67 @@
+#include "tests/sim/work_checker.h"
+
+#include <utility>
+
+#include "tests/sim/ballast.h"
+
+namespace sim {
+namespace {
+
+// A processor takes 10 to 20 ms for this many.
+constexpr std::uint64_t kBlocksMax = 4'000'000;
+
+// One command, such as the close of a session with 512 locks, is not scaled down.
+constexpr std::uint64_t kBlocksOfCommand = 250'000;
+
+// These are below the cost of a simple loop over the ballast's sessions.
+constexpr std::uint64_t kBlocksOfSmallCommand = 48'000;
+constexpr std::uint64_t kBlocksPerRecord = 500;
+
+struct Limit {
+  const char* name;
+  std::uint64_t per_session;  // A change of the ring or a load may add this for each local one.
+};
+
+// They are in the order of WorkChecker::Call.
+constexpr std::array<Limit, 7> kLimits{{{"a request", 0},
+                                        {"a hang-up", 0},
+                                        {"a time-out", 0},
+                                        {"applying events", 4000},
+                                        {"reporting results", 600},
+                                        {"sending messages", 800},
+                                        {"writing to clients", 0}}};
+
+}  // namespace
+
+void WorkChecker::end_command(std::uint64_t records) {
+  if (!event_began_) return;
+  const std::uint64_t blocks = blocks_executed() - *std::exchange(event_began_, std::nullopt);
+  if (blocks <= kBlocksOfSmallCommand + kBlocksPerRecord * records) return;
+  long_command_ = "a command with " + std::to_string(records) + " records executed " +
+                  std::to_string(blocks) + " basic blocks";
+}
+
+void WorkChecker::end_turn(base::Instant now, const lockd::Daemon& daemon) {
+  const lockd::Replica& replica = daemon.replica();
+  const lockd::ReplicaStatistics& counts = replica.statistics();
+  const Stage stage{replica.phase(), replica.table_version(),
+                    counts.activations_in_transition + counts.snapshots_served,
+                    daemon.clients().may_tell(now), daemon.has_dismissed_clients()};
+  const bool is_change =
+      std::exchange(stage_, stage) != stage || replica.phase() == lockd::ReplicaPhase::loading;
+
+  const auto command = std::exchange(long_command_, std::nullopt);
+  if (!is_change && !violation_) violation_ = command;
+  event_began_.reset();
+  for (std::size_t call = 0; call < longest_.size(); ++call) {
+    const std::uint64_t blocks = std::exchange(longest_.at(call), 0);
+    const std::uint64_t limit =
+        kBlocksMax / scale_ + kBlocksOfCommand +
+        (is_change ? kLimits.at(call).per_session * Ballast::kSessionsPerNode : 0);
+    if (blocks <= limit || violation_) continue;
+    violation_ = std::string(kLimits.at(call).name) + " executed " + std::to_string(blocks) +
+                 " basic blocks, and the limit is " + std::to_string(limit);
+  }
+}
+
+}  // namespace sim
