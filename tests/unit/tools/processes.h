@@ -11,6 +11,7 @@
 #include <fstream>
 #include <functional>
 #include <iterator>
+#include <sstream>
 #include <string>
 
 namespace tools {
@@ -49,8 +50,10 @@ inline bool is_running(pid_t pid) {
 }
 
 inline std::string contents(const std::string& path) {
-  std::ifstream file(path);
-  return {std::istreambuf_iterator<char>(file), std::istreambuf_iterator<char>()};
+  // Unlike an iterator, this does not throw if the process of a file in /proc ends meanwhile.
+  std::ostringstream text;
+  text << std::ifstream(path).rdbuf();
+  return text.str();
 }
 
 inline TemporaryFolder::TemporaryFolder() {
