@@ -123,7 +123,7 @@ def test_locks_vs_peers_asks_of_who_asks_wrongly():
         told = bench("locks_vs_peers", *options)
         check(told.returncode == 2 and words in told.stderr, f"{options}: {told}")
     for program, *arguments in (("held_locks",), ("held_locks", "watch", "here", "soon"),
-                                ("held_locks", "hold", "here", "65537", "1"), ("lock_load",),
+                                ("held_locks", "hold", "here", "10000001", "1"), ("lock_load",),
                                 ("lock_load", "1", "known", "1", "0", "0"),
                                 ("lock_load", "0", "known", "1", "0", "0", "here"),
                                 ("lock_load", "1", "known", "1", "2", "1", "here"),

@@ -190,7 +190,7 @@ void run(const std::vector<std::string>& words) {
   if ((words.size() == 4 || words.size() == 5) && words[0] == "hold") {
     const std::size_t sessions = load::count_of(words[3], 1, 1000);
     const std::size_t first = words.size() == 5 ? load::count_of(words[4], 0, 1'000'000'000) : 0;
-    hold(words[1], load::count_of(words[2], 1, 65'536 * sessions), sessions, first);
+    hold(words[1], load::count_of(words[2], 1, 10'000'000), sessions, first);
   } else if (words.size() == 3 && words[0] == "watch") {
     watch(words[1], load::time_of(words[2], std::chrono::microseconds(1), std::chrono::seconds(1)));
   } else {
