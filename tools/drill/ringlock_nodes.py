@@ -55,10 +55,11 @@ class RinglockNodes(Nodes):  # type: ignore[misc]  # Older files have no types.
 
     def prepare(self) -> None:
         own = self.own = self.listen()
-        identity = {"name": "drill", "uuid": str(uuid.UUID(int=self.seed, version=4)), "profile": self.profile}
-        limit = {} if self.lease_max is None else {"lease_max_ms": round(self.lease_max * 1000)}
+        identity: dict[str, object] = {"name": "drill", "uuid": str(uuid.UUID(int=self.seed, version=4)), "profile": self.profile}
+        if self.lease_max is not None:
+            identity["lease_max_ms"] = round(self.lease_max * 1000)
         self.cluster.create_files(self.ids, lambda node, by: own[node] if node == by else str(self.relay.links[by, node]),
-                                  {"cluster": {**identity, **limit}})
+                                  {"cluster": identity})
         hosts = {node: "127.0.0.1" if self.interfaces is None else self.interfaces.host(node) for node in self.ids}
         self.outside = Outside(self, hosts)
 

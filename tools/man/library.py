@@ -194,7 +194,8 @@ PAGES = {
         "lock_fence_enter_range lock_fence_seen_range": "reject stale fencing tokens",
     },
     "query": {
-        "lock_list lock_show lock_show_ranges lock_show_overlapping lock_listing_was_stale lock_last_call": "list holders and waiters",
+        "lock_list lock_show lock_show_ranges lock_show_overlapping lock_listing_was_stale lock_last_call":
+            "list holders and waiters",
         "lock_status lock_members": "get the status of the daemon and the cluster",
         "lock_ring_status lock_ring_log lock_why": "get the status and history of the ring",
         "lock_past_deadlock": "get recent deadlocks",
