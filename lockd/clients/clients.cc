@@ -396,7 +396,7 @@ void Clients::tell(Instant now, const Effect& outcome) {
 std::size_t Clients::work_of(const Effect& outcome) {
   const auto* resumed = std::get_if<Resumed>(&outcome);
   const SessionSlot* slot = resumed != nullptr ? slots_.find(resumed->session) : nullptr;
-  return 1 + (slot != nullptr ? slot->waiting.size() + slot->unanswered.size() : 0);
+  return 1 + (slot != nullptr ? slot->open_requests() : 0);
 }
 
 template <typename Outcome>

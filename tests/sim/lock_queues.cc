@@ -185,11 +185,11 @@ void LockChecker::Impl::check_queues(const Applied& applied,
     for (const LockName name : resource.converting) {
       look_at(name, !first_ahead(resource.converting, name), true);
     }
+    const bool passes = passing_request(applied, resource).has_value();
     for (const LockName name : resource.waiting) {
+      if (passes && applied.absent.contains(name.session)) continue;
       // A request that was being passed may stay until PURGE removes it.
-      const bool is_absent = applied.absent.contains(name.session) ||
-                             (ever_absent_.contains(name.session) && sessions_[name.session].ended);
-      if (is_absent && (resource.waiting.size() > 1 || sessions_[name.session].ended)) continue;
+      if (ever_absent_.contains(name.session) && sessions_[name.session].ended) continue;
       look_at(name, !first_ahead(resource.converting, name) && !first_ahead(resource.waiting, name),
               false);
     }

@@ -87,6 +87,8 @@ std::string members_in_trace(const lockd::Lockspace& lockspace) {
 }  // namespace
 
 void World::on_trace(std::size_t node, const evs::TraceRecord& record) {
+  if (record.event == evs::TraceEvent::token_released && machines_[node]->running())
+    renewal_checker_.released_token(machines_[node]->processor(), boot_clock(node));
   if (record.event == evs::TraceEvent::message_numbered) {
     evs_checker_.sent(machines_[node]->processor(), record.ring, record.sequence, record.index);
   }
@@ -136,6 +138,7 @@ void World::on_event(std::size_t node, const evs::Event& event) {
                   " from " + base::to_string(delivery.sender) + (safe ? " safe" : " agreed"));
   }
   evs_checker_.delivered(at, delivery);
+  read_check(node, delivery.payload, false);
   if (delivery.sequence >> 32 != 0) coverage_.add("numbers.packet_over_32_bits");
 }
 
@@ -152,6 +155,7 @@ void World::on_transmit(std::size_t node, evs::NodeMask to, const base::Buffer& 
 
 void World::on_multicast(std::size_t node, evs::Service service, base::Bytes payload) {
   evs_checker_.taken(machines_[node]->processor(), service, payload);
+  read_check(node, payload, true);
   boots_.try_emplace(machines_[node]->processor(), machines_[node]->boots());
 }
 
@@ -207,8 +211,12 @@ void World::on_output(std::size_t node, lockd::ConnectionId connection, base::By
     return;
   }
   const std::size_t client = *connections_[number];
-  wire_tap_.written(now_, machines_[node]->processor(), number,
-                    machines_[clients_[client]->machine()]->clock(), bytes);
+  const auto promise = wire_tap_.written(now_, machines_[node]->processor(), number,
+                                         machines_[clients_[client]->machine()]->clock(), bytes);
+  if (promise && !ballast_) {
+    renewal_checker_.promised(machines_[node]->processor(), is_loading(node), boot_clock(node),
+                              promise->session, promise->remaining);
+  }
   if (answer_over_link(number, bytes, close)) return;
   queue_.push(pipe_time(client), Happening::daemon_bytes, client, number,
               base::Buffer(bytes.begin(), bytes.end()));
@@ -253,6 +261,8 @@ void World::activated(const lockd::Epoch& epoch, const std::vector<base::Process
            !with_saved_table_.contains(holders.front());
   });
   absent_in_epoch_.try_emplace(told.epoch, std::move(absent));
+  with_saved_table_.erase(machines_[acting_]->processor());
+  renewal_checker_.activated(machines_[acting_]->processor());
   told.cold = !activate.donor;
   told.donor = holders.front();
   epoch_numbers_.try_emplace(epoch, told.epoch);
@@ -280,7 +290,6 @@ void World::check_work(const lockd::State& state) {
 // Requests may be passed only if their node is outside the ring, and not because of a restart.
 void World::read_absences(const lockd::State& state, const lockd::Effects& effects,
                           Applied& applied) {
-  with_saved_table_.erase(applied.by);
   for (const lockd::Effect& effect : effects) {
     const auto* orphan = std::get_if<lockd::BecameOrphan>(&effect);
     const lockd::Session* session = orphan != nullptr ? state.find(orphan->mark.session) : nullptr;
@@ -346,6 +355,7 @@ void World::applied(const lockd::Epoch& epoch, const evs::Delivery& delivery,
   }
   check_work(state);
   read_absences(state, effects, told);
+  read_sessions(state, told.place);
   if (told.by == told.sender) {
     check_table(state, told);
     if (options_.traffic.force && leaves_by_force(command)) coverage_.add("locks.forced_leaves");
@@ -362,6 +372,7 @@ void World::applied(const lockd::Epoch& epoch, const evs::Delivery& delivery,
   for (const dlm::Effect& change : state.changes()) {
     // Session 0 is nobody: what keeps a cold table from granting.
     if (base::value(change.lock.session) == 0 || is_ballast(change.lock.session)) continue;
+    if (change.kind == dlm::Effect::Kind::released) last_release_at_ = now_;
     // A lock can be granted and freed by one command: then only its request tells what it was on.
     std::string& resource = lock_resources_[change.lock];
     std::uint64_t tokens = 0;

@@ -83,8 +83,9 @@ void World::watch_restarts(std::size_t node) {
   const Machine& machine = *machines_[node];
   const lockd::Replica& replica = machine.daemon().replica();
   if (replica.last_table() != nullptr) saved_table_checker_.has_table(machine.processor());
+  // A daemon applies its backlog before it decides whether to save.
   if (options_.restarts.orderly && has_been_whole_ && !replica.must_finish() && machine.leaving() &&
-      replica.last_table() != nullptr) {
+      !machine.has_backlog() && replica.last_table() != nullptr) {
     saved_table_checker_.relies_on_others(machine.processor(), machine.node().regular().members,
                                           machines_.size());
   }

@@ -540,6 +540,16 @@ RunOptions draw_loads(std::uint64_t seed) {
   o.faulty_time += milliseconds(2000);
   if (o.pause_every == Duration(0) && !o.restarts.orderly)
     o.pause_every = random.between(milliseconds(800), milliseconds(3000));
+
+  // Sessions are revoked, move to other daemons or have cached locks while their node loads.
+  if (o.workload != Workload::focused) return o;
+  if (o.clients > 1 && random.chance(1, 3))
+    o.revoke_every = random.between(milliseconds(100), milliseconds(400));
+  if (!o.core && random.chance(1, 2)) {
+    o.agents = 2;
+    o.agent_fault_every = random.between(milliseconds(100), milliseconds(600));
+  }
+  if (random.chance(1, 2)) o.traffic.own = o.traffic.alone = true;
   return o;
 }
 

@@ -12,19 +12,22 @@ void WireTap::process_ended(TrueTime at, std::uint64_t connection) {
   if (tap.session) checker_.client_closed(at, *tap.session);
 }
 
-void WireTap::written(TrueTime at, const base::Processor& by, std::uint64_t connection,
-                      const VirtualClock& clock, base::Bytes bytes) {
+std::optional<WireTap::Promise> WireTap::written(TrueTime at, const base::Processor& by,
+                                                 std::uint64_t connection,
+                                                 const VirtualClock& clock, base::Bytes bytes) {
   Tap& tap = taps_[connection];
   tap.cutter.append(bytes);
+  std::optional<Promise> last;
   const auto promise = [&](const protocol::LeaseNote& note) {
     if (!tap.session || note.remaining <= Duration(0)) return;
     checker_.lease_promised(at, *tap.session, clock.when_either(note.echo + note.remaining));
     lease_checker_.promised(at, by, *tap.session);
+    last = {*tap.session, note.remaining};
   };
   for (;;) {
     const auto frame = tap.cutter.next();
     CHECK(frame.has_value());
-    if (!*frame) return;
+    if (!*frame) return last;
     const auto response = protocol::decode_response(**frame);
     CHECK(response.has_value());
     if (const auto* welcome = std::get_if<protocol::Welcome>(&*response)) {

@@ -20,9 +20,14 @@ class WireTap {
   WireTap(LockChecker& checker, BarrierChecker& barrier_checker, LeaseChecker& lease_checker)
       : checker_(checker), barrier_checker_(barrier_checker), lease_checker_(lease_checker) {}
 
-  // Bytes of a connection, by the daemon `by`; `clock` is the client's.
-  void written(TrueTime at, const base::Processor& by, std::uint64_t connection,
-               const VirtualClock& clock, base::Bytes bytes);
+  struct Promise {
+    base::SessionId session;
+    base::Duration remaining;
+  };
+
+  // Bytes of a connection, by the daemon `by`; `clock` is the client's. Returns the last promise.
+  std::optional<Promise> written(TrueTime at, const base::Processor& by, std::uint64_t connection,
+                                 const VirtualClock& clock, base::Bytes bytes);
   void closed(std::uint64_t connection) { taps_.erase(connection); }
 
   // The client's process has ended. It may not have read the Welcome that names its session.

@@ -7,7 +7,7 @@
 namespace sim {
 namespace {
 
-// A processor takes 10 to 20 ms for this many.
+// The simulator charges 12 ms for this many.
 constexpr std::uint64_t kBlocksMax = 4'000'000;
 
 // One command, such as the close of a session with 512 locks, is not scaled down.

@@ -162,10 +162,11 @@ RunResult World::run() {
         check_final_limit();
         break;
       }
-      // Each grant may have to wait until a sluggish disk has reserved its token.
-      const bool writing = look_at < disks_idle_from_ + 4 * kRestStep;
+      // Each grant may have to wait until a sluggish disk has reserved its token, and a user with
+      // little work in flight releases many locks one by one.
+      const bool advancing = look_at < std::max(disks_idle_from_, last_release_at_) + 4 * kRestStep;
       const bool settled =
-          restful == 0 && !partition_lasts_ && whole_for_ >= kSettledLooks && !writing;
+          restful == 0 && !partition_lasts_ && whole_for_ >= kSettledLooks && !advancing;
       const Duration bound = partition_lasts_ ? kCoreRestBound : kRestBound;
       if (settled || look_at > options_.faulty_time + bound) break;
       look_at += kRestStep;
@@ -207,6 +208,7 @@ RunResult World::run() {
   if (http_checker_.violation()) found.push_back(*http_checker_.violation());
   if (saved_table_checker_.violation()) found.push_back(*saved_table_checker_.violation());
   if (lease_checker_.violation()) found.push_back(*lease_checker_.violation());
+  if (renewal_checker_.violation()) found.push_back(*renewal_checker_.violation());
   if (seal_checker_.violation()) found.push_back({"seal", *seal_checker_.violation()});
   if (majority_checker_ && majority_checker_->violation()) {
     found.push_back({"HM", *majority_checker_->violation()});
@@ -222,7 +224,8 @@ RunResult World::run() {
 bool World::violated() {
   return !violations_.empty() || lock_checker_.violated() || barrier_checker_.violated() ||
          lease_checker_.violation() || http_checker_.violation() || seal_checker_.violation() ||
-         saved_table_checker_.violation() || (groups_ && groups_->violation()) ||
+         renewal_checker_.violation() || saved_table_checker_.violation() ||
+         (groups_ && groups_->violation()) ||
          (processes_ && !processes_->checker().violations().empty()) ||
          (majority_checker_ && majority_checker_->violation());
 }

@@ -33,6 +33,7 @@
 #include "tests/sim/majority_checker.h"
 #include "tests/sim/network.h"
 #include "tests/sim/process_play.h"
+#include "tests/sim/renewal_checker.h"
 #include "tests/sim/run_options.h"
 #include "tests/sim/saved_table_checker.h"
 #include "tests/sim/seal_checker.h"
@@ -315,6 +316,12 @@ class World : public MachineObserver, private base::MomentListener, private Prog
   bool with_daemons() const { return options_.with_daemons(); }
   bool traces_traffic() const { return trace_ && (!options_.plan || options_.trace_traffic); }
 
+  // renewals.cc
+  bool is_loading(std::size_t node) const;
+  Duration boot_clock(std::size_t node) const;
+  void read_sessions(const lockd::State& state, const OrderedPlace& place);
+  void read_check(std::size_t node, base::Bytes payload, bool is_sent);
+
   void on_trace(std::size_t node, const evs::TraceRecord& record) override;
   void on_event(std::size_t node, const evs::Event& event) override;
   void on_transmit(std::size_t node, evs::NodeMask to, const base::Buffer& sealed) override;
@@ -347,6 +354,8 @@ class World : public MachineObserver, private base::MomentListener, private Prog
   LockChecker lock_checker_;
   BarrierChecker barrier_checker_;
   LeaseChecker lease_checker_;
+  RenewalChecker renewal_checker_;
+  OrderedPlace newest_place_;  // No node has applied a later command.
   HttpChecker http_checker_;
   SavedTableChecker saved_table_checker_;
   std::optional<MajorityChecker> majority_checker_;  // In runs with a fault plan.
@@ -377,7 +386,7 @@ class World : public MachineObserver, private base::MomentListener, private Prog
   std::optional<GroupPlay> groups_;
   std::optional<ProcessPlay> processes_;
   std::optional<Ballast> ballast_;
-  std::set<base::Processor> with_saved_table_;  // They have not applied anything to it yet.
+  std::set<base::Processor> with_saved_table_;  // They have not been in an epoch since.
   std::map<std::uint64_t, std::vector<base::NodeId>> absent_in_epoch_;
   std::map<std::uint64_t, AgentLink> links_;        // By number.
   std::map<std::uint64_t, std::uint64_t> link_of_;  // Of a connection.
@@ -387,6 +396,7 @@ class World : public MachineObserver, private base::MomentListener, private Prog
   std::set<base::SessionId> houses_;                // In whose names nodes have rights.
   std::uint64_t highest_ceiling_ = 0;               // Of tokens, that was ever on a disk.
   Duration disks_idle_from_{};  // When the last write that was begun is durable.
+  Duration last_release_at_{};  // When a table last released a lock.
   std::uint64_t clients_made_ = 0;
   Duration now_{};
   std::size_t acting_ = 0;                    // The machine that is handling an input.

@@ -137,6 +137,9 @@ struct SessionSlot {
   // Whether the client can not rely on anything any more that it was ever told [safety rule 7].
   bool has_run_out(Instant now) const;
 
+  // Resuming or ending the session visits each of these.
+  std::size_t open_requests() const { return waiting.size() + unanswered.size(); }
+
   // Until its RESUME is in the order, the client can go on at another daemon and take locks there.
   // A CLOSE behind that RESUME would free them at once [safety rule 10].
   bool may_be_served_elsewhere() const;

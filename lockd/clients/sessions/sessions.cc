@@ -347,7 +347,7 @@ bool Sessions::sweep(Instant now) {
     }
     last_swept_ = next->first;
     SessionSlot& slot = *slots_.find(last_swept_);
-    work += 1 + (slot.has_run_out(now) ? slot.waiting.size() + slot.unanswered.size() : 0);
+    work += 1 + (slot.has_run_out(now) ? slot.open_requests() : 0);
     if (must_end(now, slot)) end_connected(now, slot);
   }
   return false;
