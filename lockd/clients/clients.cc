@@ -501,7 +501,13 @@ void Clients::advance(Instant now) {
     told_serving_ = serving;
     answers_.tell_states(now);
   }
-  if (!serving || !replica_.tokens_reserved() || !std::exchange(recheck_waiting_, false)) return;
+  if (!serving || !replica_.tokens_reserved()) return;
+  for (const SessionId id : barriers_.take_ignored()) {
+    SessionSlot* slot = slots_.find(id);
+    if (slot != nullptr && slot->phase == SessionSlot::Phase::attached)
+      barriers_.tell_all(now, *slot);
+  }
+  if (!std::exchange(recheck_waiting_, false)) return;
   slots_.for_each([&](SessionSlot& slot) {
     if (slot.phase != SessionSlot::Phase::attached) return;
     requests_.tell_waiting(now, slot);

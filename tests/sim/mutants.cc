@@ -300,6 +300,8 @@ constexpr Mutant kMutants[] = {
      "KPT: an arrival that is sent again after its answer is told that it is not there"},
     {"sessions_outcome_untold_at_resume", "NLB: after a resume nobody is told of an outcome",
      "barriers"},
+    {"barrier_message_lost_between_epochs", "KPT: a confirmation during a ring change is lost",
+     "barriers"},
     {"barriers_unconfirmed", "KPT: the library never confirms an outcome"},
     {"barriers_go_on_in_next_session", "EXO: what a lost session has asked is asked again",
      "barriers"},

@@ -45,7 +45,8 @@ void BarrierOutcomes::on(Instant now, ConnectionId id, const protocol::BarrierCo
   const State* table = replica_.table();
   const barrier::OutcomeKey key{confirm.generation, confirm.step};
   slot->told.erase(key);
-  if (table == nullptr || !table->barriers().is_owed(slot->id, key)) return;
+  if (table == nullptr) return ignore_message_of(*slot);
+  if (!table->barriers().is_owed(slot->id, key)) return;
   receipts_.insert({slot->id, key});
   if (!receipts_due_) receipts_due_ = now.boot + config_.receipts_collected;
 }
@@ -87,10 +88,15 @@ void BarrierOutcomes::on(Instant now, ConnectionId id, const protocol::BarrierMo
   }
   const State* table = replica_.table();
   const barrier::OutcomeKey key{more.generation, more.step};
-  // Else all of it is told again, as soon as that may be.
-  if (table == nullptr || slot->phase != SessionSlot::Phase::attached) return;
+  if (table == nullptr) return ignore_message_of(*slot);
+  if (slot->phase != SessionSlot::Phase::attached) return;  // A resume repeats the outcome.
   tell_part(now, *slot, key, table->barriers().request_of(slot->id, key).value_or(RequestId{}),
             more.after);
+}
+
+// The client repeats its message when it gets the outcome again.
+void BarrierOutcomes::ignore_message_of(const SessionSlot& slot) {
+  if (!MUTANT("barrier_message_lost_between_epochs")) ignored_.insert(slot.id);
 }
 
 void BarrierOutcomes::tell(Instant now, SessionSlot& slot, barrier::OutcomeKey key,

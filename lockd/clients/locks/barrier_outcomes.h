@@ -4,6 +4,7 @@
 
 #include <optional>
 #include <set>
+#include <utility>
 
 #include "liblock/protocol/messages.h"
 #include "lockd/clients/connections/connections.h"
@@ -49,12 +50,17 @@ class BarrierOutcomes {
   // Sends all unreported or unconfirmed outcomes, after a new attachment or a change of table.
   void tell_all(Instant now, SessionSlot& slot);
 
+  // Returns the sessions that wrote about an outcome while there was no table. They need
+  // tell_all().
+  std::set<SessionId> take_ignored() { return std::exchange(ignored_, {}); }
+
   // Receipts are collected for a while, and ordered in one command.
   void order_receipts(Instant now);
   bool has_full_command() const { return receipts_.size() >= kReceiptsMax; }
   const std::optional<base::Duration>& receipts_due() const { return receipts_due_; }
 
  private:
+  void ignore_message_of(const SessionSlot& slot);
   void tell(Instant now, SessionSlot& slot, barrier::OutcomeKey key, RequestId request);
   void tell_part(Instant now, const SessionSlot& slot, barrier::OutcomeKey key, RequestId request,
                  SessionId after);
@@ -66,6 +72,7 @@ class BarrierOutcomes {
   Answers& answers_;
   std::set<BarrierReceipt> receipts_;  // Confirmations that have not been ordered yet.
   std::optional<base::Duration> receipts_due_;
+  std::set<SessionId> ignored_;  // No session opens without a table, so this is bounded.
 };
 
 }  // namespace lockd

@@ -327,6 +327,32 @@ TEST_CASE("an outcome with many members is told in parts, each as it is asked fo
   CHECK(rest.request == first.request);
 }
 
+TEST_CASE("an outcome is repeated if a message about it came between two epochs") {
+  Cluster cluster(3);
+  cluster.form_all();
+  Client& client = cluster.open(0);
+  send_arrival(cluster, client, 1);
+  const BarrierOutcome outcome = client.next<BarrierOutcome>().value();
+  cluster.disks_write = false;
+  cluster.kill(2);
+  cluster.form({0, 1});
+  REQUIRE(cluster.daemon(0).replica().table() == nullptr);
+  bool has_written = true;
+  SUBCASE("a confirmation") {
+    confirm(client, outcome);
+  }
+  SUBCASE("a request for the next part") {
+    client.send(protocol::BarrierMore{outcome.generation, outcome.step, {}});
+  }
+  SUBCASE("no message") {
+    has_written = false;
+  }
+  cluster.disks_write = true;
+  cluster.pass(20ms);
+  REQUIRE(kept(cluster) == 1);
+  CHECK(client.next<BarrierOutcome>().has_value() == has_written);
+}
+
 TEST_CASE("who takes part in a barrier and is not heard of for a whole lease has ended") {
   TwoNodes pair;
   send_arrival(pair.cluster, *pair.a, 3);
