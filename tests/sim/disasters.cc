@@ -2,6 +2,7 @@
 // The clients and their resources live on, so the lock checker judges both sides of the disaster.
 #include <algorithm>
 #include <chrono>
+#include <set>
 
 #include "base/mutant.h"
 #include "lockd/clients/queries/outsiders.h"
@@ -30,8 +31,8 @@ lockd::SurvivorView view_of(const Machine& machine, Duration now) {
 }
 
 bool has_full_record(const Machine& machine, Duration now, std::size_t nodes_present) {
-  if (!machine.running() || machine.disk().record()->attempts.size() < lockd::kRecordAttemptsMax)
-    return false;
+  const auto& record = machine.disk().record();
+  if (!machine.running() || !record || record->attempts.empty()) return false;
   const lockd::ReplicaStatus status = machine.daemon().replica().status(machine.clock().at(now));
   return status.record_full && status.configuration.members.size() >= nodes_present;
 }
@@ -150,6 +151,12 @@ void World::continue_recover() {
 // are present [safety rule 20]. Any other standstill remains a violation.
 bool World::recover_from_full_record() {
   if (options_.disaster != Disaster::none || !survivors_.empty()) return false;
+  std::set<lockd::Epoch> attempts;  // The next record would have to hold those of all disks.
+  for (const auto& machine : machines_) {
+    if (!machine->disk().record()) continue;
+    for (const lockd::Attempt& one : machine->disk().record()->attempts) attempts.insert(one.epoch);
+  }
+  if (attempts.size() < lockd::kRecordAttemptsMax) return false;
   for (std::size_t node = 0; node < serving(); ++node) {
     const Machine& machine = *machines_[node];
     if (!has_full_record(machine, now_, machines_.size())) continue;

@@ -138,7 +138,7 @@ void World::on_event(std::size_t node, const evs::Event& event) {
                   " from " + base::to_string(delivery.sender) + (safe ? " safe" : " agreed"));
   }
   evs_checker_.delivered(at, delivery);
-  read_check(node, delivery.payload, false);
+  read_check(node, delivery.payload, &delivery);
   if (delivery.sequence >> 32 != 0) coverage_.add("numbers.packet_over_32_bits");
 }
 
@@ -155,7 +155,7 @@ void World::on_transmit(std::size_t node, evs::NodeMask to, const base::Buffer& 
 
 void World::on_multicast(std::size_t node, evs::Service service, base::Bytes payload) {
   evs_checker_.taken(machines_[node]->processor(), service, payload);
-  read_check(node, payload, true);
+  read_check(node, payload, nullptr);
   boots_.try_emplace(machines_[node]->processor(), machines_[node]->boots());
 }
 

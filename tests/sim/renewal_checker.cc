@@ -1,6 +1,7 @@
 #include "tests/sim/renewal_checker.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 namespace sim {
@@ -9,7 +10,11 @@ using base::Duration;
 using base::Processor;
 using base::SessionId;
 
-void RenewalChecker::ordered(Sessions sessions) {
+void RenewalChecker::ordered(const Place& place, Sessions sessions) {
+  const auto of_ring = history_.lower_bound({std::get<0>(place), 0, 0});
+  if (of_ring == history_.end() || std::get<0>(of_ring->first) != std::get<0>(place) ||
+      sessions != sessions_)
+    history_.emplace(place, sessions);
   std::swap(sessions_, sessions);
   for (const auto& [id, before] : sessions) {
     if (!before.at || is_attached(*before.at, id)) continue;
@@ -44,8 +49,22 @@ void RenewalChecker::sent_check(const Processor& daemon, Duration now,
   }
 }
 
-void RenewalChecker::got_answer(const Processor& daemon, Duration now, SessionId session) {
+void RenewalChecker::delivered_check(const Processor& daemon, std::uint64_t check,
+                                     const Place& place) {
+  daemons_[daemon].places_of_checks[check] = place;
+}
+
+void RenewalChecker::got_answer(const Processor& daemon, Duration now, std::uint64_t check,
+                                SessionId session, bool says_orphan) {
   constexpr std::uint32_t kAnswersInVainMax = 3;
+  const auto& places = daemons_[daemon].places_of_checks;
+  const auto after =
+      places.contains(check) ? history_.upper_bound(places.at(check)) : history_.begin();
+  if (after != history_.begin()) {
+    const Sessions& at_check = std::prev(after)->second;
+    if (says_orphan != (at_check.contains(session) && !at_check.at(session).at))
+      report(daemon, session, "is not described as it was at its CHECK");
+  }
   Checks& checks = daemons_[daemon].checks[session];
   const auto found = sessions_.find(session);
   const bool is_orphan = found != sessions_.end() && !found->second.at;

@@ -8,6 +8,7 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <tuple>
 
 #include "base/ids.h"
 #include "base/time.h"
@@ -22,17 +23,24 @@ class RenewalChecker {
   struct Session {
     std::optional<base::Processor> at;  // An orphan has no daemon.
     base::Duration lease{};             // The margin is deducted.
+
+    friend bool operator==(const Session&, const Session&) = default;
   };
   using Sessions = std::map<base::SessionId, Session>;
 
+  // A message's place among those of its ring.
+  using Place = std::tuple<base::RingId, std::uint64_t, std::uint32_t>;
+
   // The cluster's newest table has these sessions.
-  void ordered(Sessions sessions);
+  void ordered(const Place& place, Sessions sessions);
 
   void released_token(const base::Processor& daemon, base::Duration now);
   void activated(const base::Processor& daemon);
   void sent_check(const base::Processor& daemon, base::Duration now,
                   std::span<const base::SessionId> sessions);
-  void got_answer(const base::Processor& daemon, base::Duration now, base::SessionId session);
+  void delivered_check(const base::Processor& daemon, std::uint64_t check, const Place& place);
+  void got_answer(const base::Processor& daemon, base::Duration now, std::uint64_t check,
+                  base::SessionId session, bool says_orphan);
 
   // A daemon has sent time to a session.
   void promised(const base::Processor& daemon, bool is_loading, base::Duration now,
@@ -53,6 +61,7 @@ class RenewalChecker {
     base::Duration release_before_load{};
     std::map<base::SessionId, base::Duration> release_before_loss;  // For its former sessions.
     std::map<base::SessionId, Checks> checks;
+    std::map<std::uint64_t, Place> places_of_checks;
   };
 
   bool is_attached(const base::Processor& daemon, base::SessionId id) const;
@@ -60,6 +69,7 @@ class RenewalChecker {
   void report(const base::Processor& daemon, base::SessionId session, const std::string& what);
 
   Sessions sessions_;
+  std::map<Place, Sessions> history_;  // It has each change, and the start of each ring.
   std::map<base::SessionId, base::Duration> longest_leases_;
   std::map<base::Processor, Daemon> daemons_;
   std::optional<Violation> violation_;

@@ -26,22 +26,29 @@ void World::read_sessions(const lockd::State& state, const OrderedPlace& place) 
     sessions[id] = {session.orphaned() ? std::nullopt : std::optional(session.at),
                     state.lease_of(session) - options_.lease_margin};
   }
-  renewal_checker_.ordered(std::move(sessions));
+  renewal_checker_.ordered({place.ring, place.sequence, place.index}, std::move(sessions));
 }
 
-// The node has sent or delivered this message.
-void World::read_check(std::size_t node, base::Bytes payload, bool is_sent) {
+// Without `delivery`, the node is sending this message.
+void World::read_check(std::size_t node, base::Bytes payload, const evs::Delivery* delivery) {
   if (!is_loading(node) || payload.back() != static_cast<std::byte>(lockd::PayloadKind::replica))
     return;
   const auto message = lockd::decode_ring_message(payload.first(payload.size() - 1));
   if (!message) return;
   const base::Processor daemon = machines_[node]->processor();
-  if (const auto* check = std::get_if<lockd::CheckSessions>(&message->body); check && is_sent)
-    renewal_checker_.sent_check(daemon, boot_clock(node), check->sessions);
+  if (const auto* check = std::get_if<lockd::CheckSessions>(&message->body)) {
+    if (delivery == nullptr)
+      return renewal_checker_.sent_check(daemon, boot_clock(node), check->sessions);
+    if (delivery->sender != daemon) return;
+    return renewal_checker_.delivered_check(daemon, check->number,
+                                            {delivery->ring, delivery->sequence, delivery->index});
+  }
   const auto* result = std::get_if<lockd::CheckResult>(&message->body);
   if (result == nullptr || result->asker != daemon) return;
-  for (const lockd::CheckedSession& session : result->sessions)
-    renewal_checker_.got_answer(daemon, boot_clock(node), session.id);
+  for (const lockd::CheckedSession& session : result->sessions) {
+    renewal_checker_.got_answer(daemon, boot_clock(node), result->number, session.id,
+                                session.kind == lockd::CheckedSession::Kind::orphan);
+  }
 }
 
 }  // namespace sim

@@ -320,7 +320,7 @@ class World : public MachineObserver, private base::MomentListener, private Prog
   bool is_loading(std::size_t node) const;
   Duration boot_clock(std::size_t node) const;
   void read_sessions(const lockd::State& state, const OrderedPlace& place);
-  void read_check(std::size_t node, base::Bytes payload, bool is_sent);
+  void read_check(std::size_t node, base::Bytes payload, const evs::Delivery* delivery);
 
   void on_trace(std::size_t node, const evs::TraceRecord& record) override;
   void on_event(std::size_t node, const evs::Event& event) override;
