@@ -33,11 +33,28 @@ Windows::Windows(const Config& config)
       personal_min_(std::min(config.personal_window_min, config.personal_window)),
       personal_max_(config.personal_window * config.window_growth),
       token_copies_max_(config.token_copies_max),
+      rotation_max_(config.token_timeout / 2),
       personal_(config.personal_window) {}
+
+void Windows::begin_ring() {
+  undo_growth();
+  doubles_ = true;
+}
+
+void Windows::undo_growth() {
+  if (MUTANT("large_windows_outlast_a_slow_link")) return;
+  personal_ = std::min(personal_, personal_begin_);
+  probed_at_ = std::min(probed_at_, personal_begin_);
+}
 
 void Windows::after_visit(std::uint64_t numbered, std::uint64_t repeated, Duration took,
                           Duration distance) {
   is_distant_ = distance > kShortRotation / 2 && !MUTANT("distant_ring_keeps_small_windows");
+  // The token waits behind the packets on a slow link, and could time out before the sample ends.
+  if (numbered > personal_begin_ && took > rotation_max_) {
+    undo_growth();
+    doubles_ = false;
+  }
   if (busy(numbered)) {
     ++busy_rotations_;
     busy_ += is_distant_ ? took - std::min(took, distance) : took;

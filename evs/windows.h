@@ -30,7 +30,7 @@ class Windows {
                    Duration distance = {});
 
   // A new ring may have other links, and often has a table to send.
-  void begin_ring() { doubles_ = true; }
+  void begin_ring();
 
   // So many packets in a rotation are enough that its length comes of them.
   bool busy(std::uint64_t numbered) const { return numbered >= std::max(personal_, kManyPackets); }
@@ -46,6 +46,7 @@ class Windows {
   }
   void after_sample(Share loss);
   void grow(Share loss);
+  void undo_growth();
 
   std::uint32_t personal_begin_;
   std::uint32_t rotation_begin_;
@@ -53,6 +54,7 @@ class Windows {
   std::uint32_t personal_min_;
   std::uint32_t personal_max_;
   std::uint32_t token_copies_max_;
+  Duration rotation_max_;
 
   std::uint32_t personal_;
   Share loss_ = 0;               // Smoothed, whatever it comes from.

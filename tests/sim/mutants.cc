@@ -587,6 +587,7 @@ constexpr Mutant kRareMutants[] = {
     {"users_share_one_queue", "a flood of requests delays all users"},
     {"close_counts_as_one_command", "many large sessions close at once"},
     {"results_without_budget", "one turn reports any number of results"},
+    {"large_windows_outlast_a_slow_link", "a link that becomes slow breaks ring after ring"},
     {"distant_ring_keeps_small_windows", "a distant ring does not use the capacity of its links"},
     {"returned_waiter_is_forgotten", "a request that was passed waits on after its return",
      "focused"},

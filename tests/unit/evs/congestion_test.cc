@@ -50,5 +50,25 @@ TEST_CASE("the windows of a distant ring double, unless the packets make its rot
   CHECK(window_after(milliseconds(1)) == config.personal_window);
 }
 
+TEST_CASE("enlarged windows shrink before a slow link makes the token time out") {
+  using std::chrono::milliseconds;
+  Config config;
+  config.window_growth = 8;
+  Windows windows(config);
+  for (int visit = 0; visit < 1000; ++visit)
+    windows.after_visit(windows.personal(), 0, milliseconds(1));
+  REQUIRE(windows.personal() == 8 * config.personal_window);
+  windows.after_visit(0, 0, config.token_timeout * 2 / 3);  // An idle ring holds the token.
+  REQUIRE(windows.personal() == 8 * config.personal_window);
+
+  SUBCASE("after one long rotation") {
+    windows.after_visit(2 * config.personal_window, 0, config.token_timeout * 2 / 3);
+  }
+  SUBCASE("in the ring that follows a lost token") {
+    windows.begin_ring();
+  }
+  CHECK(windows.personal() == config.personal_window);
+}
+
 }  // namespace
 }  // namespace evs
