@@ -62,6 +62,10 @@ constexpr Improvement kImprovements[] = {
     {base::feature::saved_tables, "fix", "Locks survive an orderly restart of all daemons."},
     {base::feature::remembered_stops, "fix", "A node that stops without a quorum is not fenced."},
     {base::feature::many_restarts, "fix", "Orphan locks survive many restarts within a lease."},
+    {base::feature::purges_in_turn, "fix", "A failover does not wait for other users' locks."},
+    {base::feature::notified_refusals, "fix", "A refused conversion keeps its notifications."},
+    {base::feature::early_renewals, "fix", "A node keeps its locks while it loads the table."},
+    {base::feature::absent_waiters, "fix", "Locks do not go to the waiters of an absent node."},
     {base::feature::own_hold_ends, "fix", "--hold-at-least survives a failure of the job's node."},
 };
 
