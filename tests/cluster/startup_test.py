@@ -3,6 +3,7 @@
 import contextlib
 import os
 import signal
+import tempfile
 
 import pytest
 
@@ -36,9 +37,10 @@ def test_signals_are_handled_as_soon_as_a_socket_is_open(preloaded, program):
 def crash_after_each_attempt(site, preloaded, times):
     """Starts all daemons up to so many times. Returns whether one of them found its record full."""
     environment = {**preloaded, "SIGNAL_AFTER_SYNC": f"{signal.SIGKILL:d}"}
+    logs = tempfile.mkdtemp(dir=site.path(""))  # The logs of an earlier call may report a full record.
     for starts in range(times):
         with contextlib.ExitStack() as stack:
-            daemons = [stack.enter_context(h.Daemon(site.command(node), site.path(f"{node}-{starts}.log"), env=environment))
+            daemons = [stack.enter_context(h.Daemon(site.command(node), f"{logs}/{node}-{starts}.log", env=environment))
                        for node in range(1, site.count + 1)]
             h.wait_until(lambda daemons=daemons: any(not one.is_running() or "record is full" in one.log() for one in daemons),
                          "a daemon crashes or gives up")
