@@ -17,6 +17,7 @@ ringlock_library(liblock_reports
     query.cc
     range.cc
     retention.cc
+    fencers.cc
     retention_queries.cc
     rules.cc
     showing.cc

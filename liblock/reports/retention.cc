@@ -186,6 +186,7 @@ std::string text_of(const FailureList& list) {
       list.marks.empty()
           ? "No retaining lockspace was found; see \"lockctl lockspace retain --help\".\n"
           : marks_table(list) + "\n";
+  if (list.fencers) out += text_of(*list.fencers) + "\n";
   if (list.failures.empty()) return out + "No failures.\n";
   out += table(kFailureColumns, list.failures);
   if (list.failures.size() > kFailuresExplainedMax)
@@ -199,7 +200,8 @@ std::string json_of(const FailureList& list) {
   return line({{"quorate", list.quorate},
                {"ticket", list.ticket},
                {"lockspaces", marks_json(list)},
-               {"failures", failures_json(list.failures)}});
+               {"failures", failures_json(list.failures)},
+               {"fencers", list.fencers ? fencers_json(*list.fencers) : Json()}});
 }
 
 std::string text_of(const FailureDetails& details) {

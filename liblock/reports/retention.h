@@ -3,11 +3,13 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "liblock/protocol/retention_messages.h"
 #include "liblock/reports/columns.h"
+#include "liblock/reports/fencers.h"
 
 namespace liblock::reports {
 
@@ -26,6 +28,7 @@ struct FailureList {
   std::uint64_t ticket = 0;
   std::vector<protocol::RetentionMark> marks{};
   std::vector<ShownFailure> failures{};  // The oldest comes first.
+  std::optional<Fencers> fencers{};  // Only a complete list has them, and only with a mark.
 };
 
 struct FailureDetails {

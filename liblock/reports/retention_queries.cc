@@ -6,6 +6,7 @@
 #include <map>
 
 #include "liblock/api/ask.h"
+#include "liblock/api/lock_pages.h"
 
 namespace liblock::reports {
 namespace {
@@ -19,6 +20,19 @@ protocol::SessionId predecessor_of(protocol::SessionId id) {
 
 void attach_failure(Showing& showing, const ShownFailure& failure) {
   if (showing.find_failure(failure.id) == nullptr) showing.failures.push_back(failure);
+}
+
+// The result is empty if the reports cannot be read, for example because a rule hides them.
+std::optional<Fencers> ask_fencers(lock_client* client) {
+  Fencers fencers;
+  const auto take = [&](protocol::LocksPage& answer) {
+    for (const protocol::ShowLock& lock : answer.page.locks) {
+      if (lock.granted && !lock.orphaned) fencers.add_report(lock.node, lock.command);
+    }
+    return 0;
+  };
+  if (visit_lock_pages(client, {0, kFencersLockspace, kFencersLock}, take) != 0) return std::nullopt;
+  return fencers;
 }
 
 }  // namespace
@@ -50,6 +64,7 @@ base::Result<FailureList, Failure> Query::failures(const std::string& lockspace,
       return mark.lockspace.name == one.lockspace && mark.lockspace.repair;
     });
   }
+  if (list.quorate && !list.marks.empty() && enough == SIZE_MAX) list.fencers = ask_fencers(client());
   return list;
 }
 

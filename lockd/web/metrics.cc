@@ -215,6 +215,17 @@ void add_oldest_failures(Exposition& out, const liblock::reports::FailureList& l
   }
 }
 
+void add_fencers(Exposition& out, const liblock::reports::Fencers& fencers) {
+  out.gauge("fencers", "Nodes on which a fencing service is running.",
+            static_cast<double>(fencers.running.size()));
+  out.metric("fencer_problem", MetricType::gauge, "Nodes that a fencing service cannot fence.");
+  for (const liblock::reports::FencerProblem& one : fencers.problems) {
+    out.sample(1.0, {{"service", base::to_string(one.service)},
+                     {"target", base::to_string(one.target)},
+                     {"problem", std::string(to_string(one.kind))}});
+  }
+}
+
 void add_retention(Exposition& out, const liblock::reports::FailureList& list) {
   if (!list.quorate) return;
   out.gauge("retaining_lockspaces", "Lockspaces that retain the locks of failed holders.",
@@ -229,6 +240,7 @@ void add_retention(Exposition& out, const liblock::reports::FailureList& list) {
     out.sample(static_cast<double>(count), {{"stage", std::string(to_string(stage))}});
   }
   add_oldest_failures(out, list);
+  if (list.fencers) add_fencers(out, *list.fencers);
 }
 
 void add_ring(Exposition& out, const liblock::reports::FullStatus& full) {

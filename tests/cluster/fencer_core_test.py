@@ -9,7 +9,9 @@ import pytest
 
 import harness as h
 from ringlock_fencer.config import ConfigError, load_config
+from ringlock_fencer.entry import Device
 from ringlock_fencer.fence_agent import AgentError, run_agent
+from ringlock_fencer.metadata import with_metadata
 from ringlock_fencer.policy import Failure, Policy
 from ringlock_fencer.service import log
 
@@ -129,11 +131,12 @@ def test_the_sample_is_valid_and_shows_the_defaults(load):
     sample = load(Path(h.ROOT, "lockd/fencer/fencer.sample.toml").read_text().replace("/usr/sbin/fence_ipmilan", "/bin/true"))
     assert sample.devices[1].options["lanplus"] == "1" and "change me" not in repr(sample)
     sample.devices[1].options.clear()
-    assert sample == load(NODE)
+    assert sample == load(f"monitor = true\n{NODE}")
 
 
 @pytest.mark.parametrize("text, complaint", [
     ("", "no [[node]]"), ("node = [1]", "no [[node]]"), (NODE * 2, "entry 2: node 1 already"),
+    (f'monitor = "no"\n{NODE}', "true or false"),
     (f"delay = 5\n{NODE}", "'delay' is unknown"), (f'{NODE}password = "hunter2"', "'password' is unknown"),
     *((f"delay_ms = {value}\n{NODE}", "delay_ms must be") for value in (0, -1, 10**9, "nan", '"5s"')),
     *((NODE.replace("1", value), "id must be") for value in ("0", "true", '"node1"')),
@@ -163,3 +166,61 @@ def test_a_name_from_the_cluster_cannot_add_a_line_to_the_options_or_the_log(cap
         run_agent("/bin/true", {"nodename": "a\naction=status"}, h.DEADLINE)
     log("a\nb")
     assert capsys.readouterr().err == "a\\nb\n"
+
+
+# ---- The entries ----
+
+def real(agent, action="off", **options):
+    path = f"/usr/sbin/fence_{agent}"
+    h.require_files(path)
+    return with_metadata(Device(path, action, options), h.DEADLINE)
+
+
+@pytest.mark.parametrize("value", ["0", "no", "Off", "false", ' "FALSE" '])
+def test_a_false_flag_is_omitted_unless_the_agent_reads_its_value(value):
+    flags = {"missing_as_off": value, "ssl-insecure": value}
+    values = {"lanplus": value, "power_wait": value, "plug": value}
+    device = Device("/bin/true", "off", flags | values)
+    assert device.request("off", "db3") == {"nodename": "db3", **values, "action": "off"} and device.fault() is None
+
+
+def test_a_false_flag_is_sent_if_it_is_on_by_default():
+    assert real("cisco_ucs", ssl="0").request("off", None).keys() == {"action"}
+    assert real("ilo", ssl="0").request("off", None)["ssl"] == "0"
+
+
+@pytest.mark.parametrize("agent, action, options, fault", [
+    ("virsh", "off", {"missing_as_off": "1"}, "missing_as_off"), ("virsh", "off", {"missing-as-off": "yes"}, "missing_as_off"),
+    ("zvmip", "off", {"missing_as_off": "0"}, "turns missing_as_off on"),
+    ("ipmilan", "reboot", {"method": "Cycle"}, "cycle"), ("rcd_serial", "reboot", {}, "cycle"),
+    ("scsi", "off", {}, "unfencing"), ("mpath", "off", {}, "unfencing"),
+    ("ipmilan", "off", {"method": "cycle"}, None), ("ipmilan", "reboot", {}, None),
+    ("rcd_serial", "reboot", {"method": "onoff"}, None), ("virsh", "off", {"missing_as_off": "0"}, None)])
+def test_an_entry_is_disabled_exactly_if_its_real_agent_could_succeed_in_vain(agent, action, options, fault):
+    found = real(agent, action, **options).fault()
+    assert fault in found if fault else found is None
+
+
+def test_a_disk_agent_is_known_by_its_name_and_by_its_metadata(tmp_path):
+    scsi = real("scsi")
+    (tmp_path / "link").symlink_to(scsi.program)
+    assert "unfencing" in Device(str(tmp_path / "link"), "off", {}).fault()
+    assert "unfencing" in dataclasses.replace(scsi, program="/bin/true").fault()
+
+
+def test_only_options_that_the_real_agent_ignores_are_unknown():
+    assert real("ipmilan", ip="a", ipaddr="a", nodename="b", ip_port="1", **{"power-wait": "1"}).unknown_options() == ["ip_port"]
+
+
+def test_a_home_made_script_is_not_asked_for_its_metadata(tmp_path):
+    script = tmp_path / "fence_script"
+    script.write_text('#!/bin/sh\ntouch "$0.ran"\n')
+    script.chmod(0o700)
+    assert with_metadata(Device(str(script), "off", {}), h.DEADLINE).metadata is None
+    assert list(tmp_path.iterdir()) == [script]
+
+
+def test_a_node_with_a_faulty_entry_is_not_due(policy):
+    policy.faults[3] = "its device lies"
+    assert "its device lies" in policy.handle_failures(0, [LOST])[0]
+    assert first_due(policy, range(1, 3 * DELAY), LOST) is None and not policy.suspects(3)

@@ -29,7 +29,7 @@ sys.exit(int(test.recv(1)))
 
 # Files beside this wrapper delay the request for the lock, or make confirmations fail.
 LOCKCTL = """#!/bin/sh
-while [ "$1" = run ] && [ -e "$0.delay" ]; do : >"$0.delayed"; sleep 0.05; done
+while [ "$1" = run ] && [ "$2" != fencers ] && [ -e "$0.delay" ]; do : >"$0.delayed"; sleep 0.05; done
 if [ "$2" = fenced ] && [ -e "$0.refuse" ]; then exit 69; fi
 exec "$REAL_LOCKCTL" "$@"
 """
@@ -59,9 +59,9 @@ class FencerRig(contextlib.ExitStack):
         self._listener = self.enter_context(socket.create_server(str(self.folder / "agent.sock"), family=socket.AF_UNIX))
         self._listener.settimeout(h.DEADLINE)
 
-    def configure(self, controlled=(), dummies=(), timeout_ms=1_000_000):
+    def configure(self, controlled=(), dummies=(), timeout_ms=1_000_000, monitor=False):
         """The `controlled` nodes get the test's agent, and the `dummies` get the real fence_dummy."""
-        text = f"delay_ms = 400\nretry_ms = 200\ntimeout_ms = {timeout_ms}\n"
+        text = f"delay_ms = 400\nretry_ms = 200\ntimeout_ms = {timeout_ms}\nmonitor = {json.dumps(monitor)}\n"
         for node in controlled:
             text += (f'[[node]]\nid = {node}\nfence_agent = "{self.folder}/agent"\n'
                      f"options = {{ plug = {node}, password = {json.dumps(PASSWORD)} }}\n")
@@ -77,11 +77,16 @@ class FencerRig(contextlib.ExitStack):
     def power(self, node):
         return self.folder / f"{node}.power"
 
+    def environment(self, cluster, node):
+        return {**os.environ, "LOCKD_SOCKET": cluster.socket(node), "REAL_LOCKCTL": h.LOCKCTL,
+                "PATH": f"{self.folder}:{os.environ['PATH']}"}
+
+    def check_agents(self, cluster, node):
+        return h.run(*FENCER, "--config", self.folder / "fencer.toml", "--check-agents", env=self.environment(cluster, node))
+
     def start(self, cluster, node):
-        environment = {**os.environ, "LOCKD_SOCKET": cluster.socket(node), "REAL_LOCKCTL": h.LOCKCTL,
-                       "PATH": f"{self.folder}:{os.environ['PATH']}"}
         service = self.enter_context(h.Daemon([*FENCER, "--config", self.folder / "fencer.toml"],
-                                              cluster.path(f"fencer{node}.log"), env=environment))
+                                              cluster.path(f"fencer{node}.log"), env=self.environment(cluster, node)))
         service.await_log("watching")
         return service
 

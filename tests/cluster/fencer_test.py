@@ -1,5 +1,7 @@
 """lockd-fencer with real daemons. docs/fencing.md has the rules."""
 
+import json
+import os
 import select
 import subprocess
 import tempfile
@@ -144,12 +146,11 @@ def test_a_late_confirmation_is_repeated_and_does_not_cover_a_later_failure(rig,
     rig.configure(controlled=(3,))
     service = rig.start(cluster, 1)
     crash_with_lock(rig, cluster, 3, "earlier")
-    agent = rig.await_agent()
+    (rig.folder / "lockctl.refuse").touch()
+    rig.await_agent().exit(0)
+    service.await_log("the confirmation", "failed")
     cluster.start(3)
     crash_with_lock(rig, cluster, 3, "later")
-    (rig.folder / "lockctl.refuse").touch()
-    agent.exit(0)
-    service.await_log("the confirmation", "failed")
     (rig.folder / "lockctl.refuse").unlink()
     await_free(cluster, "earlier")
     assert retained(cluster).keys() == {"later"}
@@ -157,12 +158,98 @@ def test_a_late_confirmation_is_repeated_and_does_not_cover_a_later_failure(rig,
     await_free(cluster, "later")
 
 
+@pytest.mark.timed
+@pytest.mark.parametrize("reason", ["the node returns", "the quorum is lost"])
+def test_an_attempt_ends_with_its_reason(rig, start_cluster, reason):
+    # With this lease the lock of the attempt lasts, so the service must stop the agent itself.
+    cluster = retaining(start_cluster(3, {"timing": {"lease_ms": 8000}}))
+    rig.configure(controlled=(3,))
+    service = rig.start(cluster, 1)
+    crash_with_lock(rig, cluster, 3, "three")
+    agent = rig.await_agent()
+    if reason == "the node returns":
+        cluster.start(3)
+    else:
+        cluster.kill(2)
+    agent.await_end()
+    service.await_log("node 3 is stopped", "no longer needs" if reason == "the node returns" else "no quorum")
+
+
+def fencers(cluster):
+    found = (cluster.ask(1, "failures") or {}).get("fencers") or {"running": None, "problems": []}
+    return found["running"], [(one["service"], one["node"], one["problem"]) for one in found["problems"]]
+
+
+def findings(cluster):
+    report = json.loads(cluster.lockctl(1, "--json", "doctor").stdout)
+    return " ".join(json.dumps(finding) for finding in report["findings"] if finding["check"] == "fencers")
+
+
+@pytest.mark.timed
+def test_a_device_that_calls_a_running_node_off_frees_nothing(rig, start_cluster):
+    cluster = retaining(start_cluster(3, FAST))
+    rig.configure(dummies=(3,), monitor=True)
+    rig.power(3).write_text("off")
+    ended = rig.check_agents(cluster, 1)
+    assert ended.returncode == 69 and "although the node is running" in ended.stderr
+    service = rig.start(cluster, 1)
+    h.wait_until(lambda: fencers(cluster) == ([1], [(1, 3, "lying")]), "the service reports the device")
+    assert "called the running node off" in findings(cluster)
+    crash_with_lock(rig, cluster, 3, "three")
+    service.await_log("node 3 is not fenced, because its device reports")
+    assert rig.check_agents(cluster, 1).returncode == 0 and retained(cluster).keys() == {"three"}
+    rig.power(3).write_text("on")
+    await_free(cluster, "three")
+    assert rig.power(3).read_text() == "off"
+
+
+@pytest.mark.timed
+def test_the_cluster_shows_services_that_are_absent_disabled_or_failing(rig, start_cluster):
+    cluster = retaining(start_cluster(3, FAST))
+    assert fencers(cluster) == ([], []) and "No fencing service" in cluster.lockctl(1, "failures").stdout
+    assert findings(cluster) == ""
+    path = rig.configure(controlled=(3,))
+    path.write_text(path.read_text() + '[[node]]\nid = 2\nfence_agent = "/bin/true"\noptions.missing_as_off = true\n')
+    assert [h.run(*FENCER, "--config", path, check).returncode for check in ("--check-syntax", "--check-config")] == [0, 78]
+    service = rig.start(cluster, 1)
+    h.wait_until(lambda: fencers(cluster) == ([1], [(1, 2, "disabled")]), "the service reports the entry")
+    assert "its entry is disabled" in findings(cluster) and "running on nodes 2 and 3" in findings(cluster)
+
+    crash_with_lock(rig, cluster, 3, "three")
+    rig.await_agent().exit(1)
+    h.wait_until(lambda: (1, 3, "failing") in fencers(cluster)[1], "the service reports the failed attempt")
+    rig.await_agent().exit(0)
+    h.wait_until(lambda: fencers(cluster) == ([1], [(1, 2, "disabled")]), "the report ends")
+
+    cluster.kill(1)
+    cluster.start(1)
+    h.wait_until(lambda: fencers(cluster)[0] == [1], "the service reports to the new daemon")
+    assert service.stop() == 0
+    h.wait_until(lambda: fencers(cluster) == ([], []), "the reports end with the service")
+
+
+def test_the_check_sends_what_fencing_sends(rig, start_cluster):
+    cluster = start_cluster(1)
+    cluster.answer(1, "members", "set-name", "1", "db1")
+    path = rig.configure()
+    script = rig.folder / "script"
+    script.write_text('#!/bin/sh\ncat >"$0.input"\n')
+    script.chmod(0o700)
+    path.write_text(f'[[node]]\nid = 1\nfence_agent = "{script}"\noptions = {{ plug = 4, missing_as_off = false }}\n')
+    assert rig.check_agents(cluster, 1).returncode == 0
+    assert (rig.folder / "script.input").read_text() == "nodename=db1\nplug=4\naction=status\n"
+    path.write_text('[[node]]\nid = 1\nfence_agent = "/usr/sbin/fence_dummy"\noptions.statusfile = "a"\n')
+    ended = rig.check_agents(cluster, 1)
+    assert ended.returncode == 78 and "ignores the option statusfile" in ended.stderr
+
+
 def test_the_checks_fence_nothing_and_say_what_is_wrong(rig):
     path = rig.configure(dummies=(1, 2))
     rig.power(2).write_text("off")
     path.write_text(path.read_text() + '[[node]]\nid = 3\nfence_agent = "/bin/false"\n')
     assert "1, 2, 3" in h.call(*FENCER, "--config", path, "--check-config")
-    ended = h.run(*FENCER, "--config", path, "--check-agents")
+    without_daemon = {**os.environ, "LOCKD_SOCKET": str(rig.folder / "none")}
+    ended = h.run(*FENCER, "--config", path, "--check-agents", env=without_daemon)
     assert (ended.returncode, ended.stdout) == (69, "node 1: the power is on\nnode 2: the power is off\n")
     assert "node 3: /bin/false exited with 1" in ended.stderr and rig.power(1).read_text() == "on"
     assert h.run(*FENCER, "--config", path, "--verbose").returncode == 64

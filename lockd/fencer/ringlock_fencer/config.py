@@ -3,9 +3,10 @@
 import os
 import re
 import tomllib
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from typing import Any
 
+from .entry import Device
 from .fence_agent import AgentError, encode_options
 
 FILE_BYTES_MAX = 1 << 20
@@ -24,28 +25,23 @@ class ConfigError(Exception):
 
 
 @dataclass(frozen=True)
-class Device:
-    """How one node is fenced."""
-
-    program: str
-    action: str
-    options: dict[str, str] = field(repr=False)
-
-
-@dataclass(frozen=True)
 class Config:
     """The times are in seconds, and the key of a device is the id of its node."""
 
     delay: float
     timeout: float
     retry: float
+    monitor: bool
     devices: dict[int, Device]
 
 
 def load_config(path: str) -> Config:
     table = DEFAULT_TIMES | _read(path)
-    _check_keys(table, *DEFAULT_TIMES, "node")
+    _check_keys(table, *DEFAULT_TIMES, "monitor", "node")
     delay, timeout, retry = (_integer(table, key, TIME_MS_MIN, TIME_MS_MAX) / 1000 for key in DEFAULT_TIMES)
+    monitor = table.get("monitor", False)
+    if not isinstance(monitor, bool):
+        raise ConfigError("monitor must be true or false")
     entries = table.get("node")
     if not isinstance(entries, list) or not entries or not all(isinstance(entry, dict) for entry in entries):
         raise ConfigError("there is no [[node]] entry; add one for each node")
@@ -59,7 +55,7 @@ def load_config(path: str) -> Config:
             devices[node] = _device(entry)
         except (ConfigError, AgentError) as error:
             raise ConfigError(f"[[node]] entry {position}: {error}") from None
-    return Config(delay, timeout, retry, devices)
+    return Config(delay, timeout, retry, monitor, devices)
 
 
 def _read(path: str) -> dict[str, Any]:

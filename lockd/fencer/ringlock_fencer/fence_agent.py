@@ -19,6 +19,10 @@ EXIT_INTERRUPTED = 128 + signal.SIGTERM
 class AgentError(Exception):
     """The message contains no option's value."""
 
+    @classmethod
+    def for_exit_code(cls, program: str, code: int) -> "AgentError":
+        return cls(f"{program} exited with {code}" if code > 0 else f"{program} was terminated by signal {-code}")
+
 
 def encode_options(options: Mapping[str, str]) -> str:
     for name, value in options.items():
@@ -27,20 +31,17 @@ def encode_options(options: Mapping[str, str]) -> str:
     return "".join(f"{name}={value}\n" for name, value in options.items())
 
 
-def run_agent(program: str, options: Mapping[str, str], timeout: float, accepted: tuple[int, ...] = (0,),
-              verbose: bool = False) -> int:
-    """Returns one of the accepted exit codes, or raises AgentError."""
-    output = None if verbose else subprocess.DEVNULL
+def run_agent(program: str, options: Mapping[str, str], timeout: float) -> None:
+    """Raises AgentError unless the agent exits with 0."""
     try:
-        code = subprocess.run([program], input=encode_options(options).encode(), stdout=output, stderr=output,
-                              timeout=timeout, check=False).returncode
+        code = subprocess.run([program], input=encode_options(options).encode(), stdout=subprocess.DEVNULL,
+                              stderr=subprocess.DEVNULL, timeout=timeout, check=False).returncode
     except subprocess.TimeoutExpired:
         raise AgentError(f"{program} did not finish within {timeout:g} s, and was killed") from None
     except OSError as error:
         raise AgentError(f"{program} cannot be run: {error.strerror}") from None
-    if code not in accepted:
-        raise AgentError(f"{program} exited with {code}" if code > 0 else f"{program} was terminated by signal {-code}")
-    return code
+    if code != 0:
+        raise AgentError.for_exit_code(program, code)
 
 
 def _run_under_lock() -> None:

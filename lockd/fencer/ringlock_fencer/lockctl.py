@@ -8,7 +8,7 @@ import math
 import os
 import sys
 from asyncio.subprocess import PIPE, Process
-from typing import AsyncIterator, Mapping
+from typing import Any, AsyncContextManager, AsyncIterator, Mapping
 
 from . import fence_agent
 from .policy import Failure
@@ -22,6 +22,12 @@ class LockctlError(Exception):
 
 class LockBusy(Exception):
     """Another service is fencing the node."""
+
+
+@dataclasses.dataclass(frozen=True)
+class Member:
+    name: str | None
+    incarnation: str | None  # It names the daemon's current run, and is None while the node is absent.
 
 
 async def _spawn(*arguments: str) -> Process:
@@ -55,39 +61,58 @@ async def _call(*arguments: str) -> bytes:
     return output
 
 
+@contextlib.asynccontextmanager
+async def _answer(*arguments: str) -> AsyncIterator[Any]:
+    output = await _call(*arguments, "--json")
+    try:
+        yield json.loads(output)
+    except (ValueError, KeyError, TypeError):
+        raise LockctlError("the answer of lockctl is not understood; install the same version of both programs") from None
+
+
 async def list_failures() -> tuple[int, list[Failure]]:
     """Returns a ticket and all failures. It raises LockctlError without a quorum."""
-    output = await _call("failures", "--json")
     names = [field.name for field in dataclasses.fields(Failure)]
-    try:
-        answer = json.loads(output)
+    async with _answer("failures") as answer:
         if not answer["quorate"]:
             raise LockctlError("there is no quorum")
         return int(answer["ticket"]), [Failure(**{name: entry[name] for name in names}) for entry in answer["failures"]]
-    except (ValueError, KeyError, TypeError):
-        raise LockctlError("the answer of lockctl is not understood; install the same version of both programs") from None
+
+
+async def list_members() -> dict[int, Member]:
+    async with _answer("members") as answer:
+        return {one["node"]: Member(one["name"], None if one["state"] == "absent" else one["incarnation"])
+                for one in answer["members"]}
+
+
+async def lease_seconds() -> float:
+    async with _answer("status") as answer:
+        return float(answer["lease_seconds"])
 
 
 async def confirm_fencing(node: int, ticket: int) -> None:
     await _call("failures", "fenced", "--node", str(node), "--ticket", str(ticket))
 
 
-class FencingLock:
-    """The lock of one attempt. The agent runs below "lockctl run", which kills it if the lock is lost [rule 3]."""
+class Lock:
+    """An agent runs below "lockctl run", which kills it if the lock is lost [rule 3]."""
 
-    def __init__(self, process: Process, timeout: float) -> None:
+    def __init__(self, process: Process) -> None:
         assert process.stdin is not None and process.stdout is not None
         self._process = process
         self._input = process.stdin
         self._output = process.stdout
-        self._timeout = timeout
 
     async def await_grant(self) -> None:
         await self._read_line()
 
-    async def run_agent(self, program: str, options: Mapping[str, str]) -> None:
+    async def await_loss(self) -> None:
+        """Raises LockctlError when the lock is lost."""
+        await self._read_line()
+
+    async def run_agent(self, program: str, options: Mapping[str, str], timeout: float) -> None:
         """Returns only if the agent has succeeded. The options travel through a pipe, where other users cannot see them."""
-        self._input.write(json.dumps({"program": program, "options": options, "timeout": self._timeout}).encode() + b"\n")
+        self._input.write(json.dumps({"program": program, "options": options, "timeout": timeout}).encode() + b"\n")
         if (result := await self._read_line()) != fence_agent.SUCCEEDED:
             raise fence_agent.AgentError(result)
 
@@ -104,13 +129,11 @@ class FencingLock:
 
 
 @contextlib.asynccontextmanager
-async def fencing_lock(node: int, timeout: float) -> AsyncIterator[FencingLock]:
-    """Holds the node's lock, or raises LockBusy or LockctlError. `timeout` is the agent's limit in seconds."""
-    # If this service hangs, lockctl frees the lock after the time for the agent, two queries and the confirmation.
-    limit = math.ceil(timeout) + 3 * ANSWER_SECONDS
-    process = await _spawn("run", f"fence.{node}", "--lockspace", "lockd", "--try", "--on-lost", "kill", "--label",
-                           "lockd-fencer", "--max-time", f"{limit}s", "--", sys.executable, "-I", "-S", fence_agent.__file__)
-    lock = FencingLock(process, timeout)
+async def _locked(name: str, *options: str) -> AsyncIterator[Lock]:
+    """With the node's own lease, the lock ends soon after the quorum."""
+    process = await _spawn("run", name, "--lockspace", "lockd", "--lease", "0", "--on-lost", "kill", *options, "--",
+                           sys.executable, "-I", "-S", fence_agent.__file__)
+    lock = Lock(process)
     try:
         await lock.await_grant()
         yield lock
@@ -120,3 +143,14 @@ async def fencing_lock(node: int, timeout: float) -> AsyncIterator[FencingLock]:
         raise
     finally:
         await lock.release()
+
+
+def fencing_lock(node: int, timeout: float) -> AsyncContextManager[Lock]:
+    """Holds the node's lock, or raises LockBusy or LockctlError. `timeout` is the agent's limit in seconds."""
+    # If this service hangs, lockctl frees the lock after the time for the agent, two queries and the confirmation.
+    limit = math.ceil(timeout) + 3 * ANSWER_SECONDS
+    return _locked(f"fence.{node}", "--try", "--label", "lockd-fencer", "--max-time", f"{limit}s")
+
+
+def report_lock(label: str) -> AsyncContextManager[Lock]:
+    return _locked("fencers", "--shared", "--label", label)

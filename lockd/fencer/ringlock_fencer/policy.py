@@ -38,6 +38,7 @@ class Policy:
         self._absence: dict[int, float] = {}  # The key is a failure's id, so a later failure gets a delay of its own.
         self._postponed: dict[int, float] = {}
         self._notices: set[str] = set()
+        self.faults: dict[int, str] = {}  # The caller enters why a node's entry must not be used.
 
     def handle_failures(self, now: float, failures: Iterable[Failure]) -> list[str]:
         """Takes the answer of a daemon that has a quorum, and returns the notices that are new [rules 1, 2]."""
@@ -56,6 +57,10 @@ class Policy:
         """The daemon has no quorum, or has not answered [rule 2]."""
         self._suspects = []
         self._absence = {}
+
+    def suspects(self, node: int) -> bool:
+        """Whether the latest answer still gives a reason to fence the node, whatever the delay."""
+        return any(failure.node == node for failure in self._suspects)
 
     def postpone(self, node: int, until: float) -> None:
         self._postponed[node] = until
@@ -80,8 +85,11 @@ class Policy:
             return f"{refused} its daemon was stopped in an orderly way; {confirm}"
         if failure.presence != "absent":
             return f"{refused} it is not an absent member; {confirm}"
+        by_hand = _manual_fencing("--node", str(failure.node))
         if failure.node not in self._nodes:
-            return f"{refused} the configuration has no entry for it; {_manual_fencing('--node', str(failure.node))}"
+            return f"{refused} the configuration has no entry for it; {by_hand}"
+        if failure.node in self.faults:
+            return f"{refused} {self.faults[failure.node]}; to free its locks now, {by_hand}"
         return None
 
 

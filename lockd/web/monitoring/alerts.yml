@@ -150,6 +150,23 @@ groups:
           summary: "A retaining lockspace grants only recovery requests after a cold start (failure {{ $labels.failure }})"
           description: "\"lockctl failures show {{ $labels.failure }}\" names the lockspace. Make sure that all earlier holders have stopped, check the data, and run: lockctl failures recovered {{ $labels.failure }}"
 
+      # Fencing is optional, so this alert needs a service that ran during the last week.
+      - alert: RinglockFencerAbsent
+        expr: max by (job, cluster) (ringlock_fencers) < 2 and max by (job, cluster) (ringlock_fencers) < max by (job, cluster) (max_over_time(ringlock_fencers[7d]))
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The number of fencing services has fallen to {{ $value }}"
+          description: "The locks of a failed node may have to wait for a person. \"lockctl doctor\" names the nodes without lockd-fencer."
+
+      - alert: RinglockFencerProblem
+        expr: max by (job, cluster, target, problem) (ringlock_fencer_problem)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Node {{ $labels.target }} cannot be fenced ({{ $labels.problem }})"
+          description: "Correct its entry or its device. \"lockd-fencer --check-agents\" shows the cause."
+
       # The leader of an election is an old holder by design, and its candidates are old waiters. So these two alerts only
       # inform. If your locks are always short, lower their thresholds and raise their severity.
       - alert: RinglockOldHolder

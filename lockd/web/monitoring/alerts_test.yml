@@ -76,6 +76,21 @@ tests:
           - {labels: '{alertname="RinglockAgentsRefused"}', value: 2}
           - {labels: '{alertname="RinglockRingUnstable"}', value: 2}
 
+  - name: a fencing service that has stopped or cannot fence is reported, and a cluster without one is not
+    interval: 1m
+    input_series:
+      - {series: 'ringlock_fencers{cluster="stopped",instance="a"}', values: "3x5 1x20"}
+      - {series: 'ringlock_fencers{cluster="reboot",instance="a"}', values: "3x5 2x20"}
+      - {series: 'ringlock_fencers{cluster="manual",instance="a"}', values: "0x25"}
+      - {series: 'ringlock_fencer_problem{instance="a",service="1",target="3",problem="lying"}', values: "1x25"}
+      - {series: 'ringlock_fencer_problem{instance="b",service="2",target="3",problem="lying"}', values: "1x25"}
+    promql_expr_test:
+      - expr: count by (alertname, cluster, target) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="RinglockFencerAbsent",cluster="stopped"}', value: 1}
+          - {labels: '{alertname="RinglockFencerProblem",target="3"}', value: 1}
+
   - name: each lasting failure has one alert, which names its command
     interval: 1m
     input_series:

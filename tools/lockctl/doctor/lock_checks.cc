@@ -22,6 +22,7 @@ class LockChecks : public Checks {
     check_tokens();
     check_marks();
     check_failures();
+    check_fencers();
   }
 
  private:
@@ -111,6 +112,27 @@ class LockChecks : public Checks {
     if (count > kFailuresNamedMax) {
       warn("failures", std::to_string(count) + " failures in total are waiting for recovery",
            "\"lockctl failures\" lists them all");
+    }
+  }
+
+  // Fencing is optional, so a missing service is a problem only where others run one.
+  void check_fencers() {
+    const auto& fencers = seen_.retention.fencers;
+    if (!fencers) return;
+    for (const liblock::reports::FencerProblem& problem : fencers->problems)
+      warn("fencers", summary_of(problem), advice_on(problem), problem.service);
+    Nodes lacking;
+    for (const protocol::Member& member : seen_.members.members) {
+      if (member.state == protocol::MemberState::active && !member.witness &&
+          !std::ranges::binary_search(fencers->running, member.node))
+        lacking.push_back(member.node);
+    }
+    if (lacking.empty()) return;
+    const char* remedy = "set up the current lockd-fencer on every node; see fencing.md";
+    if (fencers->running.empty()) {
+      hint("fencers", "no fencing service is running, so the locks of a failed node wait for a person", remedy);
+    } else {
+      warn("fencers", "no fencing service is running on " + listed(lacking), remedy);
     }
   }
 };
