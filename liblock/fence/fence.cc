@@ -97,8 +97,7 @@ struct lock_fence {
     std::unique_lock guard(mutex);
     if (failed) return LOCK_ERROR_FILE;
     for (;;) {
-      if (!table.seen(access.lock, access.range).admits(access.use, access.token))
-        return LOCK_ERROR_STALE;
+      if (!admits(access)) return LOCK_ERROR_STALE;
       // The token is recorded before the wait, so that no older holder can enter meanwhile.
       if (const int error = record(access); error != 0) return error;
       if (!occupants[access.lock].conflict_with(access)) break;
@@ -136,22 +135,37 @@ struct lock_fence {
   int record(const FenceAccess& access) {
     if (table.has_recorded(access)) return 0;
     auto next = table.prepare(access);
-    if (!next) {
-      advice = "this fence is full with " + std::to_string(table.capacity()) +
-               " locks and ranges, and never forgets a token: open it with a higher locks_max (at "
-               "most " +
-               std::to_string(LOCK_FENCE_LOCKS_MAX) +
-               "), use coarser locks, or divide the names between several fences";
-      return LOCK_ERROR_LIMIT;
+    while (!next) {
+      const auto summary = table.prepare_summary();
+      if (!summary) return refuse_as_full();
+      if (const int error = store(*summary); error != 0) return error;
+      if (!admits(access)) return LOCK_ERROR_STALE;
+      next = table.prepare(access);
     }
+    return store(*next);
+  }
+
+  bool admits(const FenceAccess& access) const {
+    return table.seen(access.lock, access.range).admits(access.use, access.token);
+  }
+
+  int refuse_as_full() {
+    advice = "this fence is full with " + std::to_string(table.capacity()) +
+             " records, and never forgets a token: open it with a higher locks_max (at most " +
+             std::to_string(LOCK_FENCE_LOCKS_MAX) +
+             "), use fewer names, or divide the names between several fences";
+    return LOCK_ERROR_LIMIT;
+  }
+
+  int store(FenceRecord next) {
     // If memory runs out in between, the table no longer matches the file.
     failed = true;
-    if (next->needs_both_copies()) {
-      if (!write(*next)) return LOCK_ERROR_FILE;
-      ++next->generation;  // The next generation is synced in the other copy.
+    if (next.needs_both_copies()) {
+      if (!write(next)) return LOCK_ERROR_FILE;
+      ++next.generation;  // The next generation is synced in the other copy.
     }
-    if (!write(*next)) return LOCK_ERROR_FILE;
-    table.put(*next);
+    if (!write(next)) return LOCK_ERROR_FILE;
+    table.put(next);
     failed = false;
     return 0;
   }

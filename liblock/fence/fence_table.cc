@@ -1,6 +1,7 @@
 #include "liblock/fence/fence_table.h"
 
 #include <algorithm>
+#include <string_view>
 
 namespace liblock {
 namespace {
@@ -63,6 +64,35 @@ std::optional<FenceRecord> FenceTable::merge(const Lock& lock, const FenceRecord
     });
   }
   return successor;
+}
+
+std::vector<const FenceRecord*> FenceTable::most_ranges_of_one_lock() const {
+  std::map<std::pair<std::string_view, std::string_view>, std::vector<const FenceRecord*>> by_lock;
+  std::vector<const FenceRecord*>* most = nullptr;
+  for (const auto& [record, references] : entries_) {
+    if (record.range.whole()) continue;
+    auto& ranges = by_lock[{record.lockspace, record.name}];
+    ranges.push_back(&record);
+    if (most == nullptr || ranges.size() > most->size()) most = &ranges;
+  }
+  return most != nullptr ? std::move(*most) : std::vector<const FenceRecord*>();
+}
+
+std::optional<FenceRecord> FenceTable::prepare_summary() const {
+  std::vector<const FenceRecord*> oldest = most_ranges_of_one_lock();
+  if (oldest.size() < 2) return std::nullopt;
+  std::ranges::sort(oldest, {}, [](const FenceRecord* one) { return one->tokens.any; });
+  oldest.resize(std::max<std::size_t>(oldest.size() / 4, 2));
+  FenceRecord summary = *oldest.back();
+  ++summary.generation;
+  for (const FenceRecord* one : oldest) {
+    summary.range = {std::min(summary.range.start, one->range.start),
+                     std::max(summary.range.end, one->range.end)};
+  }
+  // A server that restores its tokens in any order loses nothing if such a record rejects one.
+  summary.tokens.written = summary.tokens.any;
+  const auto whole = locks_.at({summary.lockspace, summary.name}).whole;
+  return summary.range.whole() && whole ? merged(entries_[*whole].record, summary) : summary;
 }
 
 void FenceTable::put(const FenceRecord& record) {

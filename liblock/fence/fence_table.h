@@ -42,7 +42,12 @@ class FenceTable {
   // a record whose tokens are also covered by itself or by other records.
   std::optional<FenceRecord> prepare(const FenceAccess& access) const;
 
-  // Takes the result of prepare(), or the next record of a file.
+  // Returns a record that makes room, by covering the oldest quarter of one lock's ranges and the
+  // gaps between them with the highest of their tokens. It returns nothing if no lock has two
+  // ranges.
+  std::optional<FenceRecord> prepare_summary() const;
+
+  // Takes a prepared record, or the next record of a file.
   void put(const FenceRecord& record);
 
  private:
@@ -59,6 +64,7 @@ class FenceTable {
 
   std::optional<FenceRecord> merge(const Lock& lock, const FenceRecord& added) const;
   void add_references(std::uint32_t index, int change);
+  std::vector<const FenceRecord*> most_ranges_of_one_lock() const;
 
   std::uint32_t capacity_;
   std::vector<Entry> entries_;         // There are at most `capacity_`.

@@ -28,7 +28,7 @@ struct FailureList {
   std::uint64_t ticket = 0;
   std::vector<protocol::RetentionMark> marks{};
   std::vector<ShownFailure> failures{};  // The oldest comes first.
-  std::optional<Fencers> fencers{};  // Only a complete list has them, and only with a mark.
+  std::optional<Fencers> fencers{};      // Only a complete list has them, and only with a mark.
 };
 
 struct FailureDetails {

@@ -31,7 +31,8 @@ std::optional<Fencers> ask_fencers(lock_client* client) {
     }
     return 0;
   };
-  if (visit_lock_pages(client, {0, kFencersLockspace, kFencersLock}, take) != 0) return std::nullopt;
+  if (visit_lock_pages(client, {0, kFencersLockspace, kFencersLock}, take) != 0)
+    return std::nullopt;
   return fencers;
 }
 
@@ -64,7 +65,8 @@ base::Result<FailureList, Failure> Query::failures(const std::string& lockspace,
       return mark.lockspace.name == one.lockspace && mark.lockspace.repair;
     });
   }
-  if (list.quorate && !list.marks.empty() && enough == SIZE_MAX) list.fencers = ask_fencers(client());
+  if (list.quorate && !list.marks.empty() && enough == SIZE_MAX)
+    list.fencers = ask_fencers(client());
   return list;
 }
 

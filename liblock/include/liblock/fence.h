@@ -102,7 +102,8 @@ LOCK_API int lock_fence_create(const char* path, unsigned locks_max);
  * then store the result of lock_fence_seen() itself, in the same transaction as the access and
  * before lock_fence_leave(), even for a READ. At start-up it restores the tokens by entering and
  * leaving with each: first with `written` as a WRITE, then with `any` as a READ. With ranges,
- * it stores and restores the tokens of each block that it never divides between two locks.
+ * it stores and restores the tokens of each block that it never divides between two locks, and
+ * ignores STALE while it restores them.
  *
  * Errors:
  *  - IN_USE: another process or fence has the file open.
@@ -155,11 +156,17 @@ LOCK_API int lock_fence_enter(lock_fence* fence, const char* lockspace, const vo
  * `token`. Pass the whole granted range to pay for only one disk write per grant.
  *
  * A range takes one of the fence's `locks_max` records until higher tokens have covered all its
- * bytes. The first use of a record for a range costs a second fdatasync(). Libraries older than
- * version 0.10.0 refuse a file with range records as damaged, and leave it unchanged.
+ * bytes. A full fence makes room in the lock that has the most ranges: it replaces the oldest
+ * quarter of them with one range that spans them all and has their highest token. A fence of any
+ * size therefore serves a disk of any size, and never admits a stale token. But it can reject a
+ * rightful holder with STALE once newer ranges have filled three quarters of that lock's records.
+ * That holder continues by releasing its lock and acquiring it again, which gives it a new token.
+ *
+ * Making room, and the first use of a record for a range, each cost a second fdatasync(). Libraries
+ * older than version 0.10.0 refuse a file with range records as damaged, and leave it unchanged.
  *
  * It returns the errors of lock_fence_enter(). INVALID also means that the range is empty or
- * reversed, and LIMIT that there is no room for another range.
+ * reversed, and LIMIT that the fence is full and no lock has two ranges.
  */
 LOCK_API int lock_fence_enter_range(lock_fence* fence, const char* lockspace, const void* name,
                                     size_t name_len, uint64_t start, uint64_t end,

@@ -772,10 +772,21 @@ struct ByteModel {
     return next;
   }
 
+  // Whether it rejects all that `other` rejects.
+  bool covers(const ByteModel& other) const {
+    return std::ranges::all_of(other.tokens, [&](const auto& byte) {
+      const liblock::FenceTokens& own = tokens.at(byte.first);
+      return own.any >= byte.second.any && own.written >= byte.second.written;
+    });
+  }
+
   friend bool operator==(const ByteModel&, const ByteModel&) = default;
 };
 
-void compare_ranges_with_model(std::uint64_t seed, const base::Buffer& empty,
+constexpr int kMerged = 1;  // This outcome is counted beside the errors.
+
+// A fence that `can_fill` may raise other bytes too.
+void compare_ranges_with_model(std::uint64_t seed, const base::Buffer& empty, bool can_fill,
                                std::map<int, int>& outcomes) {
   base::Random random(seed);
   const Folder folder;
@@ -800,7 +811,7 @@ void compare_ranges_with_model(std::uint64_t seed, const base::Buffer& empty,
     const auto next = model.after(name, range, write, token);
     const int error = visit_range(fence, range, write ? kWrite : kRead, token, name);
     ++outcomes[error];
-    REQUIRE((error == LOCK_ERROR_STALE) == !next);
+    REQUIRE((next || error == LOCK_ERROR_STALE));
     if (error == LOCK_ERROR_FILE || random.below(10) == 0) {
       for (fence.reset(); !fence;) {
         if (disk->power_is_cut()) {
@@ -813,8 +824,10 @@ void compare_ranges_with_model(std::uint64_t seed, const base::Buffer& empty,
     }
     // An access that met a disk failure is recorded either completely or not at all.
     const ByteModel found = ByteModel::of(fence);
-    if (error == 0 || (error == LOCK_ERROR_FILE && found != model)) model = *next;
-    REQUIRE(found == model);
+    if (error == 0 || (error == LOCK_ERROR_FILE && found.covers(*next))) model = *next;
+    REQUIRE((can_fill ? found.covers(model) : found == model));
+    if (error == LOCK_ERROR_STALE) REQUIRE_FALSE(found.after(name, range, write, token));
+    if (std::exchange(model, found) != found) ++outcomes[kMerged];
   }
 }
 
@@ -874,13 +887,59 @@ TEST_CASE("writers of disjoint ranges are inside a fence together") {
   CHECK(visit(fence, "a", kRead, 8) == LOCK_ERROR_IN_USE);
 }
 
-TEST_CASE("a fence that is full of ranges forgets none, and a covering write makes room") {
+TEST_CASE("a fence that is full of ranges merges the oldest, and their holders can lock again") {
+  const Folder folder;
+  Fence fence = new_fence(folder.file());
+  CHECK(visit_range(fence, {0, 1}, kWrite, 1, 'b') == 0);
+  for (std::uint64_t i = 1; i < kLocks; ++i)
+    CHECK(visit_range(fence, {10 * i, 10 * i + 1}, kWrite, 10 + i) == 0);
+  CHECK(visit_range(fence, {500, 501}, kWrite, 30) == 0);
+  fence.reset();
+  fence = open_fence(folder.file());
+  CHECK(visit_range(fence, {10, 11}, kWrite, 11) == LOCK_ERROR_STALE);
+  for (std::uint64_t i = 2; i < kLocks; ++i) {
+    CHECK(visit_range(fence, {10 * i, 10 * i + 1}, kRead, 9 + i) == LOCK_ERROR_STALE);
+    CHECK(visit_range(fence, {10 * i, 10 * i + 1}, kWrite, 10 + i) == 0);
+  }
+  CHECK(visit_range(fence, {0, 1}, kWrite, 1, 'b') == 0);
+  CHECK(visit_range(fence, {10, 11}, kWrite, 31) == 0);
+}
+
+TEST_CASE("a fence is full if no lock has two ranges") {
+  const Fence fence = memory_fence();
+  for (char name = 'a'; name < 'a' + static_cast<char>(kLocks); ++name)
+    CHECK(visit_range(fence, {0, 1}, kWrite, 1, name) == 0);
+  CHECK(visit_range(fence, {5, 6}, kWrite, 2) == LOCK_ERROR_LIMIT);
+  CHECK(mentions(advice(fence), "locks_max"));
+}
+
+TEST_CASE("the default fence serves the blocks of a terabyte, and admits no stale token") {
+  constexpr std::uint64_t kBlockBytes = 4096;
+  constexpr std::uint64_t kBlocks = (std::uint64_t{1} << 40) / kBlockBytes;
+  constexpr std::uint64_t kWrites = 100'000;
+  constexpr std::uint64_t kHolders = LOCK_FENCE_LOCKS_DEFAULT / 2;
+  lock_fence* opened = nullptr;
+  REQUIRE(lock_fence_open(nullptr, 0, &opened) == 0);
+  const Fence fence(opened);
+  const auto write = [&](std::uint64_t number, std::uint64_t token) {
+    const std::uint64_t block = number * 0x9e3779b1u % kBlocks;  // No block comes twice.
+    return visit_range(fence, {block * kBlockBytes, (block + 1) * kBlockBytes}, kWrite, token);
+  };
+  std::uint64_t rejected = 0;
+  for (std::uint64_t i = 1; i <= kWrites; ++i) {
+    rejected += write(i, 1 + i) != 0 ? 1 : 0;
+    if (i > kHolders) rejected += write(i - kHolders, 1 + i - kHolders) != 0 ? 1 : 0;
+  }
+  CHECK(rejected == 0);
+  for (std::uint64_t i = 1; i <= kWrites; ++i) rejected += write(i, i) == LOCK_ERROR_STALE ? 1 : 0;
+  CHECK(rejected == kWrites);
+}
+
+TEST_CASE("a fence forgets no range when it is enlarged or a write covers the resource") {
   const Folder folder;
   Fence fence = new_fence(folder.file());
   for (std::uint64_t i = 0; i < kLocks; ++i)
     CHECK(visit_range(fence, {i, i + 1}, kWrite, 10 + i) == 0);
-  CHECK(visit_range(fence, {50, 60}, kWrite, 30) == LOCK_ERROR_LIMIT);
-  CHECK(mentions(advice(fence), "locks_max"));
   CHECK(visit_range(fence, {0, 1}, kRead, 31) == 0);
   std::uint64_t room = kLocks;
   SUBCASE("it is enlarged") {
@@ -944,14 +1003,18 @@ TEST_CASE("a fence admits a new range only when neither copy of its record is fr
 }
 
 TEST_CASE("a fence agrees with a model of each byte, through power cuts and failed syncs") {
-  const base::Buffer empty = empty_content();
+  const base::Buffer small = empty_content();
+  const Folder folder;
+  REQUIRE(lock_fence_create(folder.file().c_str(), 7 * kLocks) == 0);
+  const base::Buffer large = content_of(folder.file());
   std::map<int, int> outcomes;
-  for (std::uint64_t seed = 1; seed <= 200; ++seed) {
+  for (std::uint64_t seed = 1; seed <= 300; ++seed) {
     CAPTURE(seed);
-    compare_ranges_with_model(seed, empty, outcomes);
+    const bool can_fill = seed % 3 != 0;
+    compare_ranges_with_model(seed, can_fill ? small : large, can_fill, outcomes);
   }
   CHECK(outcomes.size() == 4);
   CHECK(outcomes[0] > 5'000);
-  for (const int error : {LOCK_ERROR_STALE, LOCK_ERROR_FILE, LOCK_ERROR_LIMIT})
+  for (const int error : {int{LOCK_ERROR_STALE}, int{LOCK_ERROR_FILE}, kMerged})
     CHECK(outcomes[error] > 100);
 }

@@ -130,7 +130,9 @@ class LockChecks : public Checks {
     if (lacking.empty()) return;
     const char* remedy = "set up the current lockd-fencer on every node; see fencing.md";
     if (fencers->running.empty()) {
-      hint("fencers", "no fencing service is running, so the locks of a failed node wait for a person", remedy);
+      hint("fencers",
+           "no fencing service is running, so the locks of a failed node wait for a person",
+           remedy);
     } else {
       warn("fencers", "no fencing service is running on " + listed(lacking), remedy);
     }
